@@ -15,7 +15,7 @@ const outdir = join(root, 'packages', 'cli', 'bundle');
 const loadedLate = {
   name: 'loaded late',
   setup({ onLoad }) {
-    onLoad({ filter: /packages\/runtime\/dist\/(log|metrics)\.js$/ }, ({ path }) => {
+    onLoad({ filter: /packages\/runtime\/dist\/telemetry\/(log|metrics)\.js$/ }, ({ path }) => {
       const source = readFileSync(path, 'utf8');
       const contents = source.replaceAll(/\b(?:load|createRequire\(import\.meta\.url\))\(('[^']+')\)/g, 'require($1)');
       if (contents === source) throw new Error(`${path} loads no library late any more: adapt scripts/bundle.mjs`);
@@ -99,14 +99,14 @@ await build({
   entryPoints: { admin: 'packages/cli/dist/index.js' },
   // It opens no WebSocket, and starts no processes, for which commander is prepared.
   alias: { ...settings.alias, ws: nothing, 'node:child_process': nothing },
-  plugins: [loadedLate, onlyCommand('./admin/command.js')],
+  plugins: [loadedLate, onlyCommand('./commands/admin/command.js')],
 });
 
 // Node.js 20 caches the bytecode of scripts, but not of modules (packages/cli/bin/code-cache.js).
 await build({
   ...settings,
   entryPoints: { standalone: 'packages/cli/dist/index.js' },
-  plugins: [loadedLate, onlyCommand('./standalone.js')],
+  plugins: [loadedLate, onlyCommand('./commands/standalone.js')],
   format: 'cjs',
   outExtension: { '.js': '.cjs' },
   supported: { 'dynamic-import': false },

@@ -1,8 +1,12 @@
 // Assigns each built test file to a level. `npm run test:unit` runs `unit`, `npm test` adds `integration`, `.ci/run` adds `slow`,
 // and `npm run test:long` runs `long`.
 
-/** Matches the broker's tests whose paths end in one of these patterns. */
-const broker = (...ends) => new RegExp(`^packages/broker/dist/(.*/)?(${ends.join('|')})\\.test\\.`);
+/** Matches a package's tests whose paths end in one of these patterns. */
+const testsOf =
+  (name) =>
+  (...ends) =>
+    new RegExp(`^packages/${name}/dist/(.*/)?(${ends.join('|')})\\.test\\.`);
+const [broker, cli] = [testsOf('broker'), testsOf('cli')];
 
 /** Tests that break whole clusters. They run one at a time. */
 const chaos = [/^test\/dist\/chaos\/(?!tcp-proxy|losses)/, /^test\/dist\/compatibility\/(latest-release|protect-cluster)\./];
@@ -24,12 +28,12 @@ const slow = [
   /^test\/dist\/client\/(browser|connections|first-messages|origins|other-runtimes|package|restored-copy|scalable-(replication|topics)|table-view|topic-shapes)\./,
   /^packages\/bookie\/dist\/(bookie-crash|garbage-crash|garbage-life|repair-journals|bookie-checkpoints|bookie-syncs)\./,
   /^test\/dist\/(advisories|runner|version|object-storage\/folder-offload)\./,
-  /^packages\/cli\/dist\/((bookie|broker)-process|backup\/backup|cluster-secret|damaged-copies|encrypted-cluster|interrupted-start|main|package|tokens)\./,
-  /^packages\/cli\/dist\/(admin\/(admin|real-broker)|cluster\/run-cluster|ledger\/ledger-commands|migrate\/(hand-over|migrate)|shell\/shell-(live|repair))\./,
-  /^packages\/cli\/dist\/(apply\/apply|autorecovery|backup\/restore-ids|consume|doctor|full-disk|login\/commands|sim\/run-simulator)\./,
+  cli('(bookie|broker)-process', 'backup/backup', 'cluster-secret', 'damaged-copies', 'encrypted-cluster', 'interrupted-start', 'main', 'package'),
+  cli('tokens', 'admin/(admin|real-broker)', 'run-cluster', 'ledger-commands', 'migrate/(hand-over|migrate)', 'shell-(live|repair)'),
+  cli('apply/apply', 'autorecovery', 'restore-ids', 'consume', 'doctor', 'full-disk', 'login/commands', 'run-simulator'),
   broker('http/console.*', 'generated-calls', 'routes/problems', 'policy-limits', 'binary-front-end', 'scalable-sessions', 'session-socket'),
   broker('interrupted-steps', 'lease', 'paused-broker', 'topics/admission', 'cursor-state-format', 'topic-replication'),
-  /^packages\/metadata\/dist\/zookeeper-(ensemble|store)\./,
+  testsOf('metadata')('zookeeper-(ensemble|store)'),
 ];
 
 /** Tests that start processes, read global state or take several seconds. */
@@ -41,7 +45,7 @@ const integration = [
   broker('audit/protocols', 'replication-findings', 'compacted-subscriptions', 'remote-partitions', 'topic-changes', 'deletion-races'),
   broker('payload-queue', 'ack-set', 'folder-store', 'operations/(operations|incarnations)'),
   broker('replication/(policies/.*|letter-filter|quotas|remote/cluster-access|remote-(schemas|topics)|replicated-(messages|subscriptions))'),
-  /^packages\/runtime\/dist\/(real\/|crc32c\.|sim\/event-queue\.)/,
+  /^packages\/runtime\/dist\/(real\/|bytes\/crc32c\.|sim\/event-queue\.)/,
 ];
 
 /** Tests that inspect their process: its memory, its V8 flags or the modules that it has loaded. */

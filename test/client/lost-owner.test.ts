@@ -20,7 +20,7 @@ t.test('client: its broker reports that the owner of a topic is lost → it stay
       ),
     );
     await Promise.all(servers.map((server) => once(server, 'listening')));
-    const client = new Client(servers.map((server) => `http://127.0.0.1:${server.address().port}`));
+    const client = new Client({ url: servers.map((server) => `http://127.0.0.1:${server.address().port}`), isMultiplexed: false });
     client.producer('orders');
     await until(() => reached.length === 2, 'the producer reconnects');
     t.equal(reached[0] === reached[1], stays, reason);

@@ -43,7 +43,7 @@ async function commandsOf(root: string): Promise<Items> {
   };
   await (await import(entry.href)).main(['node', 'daybook', 'completion']);
   prototype.parseAsync = parseAsync;
-  const { shellProgram } = await import(new URL('shell/shell-program.js', entry).href);
+  const { shellProgram } = await import(new URL('tools/shell/shell-program.js', entry).href);
   return [...items, ...(shellProgram() as Command).commands.flatMap((command) => commandItems(command, 'command daybook shell'))];
 }
 

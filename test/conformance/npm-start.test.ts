@@ -32,7 +32,8 @@ t.test('npm start: ended by kill → the broker ends too, and gives its port bac
 t.test('npm start: SIGTERM during the install stops the installer and its children', { timeout: 30_000 }, async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'daybook-start-'));
   t.teardown(() => rmSync(folder, { recursive: true, force: true }));
-  for (const name of ['scripts', 'package-lock.json']) cpSync(join(root, name), join(folder, name), { recursive: true });
+  for (const name of ['scripts', 'packages/cli/bin', 'packages/cli/package.json', 'package-lock.json'])
+    cpSync(join(root, name), join(folder, name), { recursive: true });
   writeFileSync(join(folder, 'npm'), '#!/bin/sh\nsleep 60 &\necho started >&2\nwait\n', { mode: 0o755 });
   const script = spawn(process.execPath, ['scripts/start.mjs'], { cwd: folder, env: { PATH: `${folder}:${process.env.PATH}` } });
   await once(script.stderr, 'data');

@@ -8,11 +8,11 @@ import type { JournalStatus } from './journal/journals.js';
 import type { BookieLimits } from './limits.js';
 import type { MetadataHistory } from './metadata-age.js';
 import type { ReadOnlyReason } from './read-only-mode.js';
-import type { BadEntry } from './storage/bad-entries.js';
-import type { LedgerListing, ReplicationGuard } from './storage/deleted-ledgers.js';
-import type { DirectoryStatus } from './storage/disk-monitor.js';
-import type { GarbageCollector } from './storage/gc.js';
-import type { ScrubReport, ScrubStatus } from './storage/scrubber.js';
+import type { BadEntry } from './storage/entry-logs/bad-entries.js';
+import type { ScrubReport, ScrubStatus } from './storage/entry-logs/scrubber.js';
+import type { DirectoryStatus } from './storage/files/disk-monitor.js';
+import type { LedgerListing, ReplicationGuard } from './storage/garbage/deleted-ledgers.js';
+import type { GarbageCollector } from './storage/garbage/gc.js';
 
 /** Presence in the cluster, as made by {@link BookieMetadata.register}. */
 export interface Registration {

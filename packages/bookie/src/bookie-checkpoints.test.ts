@@ -1,7 +1,7 @@
 import t, { type Test } from 'tap';
 import { lastCheckpoint } from './last-checkpoint.js';
-import { decodeLedgerStates, encodeLedgerStates, ledgerStatesFileName } from './storage/ledger-state-format.js';
-import { readWholeFile, replaceFile } from './storage/replace-file.js';
+import { decodeLedgerStates, encodeLedgerStates, ledgerStatesFileName } from './storage/checkpoint/ledger-state-format.js';
+import { readWholeFile, replaceFile } from './storage/files/replace-file.js';
 import { entryOf, testKey } from './testing/batches.js';
 import { BookieModel } from './testing/bookie-model.js';
 import { crashPoints } from './testing/crash-points.js';

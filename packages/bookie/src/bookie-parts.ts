@@ -10,12 +10,12 @@ import type { LimboExit } from './limbo/limbo-exit.js';
 import type { BookieLimits } from './limits.js';
 import { markerNames, readMarker } from './marker-files.js';
 import { ReadOnlyMode } from './read-only-mode.js';
-import { DiskMonitor, type DiskMonitorOptions } from './storage/disk-monitor.js';
+import type { Scrubber } from './storage/entry-logs/scrubber.js';
+import { DiskMonitor, type DiskMonitorOptions } from './storage/files/disk-monitor.js';
+import type { LedgerDirectories } from './storage/files/ledger-directories.js';
 import type { FlushLoop } from './storage/flush-loop.js';
-import type { GarbageCollector } from './storage/gc.js';
-import type { LedgerDirectories } from './storage/ledger-directories.js';
+import type { GarbageCollector } from './storage/garbage/gc.js';
 import { LedgerStorage, type LedgerStorageOptions } from './storage/ledger-storage.js';
-import type { Scrubber } from './storage/scrubber.js';
 
 /** What the parts of a bookie are made from. */
 export interface PartsContext {

@@ -27,7 +27,7 @@ import type { Fences } from './fences.js';
 import { type Lacs, lacOfReply } from './lacs.js';
 import type { Limbo } from './limbo/limbo.js';
 import type { ReadOnlyMode } from './read-only-mode.js';
-import type { DiskMonitor } from './storage/disk-monitor.js';
+import type { DiskMonitor } from './storage/files/disk-monitor.js';
 import type { LedgerStorage } from './storage/ledger-storage.js';
 
 /** starting -> running -> closing -> closed; failed from any but closed. Only `running` answers. */

@@ -24,13 +24,13 @@ import { Presence } from './presence.js';
 import { RecordCopies } from './rollback/record-copies.js';
 import { RollbackWatch } from './rollback/rollback-watch.js';
 import { checkJournals, type OpenedDirectories, openDirectories, replayJournals } from './start-up.js';
-import { BadEntries } from './storage/bad-entries.js';
-import type { DiskMonitor } from './storage/disk-monitor.js';
-import { ExplicitLacs } from './storage/explicit-lacs.js';
+import { ExplicitLacs } from './storage/checkpoint/explicit-lacs.js';
+import { BadEntries } from './storage/entry-logs/bad-entries.js';
+import { Scrubber, type ScrubReport } from './storage/entry-logs/scrubber.js';
+import type { DiskMonitor } from './storage/files/disk-monitor.js';
 import { FlushLoop } from './storage/flush-loop.js';
-import type { GarbageCollector } from './storage/gc.js';
+import type { GarbageCollector } from './storage/garbage/gc.js';
 import type { LedgerStorage } from './storage/ledger-storage.js';
-import { Scrubber, type ScrubReport } from './storage/scrubber.js';
 
 /**
  * Opens the directories, proves the identity, replays the journal and flushes all of it (rule "replay before anybody is told"). When it resolves, the service answers; nobody is told

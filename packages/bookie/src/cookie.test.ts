@@ -4,7 +4,7 @@ import { EventQueue, SimClock, SimDisk, SimRandom } from '@daybook/runtime/sim';
 import t from 'tap';
 import { type CookieRecords, checkIdentity, type IdentityOptions } from './cookie.js';
 import { renewIncarnation } from './incarnation.js';
-import { LedgerDirectories } from './storage/ledger-directories.js';
+import { LedgerDirectories } from './storage/files/ledger-directories.js';
 
 class Records implements CookieRecords {
   readonly cookies = new Map<string, { bytes: Buffer; version: number }>();

@@ -3,8 +3,8 @@ import { type Disk, type Random, uuid } from '@daybook/runtime';
 import { bookieErrors } from './errors.js';
 import { endRenewal, incarnationFileName, readIncarnation, type StoredIncarnation } from './incarnation.js';
 import { markerNames, readMarker, setMarker } from './marker-files.js';
-import type { LedgerDirectories } from './storage/ledger-directories.js';
-import { readWholeFile, replaceFile } from './storage/replace-file.js';
+import type { LedgerDirectories } from './storage/files/ledger-directories.js';
+import { readWholeFile, replaceFile } from './storage/files/replace-file.js';
 
 const cookieFileName = 'VERSION';
 

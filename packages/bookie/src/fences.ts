@@ -2,7 +2,7 @@ import { type BookieCode, type LedgerId, masterKeyBytes } from '@daybook/proto';
 import { encodeFence, recordTypes } from './journal/journal-format.js';
 import type { Journals } from './journal/journals.js';
 import type { JournalBypass } from './journal-bypass.js';
-import type { LedgerStates } from './storage/ledger-state.js';
+import type { LedgerStates } from './storage/checkpoint/ledger-state.js';
 
 /**
  * Fences ledgers, durably before it says so (rule "fences are durable"). The bit is set at once, so that no append passes the fence record in the journal; whoever fences

@@ -6,9 +6,9 @@ import type { Identity } from './cookie.js';
 import type { GarbageMetrics } from './garbage-metrics.js';
 import type { BookieLimits } from './limits.js';
 import type { MetadataAge } from './metadata-age.js';
-import { Compactor } from './storage/compaction.js';
-import { DeletedLedgers } from './storage/deleted-ledgers.js';
-import { type CompactionSettings, GarbageCollector, type GarbageSettings } from './storage/gc.js';
+import { Compactor } from './storage/garbage/compaction.js';
+import { DeletedLedgers } from './storage/garbage/deleted-ledgers.js';
+import { type CompactionSettings, GarbageCollector, type GarbageSettings } from './storage/garbage/gc.js';
 import type { LedgerStorage } from './storage/ledger-storage.js';
 
 export interface GarbageParts {

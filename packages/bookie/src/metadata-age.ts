@@ -4,7 +4,7 @@ import type { LedgerId } from '@daybook/proto';
 import type { Logger } from '@daybook/runtime';
 import { bookieErrors } from './errors.js';
 import type { RollbackWatch } from './rollback/rollback-watch.js';
-import type { MetadataMark } from './storage/checkpoint-format.js';
+import type { MetadataMark } from './storage/checkpoint/checkpoint-format.js';
 
 /** What a bookie asks to tell whether the metadata is as new as its disks. */
 export interface MetadataHistory {

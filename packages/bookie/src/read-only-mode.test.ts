@@ -1,6 +1,6 @@
 import t from 'tap';
 import { ReadOnlyMode, type ReadOnlyModeOptions } from './read-only-mode.js';
-import type { DirectoryStatus } from './storage/disk-monitor.js';
+import type { DirectoryStatus } from './storage/files/disk-monitor.js';
 
 function make(more: Partial<ReadOnlyModeOptions> = {}) {
   const changes: boolean[] = [];

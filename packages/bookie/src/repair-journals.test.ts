@@ -4,7 +4,7 @@ import { journalFileName } from './journal/journal-format.js';
 import type { JournalMark } from './journal/journal-mark.js';
 import { loadCheckpoints } from './last-checkpoint.js';
 import { endLimbo, inspectJournals, repairJournals, type StoppedBookie } from './repair-journals.js';
-import type { Checkpoint } from './storage/checkpoint-format.js';
+import type { Checkpoint } from './storage/checkpoint/checkpoint-format.js';
 import { entryOf, testKey } from './testing/batches.js';
 import { SimBookie } from './testing/sim-bookie.js';
 

@@ -10,8 +10,8 @@ import type { JournalMark } from './journal/journal-mark.js';
 import { checkJournal, replayJournal } from './journal/replay.js';
 import type { Lacs } from './lacs.js';
 import { replayInto } from './replay-into.js';
-import type { Checkpoint } from './storage/checkpoint-format.js';
-import { LedgerDirectories } from './storage/ledger-directories.js';
+import type { Checkpoint } from './storage/checkpoint/checkpoint-format.js';
+import { LedgerDirectories } from './storage/files/ledger-directories.js';
 import type { LedgerStorage } from './storage/ledger-storage.js';
 import { whyNamed } from './why-named.js';
 

@@ -5,9 +5,9 @@ import { ZooKeeperServer } from '@daybook/metadata/local-zookeeper';
 import { openZooKeeperStore } from '@daybook/metadata/zookeeper';
 import { withoutZooKeeper } from '@daybook/runtime/testing';
 import t, { type Test } from 'tap';
-import { chosenPort } from './free-port.js';
-import { nodeParts } from './node-parts.js';
-import { plainFetch } from './plain-fetch.js';
+import { chosenPort } from './common/free-port.js';
+import { plainFetch } from './common/plain-fetch.js';
+import { nodeParts } from './members/node-parts.js';
 import { Daybook, runDaybook, temporaryFolder } from './testing/run-daybook.js';
 
 /** As docs/security.md says: with another port, for encrypted connections alone. */

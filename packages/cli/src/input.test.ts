@@ -2,9 +2,9 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
+import { checkPlatform } from './common/preconditions.js';
 import { daybookCommand } from './package-files.js';
-import { checkPlatform } from './preconditions.js';
-import { storeAll } from './store-all.js';
+import { storeAll } from './terminal/store-all.js';
 import { Daybook, plainEnvironment, runDaybook, temporaryFolder } from './testing/run-daybook.js';
 
 const folder = temporaryFolder(t);

@@ -1,36 +1,36 @@
 import { Command, CommanderError } from 'commander';
-import { errorText, exitCodeOf, exitCodes } from './exit.js';
+import { errorText, exitCodeOf, exitCodes } from './common/exit.js';
+import { checkArgumentEncoding, checkPlatform } from './common/preconditions.js';
+import { withoutSecret } from './common/without-secret.js';
 import { version } from './package-files.js';
-import { checkArgumentEncoding, checkPlatform } from './preconditions.js';
-import { refuseUnknownCommands } from './unknown-commands.js';
-import { withoutSecret } from './without-secret.js';
+import { refuseUnknownCommands } from './terminal/unknown-commands.js';
 
 /** Each sub-command lives in its own file, and what it does in further ones: a cold start pays for nothing else. */
 const commands = new Map<string, () => Promise<{ command(): Command }>>([
-  ['standalone', () => import('./standalone.js')],
-  ['broker', () => import('./broker.js')],
-  ['bookie', () => import('./bookie.js')],
-  ['autorecovery', () => import('./autorecovery.js')],
-  ['cluster', () => import('./cluster.js')],
-  ['config', () => import('./config/command.js')],
-  ['produce', () => import('./produce.js')],
-  ['consume', () => import('./consume.js')],
-  ['admin', () => import('./admin/command.js')],
-  ['apply', () => import('./apply/command.js')],
-  ['doctor', () => import('./doctor.js')],
-  ['backup', async () => ({ command: (await import('./backup/commands.js')).backupCommand })],
-  ['restore', async () => ({ command: (await import('./backup/commands.js')).restoreCommand })],
-  ['export', async () => ({ command: (await import('./backup/commands.js')).exportCommand })],
-  ['import', async () => ({ command: (await import('./backup/commands.js')).importCommand })],
-  ['migrate', () => import('./migrate/command.js')],
-  ['completion', () => import('./completion.js')],
-  ['login', async () => ({ command: (await import('./login/commands.js')).loginCommand })],
-  ['logout', async () => ({ command: (await import('./login/commands.js')).logoutCommand })],
-  ['tokens', () => import('./tokens.js')],
-  ['ledger', () => import('./ledger.js')],
-  ['shell', () => import('./shell.js')],
-  ['bench', () => import('./bench.js')],
-  ['sim', () => import('./sim.js')],
+  ['standalone', () => import('./commands/standalone.js')],
+  ['broker', () => import('./commands/broker.js')],
+  ['bookie', () => import('./commands/bookie.js')],
+  ['autorecovery', () => import('./commands/autorecovery.js')],
+  ['cluster', () => import('./commands/cluster.js')],
+  ['config', () => import('./commands/config/command.js')],
+  ['produce', () => import('./commands/produce.js')],
+  ['consume', () => import('./commands/consume.js')],
+  ['admin', () => import('./commands/admin/command.js')],
+  ['apply', () => import('./tools/apply/command.js')],
+  ['doctor', () => import('./commands/doctor.js')],
+  ['backup', async () => ({ command: (await import('./tools/backup/commands.js')).backupCommand })],
+  ['restore', async () => ({ command: (await import('./tools/backup/commands.js')).restoreCommand })],
+  ['export', async () => ({ command: (await import('./tools/backup/commands.js')).exportCommand })],
+  ['import', async () => ({ command: (await import('./tools/backup/commands.js')).importCommand })],
+  ['migrate', () => import('./tools/migrate/command.js')],
+  ['completion', () => import('./terminal/completion.js')],
+  ['login', async () => ({ command: (await import('./commands/login/commands.js')).loginCommand })],
+  ['logout', async () => ({ command: (await import('./commands/login/commands.js')).logoutCommand })],
+  ['tokens', () => import('./commands/tokens.js')],
+  ['ledger', () => import('./commands/ledger.js')],
+  ['shell', () => import('./commands/shell.js')],
+  ['bench', () => import('./commands/bench.js')],
+  ['sim', () => import('./commands/sim.js')],
 ]);
 
 /** With the command that `word` names, or with all of them when it names none (then help or an error lists them). */

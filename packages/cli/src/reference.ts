@@ -1,10 +1,11 @@
 // What the generated pages of `docs/` describe. Not loaded by the command itself.
-export { autoRecoveryProcessConfigSchema } from './autorecovery-config.js';
-export { bookieProcessConfigSchema } from './bookie-process-config.js';
-export { brokerProcessConfigSchema } from './broker-config.js';
-export { cliErrors } from './errors.js';
+
+export { cliErrors } from './common/errors.js';
+export { shellErrors } from './common/shell-errors.js';
 export { program } from './main.js';
-export { otherVariables } from './settings.js';
-export { shellErrors } from './shell/errors.js';
-export { shellProgram } from './shell/shell-program.js';
-export { standaloneConfigSchema } from './standalone-config.js';
+export { autoRecoveryProcessConfigSchema } from './members/autorecovery-config.js';
+export { bookieProcessConfigSchema } from './members/bookie-process-config.js';
+export { brokerProcessConfigSchema } from './members/broker-config.js';
+export { otherVariables } from './members/settings.js';
+export { standaloneConfigSchema } from './members/standalone-config.js';
+export { shellProgram } from './tools/shell/shell-program.js';

@@ -1,10 +1,10 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import t from 'tap';
-import { command as admin } from './admin/command.js';
-import { backupCommand, restoreCommand } from './backup/commands.js';
-import { command as bookie } from './bookie.js';
-import { refuseUnknownCommands } from './unknown-commands.js';
+import { command as admin } from './commands/admin/command.js';
+import { command as bookie } from './commands/bookie.js';
+import { refuseUnknownCommands } from './terminal/unknown-commands.js';
+import { backupCommand, restoreCommand } from './tools/backup/commands.js';
 
 const programs = { admin, backup: backupCommand, bookie, restore: restoreCommand };
 

@@ -1,5 +1,5 @@
-import { ClientError } from './errors.js';
-import type { CallOptions } from './types.js';
+import { ClientError } from './base/errors.js';
+import type { CallOptions } from './base/types.js';
 
 interface Attachable {
   ready(options?: CallOptions): Promise<void>;

@@ -1,7 +1,7 @@
 import t from 'tap';
+import type { ClientOptions, SendOptions } from './base/types.js';
 import { Client } from './client.js';
-import type { Producer } from './producer.js';
-import type { ClientOptions, SendOptions } from './types.js';
+import type { Producer } from './producing/producer.js';
 
 t.test('client: what cannot be right → refused at once, with what to write instead', async (t) => {
   for (const given of ['localhost:8080', '', { url: 'ws://x' }, {}, undefined, [], ['http://x', 'y']]) {

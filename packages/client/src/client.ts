@@ -1,15 +1,8 @@
-import { AdminClient } from './admin.js';
+import { AdminClient } from './admin/admin.js';
 import { type Awaitable, awaitable } from './awaitable.js';
-import { Brokers } from './brokers.js';
-import { Consumer } from './consumer.js';
-import { badArgument } from './errors.js';
-import { checkOptions } from './options.js';
-import { Producer } from './producer.js';
-import { Reader } from './reader.js';
-import { TableView } from './table-view.js';
-import { within } from './time-limit.js';
-import type { Transaction, TransactionOptions } from './transaction.js';
-import { TransactionRunner } from './transaction.js';
+import { badArgument } from './base/errors.js';
+import { checkOptions } from './base/options.js';
+import { within } from './base/time-limit.js';
 import type {
   CallOptions,
   ClientOptions,
@@ -20,8 +13,15 @@ import type {
   Schema,
   TableViewOptions,
   Topics,
-} from './types.js';
-import { fullTopicName, topicPath } from './url.js';
+} from './base/types.js';
+import { fullTopicName, topicPath } from './base/url.js';
+import { Consumer } from './consuming/consumer.js';
+import { Reader } from './consuming/reader.js';
+import { TableView } from './consuming/table-view.js';
+import { Producer } from './producing/producer.js';
+import { Brokers } from './sockets/brokers.js';
+import type { Transaction, TransactionOptions } from './transaction.js';
+import { TransactionRunner } from './transaction.js';
 
 /**
  * Creates producers, consumers and readers, which share one connection, and calls the REST API. Runs in Node, Deno,

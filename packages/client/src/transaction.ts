@@ -1,12 +1,12 @@
-import type { Brokers } from './brokers.js';
-import { type CommandResponse, Commands } from './commands.js';
-import { Connection } from './connection.js';
-import { badArgument, ClientError } from './errors.js';
-import { ReceivedMessage } from './message.js';
-import type { TaggedSendOptions } from './message-batch.js';
-import type { Producer } from './producer.js';
-import { pause } from './time-limit.js';
-import type { ConsumerMessage, SendOptions } from './types.js';
+import { badArgument, ClientError } from './base/errors.js';
+import { pause } from './base/time-limit.js';
+import type { ConsumerMessage, SendOptions } from './base/types.js';
+import { ReceivedMessage } from './messages/message.js';
+import type { TaggedSendOptions } from './messages/message-batch.js';
+import type { Producer } from './producing/producer.js';
+import type { Brokers } from './sockets/brokers.js';
+import { type CommandResponse, Commands } from './sockets/commands.js';
+import { Connection } from './sockets/connection.js';
 
 /** The sends and acknowledgements that take effect together. Valid until the function that received it has ended. */
 export interface Transaction {

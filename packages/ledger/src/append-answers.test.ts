@@ -1,7 +1,7 @@
 import { DaybookError } from '@daybook/runtime';
 import type { SimRandom } from '@daybook/runtime/sim';
 import t from 'tap';
-import { defaultLedgerClientOptions, type LedgerClientOptions } from './ledger-client-options.js';
+import { defaultLedgerClientOptions, type LedgerClientOptions } from './base/ledger-client-options.js';
 import { ledgerOptions, SimWorld } from './testing/sim-world.js';
 
 /**

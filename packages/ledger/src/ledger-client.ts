@@ -1,11 +1,8 @@
 import { type BookieRegistry, type BookieTopology, type LedgerRecords, metadataErrors, type VersionedLedger } from '@daybook/metadata';
 import { type BookieId, createDigest, type EntryId, type LedgerId, type LedgerMetadata } from '@daybook/proto';
 import { type Clock, type Logger, type Random, silentLogger } from '@daybook/runtime';
-import { EnsembleAdvWriter } from './adv-writer.js';
-import type { BookiePool } from './bookie-pool.js';
-import { lastSegment } from './distribution.js';
-import { ledgerErrors } from './errors.js';
-import { readLastAddConfirmed } from './lac.js';
+import { lastSegment } from './base/distribution.js';
+import { ledgerErrors } from './base/errors.js';
 import type {
   AdvLedgerWriter,
   CreateAdvLedgerOptions,
@@ -15,15 +12,18 @@ import type {
   LedgerReader,
   LedgerWriter,
   OpenLedgerOptions,
-} from './ledger-api.js';
-import { defaultLedgerClientOptions, type LedgerClientOptions } from './ledger-client-options.js';
-import { EnsembleReader, type ReaderDependencies } from './ledger-reader.js';
-import { EnsembleWriter, type WriterDependencies, writerLimits } from './ledger-writer.js';
-import { type Placed, Placement } from './placement.js';
-import { checkQuorumSizes, type QuorumSizes } from './quorum.js';
-import { regionRuleProblem } from './rack-placement.js';
-import { type RecoveryDependencies, recoverLedger } from './recovery-op.js';
-import type { MemberIdentity } from './writer-state.js';
+} from './base/ledger-api.js';
+import { defaultLedgerClientOptions, type LedgerClientOptions } from './base/ledger-client-options.js';
+import { checkQuorumSizes, type QuorumSizes } from './base/quorum.js';
+import type { BookiePool } from './bookies/bookie-pool.js';
+import { type Placed, Placement } from './placement/placement.js';
+import { regionRuleProblem } from './placement/rack-placement.js';
+import { readLastAddConfirmed } from './read/lac.js';
+import { EnsembleReader, type ReaderDependencies } from './read/ledger-reader.js';
+import { type RecoveryDependencies, recoverLedger } from './recovery/recovery-op.js';
+import { EnsembleAdvWriter } from './write/adv-writer.js';
+import { EnsembleWriter, type WriterDependencies, writerLimits } from './write/ledger-writer.js';
+import type { MemberIdentity } from './write/writer-state.js';
 
 export interface LedgerClientDependencies {
   clock: Clock;

@@ -2,8 +2,8 @@ import type { EntryId, LedgerId, LedgerMetadata } from '@daybook/proto';
 import { DaybookError } from '@daybook/runtime';
 import type { SimRandom } from '@daybook/runtime/sim';
 import t from 'tap';
-import { storesEntry } from './distribution.js';
-import type { LedgerWriter } from './ledger-api.js';
+import { storesEntry } from './base/distribution.js';
+import type { LedgerWriter } from './base/ledger-api.js';
 import { password, readTexts, SimWorld } from './testing/sim-world.js';
 
 /**

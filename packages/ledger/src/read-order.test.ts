@@ -1,6 +1,6 @@
 import type { BookieId, EntryId } from '@daybook/proto';
 import t from 'tap';
-import type { LedgerClientOptions } from './ledger-client-options.js';
+import type { LedgerClientOptions } from './base/ledger-client-options.js';
 import { topologyOf } from './testing/racks.js';
 import { ledgerOptions, numbered, password, pushAll, SimWorld } from './testing/sim-world.js';
 

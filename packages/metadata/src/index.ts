@@ -1,4 +1,4 @@
-export { isCurrentApacheBookie } from './apache-bookies.js';
+export { isCurrentApacheBookie } from './bookies/apache-bookies.js';
 export {
   type BookieRack,
   type BookieRacks,
@@ -7,13 +7,11 @@ export {
   updateBookieRacks,
   withBookieRack,
   withoutBookieRack,
-} from './bookie-racks.js';
-export { decodeBookieRecord, inProcessBookie, type RegisteredBookie } from './bookie-record.js';
-export { registerBookie } from './bookie-registration.js';
-export { type BookieRegistry, type BookieRegistryOptions, createBookieRegistry } from './bookie-registry.js';
-export { type BookieTopology, createBookieTopology } from './bookie-topology.js';
-export { type CookieRecords, checkLedgerLayout, createCookieRecords, initialiseCluster, readInstanceId } from './cluster.js';
-export { deleteKey } from './delete-key.js';
+} from './bookies/bookie-racks.js';
+export { decodeBookieRecord, inProcessBookie, type RegisteredBookie } from './bookies/bookie-record.js';
+export { registerBookie } from './bookies/bookie-registration.js';
+export { type BookieRegistry, type BookieRegistryOptions, createBookieRegistry } from './bookies/bookie-registry.js';
+export { type BookieTopology, createBookieTopology } from './bookies/bookie-topology.js';
 export {
   type BookieMember,
   type Departure,
@@ -22,20 +20,22 @@ export {
   Departures,
   departureObstacle,
   listBookieMembers,
-} from './departures.js';
-export { EmbeddedStore, openEmbeddedStore } from './embedded-store.js';
-export { clusterErrors, metadataErrors } from './errors.js';
-export { type Feature, ownFeatureLevel } from './feature-levels.js';
-export { LeaderElection } from './leader-election.js';
-export { blockOfLedgerId, LedgerIds } from './ledger-ids.js';
-export { createLedgerRecords, type LedgerRecords, type VersionedLedger } from './ledger-records.js';
-export { withLedgerStore } from './ledger-store.js';
-export { decodeHolder, encodeHolder } from './lock-holder.js';
-export { type MemoryFaults, type MemorySessionOptions, MemoryStore, MemoryTree } from './memory-store.js';
-export type * from './metadata-store.js';
+} from './bookies/departures.js';
+export { type Rebalancing, RebalancingRecord } from './bookies/rebalancing.js';
+export { EmbeddedStore, openEmbeddedStore } from './embedded/embedded-store.js';
+export { type CookieRecords, checkLedgerLayout, createCookieRecords, initialiseCluster, readInstanceId } from './ledgers/cluster.js';
+export { blockOfLedgerId, LedgerIds } from './ledgers/ledger-ids.js';
+export { createLedgerRecords, type LedgerRecords, type VersionedLedger } from './ledgers/ledger-records.js';
+export { withLedgerStore } from './ledgers/ledger-store.js';
+export { type RepairLock, RepairLocks } from './ledgers/repair-locks.js';
+export { type MemoryFaults, type MemorySessionOptions, MemoryStore, MemoryTree } from './memory/memory-store.js';
 export { type OpenStoreOptions, openMetadataStore } from './open-store.js';
-export { deleteOwnKey, watchOwnKey } from './own-key.js';
-export { isOlderLedgersPart, ledgerIdOfPath, nameOfPart, paths, segmentSequenceOfPart, sequenceOfPath } from './paths.js';
-export { valueBytesMax } from './put-checks.js';
-export { type Rebalancing, RebalancingRecord } from './rebalancing.js';
-export { type RepairLock, RepairLocks } from './repair-locks.js';
+export { deleteKey } from './store/delete-key.js';
+export { clusterErrors, metadataErrors } from './store/errors.js';
+export { type Feature, ownFeatureLevel } from './store/feature-levels.js';
+export { LeaderElection } from './store/leader-election.js';
+export { decodeHolder, encodeHolder } from './store/lock-holder.js';
+export type * from './store/metadata-store.js';
+export { deleteOwnKey, watchOwnKey } from './store/own-key.js';
+export { isOlderLedgersPart, ledgerIdOfPath, nameOfPart, paths, segmentSequenceOfPart, sequenceOfPath } from './store/paths.js';
+export { valueBytesMax } from './store/put-checks.js';

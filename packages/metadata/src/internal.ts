@@ -1,14 +1,18 @@
 // Shared with Daybook's other packages. Not public API: any release may change it.
 
-export { type BookieScaling, isScalingStale, readBookieScaling, writeBookieScaling } from './bookie-scaling.js';
-export { deleteEmptyKey } from './delete-key.js';
-export type { Features } from './feature-levels.js';
-export { advanceLedgerIds, blockStartOf, counterPathOf, wasAcceptedBetween, whyIdsAreOlder } from './ledger-ids.js';
-export { checkNoOldMembers } from './old-members.js';
-export { inOneSession, onOneConnection, sessionView, withWrites } from './one-connection.js';
-export { keepZoneRecorded, locationOfZone, type PlacementFacts, readPlacementFacts, recordZone, updatePlacementFacts } from './placement-facts.js';
-export { rebalanceRateDefault } from './rebalancing.js';
-export { callForReports, callRoll } from './roll-call.js';
+export { type BookieScaling, isScalingStale, readBookieScaling, writeBookieScaling } from './bookies/bookie-scaling.js';
+export { checkNoOldMembers } from './bookies/old-members.js';
+export {
+  keepZoneRecorded,
+  locationOfZone,
+  type PlacementFacts,
+  readPlacementFacts,
+  recordZone,
+  updatePlacementFacts,
+} from './bookies/placement-facts.js';
+export { rebalanceRateDefault } from './bookies/rebalancing.js';
+export { advanceLedgerIds, blockStartOf, counterPathOf, wasAcceptedBetween, whyIdsAreOlder } from './ledgers/ledger-ids.js';
+export { callForReports, callRoll } from './rollback/roll-call.js';
 export {
   acceptRollback,
   type BookieReport,
@@ -22,8 +26,11 @@ export {
   renewReport,
   resolveRollback,
   withdrawReport,
-} from './rollback.js';
-export { RollbackGuard } from './rollback-guard.js';
-export { untilAnswered } from './until-answered.js';
-export { updateKey } from './update-key.js';
-export { isZooKeeperServing } from './zookeeper-probe.js';
+} from './rollback/rollback.js';
+export { RollbackGuard } from './rollback/rollback-guard.js';
+export { deleteEmptyKey } from './store/delete-key.js';
+export type { Features } from './store/feature-levels.js';
+export { inOneSession, onOneConnection, sessionView, withWrites } from './store/one-connection.js';
+export { untilAnswered } from './store/until-answered.js';
+export { updateKey } from './store/update-key.js';
+export { isZooKeeperServing } from './zookeeper/zookeeper-probe.js';

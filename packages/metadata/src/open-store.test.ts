@@ -1,7 +1,7 @@
 import { EventQueue, SimClock, SimDisk } from '@daybook/runtime/sim';
 import t from 'tap';
 import { openMetadataStore } from './open-store.js';
-import { parseZooKeeperUrl } from './zookeeper-url.js';
+import { parseZooKeeperUrl } from './zookeeper/zookeeper-url.js';
 
 t.test('metadata URL: memory and file -> a store that works', async (tt) => {
   const queue = new EventQueue({ seed: 1 });

@@ -1,9 +1,9 @@
 import type { Clock, Disk } from '@daybook/runtime';
-import { openEmbeddedStore } from './embedded-store.js';
-import { clusterErrors } from './errors.js';
-import { MemoryTree } from './memory-store.js';
-import type { MetadataStore } from './metadata-store.js';
-import type { ZooKeeperOptions } from './zookeeper-store.js';
+import { openEmbeddedStore } from './embedded/embedded-store.js';
+import { MemoryTree } from './memory/memory-store.js';
+import { clusterErrors } from './store/errors.js';
+import type { MetadataStore } from './store/metadata-store.js';
+import type { ZooKeeperOptions } from './zookeeper/zookeeper-store.js';
 
 export interface OpenStoreOptions {
   clock: Clock;
@@ -25,7 +25,7 @@ export async function openMetadataStore(url: string, options: OpenStoreOptions):
   const { clock, disk, metadataSessionTimeoutMs, credentials, certificates, onFailure } = options;
   if (url.startsWith('zk://')) {
     // Only who uses ZooKeeper loads its library.
-    const { openZooKeeperStore } = await import('./zookeeper-store.js');
+    const { openZooKeeperStore } = await import('./zookeeper/zookeeper-store.js');
     return openZooKeeperStore({ url, clock, credentials, certificates, ...(metadataSessionTimeoutMs !== undefined && { metadataSessionTimeoutMs }) });
   }
   if (url.startsWith('file:')) {

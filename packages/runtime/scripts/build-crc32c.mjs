@@ -1,4 +1,4 @@
-// Assembles the WebAssembly module behind src/crc32c.ts and writes it to src/crc32c-module.ts (`--print`: to standard output).
+// Assembles the WebAssembly module behind src/bytes/crc32c.ts and writes it to src/bytes/crc32c-module.ts (`--print`: to standard output).
 // No compiler is needed: the module is four functions, put together here instruction by instruction.
 //
 //   crc(state: i32, at: i32, length: i32) -> i32     the CRC register over memory[at, at + length), "slicing by 16"
@@ -7,7 +7,7 @@
 //   move(shift: i32, at: i32, length: i32)           for each byte from `at`: memory[at + shift] = memory[at], and memory[at] = 0
 //
 // The module has two variants, because `fold` and `move` are faster on processors with SIMD.
-// Memory: 16 tables of 256 32-bit words from 0 (filled in by src/crc32c.ts), data from 64 KiB on.
+// Memory: 16 tables of 256 32-bit words from 0 (filled in by src/bytes/crc32c.ts), data from 64 KiB on.
 // biome-ignore lint/style/noRestrictedImports: a build script, not part of the package.
 import { writeFileSync } from 'node:fs';
 import { argv, stdout } from 'node:process';
@@ -104,7 +104,7 @@ const code = [
 ];
 const functionBody = [...[1, 5, i32], ...code];
 
-/** The sparse polynomial in src/crc32c.ts: its degree and its lower terms. */
+/** The sparse polynomial in src/bytes/crc32c.ts: its degree and its lower terms. */
 const degree = 209;
 const exponents = [0, 14, 39, 54, 144];
 const [shift, target] = [state, word0];
@@ -195,4 +195,4 @@ export const crc32cVectorModule =
   '${moduleOf({ ...functions, fold: vectorFoldBody(), move: moveBody(vector) })}';
 `;
 if (argv.includes('--print')) stdout.write(source);
-else writeFileSync(new URL('../src/crc32c-module.ts', import.meta.url), source);
+else writeFileSync(new URL('../src/bytes/crc32c-module.ts', import.meta.url), source);

@@ -1,3 +1,3 @@
 // What browsers can load too: nothing here imports from Node.js. Not public API.
-export { jsonShapeFault } from './json-shape.js';
+export { jsonShapeFault } from './collections/json-shape.js';
 export { bytesText, durationText } from './text/units.js';

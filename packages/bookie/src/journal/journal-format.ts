@@ -2,7 +2,7 @@ import { explicitLacBytesMax, explicitLacOf, masterKeyBytes } from '@daybook/pro
 import { crc32c } from '@daybook/runtime';
 import { BufferViews } from '@daybook/runtime/internal';
 import { bookieErrors } from '../errors.js';
-import { readId, writeId } from '../storage/batch-bytes.js';
+import { readId, writeId } from '../storage/files/batch-bytes.js';
 
 /**
  * Bytes of a journal file, `<16 hex digits of the file id>.journal`. All integers big endian.

@@ -1,5 +1,5 @@
 import { type Disk, diskErrors } from '@daybook/runtime';
-import { syncOrFail } from '../storage/sync-or-fail.js';
+import { syncOrFail } from '../storage/files/sync-or-fail.js';
 import {
   commitAlignmentBytes,
   encodeFileHeader,

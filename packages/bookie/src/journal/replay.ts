@@ -1,6 +1,6 @@
 import type { Disk } from '@daybook/runtime';
 import { bookieErrors } from '../errors.js';
-import { syncOrFail } from '../storage/sync-or-fail.js';
+import { syncOrFail } from '../storage/files/sync-or-fail.js';
 import type { JournalDirectory } from './journal-directory.js';
 import { decodeFileHeader, type FileHeader, fileHeaderBytes, journalFileName, mayLackHeader } from './journal-format.js';
 import type { JournalMark } from './journal-mark.js';

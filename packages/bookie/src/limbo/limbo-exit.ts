@@ -3,7 +3,7 @@ import { type Clock, DaybookError, errorCode, type Logger, TaskSet } from '@dayb
 import { RateLimit } from '@daybook/runtime/internal';
 import { bookieErrors } from '../errors.js';
 import type { Fences } from '../fences.js';
-import type { LedgerListing } from '../storage/deleted-ledgers.js';
+import type { LedgerListing } from '../storage/garbage/deleted-ledgers.js';
 import type { LedgerStorage } from '../storage/ledger-storage.js';
 import type { UndurableEntries } from '../undurable-entries.js';
 import type { Limbo } from './limbo.js';

@@ -1,7 +1,7 @@
 import { type Cookie, encodeCookie } from '@daybook/proto';
 import { DaybookError } from '@daybook/runtime';
 import { inspectJournals, type StoppedBookie } from '../repair-journals.js';
-import { checkLog } from '../storage/log-check.js';
+import { checkLog } from '../storage/log-index/log-check.js';
 import { readDirectoryIdentities } from './folder-identity.js';
 import { type LocalLog, listLocalLogs, readRuns } from './local-logs.js';
 

@@ -1,11 +1,11 @@
 import { DaybookError, type Disk, diskErrors } from '@daybook/runtime';
 import { loadCheckpoints } from '../last-checkpoint.js';
 import { enterLimbo, type StoppedBookie } from '../repair-journals.js';
-import type { Checkpoint, LogExtent } from '../storage/checkpoint-format.js';
-import { logHeaderBytes } from '../storage/entry-log-format.js';
-import type { LedgerRow, Run } from '../storage/index-format.js';
-import { rebuildIndex } from '../storage/index-rebuild.js';
-import { syncOrFail } from '../storage/sync-or-fail.js';
+import type { Checkpoint, LogExtent } from '../storage/checkpoint/checkpoint-format.js';
+import { syncOrFail } from '../storage/files/sync-or-fail.js';
+import { logHeaderBytes } from '../storage/log-index/entry-log-format.js';
+import type { LedgerRow, Run } from '../storage/log-index/index-format.js';
+import { rebuildIndex } from '../storage/log-index/index-rebuild.js';
 import { readStates } from './local-ledgers.js';
 import { type LocalLog, ledgerRows, listLocalLogs, readRuns } from './local-logs.js';
 

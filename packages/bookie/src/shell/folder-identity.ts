@@ -4,7 +4,7 @@ import { DaybookError, type Disk } from '@daybook/runtime';
 import { directoriesOf } from '../last-checkpoint.js';
 import { markerNames } from '../marker-files.js';
 import type { StoppedBookie } from '../repair-journals.js';
-import { readWholeFile } from '../storage/replace-file.js';
+import { readWholeFile } from '../storage/files/replace-file.js';
 import { bookieShellErrors } from './errors.js';
 
 /** A directory and whose it says it is. */

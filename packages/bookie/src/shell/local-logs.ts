@@ -1,11 +1,11 @@
 import { type Disk, diskErrors } from '@daybook/runtime';
 import { lastCheckpoint } from '../last-checkpoint.js';
 import type { StoppedBookie } from '../repair-journals.js';
-import type { Checkpoint, LogExtent } from '../storage/checkpoint-format.js';
-import { logFileName, logIdIn } from '../storage/entry-log-format.js';
-import { type CheckedIndex, checkIndex } from '../storage/index-check.js';
-import { decodeTrailer, indexFileName, type LedgerRow, type Run, trailerBytes } from '../storage/index-format.js';
-import { readWholeFile } from '../storage/replace-file.js';
+import type { Checkpoint, LogExtent } from '../storage/checkpoint/checkpoint-format.js';
+import { readWholeFile } from '../storage/files/replace-file.js';
+import { logFileName, logIdIn } from '../storage/log-index/entry-log-format.js';
+import { type CheckedIndex, checkIndex } from '../storage/log-index/index-check.js';
+import { decodeTrailer, indexFileName, type LedgerRow, type Run, trailerBytes } from '../storage/log-index/index-format.js';
 import { bookieShellErrors } from './errors.js';
 
 /** An entry log of a stopped bookie. */

@@ -3,7 +3,7 @@ import { DaybookError, type Disk, type DiskLock, diskErrors } from '@daybook/run
 import { bookieErrors } from '../errors.js';
 import { directoriesOf } from '../last-checkpoint.js';
 import type { StoppedBookie } from '../repair-journals.js';
-import { readWholeFile } from '../storage/replace-file.js';
+import { readWholeFile } from '../storage/files/replace-file.js';
 import { bookieShellErrors } from './errors.js';
 
 export interface FolderRequest {

@@ -1,10 +1,10 @@
 import type { Clock } from '@daybook/runtime';
 import { checkpointDirectories } from '../last-checkpoint.js';
 import type { StoppedBookie } from '../repair-journals.js';
-import { Checkpoints } from '../storage/checkpoint.js';
-import { ExplicitLacs } from '../storage/explicit-lacs.js';
-import { LedgerStates } from '../storage/ledger-state.js';
-import { LedgerStateFile } from '../storage/ledger-state-file.js';
+import { Checkpoints } from '../storage/checkpoint/checkpoint.js';
+import { ExplicitLacs } from '../storage/checkpoint/explicit-lacs.js';
+import { LedgerStates } from '../storage/checkpoint/ledger-state.js';
+import { LedgerStateFile } from '../storage/checkpoint/ledger-state-file.js';
 import { type LocalLedger, listLocalLedgers } from './local-ledgers.js';
 
 /** Ledgers that older metadata, which an operator accepted, does not know: garbage collection leaves them alone. */

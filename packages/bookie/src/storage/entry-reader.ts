@@ -1,12 +1,12 @@
 import { type Clock, DaybookError } from '@daybook/runtime';
 import { bookieErrors } from '../errors.js';
-import type { BadEntry } from './bad-entries.js';
-import { decodeLogRecord, logRecordHeaderBytes } from './entry-log-format.js';
-import type { EntryLogs } from './entry-logs.js';
-import type { Run } from './index-format.js';
-import type { LedgerCache } from './ledger-cache.js';
-import type { LedgerMap } from './ledger-map.js';
-import type { LogFiles } from './log-files.js';
+import type { BadEntry } from './entry-logs/bad-entries.js';
+import type { EntryLogs } from './entry-logs/entry-logs.js';
+import type { LedgerMap } from './ledger-map/ledger-map.js';
+import { decodeLogRecord, logRecordHeaderBytes } from './log-index/entry-log-format.js';
+import type { Run } from './log-index/index-format.js';
+import type { LedgerCache } from './log-index/ledger-cache.js';
+import type { LogFiles } from './log-index/log-files.js';
 import type { ReadCache } from './read-cache.js';
 import type { WriteCache } from './write-cache.js';
 

@@ -1,8 +1,8 @@
 import { alignedBufferBytes, alignedMemory, directBlockBytes } from '@daybook/runtime/internal';
-import { gentleStepBytes, type LogWrite, type OpenLog } from './entry-log.js';
-import { type EntryRange, encodeLogRecord, logHeaderBytes, logRecordHeaderBytes } from './entry-log-format.js';
-import type { EntryLogs } from './entry-logs.js';
-import { RunBuilder } from './run-builder.js';
+import { gentleStepBytes, type LogWrite, type OpenLog } from './entry-logs/entry-log.js';
+import type { EntryLogs } from './entry-logs/entry-logs.js';
+import { type EntryRange, encodeLogRecord, logHeaderBytes, logRecordHeaderBytes } from './log-index/entry-log-format.js';
+import { RunBuilder } from './log-index/run-builder.js';
 import type { BatchSource, WriteCacheHalf } from './write-cache.js';
 
 /**

@@ -1,11 +1,11 @@
 import type { Disk, Logger } from '@daybook/runtime';
-import type { Checkpoint } from './checkpoint-format.js';
-import { EntryLogs } from './entry-logs.js';
-import type { LedgerCache } from './ledger-cache.js';
-import type { LedgerDirectories } from './ledger-directories.js';
-import { LedgerMap } from './ledger-map.js';
-import type { LedgerStates } from './ledger-state.js';
-import type { LogFiles } from './log-files.js';
+import type { Checkpoint } from './checkpoint/checkpoint-format.js';
+import type { LedgerStates } from './checkpoint/ledger-state.js';
+import { EntryLogs } from './entry-logs/entry-logs.js';
+import type { LedgerDirectories } from './files/ledger-directories.js';
+import { LedgerMap } from './ledger-map/ledger-map.js';
+import type { LedgerCache } from './log-index/ledger-cache.js';
+import type { LogFiles } from './log-index/log-files.js';
 
 export interface OpenLogsOptions {
   disk: Disk;

@@ -1,6 +1,6 @@
 import { strict as assert } from 'node:assert';
 import type { SimDisk } from '@daybook/runtime/sim';
-import type { GarbageCollector } from '../storage/gc.js';
+import type { GarbageCollector } from '../storage/garbage/gc.js';
 import type { SimBookie } from './sim-bookie.js';
 
 /**

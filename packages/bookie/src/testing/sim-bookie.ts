@@ -6,7 +6,7 @@ import type { Bookie, BookieMetadata } from '../bookie-api.js';
 import { type BookieConfig, type BookieConfigInput, bookieConfigSchema } from '../config.js';
 import type { BypassLimits } from '../journal-bypass.js';
 import type { BookieLimits } from '../limits.js';
-import type { BadEntry } from '../storage/bad-entries.js';
+import type { BadEntry } from '../storage/entry-logs/bad-entries.js';
 import { type BatchOptions, makeBatch } from './batches.js';
 import { type DirectoryFault, FaultyDisk } from './faulty-disk.js';
 

@@ -1,11 +1,11 @@
 import type { Disk } from '@daybook/runtime';
-import { checkpointFileName, decodeCheckpoint, encodeCheckpoint, type LogExtent } from '../storage/checkpoint-format.js';
-import { encodeLogHeader, encodeLogRecord, logFileName, logHeaderBytes, logRecordHeaderBytes } from '../storage/entry-log-format.js';
-import { encodeIndexHeader, indexFileName, indexHeaderBytes } from '../storage/index-format.js';
-import { buildIndexTable } from '../storage/index-table.js';
-import { decodeLedgerStates, encodeLedgerStates, ledgerStatesFileName } from '../storage/ledger-state-format.js';
-import { OpenIndex } from '../storage/open-index.js';
-import { readWholeFile, replaceFile } from '../storage/replace-file.js';
+import { checkpointFileName, decodeCheckpoint, encodeCheckpoint, type LogExtent } from '../storage/checkpoint/checkpoint-format.js';
+import { decodeLedgerStates, encodeLedgerStates, ledgerStatesFileName } from '../storage/checkpoint/ledger-state-format.js';
+import { readWholeFile, replaceFile } from '../storage/files/replace-file.js';
+import { encodeLogHeader, encodeLogRecord, logFileName, logHeaderBytes, logRecordHeaderBytes } from '../storage/log-index/entry-log-format.js';
+import { encodeIndexHeader, indexFileName, indexHeaderBytes } from '../storage/log-index/index-format.js';
+import { buildIndexTable } from '../storage/log-index/index-table.js';
+import { OpenIndex } from '../storage/log-index/open-index.js';
 import { entryOf, testKey } from './batches.js';
 
 export interface SparseLogsOptions {

@@ -1,5 +1,5 @@
 import { parseDurationMs } from '@daybook/runtime/internal';
-import { cliErrors } from '../errors.js';
+import { cliErrors } from '../common/errors.js';
 import type { Duration } from './test-daybook.js';
 
 export function durationMs(duration: Duration): number {

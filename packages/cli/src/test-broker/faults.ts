@@ -1,6 +1,6 @@
 import { type BrokerApi, type ConsumerSession, type Delivery, type ProducerSession, type Topic, topicErrors } from '@daybook/broker';
 import { parseTopicName, partitionedTopicOf } from '@daybook/proto';
-import { cliErrors } from '../errors.js';
+import { cliErrors } from '../common/errors.js';
 import type { Fault, FaultOptions } from './test-daybook.js';
 
 const faultKinds: readonly Fault[] = ['publish', 'broker', 'delivery'];

@@ -1,7 +1,7 @@
 import { type BrokerConfig, brokerConfigSchema } from '@daybook/broker';
 import { loadConfig } from '@daybook/runtime';
-import { cliErrors } from '../errors.js';
-import { chosenPort } from '../free-port.js';
+import { cliErrors } from '../common/errors.js';
+import { chosenPort } from '../common/free-port.js';
 import { durationMs } from './duration.js';
 import { Faults } from './faults.js';
 import { type MemoryBroker, MemoryWorld, openMemoryBroker } from './memory-broker.js';

@@ -4,7 +4,7 @@ import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import type { Clock } from '@daybook/runtime';
-import type { KubernetesOptions } from '../kubernetes-api.js';
+import type { KubernetesOptions } from '../common/kubernetes-api.js';
 import { temporaryFolder } from './run-daybook.js';
 
 export interface ApiRequest {

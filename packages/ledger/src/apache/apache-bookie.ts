@@ -23,7 +23,7 @@ import {
 } from '@daybook/proto';
 import { type Clock, type Logger, silentLogger } from '@daybook/runtime';
 import { rareWarnings } from '@daybook/runtime/real';
-import type { BookieConnection } from '../bookie-pool.js';
+import type { BookieConnection } from '../bookies/bookie-pool.js';
 import { Appends } from './appends.js';
 import { type Call, Channel, type ChannelOptions, type Reply } from './channel.js';
 

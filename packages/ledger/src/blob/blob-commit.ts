@@ -1,4 +1,4 @@
-import type { LedgerClient } from '../ledger-api.js';
+import type { LedgerClient } from '../base/ledger-api.js';
 import type { BlobPart, BlobRecord, UploadRecord } from './blob-format.js';
 import type { BlobRecords, Stored } from './blob-records.js';
 import { blobErrors } from './errors.js';

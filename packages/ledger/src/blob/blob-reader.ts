@@ -1,7 +1,7 @@
 import type { EntryId } from '@daybook/proto';
 import { crc32c } from '@daybook/runtime';
-import { ledgerErrors } from '../errors.js';
-import type { LedgerClient, LedgerEntry, LedgerReader } from '../ledger-api.js';
+import { ledgerErrors } from '../base/errors.js';
+import type { LedgerClient, LedgerEntry, LedgerReader } from '../base/ledger-api.js';
 import type { BlobRecord } from './blob-format.js';
 import { blobErrors } from './errors.js';
 

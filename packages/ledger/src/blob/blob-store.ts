@@ -1,6 +1,6 @@
 import type { MetadataStore } from '@daybook/metadata';
 import { type Clock, type Logger, type Random, silentLogger } from '@daybook/runtime';
-import type { LedgerClient } from '../ledger-api.js';
+import type { LedgerClient } from '../base/ledger-api.js';
 import type {
   BlobContent,
   BlobInfo,

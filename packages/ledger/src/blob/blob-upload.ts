@@ -1,5 +1,5 @@
 import { type Clock, crc32c } from '@daybook/runtime';
-import type { LedgerClient, LedgerWriter } from '../ledger-api.js';
+import type { LedgerClient, LedgerWriter } from '../base/ledger-api.js';
 import type { BlobInfo, BlobUpload, ByteSource } from './blob-api.js';
 import { abortUpload, type CommitDependencies, commitUpload } from './blob-commit.js';
 import type { UploadRecord } from './blob-format.js';

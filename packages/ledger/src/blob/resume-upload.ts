@@ -1,6 +1,6 @@
 import type { EntryId } from '@daybook/proto';
 import { crc32c } from '@daybook/runtime';
-import type { LedgerReader } from '../ledger-api.js';
+import type { LedgerReader } from '../base/ledger-api.js';
 import type { BlobPart, UploadRecord } from './blob-format.js';
 import type { Stored } from './blob-records.js';
 import type { UploadDependencies } from './blob-upload.js';

@@ -1,6 +1,6 @@
 import type { EntryId } from '@daybook/proto';
 import { Queue } from '@daybook/runtime/internal';
-import type { LedgerReader } from '../ledger-api.js';
+import type { LedgerReader } from '../base/ledger-api.js';
 import { journalErrors } from './errors.js';
 import { decodeOperations, type JournalOperation } from './journal-entry-format.js';
 import type { JournalSegment } from './journal-records.js';

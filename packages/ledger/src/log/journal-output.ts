@@ -1,5 +1,5 @@
 import type { Clock } from '@daybook/runtime';
-import type { LedgerWriter } from '../ledger-api.js';
+import type { LedgerWriter } from '../base/ledger-api.js';
 import { journalErrors } from './errors.js';
 import {
   encodeOperations,

@@ -1,8 +1,8 @@
 import type { MetadataStore } from '@daybook/metadata';
 import type { DigestType } from '@daybook/proto';
 import { type Clock, type Logger, silentLogger } from '@daybook/runtime';
-import { ledgerErrors } from '../errors.js';
-import type { LedgerClient, LedgerReader, LedgerWriter } from '../ledger-api.js';
+import { ledgerErrors } from '../base/errors.js';
+import type { LedgerClient, LedgerReader, LedgerWriter } from '../base/ledger-api.js';
 import { journalErrors } from './errors.js';
 import { decodeOperations } from './journal-entry-format.js';
 import { type JournalInput, LedgerJournalInput } from './journal-input.js';

@@ -1,8 +1,8 @@
 import type { Watch } from '@daybook/metadata';
 import { Backoff, type Clock, type Logger, type Random } from '@daybook/runtime';
 import { Queue } from '@daybook/runtime/internal';
-import { ledgerErrors } from '../errors.js';
-import type { LedgerClient } from '../ledger-api.js';
+import { ledgerErrors } from '../base/errors.js';
+import type { LedgerClient } from '../base/ledger-api.js';
 import { logErrors } from './errors.js';
 import type { LogReader, LogRecord, ReadOptions } from './log-api.js';
 import type { LogMetadata } from './log-metadata.js';

@@ -1,5 +1,5 @@
 import { partitionPointAsync } from '@daybook/runtime/internal';
-import type { LedgerClient } from '../ledger-api.js';
+import type { LedgerClient } from '../base/ledger-api.js';
 import { logErrors } from './errors.js';
 import type { LogRecord } from './log-api.js';
 import type { LogMetadata } from './log-metadata.js';

@@ -1,6 +1,6 @@
 import { type BudgetWaiter, ByteBudget, type Clock, isWorthRetrying, type Random, retry, TaskSet, type Timer } from '@daybook/runtime';
-import { ledgerErrors } from '../errors.js';
-import type { LedgerWriter } from '../ledger-api.js';
+import { ledgerErrors } from '../base/errors.js';
+import type { LedgerWriter } from '../base/ledger-api.js';
 import { logErrors } from './errors.js';
 import type { LogHead } from './head-format.js';
 import type { LogWriter } from './log-api.js';

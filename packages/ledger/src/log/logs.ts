@@ -1,6 +1,6 @@
 import { type MetadataStore, nameOfPart, paths } from '@daybook/metadata';
 import { type Clock, type Logger, type Random, silentLogger } from '@daybook/runtime';
-import type { LedgerClient } from '../ledger-api.js';
+import type { LedgerClient } from '../base/ledger-api.js';
 import { logErrors } from './errors.js';
 import type { Log, LogReader, LogRecord, Logs, LogWriter, OpenReaderOptions, OpenWriterOptions, ReadFrom } from './log-api.js';
 import { LogMetadata } from './log-metadata.js';

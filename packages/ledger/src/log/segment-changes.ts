@@ -1,7 +1,7 @@
 import type { EntryId, LedgerId } from '@daybook/proto';
 import { invariant, type Logger } from '@daybook/runtime';
-import { ledgerErrors } from '../errors.js';
-import type { LedgerClient, LedgerWriter } from '../ledger-api.js';
+import { ledgerErrors } from '../base/errors.js';
+import type { LedgerClient, LedgerWriter } from '../base/ledger-api.js';
 import { logErrors } from './errors.js';
 import type { LogHead } from './head-format.js';
 import type { LogMetadata } from './log-metadata.js';

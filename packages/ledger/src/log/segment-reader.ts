@@ -1,6 +1,6 @@
 import type { EntryId } from '@daybook/proto';
-import { ledgerErrors } from '../errors.js';
-import type { LedgerClient, LedgerReader } from '../ledger-api.js';
+import { ledgerErrors } from '../base/errors.js';
+import type { LedgerClient, LedgerReader } from '../base/ledger-api.js';
 import { logErrors } from './errors.js';
 import { decodeRecords, type StoredRecord } from './record-format.js';
 import type { LogSegment } from './segment-format.js';

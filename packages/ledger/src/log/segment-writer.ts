@@ -1,7 +1,7 @@
 import type { EntryId } from '@daybook/proto';
 import { type Clock, invariant, type Timer } from '@daybook/runtime';
 import { Queue } from '@daybook/runtime/internal';
-import type { LedgerWriter } from '../ledger-api.js';
+import type { LedgerWriter } from '../base/ledger-api.js';
 import { EntryBuilder, entryBytesMax, recordHeaderBytes } from './record-format.js';
 import type { CompletedSegment, InProgressSegment } from './segment-format.js';
 import { endOfStreamTxId, type TransactionId } from './transaction-id.js';

@@ -11,9 +11,9 @@ import {
 } from '@daybook/metadata';
 import { type Clock, type Logger, type Metrics, type Random, silentLogger } from '@daybook/runtime';
 import { RateLimit } from '@daybook/runtime/internal';
-import type { BookiePool } from '../bookie-pool.js';
-import type { LedgerClient } from '../ledger-api.js';
-import type { PlacementRule } from '../rack-placement.js';
+import type { LedgerClient } from '../base/ledger-api.js';
+import type { BookiePool } from '../bookies/bookie-pool.js';
+import type { PlacementRule } from '../placement/rack-placement.js';
 import { Auditor } from './auditor.js';
 import type { AuditorOptions } from './auditor-term.js';
 import type { RecoverDependencies } from './recover-bookies.js';

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { storesEntry } from '../distribution.js';
+import { storesEntry } from '../base/distribution.js';
 import { type EntryRun, OwnEntries, ownCount, ownCountOf, runsHave, runsWith, runsWithout } from './entry-runs.js';
 
 const sizes = fc

@@ -10,8 +10,8 @@ import {
   type ReadReply,
 } from '@daybook/proto';
 import { below, type Random } from '@daybook/runtime';
-import type { BookiePool } from '../bookie-pool.js';
-import { verifiedEntries } from '../read-op.js';
+import type { BookiePool } from '../bookies/bookie-pool.js';
+import { verifiedEntries } from '../read/read-op.js';
 import { type EntryRun, OwnEntries, ownCount, ownCountOf, runsHave, runsWith, runsWithout } from './entry-runs.js';
 
 /**

@@ -2,8 +2,8 @@ import { type BookieRegistry, type LedgerRecords, metadataErrors, type Versioned
 import { type BookieId, type LedgerId, masterKey } from '@daybook/proto';
 import { type Clock, DaybookError, type Logger, type Random } from '@daybook/runtime';
 import type { RateLimit } from '@daybook/runtime/internal';
-import type { BookiePool } from '../bookie-pool.js';
-import type { LedgerClient } from '../ledger-api.js';
+import type { LedgerClient } from '../base/ledger-api.js';
+import type { BookiePool } from '../bookies/bookie-pool.js';
 import { type EntryRun, OwnEntries } from './entry-runs.js';
 import { repairErrors } from './errors.js';
 import { copyEntries } from './fragment-copy.js';

@@ -10,7 +10,7 @@ import {
   masterKey,
 } from '@daybook/proto';
 import { DaybookError } from '@daybook/runtime';
-import { lastSegment, segmentEnd } from '../distribution.js';
+import { lastSegment, segmentEnd } from '../base/distribution.js';
 import { type EntryRun, ownCountOf, runsHave, runsWith, runsWithout } from './entry-runs.js';
 import { repairErrors } from './errors.js';
 

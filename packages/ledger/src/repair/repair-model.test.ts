@@ -3,7 +3,7 @@ import type { EntryId, LedgerId } from '@daybook/proto';
 import { below } from '@daybook/runtime';
 import type { SimRandom } from '@daybook/runtime/sim';
 import t from 'tap';
-import type { LedgerWriter } from '../ledger-api.js';
+import type { LedgerWriter } from '../base/ledger-api.js';
 import type { AutoRecovery } from './auto-recovery.js';
 import { payloadOf, type RepairNode, RepairWorld } from './testing/repair-world.js';
 

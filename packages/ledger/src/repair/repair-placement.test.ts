@@ -1,8 +1,8 @@
 import type { BookieId } from '@daybook/proto';
 import { SimRandom } from '@daybook/runtime/sim';
 import t from 'tap';
-import { bookieGroupsEntry } from '../bookie-groups.js';
-import type { PlacementRule } from '../rack-placement.js';
+import { bookieGroupsEntry } from '../placement/bookie-groups.js';
+import type { PlacementRule } from '../placement/rack-placement.js';
 import { MemoryRegistry } from '../testing/memory-registry.js';
 import { topologyOf } from '../testing/racks.js';
 import { createRepairPlacement, type RepairPlacement } from './repair-placement.js';

@@ -1,6 +1,6 @@
 import type { BookieId, LedgerId } from '@daybook/proto';
 import t from 'tap';
-import type { LedgerWriter } from '../ledger-api.js';
+import type { LedgerWriter } from '../base/ledger-api.js';
 import { payloadOf, RepairWorld } from './testing/repair-world.js';
 
 /** The audits that would find it in the end are off. */

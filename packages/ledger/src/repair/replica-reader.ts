@@ -8,9 +8,9 @@ import {
   type LedgerId,
   type LedgerMetadata,
 } from '@daybook/proto';
-import type { BookiePool } from '../bookie-pool.js';
-import { storesEntry } from '../distribution.js';
-import { verifiedEntries } from '../read-op.js';
+import { storesEntry } from '../base/distribution.js';
+import type { BookiePool } from '../bookies/bookie-pool.js';
+import { verifiedEntries } from '../read/read-op.js';
 import { type EntryRun, runsHave } from './entry-runs.js';
 import { repairErrors } from './errors.js';
 

@@ -1,10 +1,10 @@
-export { AppendStream, type AppendTransport, type AppendTransportEvents } from '../append-stream.js';
-export { BatchQueue, type PendingBatch } from '../batch-queue.js';
-export { withEnsembleFrom } from '../distribution.js';
-export { canReachAckQuorum, isCovered } from '../quorum.js';
-export { closedRecord, judgeEntry, type ReplicaAnswer } from '../recovery-state.js';
+export { withEnsembleFrom } from '../base/distribution.js';
+export { canReachAckQuorum, isCovered } from '../base/quorum.js';
+export { AppendStream, type AppendTransport, type AppendTransportEvents } from '../bookies/append-stream.js';
+export { closedRecord, judgeEntry, type ReplicaAnswer } from '../recovery/recovery-state.js';
 export { payloadOf, RepairWorld } from '../repair/testing/repair-world.js';
-export { newWriterState, step, type WriterEffect, type WriterEvent, type WriterState } from '../writer-state.js';
+export { BatchQueue, type PendingBatch } from '../write/batch-queue.js';
+export { newWriterState, step, type WriterEffect, type WriterEvent, type WriterState } from '../write/writer-state.js';
 export { type ClusterClient, MemoryCluster } from './memory-cluster.js';
 export { MemoryRecords } from './memory-records.js';
 export { ledgerOptions, numbered, password, pushAll, readTexts, SimWorld, Told } from './sim-world.js';

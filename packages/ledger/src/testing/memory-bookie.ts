@@ -20,7 +20,7 @@ import {
   type WriteLacRequest,
 } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
-import type { BookieConnection } from '../bookie-pool.js';
+import type { BookieConnection } from '../bookies/bookie-pool.js';
 import { MemoryConnection } from './memory-connection.js';
 
 interface StoredLedger {

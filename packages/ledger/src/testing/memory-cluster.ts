@@ -1,10 +1,10 @@
 import type { BookieRegistry, BookieTopology } from '@daybook/metadata';
 import type { BookieId } from '@daybook/proto';
 import { type Clock, invariant, type Logger, type Random } from '@daybook/runtime';
-import { BookiePool } from '../bookie-pool.js';
-import type { LedgerClient } from '../ledger-api.js';
+import type { LedgerClient } from '../base/ledger-api.js';
+import type { LedgerClientOptions } from '../base/ledger-client-options.js';
+import { BookiePool } from '../bookies/bookie-pool.js';
 import { createLedgerClient } from '../ledger-client.js';
-import type { LedgerClientOptions } from '../ledger-client-options.js';
 import { MemoryBookie } from './memory-bookie.js';
 import { MemoryRecordStore, MemoryRecords } from './memory-records.js';
 import { MemoryRegistry } from './memory-registry.js';

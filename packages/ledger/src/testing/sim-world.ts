@@ -1,6 +1,6 @@
 import type { EntryId } from '@daybook/proto';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
-import type { CreateLedgerOptions, LedgerReader, LedgerWriter } from '../ledger-api.js';
+import type { CreateLedgerOptions, LedgerReader, LedgerWriter } from '../base/ledger-api.js';
 import { MemoryCluster, type MemoryClusterOptions } from './memory-cluster.js';
 
 /** A cluster in memory on simulated time. */

@@ -1,7 +1,7 @@
 import type { Test } from 'tap';
-import { pathBytesMax } from '../metadata-path.js';
-import type { MetadataStore } from '../metadata-store.js';
-import { valueBytesMax } from '../put-checks.js';
+import { pathBytesMax } from '../store/metadata-path.js';
+import type { MetadataStore } from '../store/metadata-store.js';
+import { valueBytesMax } from '../store/put-checks.js';
 
 /** What the suite needs to know of a store under test; `open` gives a fresh, empty one for each test. */
 export interface StoreHarness {

@@ -16,5 +16,5 @@ t.test('browser part: everything it imports -> nothing of Node', async (t) => {
   const outside = new Set<string>();
   importsOf(new URL('./index.js', import.meta.url), seen, outside);
   t.ok(seen.size > 5);
-  t.same([...outside], ['@daybook/runtime/errors']);
+  t.same([...outside], ['@daybook/runtime/errors', '@daybook/runtime/portable']);
 });

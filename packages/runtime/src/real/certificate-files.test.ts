@@ -2,9 +2,9 @@ import { execFileSync } from 'node:child_process';
 import { copyFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
-import { silentLogger } from '../log.js';
 import { SimClock } from '../sim/clock.js';
 import { EventQueue } from '../sim/event-queue.js';
+import { silentLogger } from '../telemetry/log.js';
 import { CertificateFiles } from './certificate-files.js';
 
 t.test('certificate files: replaced → whoever listens is told once; half of a pair → nothing changes until the other half is there', async (t) => {

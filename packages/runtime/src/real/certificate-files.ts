@@ -1,7 +1,7 @@
 import { createSecureContext } from 'node:tls';
-import type { Clock } from '../clock.js';
-import { defineErrors } from '../errors.js';
-import type { Logger } from '../log.js';
+import type { Clock } from '../base/clock.js';
+import { defineErrors } from '../base/errors.js';
+import type { Logger } from '../telemetry/log.js';
 import { readPemFile } from './input-file.js';
 
 export const tlsErrors = defineErrors('TLS', {

@@ -1,8 +1,8 @@
 import { close, constants, fdatasync, fstat, ftruncate, open, read, write } from 'node:fs';
-import { ByteBudget } from '../byte-budget.js';
-import type { DiskFile, OpenOptions, TransferHints } from '../disk.js';
-import { diskErrors } from '../disk-errors.js';
-import { invariant } from '../invariant.js';
+import type { DiskFile, OpenOptions, TransferHints } from '../base/disk.js';
+import { diskErrors } from '../base/disk-errors.js';
+import { invariant } from '../base/invariant.js';
+import { ByteBudget } from '../tasks/byte-budget.js';
 import { directBlockBytes } from './aligned-memory.js';
 import { DirectFile } from './direct-io.js';
 import { diskFailure } from './disk-failure.js';

@@ -2,9 +2,9 @@ import { chmodSync, closeSync, constants, openSync, readdirSync, renameSync, sym
 import { connect, createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { resolve as absolutePath, join } from 'node:path';
-import type { DiskLock } from '../disk.js';
-import { diskErrors } from '../disk-errors.js';
-import { uuid } from '../random.js';
+import type { DiskLock } from '../base/disk.js';
+import { diskErrors } from '../base/disk-errors.js';
+import { uuid } from '../base/random.js';
 import { RealClock } from './clock.js';
 import { diskFailure } from './disk-failure.js';
 import { RealRandom } from './random.js';

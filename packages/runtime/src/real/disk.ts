@@ -1,6 +1,6 @@
 import { close, constants, fsync, mkdir, open, readdir, rename, stat, statfs, unlink } from 'node:fs';
 import { dirname, join, resolve as resolvePath } from 'node:path';
-import type { Disk, DiskFile, DiskLock, DiskUsage, OpenOptions, RemoveOptions } from '../disk.js';
+import type { Disk, DiskFile, DiskLock, DiskUsage, OpenOptions, RemoveOptions } from '../base/disk.js';
 import { whenDescriptorIsFree } from './descriptors.js';
 import { diskFailure, isMissing } from './disk-failure.js';
 import { openRealFile } from './disk-file.js';

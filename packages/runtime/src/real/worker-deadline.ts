@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { isMainThread } from 'node:worker_threads';
-import { callWithin } from '../call-within.js';
+import { callWithin } from '../tasks/call-within.js';
 
 const extensionMax = 10;
 

@@ -4,7 +4,7 @@ import { WorkerPool } from './worker-pool.js';
 
 const script = `
 import { serveTasks } from '${new URL('./worker-pool.js', import.meta.url)}';
-import { DaybookError } from '${new URL('../errors.js', import.meta.url)}';
+import { DaybookError } from '${new URL('../base/errors.js', import.meta.url)}';
 import { callWithinCpu } from '${new URL('./worker-deadline.js', import.meta.url)}';
 import { getPriority } from 'node:os';
 serveTasks({

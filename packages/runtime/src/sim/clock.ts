@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../clock.js';
+import type { Clock, Timer } from '../base/clock.js';
 import type { EventQueue } from './event-queue.js';
 
 export interface SimClockOptions {

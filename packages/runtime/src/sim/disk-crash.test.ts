@@ -1,7 +1,7 @@
 import { deepEqual } from 'node:assert/strict';
 import fc from 'fast-check';
 import t from 'tap';
-import type { Disk, DiskFile } from '../disk.js';
+import type { Disk, DiskFile } from '../base/disk.js';
 import { SimClock } from './clock.js';
 import { SimDisk, type SimDiskOptions } from './disk.js';
 import { EventQueue } from './event-queue.js';

@@ -1,6 +1,6 @@
-import type { DiskFile } from '../disk.js';
-import { diskErrors } from '../disk-errors.js';
-import { invariant } from '../invariant.js';
+import type { DiskFile } from '../base/disk.js';
+import { diskErrors } from '../base/disk-errors.js';
+import { invariant } from '../base/invariant.js';
 import type { PendingOperation } from './disk-faults.js';
 import type { Platter } from './platter.js';
 import type { StoredFile } from './stored-file.js';

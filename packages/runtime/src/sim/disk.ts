@@ -1,6 +1,6 @@
 import { posix } from 'node:path';
-import type { Disk, DiskFile, DiskLock, DiskUsage, OpenOptions } from '../disk.js';
-import { diskErrors } from '../disk-errors.js';
+import type { Disk, DiskFile, DiskLock, DiskUsage, OpenOptions } from '../base/disk.js';
+import { diskErrors } from '../base/disk-errors.js';
 import type { SimClock } from './clock.js';
 import type { CrashOptions, DiskOperation, PendingOperation, SimDiskFaults } from './disk-faults.js';
 import { SimDiskFile } from './disk-file.js';

@@ -1,6 +1,6 @@
 import { posix } from 'node:path';
-import { diskErrors } from '../disk-errors.js';
-import { below } from '../random.js';
+import { diskErrors } from '../base/disk-errors.js';
+import { below } from '../base/random.js';
 import { type CrashOptions, type DiskOperationKind, noDiskFaults, type SimDiskFaults } from './disk-faults.js';
 import type { SimRandom } from './random.js';
 import type { StoredFile, Survival } from './stored-file.js';

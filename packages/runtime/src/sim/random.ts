@@ -1,4 +1,4 @@
-import type { Random } from '../random.js';
+import type { Random } from '../base/random.js';
 
 /** A seeded sfc32 generator. */
 export class SimRandom implements Random {

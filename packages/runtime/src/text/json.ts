@@ -1,5 +1,5 @@
 import { type ParseError, printParseErrorCode, visit } from 'jsonc-parser';
-import { jsonShapeFault } from '../json-shape.js';
+import { jsonShapeFault } from '../collections/json-shape.js';
 import { decodeText, normalizeLines } from './decode.js';
 import { lineAt, textErrors } from './errors.js';
 

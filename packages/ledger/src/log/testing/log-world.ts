@@ -1,8 +1,8 @@
 import { createLedgerRecords, type MemoryStore, MemoryTree, type MetadataStore } from '@daybook/metadata';
 import type { Clock, Random } from '@daybook/runtime';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
-import { BookiePool } from '../../bookie-pool.js';
-import type { LedgerClient } from '../../ledger-api.js';
+import type { LedgerClient } from '../../base/ledger-api.js';
+import { BookiePool } from '../../bookies/bookie-pool.js';
 import { createLedgerClient } from '../../ledger-client.js';
 import { MemoryCluster } from '../../testing/memory-cluster.js';
 import type { Logs } from '../log-api.js';

@@ -10,9 +10,9 @@ import {
 import type { BookieId, BookieService, EntryId, LedgerId, LedgerMetadata, ListEntriesReply } from '@daybook/proto';
 import { type LogFields, type Logger, silentLogger } from '@daybook/runtime';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
-import { BookiePool } from '../../bookie-pool.js';
-import { storesEntry } from '../../distribution.js';
-import type { LedgerClient } from '../../ledger-api.js';
+import { storesEntry } from '../../base/distribution.js';
+import type { LedgerClient } from '../../base/ledger-api.js';
+import { BookiePool } from '../../bookies/bookie-pool.js';
 import { createLedgerClient } from '../../ledger-client.js';
 import { MemoryCluster } from '../../testing/memory-cluster.js';
 import {

@@ -1,0 +1,65 @@
+import { resolve } from 'node:path';
+import { brokerConfigSchema } from '@daybook/broker';
+import { Lifecycle } from '@daybook/runtime';
+import { chosenPort, reachable } from '../common/free-port.js';
+import { announceReady, askToEnd, beginServing, untilAskedToEnd } from '../common/life.js';
+import { nodeParts } from '../members/node-parts.js';
+import { loadSettings, type SettingOptions, settingsOf } from '../members/settings.js';
+import { standaloneConfigSchema } from '../members/standalone-config.js';
+import { openStandaloneStorage } from '../members/standalone-storage.js';
+import { refuseStrangers } from '../members/strangers.js';
+import { startBrokerNode } from './broker-node.js';
+import { awaitCurrentMetadata } from './current-metadata.js';
+
+export interface StandaloneRequest extends SettingOptions {
+  host?: string;
+  port?: number;
+  data?: string;
+  allowAnonymous?: boolean;
+  logFormat?: string;
+  logLevel?: string;
+}
+
+/** Runs until the process is asked to end. */
+export async function runStandalone(request: StandaloneRequest): Promise<void> {
+  const config = loadSettings(standaloneConfigSchema, request, {
+    host: request.host,
+    port: request.port,
+    dataDirectory: request.data,
+    allowAnonymous: request.allowAnonymous,
+  });
+  refuseStrangers(config);
+  beginServing();
+  const parts = nodeParts(config);
+  const { logger } = parts;
+  const folder = resolve(config.dataDirectory);
+  const lifecycle = new Lifecycle();
+  try {
+    const port = await chosenPort(config.host, config.port);
+    const storage = await openStandaloneStorage(lifecycle, { parts, config, folder });
+    const room = { waitFor: async (obstacle: Error) => logger.debug({}, obstacle.message) };
+    await awaitCurrentMetadata(storage.store, { parts, room, reconciles: { connect: storage.connect } });
+    const node = await startBrokerNode({
+      parts,
+      config: brokerConfigSchema.parse(settingsOf(brokerConfigSchema, config)),
+      ...storage,
+      hasOneBookie: true,
+      shutDown: askToEnd,
+      host: config.host,
+      port,
+      brokerId: reachable(config.host, port),
+    });
+    await lifecycle.start({ name: 'broker', close: () => node.close() });
+    const address = reachable(config.host, port);
+    announceReady(
+      `Daybook is ready: http://${address} (WebSocket, REST, and /console for browsers)${['', ...node.serviceUrls].join(', ')}, data in ${folder}`,
+      {
+        address,
+      },
+    );
+    await untilAskedToEnd();
+    logger.info({}, 'shutting down');
+  } finally {
+    await lifecycle.close();
+  }
+}

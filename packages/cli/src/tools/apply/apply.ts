@@ -1,0 +1,56 @@
+import { decodeText, printable, readInputFile, textErrors } from '@daybook/runtime/text';
+import { cliErrors } from '../../common/errors.js';
+import type { ConnectionOptions } from '../../connection/connection.js';
+import { printLine, printWarning } from '../../terminal/output.js';
+import { parseDeclaration } from './declaration.js';
+import type { Plan, PlanOptions, Remark, Step } from './draft.js';
+import { exportText } from './export-state.js';
+import { makePlan } from './plan.js';
+import { StateReader } from './read-state.js';
+import { runSteps, stepText } from './run-steps.js';
+
+export interface ApplyOptions extends ConnectionOptions, PlanOptions {
+  readonly dryRun?: boolean;
+}
+
+/** Seconds to wait for a topic that is loading or moving. */
+const retryFor = 60;
+const fileBytesMax = 16 * 1024 * 1024;
+
+export async function applyFile(file: string, options: ApplyOptions): Promise<void> {
+  const source = file === '-' ? 'standard input' : file;
+  const declaration = parseDeclaration(decodeText(file === '-' ? await standardInput() : readInputFile(file, fileBytesMax), source), source);
+  const reader = new StateReader({ ...options, retryFor }, declaration);
+  const plan = async (): Promise<Plan> => makePlan(declaration, await reader.read(), options);
+  const { steps, errors, warnings } = await plan();
+  const remarkText = ({ line, text }: Remark): string => printable(`${source}, line ${line}: ${text}`);
+  for (const step of steps) printLine(stepText(step));
+  for (const warning of warnings) printWarning(remarkText(warning));
+  if (errors.length > 0) throw cliErrors.NOT_DONE([...errors.map(remarkText), 'Nothing was changed.'].join('\n'));
+  if (steps.length === 0) return printLine('No changes.');
+  const counts = (all: readonly Step[]): number[] => ['+', '~', '-'].map((sign) => all.filter((step) => step.sign === sign).length);
+  const [toAdd, toChange, toDelete] = counts(steps);
+  if (options.dryRun) return printLine(`Dry run: ${toAdd} to add, ${toChange} to change, ${toDelete} to delete.`);
+  const applied = await runSteps(reader.calls, steps, { source, replan: plan });
+  const [added, changed, deleted] = counts(applied);
+  if (applied.length < steps.length) printLine(`Steps that had been taken meanwhile: ${steps.length - applied.length}.`);
+  printLine(`Applied: ${added} added, ${changed} changed, ${deleted} deleted.`);
+}
+
+export async function exportState(options: ConnectionOptions): Promise<void> {
+  const state = await new StateReader({ ...options, retryFor }, undefined).read();
+  if (!state.isSuperuser && state.tenants.size === 0) throw cliErrors.NOT_DONE('--export needs a superuser or the admin of a tenant');
+  process.stdout.write(exportText(state));
+}
+
+async function standardInput(): Promise<Buffer> {
+  if (process.stdin.isTTY) throw cliErrors.USAGE('name a file, or pipe it to standard input');
+  const chunks: Buffer[] = [];
+  let bytes = 0;
+  for await (const chunk of process.stdin as AsyncIterable<Buffer>) {
+    bytes += chunk.length;
+    if (bytes > fileBytesMax) throw textErrors.UNREADABLE('standard input', `it is too large: the limit is ${fileBytesMax} bytes`);
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks);
+}

@@ -1,0 +1,107 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { ClientError, topicPath } from '@daybook/client';
+import { plainFetch } from '../../common/plain-fetch.js';
+import { brokerUrls, type ConnectionOptions } from '../../connection/connection.js';
+
+/** How many topics are worked on in parallel. */
+export const topicsAtOnceMax = 4;
+const requestTimeoutMs = 120_000;
+const redirectsMax = 20;
+const retryStatuses: readonly number[] = [429, 502, 503, 504];
+
+export interface CallOptions extends ConnectionOptions {
+  /** For how long a request is retried, in seconds. */
+  retryFor: number;
+  /** PEM certificates to trust instead of the system's. */
+  ca?: string;
+}
+
+/** Idempotent requests below `/admin/v2` (or the version that a path begins with), retried across brokers while a broker or topic is unavailable. */
+export class BrokerCalls {
+  readonly #options: CallOptions;
+  readonly #urls: readonly string[];
+  #urlIndex = 0;
+  #wasReached = false;
+
+  constructor(options: CallOptions) {
+    this.#options = options;
+    this.#urls = brokerUrls(options.url).map((url) => url.replace(/\/+$/, ''));
+  }
+
+  async json<T = void>(method: string, path: string, body?: unknown): Promise<T> {
+    const response = await this.bytes(method, path, body);
+    return (response.length === 0 ? undefined : JSON.parse(response.toString())) as T;
+  }
+
+  onTopic<T = void>(method: string, topic: string, path: string, body?: unknown): Promise<T> {
+    return this.json(method, `backup/${topicPath(topic)}/${path}`, body);
+  }
+
+  /** A body that is not a buffer is sent as JSON. */
+  async bytes(method: string, path: string, body?: unknown): Promise<Buffer> {
+    let deadlineMs: number | undefined;
+    for (let attempt = 1; ; attempt++) {
+      const index = this.#urlIndex;
+      try {
+        return await this.#request(this.#urls[index] as string, { method, path, body });
+      } catch (error) {
+        const { code, status = 0 } = error as ClientError;
+        if (code !== 'UNREACHABLE' && !retryStatuses.includes(status)) throw error;
+        deadlineMs ??= performance.now() + this.#options.retryFor * 1000;
+        if (this.#wasReached ? performance.now() >= deadlineMs : attempt >= this.#urls.length) throw error;
+        this.#urlIndex = (index + 1) % this.#urls.length;
+      }
+      await sleep(Math.min(1000, 50 * attempt));
+    }
+  }
+
+  async #request(url: string, { method, path, body }: { method: string; path: string; body: unknown }): Promise<Buffer> {
+    const { currentToken, ca } = this.#options;
+    const token = (await currentToken?.()) ?? this.#options.token;
+    const request = {
+      method,
+      signal: AbortSignal.timeout(requestTimeoutMs),
+      headers: {
+        ...(token !== undefined && { authorization: `Bearer ${token}` }),
+        ...(body !== undefined && { 'content-type': Buffer.isBuffer(body) ? 'application/octet-stream' : 'application/json' }),
+      },
+      ...(body !== undefined && { body: Buffer.isBuffer(body) ? body : JSON.stringify(body) }),
+    };
+    const send = (to: string): ReturnType<typeof plainFetch> =>
+      plainFetch(to, request, ca === undefined ? {} : { ca }).catch((cause: Error) => {
+        const text = `${new URL(to).origin} cannot be reached (${cause.message})`;
+        throw cause instanceof ClientError ? cause : new ClientError('UNREACHABLE', text, undefined, { cause });
+      });
+    let response = await send(`${url}/admin/${/^v\d\//.test(path) ? '' : 'v2/'}${path}`);
+    // Pulsar redirects to a topic's owner. The token never follows from TLS to plain HTTP.
+    for (let count = 0; response.status === 307 && count < redirectsMax; count++) {
+      const { location = '' } = response;
+      if (!URL.canParse(location) || !location.startsWith(new URL(url).protocol)) break;
+      // A sign-in is bound to its brokers.
+      if (currentToken !== undefined && !this.#urls.some((own) => location.startsWith(`${own}/`))) break;
+      response = await send(location);
+    }
+    this.#wasReached = true;
+    if (response.ok) return response.body;
+    const { reason = `${response.status} ${response.statusText}`, code } = refusalIn(response.body);
+    const isOldBroker = response.status === 404 && path.startsWith('backup/') && !String(code).startsWith('TOPIC_');
+    if (isOldBroker)
+      throw new ClientError('REFUSED', `${url} is not a Daybook broker, or runs a release that does not support this command: upgrade it`);
+    throw new ClientError('REFUSED', reason, response.status);
+  }
+}
+
+function refusalIn(body: Buffer): { reason?: string; code?: string } {
+  try {
+    return JSON.parse(body.toString()) ?? {};
+  } catch {
+    return {};
+  }
+}
+
+/** For `catch`: turns a refusal with this status into undefined. */
+export function ignoring(status: number): (error: unknown) => undefined {
+  return (error) => {
+    if (!(error instanceof ClientError && error.status === status)) throw error;
+  };
+}

@@ -1,0 +1,236 @@
+import type { StoredEntry } from '@daybook/broker';
+import { type Definitions, type EntryRange, origin, type TopicEnd, type TopicStart } from '@daybook/broker/backup';
+import type { CompletedBackup } from '@daybook/broker/internal';
+import { comparePositions, type EntryId, type Position, parseTopicName, partitionedTopicOf } from '@daybook/proto';
+import { crc32c, forEachOf } from '@daybook/runtime';
+import { bytesText } from '../../terminal/output.js';
+import { type BrokerCalls, ignoring, topicsAtOnceMax } from './broker-calls.js';
+import { isSameCluster, readCatalog, type Source, type Summary } from './catalog.js';
+import type { Progress } from './progress.js';
+import {
+  backupIdAt,
+  backupIdOf,
+  type DescribedSegment,
+  isDamage,
+  type Manifest,
+  type Repository,
+  type Segment,
+  type SegmentLabel,
+  type TopicBackup,
+} from './repository.js';
+import { compactedRange, TopicSource } from './topic-source.js';
+
+export interface BackupParts {
+  readonly calls: BrokerCalls;
+  readonly repository: Repository;
+  readonly progress: Progress;
+  /** Reuses nothing of complete backups. */
+  readonly isFull?: boolean | undefined;
+  readonly segmentBytes?: number;
+}
+
+export interface BackupResult {
+  readonly manifest: Manifest;
+  readonly copiedBytes: number;
+}
+
+interface Draft {
+  readonly name: string;
+  readonly start: TopicStart;
+  readonly segments: Segment[];
+  end?: TopicEnd;
+}
+
+type EarlierTopic = Summary['topics'][number];
+
+const segmentBytesDefault = 64 * 1024 * 1024;
+
+export async function takeBackup(parts: BackupParts): Promise<BackupResult> {
+  const source = new TopicSource(parts.calls, parts.progress);
+  return new Backup(parts, source).run().finally(() => source.close());
+}
+
+function withoutAcknowledgements(start: TopicStart): TopicStart {
+  return { ...start, cursors: start.cursors.map((cursor) => ({ ...cursor, markDelete: origin, acknowledged: [], batches: [] })) };
+}
+
+class Backup {
+  readonly #id = backupIdAt(Date.now());
+  readonly #parts: BackupParts;
+  readonly #source: TopicSource;
+  readonly #drafts = new Map<string, Draft>();
+  readonly #done: TopicBackup[] = [];
+  /** Segments that interrupted backups have written since the previous complete one, by topic. */
+  readonly #leftovers = new Map<string, DescribedSegment[]>();
+  #clusterId: string | undefined;
+  #objectsCount = 0;
+  #copiedBytes = 0;
+
+  constructor(parts: BackupParts, source: TopicSource) {
+    this.#parts = parts;
+    this.#source = source;
+  }
+
+  /**
+   * All subscription positions are taken before any topic's end. So if the backup has an acknowledgement, it also has
+   * whatever the consumer published before it. Topics that appear later are therefore copied without acknowledgements.
+   */
+  async run(): Promise<BackupResult> {
+    await this.#startTopics((start) => start);
+    await this.#endTopics();
+    // After the ends, so that every message has its schema version.
+    const definitions = await this.#startTopics(withoutAcknowledgements);
+    await this.#endGrownTopicsAgain();
+    await this.#endTopics();
+    const previous = await this.#findEarlierCopies();
+    await this.#each(this.#drafts.keys(), (name) => this.#copyTopic(this.#drafts.get(name) as Required<Draft>, previous.get(name)));
+    const manifest = { id: this.#id, definitions, topics: this.#done.sort((a, b) => (a.name < b.name ? -1 : 1)) };
+    await this.#parts.repository.commit(manifest);
+    await this.#report();
+    return { manifest, copiedBytes: this.#copiedBytes };
+  }
+
+  /** Returns the topics of this cluster's previous backup, and collects what interrupted ones have written since. */
+  async #findEarlierCopies(): Promise<Map<string, EarlierTopic>> {
+    const { repository, isFull } = this.#parts;
+    const source: Source = { clusterId: this.#clusterId, topics: Array.from(this.#drafts.values(), ({ name, start }) => ({ name, ...start })) };
+    const isOwn = (backup: Summary): boolean => isSameCluster(source, backup);
+    const previous = (await readCatalog(repository, isOwn)).backups.find(isOwn);
+    const complete = new Set(await repository.ids());
+    await forEachOf(await repository.sizes('data/'), topicsAtOnceMax, async ([key, bytes]) => {
+      const id = backupIdOf(key);
+      if (id <= (previous?.id ?? '') || id === this.#id || complete.has(id)) return;
+      const found = await repository.describeSegment({ key, bytes });
+      if (found?.segment.kind !== 'log') return;
+      const [{ name, created }] = found.source.topics;
+      if (this.#drafts.get(name)?.start.created !== created || !isSameCluster(found.source, source)) return;
+      if (this.#leftovers.get(name)?.push(found) === undefined) this.#leftovers.set(name, [found]);
+    });
+    return new Map(isFull ? [] : previous?.topics.map((topic) => [topic.name, topic]));
+  }
+
+  /** Records the success for the cluster's metric. The backup is complete even if this fails. */
+  async #report(): Promise<void> {
+    const { calls, repository, progress } = this.#parts;
+    const { location } = repository;
+    if (this.#clusterId === undefined) return;
+    const previous = await calls
+      .json<CompletedBackup | undefined>('PUT', 'backup/completed', { id: this.#id, location })
+      .catch((error: Error) => void progress.warn(`the cluster's metric does not show this backup: ${error.message}`));
+    if (previous?.location === location && !(await repository.ids()).includes(previous.id))
+      progress.warn(`the previous backup, ${previous.id}, is no longer in ${location}: unless it was deleted, check the mount or bucket`);
+  }
+
+  async #unlessDamaged<T>(reading: Promise<T>): Promise<T | undefined> {
+    return reading.catch((error: Error) => {
+      if (!isDamage(error)) throw error;
+      return void this.#parts.progress.warn(`the previous backup is damaged, so its messages are copied again: ${error.message}`);
+    });
+  }
+
+  async #startTopics(recorded: (start: TopicStart) => TopicStart): Promise<Definitions> {
+    const { topics, ...definitions } = await this.#parts.calls.json<Definitions & { topics: string[] }>('GET', 'backup/definitions');
+    this.#clusterId = definitions.clusterId;
+    const listed = new Set(topics);
+    for (const name of this.#drafts.keys()) if (!listed.has(name)) this.#drop(name);
+    await this.#each(topics, async (name) => {
+      if (!this.#drafts.has(name)) this.#drafts.set(name, { name, start: recorded(await this.#source.start(name)), segments: [] });
+      this.#parts.progress.tell(`recording subscriptions: ${this.#drafts.size} of ${topics.length} topics`);
+    });
+    return definitions;
+  }
+
+  #endTopics(): Promise<void> {
+    return this.#each(this.#drafts.keys(), async (name) => {
+      const draft = this.#drafts.get(name) as Draft;
+      if (draft.end !== undefined) return;
+      await this.#copy(draft, 'compacted', compactedRange(draft.start));
+      draft.end = await this.#source.end(name);
+    });
+  }
+
+  /** A segment that was split after its end was recorded has stored more since. Without that, its children would follow a gap. */
+  #endGrownTopicsAgain(): Promise<void> {
+    const wholeOf = ({ name }: Draft): string => partitionedTopicOf(parseTopicName(name)).full;
+    const drafts = [...this.#drafts.values()];
+    const grown = new Set(drafts.filter(({ end }) => end === undefined).map(wholeOf));
+    const names = drafts.flatMap((draft) => (draft.end !== undefined && grown.has(wholeOf(draft)) ? draft.name : []));
+    return this.#each(names, async (name) => {
+      (this.#drafts.get(name) as Draft).end = await this.#source.end(name);
+    });
+  }
+
+  #each(names: Iterable<string>, work: (name: string) => Promise<void>): Promise<void> {
+    return forEachOf(names, topicsAtOnceMax, (name) => work(name).catch((error: unknown) => ignoring(404)(error) ?? this.#drop(name)));
+  }
+
+  #drop(name: string): void {
+    this.#drafts.delete(name);
+    this.#parts.progress.warn(`${name} was deleted during the backup and is left out`);
+  }
+
+  async #copyTopic(draft: Required<Draft>, previous: EarlierTopic | undefined): Promise<void> {
+    const { name, start, segments } = draft;
+    const { end, lastStable, properties, sequenceIds, isTerminated } = draft.end;
+    const reused = await this.#reusable(draft, previous);
+    for (const segment of reused) segments.push(segment);
+    const range = { created: start.created, isCompacted: false };
+    await this.#copy(draft, 'log', { ...range, after: reused.at(-1)?.last ?? start.start, upTo: lastStable });
+    await this.#copy(draft, 'tail', { ...range, after: lastStable, upTo: end });
+    await this.#source.release(name);
+    this.#done.push({ name, ...start, properties, sequenceIds, isTerminated, segments });
+  }
+
+  async #reusable({ name, start: { created, start }, end }: Required<Draft>, previous: EarlierTopic | undefined): Promise<Segment[]> {
+    const reused: Segment[] = [];
+    for (const segment of previous?.created === created && comparePositions(previous.start, start) <= 0 ? previous.segments : []) {
+      if (segment.kind !== 'log' || comparePositions(segment.last, start) <= 0) continue;
+      if ((await this.#unlessDamaged(this.#parts.repository.read(segment))) === undefined) break;
+      reused.push(segment);
+    }
+    for (const { after, segment } of this.#leftovers.get(name)?.sort((a, b) => comparePositions(a.after, b.after)) ?? []) {
+      const reached = reused.at(-1)?.last;
+      // Only the first segment may begin with entries that have been trimmed since.
+      const isNext = reached === undefined ? comparePositions(after, start) <= 0 : comparePositions(after, reached) === 0;
+      if (isNext && comparePositions(segment.last, start) > 0) reused.push(segment);
+    }
+    const newest = reused.at(-1);
+    if (newest === undefined || comparePositions(newest.last, end.lastStable) > 0) return [];
+    // A source that was rolled back to a copy of its disks reuses positions for other messages.
+    const after: Position = { ...newest.last, entryId: (newest.last.entryId - 1) as EntryId };
+    for await (const { entries } of this.#source.pages(name, { created, after, upTo: newest.last, isCompacted: false }))
+      if (entries.some(({ payload }) => crc32c(payload) === newest.lastChecksum)) return reused;
+    return [];
+  }
+
+  async #copy({ name, start: { created }, segments, end }: Draft, kind: Segment['kind'], range: EntryRange): Promise<void> {
+    const { repository, progress, segmentBytes = segmentBytesDefault } = this.#parts;
+    const pages = this.#source.pages(name, range, kind === 'tail' ? end?.uncommitted : []);
+    const next = async (): Promise<readonly StoredEntry[] | undefined> => {
+      for (let page = await pages.next(); !page.done; page = await pages.next()) if (page.value.entries.length > 0) return page.value.entries;
+      return undefined;
+    };
+    const counted = (batch: readonly StoredEntry[]): number => {
+      const bytes = batch.reduce((sum, { payload }) => sum + payload.length, 0);
+      this.#copiedBytes += bytes;
+      progress.tell(`copying: ${bytesText(this.#copiedBytes)}, ${this.#done.length} of ${this.#drafts.size} topics done`);
+      return bytes;
+    };
+    let entries = await next();
+    /** Completes the label, which an object stores after its entries. */
+    async function* oneSegment(label: SegmentLabel): AsyncGenerator<readonly StoredEntry[]> {
+      for (let bytes = 0; entries !== undefined && bytes < segmentBytes; entries = await next()) {
+        const last = entries.at(-1) as StoredEntry;
+        Object.assign(label, { last: last.position, lastChecksum: crc32c(last.payload) });
+        bytes += counted(entries);
+        yield entries;
+      }
+    }
+    for (let { after } = range; entries !== undefined; ) {
+      const label = { backup: this.#id, topic: name, kind, clusterId: this.#clusterId, created, after, last: after, lastChecksum: 0 };
+      const written = await repository.write(`data/${this.#id}-${this.#objectsCount++}`, { description: label, batches: oneSegment(label) });
+      segments.push({ ...written, kind, last: label.last, lastChecksum: label.lastChecksum });
+      after = label.last;
+    }
+  }
+}

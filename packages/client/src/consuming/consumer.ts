@@ -1,0 +1,440 @@
+import { badArgument, ClientError } from '../base/errors.js';
+import { checkOptions } from '../base/options.js';
+import { within } from '../base/time-limit.js';
+import type { CallOptions, ConsumerMessage, ConsumerOptions, RunOptions } from '../base/types.js';
+import { queryText } from '../base/url.js';
+import { type MessageOwner, messagesIn, ReceivedMessage } from '../messages/message.js';
+import type { Brokers } from '../sockets/brokers.js';
+import { Commands } from '../sockets/commands.js';
+import { Connection } from '../sockets/connection.js';
+import type { Socket } from '../sockets/socket.js';
+import { Acknowledgements } from './acknowledgements.js';
+import { BusyKeys } from './busy-keys.js';
+import type { Claim } from './inbox.js';
+import { Inbox } from './inbox.js';
+import { Permits } from './permits.js';
+import { type ResetNotice, Resets } from './resets.js';
+
+/** Close codes of the broker. */
+const commandFailed = [4003, 4008];
+const subscriptionDeleted = 4405;
+
+/** A command whose end the broker tells. */
+interface Asked {
+  readonly text: string;
+  readonly hasMessageId?: boolean;
+  resolve(): void;
+  reject(error: ClientError): void;
+}
+
+export interface ConsumerTarget {
+  readonly name: string;
+  readonly subscription: string;
+  readonly topic: string;
+  readonly path: string;
+  /** Query parameters. */
+  readonly parameters: Record<string, string>;
+  readonly options: ConsumerOptions;
+}
+
+/**
+ * Receives the messages of a subscription. Connects and reconnects automatically. Unacknowledged messages are
+ * redelivered to this or another consumer.
+ */
+export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> {
+  readonly subscription: string;
+  readonly #brokers: Brokers;
+  readonly #topic: string;
+  readonly #connection: Connection;
+  readonly #inbox = new Inbox();
+  readonly #acknowledgements: Acknowledgements;
+  readonly #permits: Permits;
+  readonly #commands: Commands;
+  readonly #options: ConsumerOptions;
+  /** Messages that somebody works on: they are not taken twice when they come again meanwhile, and `close` waits for them. */
+  readonly #inWork = new Map<string | ReceivedMessage, ReceivedMessage>();
+  /** Those of them that came again, with the number of that connection. */
+  readonly #arrivedAgain = new WeakMap<ReceivedMessage, number>();
+  /** Messages of non-persistent topics all have the same id. */
+  readonly #hasOwnIds: boolean;
+  #idle: (() => void)[] = [];
+  #seek: Asked | undefined;
+  #unsubscribe: Asked | undefined;
+  readonly #resets: Resets;
+  /** Replaced at each reset and connection, so a message's owner knows which resets followed its arrival. */
+  #owner: MessageOwner;
+  #originsCount = 0;
+  #connectionsCount = 0;
+
+  /** @internal Made by `client.consumer()`. */
+  constructor(brokers: Brokers, given: ConsumerTarget) {
+    const { options } = given;
+    const { retryDelayMs = 1_000, deadLetters } = options;
+    checkOptions('consumer', options);
+    if (deadLetters !== undefined) checkOptions('deadLetters', { ...deadLetters, maxRetries: deadLetters.maxRetries ?? 0 });
+    if (given.topic.startsWith('non-persistent') && (deadLetters ?? options.ackTimeoutMs) !== undefined)
+      throw badArgument('deadLetters and ackTimeoutMs have no effect on a non-persistent topic, which never redelivers');
+    this.subscription = given.subscription;
+    this.#topic = given.topic;
+    this.#resets = new Resets(given.topic === '');
+    this.#hasOwnIds = !/non-persistent/.test(`${given.path} ${Object.values(given.parameters)}`);
+    this.#brokers = brokers;
+    this.#options = options;
+    this.#permits = new Permits(options.prefetchCount ?? 1_000, options.ackTimeoutMs);
+    const isDurable = options.isDurable !== false;
+    const parameters = {
+      ...{ binary: true, pullMode: true, subscriptionType: options.type, consumerName: options.name, ackTimeoutMillis: options.ackTimeoutMs },
+      subscriptionInitialPosition: options.start && (options.start === 'earliest' ? 'Earliest' : 'Latest'),
+      subscriptionMode: isDurable ? 'Durable' : 'NonDurable',
+      resetNotices: true,
+      redeliveryNotices: true,
+      negativeAckRedeliveryDelay: retryDelayMs,
+      negativeAckRedeliveryDelayMax: Math.max(retryDelayMs, options.retryDelayMaxMs ?? 60_000),
+      maxRedeliverCount: deadLetters?.maxRetries,
+      deadLetterTopic: deadLetters?.topic,
+      filter: options.filter,
+      ...given.parameters,
+    };
+    this.#connection = new Connection(brokers, {
+      name: given.name,
+      path: () => given.path + queryText(parameters),
+      receiver: { forgetIds: () => this.#forgetIds() },
+      opened: (socket) => {
+        // Matching topics that are created between two connections must be read from their start.
+        if (isDurable && 'topicsPattern' in given.parameters) parameters.subscriptionInitialPosition = 'Earliest';
+        this.#opened(socket);
+      },
+      message: (data) => (typeof data === 'string' ? this.#answered(data) : this.#arrived(messagesIn(data, this.#owner), data.length)),
+      lost: (error) => this.#lost(error),
+      unreachable: (error) => this.#inbox.failTakers(error),
+      ended: (error) => {
+        this.#unsubscribe?.reject(error);
+        this.#seek?.reject(error);
+        this.#inbox.end(error);
+      },
+    });
+    this.#commands = new Commands(this.#connection);
+    this.#acknowledgements = new Acknowledgements(() => this.#connection.socket);
+    this.#owner = this.#newOwner();
+    brokers.receiving.add(this);
+  }
+
+  /** Resolves once the consumer is connected and its subscription exists. Messages published later are delivered. */
+  async ready(options?: CallOptions): Promise<void> {
+    await this.#connection.ready(options);
+  }
+
+  /** Returns the next message, or undefined on timeout or when the consumer is closed. */
+  async receive(options: CallOptions = {}): Promise<ConsumerMessage<T> | undefined> {
+    const { tracing, timeoutMs } = this.#brokers;
+    const begun = new Date();
+    const message = await this.#take({ timeoutMs, ...options });
+    if (message !== undefined) tracing?.received(message, begun, this.subscription);
+    return message as ConsumerMessage<T> | undefined;
+  }
+
+  /** Yields messages until the consumer is closed. Acknowledge each one, or it is redelivered. */
+  [Symbol.asyncIterator](): AsyncGenerator<ConsumerMessage<T>, void, undefined> {
+    return this.#messages(undefined);
+  }
+
+  async *#messages(keys: BusyKeys | undefined): AsyncGenerator<ConsumerMessage<T>, void, undefined> {
+    for (;;) {
+      const message = await this.#take(undefined, keys?.claim);
+      if (message === undefined) return;
+      this.#inWork.set(this.#keyOf(message), message);
+      try {
+        yield message as ConsumerMessage<T>;
+      } finally {
+        this.#done(message);
+        keys?.release(message);
+      }
+    }
+  }
+
+  /**
+   * Calls the handler for each message. The message is acknowledged if the handler succeeds, and negatively
+   * acknowledged if it fails. Resolves when the consumer is closed. A handler must not await `close`, which waits for
+   * it.
+   */
+  async run(handler: (message: ConsumerMessage<T>) => unknown, options: RunOptions = {}): Promise<void> {
+    if (typeof handler !== 'function') throw badArgument('run takes a function that is called for each message');
+    checkOptions('run', options);
+    const { concurrency = 1, onError = printError } = options;
+    const { tracing } = this.#brokers;
+    // Shared subscriptions promise no order.
+    const keys = concurrency > 1 && this.#options.type !== 'Shared' ? new BusyKeys() : undefined;
+    const work = async () => {
+      for await (const message of this.#messages(keys)) {
+        try {
+          await (tracing === undefined ? handler(message) : tracing.process(message, this.subscription, () => handler(message)));
+          message.ack();
+        } catch (error) {
+          message.nack();
+          onError(error, message);
+        }
+      }
+    };
+    await Promise.all(Array.from({ length: concurrency }, work));
+  }
+
+  /** Stops delivery until `resume`. Prefetched messages stay queued. */
+  pause(): void {
+    this.#inbox.pause();
+  }
+
+  resume(): void {
+    this.#inbox.resume();
+    this.#ask();
+  }
+
+  /** Resets the subscription, for all its consumers, to a message, a time or either end of the topic. */
+  async seek(to: 'earliest' | 'latest' | Date | { id: string }, options: CallOptions = {}): Promise<void> {
+    const { id, topic, getTime } = Object(to) as { id?: string; topic?: string; getTime?: () => number };
+    const place = getTime?.call(to) ?? id ?? (typeof to === 'string' ? to : '');
+    if (place === '' || Number.isNaN(place)) throw badArgument(`seek to 'earliest', 'latest', a valid Date or a message, not to ${to}`);
+    await this.ready(options);
+    if (to instanceof ReceivedMessage && to.owner.isForeign?.()) throw foreignMessage();
+    if (this.#seek !== undefined) throw badArgument('a seek is already in progress: wait for it to finish');
+    const target = typeof place === 'number' ? { publishTime: place } : { messageId: place, topic };
+    const done = new Promise<void>((resolve, reject) => {
+      this.#seek = { text: JSON.stringify({ type: 'seek', ...target }), hasMessageId: id !== undefined, resolve, reject };
+    });
+    // A seek to a message leaves the other partitions where they are.
+    this.#acknowledgements.flush();
+    // On a new connection no message from before can be under way.
+    this.#connection.restart();
+    const text = () => `the seek on ${this.subscription} timed out and may or may not take effect${this.#connection.trouble}`;
+    await within(done, { timeoutMs: this.#brokers.timeoutMs, ...options }, text).finally(() => {
+      this.#seek = undefined;
+    });
+  }
+
+  /** Deletes the subscription and closes the consumer. Fails while other consumers are connected. */
+  async unsubscribe(options: CallOptions = {}): Promise<void> {
+    await this.ready(options);
+    const done = new Promise<void>((resolve, reject) => {
+      this.#unsubscribe = { text: '{"type":"unsubscribe"}', resolve, reject };
+    });
+    this.#connection.socket?.send('{"type":"unsubscribe"}');
+    await within(done, { timeoutMs: this.#brokers.timeoutMs, ...options }, () => `unsubscribe timed out: ${this.subscription} may still exist`);
+    await this.close();
+  }
+
+  /** Stops delivery, waits for messages in progress, flushes acknowledgements and closes the connection. */
+  async close({ timeoutMs = this.#brokers.timeoutMs }: Pick<CallOptions, 'timeoutMs'> = {}): Promise<void> {
+    this.#inbox.end('closed');
+    if (this.#inWork.size > 0) {
+      const idle = new Promise<void>((resolve) => this.#idle.push(resolve));
+      await within(idle, { timeoutMs }, () => 'they come again').catch(() => undefined);
+    }
+    this.#acknowledgements.flush();
+    await this.#connection.close();
+    this.#brokers.receiving.delete(this);
+  }
+
+  async #take(options?: CallOptions, claim?: Claim): Promise<ReceivedMessage | undefined> {
+    const taken = this.#inbox.take(options, claim);
+    this.#ask();
+    const message = await taken;
+    if (message?.isEarly && ['Exclusive', 'Failover'].includes(this.#options.type ?? 'Exclusive')) throw this.#refuseDelayed(message);
+    return message;
+  }
+
+  /** The consumer ends, because holding the message back would stall the later ones, or expose it to `ackUpToHere`. */
+  #refuseDelayed({ id, topic }: ReceivedMessage): ClientError {
+    const error = badArgument(
+      `message ${id} of ${topic} has a delay, which Exclusive and Failover consumers cannot wait for: use the type Shared or Key_Shared`,
+    );
+    this.#inbox.end(error);
+    void this.close();
+    return error;
+  }
+
+  #opened(socket: Socket): void {
+    this.#nextConnection();
+    this.#permits.reset();
+    if (this.#seek === undefined) {
+      this.#acknowledgements.flush();
+      this.#ask();
+      return;
+    }
+    this.#resetAll();
+    socket.send(this.#seek.text);
+  }
+
+  #nextConnection(): void {
+    this.#connectionsCount++;
+    this.#owner = this.#newOwner();
+  }
+
+  #forgetIds(): void {
+    this.#originsCount++;
+    this.#resetAll();
+    if (!this.#seek?.hasMessageId) return;
+    this.#seek.reject(foreignMessage());
+    this.#seek = undefined;
+  }
+
+  #resetAll(): void {
+    const { count } = this.#resets;
+    this.#resets.addAll();
+    this.#dropBefore(count);
+  }
+
+  #reset(notice: ResetNotice): void {
+    const { count } = this.#resets;
+    this.#resets.add(notice);
+    // Other partitions need the queued acknowledgements, but none may be resent after a reconnect.
+    this.#acknowledgements.flush();
+    this.#dropBefore(count);
+    this.#ask();
+  }
+
+  /** The partition has moved, and delivers its unacknowledged messages again. */
+  #dropPrefetched(notice: ResetNotice): void {
+    this.#inbox.discard((message) => this.#resets.isFrom(message, notice));
+    this.#ask();
+  }
+
+  /** Drops the messages and acknowledgements that a reset after `count` has made stale. */
+  #dropBefore(count: number): void {
+    this.#owner = this.#newOwner();
+    this.#acknowledgements.clear();
+    this.#inbox.discard((message) => this.#resets.affects(message, count));
+    for (const [key, message] of [...this.#inWork]) {
+      if (!this.#resets.affects(message, count)) continue;
+      // `close` still waits for it, but its id no longer suppresses the replay.
+      this.#inWork.delete(key);
+      this.#inWork.set(message, message);
+    }
+  }
+
+  #arrived(messages: readonly ReceivedMessage[], frameBytes: number): void {
+    for (const message of messages) {
+      this.#permits.used(frameBytes / messages.length);
+      const inWork = this.#inWork.get(this.#keyOf(message));
+      if (inWork === undefined) this.#inbox.put(message);
+      else this.#arrivedAgain.set(inWork, this.#connectionsCount);
+    }
+    this.#ask();
+  }
+
+  /** A text frame is a response or a notice. */
+  #answered(text: string): void {
+    if (text.startsWith('{"reset"')) return void this.#reset((JSON.parse(text) as { reset: ResetNotice }).reset);
+    if (text.startsWith('{"redelivering"')) return void this.#dropPrefetched((JSON.parse(text) as { redelivering: ResetNotice }).redelivering);
+    if (this.#commands.received(text)) return;
+    this.#seek?.resolve();
+    this.#seek = undefined;
+    this.#ask();
+  }
+
+  #lost(error: ClientError): boolean {
+    // They come again, to this consumer or to another one.
+    this.#inbox.clear();
+    this.#nextConnection();
+    this.#acknowledgements.lost();
+    this.#commands.lost(error);
+    const asked = this.#unsubscribe ?? this.#seek;
+    if (error.status === subscriptionDeleted && this.#unsubscribe !== undefined) {
+      // As this program wanted: loops and `run` end without an error.
+      this.#inbox.end('closed');
+      this.#unsubscribe.resolve();
+      return false;
+    }
+    if (!commandFailed.includes(error.status ?? 0) || asked === undefined) return false;
+    asked.reject(new ClientError('REFUSED', error.message, error.status));
+    this.#unsubscribe = undefined;
+    this.#seek = undefined;
+    return true;
+  }
+
+  #ask(): void {
+    const { socket } = this.#connection;
+    if (socket === undefined || this.#seek !== undefined) return;
+    const count = this.#permits.next({ waitingCount: this.#inbox.count, takersCount: this.#inbox.takersCount });
+    if (count > 0) socket.send(`{"type":"permit","permitMessages":${count}}`);
+  }
+
+  #newOwner(): MessageOwner {
+    const { count } = this.#resets;
+    const [originsCount, connectionsCount] = [this.#originsCount, this.#connectionsCount];
+    const isStale = (message: ReceivedMessage): boolean => this.#resets.affects(message, count);
+    return {
+      topic: this.#topic,
+      schema: this.#options.schema,
+      isForeign: () => originsCount !== this.#originsCount,
+      acknowledge: (message) => {
+        if (isStale(message)) return void this.#done(message);
+        this.#acknowledgements.add(message.id);
+        this.#settled(message);
+      },
+      acknowledgeUpTo: (message) => {
+        const { type = 'Exclusive' } = this.#options;
+        if (type === 'Shared' || type === 'Key_Shared')
+          throw badArgument(`ackUpToHere is not supported on ${type} subscriptions: other consumers may hold earlier messages`);
+        if (isStale(message)) return void this.#done(message);
+        this.#acknowledgements.addUpTo(message, connectionsCount === this.#connectionsCount);
+        this.#settled(message);
+      },
+      reserve: async (message, txnId) => {
+        // The next connection may lead to another origin.
+        while (this.#connection.socket === undefined) await this.ready();
+        if (isStale(message)) throw new ClientError('REFUSED', 'the subscription was reset after the message was received');
+        return await this.#commands.send({ type: 'acknowledge', messageId: message.id, txnId }, this.#brokers.timeoutMs);
+      },
+      giveBack: (message, delayMs) => {
+        if (isStale(message)) return void this.#done(message);
+        // In the order of the calls.
+        this.#acknowledgements.flush();
+        const command = { type: 'negativeAcknowledge', messageId: message.id, delayMs };
+        const isHeld = (this.#arrivedAgain.get(message) ?? connectionsCount) === this.#connectionsCount;
+        if (isHeld && this.#keepsOrderOf(message)) this.#retry(message, command);
+        // Without a connection it comes again anyway.
+        else this.#connection.socket?.send(JSON.stringify(command));
+        this.#settled(message);
+      },
+    };
+  }
+
+  #keepsOrderOf({ key }: ReceivedMessage): boolean {
+    return key !== undefined && this.#options.type !== 'Shared' && this.#hasOwnIds && this.#connection.socket !== undefined;
+  }
+
+  /** The broker counts the failure, and decides on the delay or a dead letter. */
+  #retry(message: ReceivedMessage, command: { type: string }): void {
+    const confirmed = this.#commands.send({ ...command, isKept: true }, this.#brokers.timeoutMs).then(
+      ({ retry }) => retry?.delayMs,
+      (error: ClientError) => {
+        // The broker may or may not hold the message for this consumer. A new connection starts from what is unacknowledged.
+        if (error.code === 'TIMEOUT') this.#connection.socket?.close();
+        return undefined;
+      },
+    );
+    this.#inbox.retry(message.again(this.#owner), confirmed);
+  }
+
+  #keyOf(message: ReceivedMessage): string | ReceivedMessage {
+    return this.#hasOwnIds ? message.id : message;
+  }
+
+  #settled(message: ReceivedMessage): void {
+    this.#permits.settled();
+    this.#done(message);
+  }
+
+  #done(message: ReceivedMessage): void {
+    const key = this.#keyOf(message);
+    this.#inWork.delete(this.#inWork.get(key) === message ? key : message);
+    if (this.#inWork.size === 0) for (const wake of this.#idle.splice(0)) wake();
+  }
+}
+
+function foreignMessage(): ClientError {
+  return new ClientError('REFUSED', 'the message is from another cluster, or from an earlier topic or subscription of this name');
+}
+
+function printError(error: unknown, message: ConsumerMessage): void {
+  console.error(`a handler failed, and message ${message.id} will be redelivered:`, error);
+}

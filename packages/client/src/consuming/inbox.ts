@@ -1,0 +1,133 @@
+import type { ClientError } from '../base/errors.js';
+import { afterLimit } from '../base/time-limit.js';
+import type { CallOptions } from '../base/types.js';
+import type { ReceivedMessage } from '../messages/message.js';
+import { KeyRetries } from './key-retries.js';
+
+/** Decides whether a taker gets a message. When it returns true, the message is handed over in the same turn. */
+export type Claim = (message: ReceivedMessage) => boolean;
+
+const anyMessage: Claim = () => true;
+
+interface Taker {
+  readonly claim: Claim;
+  take(message: ReceivedMessage | undefined): void;
+  fail(error: ClientError): void;
+}
+
+/** Messages that arrived and were not taken yet, and calls that wait for one. */
+export class Inbox {
+  readonly #retries = new KeyRetries((messages) => {
+    this.#messages.splice(this.#head, 0, ...messages);
+    this.#serve();
+  });
+  /** The slots before `#head` are empty. `shift` would move all messages of a large array each time. */
+  #messages: (ReceivedMessage | undefined)[] = [];
+  #head = 0;
+  readonly #takers: Taker[] = [];
+  #isPaused = false;
+  /** Closed: nothing more comes. An error: why. */
+  #end: ClientError | 'closed' | undefined;
+
+  get count(): number {
+    return this.#messages.length - this.#head;
+  }
+
+  get takersCount(): number {
+    return this.#isPaused ? 0 : this.#takers.length;
+  }
+
+  put(message: ReceivedMessage): void {
+    if (this.#end !== undefined) return;
+    const isBlocked = this.#retries.blocks(message);
+    if (isBlocked && this.#retries.replace(message)) return;
+    const taker = this.#isPaused || isBlocked ? undefined : this.#takers.find(({ claim }) => claim(message));
+    if (taker === undefined) this.#messages.push(message);
+    else taker.take(message);
+  }
+
+  /** The message is taken again before any other of its key. See {@link KeyRetries.add}. */
+  retry(message: ReceivedMessage, confirmed: Promise<number | undefined>): void {
+    if (this.#end === undefined) this.#retries.add(message, confirmed);
+  }
+
+  /** The next message; undefined when none came in time, or none will. */
+  take({ timeoutMs, signal }: CallOptions = {}, claim: Claim = anyMessage): Promise<ReceivedMessage | undefined> {
+    if (signal?.aborted) return Promise.reject(signal.reason);
+    const message = this.#isPaused ? undefined : this.#remove(claim);
+    if (message !== undefined) return Promise.resolve(message);
+    if (this.#end !== undefined) return this.#end === 'closed' ? Promise.resolve(undefined) : Promise.reject(this.#end);
+    return new Promise((resolve, reject) => {
+      const end = (settle: () => void) => {
+        clearTimeout(timer);
+        signal?.removeEventListener('abort', abort);
+        const place = this.#takers.indexOf(taker);
+        if (place >= 0) this.#takers.splice(place, 1);
+        settle();
+      };
+      const abort = () => end(() => reject(signal?.reason));
+      const taker: Taker = { claim, take: (taken) => end(() => resolve(taken)), fail: (error) => end(() => reject(error)) };
+      const timer = afterLimit(timeoutMs, () => taker.take(undefined));
+      signal?.addEventListener('abort', abort);
+      this.#takers.push(taker);
+    });
+  }
+
+  pause(): void {
+    this.#isPaused = true;
+  }
+
+  resume(): void {
+    this.#isPaused = false;
+    this.#serve();
+  }
+
+  #serve(): void {
+    if (this.#isPaused) return;
+    for (const taker of [...this.#takers]) {
+      const message = this.#remove(taker.claim);
+      if (message !== undefined) taker.take(message);
+    }
+  }
+
+  #remove(claim: Claim): ReceivedMessage | undefined {
+    const messages = this.#messages;
+    let index = this.#head;
+    const isFree = (message: ReceivedMessage): boolean => !this.#retries.blocks(message) && claim(message);
+    while (index < messages.length && !isFree(messages[index] as ReceivedMessage)) index++;
+    const message = messages[index];
+    if (message === undefined) return undefined;
+    for (; index > this.#head; index--) messages[index] = messages[index - 1];
+    messages[this.#head++] = undefined;
+    if (this.#head >= this.count) {
+      messages.splice(0, this.#head);
+      this.#head = 0;
+    }
+    return message;
+  }
+
+  /** Forgets what was not taken: it comes again. */
+  clear(): void {
+    this.discard(() => true);
+  }
+
+  discard(matches: (message: ReceivedMessage) => boolean): void {
+    this.#messages = this.#messages.filter((message) => message !== undefined && !matches(message));
+    this.#head = 0;
+    this.#retries.discard(matches);
+  }
+
+  /** Calls that wait now fail; later ones wait again. */
+  failTakers(error: ClientError): void {
+    for (const taker of [...this.#takers]) taker.fail(error);
+  }
+
+  end(reason: ClientError | 'closed'): void {
+    this.#end ??= reason;
+    this.clear();
+    for (const taker of [...this.#takers]) {
+      if (reason === 'closed') taker.take(undefined);
+      else taker.fail(reason);
+    }
+  }
+}

@@ -1,0 +1,121 @@
+import { checkOptions } from '../base/options.js';
+import type { CallOptions, Message, ReaderOptions } from '../base/types.js';
+import { fullTopicName, queryText, topicPath } from '../base/url.js';
+import { type MessageOwner, messagesIn, type ReceivedMessage, withoutSubscription } from '../messages/message.js';
+import type { Brokers } from '../sockets/brokers.js';
+import { Connection } from '../sockets/connection.js';
+import { Inbox } from './inbox.js';
+import { partitionIn, ReadingPlace } from './reading-place.js';
+
+/** How long the broker may count a message that the application has taken. */
+const ackDelayMs = 10_000;
+
+/**
+ * Reads a topic from any position, without a subscription. After reconnecting, it resumes after the last message that
+ * the application received.
+ */
+export class Reader<T = unknown> implements AsyncIterable<Message<T>> {
+  readonly topic: string;
+  readonly #brokers: Brokers;
+  readonly #connection: Connection;
+  readonly #inbox = new Inbox();
+  readonly #acksMax: number;
+  #acks: string[] = [];
+  #ackTimer: ReturnType<typeof setTimeout> | undefined;
+  #place: ReadingPlace;
+
+  /** @internal Made by `client.reader()`. */
+  constructor(brokers: Brokers, topic: string, options: ReaderOptions) {
+    const path = topicPath(topic);
+    checkOptions('reader', options);
+    const { startAfter = 'latest', prefetchCount = 100, isCompacted, filter, schema } = options;
+    this.topic = topic;
+    this.#brokers = brokers;
+    // The broker's window is at most 1,000.
+    this.#acksMax = Math.min(prefetchCount, 1000) / 2;
+    this.#place = new ReadingPlace(startAfter);
+    const owner: MessageOwner = { topic: fullTopicName(topic), schema, ...withoutSubscription };
+    brokers.receiving.add(this);
+    const parameters = { binary: true, receiverQueueSize: prefetchCount, readCompacted: isCompacted, filter, gapNotices: true };
+    this.#connection = new Connection(brokers, {
+      name: `reader of ${topic}`,
+      path: () => `/ws/v2/reader/${path}${queryText({ ...parameters, tellStart: !this.#place.isFixed })}`,
+      receiver: {
+        position: () => `${this.#place}`,
+        forgetIds: () => {
+          this.#inbox.clear();
+          this.#place = new ReadingPlace('earliest');
+        },
+      },
+      opened: () => {
+        this.#acks = [];
+      },
+      isReady: () => this.#place.isKnown,
+      message: (data) => {
+        if (typeof data === 'string') {
+          this.#place.began((JSON.parse(data) as { start: string }).start);
+          this.#connection.release();
+        } else for (const message of messagesIn(data, owner)) this.#inbox.put(message);
+      },
+      lost: () => {
+        // They come again: the next connection begins behind the last one that was taken.
+        this.#inbox.clear();
+        return false;
+      },
+      unreachable: (error) => this.#inbox.failTakers(error),
+      ended: (error) => {
+        clearTimeout(this.#ackTimer);
+        this.#inbox.end(error);
+      },
+    });
+  }
+
+  /** Resolves once the reader is connected. A reader that starts at `latest` receives messages published later. */
+  async ready(options?: CallOptions): Promise<void> {
+    await this.#connection.ready(options);
+  }
+
+  /** Returns the next message, or undefined on timeout or when the reader is closed. */
+  async receive(options: CallOptions = {}): Promise<Message<T> | undefined> {
+    const { tracing, timeoutMs } = this.#brokers;
+    const begun = new Date();
+    const message = await this.#take({ timeoutMs, ...options });
+    if (message !== undefined) tracing?.received(message, begun);
+    return message as Message<T> | undefined;
+  }
+
+  async *[Symbol.asyncIterator](): AsyncGenerator<Message<T>, void, undefined> {
+    for (let message = await this.#take(); message !== undefined; message = await this.#take()) yield message as Message<T>;
+  }
+
+  async close(): Promise<void> {
+    this.#inbox.end('closed');
+    clearTimeout(this.#ackTimer);
+    await this.#connection.close();
+    this.#brokers.receiving.delete(this);
+  }
+
+  async #take(options?: CallOptions): Promise<ReceivedMessage | undefined> {
+    // Recorded as the message is handed over: after the `await`, the position may be one in another origin.
+    const message = await this.#inbox.take(options, ({ id }) => {
+      this.#place.passed(id);
+      return true;
+    });
+    if (message === undefined) return undefined;
+    this.#makeRoom(message.id);
+    return message;
+  }
+
+  /** One frame for many messages costs the broker much less. A partition has only a share of the window, so it cannot wait. */
+  #makeRoom(messageId: string): void {
+    if (partitionIn(messageId) >= 0) this.#connection.socket?.send(JSON.stringify({ messageId }));
+    else if (this.#acks.push(messageId) >= this.#acksMax) this.#sendAcks();
+    else this.#ackTimer ??= setTimeout(() => this.#sendAcks(), ackDelayMs);
+  }
+
+  #sendAcks(): void {
+    clearTimeout(this.#ackTimer);
+    this.#ackTimer = undefined;
+    if (this.#acks.length > 0) this.#connection.socket?.send(JSON.stringify({ messageIds: this.#acks.splice(0) }));
+  }
+}

@@ -1,0 +1,167 @@
+import { badArgument, ClientError } from '../base/errors.js';
+import { parseExact } from '../base/exact-json.js';
+import type { ConsumerMessage, Schema } from '../base/types.js';
+
+/** Where a message is from, and goes back to. */
+export interface MessageOwner {
+  /** Of those that do not say it themselves. */
+  readonly topic: string;
+  readonly schema?: Schema<unknown> | undefined;
+  /** Whether its messages are from an origin that the consumer has left. */
+  isForeign?(): boolean;
+  acknowledge(message: ReceivedMessage): void;
+  acknowledgeUpTo(message: ReceivedMessage): void;
+  giveBack(message: ReceivedMessage, delayMs?: number): void;
+  reserve(message: ReceivedMessage, txnId: string): Promise<unknown>;
+}
+
+/** Of messages that are read without a subscription: nobody waits for their acknowledgement. */
+export const withoutSubscription: Omit<MessageOwner, 'topic'> = {
+  acknowledge: () => undefined,
+  acknowledgeUpTo: () => undefined,
+  giveBack: () => undefined,
+  reserve: () => Promise.reject(badArgument("a transaction cannot acknowledge a reader's message: use a consumer")),
+};
+
+/** As it stands in the list of a binary frame. */
+export interface Listed {
+  messageId: string;
+  /** When the consumer has several. */
+  topic?: string;
+  size: number;
+  key?: string;
+  properties?: Record<string, string>;
+  publishTime: string;
+  eventTime?: string;
+  redeliveryCount?: number;
+  schemaVersion?: number;
+  /** Its delivery time has not come. */
+  isEarly?: boolean;
+}
+
+const decoder = new TextDecoder();
+
+/** Brokers write a year after 9999 as Java does, but JavaScript needs six digits. */
+function dateOf(time: string): Date {
+  return new Date(time[0] === '+' && time[6] === '-' ? `+0${time.slice(1)}` : time);
+}
+
+export class ReceivedMessage implements ConsumerMessage {
+  readonly id: string;
+  readonly payload: Uint8Array;
+  readonly #listed: Listed;
+  readonly #owner: MessageOwner;
+  #isSettled = false;
+  #value: { readonly parsed: unknown } | undefined;
+
+  constructor(listed: Listed, payload: Uint8Array, owner: MessageOwner) {
+    this.id = listed.messageId;
+    this.payload = payload;
+    this.#listed = listed;
+    this.#owner = owner;
+  }
+
+  get topic(): string {
+    return this.#listed.topic ?? this.#owner.topic;
+  }
+
+  get text(): string {
+    return decoder.decode(this.payload);
+  }
+
+  json<T = unknown>(): T {
+    return JSON.parse(this.text) as T;
+  }
+
+  get value(): unknown {
+    this.#value ??= { parsed: this.#parsed() };
+    return this.#value.parsed;
+  }
+
+  get schemaVersion(): number | undefined {
+    return this.#listed.schemaVersion;
+  }
+
+  get key(): string | undefined {
+    return this.#listed.key;
+  }
+
+  get properties(): Readonly<Record<string, string>> {
+    return this.#listed.properties ?? {};
+  }
+
+  get publishTime(): Date {
+    return dateOf(this.#listed.publishTime);
+  }
+
+  get eventTime(): Date | undefined {
+    const { eventTime } = this.#listed;
+    return eventTime === undefined ? undefined : dateOf(eventTime);
+  }
+
+  get redeliveryCount(): number {
+    return this.#listed.redeliveryCount ?? 0;
+  }
+
+  ack(): void {
+    this.#settle(() => this.#owner.acknowledge(this));
+  }
+
+  ackUpToHere(): void {
+    this.#settle(() => this.#owner.acknowledgeUpTo(this));
+  }
+
+  nack({ delayMs }: { delayMs?: number } = {}): void {
+    this.#settle(() => this.#owner.giveBack(this, delayMs));
+  }
+
+  /** @internal */
+  get owner(): MessageOwner {
+    return this.#owner;
+  }
+
+  /** @internal */
+  get isEarly(): boolean {
+    return this.#listed.isEarly === true;
+  }
+
+  /** @internal The same message, for its next attempt. */
+  again(owner: MessageOwner): ReceivedMessage {
+    return new ReceivedMessage({ ...this.#listed, redeliveryCount: this.redeliveryCount + 1 }, this.payload, owner);
+  }
+
+  /** @internal Acknowledges the message in a transaction. */
+  reserve(txnId: string): Promise<unknown> {
+    return this.#owner.reserve(this, txnId);
+  }
+
+  #parsed(): unknown {
+    const { schema } = this.#owner;
+    try {
+      const value = schema?.acceptsBigints ? parseExact(this.text) : this.json();
+      return schema === undefined ? value : schema.parse(value);
+    } catch (error) {
+      const what = schema === undefined ? 'not valid JSON' : 'not valid for the schema';
+      throw new ClientError('BAD_VALUE', `message ${this.id} of ${this.topic} is ${what}: ${(error as Error).message}`, undefined, { cause: error });
+    }
+  }
+
+  /** The first word counts. */
+  #settle(task: () => void): void {
+    if (this.#isSettled) return;
+    task();
+    this.#isSettled = true;
+  }
+}
+
+const sizeBytes = 4;
+
+/** The messages of a binary frame: the size of the list, the list as JSON, the payloads one after another. */
+export function messagesIn(frame: Uint8Array, owner: MessageOwner): ReceivedMessage[] {
+  let at = sizeBytes + new DataView(frame.buffer, frame.byteOffset).getUint32(0);
+  const list = JSON.parse(decoder.decode(frame.subarray(sizeBytes, at))) as Listed[];
+  return list.map((listed) => {
+    at += listed.size;
+    return new ReceivedMessage(listed, frame.subarray(at - listed.size, at), owner);
+  });
+}

@@ -1,0 +1,24 @@
+import { AdminClient } from '../admin/admin.js';
+import { ClientError } from '../base/errors.js';
+import { stringifyExact } from '../base/exact-json.js';
+import type { RecordDefinition } from '../base/types.js';
+import type { Brokers } from '../sockets/brokers.js';
+
+const answerMs = 5_000;
+
+/** The number that a definition has among the schemas of a topic; one that is new is added. */
+export async function schemaVersionOf(brokers: Brokers, topic: string, record: RecordDefinition): Promise<number> {
+  const admin = new AdminClient(brokers);
+  const schema = { type: 'JSON', schema: stringifyExact(record), properties: {} };
+  const options = { topic, timeoutMs: answerMs };
+  try {
+    // To add one takes more rights than a producer needs where it is there.
+    const known = await admin.post('schemas/{tenant}/{namespace}/{topic}/version', schema, options);
+    if (known.version >= 0) return known.version;
+    const added = await admin.post('schemas/{tenant}/{namespace}/{topic}/schema', schema, options);
+    return added.version.version;
+  } catch (error) {
+    if (!(error instanceof ClientError) || error.code !== 'REFUSED') throw error;
+    throw new ClientError('REFUSED', `the schema ${record.name} was refused: ${error.message}`, error.status, { cause: error });
+  }
+}
