@@ -56,7 +56,7 @@ export async function install(folder = root) {
 }
 
 const tsc = 'node_modules/typescript/bin/tsc';
-const compileSteps = [['scripts/transpile-tests.mjs'], [tsc, '-b']];
+const compileSteps = [['scripts/transpile-tests.mjs'], [tsc, '-b'], ['scripts/bundle-client.mjs']];
 const bundleSteps = [['scripts/console.mjs'], ['scripts/bundle.mjs']];
 
 async function runSteps(steps) {
@@ -79,5 +79,5 @@ export function build() {
 /** The `daybook` command and its console, without tests or examples. */
 export function buildProduct() {
   output.write('Building ...\n');
-  return runSteps([[tsc, '-b', 'packages/cli'], ...bundleSteps]);
+  return runSteps([[tsc, '-b', 'packages/cli'], ['scripts/bundle-client.mjs'], ...bundleSteps]);
 }
