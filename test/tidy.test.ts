@@ -4,6 +4,7 @@ import { pathToFileURL } from 'node:url';
 import { configKeys, definedErrors } from '@daybook/runtime';
 import t from 'tap';
 import { generatedDocs, reference, root } from './docs/generated-docs.js';
+import { faultsOf, filesPerFolderMax } from './tidy/rooms.js';
 import { circles, importsOf, isForTests, isGitThere, isTest, packageOf, readSource, repositoryFiles } from './tidy/source-files.js';
 
 if (!isGitThere) {
@@ -52,33 +53,18 @@ t.test('packages: each imports only what is below it', async (t) => {
   t.same(wrong, []);
 });
 
-/** The broker's folders, lowest first. A folder imports only from those before it. The files beside them assemble the parts. */
-const brokerFolders = Object.entries({
-  storage: [''],
-  common: ['contract', 'filters', 'config', 'codecs', 'schemas', 'workers', 'payloads', 'sockets'],
-  cluster: ['policies', 'auth', 'audit', 'schemas', 'ownership', 'quotas', 'calls'],
-  features: ['subscriptions', 'compaction', 'transactions', 'dead-letters', 'replication'],
-  topics: [''],
-  admin: ['scalable', 'replication', 'backup', 'bookies', 'diagnosis', 'reconcile', 'scan', 'operations'],
-  'front-ends': ['shared', 'routing', 'binary', 'http', 'websocket'],
-}).flatMap(([layer, parts]) => parts.map((part) => join('packages/broker/src', layer, part, '/')));
-const protocols = brokerFolders.slice(-3);
-
-t.test('broker: every folder has a layer, imports point down, and no protocol imports another', async (t) => {
-  const folderOf = (path: string) => brokerFolders.find((folder) => path.startsWith(folder));
-  const inFolders = packageSources.filter(({ path }) => /^packages\/broker\/src\/.*\//.test(path) && !isForTests(path));
+t.test('rooms: every file has one, and imports point down', async (t) => {
+  const product = packageSources.filter(({ path }) => !isForTests(path));
   t.same(
-    inFolders.map(({ path }) => path).filter((path) => folderOf(path) === undefined),
+    product.flatMap(({ path }) => faultsOf(path, importsByFile.get(path)?.flatMap(({ path: target }) => target ?? []) ?? [])),
     [],
   );
-  const isAllowed = (from?: string, to?: string): boolean =>
-    to !== undefined && (from === to || (brokerFolders.indexOf(to) < brokerFolders.indexOf(from) && !protocols.includes(to)));
-  const wrong = inFolders.flatMap(({ path }) =>
-    (importsByFile.get(path) ?? []).flatMap(({ path: target }) =>
-      target === undefined || isAllowed(folderOf(path), folderOf(target)) ? [] : `${path}: ${target}`,
-    ),
+  const folders = product.map(({ path }) => dirname(path));
+  t.same(
+    [...new Set(folders)].filter((folder) => folders.filter((other) => other === folder).length > filesPerFolderMax),
+    [],
+    `no folder has more than ${filesPerFolderMax} source files`,
   );
-  t.same(wrong, []);
 });
 
 t.test('packages: package.json and tsconfig.json name the same arrows', async (t) => {
@@ -117,13 +103,13 @@ t.test('packages: nobody reaches past the exports of another', async (t) => {
 const edges: readonly (readonly [library: RegExp, allowed: RegExp])[] = [
   [/^ws$/, /^packages\/client\/src\//],
   [/^(fastify|@fastify\/.*)$/, /^packages\/broker\/src\/front-ends\/http\//],
-  [/^@grpc\/grpc-js$/, /^packages\/(ledger\/src\/grpc-bookie|bookie\/src\/server\/grpc-server)\.ts$/],
-  [/^node-zookeeper-client$/, /^packages\/metadata\/src\/zookeeper-[^/]*\.ts$/],
+  [/^@grpc\/grpc-js$/, /^packages\/(ledger\/src\/bookies\/grpc-bookie|bookie\/src\/server\/grpc-server)\.ts$/],
+  [/^node-zookeeper-client$/, /^packages\/metadata\/src\/zookeeper\//],
   [/^protobufjs/, /^packages\/proto\//],
-  [/^prom-client$/, /^packages\/runtime\/src\/metrics\.ts$/],
+  [/^prom-client$/, /^packages\/runtime\/src\/telemetry\/metrics\.ts$/],
   [/^(@exodus\/bytes\/.*|fastest-levenshtein)$/, /^packages\/runtime\//],
-  [/^pino$/, /^packages\/runtime\/src\/log[^/]*\.ts$/],
-  [/^yaml$/, /^packages\/cli\/src\/apply\/yaml-format\.ts$/],
+  [/^pino$/, /^packages\/runtime\/src\/telemetry\/log[^/]*\.ts$/],
+  [/^yaml$/, /^packages\/cli\/src\/tools\/apply\/yaml-format\.ts$/],
   [/^commander$/, /^packages\/cli\//],
   [/^@(aws-sdk|smithy)\//, /\/objects\/s3-store\.ts$/],
   [/^jose$/, /^packages\/broker\/src\/cluster\/auth\//],
