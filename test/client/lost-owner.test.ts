@@ -6,7 +6,7 @@ import { WebSocketServer } from 'ws';
 
 t.test('client: its broker reports that the owner of a topic is lost → it stays there, and leaves only a broker that is stopping', async (t) => {
   for (const [reason, stays] of [
-    ['the broker that serves the topic is unavailable: connect again', true],
+    ['OWNER_UNAVAILABLE: the broker that serves the topic is unavailable: connect again', true],
     ['the broker is shutting down', false],
   ]) {
     const reached: number[] = [];

@@ -93,7 +93,10 @@ class GeoLife {
       };
       const session = { published, publishFailed: () => producer?.close(), ended: () => settle() };
       const producer =
-        found && (await cluster.attempt(() => found.topic.addProducer({ producerName: undefined, initialSequenceId: undefined }, session)));
+        found &&
+        (await cluster.attempt(() =>
+          found.topic.addProducer({ caller: { role: undefined, address: '' }, producerName: undefined, initialSequenceId: undefined }, session),
+        ));
       if (producer === undefined || found?.owner.clock.state !== 'running') continue;
       const stored = new Promise<void>((resolve) => {
         settle = resolve;
@@ -118,7 +121,7 @@ class GeoLife {
       for (; session !== undefined && isAttached() && this.#active === cluster && this.#isPublishing; await this.#clock.sleep(50))
         for (const delivery of session.deliveries.splice(0)) {
           if (!this.#consumedMs.has(textOf(delivery))) this.#consumedMs.set(textOf(delivery), this.#clock.monoMs());
-          session.consumer.acknowledge(delivery.entry.position);
+          session.consumer.acknowledge([delivery.entry.position]);
         }
       session?.consumer.close();
     }

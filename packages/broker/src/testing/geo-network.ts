@@ -97,7 +97,12 @@ export class GeoNetwork {
       for (const isMarker of areMarkers.splice(0, count)) respond(() => listener.confirmed(ledgerId < 0 && !isMarker));
     };
     const areMarkers: boolean[] = [];
-    const options = { producerName: request.producerName, initialSequenceId: undefined, replicatesFrom: source.name };
+    const options = {
+      caller: { role: undefined, address: '' },
+      producerName: request.producerName,
+      initialSequenceId: undefined,
+      replicatesFrom: source.name,
+    };
     producer = found && (await target.attempt(() => found.topic.addProducer(options, { published, publishFailed: end, ended: end })));
     await clock.sleep(producer === undefined ? timeoutMs : 0);
     if (producer === undefined) throw unreachable;

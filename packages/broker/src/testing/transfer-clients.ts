@@ -133,7 +133,7 @@ export class TransferClients {
 async function store(topic: Topic, entry: Buffer): Promise<boolean> {
   let settle = (_isStored: boolean): void => {};
   const producer = await topic.addProducer(
-    { producerName: undefined, initialSequenceId: undefined },
+    { caller: { role: undefined, address: '' }, producerName: undefined, initialSequenceId: undefined },
     { published: () => settle(true), publishFailed: () => settle(false), ended: () => settle(false) },
   );
   return await new Promise<boolean>((resolve) => {

@@ -3,7 +3,6 @@ import { bytesBeforePayload } from '@daybook/proto/internal';
 import type { Clock } from '@daybook/runtime';
 import { checkNewSubscriptionName, isSystemTopic } from '../cluster/policies/names.js';
 import type { TopicLimits } from '../cluster/policies/topic-limits.js';
-import { callerIn } from '../common/contract/call-forms.js';
 import { topicErrors } from '../common/contract/errors.js';
 import { propertiesCountFault } from '../common/contract/message-limits.js';
 import type { MessageFacts, ProducerOptions, SubscribeOptions } from '../common/contract/topic.js';
@@ -137,7 +136,7 @@ export class SubscribeRate {
       this.#untilMs = nowMs + periodMs;
       this.#counts = new Map();
     }
-    const consumer = `${options.consumerName} at ${callerIn(options).address.replace(/:\d+$/, '')}`;
+    const consumer = `${options.consumerName} at ${options.caller.address.replace(/:\d+$/, '')}`;
     const before = this.#counts.get(consumer) ?? 0;
     if (before >= count) throw topicErrors.SUBSCRIBED_TOO_OFTEN(consumer, count, periodMs / 1000);
     this.#counts.set(consumer, before + 1);

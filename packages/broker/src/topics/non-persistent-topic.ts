@@ -8,7 +8,6 @@ import type { Policies } from '../cluster/policies/namespace-policies.js';
 import { effectivePolicies } from '../cluster/policies/policy-table.js';
 import { type TopicLimits, topicLimits } from '../cluster/policies/topic-limits.js';
 import type { TenantAccount } from '../cluster/quotas/tenant-account.js';
-import { callerIn } from '../common/contract/call-forms.js';
 import { topicErrors } from '../common/contract/errors.js';
 import type { Reason, SubscriptionExplanation, TopicExplanation } from '../common/contract/explanation.js';
 import type {
@@ -190,7 +189,7 @@ export class NonPersistentTopic implements Topic, ProducerOwner {
     const known = this.#subscriptions.get(options.subscription);
     admitConsumer(this.name, this, options, known);
     if (known !== undefined) return known.add(options, session);
-    admitUserSubscription(this.name, callerIn(options), options.subscription, () => this.#subscriptions.keys());
+    admitUserSubscription(this.name, options.caller, options.subscription, () => this.#subscriptions.keys());
     const { clock, random } = this.#host;
     const made = new NonPersistentSubscription({
       name: options.subscription,

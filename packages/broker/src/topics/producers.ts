@@ -4,7 +4,6 @@ import { LazyMap, type RecentValues, recentValues } from '@daybook/runtime/inter
 import type { MessageRate } from '../cluster/policies/message-rate.js';
 import { type TopicLimits, topicLimits } from '../cluster/policies/topic-limits.js';
 import type { StorageQuota } from '../cluster/quotas/storage-quota.js';
-import { callerIn, factsIn } from '../common/contract/call-forms.js';
 import type { MigrationTarget } from '../common/contract/cluster-migration.js';
 import { topicErrors } from '../common/contract/errors.js';
 import type { Reason } from '../common/contract/explanation.js';
@@ -16,6 +15,7 @@ import { transactionOf } from '../common/contract/transactions.js';
 import { ownProducerName, userRefusal } from '../common/contract/users.js';
 import type { Work } from '../common/contract/work.js';
 import { chunkedMessageKey } from '../common/payloads/chunks.js';
+import { factsIn } from '../common/payloads/message-facts.js';
 import { AdmissionQueue } from '../features/transactions/admission-queue.js';
 import { admitProducer, checkMessage, lacksEncryption, type ProducedTopic, type ProducerClaims } from './admission.js';
 import { withoutClaimedSender } from './claimed-sender.js';
@@ -94,7 +94,7 @@ export class Producer implements TopicProducer {
     this.session = parts.session;
     this.producerName = parts.producerName;
     this.producerId = parts.producerId;
-    this.caller = callerIn(parts.options);
+    this.caller = parts.options.caller;
     this.#userRate = publishRateOf(parts.producers.clock, this.caller);
     this.connectedSinceMs = parts.connectedSinceMs;
     this.accessMode = parts.options.accessMode ?? 'Shared';
@@ -316,7 +316,7 @@ export class Producers implements ProducedTopic {
   /** Runs `join` within the tenant's `maxConnections`. The broker's own producers and replicators are never refused for it. */
   connect(options: ProducerOptions, session: ProducerSession, join: () => Promise<TopicProducer>): Promise<TopicProducer> {
     const isExclusive = (options.accessMode ?? 'Shared') !== 'Shared';
-    const refusal = (isExclusive ? userRefusal(callerIn(options), 'exclusive access') : undefined) ?? this.migration?.refusal(options);
+    const refusal = (isExclusive ? userRefusal(options.caller, 'exclusive access') : undefined) ?? this.migration?.refusal(options);
     if (this.migration !== undefined && topicErrors.MIGRATED.is(refusal)) session.migrated?.(this.migration.target);
     if (refusal !== undefined) return Promise.reject(refusal);
     const { forwards, replicatesFrom } = options;
@@ -364,7 +364,7 @@ export class Producers implements ProducedTopic {
     admitProducer(this, options);
     const { replicatesFrom } = options;
     const producerName =
-      replicatesFrom === undefined ? this.#freeName(callerIn(options), options.producerName) : (options.producerName ?? replicatesFrom);
+      replicatesFrom === undefined ? this.#freeName(options.caller, options.producerName) : (options.producerName ?? replicatesFrom);
     const connectedSinceMs = this.clock.wallMs();
     const producer = new Producer({
       owner,

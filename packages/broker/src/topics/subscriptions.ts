@@ -9,7 +9,6 @@ import { type TopicLimits, topicLimits } from '../cluster/policies/topic-limits.
 import type { TenantAccount } from '../cluster/quotas/tenant-account.js';
 import { attemptEach } from '../common/contract/attempt-each.js';
 import type { Audit } from '../common/contract/audit.js';
-import { callerIn } from '../common/contract/call-forms.js';
 import type { DeadLetterPublisher } from '../common/contract/dead-letters.js';
 import { topicErrors } from '../common/contract/errors.js';
 import type { FairBudget } from '../common/contract/fair-budget.js';
@@ -286,7 +285,7 @@ export class Subscriptions implements SubscriptionHost {
     const initial = options.isStartUnnamed && options.isDurable && !this.hasDurable ? 'earliest' : options.initial;
     if (this.#tombstones.has(name)) throw topicErrors.RECENTLY_DELETED(`subscription ${name} of ${this.#topic.full}`);
     admitConsumer(this.#topic, this, options, undefined);
-    admitUserSubscription(this.#topic, callerIn(options), name, () => new Set([...this.#byName.keys(), ...(this.#busy?.keys() ?? [])]));
+    admitUserSubscription(this.#topic, options.caller, name, () => new Set([...this.#byName.keys(), ...(this.#busy?.keys() ?? [])]));
     const { mark, properties } = this.#startOf(initial, readsView(options));
     if (options.isDurable) {
       const own = new Map(withRole(properties, caller?.role));

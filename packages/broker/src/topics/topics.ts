@@ -9,7 +9,6 @@ import { MessageRate } from '../cluster/policies/message-rate.js';
 import type { TopicDeletion } from '../common/contract/admin.js';
 import { attemptEach } from '../common/contract/attempt-each.js';
 import type { Topics } from '../common/contract/broker.js';
-import { callerIn } from '../common/contract/call-forms.js';
 import type { TopicRef } from '../common/contract/calls.js';
 import type { DeadLetterPublisher } from '../common/contract/dead-letters.js';
 import { topicErrors } from '../common/contract/errors.js';
@@ -92,7 +91,7 @@ export class ServedTopics implements Topics {
     this.letterbox = new LocalDeadLetterPublisher({
       clock,
       isAuthorizing: parts.isAuthorizing,
-      load: (name, { create }) => this.#load(name, create ? 'for-dead-letters' : 'never', callerIn({})),
+      load: (name, { create }) => this.#load(name, create ? 'for-dead-letters' : 'never', undefined),
     });
     const letterbox = new ClusterDeadLetterPublisher(parts);
     const live = new LiveRecords({ ...parts, pathOf: paths.namespace, read: parts.policies });

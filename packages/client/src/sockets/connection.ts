@@ -285,8 +285,8 @@ export class Connection {
 
 const normalEnd = 1000;
 const gapNotice = '{"gap":true}';
-/** The broker that says this works. Another one may be the lost broker, which would cost a whole timeout. */
-const ownerLost = 'serves the topic is unavailable';
+/** A broker that puts this code in a reason works. Another one may be the lost broker, which would cost a whole timeout. */
+const ownerLost = 'OWNER_UNAVAILABLE';
 /** Pulsar's text for an exclusive producer that another has replaced. */
 const producerReplaced = 'Topic epoch has already moved';
 

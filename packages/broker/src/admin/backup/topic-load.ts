@@ -91,7 +91,12 @@ export async function appendAt(clock: Clock, topic: PersistentTopic, beforeCount
   }
   if (storedCount === entries.length) return;
   const outcomes = await publishAll(topic, {
-    options: { producerName: undefined, forwards: isImport ? 'import' : 'restore', limitsEachMessage: true },
+    options: {
+      caller: { role: undefined, address: '' },
+      producerName: undefined,
+      forwards: isImport ? 'import' : 'restore',
+      limitsEachMessage: true,
+    },
     messages: (producer) => allAccepted(producer, entries.slice(storedCount)),
     encode: (message) => message,
     stopsAtError: true,

@@ -31,7 +31,10 @@ async function setUp(t, config = {}) {
     const topic = await two.owner.broker.topics.load(parseTopicName(`acme/shop/${name}`), { create: true });
     const counts: number[] = [];
     const session = { published: (_first, count) => counts.push(count), publishFailed() {}, ended() {} };
-    const producer = await topic.addProducer({ producerName: undefined, initialSequenceId: undefined }, session);
+    const producer = await topic.addProducer(
+      { caller: { role: undefined, address: '' }, producerName: undefined, initialSequenceId: undefined },
+      session,
+    );
     for (const [payload, more] of entries) {
       const metadata = { ...lists, producerName: 'p', sequenceId: sequenceId++, publishTimeMs: 1.7e12, ...more };
       producer.publish(encodeMessage({ metadata, payload: Buffer.from(payload) }), metadata);

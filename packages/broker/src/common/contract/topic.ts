@@ -26,11 +26,9 @@ export interface Caller {
 }
 
 export interface SessionOrigin {
-  caller?: Caller;
+  caller: Caller;
   /** The client is already connected, and a broker attaches it after an unload or to a new partition. Tenant quotas count it, but do not refuse it. */
   isAdmitted?: boolean | undefined;
-  /** @deprecated Use `caller`. */
-  remoteAddress?: string;
 }
 
 /** What front ends may ask of any topic served by this broker: docs/internals/front-ends.md. Errors: `topicErrors`. */
@@ -474,12 +472,12 @@ export interface TopicConsumer {
    * Any messages of this subscription, whoever holds them; cumulative: and everything before them. What is not outstanding (unknown, foreign, already
    * acknowledged) has no effect. `TOPIC_CUMULATIVE_REFUSED` on Shared and Key_Shared.
    */
-  acknowledge(ids: MessageIds | readonly MessageIds[], options?: { readonly isCumulative?: boolean }): void;
+  acknowledge(ids: readonly MessageIds[], options?: { readonly isCumulative?: boolean }): void;
   /**
    * They come again after `delayMs`, or the consumer's negative-ack delay, never earlier; `all`: whatever it holds. What is not outstanding has no effect. The other
    * messages of a batch stay with their consumer.
    */
-  negativeAcknowledge(ids: MessageIds | readonly MessageIds[] | 'all', delayMs?: number): void;
+  negativeAcknowledge(ids: readonly MessageIds[] | 'all', delayMs?: number): void;
   /**
    * Counts a failure of a message that the client retries itself, to keep its key's order. Undefined if the client must not: the consumer
    * does not hold the message, or it goes to the dead-letter topic now.

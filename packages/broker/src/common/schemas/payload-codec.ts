@@ -1,5 +1,5 @@
 import type { Schema } from '../contract/schemas.js';
-import { textTooLong } from './avro/decoding.js';
+import { TextTooLong } from './avro/decoding.js';
 import { inlineValueOf, isInline } from './inline-pair.js';
 import { decoderOf } from './value-decoder.js';
 import { type MessageEncoder, messageEncoderOf } from './value-encoder.js';
@@ -24,7 +24,7 @@ export async function payloadCodecOf(schema: Schema): Promise<PayloadCodec | und
       if (schema.type === 'JSON') JSON.parse(text);
       return !isInline(schema) || inlineValueOf(payload) !== undefined;
     } catch (error) {
-      return (error as Error).message === textTooLong;
+      return error instanceof TextTooLong;
     }
   };
   return { encode, isEncoded };

@@ -91,7 +91,7 @@ t.test('seek, reset and a new subscription → reach the trimmed part of the vie
   const world = await withTrimmedKeys();
   const session = await world.consumer(compacted);
   const got = await receive(world, session);
-  session.consumer.acknowledge(got[5].id, { isCumulative: true });
+  session.consumer.acknowledge([got[5].id], { isCumulative: true });
   for (const [to, expected] of [
     ['earliest', all],
     [{ position: got[3].id, isInclusive: true }, all.slice(3)],
@@ -114,7 +114,7 @@ t.test('a Failover standby → continues where the active consumer stopped', asy
   const world = await withTrimmedKeys();
   const [active, standby] = [await world.consumer({ ...compacted, type: 'Failover' }), await world.consumer({ ...compacted, type: 'Failover' })];
   t.same(await texts(world, standby), []);
-  active.consumer.acknowledge((await receive(world, active))[2].id, { isCumulative: true });
+  active.consumer.acknowledge([(await receive(world, active))[2].id], { isCumulative: true });
   active.consumer.close();
   t.same(await texts(world, standby), all.slice(3));
 });
@@ -123,7 +123,7 @@ t.test('a compaction during a read → ends nobody, and tombstones reach those w
   const world = await withTrimmedKeys();
   const [connected, offline] = [await reader(world), await world.consumer(compacted)];
   const [seen] = await receive(world, connected, 1);
-  offline.consumer.acknowledge((await receive(world, offline, 1))[0].id);
+  offline.consumer.acknowledge([(await receive(world, offline, 1))[0].id]);
   offline.consumer.close();
   await put(world, ['a=', 'd=2']);
   await compact(world);

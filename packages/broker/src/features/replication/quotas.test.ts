@@ -32,7 +32,7 @@ async function connect(from: readonly GeoCluster[], to = from): Promise<void> {
 async function consume(t: Test, cluster: GeoCluster, topic = 'orders'): Promise<(count: number) => Promise<unknown>> {
   const session = new TestConsumer(() => 0);
   const options = { ...testSubscription, subscription: 's', initial: 'earliest', flow: { kind: 'window', size: 1000 } } as const;
-  session.consumer = await (await cluster.topic(topic)).subscribe(options, session);
+  session.consumer = await (await cluster.topic(topic)).subscribe({ ...options, caller: { role: undefined, address: '' } }, session);
   const timer = setInterval(() => session.consumer.acknowledge(session.deliveries.map(({ entry }) => entry.position)), 50);
   t.teardown(() => clearInterval(timer));
   return (count) => until(() => session.deliveries.length === count, `${count} in ${cluster.name}`, 60_000);

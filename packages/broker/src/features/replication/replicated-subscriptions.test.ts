@@ -20,7 +20,7 @@ async function mesh<const Name extends string>(t: Test, all: readonly Name[]) {
 async function consumerOn(cluster: GeoCluster, count: number): Promise<TestConsumer> {
   const session = new TestConsumer(() => 0);
   const options = { ...testSubscription, subscription: 's', type: 'Shared', flow: { kind: 'window', size: 1000 } } as const;
-  session.consumer = await (await cluster.topic('orders')).subscribe(options, session);
+  session.consumer = await (await cluster.topic('orders')).subscribe({ ...options, caller: { role: undefined, address: '' } }, session);
   await until(() => session.deliveries.length >= count, `${count} messages in ${cluster.name}`);
   return session;
 }

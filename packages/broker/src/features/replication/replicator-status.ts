@@ -6,8 +6,7 @@ import { noReplicationStats, type ReplicationStats } from '../../common/contract
 import { type ManagedLedger, positionText } from '../../storage/managed-ledger-api.js';
 import { isHeld } from '../../storage/visibility.js';
 import { replicationErrors } from './errors.js';
-import { wrongClusterText } from './inbound/authorisation.js';
-import { isQuotaRefusal, remoteErrors, remoteStatusOf, serverErrorOf } from './remote/errors.js';
+import { isQuotaRefusal, isRefusalOf, remoteErrors, remoteStatusOf, serverErrorOf } from './remote/errors.js';
 import type { TopicReplicator } from './topic-replicator.js';
 
 type Condition = Pick<ReplicatorStatus, 'state' | 'cause' | 'sinceMs'>;
@@ -122,7 +121,7 @@ function connectionCause(error: Error, cluster: string): Pick<Reason, 'code' | '
   if (remoteErrors.CLUSTER_INVALID.is(error)) return { code: 'cluster-invalid', wayOut: `correct ${record}` };
   if (replicationErrors.PARTITIONS_DIFFER.is(error))
     return { code: 'partitions-differ', wayOut: `give the topic the same partitions in cluster ${cluster}, or make it scalable in both` };
-  if (refusal === 'NotAllowedError' && error.message.includes(wrongClusterText))
+  if (refusal === 'NotAllowedError' && isRefusalOf('wrongCluster', error))
     return { code: 'cluster-invalid', wayOut: `correct the addresses in ${record}, and register each cluster under its own, distinct clusterName` };
   const setToken = `set a token that cluster ${cluster} accepts: daybook admin clusters update ${cluster} --remote-token file:PATH`;
   if (refusal === 'AuthenticationError' || status === 401) return { code: 'remote-denies', wayOut: setToken };
@@ -134,7 +133,7 @@ function connectionCause(error: Error, cluster: string): Pick<Reason, 'code' | '
       wayOut: `in cluster ${cluster}, create the partitioned topic, or grant the replicator's role produce and make it an admin of the tenant`,
     };
   if (isQuotaRefusal(error)) return { code: 'remote-quota', wayOut: `reduce the backlog or raise the quota in cluster ${cluster}` };
-  if (remoteErrors.REFUSED.is(error) && /(namespace|tenant)\b.* (not found|does not exist)/i.test(error.message))
+  if (remoteErrors.REFUSED.is(error) && isRefusalOf('missingNamespace', error))
     return { code: 'remote-refuses', wayOut: `create the tenant and the namespace in cluster ${cluster}` };
   if (refusal !== undefined || (status !== undefined && status < 500))
     return { code: 'remote-refuses', wayOut: `check the topic and its namespace in cluster ${cluster}` };

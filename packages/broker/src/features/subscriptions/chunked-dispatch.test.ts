@@ -167,7 +167,7 @@ for (const when of ['before the last chunk is stored', 'after it is delivered', 
     const session = await world.consumer({ type: 'Exclusive', flow: { kind: 'credit' } });
     if (when !== 'before anything is read') session.consumer.permit(10);
     await world.settle();
-    session.consumer.acknowledge(positions[3], { isCumulative: true });
+    session.consumer.acknowledge([positions[3]], { isCumulative: true });
     await world.complete(session.consumer.persistAcknowledgements());
     session.consumer.close();
     if (when === 'before the last chunk is stored') await world.publishEntries(last);

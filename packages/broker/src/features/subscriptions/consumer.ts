@@ -1,7 +1,6 @@
 import type { Position, StoredMessage } from '@daybook/proto';
 import type { Random } from '@daybook/runtime';
 import { backoffMs } from '@daybook/runtime/internal';
-import { callerIn, idList } from '../../common/contract/call-forms.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { ResizableWindow } from '../../common/contract/resizable-window.js';
 import type {
@@ -155,7 +154,7 @@ export class Consumer implements TopicConsumer, ResizableWindow {
     this.mayBeUntracked = this.#isInOrder && options.flow.kind === 'credit' && options.ackTimeoutMs === 0 && options.deadLetters === undefined;
     this.joinsChunks = options.joinsChunks === true;
     this.isPrefetching = options.isPrefetching === true;
-    this.caller = callerIn(options);
+    this.caller = options.caller;
     this.connectedSinceMs = parts.connectedSinceMs;
     if (options.flow.kind === 'window') this.traffic.lastFlowMs = parts.connectedSinceMs;
     this.permits = new Permits(options.flow);
@@ -239,15 +238,15 @@ export class Consumer implements TopicConsumer, ResizableWindow {
     if (!this.#isClosed) this.#owner.wake();
   }
 
-  acknowledge(ids: MessageIds | readonly MessageIds[], options?: { readonly isCumulative?: boolean }): void {
+  acknowledge(ids: readonly MessageIds[], options?: { readonly isCumulative?: boolean }): void {
     if (options?.isCumulative && !this.#isInOrder) throw topicErrors.CUMULATIVE_REFUSED();
     if (this.#isClosed) return;
-    if (!options?.isCumulative) this.#owner.acknowledge(this, idList(ids));
-    else for (const id of idList(ids)) this.#owner.acknowledgeUpTo(this, id);
+    if (!options?.isCumulative) this.#owner.acknowledge(this, ids);
+    else for (const id of ids) this.#owner.acknowledgeUpTo(this, id);
   }
 
-  negativeAcknowledge(ids: MessageIds | readonly MessageIds[] | 'all', delayMs?: number): void {
-    if (!this.#isClosed) this.#owner.negativeAcknowledge(this, ids === 'all' ? ids : idList(ids), delayMs);
+  negativeAcknowledge(ids: readonly MessageIds[] | 'all', delayMs?: number): void {
+    if (!this.#isClosed) this.#owner.negativeAcknowledge(this, ids, delayMs);
   }
 
   retry(id: MessageIds, delayMs?: number): NextAttempt | undefined {

@@ -43,7 +43,7 @@ t.test('Key_Shared: random batches while consumers come and go → a key has one
           if (position.entryId < (lastEntryIds.get(key) ?? 0)) throw new Error(`seed ${seed}: ${key} is out of order`);
           lastEntryIds.set(key, position.entryId);
         }
-        consumer.acknowledge(position);
+        consumer.acknowledge([position]);
       }
     };
     for (let step = 0; step < 150; step++) {

@@ -1,6 +1,5 @@
 import { type EntryId, type LedgerId, mixed, murmur3, type Position } from '@daybook/proto';
 import type { Clock, Random } from '@daybook/runtime';
-import { callerIn, idList } from '../../common/contract/call-forms.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { Reason } from '../../common/contract/explanation.js';
 import type {
@@ -175,7 +174,7 @@ export class NonPersistentConsumer implements TopicConsumer {
     this.consumerName = parts.consumerName;
     this.priorityLevel = options.priorityLevel;
     this.keyRanges = options.keyRanges;
-    this.caller = callerIn(options);
+    this.caller = options.caller;
     this.connectedSinceMs = parts.clock.wallMs();
     this.permits = new Permits(options.flow);
   }
@@ -200,15 +199,14 @@ export class NonPersistentConsumer implements TopicConsumer {
     // What came meanwhile is gone.
   }
 
-  acknowledge(given: MessageIds | readonly MessageIds[]): void {
-    const ids = idList(given);
+  acknowledge(ids: readonly MessageIds[]): void {
     const count = this.#release(messagesIn(ids));
     if (count > 0) countAcknowledged(count, this.#clock, [this.traffic, this.#subscription.traffic]);
   }
 
   /** Nothing comes again: it only makes room. */
-  negativeAcknowledge(ids: MessageIds | readonly MessageIds[] | 'all'): void {
-    this.#release(ids === 'all' ? this.heldCount : messagesIn(idList(ids)));
+  negativeAcknowledge(ids: readonly MessageIds[] | 'all'): void {
+    this.#release(ids === 'all' ? this.heldCount : messagesIn(ids));
   }
 
   #release(count: number): number {

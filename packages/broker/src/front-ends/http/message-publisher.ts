@@ -1,6 +1,7 @@
 import { MessageEncoder, type Position, parseJson, parseTopicName, type TopicName } from '@daybook/proto';
 import { withIdempotencyDigest } from '@daybook/proto/internal';
 import { DaybookError } from '@daybook/runtime';
+import { topicErrors } from '../../common/contract/errors.js';
 import { idempotencyDigest, idempotencyKeyFault } from '../../common/contract/idempotency.js';
 import { type EncodedMessage, publishAll } from '../../common/contract/publish-all.js';
 import type { Caller, Topic, TopicProducer } from '../../common/contract/topic.js';
@@ -19,6 +20,8 @@ export interface PublishResult {
 export interface PublishAnswer {
   readonly messagePublishResults: readonly PublishResult[];
   readonly schemaVersion: number;
+  /** The indexes of the messages that a terminated topic or a sealed segment has refused. Clients do not see this field. */
+  readonly terminatedIndexes?: readonly number[];
 }
 
 const timeoutMs = 30_000;
@@ -60,7 +63,8 @@ export class MessagePublisher {
     });
     for (const outcome of outcomes)
       if (outcome instanceof Error) broker.gate.audit.refused({ caller, action: 'POST', target: { topic: topic.name.full } }, outcome);
-    return { messagePublishResults: outcomes.map((outcome) => resultOf(outcome, topic.name, schemaVersion)), schemaVersion };
+    const terminatedIndexes = outcomes.flatMap((outcome, at) => (topicErrors.TERMINATED.is(outcome) ? at : []));
+    return { messagePublishResults: outcomes.map((outcome) => resultOf(outcome, topic.name, schemaVersion)), schemaVersion, terminatedIndexes };
   }
 
   #encode(message: Publishable, producer: TopicProducer, caller: Caller): EncodedMessage | Error {

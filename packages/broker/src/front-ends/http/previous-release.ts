@@ -3,6 +3,7 @@ import type { NamespaceChange, TopicCalls } from '../../common/contract/admin-ca
 import type { BrokerApi } from '../../common/contract/broker.js';
 import { type BodyOf, type CallRequest, resultsOf } from '../../common/contract/calls.js';
 import type { Survey } from '../../common/contract/diagnosis.js';
+import { topicErrors } from '../../common/contract/errors.js';
 import type { ScanRequest } from '../../common/contract/scan.js';
 import type { Handlers } from '../routing/peers/peer-messages.js';
 import type { Peers } from '../routing/peers/peers.js';
@@ -10,6 +11,7 @@ import { Refused } from '../shared/error-mapping.js';
 import { type Forwarder, onceMoreWithoutOwner } from '../shared/forward.js';
 import { jsonAnswer, textAnswer } from './answer.js';
 import type { Call } from './call.js';
+import type { PublishAnswer } from './message-publisher.js';
 import { type JsonSchema, plainText, type Routes, tells, wrapping } from './route.js';
 
 /*
@@ -118,4 +120,10 @@ export function lettersToPreviousRelease(
   if (name !== 'storeLetters') return undefined;
   const { entries, ...letters } = body as BodyOf<TopicCalls[typeof name]>;
   return peers.call(brokerId, name, { topic, ...letters }, { attachments: entries.map((entry) => Buffer.from(entry, 'base64')) });
+}
+
+/** Release 0.5.0 sends no `terminatedIndexes`. */
+export function terminatedByText(segment: TopicName, { messagePublishResults }: PublishAnswer): number[] {
+  const { message } = topicErrors.TERMINATED(segment.full);
+  return messagePublishResults.flatMap(({ errorMsg }, at) => (errorMsg === message ? at : []));
 }

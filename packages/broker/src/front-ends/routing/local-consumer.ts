@@ -1,6 +1,5 @@
 import type { Position, TopicName } from '@daybook/proto';
 import type { BrokerApi } from '../../common/contract/broker.js';
-import { callerIn } from '../../common/contract/call-forms.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { ResizableWindow } from '../../common/contract/resizable-window.js';
 import type {
@@ -56,7 +55,7 @@ export class LocalConsumer implements PartitionConsumer, ConsumerSession {
     this.#broker = broker;
     this.#subscription = options.subscription;
     this.#isDurable = options.isDurable;
-    this.#caller = callerIn(options);
+    this.#caller = options.caller;
     this.#origin = origin;
     this.#initialEnd = this.#readableEnd;
   }

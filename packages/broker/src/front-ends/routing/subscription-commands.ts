@@ -1,7 +1,6 @@
 import { type Position, parseTopicName, partitionedTopicOf, partitionOf, type TopicName } from '@daybook/proto';
 import type { Action } from '../../common/contract/admin-calls.js';
 import type { BrokerApi } from '../../common/contract/broker.js';
-import { callerIn } from '../../common/contract/call-forms.js';
 import { scalableErrors } from '../../common/contract/scalable-topics.js';
 import { ancestorsOf, descendantsOf } from '../../common/contract/segment-layout.js';
 import type { InitialPosition, SeekTarget, SubscribeOptions } from '../../common/contract/topic.js';
@@ -81,7 +80,7 @@ export class SubscriptionCommands {
 
   async #apply(name: TopicName, actionOf: () => Promise<Action>): Promise<void> {
     const { gate, admin } = this.#broker;
-    const [action, caller] = [await actionOf(), callerIn(this.#subscribe)];
+    const [action, caller] = [await actionOf(), this.#subscribe.caller];
     const target = { topic: name.full, subscription: this.#subscribe.subscription };
     await gate.audit.change({ caller, action: action.kind, target }, admin.apply(name, action, { caller }));
   }

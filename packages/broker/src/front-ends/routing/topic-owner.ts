@@ -11,7 +11,7 @@ import type {
   TopicConsumer,
   TopicProducer,
 } from '../../common/contract/topic.js';
-import type { closeCodes } from '../shared/close-codes.js';
+import { type closeCodes, ownerLostReason } from '../shared/close-codes.js';
 
 /**
  * The broker that serves a topic: this one or a peer. Both calls reject as `Topic` does. They
@@ -45,7 +45,7 @@ export function subscriptionDeleted(subscription: string): Ending {
   return { kind: 'subscriptionDeleted', reason: `Subscription ${subscription} was deleted` };
 }
 
-export const ownerLost: Ending = { kind: 'moved', reason: 'the broker that serves the topic is unavailable: connect again' };
+export const ownerLost: Ending = { kind: 'moved', reason: ownerLostReason };
 
 export interface ProducerRequest extends Omit<ProducerOptions, 'giveUp' | 'queued'> {
   /** Counts from the moment at which the topic takes an entry. 0: none. */

@@ -32,6 +32,9 @@ export const closeCodes = {
 
 export type CloseCode = (typeof closeCodes)[keyof typeof closeCodes];
 
+/** A close frame has no other place for this code, which tells a client to stay with its broker. Clients of 0.5.0 look for the text. */
+export const ownerLostReason = 'OWNER_UNAVAILABLE: the broker that serves the topic is unavailable: connect again';
+
 /** Whether a client may close with it: some numbers of RFC 6455 are never sent. */
 export function isClientCloseCode(code: number): boolean {
   return (code >= 1000 && code <= 1014 && code !== 1004 && code !== 1005 && code !== 1006) || (code >= 3000 && code <= 4999);

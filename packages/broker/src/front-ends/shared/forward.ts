@@ -16,7 +16,7 @@ import type { Gate, Identity } from '../../common/contract/gate.js';
 import type { Caller } from '../../common/contract/topic.js';
 import { hangUp, hangUpRefusing } from '../../common/sockets/hang-up.js';
 import { callerOf } from './access.js';
-import { closeCodes, closeFrame } from './close-codes.js';
+import { closeCodes, closeFrame, ownerLostReason } from './close-codes.js';
 import { Refused } from './error-mapping.js';
 import { FrameBoundary } from './frame-boundary.js';
 
@@ -59,7 +59,7 @@ const answerMs = 60_000;
 /** The broker that served the topic was dead before it got anything: nothing has been done, and another one serves the topic by now. */
 export class OwnerDead extends Refused {
   constructor(brokerId: string) {
-    super(503, `broker ${brokerId}, which served the topic, is unavailable: try again`);
+    super(503, `OWNER_UNAVAILABLE: broker ${brokerId}, which served the topic, is unavailable: try again`);
   }
 }
 
@@ -287,7 +287,7 @@ export class Forwarder {
   }
 }
 
-const ownerLostFrame = closeFrame(closeCodes.serviceRestart, 'the broker that serves the topic is unavailable: connect again');
+const ownerLostFrame = closeFrame(closeCodes.serviceRestart, ownerLostReason);
 
 function addressOf(brokerId: string): { host: string; port: number } {
   const colon = brokerId.lastIndexOf(':');

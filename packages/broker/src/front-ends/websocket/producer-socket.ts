@@ -1,10 +1,10 @@
 import { type EntryId, encodeSharedBatch, encodeSharedPlainBatch, inTransaction, type LedgerId, plainBatchBytesMax } from '@daybook/proto';
 import { needingDeduplication, withIdempotencyDigest } from '@daybook/proto/internal';
-import { factsIn } from '../../common/contract/call-forms.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import { idempotencyDigest, idempotencyKeyFault, routingKeyOf } from '../../common/contract/idempotency.js';
 import type { Resends } from '../../common/contract/resends.js';
 import { transactionIdFault, transactionIdParts } from '../../common/contract/transactions.js';
+import { factsIn } from '../../common/payloads/message-facts.js';
 import { PartitionRouter } from '../routing/partition-router.js';
 import { type Partition, type ProducerClient, RoutedProducer } from '../routing/routed-producer.js';
 import type { Opening } from '../routing/routes.js';

@@ -149,7 +149,10 @@ t.test('a restored compacted subscription misses no key of a batch, and no tombs
     };
     const options = { subscription: 's', type: 'Exclusive', isDurable: true, initial: 'earliest', isCompacted: true, ackTimeoutMs: 0 };
     const session = { deliver, isWritable: true, ended: () => {} };
-    const consumer = await (await site.load('table')).subscribe({ ...options, flow: { kind: 'window', size: 100 } }, session);
+    const consumer = await (await site.load('table')).subscribe(
+      { ...options, caller: { role: undefined, address: '' }, flow: { kind: 'window', size: 100 } },
+      session,
+    );
     await until(async () => seen.at(-1)?.text.startsWith(lastKey));
     return { seen, consumer };
   };

@@ -2,7 +2,11 @@ import { type AvroType, type AvroTypeOf, typeName } from './definition.js';
 
 const depthMax = 200;
 
-export const textTooLong = 'the decoded text is too long';
+export class TextTooLong extends RangeError {
+  constructor() {
+    super('the decoded text is too long');
+  }
+}
 
 /** How many characters may still be produced. A few bytes can stand for a huge value, such as an array of nulls. */
 export interface TextBudget {
@@ -111,7 +115,7 @@ class Decoder {
 
   #write(text: string): void {
     this.#budget.left -= text.length;
-    if (this.#budget.left < 0) throw new RangeError(textTooLong);
+    if (this.#budget.left < 0) throw new TextTooLong();
     this.#text += text;
   }
 }

@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer';
 import type { ProtobufField, ProtobufType } from '@daybook/proto/internal';
-import { shortestFloat, type TextBudget, textTooLong } from '../avro/decoding.js';
+import { shortestFloat, type TextBudget, TextTooLong } from '../avro/decoding.js';
 import { unknownMessage } from './definition.js';
 
 const depthMax = 100;
@@ -112,7 +112,7 @@ function unknownJson({ wireType, number, bytes }: Value, budget: TextBudget, dep
 
 function spend(budget: TextBudget, length: number): void {
   budget.left -= length;
-  if (budget.left < 0) throw new RangeError(textTooLong);
+  if (budget.left < 0) throw new TextTooLong();
 }
 
 function spent(budget: TextBudget, text: string): string {

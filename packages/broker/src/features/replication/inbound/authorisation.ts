@@ -9,7 +9,7 @@ import { claimedSource } from './source-position.js';
 type Authority = Pick<BrokerApi, 'clusterName' | 'directory' | 'gate'>;
 
 /** Starts the refusal of a replicator that has reached another cluster than it means. The sender recognises it. */
-export const wrongClusterText = 'Wrong cluster';
+const wrongClusterText = 'Wrong cluster';
 
 /** Undefined if a client may act as the replicator of a cluster: that is registered, and the client is a superuser or has one of its `replicatorRoles`. */
 export async function whyNotReplicator(broker: Authority, identity: Identity, cluster: string): Promise<string | undefined> {

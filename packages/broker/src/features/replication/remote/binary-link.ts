@@ -10,7 +10,7 @@ import { replicationErrors } from '../errors.js';
 import type { OutboundEntry, RemoteLink, RemoteListener, RemoteProducer, RemoteProducerRequest } from '../remote-link.js';
 import type { RemoteTopics } from '../remote-topics.js';
 import { clusterAccess } from './cluster-access.js';
-import { remoteErrors, serverErrorOf } from './errors.js';
+import { isRefusalOf, remoteErrors, serverErrorOf } from './errors.js';
 import { PulsarClient } from './pulsar-client.js';
 import type { ConnectionListener, PulsarConnection } from './pulsar-connection.js';
 import { SegmentProducers } from './segment-producers.js';
@@ -145,7 +145,7 @@ async function checkPartitions(connection: PulsarConnection, topic: TopicName): 
     .request('PARTITIONED_METADATA', { topic: full, metadataAutoCreationEnabled: false })
     .catch((error: Error) => {
       if (serverErrorOf(error) === 'TopicNotFound') return { partitions: 0 };
-      throw error.message.includes('on the scalable topic') ? replicationErrors.PARTITIONS_DIFFER(full, 'is scalable') : error;
+      throw isRefusalOf('scalableTopic', error) ? replicationErrors.PARTITIONS_DIFFER(full, 'is scalable') : error;
     });
   if (topic.partition === undefined ? partitions === 0 : partitions > topic.partition) return;
   throw replicationErrors.PARTITIONS_DIFFER(full, partitions === 0 ? 'is missing or not partitioned' : `has ${partitions} partitions`);

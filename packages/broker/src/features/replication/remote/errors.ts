@@ -26,3 +26,16 @@ export function isQuotaRefusal(error: unknown): boolean {
 export function remoteStatusOf(error: unknown): number | undefined {
   return remoteErrors.REFUSED.is(error) && typeof error.cause === 'number' ? error.cause : undefined;
 }
+
+/** The refusals for which Pulsar's protocol has no code of their own. No other decision reads the text of an error. */
+const refusalTexts = {
+  terminated: /terminated/i,
+  scalableTopic: /on the scalable topic/,
+  missingNamespace: /(namespace|tenant)\b.* (not found|does not exist)/i,
+  // A remote Daybook says this: inbound/authorisation.ts.
+  wrongCluster: /Wrong cluster/,
+} as const;
+
+export function isRefusalOf(kind: keyof typeof refusalTexts, error: Error): boolean {
+  return refusalTexts[kind].test(error.message);
+}

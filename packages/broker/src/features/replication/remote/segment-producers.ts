@@ -5,6 +5,7 @@ import type { HashRange } from '../../../common/contract/scalable-topics.js';
 import type { Schema } from '../../../common/contract/schemas.js';
 import { positionText } from '../../../storage/managed-ledger-api.js';
 import type { OutboundEntry, RemoteListener, RemoteProducer } from '../remote-link.js';
+import { isRefusalOf } from './errors.js';
 
 interface Send {
   readonly position: Position | undefined;
@@ -47,7 +48,7 @@ export class SegmentProducers implements RemoteProducer {
         this.#failure ??= error;
         // A sealed segment refuses an entry that its children will take.
         for (let send = unconfirmed.shift(), isOldest = true; send !== undefined; send = unconfirmed.shift(), isOldest = false)
-          send.state = isOldest && isRefused && this.#failure === error && !/terminated/i.test(error.message) ? 'refused' : 'failed';
+          send.state = isOldest && isRefused && this.#failure === error && !isRefusalOf('terminated', error) ? 'refused' : 'failed';
         this.#report();
       },
     });

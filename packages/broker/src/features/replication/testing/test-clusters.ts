@@ -73,7 +73,7 @@ export class GeoCluster {
   /** One entry for each message. */
   async publish(local: string, ...messages: TestMessage[]): Promise<void> {
     const outcomes = await publishAll(await this.topic(local), {
-      options: { producerName: undefined },
+      options: { caller: { role: undefined, address: '' }, producerName: undefined },
       messages: () => messages,
       encode: (message) => {
         const { payload, ...given } = typeof message === 'string' ? { payload: message } : message;

@@ -6,6 +6,7 @@ import type { Caller } from '../../../common/contract/topic.js';
 import { SegmentRouter } from '../../routing/segment-router.js';
 import { type GivenMessage, type GivenMessages, routingKeyOfGiven } from '../given-messages.js';
 import type { PublishAnswer, PublishResult } from '../message-publisher.js';
+import { terminatedByText } from '../previous-release.js';
 import { patienceMs, type RouteContext } from './route-context.js';
 
 interface Parts extends Pick<RouteContext, 'broker' | 'clock'> {
@@ -60,10 +61,11 @@ export async function publishToSegments(
       const answer = await publishPart(segment, { ...body, messages: part.map(({ message }) => message) }).catch((error: unknown) =>
         topicErrors.TERMINATED.is(error) ? undefined : Promise.reject(error),
       );
-      schemaVersion = answer?.schemaVersion ?? schemaVersion;
-      const sealed = topicErrors.TERMINATED(segment.full).message;
-      for (const [at, result] of answer?.messagePublishResults.entries() ?? [])
-        if (result.errorMsg !== sealed) results[(part[at] as (typeof part)[number]).place] = result;
+      if (answer === undefined) return;
+      schemaVersion = answer.schemaVersion;
+      const sealed = new Set(answer.terminatedIndexes ?? terminatedByText(segment, answer));
+      for (const [at, result] of answer.messagePublishResults.entries())
+        if (!sealed.has(at)) results[(part[at] as (typeof part)[number]).place] = result;
     });
     await Promise.all(publishing);
     waiting = waiting.filter(({ place }) => results[place] === undefined);

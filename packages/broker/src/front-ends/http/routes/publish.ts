@@ -111,7 +111,8 @@ class Publisher {
   }
 
   async publishAt(call: Call, name: TopicName, body: GivenMessages): Promise<Answer> {
-    return jsonAnswer(await this.#publishPart(call, name, body));
+    const { messagePublishResults, schemaVersion } = await this.#publishPart(call, name, body);
+    return jsonAnswer({ messagePublishResults, schemaVersion });
   }
 
   /** Messages with a key or sequence id go where other producers send them, the others to each partition in turn. */

@@ -111,7 +111,10 @@ export async function site(
     async publish(topic: string, entries: readonly Buffer[]): Promise<void> {
       let storedCount = 0;
       const session = { published: (_: unknown, count: number) => (storedCount += count), publishFailed: () => {}, ended: () => {} };
-      const producer = await (await load(topic)).addProducer({ producerName: undefined, initialSequenceId: undefined }, session);
+      const producer = await (await load(topic)).addProducer(
+        { caller: { role: undefined, address: '' }, producerName: undefined, initialSequenceId: undefined },
+        session,
+      );
       for (const one of entries) producer.publish(one);
       await until(async () => storedCount === entries.length);
       producer.close();
