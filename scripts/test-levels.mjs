@@ -31,8 +31,16 @@ const slow = [
   cli('(bookie|broker)-process', 'backup/backup', 'cluster-secret', 'damaged-copies', 'encrypted-cluster', 'interrupted-start', 'main', 'package'),
   cli('tokens', 'admin/(admin|real-broker)', 'run-cluster', 'ledger-commands', 'migrate/(hand-over|migrate)', 'shell-(live|repair)'),
   cli('apply/apply', 'autorecovery', 'restore-ids', 'consume', 'doctor', 'full-disk', 'login/commands', 'run-simulator'),
-  broker('http/console.*', 'generated-calls', 'routes/problems', 'policy-limits', 'binary-front-end', 'scalable-sessions', 'session-socket'),
-  broker('interrupted-steps', 'lease', 'paused-broker', 'topics/admission', 'cursor-state-format', 'topic-replication'),
+  broker(
+    'http/console.*',
+    'generated-calls',
+    'routes/diagnosis/problems',
+    'policy-limits',
+    'binary-front-end',
+    'scalable-sessions',
+    'session-socket',
+  ),
+  broker('interrupted-steps', 'lease', 'paused-broker', 'topics/base/admission', 'cursor-state-format', 'topic-replication'),
   testsOf('metadata')('zookeeper-(ensemble|store)'),
 ];
 
@@ -41,7 +49,7 @@ const integration = [
   /^(examples|packages\/cli)\//,
   /^test\/dist\/(?!scenarios\/)/,
   /^packages\/bookie\/dist\/(bookie-(real-disk|directories-crash)|shell\/damaged-logs)\./,
-  broker('connection-(limits|memory)', 'error-mapping', 'tls-listener', 'start-front-end', 'binary/relay', 'routes/tenant-quotas', 'who-may'),
+  broker('connection-(limits|memory)', 'error-mapping', 'tls-listener', 'start-front-end', 'binary/relay', 'routes/tenants/tenant-quotas', 'who-may'),
   broker('audit/protocols', 'replication-findings', 'compacted-subscriptions', 'remote-partitions', 'topic-changes', 'deletion-races'),
   broker('payload-queue', 'ack-set', 'folder-store', 'operations/(operations|incarnations)'),
   broker('replication/(policies/.*|letter-filter|quotas|remote/cluster-access|remote-(schemas|topics)|replicated-(messages|subscriptions))'),

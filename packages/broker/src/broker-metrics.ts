@@ -5,10 +5,10 @@ import type { TenantQuotas } from './cluster/quotas/tenant-quotas.js';
 import type { BrokerConfig } from './common/config/config.js';
 import type { BrokerApi } from './common/contract/broker.js';
 import type { Tier } from './storage/offload/tier.js';
-import { addLabelledMetrics } from './topics/labelled-metrics.js';
-import { addOffloadMetrics } from './topics/offload-metrics.js';
-import { addTopicMetrics } from './topics/topic-metrics.js';
-import type { ServedTopics } from './topics/topics.js';
+import { addLabelledMetrics } from './topics/metrics/labelled-metrics.js';
+import { addOffloadMetrics } from './topics/metrics/offload-metrics.js';
+import { addTopicMetrics } from './topics/metrics/topic-metrics.js';
+import type { ServedTopics } from './topics/registry/topics.js';
 
 export function addBrokerMetrics(
   metrics: Metrics,

@@ -61,7 +61,7 @@ import type {
   ToBrokers,
 } from './common/contract/broker.js';
 import type { Cluster } from './common/contract/calls.js';
-import { MessageMemory } from './common/contract/message-memory.js';
+import { MessageMemory } from './common/memory/message-memory.js';
 import { connectCluster } from './connect-cluster.js';
 import { ClusterTransactions } from './features/transactions/cluster-transactions.js';
 import { encryptedToBrokers } from './front-ends/shared/broker-connections.js';
@@ -75,14 +75,14 @@ import { createManagedLedgers } from './storage/managed-ledgers.js';
 import type { ObjectStore } from './storage/offload/objects/object-store.js';
 import type { ScannedObject, ScanRequest } from './storage/offload/offload-api.js';
 import type { Tier } from './storage/offload/tier.js';
-import { HealthCheck } from './topics/health-check.js';
-import { IdleTopics } from './topics/idle-topics.js';
-import { InactiveTopics } from './topics/inactive-topics.js';
-import { readOwnPolicies } from './topics/own-policies.js';
-import { StoredPartitions } from './topics/partitioned-topics.js';
-import { producerNames } from './topics/producer-names.js';
-import { Tombstones } from './topics/tombstones.js';
-import { type ServedTopic, ServedTopics } from './topics/topics.js';
+import { InactiveTopics } from './topics/base/inactive-topics.js';
+import { readOwnPolicies } from './topics/base/own-policies.js';
+import { Tombstones } from './topics/base/tombstones.js';
+import { StoredPartitions } from './topics/partitions/partitioned-topics.js';
+import { producerNames } from './topics/publish/producer-names.js';
+import { HealthCheck } from './topics/registry/health-check.js';
+import { IdleTopics } from './topics/registry/idle-topics.js';
+import { type ServedTopic, ServedTopics } from './topics/registry/topics.js';
 
 export interface BrokerParts extends Pick<ReplicationParts, 'remoteLink'> {
   config: BrokerConfig;

@@ -3,11 +3,11 @@ import type { Clock, Logger } from '@daybook/runtime';
 import type { ClusterAdmin } from './admin/operations/cluster-admin.js';
 import { balanceTickMs, type LoadBalance } from './cluster/ownership/load-balance.js';
 import type { StoredDirectory } from './cluster/policies/directory.js';
-import { attemptEach } from './common/contract/attempt-each.js';
+import { attemptEach } from './common/rules/attempt-each.js';
 import type { ManagedLedgers } from './storage/managed-ledger-api.js';
-import { HealthCheckCleanup } from './topics/health-check-cleanup.js';
-import type { IdleTopics } from './topics/idle-topics.js';
-import type { ServedTopics } from './topics/topics.js';
+import { HealthCheckCleanup } from './topics/registry/health-check-cleanup.js';
+import type { IdleTopics } from './topics/registry/idle-topics.js';
+import type { ServedTopics } from './topics/registry/topics.js';
 
 const roundMs = 60_000;
 /** A broker may also give a topic away while none of them comes or goes. */

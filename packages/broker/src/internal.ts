@@ -19,7 +19,6 @@ export type { CompletedBackup, RestorePlan, RestoreRequest } from './common/cont
 export type { Problem, ProblemReport } from './common/contract/diagnosis.js';
 export { quotaNames } from './common/contract/quotas.js';
 export type { Schema, SchemaStrategy, StoredSchema } from './common/contract/schemas.js';
-export { activeSegmentsMax } from './common/contract/segment-layout.js';
 export { partitionsMax } from './common/contract/topic-groups.js';
 export { qualifiedUuid } from './common/payloads/chunks.js';
 export {
@@ -35,6 +34,7 @@ export {
   versionBytes,
   versionNumber,
 } from './common/payloads/message-line-format.js';
+export { activeSegmentsMax } from './common/rules/segment-layout.js';
 export { checkSchema, identityDigest, objectionTo } from './common/schemas/compatibility.js';
 export { isInline } from './common/schemas/inline-pair.js';
 export { type PayloadCodec, payloadCodecOf } from './common/schemas/payload-codec.js';
@@ -43,7 +43,7 @@ export type { ClusterAccess } from './features/replication/remote/cluster-access
 export { remoteErrors } from './features/replication/remote/errors.js';
 export { PulsarClient } from './features/replication/remote/pulsar-client.js';
 export type { ConnectionListener, PulsarConnection } from './features/replication/remote/pulsar-connection.js';
-export { encodeCompactedEntry } from './features/subscriptions/compacted-entry.js';
+export { encodeCompactedEntry } from './features/subscriptions/reading/compacted-entry.js';
 export { replicatedMark } from './features/subscriptions/replication-role.js';
 export { stampOfTime } from './storage/entry-stamp.js';
 export { compactionCursor, deduplicationCursor, isBrokersCursor } from './storage/managed-ledger-api.js';

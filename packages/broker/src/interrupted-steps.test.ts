@@ -4,7 +4,7 @@ import t from 'tap';
 import { ClusterWorld, type TestBroker, topicName } from './cluster/ownership/testing/cluster-world.js';
 import type { SubscribeOptions } from './common/contract/topic.js';
 import { names, testCaller } from './features/subscriptions/testing/topic-world.js';
-import type { PersistentTopic } from './topics/persistent-topic.js';
+import type { PersistentTopic } from './topics/topic/persistent-topic.js';
 
 const namespaceName = 'acme/orders';
 const topic = topicName('acme/orders/new');

@@ -2,8 +2,8 @@ import { defineErrors } from '@daybook/runtime';
 import type { RateLimit } from './cluster/policies/message-rate.js';
 import { rateLimit } from './cluster/policies/rates.js';
 import type { BrokerConfig } from './common/config/config.js';
-import type { MemoryLimits } from './common/contract/message-memory.js';
-import type { DispatchLimits } from './features/subscriptions/subscription-parts.js';
+import type { MemoryLimits } from './common/memory/message-memory.js';
+import type { DispatchLimits } from './features/subscriptions/reading/subscription-parts.js';
 import { webSocketLimits } from './front-ends/websocket/limits.js';
 import type { ManagedLedgerOptions } from './storage/managed-ledger-api.js';
 

@@ -6,8 +6,8 @@ import type { StoredDirectory } from './cluster/policies/directory.js';
 import { StoredRecords } from './cluster/policies/named-records.js';
 import type { BrokerConfig } from './common/config/config.js';
 import type { BrokerApi } from './common/contract/broker.js';
-import { bundleLoads } from './topics/topic-metrics.js';
-import type { ServedTopics } from './topics/topics.js';
+import { bundleLoads } from './topics/metrics/topic-metrics.js';
+import type { ServedTopics } from './topics/registry/topics.js';
 
 /** Connects the load balancer to a broker's records and topics. */
 export function newLoadBalance(

@@ -9,7 +9,7 @@ import { relayPath } from './front-ends/binary/relay.js';
 import { MessagePublisher } from './front-ends/http/message-publisher.js';
 import { lettersToPreviousRelease, previousReleaseHandlers } from './front-ends/http/previous-release.js';
 import { addRoutes } from './front-ends/http/routes/add-routes.js';
-import { clientCalls } from './front-ends/http/routes/connections.js';
+import { clientCalls } from './front-ends/http/routes/cluster/connections.js';
 import { createHttpServer } from './front-ends/http/server.js';
 import { peerPath } from './front-ends/routing/peers/peer-messages.js';
 import { PeerServer } from './front-ends/routing/peers/peer-server.js';

@@ -4,7 +4,7 @@ import type { SimRandom } from '@daybook/runtime/sim';
 import type { Broker } from '../broker.js';
 import type { ClusterWorld } from '../cluster/ownership/testing/cluster-world.js';
 import { partitionRefs } from '../common/contract/topic-groups.js';
-import type { PersistentTopic } from '../topics/persistent-topic.js';
+import type { PersistentTopic } from '../topics/topic/persistent-topic.js';
 import { pick } from './life-clients.js';
 
 export const administeredName: TopicName = parseTopicName('shop/eu/orders');

@@ -4,7 +4,7 @@ import { ClusterWorld, type TestBroker } from '../cluster/ownership/testing/clus
 import { topicErrors } from '../common/contract/errors.js';
 import type { TopicProducer } from '../common/contract/topic.js';
 import type { RemoteLink, RemoteListener, RemoteProducer, RemoteProducerRequest } from '../features/replication/remote-link.js';
-import type { PersistentTopic } from '../topics/persistent-topic.js';
+import type { PersistentTopic } from '../topics/topic/persistent-topic.js';
 import { pick } from './life-clients.js';
 import { Pipe } from './pipe.js';
 

@@ -3,7 +3,7 @@ import type { EventQueue, SimRandom } from '@daybook/runtime/sim';
 import type { Broker } from '../broker.js';
 import { ClusterWorld, type TestBroker } from '../cluster/ownership/testing/cluster-world.js';
 import type { LayoutChange } from '../common/contract/scalable-topics.js';
-import { activeSegments } from '../common/contract/segment-layout.js';
+import { activeSegments } from '../common/rules/segment-layout.js';
 import type { BrokerLifeOptions } from './broker-life.js';
 import { pick } from './life-clients.js';
 import { ScalableClients, scalableTopic } from './scalable-clients.js';

@@ -3,12 +3,12 @@ import { backupErrors, type EntryPage, type EntryRange } from '../../common/cont
 import { topicErrors } from '../../common/contract/errors.js';
 import type { Work } from '../../common/contract/work.js';
 import { inWorker } from '../../common/workers/in-worker.js';
-import type { CompactedEntry } from '../../features/subscriptions/compacted-entry.js';
-import { storedAtMs } from '../../features/subscriptions/entry-times.js';
+import type { CompactedEntry } from '../../features/subscriptions/reading/compacted-entry.js';
+import { storedAtMs } from '../../features/subscriptions/reading/entry-times.js';
 import { stampOfTime } from '../../storage/entry-stamp.js';
 import type { StoredEntry } from '../../storage/managed-ledger-api.js';
 import { isAborted } from '../../storage/visibility.js';
-import type { PersistentTopic } from '../../topics/persistent-topic.js';
+import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
 import { createdOf } from './topic-snapshot.js';
 
 const pageLimits = { entriesMax: 10_000, bytesMax: 2 * 1024 * 1024 };

@@ -4,7 +4,7 @@ import { withoutSecrets } from '../../cluster/policies/offload.js';
 import { policyTable } from '../../cluster/policies/policy-table.js';
 import { globalKey } from '../../cluster/policies/topic-policies.js';
 import type { TextPairs } from '../../common/contract/backups.js';
-import { policiesKey } from '../../topics/log-properties.js';
+import { policiesKey } from '../../topics/base/log-properties.js';
 
 const listFields = ['allowedClusters', 'allowed_clusters', 'replication_clusters'];
 

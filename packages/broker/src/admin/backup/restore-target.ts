@@ -11,7 +11,7 @@ import { changeRecord, createRecord, readRecord } from '../../cluster/policies/r
 import { backupErrors, type RestorePlan, type RestoreRequest } from '../../common/contract/backups.js';
 import type { BrokerApi } from '../../common/contract/broker.js';
 import { compactedLogNames, type ManagedLedgers } from '../../storage/managed-ledger-api.js';
-import { loadedKey, loadingKey } from '../../topics/log-properties.js';
+import { loadedKey, loadingKey } from '../../topics/base/log-properties.js';
 import { type DefinitionParts, isBackedUp, isBelow, listTopics, namespaceAt, recordsAtOnceMax, withoutIdentity } from './definitions.js';
 import { withClusterRenamed, withOnlyClusters } from './portable-policies.js';
 import { type LoadMark, unfinishedRestoreText } from './topic-load.js';

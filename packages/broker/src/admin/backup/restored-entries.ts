@@ -5,10 +5,10 @@ import { topicErrors } from '../../common/contract/errors.js';
 import type { Work } from '../../common/contract/work.js';
 import { isLeadingChunk } from '../../common/payloads/chunks.js';
 import { eachMessage, readUnpacked } from '../../common/payloads/unpack.js';
-import { EntryDelivery } from '../../features/subscriptions/consumer.js';
+import { EntryDelivery } from '../../features/subscriptions/base/consumer.js';
 import type { AbortedWord } from '../../features/transactions/aborted-entries.js';
 import { justBefore, precedesTrimmed, type RestoredEntry } from '../../storage/managed-ledger-api.js';
-import type { PersistentTopic } from '../../topics/persistent-topic.js';
+import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
 import { loadable } from './topic-load.js';
 
 /* Writes the entries of a backup at their original positions: docs/adr/0009-restored-message-ids.md. */

@@ -3,14 +3,14 @@ import type { Clock } from '@daybook/runtime';
 import { inSlices, mapInSteps } from '@daybook/runtime/internal';
 import { backupErrors, type CursorState, type LoadStatus, origin, type RestoredState, type TextPairs } from '../../common/contract/backups.js';
 import { topicErrors } from '../../common/contract/errors.js';
-import { propertiesCountFault } from '../../common/contract/message-limits.js';
-import { allAccepted, type EncodedMessage, publishAll } from '../../common/contract/publish-all.js';
 import { quotaErrors } from '../../common/contract/quotas.js';
 import type { MessageFacts } from '../../common/contract/topic.js';
+import { propertiesCountFault } from '../../common/rules/message-limits.js';
+import { allAccepted, type EncodedMessage, publishAll } from '../../common/rules/publish-all.js';
 import { isReplicated, vouched } from '../../features/replication/inbound/source-position.js';
-import { EntryDelivery } from '../../features/subscriptions/consumer.js';
-import { indexesExcept } from '../../features/subscriptions/split-batches.js';
-import { startingAt, withBaseline } from '../../features/subscriptions/view-position.js';
+import { EntryDelivery } from '../../features/subscriptions/base/consumer.js';
+import { indexesExcept } from '../../features/subscriptions/books/split-batches.js';
+import { startingAt, withBaseline } from '../../features/subscriptions/reading/view-position.js';
 import { isReplicatorCursor } from '../../storage/cursor-kinds.js';
 import { acknowledgeRange } from '../../storage/cursors/acknowledge-range.js';
 import { unstamped } from '../../storage/entry-stamp.js';
@@ -27,8 +27,8 @@ import {
 import { entriesOf } from '../../storage/read/entries-of.js';
 import { positionFinder } from '../../storage/read/entry-numbers.js';
 import { skipAborted } from '../../storage/visibility.js';
-import { loadedKey, loadingKey } from '../../topics/log-properties.js';
-import type { PersistentTopic } from '../../topics/persistent-topic.js';
+import { loadedKey, loadingKey } from '../../topics/base/log-properties.js';
+import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
 
 /** The value of {@link loadingKey}. Persisted. */
 export interface LoadMark {

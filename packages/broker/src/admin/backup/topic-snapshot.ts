@@ -5,14 +5,14 @@ import { topicErrors } from '../../common/contract/errors.js';
 import { coordinatorOf, type Transactions } from '../../common/contract/transactions.js';
 import { compactionWantedKey } from '../../features/compaction/compaction.js';
 import { deletedSubscriptionsKey } from '../../features/replication/deleted-subscriptions.js';
+import { baselineOf } from '../../features/subscriptions/reading/view-position.js';
 import { generationKey, replicatedMark } from '../../features/subscriptions/replication-role.js';
-import { baselineOf } from '../../features/subscriptions/view-position.js';
 import { incarnationKey, isReplicatorCursor } from '../../storage/cursor-kinds.js';
 import type { LogCursor } from '../../storage/cursors/cursors.js';
 import { deadLetterCursor, deduplicationCursor, isBrokersCursor, keepsTrimmedKey, type ManagedLedger } from '../../storage/managed-ledger-api.js';
 import { lastStable } from '../../storage/visibility.js';
-import { createdKey, epochKey, policiesKey } from '../../topics/log-properties.js';
-import type { PersistentTopic } from '../../topics/persistent-topic.js';
+import { createdKey, epochKey, policiesKey } from '../../topics/base/log-properties.js';
+import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
 import { portablePolicies } from './portable-policies.js';
 import { markOf } from './topic-load.js';
 

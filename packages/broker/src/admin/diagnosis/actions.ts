@@ -4,7 +4,7 @@ import type { Action } from '../../common/contract/diagnosis.js';
 import type { Excess, Reason } from '../../common/contract/explanation.js';
 import type { Rule } from '../../common/contract/gate.js';
 import { type QuotaName, type QuotaValues, quotaUnits } from '../../common/contract/quotas.js';
-import type { Obstacle } from '../../features/subscriptions/explain.js';
+import type { Obstacle } from '../../features/subscriptions/base/explain.js';
 import { counted } from './findings.js';
 import type { Viewer } from './viewer.js';
 

@@ -4,7 +4,7 @@ import { forEachOf } from '@daybook/runtime';
 import { isoTime } from '../../common/codecs/iso-time.js';
 import type { BrokerApi } from '../../common/contract/broker.js';
 import type { SubscriptionReading, TopicInternalStats } from '../../common/contract/topic.js';
-import { subscriptionIdKey } from '../../features/subscriptions/subscription-id.js';
+import { subscriptionIdKey } from '../../features/subscriptions/base/subscription-id.js';
 import { type CursorStats, positionText } from '../../storage/managed-ledger-api.js';
 
 /** The managed ledger's state as Pulsar's PersistentTopicInternalStats: names are Pulsar's, `ensemble` is ours. */

@@ -6,7 +6,7 @@ import type { Reason } from '../../common/contract/explanation.js';
 import type { QuotaName, QuotaValues } from '../../common/contract/quotas.js';
 import type { TransactionReport } from '../../common/contract/transactions.js';
 import { reasonsOf } from '../../features/subscriptions/reasons.js';
-import { backlogQuotaReason } from '../../topics/explain-publishing.js';
+import { backlogQuotaReason } from '../../topics/publish/explain-publishing.js';
 import * as actions from './actions.js';
 import { commandLine, counted, explained, type Finding, short, topicsText } from './findings.js';
 import { isOfReplication, type ReplicationCondition, ReplicationFindings } from './replication-findings.js';

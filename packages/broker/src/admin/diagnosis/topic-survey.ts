@@ -9,11 +9,11 @@ import { effectivePolicies, type PolicyLevels } from '../../cluster/policies/pol
 import { noPolicies, partitionPolicies, type RevisedPolicies } from '../../cluster/policies/topic-policies.js';
 import type { Survey, SurveyRequest, TopicCondition } from '../../common/contract/diagnosis.js';
 import { type Cursor, deadLetterCursor, isBrokersCursor } from '../../storage/managed-ledger-api.js';
-import { ageExcess, sizeExcess } from '../../topics/backlog-quota.js';
-import { type IdleTopic, totalBacklog } from '../../topics/idle-backlogs.js';
-import type { StoredPartitions } from '../../topics/partitioned-topics.js';
-import type { PersistentTopic } from '../../topics/persistent-topic.js';
-import type { ServedTopics } from '../../topics/topics.js';
+import type { StoredPartitions } from '../../topics/partitions/partitioned-topics.js';
+import type { ServedTopics } from '../../topics/registry/topics.js';
+import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
+import { ageExcess, sizeExcess } from '../../topics/upkeep/backlog-quota.js';
+import { type IdleTopic, totalBacklog } from '../../topics/upkeep/idle-backlogs.js';
 import { firstOf } from './findings.js';
 import { Refreshed } from './refreshed.js';
 import { hasPrivateSubscriptions, slowestOf, type TopicWatch } from './topic-watch.js';

@@ -1,16 +1,16 @@
 import type { Clock } from '@daybook/runtime';
 import type { SurveyedSubscription, TopicCondition } from '../../common/contract/diagnosis.js';
 import { causeForTenants } from '../../features/replication/replicator-status.js';
-import { backlogBytesOf } from '../../features/subscriptions/backlog-size.js';
-import type { Obstacle } from '../../features/subscriptions/explain.js';
+import type { Obstacle } from '../../features/subscriptions/base/explain.js';
+import { userMark } from '../../features/subscriptions/base/subscription-id.js';
+import { backlogBytesOf } from '../../features/subscriptions/reading/backlog-size.js';
 import { reasonsOf } from '../../features/subscriptions/reasons.js';
 import type { Subscription } from '../../features/subscriptions/subscription.js';
-import { userMark } from '../../features/subscriptions/subscription-id.js';
 import type { Cursor } from '../../storage/managed-ledger-api.js';
 import { deadLetterCursor } from '../../storage/managed-ledger-api.js';
-import { explainPublishing } from '../../topics/explain-publishing.js';
-import type { PersistentTopic } from '../../topics/persistent-topic.js';
-import { explainOffload } from '../../topics/topic-offload.js';
+import { explainOffload } from '../../topics/parts/topic-offload.js';
+import { explainPublishing } from '../../topics/publish/explain-publishing.js';
+import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
 import { thresholds } from './thresholds.js';
 
 /** Since when each condition has held at every observation, on the monotonic clock. */

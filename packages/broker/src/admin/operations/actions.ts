@@ -4,13 +4,13 @@ import type { Action, Mark } from '../../common/contract/admin-calls.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import { scalableErrors } from '../../common/contract/scalable-topics.js';
 import type { Caller, Topic } from '../../common/contract/topic.js';
+import { subscriptionIdOf, withNewSubscriptionId } from '../../features/subscriptions/base/subscription-id.js';
 import type { Subscription } from '../../features/subscriptions/subscription.js';
-import { subscriptionIdOf, withNewSubscriptionId } from '../../features/subscriptions/subscription-id.js';
 import type { Cursor } from '../../storage/managed-ledger-api.js';
-import { admitSubscription } from '../../topics/admission.js';
-import type { PersistentTopic } from '../../topics/persistent-topic.js';
-import { startInView } from '../../topics/start-position.js';
-import { hasExpired } from '../../topics/subscriptions.js';
+import { admitSubscription } from '../../topics/base/admission.js';
+import { startInView } from '../../topics/base/start-position.js';
+import { hasExpired } from '../../topics/parts/subscriptions.js';
+import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
 import { checkLoss } from './loss-checks.js';
 
 /* What an action does to one topic or partition that this broker serves. */

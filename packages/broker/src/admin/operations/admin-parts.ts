@@ -4,8 +4,8 @@ import type { StoredDirectory } from '../../cluster/policies/directory.js';
 import type { BrokerApi } from '../../common/contract/broker.js';
 import type { Requester } from '../../common/contract/calls.js';
 import type { Caller } from '../../common/contract/topic.js';
-import type { StoredPartitions } from '../../topics/partitioned-topics.js';
-import type { ServedTopics } from '../../topics/topics.js';
+import type { StoredPartitions } from '../../topics/partitions/partitioned-topics.js';
+import type { ServedTopics } from '../../topics/registry/topics.js';
 import type { ClusterScalableTopics } from '../scalable/cluster-scalable-topics.js';
 
 export interface AdminParts {

@@ -4,9 +4,9 @@ import type { Action, BrokerCalls, ClientCalls, LoadedTopicCalls, Step, TopicCal
 import { type CallRequest, dispatch, type Requester, type TopicRef } from '../../common/contract/calls.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { Caller } from '../../common/contract/topic.js';
-import { isUsedBy, recordRole } from '../../features/subscriptions/subscription-roles.js';
+import { isUsedBy, recordRole } from '../../features/subscriptions/base/subscription-roles.js';
 import type { Cursor } from '../../storage/managed-ledger-api.js';
-import type { PersistentTopic } from '../../topics/persistent-topic.js';
+import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
 import { namespaceMetrics, ownRows } from '../diagnosis/topic-rows.js';
 import { viewerOf } from '../diagnosis/viewer.js';
 import { applyAction, applyNamespaceStep, applyStep, checkAction } from './actions.js';

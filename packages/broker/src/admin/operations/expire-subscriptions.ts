@@ -1,8 +1,8 @@
 import { partitionedTopicOf, type TopicName } from '@daybook/proto';
 import type { Admin } from '../../common/contract/admin.js';
-import { attemptEach } from '../../common/contract/attempt-each.js';
 import { topicErrors } from '../../common/contract/errors.js';
-import { hasExpired } from '../../topics/subscriptions.js';
+import { attemptEach } from '../../common/rules/attempt-each.js';
+import { hasExpired } from '../../topics/parts/subscriptions.js';
 import type { AdminParts } from './admin-parts.js';
 
 /** A crash forgets at most this share of the expiry time. */

@@ -1,9 +1,9 @@
 import { within } from '@daybook/runtime/internal';
 import type { LoadedTopicCalls, StatsOptions } from '../../common/contract/admin-calls.js';
 import type { Reason, TopicExplanation } from '../../common/contract/explanation.js';
-import { withReadMemory } from '../../common/contract/message-memory.js';
 import type { Caller, Topic } from '../../common/contract/topic.js';
 import type { TopicStats } from '../../common/contract/topic-stats.js';
+import { withReadMemory } from '../../common/memory/message-memory.js';
 import { causeForTenants } from '../../features/replication/replicator-status.js';
 import { explainLedger } from '../diagnosis/explain-ledger.js';
 import { internalInfoJson, internalStatsJson, ledgerRecords } from '../diagnosis/internal-stats.js';

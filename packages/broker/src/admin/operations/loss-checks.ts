@@ -3,8 +3,8 @@ import { topicErrors } from '../../common/contract/errors.js';
 import type { Topic } from '../../common/contract/topic.js';
 import { filterIn, filterOf } from '../../features/subscriptions/subscription-filter.js';
 import { checkProperties } from '../../storage/chain/ledger-list.js';
-import { checkOwnId } from '../../topics/foreign-ids.js';
-import { PersistentTopic } from '../../topics/persistent-topic.js';
+import { checkOwnId } from '../../topics/base/foreign-ids.js';
+import { PersistentTopic } from '../../topics/topic/persistent-topic.js';
 import type { AdminParts } from './admin-parts.js';
 
 /** Refuses an action before it creates or changes anything. */

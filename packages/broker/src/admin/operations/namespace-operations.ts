@@ -8,7 +8,7 @@ import { type Broadcast, type Requester, resultsOf } from '../../common/contract
 import { topicErrors } from '../../common/contract/errors.js';
 import { replicatorPrefix } from '../../common/contract/replication.js';
 import type { Caller } from '../../common/contract/topic.js';
-import type { PersistentTopic } from '../../topics/persistent-topic.js';
+import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
 import { checkAction } from './actions.js';
 import type { AdminParts } from './admin-parts.js';
 import { emptyAndDeleteNamespace, emptyAndDeleteTenant, unlessMissing } from './deletions.js';

@@ -1,8 +1,8 @@
 import { paths } from '@daybook/metadata';
 import { comparePositions, noEntry, type Position } from '@daybook/proto';
 import { compactionKey } from '../../features/compaction/compaction.js';
-import { decodeCompactedEntry } from '../../features/subscriptions/compacted-entry.js';
-import type { ViewRecord } from '../../features/subscriptions/compacted-view.js';
+import { decodeCompactedEntry } from '../../features/subscriptions/reading/compacted-entry.js';
+import type { ViewRecord } from '../../features/subscriptions/reading/compacted-view.js';
 import { type LedgerList, propertiesOf, withProperties } from '../../storage/chain/ledger-list.js';
 import { unstamped } from '../../storage/entry-stamp.js';
 import { beforeAll, compactedLogNames } from '../../storage/managed-ledger-api.js';

@@ -13,7 +13,7 @@ import {
 import { changeRecord, readRecord } from '../../cluster/policies/records.js';
 import { replicatorPrefix } from '../../common/contract/replication.js';
 import type { Layout } from '../../common/contract/scalable-topics.js';
-import { withRecovered } from '../../common/contract/segment-layout.js';
+import { withRecovered } from '../../common/rules/segment-layout.js';
 import { registerReplicatedTopic } from '../../features/replication/replicated-topics.js';
 import { isUnfinished, LedgerList } from '../../storage/chain/ledger-list.js';
 import { ownerOfLedger } from '../../storage/chain/next-ledger.js';

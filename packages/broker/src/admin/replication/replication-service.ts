@@ -9,11 +9,11 @@ import { noPolicies, partitionPolicies } from '../../cluster/policies/topic-poli
 import type { BrokerConfig } from '../../common/config/config.js';
 import type { SharedSettings } from '../../common/contract/broker.js';
 import type { MigrationTarget } from '../../common/contract/cluster-migration.js';
-import { FairBudget } from '../../common/contract/fair-budget.js';
 import type { Replication } from '../../common/contract/replication.js';
 import type { ScalableTopics } from '../../common/contract/scalable-topics.js';
 import type { Schemas } from '../../common/contract/schemas.js';
-import { ancestorsOf } from '../../common/contract/segment-layout.js';
+import { FairBudget } from '../../common/memory/fair-budget.js';
+import { ancestorsOf } from '../../common/rules/segment-layout.js';
 import { GlobalPolicies } from '../../features/replication/policies/global-policies.js';
 import { BinaryLink } from '../../features/replication/remote/binary-link.js';
 import { createRemoteSubscription } from '../../features/replication/remote/remote-subscription.js';
@@ -22,10 +22,10 @@ import { RemoteTopics } from '../../features/replication/remote-topics.js';
 import { forgetReplicatedTopic, registerReplicatedTopic, replicatedTopics } from '../../features/replication/replicated-topics.js';
 import { type ReplicationHost, remoteClustersOf } from '../../features/replication/replication-host.js';
 import type { ManagedLedgers } from '../../storage/managed-ledger-api.js';
-import { storedIn } from '../../topics/own-policies.js';
-import type { StoredPartitions } from '../../topics/partitioned-topics.js';
-import { PersistentTopic } from '../../topics/persistent-topic.js';
-import type { ServedTopics } from '../../topics/topics.js';
+import { storedIn } from '../../topics/base/own-policies.js';
+import type { StoredPartitions } from '../../topics/partitions/partitioned-topics.js';
+import type { ServedTopics } from '../../topics/registry/topics.js';
+import { PersistentTopic } from '../../topics/topic/persistent-topic.js';
 
 export interface ReplicationParts {
   readonly config: BrokerConfig;

@@ -3,7 +3,7 @@ import type { BrokerApi } from '../../common/contract/broker.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { StoredKey } from '../../common/contract/idempotency.js';
 import type { DeletedKeys } from '../../common/contract/scalable-topics.js';
-import { ancestorsOf } from '../../common/contract/segment-layout.js';
+import { ancestorsOf } from '../../common/rules/segment-layout.js';
 import { olderValuesAmong } from './older-values.js';
 
 interface Ancestry {

@@ -5,9 +5,9 @@ import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster
 import { type BrokerConfig, brokerConfigSchema } from '../../common/config/config.js';
 import { checkedOverrides, contradictionIn, scalingPolicy } from '../../common/config/scaling-policy.js';
 import type { SegmentReport } from '../../common/contract/scalable-topics.js';
-import { activeSegments, newLayout } from '../../common/contract/segment-layout.js';
+import { activeSegments, newLayout } from '../../common/rules/segment-layout.js';
 import { names, testCaller } from '../../features/subscriptions/testing/topic-world.js';
-import type { PersistentTopic } from '../../topics/persistent-topic.js';
+import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
 import { decideScaling } from './scaling-decision.js';
 
 const name = topicName('public/default/orders');

@@ -6,8 +6,8 @@ import type { BrokerApi } from '../../common/contract/broker.js';
 import type { TopicRef } from '../../common/contract/calls.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { Layout, LayoutChange, ScalableTopics, SegmentReport } from '../../common/contract/scalable-topics.js';
-import { pruned, segmentOf } from '../../common/contract/segment-layout.js';
-import type { StoredPartitions } from '../../topics/partitioned-topics.js';
+import { pruned, segmentOf } from '../../common/rules/segment-layout.js';
+import type { StoredPartitions } from '../../topics/partitions/partitioned-topics.js';
 import { decideScaling, isCold, type Rates, type SegmentLoad } from './scaling-decision.js';
 
 export interface AutoScalerParts {

@@ -1,7 +1,7 @@
 import { partitionOf } from '@daybook/proto';
 import t from 'tap';
 import { ClusterWorld, type TestBroker, topicName } from '../../cluster/ownership/testing/cluster-world.js';
-import type { PersistentTopic } from '../../topics/persistent-topic.js';
+import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
 
 const name = topicName('public/default/orders');
 const load = ({ broker }: TestBroker, segmentId: number) =>

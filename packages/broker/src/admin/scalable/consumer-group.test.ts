@@ -1,6 +1,6 @@
 import t from 'tap';
 import type { Layout, LayoutChange } from '../../common/contract/scalable-topics.js';
-import { begun, completed, newLayout } from '../../common/contract/segment-layout.js';
+import { begun, completed, newLayout } from '../../common/rules/segment-layout.js';
 import { ConsumerGroup, leaseMs, stallMaxMs } from './consumer-group.js';
 
 const changed = (layout: Layout, ...changes: LayoutChange[]): Layout => changes.reduce((one, change) => completed(begun(one, change, 0), 0), layout);

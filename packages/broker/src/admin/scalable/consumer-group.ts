@@ -1,6 +1,6 @@
 import type { AssignedSegment, Assignment, GroupKind } from '../../common/contract/consumer-groups.js';
 import type { Layout, Segment, SubscriptionProgress } from '../../common/contract/scalable-topics.js';
-import { byRange, readableSegments } from '../../common/contract/segment-layout.js';
+import { byRange, readableSegments } from '../../common/rules/segment-layout.js';
 
 /** A consumer whose broker has not polled for this long counts as disconnected. */
 export const leaseMs = 15_000;

@@ -7,7 +7,7 @@ import type { BrokerApi, PartitionedTopic } from '../../common/contract/broker.j
 import type { Assignment, GroupCalls, GroupKind, MemberState, Registration } from '../../common/contract/consumer-groups.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import { type Layout, type Segment, type SegmentReport, scalableErrors } from '../../common/contract/scalable-topics.js';
-import { clientLayout } from '../../common/contract/segment-layout.js';
+import { clientLayout } from '../../common/rules/segment-layout.js';
 import { ConsumerGroup } from './consumer-group.js';
 
 export interface GroupControllerParts {

@@ -1,7 +1,7 @@
 import { partitionedTopicOf, partitionOf, type TopicName } from '@daybook/proto';
 import type { BrokerApi, PartitionedTopic } from '../../common/contract/broker.js';
 import type { DeletedKeys } from '../../common/contract/scalable-topics.js';
-import { ancestorsOf } from '../../common/contract/segment-layout.js';
+import { ancestorsOf } from '../../common/rules/segment-layout.js';
 
 /** Each question reads the whole log of the other partition. Beyond this many, tombstones simply stay. */
 const questionsMax = 64;

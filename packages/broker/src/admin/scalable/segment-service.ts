@@ -2,11 +2,11 @@ import { comparePositions } from '@daybook/proto';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { SegmentCalls, SegmentReport } from '../../common/contract/scalable-topics.js';
 import { clusterOfCursor } from '../../features/replication/replicator-cursor.js';
-import { publishTimeOf } from '../../features/subscriptions/entry-times.js';
+import { publishTimeOf } from '../../features/subscriptions/reading/entry-times.js';
+import { awaitsView, baselineOf, withBaseline } from '../../features/subscriptions/reading/view-position.js';
 import type { Subscription } from '../../features/subscriptions/subscription.js';
-import { awaitsView, baselineOf, withBaseline } from '../../features/subscriptions/view-position.js';
-import { epochKey, loadedKey, loadingKey } from '../../topics/log-properties.js';
-import type { PersistentTopic } from '../../topics/persistent-topic.js';
+import { epochKey, loadedKey, loadingKey } from '../../topics/base/log-properties.js';
+import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
 
 /** The calls on a segment that this broker serves. */
 export function segmentService(topic: PersistentTopic): Omit<SegmentCalls, 'remove' | 'evaluate'> {

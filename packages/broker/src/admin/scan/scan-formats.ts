@@ -3,7 +3,7 @@ import { mapInSteps } from '@daybook/runtime/internal';
 import { isoTime } from '../../common/codecs/iso-time.js';
 import { encodeMessageLine, versionNumber } from '../../common/payloads/message-line-format.js';
 import type { DecodedValue } from '../../common/schemas/value-decoder.js';
-import { bytesOf, type ScannedMessage } from '../../features/subscriptions/scanned-messages.js';
+import { bytesOf, type ScannedMessage } from '../../features/subscriptions/reading/scanned-messages.js';
 import { positionText } from '../../storage/managed-ledger-api.js';
 
 /** A longer value is cut in the format `view`. */

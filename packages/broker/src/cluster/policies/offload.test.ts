@@ -1,7 +1,7 @@
 import t from 'tap';
 import { checkBrokerConfig } from '../../check-config.js';
 import { brokerConfigSchema } from '../../common/config/config.js';
-import { policiesIn, policiesKey } from '../../topics/log-properties.js';
+import { policiesIn, policiesKey } from '../../topics/base/log-properties.js';
 import { shownPolicies } from './namespace-policies.js';
 import { offloadRules } from './offload.js';
 

@@ -3,7 +3,7 @@ import type { IndexedBatch } from '@daybook/proto/internal';
 import type { Clock } from '@daybook/runtime';
 import { OneAtATime } from '@daybook/runtime/internal';
 import { plainBytesMax } from '../codecs/decompress.js';
-import type { FairBudget, MemoryAccount } from '../contract/fair-budget.js';
+import type { FairBudget, MemoryAccount } from '../memory/fair-budget.js';
 
 /** An owner keeps its newest payload, and this much of older ones. */
 const olderBytesMax = 8 * 1024 * 1024;

@@ -2,7 +2,7 @@ import { deflateSync } from 'node:zlib';
 import { encodeMessage, joinBatch } from '@daybook/proto';
 import t from 'tap';
 import { TopicWorld, testTopicName } from '../../features/subscriptions/testing/topic-world.js';
-import { FairBudget } from '../contract/fair-budget.js';
+import { FairBudget } from '../memory/fair-budget.js';
 import { unpack } from './unpack.js';
 
 function batchOf(count, { fill = 'a', bytes = 10, declared = count } = {}) {

@@ -4,8 +4,8 @@ import { indexBatch } from '@daybook/proto/internal';
 import type { Clock } from '@daybook/runtime';
 import { inSlices } from '@daybook/runtime/internal';
 import { codecOf, decompress, isLoaded, isPlainBatch, loadCodec, plainBytesMax, withPlainPayload } from '../codecs/decompress.js';
-import type { FairBudget } from '../contract/fair-budget.js';
 import type { Work } from '../contract/work.js';
+import type { FairBudget } from '../memory/fair-budget.js';
 import { inWorker } from '../workers/in-worker.js';
 import { type LargePayload, LargePayloads } from './large-payloads.js';
 

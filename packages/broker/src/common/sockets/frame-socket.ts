@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 import type { Clock } from '@daybook/runtime';
 import { BufferPool, BufferViews, flushAtEndOfTurn, onInput, takeTurn } from '@daybook/runtime/internal';
-import { smallMessageBytes } from '../contract/message-memory.js';
+import { smallMessageBytes } from '../memory/message-memory.js';
 import type { ConnectionMemory } from './connection-memory.js';
 import { hangUp } from './hang-up.js';
 

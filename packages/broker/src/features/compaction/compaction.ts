@@ -7,8 +7,8 @@ import type { TopicFeature } from '../../common/contract/topic-feature.js';
 import { beforeAll, type Cursor, compactedLogNames, compactionCursor, type ManagedLedger } from '../../storage/managed-ledger-api.js';
 import { entriesOf } from '../../storage/read/entries-of.js';
 import { isAbortedOrTrimmed, lastStable } from '../../storage/visibility.js';
-import { type CompactedEntry, decodeCompactedEntry } from '../subscriptions/compacted-entry.js';
-import { CompactedView, type ViewRecord } from '../subscriptions/compacted-view.js';
+import { type CompactedEntry, decodeCompactedEntry } from '../subscriptions/reading/compacted-entry.js';
+import { CompactedView, type ViewRecord } from '../subscriptions/reading/compacted-view.js';
 import { keysWithValues, LastOfKeys } from './last-of-keys.js';
 import { ViewWriter } from './view-writer.js';
 

@@ -5,9 +5,9 @@ import type { Work } from '../../common/contract/work.js';
 import { chunkedMessageKey, isLeadingChunk } from '../../common/payloads/chunks.js';
 import { eachMessage, readUnpacked } from '../../common/payloads/unpack.js';
 import { inWorker } from '../../common/workers/in-worker.js';
-import type { CompactedEntry } from '../subscriptions/compacted-entry.js';
-import { EntryDelivery } from '../subscriptions/consumer.js';
-import { indexesExcept } from '../subscriptions/split-batches.js';
+import { EntryDelivery } from '../subscriptions/base/consumer.js';
+import { indexesExcept } from '../subscriptions/books/split-batches.js';
+import type { CompactedEntry } from '../subscriptions/reading/compacted-entry.js';
 
 /** A larger batch stays as it is, because it might outgrow an entry with the broker's codec. */
 const rewrittenBytesMax = 1024 * 1024;

@@ -4,7 +4,7 @@ import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster
 import { ChunkJoiner } from '../../common/payloads/chunks.js';
 import { positionText } from '../../storage/managed-ledger-api.js';
 import { entriesOf } from '../../storage/read/entries-of.js';
-import { EntryDelivery } from '../subscriptions/consumer.js';
+import { EntryDelivery } from '../subscriptions/base/consumer.js';
 
 const metadata = { producerName: 'p', sequenceId: 0n, publishTimeMs: 1, properties: [], encryptionKeys: [], replicateTo: [] };
 /** Two of these exceed one move. */

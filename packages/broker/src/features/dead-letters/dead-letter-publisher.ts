@@ -8,9 +8,7 @@ import type { PartitionedTopics } from '../../common/contract/broker.js';
 import type { Cluster } from '../../common/contract/calls.js';
 import type { DeadLetterPublisher, Letter, Sender } from '../../common/contract/dead-letters.js';
 import { topicErrors } from '../../common/contract/errors.js';
-import { allAccepted, type EncodedMessage, publishAll } from '../../common/contract/publish-all.js';
 import type { Schemas } from '../../common/contract/schemas.js';
-import { activeSegments } from '../../common/contract/segment-layout.js';
 import type { Caller, Topic, TopicProducer } from '../../common/contract/topic.js';
 import { qualifiedUuid } from '../../common/payloads/chunks.js';
 import {
@@ -22,6 +20,8 @@ import {
   originSubscriptionOf,
   originTopicOf,
 } from '../../common/payloads/letter-format.js';
+import { allAccepted, type EncodedMessage, publishAll } from '../../common/rules/publish-all.js';
+import { activeSegments } from '../../common/rules/segment-layout.js';
 import { type ClusterReach, withSourceClusters } from './letter-clusters.js';
 import { withTargetSchemas } from './letter-schemas.js';
 

@@ -1,7 +1,7 @@
 import type { Letter, MessageRef } from '../../common/contract/dead-letters.js';
 import { chunkFactsOf, refText } from '../../common/payloads/letter-format.js';
 import type { Cursor } from '../../storage/managed-ledger-api.js';
-import { ChunkGroups } from '../subscriptions/chunk-groups.js';
+import { ChunkGroups } from '../subscriptions/books/chunk-groups.js';
 
 /** Picks the letters that a redrive names, or all of them. The id of any chunk selects all chunks of its message. */
 export class LetterSelection {

@@ -11,8 +11,8 @@ import { idsOf, lettersIn, originTopicOf, refText } from '../../common/payloads/
 import { schemaErrors } from '../../common/schemas/errors.js';
 import type { Cursor, ManagedLedger, StoredEntry } from '../../storage/managed-ledger-api.js';
 import { isPassed, lastStable } from '../../storage/visibility.js';
-import type { Move } from '../subscriptions/message-mover.js';
-import { letterBytesMax, lettersAtOnceMax, MessageMover } from '../subscriptions/message-mover.js';
+import type { Move } from '../subscriptions/dispatch/message-mover.js';
+import { letterBytesMax, lettersAtOnceMax, MessageMover } from '../subscriptions/dispatch/message-mover.js';
 import { LetterSelection } from './letter-selection.js';
 
 interface RedriveSubscription {

@@ -5,7 +5,7 @@ import { within } from '@daybook/runtime/internal';
 import { z } from 'zod';
 import type { BrokerApi } from '../../common/contract/broker.js';
 import type { HashRange, Segment } from '../../common/contract/scalable-topics.js';
-import { activeSegments } from '../../common/contract/segment-layout.js';
+import { activeSegments } from '../../common/rules/segment-layout.js';
 import { KeyedSlots } from '../../common/workers/keyed-slots.js';
 import { replicationErrors } from './errors.js';
 import { remoteErrors } from './remote/errors.js';

@@ -2,9 +2,9 @@ import type { TopicName } from '@daybook/proto';
 import type { Clock, Logger, Random } from '@daybook/runtime';
 import type { Policies } from '../../cluster/policies/namespace-policies.js';
 import type { MigrationTarget } from '../../common/contract/cluster-migration.js';
-import type { FairBudget } from '../../common/contract/fair-budget.js';
 import type { Replication } from '../../common/contract/replication.js';
 import type { Schemas } from '../../common/contract/schemas.js';
+import type { FairBudget } from '../../common/memory/fair-budget.js';
 import type { ClusterReach } from '../dead-letters/letter-clusters.js';
 import type { RemoteLink } from './remote-link.js';
 

@@ -4,8 +4,8 @@ import type { Work } from '../../common/contract/work.js';
 import type { MessageFilter } from '../../common/filters/message-filter.js';
 import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.js';
 import { isPassed } from '../../storage/visibility.js';
-import { beginFilterTrial, endFilterTrial, filterTrialStart } from './filter-trial.js';
-import { type ScreenedEntry, screen } from './screening.js';
+import { beginFilterTrial, endFilterTrial, filterTrialStart } from './dispatch/filter-trial.js';
+import { type ScreenedEntry, screen } from './dispatch/screening.js';
 import type { Subscription } from './subscription.js';
 import { storedFilter, sweptUpTo } from './subscription-filter.js';
 

@@ -13,10 +13,10 @@ import type {
   TopicConsumer,
 } from '../../common/contract/topic.js';
 import { countAcknowledged, countDelivered, RateWindow, Traffic } from '../../common/contract/traffic.js';
-import { EntryDelivery, randomConsumerName } from './consumer.js';
-import { isInKeyRanges, slotOf } from './key-shared.js';
-import { Permits } from './permits.js';
-import { coversSlot } from './slot-owners.js';
+import { EntryDelivery, randomConsumerName } from './base/consumer.js';
+import { Permits } from './base/permits.js';
+import { isInKeyRanges, slotOf } from './dispatchers/key-shared.js';
+import { coversSlot } from './dispatchers/slot-owners.js';
 
 /** Messages of a non-persistent topic have no place: all have the same id. */
 export const nowhere: Position = { ledgerId: 0 as LedgerId, entryId: 0 as EntryId };

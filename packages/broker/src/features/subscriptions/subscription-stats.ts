@@ -1,7 +1,7 @@
 import { isoTime } from '@daybook/runtime';
 import { type ConsumerStats, noConsumerStats, noSubscriptionStats, type SubscriptionStats } from '../../common/contract/topic-stats.js';
 import type { Traffic } from '../../common/contract/traffic.js';
-import type { Consumer } from './consumer.js';
+import type { Consumer } from './base/consumer.js';
 import { reasonOf } from './reasons.js';
 import { isReplicated } from './replication-role.js';
 import type { Subscription } from './subscription.js';

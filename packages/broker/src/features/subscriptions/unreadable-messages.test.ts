@@ -2,7 +2,7 @@ import type { Position } from '@daybook/proto';
 import t from 'tap';
 import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster-world.js';
 import type { SubscriptionType } from '../../common/contract/topic.js';
-import type { PersistentTopic } from '../../topics/persistent-topic.js';
+import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
 import { names } from './testing/topic-world.js';
 
 const orders = topicName('orders');

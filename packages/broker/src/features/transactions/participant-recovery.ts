@@ -2,7 +2,7 @@ import type { Position } from '@daybook/proto';
 import { transactionOf } from '../../common/contract/transactions.js';
 import type { ManagedLedger } from '../../storage/managed-ledger-api.js';
 import { entriesOf } from '../../storage/read/entries-of.js';
-import { EntryDelivery } from '../subscriptions/consumer.js';
+import { EntryDelivery } from '../subscriptions/base/consumer.js';
 import type { ParticipantRecord } from './participant-state.js';
 import { fingerprintOf, ParticipantState } from './participant-state.js';
 import type { StateLogParts } from './state-log.js';

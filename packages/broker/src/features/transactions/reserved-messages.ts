@@ -2,8 +2,8 @@ import type { Position } from '@daybook/proto';
 import { batchMessagesMax, comparePositions } from '@daybook/proto';
 import type { MessageIds } from '../../common/contract/topic.js';
 import type { TransactionId } from '../../common/contract/transactions.js';
-import { PositionMap } from '../subscriptions/position-map.js';
-import type { Reservations } from '../subscriptions/subscription-parts.js';
+import { PositionMap } from '../subscriptions/base/position-map.js';
+import type { Reservations } from '../subscriptions/reading/subscription-parts.js';
 
 /** An acknowledgement that takes effect when its transaction commits. Persisted. */
 export interface PendingAck {

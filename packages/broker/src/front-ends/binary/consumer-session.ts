@@ -5,7 +5,6 @@ import { checkSubscriptionName } from '../../cluster/policies/names.js';
 import type { MigrationTarget } from '../../common/contract/cluster-migration.js';
 import type { ConnectionUse } from '../../common/contract/connections.js';
 import { keyRangesConflict, topicErrors } from '../../common/contract/errors.js';
-import { bucketsMax } from '../../common/contract/segment-layout.js';
 import type {
   ConsumerSession,
   Delivery,
@@ -21,6 +20,7 @@ import { transactionErrors } from '../../common/contract/transactions.js';
 import { refuseUser } from '../../common/contract/users.js';
 import { allOf } from '../../common/contract/watches.js';
 import { filterProperty } from '../../common/filters/message-filter.js';
+import { bucketsMax } from '../../common/rules/segment-layout.js';
 import { positionText } from '../../storage/managed-ledger-api.js';
 import { AccumulatedAcks } from './accumulated-acks.js';
 import { CondensedBatches } from './condensed-batches.js';

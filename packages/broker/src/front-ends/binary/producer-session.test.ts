@@ -1,7 +1,7 @@
 import { type Command, encodeMessage, type MessageMetadata, parseTopicName } from '@daybook/proto';
 import { RealClock } from '@daybook/runtime/real';
 import t, { type Test } from 'tap';
-import { publishAll } from '../../common/contract/publish-all.js';
+import { publishAll } from '../../common/rules/publish-all.js';
 import { frontEndUnderTest, rest, TestClient, type UnderTestOptions } from '../shared/testing/front-end-under-test.js';
 import { RawClient } from './testing/raw-client.js';
 

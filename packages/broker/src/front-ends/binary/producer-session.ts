@@ -9,14 +9,14 @@ import type { MigrationTarget } from '../../common/contract/cluster-migration.js
 import type { ConnectionUse } from '../../common/contract/connections.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { Target } from '../../common/contract/gate.js';
-import { propertiesCountFault } from '../../common/contract/message-limits.js';
-import type { EncodedMessage } from '../../common/contract/publish-all.js';
 import { quotaErrors } from '../../common/contract/quotas.js';
 import { markersOnlyKey } from '../../common/contract/replication.js';
 import type { ProducerOptions, ProducerSession, Topic, TopicProducer } from '../../common/contract/topic.js';
 import { isTransactionRefusal, transactionOf } from '../../common/contract/transactions.js';
 import { refuseUser } from '../../common/contract/users.js';
 import { allOf } from '../../common/contract/watches.js';
+import { propertiesCountFault } from '../../common/rules/message-limits.js';
+import type { EncodedMessage } from '../../common/rules/publish-all.js';
 import { watchReplicationRight, whyNotReplicator, wrongCluster } from '../../features/replication/inbound/authorisation.js';
 import { claimedSource } from '../../features/replication/inbound/source-position.js';
 import { type EntryProducer, isPolicyEventsTopic, PolicyEvents } from '../../features/replication/policies/policy-events.js';

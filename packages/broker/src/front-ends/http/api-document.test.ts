@@ -3,7 +3,7 @@ import { frontEndUnderTest, rest } from '../shared/testing/front-end-under-test.
 import { areaOf } from './api-document.js';
 import type { Routes } from './route.js';
 import { addRoutes } from './routes/add-routes.js';
-import type { RouteContext } from './routes/route-context.js';
+import type { RouteContext } from './routes/base/route-context.js';
 import { describedRoutes } from './testing/described-routes.js';
 
 interface Operation {

@@ -4,7 +4,7 @@ import t, { type Test } from 'tap';
 import { frontEndUnderTest, rest } from '../shared/testing/front-end-under-test.js';
 import type { Routes } from './route.js';
 import { addRoutes } from './routes/add-routes.js';
-import type { RouteContext } from './routes/route-context.js';
+import type { RouteContext } from './routes/base/route-context.js';
 
 interface Route {
   method: string;

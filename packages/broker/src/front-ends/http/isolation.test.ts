@@ -1,7 +1,7 @@
 import { parseTopicName } from '@daybook/proto';
 import t from 'tap';
 import { bundlesOf, splitBundle } from '../../cluster/policies/bundles.js';
-import { bundleLoads } from '../../topics/topic-metrics.js';
+import { bundleLoads } from '../../topics/metrics/topic-metrics.js';
 import { frontEndUnderTest, rest, TestClient } from '../shared/testing/front-end-under-test.js';
 
 t.test(

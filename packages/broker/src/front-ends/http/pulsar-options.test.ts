@@ -1,9 +1,9 @@
 import { encodeMessage } from '@daybook/proto';
 import t from 'tap';
-import { EntryDelivery } from '../../features/subscriptions/consumer.js';
+import { EntryDelivery } from '../../features/subscriptions/base/consumer.js';
 import { frontEndUnderTest, rest, TestClient, TestCluster } from '../shared/testing/front-end-under-test.js';
 import { as, withTokens } from '../shared/testing/tokens.js';
-import { messageAnswer } from './routes/peek.js';
+import { messageAnswer } from './routes/messages/peek.js';
 import { play } from './testing/play.js';
 
 const ns = '/admin/v2/namespaces/public/default';

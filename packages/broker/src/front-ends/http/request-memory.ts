@@ -1,7 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { FastifyRequest } from 'fastify';
-import type { MemoryAccount } from '../../common/contract/fair-budget.js';
-import { type Direction, type MessageMemory, smallMessageBytes } from '../../common/contract/message-memory.js';
+import type { MemoryAccount } from '../../common/memory/fair-budget.js';
+import { type Direction, type MessageMemory, smallMessageBytes } from '../../common/memory/message-memory.js';
 import { connectionMemory } from '../../common/sockets/connection-memory.js';
 import { Refused } from '../shared/error-mapping.js';
 

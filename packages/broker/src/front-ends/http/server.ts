@@ -6,7 +6,7 @@ import { keepDescriptorReserve, takeTurn } from '@daybook/runtime/internal';
 import { rareWarnings } from '@daybook/runtime/real';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { Gate } from '../../common/contract/gate.js';
-import type { MessageMemory } from '../../common/contract/message-memory.js';
+import type { MessageMemory } from '../../common/memory/message-memory.js';
 import { hangUpRefusing } from '../../common/sockets/hang-up.js';
 import type { Access } from '../shared/access.js';
 import type { ClientConnections } from '../shared/client-connections.js';
@@ -22,7 +22,7 @@ import { callerOfRequest, routedUrl } from './call.js';
 import { jsonBodyText, parseJsonBody, unquoteScalars } from './json-body.js';
 import { chargeResponse, readBody } from './request-memory.js';
 import { type JsonSchema, type Routes, routesOf, validatorOf } from './route.js';
-import { laterFeature } from './routes/later-features.js';
+import { laterFeature } from './routes/base/later-features.js';
 
 export interface HttpServerOptions {
   addRoutes(routes: Routes): void;

@@ -10,7 +10,7 @@ import { as, tokenOf, withTokens } from '../shared/testing/tokens.js';
 import { textAnswer } from './answer.js';
 import type { Routes } from './route.js';
 import { addRoutes } from './routes/add-routes.js';
-import type { RouteContext } from './routes/route-context.js';
+import type { RouteContext } from './routes/base/route-context.js';
 import { createHttpServer } from './server.js';
 
 interface Route {

@@ -1,7 +1,7 @@
 import type { Position, TopicName } from '@daybook/proto';
-import type { MemoryAccount } from '../../common/contract/fair-budget.js';
-import { smallMessageBytes } from '../../common/contract/message-memory.js';
 import type { Delivery, InitialPosition, MessageIds, SeekTarget, SubscribeOptions } from '../../common/contract/topic.js';
+import type { MemoryAccount } from '../../common/memory/fair-budget.js';
+import { smallMessageBytes } from '../../common/memory/message-memory.js';
 import { ChunkJoiner } from '../../common/payloads/chunks.js';
 import { Refused } from '../shared/error-mapping.js';
 import type { Route } from './routes.js';

@@ -1,7 +1,6 @@
 import type { Position, TopicName } from '@daybook/proto';
 import type { BrokerApi } from '../../common/contract/broker.js';
 import { topicErrors } from '../../common/contract/errors.js';
-import type { ResizableWindow } from '../../common/contract/resizable-window.js';
 import type {
   Caller,
   ConsumerSession,
@@ -16,6 +15,7 @@ import type {
   TopicConsumer,
   UndeliverableReport,
 } from '../../common/contract/topic.js';
+import type { ResizableWindow } from '../../common/memory/resizable-window.js';
 import { positionText } from '../../storage/managed-ledger-api.js';
 import type { TopicOrigin } from './topic-origin.js';
 import {

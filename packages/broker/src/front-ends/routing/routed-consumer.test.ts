@@ -2,7 +2,7 @@ import { encodeMessage, parseTopicName } from '@daybook/proto';
 import { silentLogger } from '@daybook/runtime';
 import t from 'tap';
 import { ClusterWorld } from '../../cluster/ownership/testing/cluster-world.js';
-import { EntryDelivery } from '../../features/subscriptions/consumer.js';
+import { EntryDelivery } from '../../features/subscriptions/base/consumer.js';
 import { testSubscription } from '../../features/subscriptions/testing/topic-world.js';
 import { RoutedConsumer } from './routed-consumer.js';
 import { topicSetOf } from './topic-sets.js';

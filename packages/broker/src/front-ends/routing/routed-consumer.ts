@@ -1,12 +1,12 @@
 import type { Position, TopicName } from '@daybook/proto';
 import { within } from '@daybook/runtime/internal';
 import { topicErrors } from '../../common/contract/errors.js';
-import type { MemoryAccount } from '../../common/contract/fair-budget.js';
-import { evictionReasons } from '../../common/contract/message-memory.js';
 import type { Delivery, InitialPosition, NextAttempt, SeekTarget, SubscribeOptions, UndeliverableReport } from '../../common/contract/topic.js';
 import type { TransactionId } from '../../common/contract/transactions.js';
 import { transactionErrors } from '../../common/contract/transactions.js';
 import { refuseUser } from '../../common/contract/users.js';
+import type { MemoryAccount } from '../../common/memory/fair-budget.js';
+import { evictionReasons } from '../../common/memory/message-memory.js';
 import { beforeAll, positionText } from '../../storage/managed-ledger-api.js';
 import type { ClientMessageId } from '../shared/message-id-text.js';
 import type { ClientOrigins } from './client-origins.js';

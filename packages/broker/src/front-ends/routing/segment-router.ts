@@ -4,7 +4,7 @@ import { forEachOf } from '@daybook/runtime';
 import type { BrokerApi } from '../../common/contract/broker.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { HashRange, Layout, Segment } from '../../common/contract/scalable-topics.js';
-import { activeSegments } from '../../common/contract/segment-layout.js';
+import { activeSegments } from '../../common/rules/segment-layout.js';
 import { PartitionRouter, type RoutingParameters } from './partition-router.js';
 
 type Source = Pick<BrokerApi, 'scalableTopics' | 'partitionedTopics'>;

@@ -3,8 +3,8 @@ import { partitionedTopicOf, partitionOf, type TopicName } from '@daybook/proto'
 import { forEachOf, type Timer } from '@daybook/runtime';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { Layout } from '../../common/contract/scalable-topics.js';
-import { ancestorsOf, descendantsOf, readableSegments } from '../../common/contract/segment-layout.js';
 import type { MessageIds, SubscribeOptions } from '../../common/contract/topic.js';
+import { ancestorsOf, descendantsOf, readableSegments } from '../../common/rules/segment-layout.js';
 import type { RoutingParts } from './local-owner.js';
 import type { Question } from './topic-owner.js';
 

@@ -3,9 +3,9 @@ import { type EntryId, type LedgerId, MessageEncoder, noEntry, partitionOf } fro
 import { DaybookError, forEachOf, type Random, type Timer } from '@daybook/runtime';
 import { topicErrors } from '../../common/contract/errors.js';
 import { routingKeyOf } from '../../common/contract/idempotency.js';
-import { activeSegments, isConverting } from '../../common/contract/segment-layout.js';
 import type { MessageFacts } from '../../common/contract/topic.js';
 import { factsIn } from '../../common/payloads/message-facts.js';
+import { activeSegments, isConverting } from '../../common/rules/segment-layout.js';
 import { LocalProducer } from './local-producer.js';
 import type { RoutingParameters } from './partition-router.js';
 import { type Partition, type ProducerClient, RoutedProducer } from './routed-producer.js';

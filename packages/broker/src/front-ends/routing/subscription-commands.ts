@@ -2,8 +2,8 @@ import { type Position, parseTopicName, partitionedTopicOf, partitionOf, type To
 import type { Action } from '../../common/contract/admin-calls.js';
 import type { BrokerApi } from '../../common/contract/broker.js';
 import { scalableErrors } from '../../common/contract/scalable-topics.js';
-import { ancestorsOf, descendantsOf } from '../../common/contract/segment-layout.js';
 import type { InitialPosition, SeekTarget, SubscribeOptions } from '../../common/contract/topic.js';
+import { ancestorsOf, descendantsOf } from '../../common/rules/segment-layout.js';
 import { Refused } from '../shared/error-mapping.js';
 import type { ClientMessageId } from '../shared/message-id-text.js';
 import type { ConsumedTopics } from './consumed-topics.js';

@@ -5,7 +5,7 @@ import type { Clock } from '@daybook/runtime';
 import type { BrokerApi } from '../../common/contract/broker.js';
 import type { Topic } from '../../common/contract/topic.js';
 import { beforeAll } from '../../storage/managed-ledger-api.js';
-import { createdKey } from '../../topics/log-properties.js';
+import { createdKey } from '../../topics/base/log-properties.js';
 
 /*
  * Message ids are unique only within one history of one cluster. An origin identifies that history for one topic or

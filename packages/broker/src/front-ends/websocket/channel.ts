@@ -1,7 +1,7 @@
 import { Queue } from '@daybook/runtime/internal';
 import type { ConnectionUse } from '../../common/contract/connections.js';
-import type { MemoryAccount } from '../../common/contract/fair-budget.js';
 import type { Caller } from '../../common/contract/topic.js';
+import type { MemoryAccount } from '../../common/memory/fair-budget.js';
 import { closeCodes } from '../shared/close-codes.js';
 import { jsonText } from './answer-frames.js';
 import type { SessionRights } from './session-rights.js';

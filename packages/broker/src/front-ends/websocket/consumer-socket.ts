@@ -1,7 +1,7 @@
 import type { TopicName } from '@daybook/proto';
 import { DaybookError } from '@daybook/runtime';
-import { smallMessageBytes } from '../../common/contract/message-memory.js';
 import type { Delivery, MessageIds } from '../../common/contract/topic.js';
+import { smallMessageBytes } from '../../common/memory/message-memory.js';
 import { type ConsumerClient, RoutedConsumer, type RoutedConsumerOptions, type TopicStart } from '../routing/routed-consumer.js';
 import type { Opening } from '../routing/routes.js';
 import type { Ending, Question } from '../routing/topic-owner.js';

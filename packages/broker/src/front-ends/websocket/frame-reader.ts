@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import { smallMessageBytes } from '../../common/contract/message-memory.js';
+import { smallMessageBytes } from '../../common/memory/message-memory.js';
 import { closeCodes, isClientCloseCode } from '../shared/close-codes.js';
 
 /** What a client sends, as {@link FrameReader} tells it. All buffers are the reader's: they are good until the call returns. */

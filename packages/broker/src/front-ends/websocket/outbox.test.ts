@@ -1,6 +1,6 @@
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
-import { FairBudget } from '../../common/contract/fair-budget.js';
+import { FairBudget } from '../../common/memory/fair-budget.js';
 import { octets } from './answer-frames.js';
 import { Outbox } from './outbox.js';
 

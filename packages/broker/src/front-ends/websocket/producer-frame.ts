@@ -1,7 +1,7 @@
 import { JsonSyntaxError, type LiteralJson, messageMetadataBytesMax, NumberText, parseLiteralJson, unescapedText } from '@daybook/proto';
 import { parseOffsetTime } from '../../common/codecs/iso-time.js';
-import { smallMessageBytes } from '../../common/contract/message-memory.js';
 import { schemaVersionBytes } from '../../common/contract/schemas.js';
+import { smallMessageBytes } from '../../common/memory/message-memory.js';
 import { PublishRequest } from '../shared/entry-codec.js';
 import { base64Fault, decodeBase64, paddingOf } from '../shared/strict-base64.js';
 

@@ -1,5 +1,5 @@
 import type { Clock, Timer } from '@daybook/runtime';
-import { smallMessageBytes } from '../../common/contract/message-memory.js';
+import { smallMessageBytes } from '../../common/memory/message-memory.js';
 
 /** A socket whose messages wait for a rate limit, a quota, storage or memory. */
 export interface HeldSocket {

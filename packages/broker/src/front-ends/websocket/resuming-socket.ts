@@ -1,4 +1,4 @@
-import { smallMessageBytes } from '../../common/contract/message-memory.js';
+import { smallMessageBytes } from '../../common/memory/message-memory.js';
 import { closeCodes } from '../shared/close-codes.js';
 import { Refused } from '../shared/error-mapping.js';
 import { jsonText } from './answer-frames.js';

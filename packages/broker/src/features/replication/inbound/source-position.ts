@@ -1,8 +1,8 @@
 import { decodeMessage, encodeMessage, type KeyValue } from '@daybook/proto';
 import { sourcePositionKey } from '@daybook/proto/internal';
-import type { EncodedMessage } from '../../../common/contract/publish-all.js';
 import { replicatorPrefix } from '../../../common/contract/replication.js';
 import type { MessageFacts } from '../../../common/contract/topic.js';
+import type { EncodedMessage } from '../../../common/rules/publish-all.js';
 
 type ReplicatedFacts = Pick<MessageFacts, 'replicatedFrom' | 'properties'>;
 

@@ -4,8 +4,8 @@ import { topicErrors } from '../../../common/contract/errors.js';
 import type { MessageFacts } from '../../../common/contract/topic.js';
 import { type Cursor, type ManagedLedger, sourcePositionsCursor } from '../../../storage/managed-ledger-api.js';
 import { entriesOf } from '../../../storage/read/entries-of.js';
-import { EntryDelivery } from '../../subscriptions/consumer.js';
-import { DueTimer } from '../../subscriptions/due-timer.js';
+import { EntryDelivery } from '../../subscriptions/base/consumer.js';
+import { DueTimer } from '../../subscriptions/base/due-timer.js';
 import { type SourceEntry, SourceHistory } from './source-history.js';
 import { sourcePositionOf } from './source-position.js';
 

@@ -4,8 +4,8 @@ import type { Command, CommandType, PulsarFrame, ServerError } from '@daybook/pr
 import { decodePulsarFrame, encodePulsarFrame } from '@daybook/proto';
 import type { Clock, DaybookError, Timer } from '@daybook/runtime';
 import { within } from '@daybook/runtime/internal';
-import { FairBudget } from '../../../common/contract/fair-budget.js';
-import { smallMessageBytes } from '../../../common/contract/message-memory.js';
+import { FairBudget } from '../../../common/memory/fair-budget.js';
+import { smallMessageBytes } from '../../../common/memory/message-memory.js';
 import { FrameSocket } from '../../../common/sockets/frame-socket.js';
 import type { ClusterAccess } from './cluster-access.js';
 import { remoteErrors } from './errors.js';

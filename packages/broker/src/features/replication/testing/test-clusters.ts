@@ -1,7 +1,7 @@
 import { decodeMessage, encodeMessage, type MessageMetadata, parseTopicName, type StoredMessage } from '@daybook/proto';
 import { until } from '@daybook/runtime/testing';
-import { publishAll } from '../../../common/contract/publish-all.js';
 import type { ReplicatorStatus } from '../../../common/contract/replication.js';
+import { publishAll } from '../../../common/rules/publish-all.js';
 import {
   frontEndUnderTest,
   type RestAnswer,
@@ -11,7 +11,7 @@ import {
 } from '../../../front-ends/shared/testing/front-end-under-test.js';
 import { as } from '../../../front-ends/shared/testing/tokens.js';
 import { entriesOf } from '../../../storage/read/entries-of.js';
-import type { PersistentTopic } from '../../../topics/persistent-topic.js';
+import type { PersistentTopic } from '../../../topics/topic/persistent-topic.js';
 
 interface Test {
   teardown(end: () => unknown): void;

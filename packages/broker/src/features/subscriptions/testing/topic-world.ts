@@ -9,7 +9,6 @@ import type { TopicLimits } from '../../../cluster/policies/topic-limits.js';
 import { brokerConfigSchema } from '../../../common/config/config.js';
 import type { DeadLetterPublisher } from '../../../common/contract/dead-letters.js';
 import { topicErrors } from '../../../common/contract/errors.js';
-import { FairBudget } from '../../../common/contract/fair-budget.js';
 import type {
   Caller,
   ConsumerSession,
@@ -21,12 +20,13 @@ import type {
   TopicConsumer,
   TopicProducer,
 } from '../../../common/contract/topic.js';
+import { FairBudget } from '../../../common/memory/fair-budget.js';
 import type { ManagedLedger, ManagedLedgerOptions, ManagedLedgers } from '../../../storage/managed-ledger-api.js';
 import { createManagedLedgers } from '../../../storage/managed-ledgers.js';
-import { PersistentTopic } from '../../../topics/persistent-topic.js';
-import type { TopicHost } from '../../../topics/topic-host.js';
+import type { TopicHost } from '../../../topics/base/topic-host.js';
+import { PersistentTopic } from '../../../topics/topic/persistent-topic.js';
 import { LocalDeadLetterPublisher } from '../../dead-letters/dead-letter-publisher.js';
-import type { DispatchLimits } from '../subscription-parts.js';
+import type { DispatchLimits } from '../reading/subscription-parts.js';
 
 export const testLimits: DispatchLimits = {
   quotaCheckMs: 1000,

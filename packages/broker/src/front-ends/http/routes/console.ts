@@ -10,7 +10,7 @@ import { Refused } from '../../shared/error-mapping.js';
 import { type Answer, jsonAnswer } from '../answer.js';
 import type { Call } from '../call.js';
 import { object, type Routes, tells, text } from '../route.js';
-import type { RouteContext } from './route-context.js';
+import type { RouteContext } from './base/route-context.js';
 
 const types: Readonly<Record<string, string>> = {
   '.html': 'text/html; charset=utf-8',

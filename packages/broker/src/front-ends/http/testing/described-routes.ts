@@ -1,7 +1,7 @@
 import { type DescribedRoute, noting } from '../api-document.js';
 import type { Routes } from '../route.js';
 import { addRoutes } from '../routes/add-routes.js';
-import type { RouteContext } from '../routes/route-context.js';
+import type { RouteContext } from '../routes/base/route-context.js';
 
 const anything: unknown = new Proxy({}, { get: () => anything });
 

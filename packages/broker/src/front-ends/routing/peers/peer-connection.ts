@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 import { decodePulsarFrame, encodePulsarFrame } from '@daybook/proto';
 import { DaybookError, type Timer } from '@daybook/runtime';
-import { FairBudget } from '../../../common/contract/fair-budget.js';
+import { FairBudget } from '../../../common/memory/fair-budget.js';
 import { type FrameHandler, FrameSocket } from '../../../common/sockets/frame-socket.js';
 import { Refused } from '../../shared/error-mapping.js';
 import type { RoutingParts } from '../local-owner.js';

@@ -1,6 +1,6 @@
 import type { Position } from '@daybook/proto';
 import type { Flow, MessageIds, NextAttempt, SeekTarget, UndeliverableReport } from '../../../common/contract/topic.js';
-import { EntryDelivery } from '../../../features/subscriptions/consumer.js';
+import { EntryDelivery } from '../../../features/subscriptions/base/consumer.js';
 import { Prefetch } from '../prefetch.js';
 import type { ConsumerListener, PartitionConsumer, Question } from '../topic-owner.js';
 import type { ClientChannel } from './client-channel.js';

@@ -1,0 +1,309 @@
+import type { Position, StoredMessage } from '@daybook/proto';
+import type { Random } from '@daybook/runtime';
+import { backoffMs } from '@daybook/runtime/internal';
+import { topicErrors } from '../../../common/contract/errors.js';
+import type {
+  Caller,
+  CondensedBatch,
+  ConsumerSession,
+  Delivery,
+  EndReason,
+  KeyRange,
+  MessageIds,
+  NextAttempt,
+  SeekTarget,
+  SubscribeOptions,
+  TopicConsumer,
+  UndeliverableReport,
+} from '../../../common/contract/topic.js';
+import { Traffic } from '../../../common/contract/traffic.js';
+import type { MessageFilter } from '../../../common/filters/message-filter.js';
+import type { ResizableWindow } from '../../../common/memory/resizable-window.js';
+import type { Cursor, StoredEntry } from '../../../storage/managed-ledger-api.js';
+import { DecodedEntry, messageIn } from './decoded-entry.js';
+import type { Handout } from './pending-acks.js';
+import { Permits } from './permits.js';
+
+/** What a consumer asks of the subscription it belongs to. */
+export interface ConsumerOwner {
+  readonly cursor: Cursor;
+  readonly filter: MessageFilter | undefined;
+  readonly unackedPerConsumerMax: number;
+  /** Some message was held on a connection that was cut. */
+  readonly hasCuts: boolean;
+  /** The consumer may have room now. */
+  wake(): void;
+  permitted(consumer: Consumer): void;
+  acknowledge(consumer: Consumer, ids: readonly MessageIds[]): void;
+  acknowledgeUpTo(consumer: Consumer, id: MessageIds): void;
+  seek(to: SeekTarget): Promise<void>;
+  seekWholeMessage(to: SeekTarget): Promise<void>;
+  negativeAcknowledge(consumer: Consumer, ids: readonly MessageIds[] | 'all', delayMs: number | undefined): void;
+  retry(consumer: Consumer, id: MessageIds, delayMs: number | undefined): NextAttempt | undefined;
+  unsubscribe(consumer: Consumer): Promise<void>;
+  /** The topic was terminated, and nobody else has what this consumer could still get. */
+  isAtEnd(consumer: Consumer): boolean;
+  hasDeliveredAllTo(consumer: Consumer): boolean;
+  hasBacklogFor(consumer: Consumer): boolean;
+  persistAcknowledgements(): Promise<void>;
+  reportUndeliverable(report: UndeliverableReport): void;
+  hasPassed(position: Position): boolean;
+  closed(consumer: Consumer, isClean: boolean): void;
+}
+
+export interface ConsumerParts {
+  owner: ConsumerOwner;
+  session: ConsumerSession;
+  options: SubscribeOptions;
+  consumerName: string;
+  connectedSinceMs: number;
+}
+
+const nothing: readonly number[] = [];
+
+/** An entry that was read, and perhaps goes out. */
+export class EntryDelivery implements Delivery {
+  readonly entry: StoredEntry;
+  redeliveryCount = 0;
+  messagesCount = 1;
+  acknowledgedIndexes: readonly number[] = nothing;
+  #message: StoredMessage | undefined;
+  #isDecoded = false;
+
+  constructor(entry: StoredEntry) {
+    this.entry = entry;
+  }
+
+  get encodings(): string[] | undefined {
+    return this.entry instanceof DecodedEntry ? this.entry.encodings : undefined;
+  }
+
+  get condensed(): CondensedBatch | undefined {
+    return this.entry instanceof DecodedEntry ? this.entry.condensed : undefined;
+  }
+
+  get message(): StoredMessage | undefined {
+    if (!this.#isDecoded) this.#message = messageIn(this.entry);
+    this.#isDecoded = true;
+    return this.#message;
+  }
+}
+
+/** One connected consumer: its permits, its counters, and the messages collected for it in this turn. */
+export class Consumer implements TopicConsumer, ResizableWindow {
+  readonly consumerName: string;
+  readonly priorityLevel: number;
+  readonly keyRanges: readonly KeyRange[] | undefined;
+  readonly entryBuckets: readonly KeyRange[] | undefined;
+  readonly deadLetters: SubscribeOptions['deadLetters'];
+  readonly #negativeAckDelayMs: number;
+  readonly #negativeAckDelayMaxMs: number;
+  readonly ackTimeoutMs: number;
+  readonly isCompacted: boolean;
+  /** Reads the compacted view. One that needs every message since its start reads the log instead. */
+  readonly readsView: boolean;
+  /** An Exclusive consumer with key ranges. */
+  readonly filtersKeys: boolean;
+  readonly allowsOutOfOrder: boolean;
+  /** The consumer has no window, ack timeout or dead-letter policy, so its deliveries need no tracking. */
+  readonly mayBeUntracked: boolean;
+  readonly joinsChunks: boolean;
+  readonly isPrefetching: boolean;
+  readonly caller: Caller;
+  readonly connectedSinceMs: number;
+  readonly permits: Permits;
+  readonly traffic = new Traffic();
+  /** Delivered to it and not acknowledged, given back or timed out. */
+  heldCount = 0;
+  /** Given back by it and not yet due. */
+  waitingCount = 0;
+  /** The consumer has received entries that the subscription does not track. */
+  hasUntracked = false;
+  /** Entries outside its key ranges that were passed over. */
+  filteredCount = 0;
+  /** Set while it gets nothing more, so that a message which may kill its consumer is handled alone. */
+  isolation: 'drains' | 'holds-suspect' | undefined;
+  /** Acknowledgement timeouts start no earlier than its last retry. */
+  retriesUntilMs = 0;
+  /** Without an acknowledgement timeout, all its messages are booked here. */
+  standingHandout: Handout<Consumer> | undefined;
+  /** Messages taken in this turn, and where they are booked. */
+  turn: { deliveries: Delivery[]; handout: Handout<Consumer> | undefined } | undefined;
+  readonly #owner: ConsumerOwner;
+  readonly session: ConsumerSession;
+  readonly #isInOrder: boolean;
+  #isClosed = false;
+
+  constructor(parts: ConsumerParts) {
+    const { options } = parts;
+    this.#owner = parts.owner;
+    this.session = parts.session;
+    this.consumerName = parts.consumerName;
+    this.priorityLevel = options.priorityLevel;
+    this.keyRanges = options.keyRanges;
+    this.entryBuckets = options.entryBuckets;
+    this.#isInOrder = options.type === 'Exclusive' || options.type === 'Failover';
+    this.deadLetters = options.deadLetters;
+    this.#negativeAckDelayMs = options.negativeAckDelayMs;
+    this.#negativeAckDelayMaxMs = options.negativeAckDelayMaxMs ?? options.negativeAckDelayMs;
+    this.ackTimeoutMs = options.ackTimeoutMs;
+    this.isCompacted = options.isCompacted === true;
+    this.readsView = readsView(options);
+    this.filtersKeys = options.type === 'Exclusive' && options.keyRanges !== undefined;
+    this.allowsOutOfOrder = options.allowsOutOfOrder === true;
+    this.mayBeUntracked = this.#isInOrder && options.flow.kind === 'credit' && options.ackTimeoutMs === 0 && options.deadLetters === undefined;
+    this.joinsChunks = options.joinsChunks === true;
+    this.isPrefetching = options.isPrefetching === true;
+    this.caller = options.caller;
+    this.connectedSinceMs = parts.connectedSinceMs;
+    if (options.flow.kind === 'window') this.traffic.lastFlowMs = parts.connectedSinceMs;
+    this.permits = new Permits(options.flow);
+  }
+
+  /** Redelivery to this consumer needs a rewind, because the subscription does not track all of its unacknowledged entries. */
+  get needsRewind(): boolean {
+    return this.readsView || this.hasUntracked || this.filteredCount > 0;
+  }
+
+  /** How many unacknowledged messages it may hold. */
+  get unackedMax(): number {
+    return this.#owner.unackedPerConsumerMax;
+  }
+
+  /** How many messages it may get right now. */
+  get roomCount(): number {
+    if (this.#isClosed || !this.session.isWritable || (this.isolation !== undefined && this.#owner.hasCuts)) return 0;
+    return Math.max(0, Math.min(this.permits.available, this.unackedMax - this.heldCount));
+  }
+
+  /** A batch normally goes out whole. But messages that wait for permits would run into the acknowledgement timeout unseen. */
+  get batchRoomCount(): number {
+    return this.ackTimeoutMs > 0 && this.permits.flow.kind === 'credit' ? this.roomCount : Number.POSITIVE_INFINITY;
+  }
+
+  get hasBacklog(): boolean {
+    return this.heldCount < this.unackedMax && this.#owner.hasBacklogFor(this);
+  }
+
+  get isFiltered(): boolean {
+    return this.#owner.filter !== undefined;
+  }
+
+  get markDelete(): Position {
+    return this.#owner.cursor.markDelete;
+  }
+
+  get isWritable(): boolean {
+    return this.session.isWritable;
+  }
+
+  /** How long a message waits that was given back `count` times before. */
+  negativeAckDelayMs(count: number): number {
+    return backoffMs(count, this.#negativeAckDelayMs, this.#negativeAckDelayMaxMs);
+  }
+
+  /** Messages go to it. */
+  take(count: number, permitsCount = count): void {
+    this.heldCount += count;
+    this.permits.take(permitsCount);
+  }
+
+  /** Messages it held are no longer its own. */
+  release(count: number): void {
+    this.heldCount -= count;
+    if (this.heldCount === 0) this.isolation = undefined;
+    this.permits.release(count);
+  }
+
+  /** Hands the turn's messages to the session. The books are right before it is called: it may acknowledge, or close, from inside. */
+  flush(): void {
+    const turn = this.turn;
+    this.turn = undefined;
+    if (turn !== undefined && !this.#isClosed) this.session.deliver(turn.deliveries);
+  }
+
+  permit(count: number): void {
+    if (this.#isClosed) return;
+    this.permits.add(count);
+    this.#owner.permitted(this);
+  }
+
+  resizeWindow(size: number): number {
+    const usedCount = this.permits.resize(size);
+    this.writable();
+    return usedCount;
+  }
+
+  writable(): void {
+    if (!this.#isClosed) this.#owner.wake();
+  }
+
+  acknowledge(ids: readonly MessageIds[], options?: { readonly isCumulative?: boolean }): void {
+    if (options?.isCumulative && !this.#isInOrder) throw topicErrors.CUMULATIVE_REFUSED();
+    if (this.#isClosed) return;
+    if (!options?.isCumulative) this.#owner.acknowledge(this, ids);
+    else for (const id of ids) this.#owner.acknowledgeUpTo(this, id);
+  }
+
+  negativeAcknowledge(ids: readonly MessageIds[] | 'all', delayMs?: number): void {
+    if (!this.#isClosed) this.#owner.negativeAcknowledge(this, ids, delayMs);
+  }
+
+  retry(id: MessageIds, delayMs?: number): NextAttempt | undefined {
+    return this.#isClosed ? undefined : this.#owner.retry(this, id, delayMs);
+  }
+
+  async persistAcknowledgements(): Promise<void> {
+    await this.#owner.persistAcknowledgements();
+  }
+
+  reportUndeliverable(report: UndeliverableReport): void {
+    if (!this.#isClosed) this.#owner.reportUndeliverable(report);
+  }
+
+  async seek(to: SeekTarget): Promise<void> {
+    if (!this.#isClosed) await (this.joinsChunks ? this.#owner.seekWholeMessage(to) : this.#owner.seek(to));
+  }
+
+  async unsubscribe(): Promise<void> {
+    if (!this.#isClosed) await this.#owner.unsubscribe(this);
+  }
+
+  isEndOfTopic(): boolean {
+    return this.#owner.isAtEnd(this);
+  }
+
+  hasReceivedAll(): boolean {
+    return this.#owner.hasDeliveredAllTo(this);
+  }
+
+  hasPassed(position: Position): boolean {
+    return this.#owner.hasPassed(position);
+  }
+
+  close(how?: { readonly isClean: boolean }): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.turn = undefined;
+    this.#owner.closed(this, how?.isClean === true);
+  }
+
+  /** The subscription ends it: the session is told. */
+  end(reason: EndReason | 'outrun'): void {
+    if (this.#isClosed) return;
+    this.close();
+    this.session.ended(reason);
+  }
+}
+
+export function readsView({ isCompacted, needsDeletions, initial }: SubscribeOptions): boolean {
+  return isCompacted === true && !(needsDeletions === true && typeof initial === 'object');
+}
+
+/** As Pulsar names consumers: five letters or digits. */
+export function randomConsumerName(random: Random): string {
+  const alphabet = 'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789';
+  let name = '';
+  for (const byte of random.bytes(5)) name += alphabet[byte % alphabet.length];
+  return name;
+}

@@ -1,0 +1,38 @@
+import { decodeMessage, type Position, protoErrors, type StoredMessage } from '@daybook/proto';
+import type { CondensedBatch } from '../../../common/contract/topic.js';
+import { Subject } from '../../../common/filters/message-filter.js';
+import type { StoredEntry } from '../../../storage/managed-ledger-api.js';
+
+/** Undefined: these bytes are no message. */
+export function messageIn(entry: StoredEntry): StoredMessage | undefined {
+  if (entry instanceof DecodedEntry) return entry.message;
+  try {
+    return decodeMessage(entry.payload);
+  } catch (error) {
+    if (protoErrors.MESSAGE_MALFORMED.is(error)) return undefined;
+    throw error;
+  }
+}
+
+/** An entry that is decoded once for everything that looks at it. */
+export class DecodedEntry implements StoredEntry {
+  readonly position: Position;
+  readonly payload: Buffer;
+  readonly message: StoredMessage | undefined;
+  /** Set if it goes to many consumers. */
+  encodings: string[] | undefined;
+  condensed: CondensedBatch | undefined;
+  #subject: Subject | undefined;
+
+  constructor(entry: StoredEntry) {
+    this.position = entry.position;
+    this.payload = entry.payload;
+    this.message = messageIn(entry);
+  }
+
+  /** Of an entry that is no batch. */
+  get subject(): Subject {
+    this.#subject ??= new Subject(this.message?.metadata ?? { properties: [] });
+    return this.#subject;
+  }
+}

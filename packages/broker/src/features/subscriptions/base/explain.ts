@@ -1,0 +1,124 @@
+import type { Position } from '@daybook/proto';
+import { errorCode } from '@daybook/runtime';
+import { quotaOfRate, type RateLevel } from '../../../cluster/policies/message-rate.js';
+import { managedLedgerErrors } from '../../../storage/errors.js';
+import { positionText } from '../../../storage/managed-ledger-api.js';
+
+/** Everything that decides whether a subscription moves, as counters at one moment. */
+export interface SubscriptionCounters {
+  /** Not acknowledged. */
+  backlogCount: number;
+  /** It began at the end, with so many messages before it, and has not got any since. */
+  earlierCount: number;
+  /** Delivered and held by a consumer. */
+  heldCount: number;
+  readyCount: number;
+  waitingCount: number;
+  /** When the first waiting message is due, from now. */
+  nextDueInMs: number | undefined;
+  unackedMax: number;
+  consumers: readonly ConsumerCounters[];
+  /** Failover: was active and still holds messages. */
+  handingOver: string | undefined;
+  /** Key_Shared: messages that wait for one consumer, as their keys are in its hands. */
+  keyWaits: readonly { readonly consumer: string; readonly messagesCount: number; readonly sinceMs: number }[];
+  /** Messages that wait for the time their producer set; the first one does until then or longer. */
+  delayedCount: number;
+  delayedUntilMs: number | undefined;
+  /** On their way to another topic, and why that does not take them. */
+  deadLetters: { readonly count: number; readonly failure: Error | undefined };
+  /** What of the log cannot be read right now, and why. */
+  readFailure: { readonly position: Position; readonly error: Error } | undefined;
+  isWaitingForMemory: boolean;
+  /** The open transaction that has published the next entry or an earlier one. */
+  heldBy?: string | undefined;
+  /** An open transaction that has acknowledged messages. */
+  reservedBy?: string | undefined;
+  /** Lets nothing pass right now. */
+  rate: { readonly level: RateLevel; readonly waitMs: number; readonly lacks?: 'Msg' | 'Bytes' } | undefined;
+}
+
+export interface ConsumerCounters {
+  name: string;
+  permitsAvailable: number;
+  isWritable: boolean;
+  heldCount: number;
+  unackedMax: number;
+}
+
+/** One reason why (some) messages do not move. */
+export type Obstacle =
+  | { readonly kind: 'no-consumers' }
+  | { readonly kind: 'nothing-to-deliver' }
+  | { readonly kind: 'began-at-end'; readonly earlierCount: number }
+  | { readonly kind: 'all-delivered'; readonly heldCount: number }
+  | { readonly kind: 'no-permits'; readonly consumer: string }
+  | { readonly kind: 'consumer-unacked-limit'; readonly consumer: string; readonly heldCount: number; readonly unackedMax: number }
+  | { readonly kind: 'not-reading'; readonly consumer: string }
+  | { readonly kind: 'handing-over'; readonly consumer: string; readonly heldCount: number }
+  | { readonly kind: 'key-waits'; readonly consumer: string; readonly messagesCount: number; readonly sinceMs: number }
+  | { readonly kind: 'subscription-unacked-limit'; readonly unackedCount: number; readonly unackedMax: number }
+  | { readonly kind: 'waiting-for-redelivery'; readonly count: number; readonly nextDueInMs: number }
+  | { readonly kind: 'delayed'; readonly count: number; readonly untilMs: number }
+  | { readonly kind: 'dead-letters'; readonly count: number; readonly detail: string }
+  | { readonly kind: 'undeliverable'; readonly count: number; readonly position: string; readonly detail: string }
+  | { readonly kind: 'skipped-messages'; readonly count: number; readonly position: string; readonly detail: string }
+  | { readonly kind: 'outside-key-ranges'; readonly consumer: string; readonly count: number }
+  | { readonly kind: 'memory' }
+  | { readonly kind: 'open-transaction' | 'pending-acknowledgement'; readonly transaction: string }
+  | { readonly kind: 'rate-limit'; readonly level: RateLevel; readonly waitMs: number; readonly quota?: string }
+  | { readonly kind: 'storage'; readonly position: string; readonly detail: string; readonly isOffloaded?: true };
+
+/** What blocks a subscription: computed, never remembered. Empty when it moves. */
+export function explain(counters: SubscriptionCounters): Obstacle[] {
+  const obstacles: Obstacle[] = [];
+  const deliveredCount = counters.heldCount + counters.readyCount + counters.waitingCount + counters.deadLetters.count;
+  const newCount = Math.max(0, counters.backlogCount - deliveredCount - counters.delayedCount);
+  const { readFailure } = counters;
+  if (readFailure !== undefined) obstacles.push(unreadable(readFailure.position, readFailure.error));
+  const { count, failure } = counters.deadLetters;
+  if (failure !== undefined) obstacles.push({ kind: 'dead-letters', count, detail: failure.message });
+  if (counters.heldBy !== undefined) obstacles.push({ kind: 'open-transaction', transaction: counters.heldBy });
+  if (counters.reservedBy !== undefined) obstacles.push({ kind: 'pending-acknowledgement', transaction: counters.reservedBy });
+  if (counters.isWaitingForMemory) obstacles.push({ kind: 'memory' });
+  if (counters.waitingCount > 0) {
+    obstacles.push({ kind: 'waiting-for-redelivery', count: counters.waitingCount, nextDueInMs: counters.nextDueInMs ?? 0 });
+  }
+  if (counters.delayedCount > 0) obstacles.push({ kind: 'delayed', count: counters.delayedCount, untilMs: counters.delayedUntilMs ?? 0 });
+  if (newCount + counters.readyCount === 0) {
+    if (counters.waitingCount + counters.delayedCount === 0) obstacles.push(nothingNew(counters));
+    return obstacles;
+  }
+  if (counters.consumers.length === 0) return [...obstacles, { kind: 'no-consumers' }];
+  if (newCount > 0 && deliveredCount >= counters.unackedMax) {
+    obstacles.push({ kind: 'subscription-unacked-limit', unackedCount: deliveredCount, unackedMax: counters.unackedMax });
+  }
+  for (const wait of counters.keyWaits) obstacles.push({ kind: 'key-waits', ...wait });
+  if (counters.handingOver !== undefined) {
+    return [...obstacles, { kind: 'handing-over', consumer: counters.handingOver, heldCount: counters.heldCount }];
+  }
+  const { rate } = counters;
+  if (rate !== undefined) obstacles.push({ kind: 'rate-limit', level: rate.level, waitMs: rate.waitMs, ...quotaOfRate('dispatch', rate) });
+  const blocked = counters.consumers.map(blockedBy);
+  // As long as one has room, the others' state explains nothing.
+  if (!blocked.includes(undefined)) for (const obstacle of blocked) obstacles.push(obstacle!);
+  return obstacles;
+}
+
+function unreadable(position: Position, error: Error): Obstacle {
+  const isOffloaded = errorCode(error)?.startsWith('OBJECT_') === true || managedLedgerErrors.NO_OFFLOAD_DRIVER.is(error);
+  return { kind: 'storage', position: positionText(position), detail: error.message, ...(isOffloaded && { isOffloaded }) };
+}
+
+function nothingNew({ backlogCount, heldCount, earlierCount }: SubscriptionCounters): Obstacle {
+  if (backlogCount > 0) return { kind: 'all-delivered', heldCount };
+  return earlierCount > 0 ? { kind: 'began-at-end', earlierCount } : { kind: 'nothing-to-deliver' };
+}
+
+function blockedBy(consumer: ConsumerCounters): Obstacle | undefined {
+  if (!consumer.isWritable) return { kind: 'not-reading', consumer: consumer.name };
+  if (consumer.heldCount >= consumer.unackedMax) {
+    return { kind: 'consumer-unacked-limit', consumer: consumer.name, heldCount: consumer.heldCount, unackedMax: consumer.unackedMax };
+  }
+  return consumer.permitsAvailable <= 0 ? { kind: 'no-permits', consumer: consumer.name } : undefined;
+}

@@ -1,0 +1,104 @@
+import type { EntryId, Position } from '@daybook/proto';
+import { batchMessagesMax } from '@daybook/proto';
+import { PositionMap } from '../base/position-map.js';
+import type { ReadyMessages } from '../base/ready-messages.js';
+import { Unacked } from './unacked.js';
+
+/** Tracking more messages one by one would hold the event loop. Those of a larger batch are redelivered together, as in Pulsar. */
+export const splitMessagesMax = 10_000;
+
+/** Each message of a batch gets a position of its own, so that the structures made for entries can track it. */
+export function messageKey({ ledgerId, entryId }: Position, index: number): Position {
+  return { ledgerId, entryId: (entryId * batchMessagesMax + index) as EntryId };
+}
+
+function entryOf({ ledgerId, entryId }: Position): Position {
+  return { ledgerId, entryId: Math.floor(entryId / batchMessagesMax) as EntryId };
+}
+
+/** The indexes of a batch without the given ones, ascending. */
+export function indexesExcept(size: number, indexes: readonly number[]): number[] {
+  const isExcluded = new Uint8Array(size);
+  for (const index of indexes) isExcluded[index] = 1;
+  const others: number[] = [];
+  for (let index = 0; index < size; index++) if (isExcluded[index] === 0) others.push(index);
+  return others;
+}
+
+export interface SplitBatch {
+  readonly size: number;
+  /** Indexes of the unacknowledged messages: held, waiting, ready or on their way to a dead-letter topic. */
+  readonly open: Set<number>;
+}
+
+export interface SplitBatchesOwner {
+  /** A message of this entry can be delivered. */
+  ready(entry: Position): void;
+  /** A consumer no longer holds one message of this entry. */
+  released(entry: Position): void;
+}
+
+/**
+ * Batches whose messages are tracked one by one, each with its own holder, delay and redelivery count. A batch is split
+ * only when its messages part ways, for example when one fails; until then it costs no more than a single message.
+ */
+export class SplitBatches {
+  readonly batches = new PositionMap<SplitBatch>();
+  /** By {@link messageKey}. */
+  readonly messages: Unacked;
+
+  constructor(owner: SplitBatchesOwner) {
+    this.messages = new Unacked((key, holder) => {
+      holder.release(1);
+      owner.released(entryOf(key));
+    }, entryOf);
+    this.messages.redelivery.serveFrom(new ReadyKeys(owner));
+  }
+
+  /** Starts tracking these messages. The caller makes each of them held or ready. */
+  add(position: Position, batch: SplitBatch, redeliveryCount: number): void {
+    this.batches.set(position, batch);
+    if (redeliveryCount > 0) for (const index of batch.open) this.messages.redelivery.setCount(messageKey(position, index), redeliveryCount);
+  }
+
+  readyIndexes(position: Position): number[] {
+    return [...(this.batches.get(position)?.open ?? [])].filter((index) => this.messages.redelivery.isReady(messageKey(position, index)));
+  }
+
+  forgetMessage(position: Position, index: number): void {
+    if (this.batches.get(position)?.open.delete(index)) this.messages.forget(messageKey(position, index));
+  }
+
+  forget(position: Position): void {
+    for (const index of this.batches.delete(position)?.open ?? []) this.messages.forget(messageKey(position, index));
+  }
+}
+
+/** The ready messages. They need no order here, because their entries queue up with all other entries. */
+class ReadyKeys extends PositionMap<true> implements ReadyMessages {
+  readonly #owner: SplitBatchesOwner;
+
+  constructor(owner: SplitBatchesOwner) {
+    super();
+    this.#owner = owner;
+  }
+
+  get isTracking(): boolean {
+    return this.size > 0;
+  }
+
+  add(key: Position): void {
+    this.set(key, true);
+    this.#owner.ready(entryOf(key));
+  }
+
+  take(key: Position): boolean {
+    return this.delete(key) === true;
+  }
+
+  forget(key: Position): void {
+    this.delete(key);
+  }
+
+  firstRun(): undefined {}
+}

@@ -1,0 +1,78 @@
+import type { Clock, Logger, Random } from '@daybook/runtime';
+import { Backoff } from '@daybook/runtime';
+import type { MessageRef } from '../../../common/contract/dead-letters.js';
+import type { MessageMoverParts, Move } from './message-mover.js';
+import { MessageMover } from './message-mover.js';
+
+export interface DeadLettersParts extends Omit<MessageMoverParts, 'stop'> {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Pick<Logger, 'info' | 'warn'>;
+}
+
+/** The queue of a subscription's messages that go to a dead-letter topic. It retries until they are stored there. */
+export class DeadLetters {
+  readonly #parts: DeadLettersParts;
+  readonly #stop = new AbortController();
+  readonly #mover: MessageMover;
+  #waiting: Move[];
+  #isRunning = false;
+  /** Why the last attempt failed. */
+  failure: Error | undefined;
+
+  constructor(parts: DeadLettersParts) {
+    this.#parts = parts;
+    this.#mover = new MessageMover({ ...parts, stop: this.#stop.signal });
+    this.#waiting = this.#mover.inFlight;
+    if (this.#waiting.length > 0) this.#start();
+  }
+
+  get positions(): readonly MessageRef[] {
+    return this.#waiting.map(({ position }) => position);
+  }
+
+  add(move: Move): void {
+    this.#waiting.push(move);
+    this.#start();
+  }
+
+  /** After a seek, the waiting messages are delivered again instead. */
+  forget(): void {
+    this.#waiting = [];
+    this.#mover.forget();
+  }
+
+  close(): void {
+    this.#stop.abort();
+  }
+
+  #start(): void {
+    if (this.#isRunning) return;
+    this.#isRunning = true;
+    void this.#run();
+  }
+
+  async #run(): Promise<void> {
+    const { clock, random, logger, sender } = this.#parts;
+    const backoff = new Backoff({ random, delayMsMin: 100, delayMsMax: 5000 });
+    // Messages that became due together move together.
+    await clock.sleep(0);
+    while (this.#waiting.length > 0 && !this.#stop.signal.aborted) {
+      const { target } = this.#waiting[0]!;
+      const moves = this.#waiting.filter((move) => move.target.full === target.full);
+      try {
+        const moved = new Set(moves.slice(0, await this.#mover.move(moves)));
+        this.#waiting = this.#waiting.filter((move) => !moved.has(move));
+        this.failure = undefined;
+        backoff.reset();
+        if (moved.size > 0) logger.info({ ...sender, target: target.full, count: moved.size }, 'moved messages to the dead-letter topic');
+      } catch (error) {
+        if (this.failure === undefined)
+          logger.warn({ ...sender, target: target.full, error }, 'cannot store dead letters: keeping them and retrying');
+        this.failure = error instanceof Error ? error : new Error(String(error));
+        await clock.sleep(backoff.nextDelayMs(), this.#stop.signal);
+      }
+    }
+    this.#isRunning = false;
+  }
+}

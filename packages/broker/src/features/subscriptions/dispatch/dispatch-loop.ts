@@ -1,0 +1,473 @@
+import type { Position } from '@daybook/proto';
+import { comparePositions } from '@daybook/proto';
+import type { UndeliverableReport } from '../../../common/contract/topic.js';
+import { countDelivered, type Traffic } from '../../../common/contract/traffic.js';
+import type { MessageFilter, Term } from '../../../common/filters/message-filter.js';
+import type { StoredEntry } from '../../../storage/managed-ledger-api.js';
+import { justBefore, positionText } from '../../../storage/managed-ledger-api.js';
+import { isHeld, isPassed, lastStable } from '../../../storage/visibility.js';
+import { type Consumer, EntryDelivery } from '../base/consumer.js';
+import { DecodedEntry } from '../base/decoded-entry.js';
+import { DueTimer, earliest } from '../base/due-timer.js';
+import type { RedeliveryRun } from '../base/ready-messages.js';
+import { Throttle } from '../base/throttle.js';
+import type { Books } from '../books/books.js';
+import { missingOf } from '../books/redelivery.js';
+import { splitMessagesMax } from '../books/split-batches.js';
+import type { Dispatcher } from '../dispatchers/dispatcher.js';
+import { isInKeyRanges } from '../dispatchers/key-shared.js';
+import { CompactedReads } from '../reading/compacted-reads.js';
+import { EntryReader } from '../reading/entry-reader.js';
+import { type SubscriptionParts, workOf } from '../reading/subscription-parts.js';
+import type { Follower, TailReader } from '../reading/tail-feed.js';
+import { leaveView } from '../reading/view-position.js';
+import { DelayedDelivery } from './delayed-delivery.js';
+import type { Deliveries } from './deliveries.js';
+import { type Redaction, ScreenedEntry, screen, verdictOn } from './screening.js';
+import type { Settlement } from './settlement.js';
+
+const attemptsBeforeWarning = 4;
+/** How long the next active consumer waits for what the former one holds; then it gets that, too. */
+const handoverMaxMs = 1000;
+/** Entries that a filter rejects need no room. */
+const filteredReadMin = 100;
+const unreadable = 'a filter cannot be applied to an encrypted or corrupt batch';
+
+export interface LoopOwner {
+  readonly traffic: Traffic;
+  reportUndeliverable(report: UndeliverableReport): void;
+}
+
+/**
+ * Reads a subscription's entries and assigns them to its consumers: redeliveries first, then new entries.
+ *
+ * It reads only what consumers have room for, one read at a time. An entry that finds no room is dropped and read again
+ * later, so there is no hidden queue. Nothing runs while nothing is due.
+ */
+export class DispatchLoop implements TailReader {
+  readonly throttle: Throttle;
+  readonly #parts: SubscriptionParts;
+  readonly #books: Books;
+  readonly #deliveries: Deliveries;
+  readonly #settlement: Settlement;
+  readonly #owner: LoopOwner;
+  readonly delayed: DelayedDelivery;
+  /** Up to here what is read may be in the books already. */
+  #readUpTo: Position;
+  readonly reader: EntryReader;
+  readonly #timer: DueTimer;
+
+  /** Until when one consumer waits for what this one holds. */
+  #handover: { readonly from: Consumer; readonly dueMs: number } | undefined;
+  /** The consumer that the read position was set for. */
+  #served: Consumer | undefined;
+  #filter: MessageFilter | undefined;
+  #follower: Follower | undefined;
+  #missedCount = 0;
+  #isWakeScheduled = false;
+  #isClosed = false;
+
+  constructor(parts: SubscriptionParts, books: Books, deliveries: Deliveries, settlement: Settlement, owner: LoopOwner) {
+    this.#parts = parts;
+    this.#books = books;
+    this.#deliveries = deliveries;
+    this.#settlement = settlement;
+    this.#owner = owner;
+    this.#readUpTo = [parts.cursor.markDelete, ...(this.#deliveries.deadLetters?.positions ?? [])].sort(comparePositions).at(-1) as Position;
+    this.throttle = new Throttle(parts.clock);
+    this.delayed = new DelayedDelivery({
+      clock: parts.clock,
+      bytesMax: parts.limits.delayedBytesMax,
+      due: (positions) => this.#due(positions),
+      readAgainFrom: (position) => this.readAgainFrom(position),
+    });
+    this.#timer = new DueTimer(parts.clock, () => this.#onTimer());
+    this.reader = new EntryReader({
+      clock: parts.clock,
+      log: parts.log,
+      start: parts.cursor.markDelete,
+      entriesMax: parts.limits.readEntriesMax,
+      bytesMax: parts.limits.readBytesMax,
+      isAcknowledged: (position) => isPassed(parts.log, parts.cursor, position),
+      memory: parts.memory,
+      received: (entries, run) => this.#received(entries, run),
+      follow: (after) => this.#follow(after),
+      wake: () => this.wake(),
+      missed: (count) => this.#missed(count),
+      failed: () => this.#readFailed(),
+    });
+  }
+
+  /** Messages that were removed before anybody got them. Nothing is removed that a durable subscription has not passed. */
+  get missedCount(): number {
+    return this.#parts.cursor.isDurable ? 0 : this.#missedCount + this.reader.removedCount;
+  }
+
+  /** True if there are entries to redeliver or to read, and no rate limit or failed read delays them. */
+  get hasWork(): boolean {
+    const { log } = this.#parts;
+    if (this.throttle.untilMs !== undefined || this.reader.retryAtMs !== undefined) return false;
+    return (
+      this.#books.redelivery.readyCount > 0 ||
+      this.delayed.isDue ||
+      (!this.reader.isFollowing && comparePositions(this.reader.position, lastStable(log)) < 0)
+    );
+  }
+
+  get filter(): MessageFilter | undefined {
+    return this.#filter;
+  }
+
+  /** The new filter is applied to all unacknowledged entries. */
+  set filter(filter: MessageFilter | undefined) {
+    this.#filter = filter;
+    this.reader.prepare = filter && ((entries) => screen(workOf(this.#parts), filter, entries, this.#redaction));
+    this.delayed.clear();
+    this.rewind();
+  }
+
+  get #redaction(): Redaction {
+    return this.isDurable && this.#consumers.some(({ caller }) => caller.protocol === 'binary') ? 'condense' : 'empty';
+  }
+
+  /** @internal For the feed, as are the four below. */
+  get terms(): readonly Term[] | undefined {
+    return this.#filter?.terms;
+  }
+
+  get isDurable(): boolean {
+    return this.#parts.cursor.isDurable;
+  }
+
+  skip(after: Position, upTo: Position, ordinal: number): void {
+    this.#settlement.passRange(after, upTo);
+    this.reader.skipTo(upTo, ordinal);
+  }
+
+  take(entries: readonly DecodedEntry[]): boolean {
+    const { reader } = this;
+    const filter = this.#filter;
+    if (!reader.canRead || this.#books.redelivery.readyCount > 0) return false;
+    if (filter !== undefined && entries.some(({ message }) => message?.metadata.messagesInBatch !== undefined)) return false;
+    const count = Math.min(this.#roomCount(), this.#deliveries.newEntriesMax);
+    if (count > 0) reader.receiveNew(count < entries.length ? entries.slice(0, count) : entries);
+    return reader.position === entries.at(-1)?.position;
+  }
+
+  dropped(): void {
+    this.reader.stopWaiting();
+    this.wake();
+  }
+
+  #follow(after: Position): { stop(): void } | undefined {
+    const { host } = this.#parts;
+    const follower = host.hasFanOut || this.#filter !== undefined ? host.feed.follow(this, after) : undefined;
+    this.#follower = follower;
+    return follower && { stop: () => host.feed.leave(follower) };
+  }
+
+  wake(): void {
+    if (this.#isWakeScheduled || this.#isClosed) return;
+    this.#isWakeScheduled = true;
+    this.#parts.clock.endOfTurn(() => {
+      this.#isWakeScheduled = false;
+      this.#step();
+    });
+  }
+
+  /** New entries are read from there on; what the books know of is passed over. */
+  readAgainFrom(position: Position): void {
+    this.reader.moveTo(position);
+    this.wake();
+  }
+
+  /** Forgets what was delivered, and reads everything unacknowledged again in order. */
+  rewind(): void {
+    const consumer = this.#served;
+    this.#books.forgetDelivered();
+    this.reader.compacted?.close();
+    this.reader.compacted = consumer?.readsView
+      ? new CompactedReads(this.#parts, { settle: (id) => void this.#settlement.settle(id), outrun: () => this.#outrun() })
+      : undefined;
+    if (consumer !== undefined) [consumer.hasUntracked, consumer.filteredCount] = [false, 0];
+    this.readAgainFrom(this.#parts.cursor.markDelete);
+  }
+
+  /** A consumer has joined `dispatcher`, which may be of another type than the last one. */
+  serve(dispatcher: Dispatcher): void {
+    const changesOrder = this.#dispatcher?.isOrdered === !dispatcher.isOrdered;
+    this.#books.serve(dispatcher);
+    // Ordered types ignore delays. Without a rewind, returned entries would overtake delayed messages or their earlier chunks.
+    if (changesOrder && (this.delayed.nextDueMs !== undefined || this.#deliveries.chunks !== undefined)) {
+      this.delayed.clear();
+      this.rewind();
+    }
+    this.followActiveConsumer();
+  }
+
+  /** Rewinds if the active consumer has changed and the books do not tell what it has to get. Returns whether it did. */
+  followActiveConsumer(): boolean {
+    const active = this.#dispatcher?.activeConsumer ?? this.#consumers[0];
+    if (active === undefined || this.#dispatcher?.handingOver !== undefined) return false;
+    if (active === this.#served && this.reader.isFollowing) return false;
+    if (!active.readsView) leaveView(this.#parts.cursor);
+    const before = this.#served;
+    this.#served = active;
+    const mustRewind = active !== before && (active.readsView || before?.needsRewind === true);
+    if (mustRewind) this.rewind();
+    // A handover does not wait for entries without a slot, such as the chunks of an incomplete message.
+    else if (before !== undefined && active !== before && this.#dispatcher?.isOrdered) this.#books.takeBack(before, { isFailure: false });
+    return mustRewind;
+  }
+
+  /** True if the compacted view has entries that the subscription has not acknowledged. They are not in the cursor's backlog. */
+  get isInView(): boolean {
+    return this.reader.compacted?.covers(this.#parts.cursor.markDelete) === true;
+  }
+
+  /** Nothing is due while nobody is connected: what waits is looked at when somebody comes. */
+  arm(): void {
+    const from = this.#dispatcher?.handingOver;
+    if (from !== this.#handover?.from) this.#handover = from && { from, dueMs: this.#parts.clock.monoMs() + handoverMaxMs };
+    this.#timer.arm(this.#isClosed || this.#consumers.length === 0 ? undefined : this.#nextDueMs());
+  }
+
+  recountDelayed(removedCount: number): void {
+    this.delayed.prune(removedCount, (position) => this.#parts.cursor.isAcknowledged(position));
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.reader.close();
+    this.reader.compacted?.close();
+    this.#timer.arm(undefined);
+  }
+
+  get #dispatcher(): Dispatcher | undefined {
+    return this.#books.dispatcher;
+  }
+
+  get #consumers(): readonly Consumer[] {
+    return this.#dispatcher?.consumers ?? [];
+  }
+
+  #missed(count: number): void {
+    if (this.#parts.cursor.isDurable) return;
+    this.#missedCount += count;
+    const { topicName, logger } = this.#parts;
+    logger.warn(
+      { topic: topicName, subscription: this.#parts.name, missedCount: count },
+      'messages were removed before a reader received them: it continues after them',
+    );
+    for (const { session } of this.#consumers) session.missed?.();
+    this.#outrun();
+  }
+
+  /** Compacted readers have to rebuild their state. They are closed after the read in progress. */
+  #outrun(): void {
+    const outrun = this.#consumers.filter(({ isCompacted }) => isCompacted);
+    if (outrun.length === 0) return;
+    this.#parts.clock.endOfTurn(() => {
+      for (const consumer of outrun) consumer.end('outrun');
+    });
+  }
+
+  /** What passes within a second is not worth a line. */
+  #readFailed(): void {
+    const { topicName, logger } = this.#parts;
+    const failure = this.reader.failure;
+    if (failure?.attempts === attemptsBeforeWarning) {
+      const position = positionText(failure.position);
+      logger.warn(
+        { topic: topicName, subscription: this.#parts.name, position, error: failure.error },
+        'a message cannot be read: its subscription waits',
+      );
+    }
+    this.arm();
+  }
+
+  /** Starts the next read if there is room for what it brings: given-back messages first, then new ones. */
+  #step(): void {
+    if (this.#isClosed || !this.reader.canRead) return;
+    if (this.#follower !== undefined && this.reader.isFollowing && !this.#parts.host.feed.isUsable) this.#parts.host.feed.drop(this.#follower);
+    this.followActiveConsumer();
+    if (this.#parts.log.terminatedAt !== undefined && this.#parts.cursor.backlog === 0 && !this.isInView)
+      for (const { session } of this.#consumers) session.reachedEnd?.();
+    const roomCount = this.#roomCount();
+    if (roomCount === 0) return;
+    if (this.delayed.nextDueMs !== undefined) {
+      this.delayed.release(this.#books.redelivery.readyCount);
+      this.arm();
+    }
+    const run = this.#books.redelivery.firstRun(Math.min(roomCount, this.reader.entriesMax));
+    if (run !== undefined) {
+      this.reader.readRun(run);
+      return;
+    }
+    const newCount = Math.min(this.#isSparse ? Math.max(roomCount, filteredReadMin) : roomCount, this.#deliveries.newEntriesMax);
+    if (newCount > 0) this.reader.readNew(newCount);
+  }
+
+  /** A rate limit counts on reads that bring no more than was asked for. */
+  get #isSparse(): boolean {
+    return this.#filter !== undefined && this.throttle.rates.length === 0;
+  }
+
+  /** In entries. */
+  #roomCount(): number {
+    const { messagesPerEntry } = this.#deliveries;
+    return Math.ceil(this.#allow(this.#dispatcher?.countRoom(this.reader.entriesMax * messagesPerEntry) ?? 0) / messagesPerEntry);
+  }
+
+  /** Of so many messages that consumers have room for, how many the rates let go out now. */
+  #allow(roomCount: number): number {
+    const { log } = this.#parts;
+    if (roomCount === 0 || this.throttle.rates.length === 0 || (this.#parts.cursor.backlog === 0 && !this.isInView)) return roomCount;
+    const allowedCount = this.throttle.allow(roomCount, log.totalBytes / Math.max(1, log.entriesCount * this.#deliveries.messagesPerEntry));
+    if (allowedCount === 0) this.arm();
+    return allowedCount;
+  }
+
+  #received(entries: readonly StoredEntry[], run: RedeliveryRun | undefined): void {
+    if (this.followActiveConsumer()) return;
+    if (this.#wouldOvertake(run)) return void this.#flush([]);
+    const touched: Consumer[] = [];
+    this.#deliveries.splitCount = 0;
+    if (run === undefined) this.#handOutNew(entries, touched);
+    else this.#handOutAgain(entries, run, touched);
+    this.#flush(touched);
+  }
+
+  /** True if earlier messages became ready during the read. A cumulative acknowledgement would skip them. */
+  #wouldOvertake(run: RedeliveryRun | undefined): boolean {
+    const ready = this.#dispatcher?.isOrdered ? this.#books.redelivery.firstRun(1) : undefined;
+    return ready !== undefined && (run === undefined || comparePositions(ready.first, run.first) < 0);
+  }
+
+  /** What finds no room is forgotten: the position stays before it, and it is read again. */
+  #handOutNew(entries: readonly StoredEntry[], touched: Consumer[]): void {
+    const isSecondTime = comparePositions(this.reader.position, this.#readUpTo) < 0;
+    for (const entry of entries) {
+      if (isHeld(this.#parts.log, entry.position) || this.#deliveries.splitCount >= splitMessagesMax) break;
+      const isKnown = isSecondTime && this.#books.has(entry.position);
+      if (!isKnown && !isPassed(this.#parts.log, this.#parts.cursor, entry.position) && this.#passesFilter(entry)) {
+        const delivery = new EntryDelivery(entry);
+        if (!this.#passIfForOthers(delivery) && !this.#isDelayed(delivery, this.reader.position)) {
+          const consumer = this.#consumerFor(delivery);
+          if (consumer === undefined) break;
+          if (consumer === 'later') this.#books.redelivery.putAside(entry.position);
+          else this.#give(consumer, delivery, touched);
+        }
+      }
+      this.reader.position = entry.position;
+    }
+    if (comparePositions(this.reader.position, this.#readUpTo) > 0) this.#readUpTo = this.reader.position;
+  }
+
+  #handOutAgain(entries: readonly StoredEntry[], run: RedeliveryRun, touched: Consumer[]): void {
+    const missing = missingOf(run, entries).filter((position) => this.#books.redelivery.isReady(position));
+    // The compacted view has later values of their keys.
+    const areSuperseded = this.reader.compacted?.covers(justBefore(run.first)) === true;
+    for (const position of missing) {
+      if (areSuperseded) this.#settlement.settle(position);
+      else this.#books.forget(position);
+    }
+    if (missing.length > 0 && !areSuperseded) this.#missed(missing.length);
+    for (const entry of entries) {
+      if (this.#deliveries.splitCount >= splitMessagesMax) return;
+      if (!this.#books.redelivery.isReady(entry.position)) continue;
+      if (this.#parts.cursor.isAcknowledged(entry.position) || !this.#passesFilter(entry)) {
+        this.#books.forget(entry.position);
+        continue;
+      }
+      const delivery = new EntryDelivery(entry);
+      if (this.#passIfForOthers(delivery)) continue;
+      // Consumers of another type may have had it before.
+      if (!this.#books.isSplit(entry.position) && this.#isDelayed(delivery, undefined)) {
+        this.#books.redelivery.take(entry.position);
+        continue;
+      }
+      const consumer = this.#consumerFor(delivery);
+      if (consumer === undefined) return;
+      if (consumer === 'later') continue;
+      this.#books.redelivery.take(entry.position);
+      this.#give(consumer, delivery, touched);
+    }
+  }
+
+  /** Acknowledges what does not match. An entry that cannot be judged stays in a durable backlog. */
+  #passesFilter(entry: StoredEntry): boolean {
+    if (this.#filter === undefined) return true;
+    const { cursor } = this.#parts;
+    const decoded = entry instanceof DecodedEntry ? entry : new DecodedEntry(entry);
+    const verdict = entry instanceof ScreenedEntry ? entry.verdict : (verdictOn(this.#filter, decoded) ?? 'unreadable');
+    if (verdict === 'unreadable') this.#owner.reportUndeliverable({ positions: [entry.position], cause: unreadable, isSkipped: !cursor.isDurable });
+    this.#settlement.pass(decoded, verdict === 'unreadable' && !cursor.isDurable ? 'none' : verdict);
+    return verdict !== 'unreadable' && verdict !== 'none' && !cursor.isAcknowledged(entry.position);
+  }
+
+  /** A redriven message is only for the subscription that failed on it. */
+  #passIfForOthers({ entry, message }: EntryDelivery): boolean {
+    const onlyFor = message?.metadata.onlyForSubscription;
+    if (onlyFor === undefined || onlyFor === this.#parts.name) return false;
+    this.#settlement.pass({ position: entry.position, message }, 'none');
+    return true;
+  }
+
+  #consumerFor(delivery: EntryDelivery): Consumer | 'later' | undefined {
+    const consumer = this.#deliveries.awaitsEarlierChunks(delivery) ? undefined : this.#dispatcher?.next(delivery);
+    return typeof consumer === 'object' && this.#deliveries.awaitsIdleConsumer(delivery, consumer) ? undefined : consumer;
+  }
+
+  /** An entry outside the key ranges of an Exclusive consumer stays in a durable backlog for the next consumer. */
+  #give(consumer: Consumer, delivery: EntryDelivery, touched: Consumer[]): void {
+    if (!consumer.filtersKeys || isInKeyRanges(delivery, consumer.keyRanges)) this.#deliveries.give(consumer, delivery, touched);
+    else if (!this.#parts.cursor.isDurable) this.#settlement.settle(delivery.entry.position);
+    else {
+      this.#books.forget(delivery.entry.position);
+      consumer.filteredCount++;
+    }
+  }
+
+  /** True when its time is still to come, and this type waits for it. */
+  #isDelayed({ entry, message }: EntryDelivery, after: Position | undefined): boolean {
+    const dueMs = message?.metadata.deliverAtMs;
+    if (dueMs === undefined || this.#dispatcher?.isOrdered || !this.#parts.host.limits.isDelaying) return false;
+    return this.delayed.holds(entry.position, dueMs, after);
+  }
+
+  #due(positions: readonly Position[]): void {
+    for (const position of positions)
+      if (!this.#parts.cursor.isAcknowledged(position) && !this.#books.has(position)) this.#books.redelivery.putAside(position);
+    this.wake();
+  }
+
+  #flush(touched: readonly Consumer[]): void {
+    for (const consumer of touched) {
+      if (consumer.turn !== undefined) {
+        countDelivered(consumer.turn.deliveries, this.#parts.clock, [consumer.traffic, this.#owner.traffic]);
+        this.throttle.took(consumer.turn.deliveries);
+      }
+      consumer.flush();
+    }
+    if (!this.reader.isFollowing || !this.#dispatcher?.isOrdered || touched.some(({ ackTimeoutMs }) => ackTimeoutMs > 0)) this.arm();
+    // Through the event loop, so that a long backlog does not keep everybody else waiting.
+    if (!this.reader.isFollowing || this.#books.redelivery.readyCount > 0) this.wake();
+  }
+
+  #nextDueMs(): number | undefined {
+    const { nextRedeliveryMs, nextDeadlineMs } = this.#books;
+    return earliest(nextRedeliveryMs, nextDeadlineMs, this.delayed.nextCheckMs, this.reader.retryAtMs, this.#handover?.dueMs, this.throttle.untilMs);
+  }
+
+  #onTimer(): void {
+    const nowMs = this.#parts.clock.monoMs();
+    this.#books.tick(nowMs);
+    if (this.#handover !== undefined && this.#handover.dueMs <= nowMs) this.#books.takeBack(this.#handover.from, { isFailure: false });
+    this.reader.retry(nowMs);
+    this.throttle.untilMs = undefined;
+    this.delayed.timerFired();
+    this.arm();
+    this.#step();
+  }
+}

@@ -1,0 +1,105 @@
+import { promisify } from 'node:util';
+import { deflate } from 'node:zlib';
+import { type BatchedMessage, encodeMessage, joinBatch, type StoredMessage } from '@daybook/proto';
+import { codecOf, isPlainBatch } from '../../../common/codecs/decompress.js';
+import { emptiedMessage } from '../../../common/codecs/without-messages.js';
+import type { Work } from '../../../common/contract/work.js';
+import { type MessageFilter, Subject } from '../../../common/filters/message-filter.js';
+import { eachMessage, readUnpacked } from '../../../common/payloads/unpack.js';
+import type { StoredEntry } from '../../../storage/managed-ledger-api.js';
+import { DecodedEntry } from '../base/decoded-entry.js';
+import { indexesExcept } from '../books/split-batches.js';
+
+/** What a filter makes of an entry. A list has the indexes of a batch that do not match, while others do. */
+export type Verdict = 'all' | 'none' | 'unreadable' | readonly number[];
+
+/** What leaves the broker of a batch that matches in part: nothing, the batch with the other messages emptied, or also one without them. */
+export type Redaction = false | 'empty' | 'condense';
+
+/** Bounds what compressed batches grow to in one read. */
+const screenedBytesMax = 4 * 1024 * 1024;
+const uncompressedBytesMax = 256 * 1024;
+
+/** An entry with a filter's verdict. Unless it is only for acknowledging, its batch has no message that does not match. */
+export class ScreenedEntry extends DecodedEntry {
+  readonly verdict: Verdict;
+
+  constructor(entry: StoredEntry, verdict: Verdict) {
+    super(entry);
+    this.verdict = verdict;
+  }
+}
+
+/** Undefined for a batch that has to be unpacked first. */
+export function verdictOn(filter: MessageFilter, entry: DecodedEntry): Verdict | undefined {
+  const { message } = entry;
+  if (message !== undefined && isPlainBatch(message)) return undefined;
+  if (message === undefined || message.metadata.messagesInBatch !== undefined) return 'unreadable';
+  return filter.matches(entry.subject) ? 'all' : 'none';
+}
+
+/** Judges the first entries, at least one. */
+export async function screen(work: Work, filter: MessageFilter, entries: readonly StoredEntry[], redacts: Redaction): Promise<ScreenedEntry[]> {
+  const screened: ScreenedEntry[] = [];
+  for (let bytes = 0; screened.length < entries.length && bytes < screenedBytesMax; ) {
+    const entry = new DecodedEntry(entries[screened.length] as StoredEntry);
+    const verdict = verdictOn(filter, entry);
+    const one = verdict === undefined ? await screenBatch(work, filter, entry, redacts) : new ScreenedEntry(entry, verdict);
+    screened.push(one);
+    bytes += one.payload.length + (one.condensed?.payload.length ?? 0);
+  }
+  return screened;
+}
+
+async function screenBatch(work: Work, filter: MessageFilter, entry: DecodedEntry, redacts: Redaction): Promise<ScreenedEntry> {
+  const stored = entry.message as StoredMessage;
+  const hidden: number[] = [];
+  let first = undefined as BatchedMessage | undefined;
+  const parts = await readUnpacked(work, stored, function* ({ batch } = { message: stored, batch: undefined }) {
+    if (batch === undefined) return undefined;
+    yield* eachMessage(batch, (message, index) => {
+      if (message.metadata.isCompactedOut || !filter.matches(new Subject(message.metadata))) hidden.push(index);
+      else first ??= message;
+    });
+    const kept: Buffer[] = [];
+    let hiddenCount = 0;
+    if (redacts && hidden.length > 0 && first !== undefined)
+      yield* eachMessage(batch, (message, index) => {
+        const isHidden = hidden[hiddenCount] === index;
+        hiddenCount += Number(isHidden);
+        kept.push(isHidden ? emptiedMessage : joinBatch([message]));
+      });
+    return kept;
+  });
+  if (parts === undefined || first === undefined) return new ScreenedEntry(entry, parts === undefined ? 'unreadable' : 'none');
+  if (parts.length === 0) return new ScreenedEntry(entry, hidden.length === 0 ? 'all' : hidden);
+  const screened = new ScreenedEntry({ position: entry.position, payload: await redacted(stored, first, parts) }, hidden);
+  if (redacts === 'condense') {
+    const matching = parts.filter((part) => part !== emptiedMessage);
+    screened.condensed = { payload: await redacted(stored, first, matching), indexes: indexesExcept(parts.length, hidden) };
+  }
+  return screened;
+}
+
+/** Clients copy the key and properties of a batch's first message to its entry, so those are replaced too. */
+async function redacted({ metadata }: StoredMessage, { metadata: first }: BatchedMessage, parts: readonly Buffer[]): Promise<Buffer> {
+  const plain = Buffer.concat(parts);
+  const { partitionKey, isPartitionKeyBase64, isNullPartitionKey, orderingKey, eventTimeMs, ...shared } = metadata;
+  const keys = {
+    ...(partitionKey !== undefined && first.partitionKey !== undefined && { partitionKey: first.partitionKey }),
+    ...(partitionKey !== undefined && first.isPartitionKeyBase64 && { isPartitionKeyBase64: true }),
+    ...(orderingKey !== undefined && first.orderingKey !== undefined && { orderingKey: first.orderingKey }),
+  };
+  const isCompressed = codecOf(metadata) !== undefined && plain.length > uncompressedBytesMax;
+  return encodeMessage({
+    metadata: {
+      ...shared,
+      ...keys,
+      messagesInBatch: parts.length,
+      properties: [],
+      compression: isCompressed ? 'ZLIB' : 'NONE',
+      uncompressedBytes: plain.length,
+    },
+    payload: isCompressed ? await promisify(deflate)(plain) : plain,
+  });
+}

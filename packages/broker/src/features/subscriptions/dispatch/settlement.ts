@@ -1,0 +1,131 @@
+import type { Position } from '@daybook/proto';
+import { comparePositions } from '@daybook/proto';
+import type { MessageIds } from '../../../common/contract/topic.js';
+import { acknowledgeRange } from '../../../storage/cursors/acknowledge-range.js';
+import type { BatchPart } from '../../../storage/cursors/batch-acks.js';
+import type { Cursor } from '../../../storage/managed-ledger-api.js';
+import { deadLetterCursor, justBefore } from '../../../storage/managed-ledger-api.js';
+import { EntryDelivery } from '../base/consumer.js';
+import type { DecodedEntry } from '../base/decoded-entry.js';
+import type { Books } from '../books/books.js';
+import type { SubscriptionParts } from '../reading/subscription-parts.js';
+import { endFilterTrial } from './filter-trial.js';
+import type { Verdict } from './screening.js';
+
+export interface SettlementOwner {
+  readonly isClosed: boolean;
+  /** The mark may have moved, and consumers may have room again. */
+  settled(): void;
+}
+
+/**
+ * Acknowledges messages in a subscription's books and cursor together, for consumers, operators and policies alike.
+ * On a dead-letter topic, an acknowledgement by a durable subscription also releases the dead letter.
+ */
+export class Settlement {
+  readonly #parts: SubscriptionParts;
+  readonly #books: Books;
+  readonly #owner: SettlementOwner;
+  #skipEpoch = 0;
+
+  constructor(parts: SubscriptionParts, books: Books, owner: SettlementOwner) {
+    this.#parts = parts;
+    this.#books = books;
+    this.#owner = owner;
+  }
+
+  /** Acknowledges an entry or some of its messages, whoever holds them. Returns how many were unacknowledged. */
+  settle(id: MessageIds): number {
+    const { batchIndexes: indexes, restFrom } = id;
+    endFilterTrial(this.#parts.cursor);
+    if (indexes !== undefined) return this.#settlePart(id, restFrom === undefined ? indexes : { indexes, restFrom });
+    this.#books.forget(id);
+    this.#deadLetters?.acknowledge(id);
+    const count = Number(this.#parts.cursor.acknowledge(id));
+    this.#owner.settled();
+    return count;
+  }
+
+  /** The same for a message and everything before it, or only for what follows `from`. */
+  settleUpTo(id: MessageIds, from?: Position): number {
+    const { log, cursor } = this.#parts;
+    const { backlog, markDelete } = cursor;
+    const after = from !== undefined && comparePositions(log.next(markDelete), from) <= 0 ? from : undefined;
+    const mark: Position = id.batchIndexes === undefined ? { ledgerId: id.ledgerId, entryId: id.entryId } : justBefore(id);
+    endFilterTrial(cursor);
+    this.#books.forgetUpTo(mark, after);
+    if (after === undefined) cursor.acknowledgeUpTo(mark);
+    else cursor.acknowledgeUnread(after, mark);
+    const count = backlog - cursor.backlog;
+    const deadLetters = this.#deadLetters;
+    if (deadLetters !== undefined && count > 0)
+      acknowledgeRange(log, deadLetters, after === undefined ? { after: markDelete, upTo: cursor.markDelete } : { after, upTo: mark });
+    this.#owner.settled();
+    return id.batchIndexes === undefined
+      ? count
+      : count + this.#settlePart(id, { firstCount: id.batchIndexes.reduce((last, index) => Math.max(last, index), -1) + 1 });
+  }
+
+  /** Acknowledges what a filter rejects of an entry. No consumer has processed those messages, so no dead letter is released. */
+  pass({ position, message }: Pick<DecodedEntry, 'position' | 'message'>, verdict: Verdict): void {
+    const { cursor } = this.#parts;
+    if (verdict === 'all' || verdict === 'unreadable') return;
+    if (verdict === 'none') cursor.acknowledge(position);
+    else cursor.acknowledgePart(position, verdict, message?.metadata.messagesInBatch ?? 0);
+    if (!cursor.isAcknowledged(position)) return;
+    this.#books.forget(position);
+    this.#owner.settled();
+  }
+
+  /** The same for the entries in (after, upTo], which the subscription has not read. */
+  passRange(after: Position, upTo: Position): void {
+    this.#parts.cursor.acknowledgeUnread(after, upTo);
+  }
+
+  /** Acknowledges the first `count` unacknowledged entries or messages. Skipping entries needs no reads, so it passes damaged ones. */
+  async skip(count: number, unit: 'entries' | 'messages'): Promise<number> {
+    const { log, clock, cursor } = this.#parts;
+    const epoch = this.#skipEpoch;
+    let skippedCount = 0;
+    let next = log.next(cursor.markDelete);
+    for (let passed = 1; skippedCount < count && comparePositions(next, log.lastConfirmed) <= 0 && !this.#owner.isClosed; passed++) {
+      if (!cursor.isAcknowledged(next)) {
+        const id = unit === 'entries' ? next : await this.#firstMessages(next, count - skippedCount);
+        if (epoch !== this.#skipEpoch) break;
+        skippedCount += this.settle(id);
+      }
+      next = log.next(next);
+      if (passed % 10_000 === 0) await clock.sleep(0);
+    }
+    return skippedCount;
+  }
+
+  /** Stops the skips in progress, which would otherwise acknowledge messages that a seek has restored. */
+  cancelSkips(): void {
+    this.#skipEpoch++;
+  }
+
+  async #firstMessages(position: Position, count: number): Promise<MessageIds> {
+    const { log, cursor } = this.#parts;
+    const entry = await log.readOne(position);
+    const batchSize = entry && new EntryDelivery(entry).message?.metadata.messagesInBatch;
+    if (batchSize === undefined) return position;
+    return { ...position, batchSize, batchIndexes: cursor.unacknowledgedPart(position, batchSize, { countMax: count }) };
+  }
+
+  #settlePart(id: MessageIds, part: BatchPart): number {
+    const { cursor } = this.#parts;
+    const size = this.#books.batchSize(id) ?? Math.max(id.batchSize ?? 0, id.restFrom === undefined ? 0 : id.restFrom + 1);
+    const count = cursor.acknowledgePart(id, part, size);
+    this.#deadLetters?.acknowledgePart(id, part, size);
+    if (cursor.isAcknowledged(id)) this.#books.forget(id);
+    else this.#books.releasePart(id, part, count);
+    this.#owner.settled();
+    return count;
+  }
+
+  get #deadLetters(): Cursor | undefined {
+    const { log, cursor } = this.#parts;
+    return cursor.isDurable ? log.cursors.get(deadLetterCursor) : undefined;
+  }
+}

@@ -1,0 +1,228 @@
+import { type BatchedMessage, comparePositions, type Position, type StoredMessage } from '@daybook/proto';
+import { inOneSlice } from '@daybook/runtime/internal';
+import { isPlainBatch } from '../../../common/codecs/decompress.js';
+import { type ScanCursor, type ScanDirection, scanLimits } from '../../../common/contract/scan.js';
+import type { Delivery } from '../../../common/contract/topic.js';
+import { ChunkJoiner, isLeadingChunk, qualifiedUuid } from '../../../common/payloads/chunks.js';
+import { batchedMetadata, plainMetadata } from '../../../common/payloads/message-line-format.js';
+import { readUnpacked, type Unpacked, type UnpackWork } from '../../../common/payloads/unpack.js';
+import { justBefore, type ManagedLedger, type StoredEntry } from '../../../storage/managed-ledger-api.js';
+import { isAbortedOrTrimmed } from '../../../storage/visibility.js';
+import { EntryDelivery } from '../base/consumer.js';
+
+const windowEntries = { first: 16, max: 500 };
+const windowBytesMax = 1024 * 1024;
+/** A step takes at most this much of a batch. */
+const stepMax = { messages: 500, bytes: 256 * 1024 };
+
+type Content = Pick<StoredMessage, 'metadata' | 'payload'>;
+
+/** A message as a consumer would get it: out of its batch, joined from its chunks and decompressed. */
+export interface ScannedMessage extends Content {
+  readonly position: Position;
+  /** -1 and 0 outside a batch. */
+  readonly batchIndex: number;
+  readonly batchSize: number;
+  /** Outside a batch, its entries as they are stored. */
+  readonly stored: readonly (Content & { readonly position: Position })[];
+  /** Why `payload` is not the message's value. */
+  readonly fault?: string | undefined;
+}
+
+export interface ScanStep {
+  readonly messages: readonly ScannedMessage[];
+  /** Where the scan continues after them. */
+  readonly cursor: ScanCursor;
+}
+
+export interface ScanRange {
+  readonly direction: ScanDirection;
+  readonly from: ScanCursor;
+  /** Only entries in (after, upTo] are read. */
+  readonly after: Position;
+  readonly upTo: Position;
+}
+
+export function cursorAfter({ ledgerId, entryId }: Position): ScanCursor {
+  return { ledgerId, entryId: entryId + 1, index: 0 } as ScanCursor;
+}
+
+/** Reads a log's messages in short steps. It keeps no state that a later scan from a step's cursor would need. */
+export class MessageReader {
+  /** What has been read, including aborted entries and the search for chunks. */
+  readonly cost = { messages: 0, bytes: 0 };
+  readonly #log: ManagedLedger;
+  readonly #work: UnpackWork;
+
+  constructor(log: ManagedLedger, work: UnpackWork) {
+    this.#log = log;
+    this.#work = work;
+  }
+
+  async *steps({ direction, from, after, upTo }: ScanRange): AsyncGenerator<ScanStep> {
+    const isForward = direction === 'forward';
+    const last = from.index > 0 ? this.#log.previous(cursorAfter(from)) : this.#log.previous(from);
+    const entries = isForward ? this.#forward(justBefore(from), upTo) : this.#backward(after, comparePositions(last, upTo) < 0 ? last : upTo);
+    for await (const entry of entries) {
+      const { position } = entry;
+      const cursor = isForward ? cursorAfter(position) : { ...position, index: 0 };
+      const message = (await this.#decode(entry))?.message;
+      if (message === undefined || isLeadingChunk(message.metadata)) yield { messages: [], cursor };
+      else if (isPlainBatch(message)) yield* this.#batchSteps(position, message, { isForward, cursor, from });
+      // A cursor inside an entry that is no batch lies after its only message.
+      else if (isForward && from.index > 0 && comparePositions(position, from) === 0) yield { messages: [], cursor };
+      else yield { messages: [await this.#single(entry, message)], cursor };
+    }
+  }
+
+  /** Where the chunked message with this id begins. Undefined for any other entry, or if its first chunk is not found. */
+  async firstChunkOf(position: Position): Promise<Position | undefined> {
+    const entry = await this.#log.readOne(position);
+    const message = entry && (await this.#decode(entry))?.message;
+    for await (const part of message === undefined ? [] : this.#chunksBefore(position, message))
+      if (part.message?.metadata.chunkId === 0) return part.entry.position;
+    return undefined;
+  }
+
+  async *#forward(after: Position, upTo: Position): AsyncGenerator<StoredEntry> {
+    for (let at = after, size = windowEntries.first; comparePositions(at, upTo) < 0; size = Math.min(2 * size, windowEntries.max)) {
+      const entries = await this.#log.read(at, { entriesMax: size, bytesMax: windowBytesMax });
+      yield* entries.filter(({ position }) => comparePositions(position, upTo) <= 0);
+      at = entries.at(-1)?.position ?? upTo;
+    }
+  }
+
+  /** A log can only be read forward, so this reads windows that end ever earlier. */
+  async *#backward(after: Position, upTo: Position): AsyncGenerator<StoredEntry> {
+    const log = this.#log;
+    for (let last = upTo, size = windowEntries.first; log.countBetween(after, last) > 0; ) {
+      size = Math.min(size, log.countBetween(after, last));
+      let start = last;
+      for (let stepsCount = 0; stepsCount < size; stepsCount++) start = log.previous(start);
+      const window: StoredEntry[] = [];
+      let bytes = 0;
+      for (let at = start; bytes < windowBytesMax && log.countBetween(at, last) > 0; ) {
+        const entries = await log.read(at, { entriesMax: log.countBetween(at, last), bytesMax: windowBytesMax });
+        for (const { payload } of entries) bytes += payload.length;
+        window.push(...entries.filter(({ position }) => comparePositions(position, last) <= 0));
+        at = entries.at(-1)?.position ?? last;
+      }
+      if (log.countBetween(window.at(-1)?.position ?? last, last) > 0) {
+        // The window is too large to keep.
+        this.cost.bytes += bytes;
+        size = Math.max(1, Math.min(size >> 1, window.length));
+        continue;
+      }
+      yield* window.reverse();
+      last = start;
+      if (2 * bytes < windowBytesMax) size = Math.min(2 * size, windowEntries.max);
+    }
+  }
+
+  /** Undefined for an entry that consumers do not get. */
+  #decode(entry: StoredEntry): Promise<Delivery | undefined> {
+    this.cost.messages++;
+    this.cost.bytes += entry.payload.length;
+    return inOneSlice(this.#work.clock, this.#work.owner, () => {
+      const delivery = isAbortedOrTrimmed(this.#log, entry.position) ? undefined : new EntryDelivery(entry);
+      return delivery?.message && delivery;
+    });
+  }
+
+  async #single(entry: StoredEntry, message: StoredMessage): Promise<ScannedMessage> {
+    const place = { position: entry.position, batchIndex: -1, batchSize: 0 };
+    const isChunked = message.metadata.chunkId !== undefined;
+    if (isChunked && (message.metadata.totalChunkBytes ?? 0) > scanLimits.chunkedBytes) return unreadable(place, message, tooLarge);
+    const parts = isChunked ? await this.#chunksOf(entry, message) : [];
+    const whole = isChunked ? new ChunkJoiner(() => {}).join(parts)[0]?.message : message;
+    if (whole === undefined) return unreadable(place, message, 'its chunks are missing, or too large to join');
+    const stored = isChunked
+      ? parts.map((part) => ({ ...(part.message as StoredMessage), position: part.entry.position }))
+      : [{ ...message, ...place }];
+    if (whole.metadata.encryptionKeys.length > 0) return { ...whole, ...place, stored, fault: 'it is encrypted' };
+    // biome-ignore lint/correctness/useYield: one short step.
+    const plain = await readUnpacked(this.#work, whole, function* (unpacked) {
+      return unpacked?.message;
+    });
+    if (plain === undefined) return unreadable(place, message, corrupt);
+    this.cost.bytes += Math.max(0, plain.payload.length - whole.payload.length);
+    return { ...place, stored, metadata: plainMetadata(plain.metadata), payload: plain.payload };
+  }
+
+  /** The chunks that end with this one, oldest first. */
+  async #chunksOf(last: StoredEntry, message: StoredMessage): Promise<Delivery[]> {
+    const parts: Delivery[] = [new EntryDelivery(last)];
+    let joinedBytes = message.payload.length;
+    for await (const part of this.#chunksBefore(last.position, message)) {
+      joinedBytes += part.message?.payload.length ?? 0;
+      if (joinedBytes > scanLimits.chunkedBytes) break;
+      parts.push(part);
+    }
+    return parts.reverse();
+  }
+
+  /** The earlier chunks of a message, newest first, as far as one scan may search for them. */
+  async *#chunksBefore(position: Position, { metadata }: StoredMessage): AsyncGenerator<Delivery> {
+    const { messages, bytes } = this.cost;
+    let wantedId = (metadata.chunkId ?? 0) - 1;
+    for await (const entry of wantedId < 0 ? [] : this.#backward(this.#log.beforeFirst, this.#log.previous(position))) {
+      const part = await this.#decode(entry);
+      if (part?.message?.metadata.chunkId === wantedId && qualifiedUuid(part.message.metadata) === qualifiedUuid(metadata)) {
+        yield part;
+        if (--wantedId < 0) return;
+      }
+      if (this.cost.messages - messages >= scanLimits.scannedMessages || this.cost.bytes - bytes >= scanLimits.scannedBytes) return;
+    }
+  }
+
+  async *#batchSteps(position: Position, message: StoredMessage, { isForward, cursor, from }: BatchScan): AsyncGenerator<ScanStep> {
+    const size = message.metadata.messagesInBatch ?? 0;
+    let gap = comparePositions(position, from) === 0 ? Math.min(from.index, size) : isForward ? 0 : size;
+    const isDone = (): boolean => gap === (isForward ? size : 0);
+    function* take({ batch }: Partial<Unpacked> = {}): Generator<void, ScannedMessage[] | undefined> {
+      const taken: ScannedMessage[] = [];
+      for (let count = 0, bytes = 0; batch !== undefined && !isDone() && count < stepMax.messages && bytes < stepMax.bytes; count++) {
+        const batchIndex = isForward ? gap++ : --gap;
+        const one = batch.at(batchIndex) as BatchedMessage;
+        const metadata = batchedMetadata(message.metadata, one.metadata, batchIndex);
+        if (!one.metadata.isCompactedOut) taken.push({ position, batchIndex, batchSize: size, stored: [], metadata, payload: one.payload });
+        bytes += bytesOf({ metadata, payload: one.payload });
+        if (count % 50 === 49) yield;
+      }
+      return batch && taken;
+    }
+    this.cost.bytes += Math.max(0, (message.metadata.uncompressedBytes ?? 0) - message.payload.length);
+    // The entry has been counted as one message.
+    if (size > 0) this.cost.messages--;
+    do {
+      const before = gap;
+      const messages = await readUnpacked(this.#work, message, take);
+      this.cost.messages += Math.max(1, Math.abs(gap - before));
+      if (messages === undefined) return yield { messages: [unreadable({ position, batchIndex: -1, batchSize: 0 }, message, corrupt)], cursor };
+      yield { messages, cursor: isDone() ? cursor : { ...position, index: gap } };
+    } while (!isDone());
+  }
+}
+
+interface BatchScan {
+  readonly isForward: boolean;
+  /** Where the scan continues after the whole batch. */
+  readonly cursor: ScanCursor;
+  readonly from: ScanCursor;
+}
+
+const corrupt = 'its payload is corrupt, or too large to unpack';
+const tooLarge = `it is larger than ${scanLimits.chunkedBytes} bytes`;
+
+function unreadable(
+  place: Pick<ScannedMessage, 'position' | 'batchIndex' | 'batchSize'>,
+  { metadata }: StoredMessage,
+  fault: string,
+): ScannedMessage {
+  return { ...place, metadata, payload: Buffer.alloc(0), stored: [], fault };
+}
+
+/** The bytes of the payload, key and properties. */
+export function bytesOf({ metadata: { properties, partitionKey = '' }, payload }: Content): number {
+  return properties.reduce((sum, { key, value }) => sum + key.length + value.length + 8, payload.length + partitionKey.length);
+}

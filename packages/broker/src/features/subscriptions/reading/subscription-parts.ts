@@ -1,0 +1,80 @@
+import type { Position } from '@daybook/proto';
+import type { Clock, Logger, Random } from '@daybook/runtime';
+import type { OneAtATime } from '@daybook/runtime/internal';
+import type { TopicLimits } from '../../../cluster/policies/topic-limits.js';
+import type { DeadLetterPublisher } from '../../../common/contract/dead-letters.js';
+import type { InitialPosition, SeekTarget } from '../../../common/contract/topic.js';
+import type { TransactionId } from '../../../common/contract/transactions.js';
+import type { Work } from '../../../common/contract/work.js';
+import type { MemoryAccount } from '../../../common/memory/fair-budget.js';
+import type { Cursor, ManagedLedger } from '../../../storage/managed-ledger-api.js';
+import type { CompactedView } from './compacted-view.js';
+import type { TailFeed } from './tail-feed.js';
+
+export interface DispatchLimits {
+  /** Entries of a first read; a backlog raises it tenfold. */
+  readEntriesMax: number;
+  readBytesMax: number;
+  /** For the places of messages that wait for their time, in each subscription; what goes beyond is read again from the log. */
+  delayedBytesMax: number;
+  /** How often an age-based backlog quota reads the oldest message. */
+  quotaCheckMs: number;
+  /** The unacknowledged entries that an Exclusive or Failover subscription tracks one by one; 200,000 unless set. */
+  orderedTrackedMax?: number | undefined;
+}
+
+/** The topic, as its subscriptions see it. */
+export interface SubscriptionHost {
+  /** What the policies say right now. */
+  readonly limits: TopicLimits;
+  /** Removes the subscription and its cursor; called with no consumer connected. */
+  remove(name: string): Promise<void>;
+  /** Resolves a seek target, or rejects with `TOPIC_FOREIGN_MESSAGE_ID`. `move` sets a cursor there, and resolves when that is durable. */
+  placeOf(to: SeekTarget, moved: Cursor): Promise<{ start: InitialPosition; move(cursor: Cursor, isReplay: boolean): Promise<void> }>;
+  /** Undefined until the topic has been compacted. */
+  readonly compactedView?: CompactedView | undefined;
+  /** Undefined until a transaction uses the topic. */
+  readonly transactions?: OpenTransactions | undefined;
+  readonly feed: TailFeed;
+  /** The subscriptions are so many that they should wait in the feed. */
+  readonly hasFanOut: boolean;
+  /** Lets one filtered subscription at a time read in the background. */
+  readonly sweeps: OneAtATime;
+  /** A transient subscription lost its last consumer. */
+  abandoned(name: string): void;
+}
+
+export interface SubscriptionParts {
+  name: string;
+  topicName: string;
+  /** Of a partitioned topic. */
+  partition: number | undefined;
+  clock: Clock;
+  random: Random;
+  logger: Pick<Logger, 'info' | 'warn'>;
+  log: ManagedLedger;
+  cursor: Cursor;
+  limits: DispatchLimits;
+  /** For the entries of a read in progress. */
+  memory: MemoryAccount;
+  host: SubscriptionHost;
+  letterbox: DeadLetterPublisher;
+}
+
+export function workOf({ clock, memory }: SubscriptionParts): Work {
+  return { clock, owner: memory.tenant };
+}
+
+export interface OpenTransactions {
+  /** The oldest one that has published to the topic. */
+  readonly heldBy: TransactionId | undefined;
+  /** By subscription. */
+  readonly reserved: ReadonlyMap<string, Reservations>;
+}
+
+/** Messages that open transactions have acknowledged individually. They are not redelivered meanwhile. */
+export interface Reservations {
+  readonly anyHolder: TransactionId | undefined;
+  /** Without an index: the holder of any message of the entry. */
+  holderOf(position: Position, batchIndex?: number): TransactionId | undefined;
+}

@@ -1,0 +1,207 @@
+import { comparePositions, type Position } from '@daybook/proto';
+import type { Timer } from '@daybook/runtime';
+import { eachInSteps, inSlices } from '@daybook/runtime/internal';
+import type { Work } from '../../../common/contract/work.js';
+import { Subject, type Term } from '../../../common/filters/message-filter.js';
+import { eachMessage, readUnpacked } from '../../../common/payloads/unpack.js';
+import type { ManagedLedger, StoredEntry } from '../../../storage/managed-ledger-api.js';
+import { DecodedEntry } from '../base/decoded-entry.js';
+import { TermIndex } from './term-index.js';
+
+const readLimits = { entriesMax: 100, bytesMax: 256 * 1024 };
+const readersPerStep = 50;
+/** Moving a durable cursor costs a write, so the pause between two rounds of skipping grows with their number. */
+const skipPauseMinMs = 1000;
+const skipPausePerCursorMs = 10;
+
+/** Something that has read a log up to its end. */
+export interface TailReader {
+  /** With these, it is offered only the entries that have one of them. */
+  readonly terms: readonly Term[] | undefined;
+  readonly isDurable: boolean;
+  /** Nothing in (after, upTo] has its terms. `ordinal` is that of `upTo`. */
+  skip(after: Position, upTo: Position, ordinal: number): void;
+  /** Offers the next entries. False unless it has taken all of them. */
+  take(entries: readonly DecodedEntry[]): boolean;
+  /** It has to read the log by itself from now on. */
+  dropped(): void;
+}
+
+/** A reader's place in the feed. */
+export interface Follower {
+  readonly reader: TailReader;
+  readonly terms: readonly Term[] | undefined;
+  position: Position;
+}
+
+/**
+ * Reads and decodes the new entries of a topic once, for all subscriptions that wait at its end. Those with terms are not visited for
+ * the entries of others, and skip them later in one step. A reader that cannot keep up is dropped, and follows again when it has caught up.
+ */
+export class TailFeed {
+  readonly #work: Work;
+  readonly #log: ManagedLedger;
+  readonly #unindexed = new Set<Follower>();
+  readonly #indexed = new Set<Follower>();
+  readonly #index = new TermIndex<Follower>();
+  /** Every follower has been offered its entries up to here. */
+  #position: Position;
+  #ordinal = 0;
+  #durableCount = 0;
+  #isRunning = false;
+  #appendWatch: { stop(): void } | undefined;
+  #skipTimer: Timer | undefined;
+
+  constructor(work: Work, log: ManagedLedger) {
+    this.#work = work;
+    this.#log = log;
+    this.#position = log.lastConfirmed;
+  }
+
+  /** Transactions hide and reveal entries out of turn, and the end of a topic has to be noticed at once. */
+  get isUsable(): boolean {
+    return this.#log.visibility === undefined && this.#log.terminatedAt === undefined;
+  }
+
+  /** Undefined if the reader has to wait for appends by itself. */
+  follow(reader: TailReader, position: Position): Follower | undefined {
+    const log = this.#log;
+    if (!this.isUsable || comparePositions(position, log.lastConfirmed) < 0) return undefined;
+    const follower = { reader, terms: reader.terms, position };
+    if (follower.terms === undefined) this.#unindexed.add(follower);
+    else {
+      this.#indexed.add(follower);
+      this.#index.add(follower, follower.terms);
+      this.#durableCount += Number(reader.isDurable);
+    }
+    if (!this.#isRunning && this.#appendWatch === undefined) {
+      [this.#position, this.#ordinal] = [log.lastConfirmed, log.ordinal(log.lastConfirmed)];
+      this.#watchAppends();
+    }
+    return follower;
+  }
+
+  /** Removes a follower without advancing its position. */
+  leave(follower: Follower): void {
+    if (!this.#indexed.delete(follower)) return void this.#unindexed.delete(follower);
+    this.#index.delete(follower, follower.terms ?? []);
+    this.#durableCount -= Number(follower.reader.isDurable);
+  }
+
+  drop(follower: Follower): void {
+    if (!this.#has(follower)) return;
+    this.#skip(follower, this.#position, this.#ordinal);
+    this.leave(follower);
+    follower.reader.dropped();
+  }
+
+  /** How many entries after this position a follower has been passed over for, or is about to be. */
+  countAfter(position: Position): number {
+    return this.#log.countBetween(position, this.#position);
+  }
+
+  /** Makes the backlogs exact. */
+  skipAll(): void {
+    for (const follower of this.#indexed) this.#skip(follower, this.#position, this.#ordinal);
+  }
+
+  close(): void {
+    this.#appendWatch?.stop();
+    this.#skipTimer?.cancel();
+    for (const follower of [...this.#unindexed, ...this.#indexed]) this.leave(follower);
+  }
+
+  #has(follower: Follower): boolean {
+    return (follower.terms === undefined ? this.#unindexed : this.#indexed).has(follower);
+  }
+
+  #skip(follower: Follower, upTo: Position, ordinal: number): void {
+    const after = follower.position;
+    if (comparePositions(after, upTo) >= 0) return;
+    follower.position = upTo;
+    follower.reader.skip(after, upTo, ordinal);
+  }
+
+  #watchAppends(): void {
+    this.#appendWatch = this.#log.onAppended(this.#position, () => {
+      this.#isRunning = true;
+      this.#appendWatch = undefined;
+      // The log is still in the middle of its bookkeeping.
+      this.#work.clock.endOfTurn(() => void this.#run());
+    });
+  }
+
+  async #run(): Promise<void> {
+    const log = this.#log;
+    while (this.#unindexed.size + this.#indexed.size > 0) {
+      if (comparePositions(this.#position, log.lastConfirmed) >= 0) {
+        this.#watchAppends();
+        break;
+      }
+      // Each reader meets a failure again in its own read, and reports it.
+      const entries = await log.read(this.#position, readLimits).catch((): StoredEntry[] => []);
+      const isNext = entries[0] !== undefined && log.ordinal(entries[0].position) === this.#ordinal + 1;
+      if (isNext && this.isUsable) await this.#offer(entries.map(sharedEntry));
+      else for (const follower of [...this.#unindexed, ...this.#indexed]) this.drop(follower);
+    }
+    this.#isRunning = false;
+  }
+
+  async #offer(entries: readonly DecodedEntry[]): Promise<void> {
+    const { clock, owner } = this.#work;
+    const candidates = this.#index.isEmpty ? [] : await this.#candidatesOf(entries);
+    await inSlices(clock, owner, this.#visit(entries, candidates));
+    this.#position = (entries.at(-1) as DecodedEntry).position;
+    this.#ordinal += entries.length;
+    if (this.#indexed.size === 0) return;
+    this.#skipTimer ??= clock.after(Math.max(skipPauseMinMs, skipPausePerCursorMs * this.#durableCount), () => {
+      this.#skipTimer = undefined;
+      const skip = (follower: Follower): void => this.#skip(follower, this.#position, this.#ordinal);
+      void inSlices(clock, owner, eachInSteps(this.#indexed, readersPerStep, skip));
+    });
+  }
+
+  /** For each entry, the followers that may want it. */
+  async #candidatesOf(entries: readonly DecodedEntry[]): Promise<Set<ReadonlySet<Follower>>[]> {
+    const [index, everyone] = [this.#index, this.#indexed];
+    const all: Set<ReadonlySet<Follower>>[] = [];
+    for (const entry of entries) {
+      const { message } = entry;
+      const found = new Set<ReadonlySet<Follower>>();
+      all.push(found);
+      if (message === undefined) found.add(everyone);
+      else if (message.metadata.messagesInBatch === undefined) index.collect(entry.subject, found);
+      else
+        await readUnpacked(this.#work, message, function* (unpacked) {
+          if (unpacked?.batch === undefined) found.add(everyone);
+          else yield* eachMessage(unpacked.batch, ({ metadata }) => index.collect(new Subject(metadata), found));
+        }).catch(() => found.add(everyone));
+    }
+    return all;
+  }
+
+  *#visit(entries: readonly DecodedEntry[], candidates: readonly Set<ReadonlySet<Follower>>[]): Generator<void, void> {
+    // Large entries are read by each subscription, which reserves memory for them.
+    const isLarge = entries.some(({ payload }) => payload.length > readLimits.bytesMax);
+    const give = (follower: Follower, offered: readonly DecodedEntry[]): void => {
+      const last = offered.at(-1)?.position as Position;
+      if (comparePositions(follower.position, last) >= 0) return;
+      const isBehind = comparePositions(follower.position, offered[0]?.position as Position) < 0;
+      if (!isLarge && isBehind && follower.reader.take(offered)) follower.position = last;
+      else this.drop(follower);
+    };
+    yield* eachInSteps(this.#unindexed, readersPerStep, (follower) => give(follower, entries));
+    for (const [index, found] of candidates.entries())
+      for (const followers of found)
+        yield* eachInSteps(followers, readersPerStep, (follower) => {
+          this.#skip(follower, entries[index - 1]?.position ?? this.#position, this.#ordinal + index);
+          give(follower, entries.slice(index, index + 1));
+        });
+  }
+}
+
+function sharedEntry(stored: StoredEntry): DecodedEntry {
+  const entry = new DecodedEntry(stored);
+  entry.encodings = [];
+  return entry;
+}

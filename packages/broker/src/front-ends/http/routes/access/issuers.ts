@@ -1,0 +1,58 @@
+import { publicKey } from '../../../../cluster/auth/token-keys.js';
+import { authConfigErrors } from '../../../../common/contract/auth-errors.js';
+import { Refused } from '../../../shared/error-mapping.js';
+import { jsonAnswer, noContent } from '../../answer.js';
+import { does, type JsonSchema, type Routes, tells, text } from '../../route.js';
+import type { RouteContext } from '../base/route-context.js';
+
+const root = '/admin/v2/tenants/:tenant/issuers';
+const issuersMax = 16;
+
+const keySchema: JsonSchema = {
+  type: 'object',
+  properties: { publicKey: { type: 'string', maxLength: 4096 } },
+  required: ['publicKey'],
+  description: 'the body must be {"publicKey": PEM}',
+};
+
+/** The keys that sign user tokens for one tenant. */
+export function addIssuerRoutes(routes: Routes, { broker: { directory } }: RouteContext): void {
+  const listing = tells("Returns the public keys of a tenant's token issuers, by name", { type: 'object', additionalProperties: text });
+  routes
+    .add('GET', root, 'tenant admin', listing, async (call) => {
+      const tenant = await directory.tenant(call.tenant());
+      if (tenant === undefined) throw new Refused(404, 'Tenant does not exist');
+      return jsonAnswer(tenant.issuers ?? {});
+    })
+    .add('PUT', `${root}/:issuer`, 'tenant admin', does('Adds an issuer of user tokens to a tenant', { body: keySchema }), async (call) => {
+      const name = call.parameter('issuer');
+      if (!/^[\w-]{1,64}$/.test(name)) throw new Refused(400, "An issuer's name has 1 to 64 letters, digits, - or _");
+      const pem = pemOf(call.json<{ publicKey: string }>()?.publicKey ?? '');
+      await directory.updateIssuers(call.tenant(), (issuers) => {
+        if (Object.hasOwn(issuers, name) && issuers[name] !== pem) throw new Refused(409, `The issuer ${name} exists with another key`);
+        const all = { ...issuers, [name]: pem };
+        if (Object.keys(all).length > issuersMax) throw new Refused(412, `A tenant may have at most ${issuersMax} issuers`);
+        return all;
+      });
+      return noContent;
+    })
+    .add('DELETE', `${root}/:issuer`, 'tenant admin', does('Removes an issuer, and disconnects the users of its tokens'), async (call) => {
+      const name = call.parameter('issuer');
+      await directory.updateIssuers(call.tenant(), (issuers) => {
+        if (!Object.hasOwn(issuers, name)) throw new Refused(404, 'Issuer does not exist');
+        return Object.fromEntries(Object.entries(issuers).filter(([other]) => other !== name));
+      });
+      return noContent;
+    });
+}
+
+function pemOf(given: string): string {
+  if (given.includes('PRIVATE KEY')) throw new Refused(400, 'This is a private key: send only the public one');
+  try {
+    const { key } = publicKey(given, undefined);
+    return key instanceof Uint8Array ? given : String(key.export({ type: 'spki', format: 'pem' }));
+  } catch (error) {
+    if (!authConfigErrors.BAD_KEY.is(error)) throw error;
+    throw new Refused(400, 'publicKey must be a public key in PEM: EC, Ed25519, or RSA with 2,048 bits or more');
+  }
+}

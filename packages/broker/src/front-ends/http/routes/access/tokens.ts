@@ -1,0 +1,50 @@
+import { Refused } from '../../../shared/error-mapping.js';
+import { jsonAnswer, noContent } from '../../answer.js';
+import { does, type JsonSchema, object, type Routes, tells, text } from '../../route.js';
+import type { RouteContext } from '../base/route-context.js';
+
+const root = '/admin/v2/tokens/revoked';
+const idLengthMax = 256;
+/** Until then no token can be good. */
+const neverS = 253_402_300_799;
+
+const texts: JsonSchema = { type: 'array', items: text };
+const signInSchema: JsonSchema = {
+  type: 'object',
+  properties: { issuer: text, clientId: text, scopes: texts, audiences: texts, roleClaim: text },
+  required: ['issuer', 'clientId', 'scopes', 'audiences', 'roleClaim'],
+};
+
+/** Where to get a token, and which tokens are refused before they expire: on all brokers, and on connections that are open. */
+export function addTokenRoutes(routes: Routes, { broker: { gate } }: RouteContext): void {
+  routes
+    .add(
+      'GET',
+      '/admin/v2/tokens/sign-in',
+      'anybody',
+      tells('Returns the OpenID Connect issuer, client id and scopes for signing in', signInSchema),
+      () => {
+        if (gate.signIn === undefined) throw new Refused(404, 'Sign-in is disabled: the broker has no openIDClientId');
+        return jsonAnswer(gate.signIn);
+      },
+    )
+    .add('GET', root, 'superuser', tells('Lists revoked token ids with their expiry, in Unix seconds', object('seconds by id')), async () =>
+      jsonAnswer(await gate.revokedTokens.list()),
+    )
+    .add(
+      'PUT',
+      `${root}/:id`,
+      'superuser',
+      does('Revokes a token', {
+        querystring: { type: 'object', properties: { expires: { type: 'string', description: "the token's expiry, in Unix seconds" } } },
+      }),
+      async (call) => {
+        const id = call.parameter('id');
+        const expiresAtS = Number(call.query.expires ?? neverS);
+        if (id === '' || id.length > idLengthMax) throw new Refused(400, `The id of a token has 1 to ${idLengthMax} characters`);
+        if (!Number.isSafeInteger(expiresAtS) || expiresAtS < 0) throw new Refused(400, 'expires must be a whole number of seconds since 1970');
+        await gate.revokedTokens.add(id, expiresAtS);
+        return noContent;
+      },
+    );
+}

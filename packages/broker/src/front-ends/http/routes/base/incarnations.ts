@@ -1,0 +1,31 @@
+import type { Deletion } from '../../../../common/contract/admin.js';
+import { jsonAnswer } from '../../answer.js';
+import type { Call } from '../../call.js';
+import { flag, type JsonSchema, query, type RouteSchema, type Routes, tells, text } from '../../route.js';
+import type { RouteContext } from './route-context.js';
+
+export const namespaceDeletionQuery: JsonSchema = query({ force: flag, incarnation: text });
+/** The query of a route that deletes a topic or subscription. */
+export const deletionQuery: JsonSchema = query({ force: flag, incarnation: text, ifConsumed: flag });
+
+export function deletionOf(call: Call): Deletion {
+  return { force: call.flag('force'), tag: call.query.incarnation, ifConsumed: call.flag('ifConsumed') };
+}
+
+/** Daybook's own routes. They return what a deletion takes as `incarnation`. */
+export function addIncarnationRoutes(routes: Routes, context: RouteContext): void {
+  const { admin } = context.broker;
+  const topic = '/admin/v2/persistent/:tenant/:namespace/:topic';
+  const schemaFor = (kind: string): RouteSchema =>
+    tells(`Returns the id that tells a ${kind} from a later one of the same name`, query({ incarnation: text }));
+  routes
+    .add('GET', '/admin/v2/namespaces/:tenant/:namespace/incarnation', 'tenant admin', schemaFor('namespace'), async (call) =>
+      jsonAnswer({ incarnation: await admin.namespaceTag(call.namespaceName()) }),
+    )
+    .add('GET', `${topic}/incarnation`, 'topic user', schemaFor('topic'), async (call) =>
+      jsonAnswer({ incarnation: await admin.topicTag(call.topic(), undefined) }),
+    )
+    .add('GET', `${topic}/subscription/:subscription/incarnation`, 'consumer', schemaFor('subscription'), async (call) =>
+      jsonAnswer({ incarnation: await admin.topicTag(call.topic(), call.subscription(), call) }),
+    );
+}

@@ -1,0 +1,159 @@
+import { isDeepStrictEqual } from 'node:util';
+import type { TopicName } from '@daybook/proto';
+import type { Clock } from '@daybook/runtime';
+import type { Action, BrokerCalls, TopicCalls } from '../../../../common/contract/admin-calls.js';
+import type { BrokerApi } from '../../../../common/contract/broker.js';
+import { type BodyOf, type ResultOf, resultsOf, type TopicRef } from '../../../../common/contract/calls.js';
+import { isChangingHands, topicErrors } from '../../../../common/contract/errors.js';
+import type { Topic } from '../../../../common/contract/topic.js';
+import { partitionRefs } from '../../../../common/contract/topic-groups.js';
+import type { Peers } from '../../../routing/peers/peers.js';
+import type { ClientConnections } from '../../../shared/client-connections.js';
+import { Refused } from '../../../shared/error-mapping.js';
+import { type Forwarder, onceMoreWithoutOwner } from '../../../shared/forward.js';
+import { atOwner } from '../../../shared/locate-topic.js';
+import { findPartitioned } from '../../../shared/scalable-for-client.js';
+import { type Answer, jsonAnswer, noContent } from '../../answer.js';
+import type { Call } from '../../call.js';
+import type { MessagePublisher } from '../../message-publisher.js';
+import { isFromPreviousRelease, passOnDuringUpgrade } from '../../previous-release.js';
+import { type Routes, wrapping } from '../../route.js';
+
+/** What routes work with. */
+export interface RouteContext {
+  broker: BrokerApi;
+  clock: Clock;
+  clients: ClientConnections;
+  forwarder: Forwarder;
+  peers: Peers;
+  publisher: MessagePublisher;
+  /** The broker's `maxMessageSize`. */
+  messageBytesMax: number;
+  /** The console shows and changes nothing. */
+  isConsoleReadOnly?: boolean | undefined;
+  /** Begins a graceful shutdown. Undefined if the broker is embedded in another program. */
+  shutDown?: (() => void) | undefined;
+}
+
+/** How long a request waits for a topic that is changing owners. */
+export const patienceMs = 5000;
+/** A broker or bookie that is this slow is shown without its numbers. */
+export const answerWaitMs = 3000;
+
+/** Forwards the requests of routes with `ownerOf`, unless this broker is that owner. */
+export function forwardingToOwners(routes: Routes, context: RouteContext): Routes {
+  return wrapping(routes, (handler, { ownerOf }) => {
+    if (ownerOf === undefined) return handler;
+    return (call) =>
+      onceMoreWithoutOwner(async () => {
+        const done = await atOwner({ ...context, topic: ownerOf(call), patienceMs, passes: isChangingHands }, async () => handler(call));
+        return done.kind === 'here' ? done.result : await context.forwarder.rest(call, done.brokerId);
+      });
+  });
+}
+
+/** Loads a plain topic or a partition at its owner. A partitioned topic is refused with status 405. */
+export async function singleTopic(context: RouteContext, call: Call, name: TopicName = call.topic()): Promise<Topic> {
+  const [first] = await partitionsOf(context, name);
+  if (first !== undefined)
+    throw new Refused(405, `This is not allowed on a partitioned topic: do it on one of its partitions, such as ${first.full}`);
+  return context.broker.topics.load(name, { create: false }, call.caller);
+}
+
+/** Applies an action to the call's topic, whatever its shape. */
+export async function applyTo(context: RouteContext, call: Call, action: Action): Promise<Answer> {
+  await context.broker.admin.apply(call.topic(), action, call);
+  return noContent;
+}
+
+/** The partitions or segments of a topic; none for a plain topic. */
+export async function partitionsOf({ broker }: RouteContext, name: TopicName): Promise<TopicName[]> {
+  return (await dividedRefs(broker, name)).map((partition) => partition.name);
+}
+
+async function dividedRefs(broker: BrokerApi, name: TopicName): Promise<TopicRef[]> {
+  const topic = name.partition === undefined ? await findPartitioned(broker, name) : undefined;
+  return topic === undefined || topic.isDeleting ? [] : partitionRefs(name, topic);
+}
+
+/** The partitions or segments of the call's topic, or the topic itself, in their present incarnation. */
+export async function targetsOf({ broker }: RouteContext, call: Call, name: TopicName = call.topic()): Promise<TopicRef[]> {
+  const partitions = await dividedRefs(broker, name);
+  await passOnDuringUpgrade(broker, call, partitions.length > 0 ? undefined : name);
+  if (partitions.length > 0) return partitions;
+  // A topic that is loaded here is served at once, also without the metadata store. For a missing one, its owner names the cause.
+  if (broker.topics.isLoaded(name)) return [{ name }];
+  return [await broker.topics.refTo(name).catch((error: unknown) => (topicErrors.NOT_FOUND.is(error) ? { name } : Promise.reject(error)))];
+}
+
+export interface PartitionResult<T> {
+  readonly partition: TopicName;
+  readonly result: T;
+}
+
+/**
+ * Makes a call at each of {@link targetsOf}, and throws the first error. A partition that lacks the subscription or the dead letters
+ * in question is left out, unless all of them do.
+ */
+export async function askPartitions<N extends keyof TopicCalls>(
+  context: RouteContext,
+  call: Call,
+  name: N,
+  body: BodyOf<TopicCalls[N]>,
+): Promise<PartitionResult<ResultOf<TopicCalls[N]>>[]> {
+  const targets = await targetsOf(context, call);
+  const outcomes = await context.broker.cluster.atEach(targets, call, { patienceMs }).call(name, () => body);
+  const isUnconcerned = (error: unknown): boolean => topicErrors.SUBSCRIPTION_NOT_FOUND.is(error) || topicErrors.NO_DEAD_LETTERS.is(error);
+  const hasResult = outcomes.some((outcome) => 'result' in outcome);
+  resultsOf(outcomes.filter((outcome) => 'error' in outcome && !(hasResult && isUnconcerned(outcome.error))));
+  return outcomes.flatMap((outcome, at) => ('result' in outcome ? { partition: (targets[at] as TopicRef).name, result: outcome.result } : []));
+}
+
+/** Shows one value if all partitions agree, the union if they have lists, and otherwise each value under `partitions`. */
+export function mergedAnswer<T>(
+  results: readonly PartitionResult<T>[],
+  shown: (result: T) => unknown,
+  answerOf: (value: unknown) => Answer = jsonAnswer,
+): Answer {
+  const values = results.map(({ result }) => shown(result));
+  if (values.every((value) => isDeepStrictEqual(value, values[0]))) return answerOf(values[0]);
+  if (values.every(Array.isArray)) return jsonAnswer([...new Set(values.flat())]);
+  return jsonAnswer({ partitions: Object.fromEntries(results.map(({ partition }, at) => [partition.full, values[at] ?? null])) });
+}
+
+/** Asks every live broker for a report. `silent` names the other brokers that have refused, or have not responded in time. */
+export async function askBrokers<N extends keyof BrokerCalls>(
+  { broker }: RouteContext,
+  call: Call,
+  name: N,
+  body: BodyOf<BrokerCalls[N]>,
+): Promise<{ results: Map<string, ResultOf<BrokerCalls[N]>>; silent: string[] }> {
+  const brokerIds = isFromPreviousRelease(call) ? [broker.brokerId] : await broker.liveBrokers();
+  const outcomes = await broker.cluster.everywhere(call, { brokerIds, timeoutMs: answerWaitMs }).call(name, body);
+  resultsOf(outcomes.filter(({ brokerId }) => brokerId === broker.brokerId));
+  const results = new Map(outcomes.flatMap((outcome) => ('result' in outcome ? [[outcome.brokerId, outcome.result] as const] : [])));
+  return { results, silent: brokerIds.filter((brokerId) => !results.has(brokerId)) };
+}
+
+/** Refuses `?force=true` unless the broker setting allows it. */
+export async function checkForceAllowed({ broker }: RouteContext, kind: 'Namespace' | 'Tenant'): Promise<void> {
+  if (await broker.settings.isEnabled(`forceDelete${kind}Allowed`)) return;
+  throw new Refused(405, `Broker doesn't allow forced deletion of ${kind.toLowerCase()}s: enable the setting forceDelete${kind}Allowed`);
+}
+
+export async function requireNamespace(broker: Pick<BrokerApi, 'directory'>, namespaceName: string): Promise<Record<string, unknown>> {
+  const policies = await broker.directory.namespace(namespaceName);
+  if (policies === undefined) throw new Refused(404, 'Namespace does not exist');
+  return policies;
+}
+
+/** Deleting a replicated topic drops what has not reached the other clusters yet. */
+export async function requireUnreplicated({ directory }: BrokerApi, name: TopicName): Promise<void> {
+  const clusters = await directory.remoteClustersOf(name);
+  if (clusters.length > 0)
+    throw new Refused(412, `${name.full} is replicated to ${clusters.join(', ')}: deleting it needs force, and affects only this cluster`);
+}
+
+export async function requireTopic(broker: BrokerApi, name: TopicName): Promise<void> {
+  if (!(await broker.topics.exists(name)) && (await broker.partitionedTopics.find(name)) === undefined) throw topicErrors.NOT_FOUND(name.full);
+}

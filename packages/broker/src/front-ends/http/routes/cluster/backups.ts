@@ -1,0 +1,152 @@
+import { batchMessagesMax, messageMetadataBytesMax, type Position, type TopicName } from '@daybook/proto';
+import { z } from 'zod';
+import { decodePage, decodePayloads, encodePage } from '../../../../admin/backup/page-format.js';
+import { backupErrors } from '../../../../common/contract/backups.js';
+import type { Rule } from '../../../../common/contract/gate.js';
+import { withReadMemory } from '../../../../common/memory/message-memory.js';
+import { type Answer, jsonAnswer, noContent } from '../../answer.js';
+import type { Call } from '../../call.js';
+import { atOwner, type RouteSchema, type Routes } from '../../route.js';
+import type { RouteContext } from '../base/route-context.js';
+
+const root = '/admin/v2/backup';
+/** Only superusers send definitions and cursors. */
+const stateBytesMax = 256 * 1024 * 1024;
+const entriesBytesMax = 8 * 1024 * 1024;
+
+function requestShapes() {
+  const count = z.int().min(0);
+  const pairs = z.array(z.tuple([z.string(), z.string()]));
+  const numberPairs = z.array(z.tuple([z.string(), z.string().regex(/^-?\d{1,19}$/)]));
+  const position = z
+    .string()
+    .regex(/^-?\d{1,16}:-?\d{1,16}$/)
+    .transform((text) => text.split(':').map(Number))
+    .transform(([ledgerId, entryId]) => ({ ledgerId, entryId }) as Position);
+  const ids = z.object({ ledgerId: z.int().min(-1), entryId: z.int().min(-1) }).transform((given) => given as Position);
+  const cursor = z.object({
+    name: z.string().min(1),
+    markDelete: ids,
+    acknowledged: z.array(z.tuple([ids, ids])),
+    batches: z.array(z.tuple([ids, z.array(count.max(batchMessagesMax))])),
+    properties: numberPairs,
+    notes: pairs,
+  });
+  const ledgerId = count.max(2 ** 53 - 2 ** 45);
+  return {
+    ledgerId,
+    change: z.object({ expected: z.string(), text: z.string() }),
+    flag: z.boolean(),
+    schema: z.object({ version: count, timestampMs: count, type: z.string().min(1), data: z.string(), properties: z.record(z.string(), z.string()) }),
+    id: z.string().regex(/^[\w-]{1,80}$/),
+    offset: z.coerce.number().pipe(count),
+    range: z.object({ created: z.string(), after: position, upTo: position, isCompacted: z.stringbool() }),
+    definitions: z.object({
+      clusterName: z.string().min(1),
+      records: pairs,
+      clusterId: z.string().optional(),
+      nextLedgerId: ledgerId.optional(),
+      topics: z.array(z.string()).optional(),
+      scope: z.object({ namespace: z.string(), topic: z.string().optional() }).optional(),
+    }),
+    topic: z.object({ properties: pairs, lastTrimmed: ids.optional() }),
+    isLast: z.stringbool(),
+    completed: z.object({ id: z.string().max(80), location: z.string().max(4096) }),
+    state: z.object({ cursors: z.array(cursor), sequenceIds: numberPairs, isTerminated: z.boolean() }),
+  };
+}
+
+type Shapes = ReturnType<typeof requestShapes>;
+let shapes: Shapes | undefined;
+
+function checked<K extends keyof Shapes>(what: K, value: unknown): z.output<Shapes[K]> {
+  shapes ??= requestShapes();
+  const { data, error } = shapes[what].safeParse(value);
+  const [issue] = error?.issues ?? [];
+  if (issue !== undefined) throw backupErrors.INVALID(`${[what, ...issue.path].join('.')}: ${issue.message}`);
+  return data as z.output<Shapes[K]>;
+}
+
+function bodyOf<K extends keyof Shapes>(what: K, call: Call): z.output<Shapes[K]> {
+  try {
+    return checked(what, JSON.parse(call.body.toString()));
+  } catch (error) {
+    throw error instanceof SyntaxError ? backupErrors.INVALID('the body is not JSON') : error;
+  }
+}
+
+/** An Apache bookie closes its connection on an entry that is too large, which would interrupt every topic. */
+function checkSizes(entries: Buffer[], call: Call, { messageBytesMax }: RouteContext): Buffer[] {
+  const oversized = entries.find(({ length }) => length > messageBytesMax + messageMetadataBytesMax);
+  if (oversized !== undefined) throw backupErrors.ENTRY_TOO_LARGE(call.topic().full, oversized.length, messageBytesMax);
+  return entries;
+}
+
+function answerOf(result: unknown): Answer {
+  if (Buffer.isBuffer(result)) return { status: 200, headers: { 'content-type': 'application/octet-stream' }, body: result };
+  return result === undefined ? noContent : jsonAnswer(result);
+}
+
+/** The protocol of `daybook backup`, `restore`, `export`, `import` and `migrate`. It is not part of the public REST API. */
+export function addBackupRoutes(routes: Routes, context: RouteContext): void {
+  const { broker } = context;
+  const add = (method: string, path: string, rule: Rule, act: (call: Call) => Promise<Answer>, place: Pick<RouteSchema, 'ownerOf'> = {}): void => {
+    const bodyBytesMax = rule === 'superuser' ? stateBytesMax : entriesBytesMax;
+    routes.add(method, `${root}/${path}`, rule, { summary: 'Backup protocol', hide: true, response: {}, bodyBytesMax, ...place }, act);
+  };
+  const addOfTopic = (method: string, path: string, rule: Rule, act: (name: TopicName, call: Call) => Promise<unknown>): void =>
+    add(method, `persistent/:tenant/:namespace/:topic/${path}`, rule, async (call) => answerOf(await act(call.topic(), call)), atOwner);
+  const id = (call: Call): string => checked('id', call.parameter('id'));
+  const { backups } = broker;
+
+  add('GET', 'definitions', 'superuser', () => backups.definitions().then(answerOf));
+  add('GET', 'target', 'superuser', async () => {
+    // One broker's address stands for the cluster only if there is no other.
+    const [only, ...others] = await broker.liveBrokers();
+    const urls = only === undefined || others.length > 0 ? undefined : (await broker.binaryAddressesOf(only))?.own;
+    return answerOf({ clusterId: await backups.history.clusterId(), clusterName: broker.clusterName, urls });
+  });
+  add('PUT', 'completed', 'superuser', (call) => backups.history.record(bodyOf('completed', call)).then(answerOf));
+  add('PUT', 'restore/:id', 'superuser', (call) => backups.beginRestore(id(call), bodyOf('definitions', call)).then(answerOf));
+  add('DELETE', 'restore', 'superuser', () => backups.finishRestore().then(answerOf));
+  add('PUT', 'ledger-ids', 'superuser', (call) => backups.skipLedgerIds(bodyOf('ledgerId', call)).then(answerOf));
+  add('GET', 'migrations/:id', 'superuser', (call) => backups.migrations.read(id(call)).then(answerOf));
+  add('PUT', 'migrations/:id/:key', 'superuser', (call) =>
+    backups.migrations.replace(id(call), checked('id', call.parameter('key')), bodyOf('change', call)).then(answerOf),
+  );
+  add('PUT', 'namespaces/:tenant/:namespace/cut-over', 'superuser', (call) =>
+    backups.migrations.setCuttingOver(call.namespaceName(), bodyOf('flag', call)).then(answerOf),
+  );
+  add('PUT', 'persistent/:tenant/:namespace/:topic/schema', 'superuser', (call) =>
+    broker.schemas.adopt(call.topic(), bodyOf('schema', call)).then(answerOf),
+  );
+  addOfTopic('DELETE', 'empty', 'superuser', (name) => backups.deleteEmpty(name));
+  addOfTopic('PUT', 'restore/:id/start', 'superuser', (name, call) => backups.beginTopicRestore(name, id(call), bodyOf('topic', call)));
+  addOfTopic('PUT', 'restore/:id/entries', 'superuser', (name, call) => {
+    const page = decodePage(call.body);
+    checkSizes(
+      page.entries.map(({ payload }) => payload),
+      call,
+      context,
+    );
+    return backups.restoreEntries(name, id(call), page, checked('isLast', call.query.isLast));
+  });
+  addOfTopic('DELETE', 'restore/:id', 'superuser', (name, call) => backups.deleteUnfinished(name, id(call)));
+  addOfTopic('PUT', 'restore/:id/end', 'superuser', (name, call) => backups.finishLoad(name, id(call), bodyOf('state', call)));
+
+  addOfTopic('PUT', 'holds/:id', 'topic admin', (name, call) => backups.hold(name, id(call)));
+  addOfTopic('DELETE', 'holds/:id', 'topic admin', (name, call) => backups.release(name, id(call)));
+  addOfTopic('GET', 'start', 'topic admin', (name) => backups.start(name));
+  addOfTopic('GET', 'end', 'topic admin', (name) => backups.end(name));
+  addOfTopic('GET', 'entries', 'topic admin', (name, call) =>
+    withReadMemory(context.broker.memory, name.tenant, () => backups.read(name, checked('range', call.query)).then(encodePage)),
+  );
+
+  addOfTopic('GET', 'load', 'topic admin', (name) => backups.loadStatus(name));
+  addOfTopic('DELETE', 'load', 'topic admin', (name) => backups.cancelLoad(name));
+  addOfTopic('PUT', 'load/:id', 'topic admin', (name, call) => backups.beginLoad(name, id(call)));
+  addOfTopic('PUT', 'load/:id/entries', 'topic admin', (name, call) =>
+    backups.append(name, id(call), checked('offset', call.query.offset), checkSizes(decodePayloads(call.body), call, context)),
+  );
+  addOfTopic('PUT', 'load/:id/end', 'topic admin', (name, call) => backups.finishLoad(name, id(call)));
+}

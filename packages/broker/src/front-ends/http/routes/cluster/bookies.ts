@@ -1,0 +1,133 @@
+import { type BookieRack, type BookieRacks, bookieRackOf, withBookieRack, withoutBookieRack } from '@daybook/metadata';
+import { rebalanceRateDefault } from '@daybook/metadata/internal';
+import { type BookieId, bookieId } from '@daybook/proto';
+import type { BookieOperations } from '../../../../common/contract/bookie-operations.js';
+import { Refused } from '../../../shared/error-mapping.js';
+import { jsonAnswer, noContent } from '../../answer.js';
+import type { Call } from '../../call.js';
+import { isJsonObject } from '../../json-body.js';
+import { does, type JsonSchema, object, type Routes, tells, text } from '../../route.js';
+import type { RouteContext } from '../base/route-context.js';
+import { answerWaitMs } from '../base/route-context.js';
+
+const root = '/admin/v2/bookies';
+/** What it says is checked here, in Pulsar's words. */
+const bookieInfo: JsonSchema = {
+  type: ['object', 'null'],
+  description: 'BookieInfo',
+  properties: { rack: { description: '/region/rack or /rack' }, hostname: {} },
+};
+
+/** `/admin/v2/bookies`: who is there, and in which racks. Ledger clients and repair follow what is set here. */
+export function addBookieRoutes(routes: Routes, { broker }: RouteContext): void {
+  const { bookies, racks } = broker;
+  const setRack = does("Sets a bookie's rack placement", { querystring: { type: 'object', properties: { group: text } }, body: bookieInfo });
+  const set = async (call: Call) => {
+    const id = bookieOf(call);
+    const group = call.query.group;
+    if (group === undefined || group.trim() === '') throw new Refused(412, "Bookie 'group' parameters is missing");
+    const rack = rackOf(call);
+    await racks.update((all) => withBookieRack(all, group, id, rack));
+    return noContent;
+  };
+  addOperations(routes, broker.bookieOperations);
+  routes
+    .add(
+      'GET',
+      `${root}/members`,
+      'superuser',
+      tells('Lists all bookies with their states', { type: 'array', items: object('a bookie') }),
+      async () => jsonAnswer(await broker.bookieMembers()),
+    )
+    .add('GET', `${root}/rebalance`, 'superuser', tells('Returns the progress of the bookie rebalance', object('state')), async () =>
+      jsonAnswer((await broker.rebalancing.read()) ?? { state: 'none' }),
+    )
+    .add(
+      'PUT',
+      `${root}/rebalance`,
+      'superuser',
+      does('Starts a rebalance, which moves old ledgers to bookies with less data', {
+        querystring: { type: 'object', properties: { bytesPerSecond: { type: 'string', description: 'a whole number of at least 1000' } } },
+      }),
+      async (call) => {
+        await broker.bookieOperations.rebalance(rateOf(call));
+        return noContent;
+      },
+    )
+    .add('DELETE', `${root}/rebalance`, 'superuser', does('Stops the bookie rebalance'), async () => {
+      await broker.rebalancing.stop();
+      return noContent;
+    })
+    .add('GET', `${root}/all`, 'superuser', tells('Lists the available bookies', object('bookies')), () =>
+      jsonAnswer({ bookies: bookies.list().map((bookie) => ({ bookieId: bookie.bookieId })) }),
+    )
+    .add('GET', `${root}/racks-info`, 'superuser', tells('Returns the rack placement of all bookies, by group', object('groups')), async () =>
+      jsonAnswer(await racks.read()),
+    )
+    .add('GET', `${root}/racks-info/:bookie`, 'superuser', tells("Returns a bookie's rack placement", bookieInfo), async (call) =>
+      jsonAnswer(existing(await racks.read(), bookieOf(call))),
+    )
+    .add('DELETE', `${root}/racks-info/:bookie`, 'superuser', does("Removes a bookie's rack placement"), async (call) => {
+      const id = bookieOf(call);
+      await racks.update((all) => {
+        existing(all, id);
+        return withoutBookieRack(all, id);
+      });
+      return noContent;
+    })
+    .add('POST', `${root}/racks-info/:bookie`, 'superuser', setRack, set)
+    .add('PUT', `${root}/racks-info/:bookie`, 'superuser', setRack, set);
+}
+
+function addOperations(routes: Routes, operations: BookieOperations): void {
+  const path = `${root}/decommission/:bookie`;
+  const report = tells("Returns each bookie's data, and the progress of decommissions, repair and rebalance", object('bookies, survey, rebalance'));
+  routes
+    .add('GET', `${root}/storage`, 'superuser', report, async () => jsonAnswer(await operations.report(answerWaitMs)))
+    .add('PUT', path, 'superuser', does("Starts moving a bookie's replicas to other bookies, if there are enough"), async (call) => {
+      await operations.decommission(bookieOf(call));
+      return noContent;
+    })
+    .add('DELETE', path, 'superuser', does("Cancels a bookie's decommission; replicas that have moved stay where they are"), async (call) => {
+      await operations.cancelDecommission(bookieOf(call));
+      return noContent;
+    });
+}
+
+function existing(racks: BookieRacks, id: BookieId): BookieRack {
+  const rack = bookieRackOf(racks, id);
+  if (rack === undefined) throw new Refused(404, `Bookie rack placement configuration not found: ${id}`);
+  return rack;
+}
+
+function bookieOf(call: Call): BookieId {
+  try {
+    return bookieId(call.parameter('bookie'));
+  } catch (error) {
+    if (!(error instanceof RangeError)) throw error;
+    throw new Refused(400, error.message);
+  }
+}
+
+function rateOf(call: Call): number {
+  const text = call.query.bytesPerSecond;
+  const rate = text === undefined ? rebalanceRateDefault : Number(text);
+  if (!Number.isSafeInteger(rate) || rate < 1_000) throw new Refused(400, 'bytesPerSecond must be a whole number of at least 1000');
+  return rate;
+}
+
+const lengthMax = 255;
+
+/** Pulsar's BookieInfo. */
+function rackOf(call: Call): BookieRack {
+  const body = call.json();
+  if (!isJsonObject(body)) throw new Refused(400, 'The body must be {"rack": "/region/rack", "hostname": "..."}');
+  const { rack } = body;
+  // Pulsar's own tool sends null for one that was not said.
+  const hostname = body.hostname ?? '';
+  if (typeof rack !== 'string' || rack.split('/').every((part) => part.trim() === '') || rack.length > lengthMax) {
+    throw new Refused(400, "rack name is invalid, it should not be null, empty or '/': /region/rack or /rack");
+  }
+  if (typeof hostname !== 'string' || hostname.length > lengthMax) throw new Refused(400, 'hostname must be a string');
+  return { rack, hostname };
+}

@@ -1,0 +1,74 @@
+import { ledgerErrors } from '@daybook/ledger';
+import { ledgerId } from '@daybook/proto';
+import { explainLedger } from '../../../../admin/diagnosis/explain-ledger.js';
+import { passes } from '../../../../cluster/auth/passes.js';
+import type { Reason } from '../../../../common/contract/explanation.js';
+import { Refused, statusOf } from '../../../shared/error-mapping.js';
+import { type Answer, jsonAnswer } from '../../answer.js';
+import { subscriptionReasons } from '../../answer-schemas.js';
+import type { Call } from '../../call.js';
+import { object, type Routes, tells } from '../../route.js';
+import { askPartitions, mergedAnswer, type PartitionResult, type RouteContext } from '../base/route-context.js';
+
+const topicPath = '/admin/v2/persistent/:tenant/:namespace/:topic';
+
+/** Why nothing moves: computed when somebody asks, for a subscription, a topic or a ledger. */
+export function addExplainRoutes(routes: Routes, context: RouteContext): void {
+  const { broker } = context;
+  routes
+    .add(
+      'GET',
+      `${topicPath}/subscription/:subscription/explain`,
+      'consumer',
+      tells('Explains why a subscription receives no messages', subscriptionReasons),
+      (call) => explained(context, call, askPartitions(context, call, 'explainSubscription', { subscription: call.subscription() })),
+    )
+    .add(
+      'GET',
+      `${topicPath}/explain`,
+      'topic user',
+      tells('Explains why publishing, delivery or replication on a topic is stalled', object('publishing, subscriptions, replication')),
+      async (call) => {
+        const isSuperuser = await passes(broker.gate, 'superuser', call.identity ?? { role: undefined }, {});
+        return explained(context, call, askPartitions(context, call, 'explain', { isSuperuser }));
+      },
+    )
+    .add(
+      'GET',
+      '/admin/v2/ledgers/:ledger/explain',
+      'superuser',
+      tells('Explains whether a ledger is readable and writable', object('reasons')),
+      async (call) => {
+        const text = call.parameter('ledger');
+        if (!/^\d{1,15}$/.test(text)) throw new Refused(404, `${text.slice(0, 60)} is not a ledger id: expected a number`);
+        const id = ledgerId(Number(text));
+        try {
+          return jsonAnswer({ ledgerId: id, reasons: explainLedger(id, await broker.ledgerMetadata(id), broker.bookies) });
+        } catch (error) {
+          if (ledgerErrors.NOT_FOUND.is(error)) throw new Refused(404, `Ledger ${id} not found: it was deleted, or never created`);
+          throw error;
+        }
+      },
+    );
+}
+
+/** The broker that serves the topic answers. When it does not, that is the reason. */
+async function explained({ broker }: RouteContext, call: Call, asking: Promise<PartitionResult<object>[]>): Promise<Answer> {
+  const name = call.topic();
+  try {
+    return mergedAnswer(await asking, (explanation) => explanation);
+  } catch (error) {
+    const status = statusOf(error) ?? 500;
+    if (status !== 503 && status !== 504) throw error;
+    const { brokerId, isSelf } = await broker.owner(name);
+    const reason: Reason = {
+      code: isSelf ? 'unavailable' : 'owner-elsewhere',
+      text: isSelf
+        ? `this broker cannot serve the topic: ${(error as Error).message}`
+        : `broker ${brokerId} owns the topic: ${(error as Error).message}`,
+      wayOut: 'wait for the topic to fail over automatically; then check that broker and its log',
+      broker: brokerId,
+    };
+    return jsonAnswer({ topic: name.full, broker: brokerId, reasons: [reason] });
+  }
+}

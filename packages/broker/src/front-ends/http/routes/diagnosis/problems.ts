@@ -1,0 +1,172 @@
+import { forEachOf } from '@daybook/runtime';
+import { eachInSteps, inSlices, within } from '@daybook/runtime/internal';
+import { isSilent, memberFindings, storageFindings, unavailableBroker, unavailableMetadata } from '../../../../admin/diagnosis/cluster-findings.js';
+import { type Finding, firstOf, problemOf, worstFirst } from '../../../../admin/diagnosis/findings.js';
+import { scalingFindings, zoneFindings } from '../../../../admin/diagnosis/placement-findings.js';
+import { lasting } from '../../../../admin/diagnosis/thresholds.js';
+import { type Judging, surveyFindings, tenantQuotaFinding, transactionFinding } from '../../../../admin/diagnosis/topic-findings.js';
+import { sliceOwner } from '../../../../admin/diagnosis/topic-survey.js';
+import { unsubscribedFindings } from '../../../../admin/diagnosis/unsubscribed-findings.js';
+import { type ProblemReport, problemKinds, problemsPath, type Survey, severities } from '../../../../common/contract/diagnosis.js';
+import { Refused } from '../../../shared/error-mapping.js';
+import type { Call } from '../../call.js';
+import { type JsonSchema, names, object, query, type Routes, tells, text } from '../../route.js';
+import { slicedJsonAnswer } from '../../sliced-json.js';
+import type { RouteContext } from '../base/route-context.js';
+import { answerWaitMs } from '../base/route-context.js';
+import { unfinished } from '../transactions/transactions.js';
+import { surveyCluster, viewerOfCall } from './surveys.js';
+
+const listedDefault = 100;
+const listedMax = 1000;
+const bookieWaitMs = 2000;
+const endingWaitMs = 400;
+const tenantsAtOnceMax = 64;
+
+/** What one source has found, and what it could not check. */
+interface Checked {
+  readonly findings: readonly Finding[];
+  readonly incomplete: readonly string[];
+  readonly scaling?: ProblemReport['scaling'];
+  readonly surveys?: readonly Survey[];
+  /** Of the fullest bookie. */
+  readonly freeBytes?: number;
+}
+
+const problem: JsonSchema = {
+  type: 'object',
+  properties: {
+    kind: { enum: problemKinds },
+    severity: { enum: severities },
+    subject: object('topic, subscription, tenant, bookie, broker, transaction, cluster'),
+    summary: text,
+    cause: text,
+    since: { type: ['integer', 'null'] },
+    remedy: object('text, command, actions'),
+  },
+  required: ['kind', 'severity', 'subject', 'summary', 'cause', 'since', 'remedy'],
+};
+const report: JsonSchema = {
+  type: 'object',
+  properties: {
+    atMs: { type: 'integer' },
+    scope: { enum: ['cluster', 'permitted'] },
+    problems: { type: 'array', items: problem },
+    omittedCount: { type: 'integer' },
+    incomplete: names,
+    scaling: object('mode, atMs, replicas, desired, reason, obstacle, daysUntilFull, decisions'),
+  },
+  required: ['atMs', 'scope', 'problems', 'omittedCount', 'incomplete'],
+};
+
+export function addProblemsRoute(routes: Routes, context: RouteContext): void {
+  const querystring = query({ max: text, minAgeSeconds: text });
+  const schema = tells("Lists the cluster's problems that the caller may see, worst first, with causes and remedies", report, { querystring });
+  routes.add('GET', problemsPath, 'known', schema, async (call) =>
+    inSlices(context.clock, sliceOwner, slicedJsonAnswer(await diagnose(context, call), 2)),
+  );
+}
+
+/** The query parameter `max`. */
+export function listedCountOf(call: Call): number {
+  return wholeNumberOf(call, 'max', listedMax) ?? listedDefault;
+}
+
+function wholeNumberOf(call: Call, name: string, max: number): number | undefined {
+  const given = call.query[name];
+  if (given === undefined) return undefined;
+  if (!/^\d+$/.test(given) || Number(given) > max) throw new Refused(400, `${name} must be a whole number from 0 to ${max}`);
+  return Number(given);
+}
+
+async function diagnose(context: RouteContext, call: Call): Promise<ProblemReport> {
+  const { clock } = context;
+  const [countMax, minAgeS] = [listedCountOf(call), wholeNumberOf(call, 'minAgeSeconds', 365 * 86_400)];
+  const viewer = await viewerOfCall(context, call);
+  const judging = { viewer, hasLasted: lasting(minAgeS === undefined ? undefined : minAgeS * 1000) };
+  const attempt = async (source: string, checking: Promise<Checked>): Promise<Checked> => {
+    const late = (): Error => new Error('no response in time');
+    const failed = (error: Error): Checked => ({ findings: [], incomplete: [`${source}: ${error.message}`] });
+    // Longer than a source waits for each of its members.
+    return within(clock, answerWaitMs + 250, checking, late).catch(failed);
+  };
+  const sources = await Promise.all([
+    checkTopics(context, call, judging),
+    attempt('transactions', checkTransactions(context, judging)),
+    attempt('tenant quotas', checkTenants(context, judging)),
+    ...(viewer.isSuperuser ? [attempt('bookies, backups, clocks and versions', checkMembers(context))] : []),
+  ]);
+  const unsubscribed = unsubscribedFindings(sources[0].surveys ?? [], sources.at(-1)?.freeBytes);
+  const findings = sources.flatMap((source) => source.findings).concat(unsubscribed);
+  const worst = await inSlices(clock, sliceOwner, firstOf(findings, countMax, worstFirst));
+  const atMs = Math.round(clock.wallMs());
+  const problems: ProblemReport['problems'][number][] = [];
+  await inSlices(
+    clock,
+    sliceOwner,
+    eachInSteps(worst, 20, (finding) => problems.push(problemOf(finding, atMs))),
+  );
+  const incomplete = sources.flatMap((source) => source.incomplete);
+  const scaling = sources.find((source) => source.scaling)?.scaling;
+  return {
+    atMs,
+    scope: viewer.isSuperuser ? 'cluster' : 'permitted',
+    problems,
+    omittedCount: findings.length - worst.length,
+    incomplete,
+    ...(scaling && { scaling }),
+  };
+}
+
+async function checkTopics(context: RouteContext, call: Call, judging: Judging): Promise<Checked> {
+  const { surveys, incomplete, silent, isMetadataSilent } = await surveyCluster(context, call, 'problems');
+  const findings = await inSlices(context.clock, sliceOwner, surveyFindings(surveys, judging));
+  if (judging.viewer.isSuperuser) {
+    findings.push(...silent.map(({ brokerId, why }) => unavailableBroker(brokerId, why)));
+    if (isMetadataSilent) findings.push(unavailableMetadata());
+  }
+  return { findings, incomplete, surveys };
+}
+
+/** The coordinators know every open transaction, whether its topics are loaded or not. */
+async function checkTransactions(context: RouteContext, judging: Judging): Promise<Checked> {
+  const first = await unfinished(context);
+  // A coordinator that has just moved repeats its last outcomes, which takes a moment and blocks nothing.
+  const isEnding = first.transactions.some(({ outcome, openedMs }) => outcome && judging.hasLasted(first.atMs - openedMs, 'transactionMs'));
+  const { atMs, transactions, silent } = isEnding ? await context.clock.sleep(endingWaitMs).then(() => unfinished(context)) : first;
+  const findings: Finding[] = [];
+  const add = eachInSteps(transactions, 20, (one) => findings.push(...[transactionFinding(one, atMs, judging) ?? []].flat()));
+  await inSlices(context.clock, sliceOwner, add);
+  return { findings, incomplete: silent.map((index) => `transaction coordinator ${index}: it is not responding`) };
+}
+
+async function checkTenants({ broker: { diagnosis, quotas } }: RouteContext, { viewer }: Judging): Promise<Checked> {
+  const findings: Finding[] = [];
+  const incomplete: string[] = [];
+  await forEachOf(diagnosis.limitedTenants().filter(viewer.administers), tenantsAtOnceMax, async (tenant) => {
+    const reached = await diagnosis.reachedQuotas(tenant);
+    if (reached === undefined) incomplete.push(`tenant ${tenant}: the usage of its quotas is still being measured`);
+    if (reached === undefined || reached.length === 0) return;
+    const limits = await quotas.get(tenant);
+    findings.push(...reached.map((reason) => tenantQuotaFinding(tenant, limits, reason, viewer)));
+  });
+  return { findings, incomplete };
+}
+
+async function checkMembers({ broker, clock }: RouteContext): Promise<Checked> {
+  const [storage, facts] = await Promise.all([broker.storage(bookieWaitMs), broker.diagnosis.clusterFacts()]);
+  const nowMs = clock.wallMs();
+  // With an external BookKeeper, the ledgers have metadata of their own.
+  const metadataUrl = broker.metadataStoreUrl.startsWith('zk://') && facts.ownsLedgerMetadata ? broker.metadataStoreUrl : undefined;
+  return {
+    findings: [
+      ...storageFindings(storage, facts, nowMs, metadataUrl),
+      ...zoneFindings(facts),
+      ...scalingFindings(facts.scaling, nowMs),
+      ...memberFindings(facts, { brokerId: broker.brokerId, nowMs, metadataUrl }),
+    ],
+    scaling: facts.scaling,
+    freeBytes: Math.min(...storage.bookies.flatMap(({ freeBytes }) => freeBytes ?? [])),
+    incomplete: storage.bookies.filter(isSilent).map(({ bookieId }) => `bookie ${bookieId}: it has not reported its disks`),
+  };
+}

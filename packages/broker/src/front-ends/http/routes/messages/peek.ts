@@ -1,0 +1,144 @@
+import { entryId, ledgerId } from '@daybook/proto';
+import { codecOf } from '../../../../common/codecs/decompress.js';
+import { isoTime } from '../../../../common/codecs/iso-time.js';
+import type { ReadEntry, Topic } from '../../../../common/contract/topic.js';
+import { withReadMemory } from '../../../../common/memory/message-memory.js';
+import { type UnpackWork, unpack } from '../../../../common/payloads/unpack.js';
+import { Refused } from '../../../shared/error-mapping.js';
+import { type Answer, jsonAnswer } from '../../answer.js';
+import type { Call } from '../../call.js';
+import { atOwner, type JsonSchema, object, query, type Routes, tells } from '../../route.js';
+import { type RouteContext, singleTopic } from '../base/route-context.js';
+import { backlogPage } from './backlog-page.js';
+import { addScanRoutes } from './scan.js';
+
+const topicPath = '/admin/v2/persistent/:tenant/:namespace/:topic';
+export const rawMessage: JsonSchema = {
+  type: 'string',
+  contentMediaType: 'application/octet-stream',
+  description: 'the payload, with metadata in X-Pulsar-… headers',
+};
+const count: JsonSchema = { type: 'string', pattern: '^\\d{1,15}$', title: 'whole number' };
+
+/** Looking at messages without taking them. */
+export function addPeekRoutes(routes: Routes, context: RouteContext): void {
+  addScanRoutes(routes, context);
+  routes
+    .add(
+      'GET',
+      `${topicPath}/subscription/:subscription/peek`,
+      'consumer',
+      tells(
+        'Lists unacknowledged messages as JSON, with batches unpacked; at most 1,000 entries or about 1 MiB per page',
+        object('messages, next, nextIndex'),
+        { ...atOwner, querystring: query({ start: count, startIndex: count, count }) },
+      ),
+      (call) => {
+        const positive = (name: string) => Math.max(1, Number(call.query[name] ?? 1));
+        const request = {
+          subscription: call.subscription(),
+          start: positive('start'),
+          startIndex: Number(call.query.startIndex ?? 0),
+          count: positive('count'),
+        };
+        return reading(context, call, async (topic) => jsonAnswer(await backlogPage(workOn(context, topic), topic, request)));
+      },
+    )
+    .add(
+      'GET',
+      `${topicPath}/subscription/:subscription/position/:number`,
+      'consumer',
+      tells('Peeks at the nth unacknowledged message of a subscription', rawMessage, {
+        ...atOwner,
+        params: { type: 'object', properties: { number: count } },
+      }),
+      (call) =>
+        reading(context, call, async (topic) =>
+          messageAnswer(context, topic, await topic.peek(call.subscription(), Math.max(1, Number(call.parameter('number')))), 'Message not found'),
+        ),
+    )
+    .add(
+      'GET',
+      `${topicPath}/ledger/:ledger/entry/:entry`,
+      'consumer',
+      tells('Returns a message by its id', rawMessage, { ...atOwner, params: { type: 'object', properties: { ledger: count, entry: count } } }),
+      (call) => {
+        const position = { ledgerId: ledgerId(Number(call.parameter('ledger'))), entryId: entryId(Number(call.parameter('entry'))) };
+        return reading(context, call, async (topic) => messageAnswer(context, topic, await topic.read(position), 'Message id not found'));
+      },
+    );
+}
+
+/** Runs `read` on the loaded topic, within the tenant's memory. */
+export async function reading(context: RouteContext, call: Call, read: (topic: Topic) => Promise<Answer>): Promise<Answer> {
+  const topic = await singleTopic(context, call);
+  return withReadMemory(context.broker.memory, topic.name.tenant, () => read(topic));
+}
+
+function workOn({ clock, broker }: RouteContext, { name }: Topic): UnpackWork {
+  return { clock, owner: name.tenant, memory: broker.memory.delivering };
+}
+
+export async function messageAnswer(context: RouteContext, topic: Topic, found: ReadEntry | undefined, missing: string): Promise<Answer> {
+  if (found?.message === undefined) throw new Refused(404, missing);
+  const unpacked = codecOf(found.message.metadata) && (await unpack(workOn(context, topic), found.message));
+  const { metadata, payload } = unpacked?.message ?? found.message;
+  const { ledgerId: ledger, entryId: entry } = found.entry.position;
+  const optional = {
+    'X-Pulsar-event-time': metadata.eventTimeMs && isoTime(metadata.eventTimeMs),
+    'X-Pulsar-deliver-at-time': metadata.deliverAtMs && isoTime(metadata.deliverAtMs),
+    'X-Pulsar-partition-key': metadata.partitionKey && ascii(metadata.partitionKey),
+    'X-Pulsar-partition-key-b64-encoded': metadata.isPartitionKeyBase64,
+    'X-Pulsar-null-partition-key': metadata.isNullPartitionKey,
+    'X-Pulsar-null-value': metadata.isNullValue,
+    'X-Pulsar-Base64-ordering-key': base64(metadata.orderingKey),
+    'X-Pulsar-Base64-schema-version': base64(metadata.schemaVersion),
+    'X-Pulsar-Base64-schema-version-b64encoded': base64(metadata.schemaVersion),
+    'X-Pulsar-highest-sequence-id': metadata.highestSequenceId,
+    'X-Pulsar-txnid-most-bits': metadata.transactionMostBits,
+    'X-Pulsar-txnid-least-bits': metadata.transactionLeastBits,
+    'X-Pulsar-replicated-from': metadata.replicatedFrom && ascii(metadata.replicatedFrom),
+    'X-Pulsar-uuid': metadata.uuid && ascii(metadata.uuid),
+    'X-Pulsar-chunk-id': metadata.chunkId,
+    'X-Pulsar-num-chunks-from-msg': metadata.chunksCount,
+    'X-Pulsar-total-chunk-msg-size': metadata.totalChunkBytes,
+    'X-Pulsar-num-batch-message': metadata.messagesInBatch,
+    'X-Pulsar-batch-size': metadata.messagesInBatch && payload.length,
+    'X-Pulsar-PROPERTY':
+      metadata.properties.length === 0
+        ? undefined
+        : ascii(JSON.stringify(Object.fromEntries(metadata.properties.map(({ key, value }) => [key, value])))),
+  };
+  const headers: Record<string, string> = {
+    'content-type': 'application/octet-stream',
+    'X-Pulsar-Message-ID': `${ledger}:${entry}`,
+    'X-Pulsar-publish-time': isoTime(metadata.publishTimeMs),
+    'X-Pulsar-producer-name': ascii(metadata.producerName),
+    'X-Pulsar-sequence-id': String(metadata.sequenceId),
+    'X-Pulsar-Is-Encrypted': String(metadata.encryptionKeys.length > 0),
+  };
+  for (const [name, value] of Object.entries(optional)) if (value !== undefined) headers[name] = String(value);
+  return { status: 200, headers, body: payload };
+}
+
+function base64(bytes: Uint8Array | undefined): string | undefined {
+  return bytes && Buffer.from(bytes).toString('base64');
+}
+
+/** Headers take nothing else; the escapes are those of JSON. */
+function ascii(text: string): string {
+  if (!/[^\x20-\x7e]/.test(text)) return text;
+  // Properties can have megabytes, and a callback per character would hold the event loop.
+  const out = Buffer.allocUnsafe(6 * text.length);
+  let end = 0;
+  for (let i = 0; i < text.length; i++) {
+    const code = text.charCodeAt(i);
+    if (code >= 0x20 && code <= 0x7e) out[end++] = code;
+    else {
+      out[end++] = 0x5c;
+      out[end++] = 0x75;
+      for (let shift = 12; shift >= 0; shift -= 4) out[end++] = '0123456789abcdef'.charCodeAt((code >> shift) & 15);
+    }
+  }
+  return out.toString('latin1', 0, end);
+}

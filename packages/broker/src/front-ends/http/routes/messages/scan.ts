@@ -1,0 +1,120 @@
+import { comparePositions } from '@daybook/proto';
+import { forEachOf } from '@daybook/runtime';
+import { inSlices } from '@daybook/runtime/internal';
+import type { TopicRef } from '../../../../common/contract/calls.js';
+import { type MessageFilter, type ScanRequest, type ScanResult, scanLimits } from '../../../../common/contract/scan.js';
+import { pathOf } from '../../../../common/workers/value-filter.js';
+import { Refused } from '../../../shared/error-mapping.js';
+import type { Answer } from '../../answer.js';
+import type { Call } from '../../call.js';
+import { MergedScan, parseCursors, type ScanCursors } from '../../merged-scan.js';
+import { addPartitionScanRoute } from '../../previous-release.js';
+import { type JsonSchema, object, oneOf, type Routes, tells, text } from '../../route.js';
+import { slicedJsonAnswer } from '../../sliced-json.js';
+import { patienceMs, type RouteContext, targetsOf } from '../base/route-context.js';
+
+const topicPath = '/admin/v2/persistent/:tenant/:namespace/:topic';
+const partitionsAtOnceMax = 8;
+const propertiesMax = 16;
+
+const words = (name: string): JsonSchema => ({
+  type: 'string',
+  maxLength: 4096,
+  description: `${name} must be a string of at most 4,096 characters`,
+});
+const whole = (name: string, minimum: number, maximum: number): JsonSchema => ({
+  ...{ type: 'integer', minimum, maximum },
+  description: `${name} must be a whole number from ${minimum} to ${maximum}`,
+});
+const timeMs = (name: string): JsonSchema => ({ type: 'integer', description: `${name} must be whole milliseconds since 1970` });
+
+/** Refuses unknown members, since a misspelt condition would match everything. */
+function closed(name: string, properties: Record<string, JsonSchema>, required: string[] = []): JsonSchema {
+  const description = `${name} must be an object with no members but ${Object.keys(properties).join(', ')}`;
+  return { type: 'object', properties, required, additionalProperties: false, description };
+}
+
+const options = {
+  direction: oneOf('direction', 'forward', 'backward'),
+  count: whole('count', 1, scanLimits.returnedMessages),
+  format: oneOf('format', 'view', 'export'),
+  filter: closed('filter', {
+    key: words('key'),
+    properties: {
+      ...{ type: 'object', maxProperties: propertiesMax, additionalProperties: { type: ['string', 'null'] } },
+      description: `properties must be an object of at most ${propertiesMax} strings, or nulls for any value`,
+    },
+    sinceMs: timeMs('sinceMs'),
+    untilMs: timeMs('untilMs'),
+    text: words('text'),
+    field: closed('field', { path: words('path'), value: words('value') }, ['path']),
+  }),
+};
+
+const count: JsonSchema = { type: 'integer' };
+const pageSchema: JsonSchema = {
+  type: 'object',
+  properties: {
+    messages: { type: 'array', items: object('as peek returns it, with decoded; or {lines} in the format export') },
+    stoppedBy: { enum: ['count', 'scan-limit', 'end'] },
+    ...{ cursor: text, end: text, scannedCount: count, unreadableCount: count },
+    heldBy: { type: 'array', items: object('topic, transaction, position, entriesCount') },
+  },
+};
+
+const place = whole('a part of a cursor', 0, Number.MAX_SAFE_INTEGER);
+const cursorSchema = closed('cursor', { ledgerId: place, entryId: place, index: place }, ['ledgerId', 'entryId', 'index']);
+
+type GivenScan = Partial<Omit<ScanRequest, 'cursor' | 'partitions'>> & { readonly cursor?: string };
+
+/** Searches a topic's stored messages. The broker of each partition reads and filters them. */
+export function addScanRoutes(routes: Routes, context: RouteContext): void {
+  const summary = 'Returns the stored messages that match a filter, from a scan of about 20,000 at most; its cursor continues the scan';
+  const body = closed('the body', { ...options, cursor: { type: 'string', description: 'cursor must be a string' } });
+  const partitions = whole('partitions', 0, scanLimits.partitions);
+  const part = closed('the body', { ...options, cursor: cursorSchema, partitions }, [...Object.keys(options), 'partitions']);
+  routes.add('POST', `${topicPath}/scan`, 'consumer', tells(summary, pageSchema, { body, isRead: true }), (call) => scanTopic(context, call));
+  addPartitionScanRoute(routes, context.broker, part);
+}
+
+async function scanTopic(context: RouteContext, call: Call): Promise<Answer> {
+  const name = call.topic();
+  const { direction = 'forward', count = 100, format = 'view', filter = {}, cursor } = call.json<GivenScan>() ?? {};
+  checkFilter(filter);
+  const topics = await targetsOf(context, call);
+  const partitions = topics[0]?.name.full === name.full ? 0 : topics.length;
+  if (partitions > scanLimits.partitions)
+    throw new Refused(405, `A scan covers at most ${scanLimits.partitions} partitions: scan one, such as ${topics[0]?.name.full}`);
+  const cursors = await placedCursors(context, call, topics, cursor);
+  const merged = new MergedScan({ direction, count }, topics.length);
+  await forEachOf(topics.entries(), partitionsAtOnceMax, async ([index, topic]) => {
+    const request = { direction, count, format, filter, partitions, cursor: cursors[index] };
+    merged.add(index, topic.name.full, await scanAtOwner(context, call, topic, request));
+  });
+  return inSlices(context.clock, name.tenant, slicedJsonAnswer(merged.page(), 2));
+}
+
+/** A single message id positions the partition that stores the message. */
+async function placedCursors(context: RouteContext, call: Call, topics: readonly TopicRef[], given: string | undefined): Promise<ScanCursors> {
+  let cursors = parseCursors(given, topics.length);
+  const [only] = cursors;
+  if (only === undefined || cursors.length > 1 || topics.length === 1) return cursors;
+  const cursor = { ...only, index: 0 };
+  const probe: ScanRequest = { direction: 'forward', count: 1, format: 'view', filter: {}, partitions: topics.length, cursor };
+  await forEachOf(topics.entries(), partitionsAtOnceMax, async ([index, topic]) => {
+    const [first] = (await scanAtOwner(context, call, topic, probe)).matches;
+    if (first === undefined || comparePositions(first.cursor, only) !== 0) return;
+    const isRestId = given === `${only.ledgerId}:${only.entryId}:${topic.name.partition}`;
+    cursors = topics.map((_, at) => (at !== index ? undefined : isRestId ? cursor : only));
+  });
+  return cursors;
+}
+
+function checkFilter({ field, sinceMs = 0, untilMs = Number.POSITIVE_INFINITY }: MessageFilter): void {
+  if (field !== undefined && pathOf(field.path).length === 0) throw new Refused(400, 'path must name a field, such as customer.city');
+  if (sinceMs > untilMs) throw new Refused(400, 'The time range is empty: it ends before it begins');
+}
+
+function scanAtOwner({ broker }: RouteContext, call: Call, topic: TopicRef, request: ScanRequest): Promise<ScanResult> {
+  return broker.cluster.at(topic, call, { patienceMs }).call('topic', 'scan', request);
+}

@@ -1,0 +1,69 @@
+import { checkAllowedClusters, checkReplicationClusters } from '../../../../cluster/policies/namespace-policies.js';
+import { Refused } from '../../../shared/error-mapping.js';
+import { refuseOnScalable } from '../../../shared/scalable-for-client.js';
+import { type Answer, emptyAnswer } from '../../answer.js';
+import type { Call } from '../../call.js';
+import { does, done, type JsonSchema, names, type Routes, tells } from '../../route.js';
+import { type RouteContext, requireNamespace } from '../base/route-context.js';
+import { applyClusterLists } from './apply-cluster-lists.js';
+import { changeTopicPolicy, globalFlag } from './topic-policy-changes.js';
+
+const namespace = '/admin/v2/namespaces/:tenant/:namespace';
+const topic = '/admin/v2/persistent/:tenant/:namespace/:topic';
+const body: JsonSchema = { ...names, description: 'the clusters must be an array of strings' };
+
+/** The clusters of a namespace or topic: docs/geo-replication.md. */
+export function addClusterListRoutes(routes: Routes, context: RouteContext): void {
+  const { broker } = context;
+  const { directory, clusterName } = broker;
+  const set = async (call: Call, field: string, value: unknown): Promise<void> =>
+    directory.updateNamespace(call.namespaceName(), (before) => {
+      const after = { ...before, [field]: value };
+      checkAllowedClusters(after, after.replication_clusters);
+      return after;
+    });
+  const replicationClusters = async (call: Call): Promise<string[]> => {
+    const clusters = await givenClusters(context, call);
+    checkReplicationClusters(clusters, clusterName);
+    if (clusters.length > 1 && call.parameter('topic') !== '' && call.topic().partition !== undefined)
+      await refuseOnScalable(broker, call.topic(), 'Replicating one segment');
+    return clusters;
+  };
+  const setsClusters = (level: string): string => `Sets a ${level}'s replication clusters, which must include this one`;
+  const setOnTopic = async (call: Call): Promise<Answer> => {
+    if (!call.json<string[]>()?.includes(clusterName))
+      throw new Refused(412, 'Can not remove local cluster from the local topic-level replication clusters policy');
+    const clusters = await replicationClusters(call);
+    checkAllowedClusters(await requireNamespace(broker, call.namespaceName()), clusters);
+    const answer = await changeTopicPolicy(context, call, { key: 'replication_clusters', value: clusters });
+    await context.broker.replication.remoteTopics.spread(call.topic());
+    return answer;
+  };
+  routes
+    .add('POST', `${namespace}/replication`, 'tenant admin', tells(setsClusters('namespace'), done, { body }), async (call) => {
+      await set(call, 'replication_clusters', await replicationClusters(call));
+      await applyClusterLists(context, call);
+      return emptyAnswer;
+    })
+    .add('POST', `${topic}/replication`, 'tenant admin', does(setsClusters('topic'), { body, querystring: globalFlag }), setOnTopic)
+    .add('PUT', `${topic}/replication`, 'tenant admin', does(setsClusters('topic'), { body, querystring: globalFlag }), setOnTopic)
+    .add('POST', `${namespace}/allowedClusters`, 'tenant admin', tells("Sets a namespace's allowed clusters", done, { body }), async (call) => {
+      await set(call, 'allowed_clusters', await givenClusters(context, call));
+      return emptyAnswer;
+    });
+}
+
+/** The clusters in the body, which must exist and be allowed for the tenant. */
+async function givenClusters({ broker }: RouteContext, call: Call): Promise<string[]> {
+  const clusters = [...new Set(call.json<string[]>() ?? [])];
+  await requireNamespace(broker, call.namespaceName());
+  const known = await broker.directory.clusters();
+  if (clusters.includes('global')) throw new Refused(412, 'Cannot specify global in the list of clusters');
+  const unknown = clusters.find((cluster) => !known.includes(cluster));
+  if (unknown !== undefined) throw new Refused(403, `Invalid cluster id: ${unknown}`);
+  const allowed = (await broker.directory.tenant(call.tenant()))?.allowedClusters ?? [];
+  const refused = clusters.filter((cluster) => !allowed.includes(cluster));
+  if (refused.length > 0)
+    throw new Refused(403, `Cluster [${refused.join(', ')}] is not in the list of allowed clusters list for tenant [${call.tenant()}]`);
+  return clusters;
+}

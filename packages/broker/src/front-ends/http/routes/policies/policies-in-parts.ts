@@ -1,0 +1,141 @@
+import { checkedQuota, checkQuotaBelowRetention, type QuotaType, quotaTypes } from '../../../../cluster/policies/backlog-quota.js';
+import type { Policies } from '../../../../cluster/policies/namespace-policies.js';
+import { effectivePolicies, type Policy, policyTable } from '../../../../cluster/policies/policy-table.js';
+import { ownRatesField } from '../../../../cluster/policies/rates.js';
+import { entryKey } from '../../../../cluster/policies/topic-policies.js';
+import { Refused } from '../../../shared/error-mapping.js';
+import { emptyAnswer, jsonAnswer, noContent } from '../../answer.js';
+import type { Call } from '../../call.js';
+import { does, flag, type JsonSchema, query, type Routes, tells, text } from '../../route.js';
+import { askPartitions, mergedAnswer, type RouteContext, requireNamespace } from '../base/route-context.js';
+import { askedPolicies, changeTopicPolicy, globalFlag, scopeFlags } from './topic-policy-changes.js';
+
+const namespacePath = '/admin/v2/namespaces/:tenant/:namespace';
+const topicPath = '/admin/v2/persistent/:tenant/:namespace/:topic';
+
+const quotaField = 'backlog_quota_map';
+
+/** The one policy that is set in parts: by size, and by age. */
+export function addBacklogQuota(routes: Routes, context: RouteContext): void {
+  const { directory } = context.broker;
+  const changed = (policies: Readonly<Record<string, unknown>>, type: QuotaType, value: unknown) => {
+    const { [type]: _, ...others } = (policies[quotaField] ?? {}) as Record<string, unknown>;
+    return value === undefined ? others : { ...others, [type]: value };
+  };
+  const ofNamespace = (of: (call: Call) => unknown) => async (call: Call) => {
+    const type = quotaType(call);
+    const value = of(call);
+    await directory.updateNamespace(call.namespaceName(), (before) => {
+      const after = { ...before, [quotaField]: changed(before, type, value) };
+      if (value !== undefined) checkQuotaBelowRetention(after, quotaField, 'namespace');
+      return after;
+    });
+    return noContent;
+  };
+  const ofTopic = (of: (call: Call) => unknown) => (call: Call) => {
+    const type = quotaType(call);
+    const value = of(call);
+    const check = value === undefined ? undefined : (after: Policies) => checkQuotaBelowRetention(after, quotaField, 'topic');
+    return changeTopicPolicy(context, call, { key: entryKey(quotaField, type), value, check });
+  };
+  const given = (where: (call: Call) => string) => (call: Call) => checkedQuota(call.json(), where(call), quotaType(call));
+  const none = () => undefined;
+  const sets = (querystring: JsonSchema) =>
+    does('Sets a backlog quota and the action when it is exceeded', { querystring, body: { description: '{limitSize, limitTime, policy}' } });
+  const unsets = (querystring: JsonSchema) => does('Removes a backlog quota', { querystring });
+  const [forNamespace, forTopic] = [query({ backlogQuotaType: text }), query({ backlogQuotaType: text, ...scopeFlags })];
+  routes
+    .add(
+      'POST',
+      `${namespacePath}/backlogQuota`,
+      'tenant admin',
+      sets(forNamespace),
+      ofNamespace(given((call) => `namespace[${call.namespaceName()}]`)),
+    )
+    .add('DELETE', `${namespacePath}/backlogQuota`, 'tenant admin', unsets(forNamespace), ofNamespace(none))
+    .add('POST', `${topicPath}/backlogQuota`, 'tenant admin', sets(forTopic), ofTopic(given((call) => `topic[${call.topic().full}]`)))
+    .add('DELETE', `${topicPath}/backlogQuota`, 'tenant admin', unsets(forTopic), ofTopic(none));
+}
+
+function quotaType(call: Call): QuotaType {
+  const { backlogQuotaType: asked = 'destination_storage' } = call.query;
+  const type = quotaTypes.find((one) => one === asked);
+  if (type === undefined) throw new Refused(404, `Not Found: backlogQuotaType must be one of ${quotaTypes.join(', ')}`);
+  return type;
+}
+
+/** Which groups of bookies hold the messages of a namespace. Its name has a slash, so it has a route of its own. */
+export function addBookieAffinity(routes: Routes, { broker: { directory } }: RouteContext): void {
+  const path = 'persistence/bookieAffinity';
+  const { kind, field } = policyTable.find(({ namespace }) => namespace === path) as Policy;
+  const change = async (call: Call, groups: unknown) => {
+    const value = groups === undefined || groups === null ? undefined : kind?.check(groups, 'bookieAffinity');
+    await directory.updateNamespace(call.namespaceName(), (before) => ({ ...before, [field]: value }));
+    return noContent;
+  };
+  routes
+    .add(
+      'GET',
+      `${namespacePath}/${path}`,
+      'tenant admin',
+      {
+        summary: "Returns a namespace's bookie affinity groups",
+        response: { 200: { type: 'object', description: 'the configured groups' }, 204: { type: 'null', description: 'not set' } },
+      },
+      async (call) => {
+        const { [field]: found } = await requireNamespace({ directory }, call.namespaceName());
+        return found === undefined ? noContent : jsonAnswer(found);
+      },
+    )
+    .add('POST', `${namespacePath}/${path}`, 'superuser', does("Sets a namespace's bookie affinity groups", { body: affinity }), (call) =>
+      change(call, call.json()),
+    )
+    .add('DELETE', `${namespacePath}/${path}`, 'superuser', does("Removes a namespace's bookie affinity groups"), (call) => change(call, undefined));
+}
+
+const affinity: JsonSchema = {
+  type: ['object', 'null'],
+  description: '{bookkeeperAffinityGroupPrimary, bookkeeperAffinityGroupSecondary}, each a comma-separated string of racks-info groups',
+  properties: { bookkeeperAffinityGroupPrimary: text, bookkeeperAffinityGroupSecondary: text },
+};
+
+/** The rate of one subscription, over that of all of its topic. */
+export function addSubscriptionRates(routes: Routes, context: RouteContext): void {
+  const one = `${topicPath}/:subscription/dispatchRate`;
+  const { kind } = policyTable.find(({ topic }) => topic === 'dispatchRate') as Policy;
+  const change = (call: Call, value: unknown) => changeTopicPolicy(context, call, { key: entryKey(ownRatesField, call.subscription()), value });
+  routes
+    .add(
+      'GET',
+      one,
+      'tenant admin',
+      tells(
+        "Returns a subscription's dispatch rate limit",
+        { description: 'DispatchRate, or an empty body' },
+        { querystring: query({ applied: flag, isGlobal: flag }) },
+      ),
+      async (call) => {
+        const name = call.subscription();
+        const all = await askPartitions(context, call, 'policies', {});
+        const namespace = call.flag('applied') ? await requireNamespace(context.broker, call.topic().namespaceName) : undefined;
+        const shown = (policies: Readonly<Policies>): unknown => {
+          const topic = askedPolicies(call, policies);
+          const own = Object.entries(topic[ownRatesField] ?? {}).find(([other]) => other === name)?.[1];
+          return (
+            own ?? (namespace && kind?.check(effectivePolicies({ broker: context.broker.policies, namespace, topic }).subscriptionDispatchRate, name))
+          );
+        };
+        return mergedAnswer(all, shown, (rate) => (rate === undefined ? emptyAnswer : jsonAnswer(rate)));
+      },
+    )
+    .add(
+      'POST',
+      one,
+      'tenant admin',
+      does("Sets a subscription's dispatch rate limit", { querystring: globalFlag, body: { description: "same format as a topic's dispatchRate" } }),
+      (call) => change(call, kind?.check(call.json(), 'dispatchRate')),
+    )
+    .add('DELETE', one, 'tenant admin', does("Removes a subscription's dispatch rate limit", { querystring: globalFlag }), (call) =>
+      change(call, undefined),
+    );
+}

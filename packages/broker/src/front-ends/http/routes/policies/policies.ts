@@ -1,0 +1,175 @@
+import { checkQuotaBelowRetention } from '../../../../cluster/policies/backlog-quota.js';
+import { defaultPolicies, type Policies } from '../../../../cluster/policies/namespace-policies.js';
+import { effectivePolicies, type Policy, type PolicyLevels, policyTable, wordOfNamespace } from '../../../../cluster/policies/policy-table.js';
+import { schemaStrategy } from '../../../../cluster/policies/schema-strategy.js';
+import { allPoliciesKey } from '../../../../cluster/policies/topic-policies.js';
+import { Refused } from '../../../shared/error-mapping.js';
+import { requireSuperuser } from '../../admit.js';
+import { type Answer, emptyAnswer, jsonAnswer, noContent, notSupported, textAnswer } from '../../answer.js';
+import type { Call } from '../../call.js';
+import { isJsonObject, type JsonValue } from '../../json-body.js';
+import { does, done, flag, query, type Routes, tells, text } from '../../route.js';
+import { askPartitions, mergedAnswer, type RouteContext, requireNamespace, requireTopic } from '../base/route-context.js';
+import { deleteBundle } from '../cluster/bundles.js';
+import { addBacklogQuota, addBookieAffinity, addSubscriptionRates } from './policies-in-parts.js';
+import { askedPolicies, changeTopicPolicy, scopeFlags } from './topic-policy-changes.js';
+
+const namespacePath = '/admin/v2/namespaces/:tenant/:namespace';
+const topicPath = '/admin/v2/persistent/:tenant/:namespace/:topic';
+
+type Level = 'namespace' | 'topic';
+type Act = (call: Call, policy: Policy) => Promise<Answer>;
+
+/** Policies of namespaces and topics, as the table in `cluster/policies/policy-table.ts` has them. They hold at once, on every broker. */
+export function addPolicyRoutes(routes: Routes, context: RouteContext): void {
+  const { broker } = context;
+  const { directory } = broker;
+  addBacklogQuota(routes, context);
+  addSubscriptionRates(routes, context);
+  addBookieAffinity(routes, context);
+  addTopicPoliciesDeletion(routes, context);
+  addLevel(routes, 'namespace', namespacePath, {
+    require: (call) => requireNamespace(broker, call.namespaceName()),
+    get: async (call, policy) =>
+      answerOf(policy, 'namespace', wordOfNamespace(policy, await requireNamespace(broker, call.namespaceName())) ?? policy.default),
+    set: async (call, policy) => {
+      if (policy.isPlacement) await requireSuperuser(broker.gate, call.identity);
+      const value = given(call, policy);
+      await directory.updateNamespace(call.namespaceName(), (before) => {
+        const after = { ...before, [policy.field]: forNamespace(policy, value, broker.clusterName) };
+        if (policy.field === 'retention_policies') checkQuotaBelowRetention(after, policy.field, 'namespace');
+        return after;
+      });
+      return policy.setIs200 ? emptyAnswer : noContent;
+    },
+    unset: async (call, policy) => {
+      if (policy.isPlacement) await requireSuperuser(broker.gate, call.identity);
+      await directory.updateNamespace(call.namespaceName(), (before) => ({
+        ...before,
+        [policy.field]: forNamespace(policy, undefined, broker.clusterName),
+      }));
+      return noContent;
+    },
+    other: (call) => deleteBundle(call, context),
+  });
+  addLevel(routes, 'topic', topicPath, {
+    require: (call) => requireTopic(broker, call.topic()),
+    get: async (call, policy) => {
+      const all = await askPartitions(context, call, 'policies', {});
+      const namespace = call.flag('applied') ? await requireNamespace(broker, call.topic().namespaceName) : undefined;
+      // Only lists and maps are shown empty; other values that nobody set are nothing.
+      const unset = Array.isArray(policy.default) || policy.isMerged || policy.kind === undefined ? policy.default : undefined;
+      const shown = (policies: Readonly<Policies>): unknown => {
+        const topic = askedPolicies(call, policies);
+        return namespace === undefined ? (topic[policy.field] ?? unset) : holding(policy, { broker: broker.policies, namespace, topic });
+      };
+      return mergedAnswer(all, shown, (value) => answerOf(policy, 'topic', value));
+    },
+    set: (call, policy) => {
+      const value = given(call, policy);
+      if (policy.field === 'max_message_size' && Number(value) > context.messageBytesMax)
+        throw new Refused(412, `topic-level maxMessageSize must not exceed the broker's, ${context.messageBytesMax} bytes`);
+      const check =
+        policy.field === 'retention_policies' ? (after: Policies) => checkQuotaBelowRetention(after, 'retention_policies', 'topic') : undefined;
+      return changeTopicPolicy(context, call, { key: policy.field, value, check });
+    },
+    unset: (call, policy) => changeTopicPolicy(context, call, { key: policy.field, value: undefined }),
+  });
+}
+
+interface LevelActs {
+  /** Refuses a call about a thing that is not there. */
+  require(call: Call): Promise<unknown>;
+  get: Act;
+  set: Act;
+  unset: Act;
+  /** What the deletion of something means that is no policy. */
+  other?: (call: Call) => Promise<Answer>;
+}
+
+/** Takes back all that a topic says. */
+function addTopicPoliciesDeletion(routes: Routes, context: RouteContext): void {
+  routes.add('DELETE', `${topicPath}/policies`, 'tenant admin', does('Removes all policies of a topic'), (call) => {
+    if (call.flag('isGlobal')) throw new Refused(400, 'This call removes local and global policies: omit isGlobal, or remove each global policy');
+    return changeTopicPolicy(context, call, { key: allPoliciesKey, value: undefined });
+  });
+}
+
+/** One route for all policies: Fastify takes a fifth of a millisecond for each at every start. */
+function addLevel(routes: Routes, level: Level, path: string, { require, get, set, unset, other }: LevelActs): void {
+  const policies = new Map(policyTable.flatMap((policy) => (policy[level] === undefined ? [] : [[policy[level], policy]])));
+  const withPolicy = (act: Act) => async (call: Call) => {
+    const name = act === unset && call.parameter('policy') === 'removeOffloadPolicies' ? 'offloadPolicies' : call.parameter('policy');
+    const policy = policies.get(name);
+    if (policy !== undefined && (policy.kind !== undefined || act === get)) return act(call, policy);
+    if (policy !== undefined && act === set) throw notSupported(`Setting the ${level} policy ${name}`);
+    await require(call);
+    // Nobody can have set it.
+    if (policy !== undefined) return noContent;
+    if (act === unset && other !== undefined) return other(call);
+    throw notSupported(`${call.method} ${name} of a ${level}`);
+  };
+  const params = { type: 'object', properties: { policy: { type: 'string', description: [...policies.keys()].join(', ') } } };
+  const scope = level === 'topic' ? scopeFlags : {};
+  const querystring = query({ applied: flag, ...(level === 'topic' && { isGlobal: flag }) });
+  const nothing = { type: 'null', description: 'not set; sent as a 200 without a body' };
+  const value = { description: "the policy's value, as described in docs/policies.md" };
+  const said = { description: `${value.description}; a value sent as a bare name (antiAffinity, resourcegroup) is returned as text/plain` };
+  const sets = {
+    summary: 'Sets a policy',
+    params,
+    querystring: query({ messageTTL: text, ...scope }),
+    body: value,
+    response: { 200: done, 204: done },
+  };
+  const one = `${path}/:policy`;
+  routes
+    .add(
+      'GET',
+      one,
+      'tenant admin',
+      { ...tells(`Returns a ${level} policy`, said, { params, querystring }), response: { 200: said, 204: nothing } },
+      withPolicy(get),
+    )
+    .add('PUT', one, 'tenant admin', sets, withPolicy(set))
+    .add('POST', one, 'tenant admin', sets, withPolicy(set))
+    .add('DELETE', one, 'tenant admin', does('Removes a policy', { params, querystring: query(scope) }), withPolicy(unset));
+}
+
+/** What nobody said is left to the broker, or to the default of a rate or strategy. */
+function holding(policy: Policy, levels: PolicyLevels): unknown {
+  if (policy.field === 'schema_compatibility_strategy') return schemaStrategy(levels.topic, levels.namespace);
+  const value = effectivePolicies(levels)[policy.field];
+  return policy.isPerCluster ? policy.kind?.check(value ?? {}, policy.field) : (value ?? policy.default);
+}
+
+/** The value in the body, or in the query, where Pulsar's tools put a topic's messageTTL; undefined for `null`, which takes it back. */
+function given(call: Call, policy: Policy): unknown {
+  const name = call.parameter('policy');
+  const value = call.json() === undefined ? (call.query[name] ?? policy.whenEmpty) : call.json();
+  if (value === undefined) throw new Refused(400, 'The request entity cannot be empty.');
+  // Missing fields have defaults, so a misspelt name would switch the policy off.
+  const parts = policy.kind?.fields;
+  const names = isJsonObject(value as JsonValue) ? Object.keys(value as object) : [];
+  if (parts !== undefined && names.length > 0 && !names.some((one) => parts.includes(one)))
+    throw new Refused(400, `${name} has no field ${names[0]?.slice(0, 60)}: its fields are ${parts.join(', ')}`);
+  // Both limits would count as 0, which deletes the retained messages.
+  if (policy.field === 'retention_policies' && isJsonObject(value as JsonValue) && Object.values(value as object).every((one) => one === null))
+    throw new Refused(400, 'retention needs retentionTimeInMinutes and retentionSizeInMB. To retain nothing, set both to 0');
+  return value === null ? undefined : policy.kind?.check(value, name);
+}
+
+const unsaid = defaultPolicies({ clusterName: '', bundlesCount: 1 });
+
+function forNamespace(policy: Policy, value: unknown, clusterName: string): unknown {
+  if (!policy.isPerCluster) return value ?? unsaid[policy.field] ?? (policy.setting === undefined ? policy.default : undefined);
+  return value === undefined ? {} : { [clusterName]: value };
+}
+
+/** A name that some tools put in quotes, and others do not: each gets its own back. */
+const asSent = (name: string): Answer => (name.startsWith('"') ? { ...jsonAnswer(''), body: name } : textAnswer(200, name));
+
+function answerOf(policy: Policy, level: Level, value: unknown): Answer {
+  if (value !== undefined) return policy.isBare ? asSent(String(value)) : jsonAnswer(value);
+  return policy.unsetIs204 === level ? noContent : emptyAnswer;
+}

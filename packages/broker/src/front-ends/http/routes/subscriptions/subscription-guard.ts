@@ -1,0 +1,71 @@
+import { passes } from '../../../../cluster/auth/passes.js';
+import { Grants } from '../../../../cluster/policies/grants.js';
+import { authErrors } from '../../../../common/contract/auth-errors.js';
+import type { Outcome, TopicRef } from '../../../../common/contract/calls.js';
+import { topicErrors } from '../../../../common/contract/errors.js';
+import { rolesOf } from '../../../../common/contract/gate.js';
+import type { Call } from '../../call.js';
+import { type Handler, type Routes, wrapping } from '../../route.js';
+import { partitionsOf, type RouteContext } from '../base/route-context.js';
+
+/**
+ * The permission `consume` covers every subscription of a topic. These routes let a role change only the subscriptions that it
+ * has created or consumed, that it was granted, or that no role has used. Any role may still connect a consumer.
+ */
+export function guardingSubscriptions(routes: Routes, context: RouteContext): Routes {
+  return wrapping(routes, (handler, schema, { method, path, rule }) => {
+    const isChange = ['PUT', 'POST', 'DELETE'].includes(method) && !schema.isRead && !path.endsWith('/analyzeBacklog');
+    if (!isChange || rule !== 'consumer' || !path.includes('/:subscription')) return handler;
+    return (method === 'PUT' && path.endsWith('/:subscription') ? recordingCreator : refusingOthers)(context, handler);
+  });
+}
+
+function recordingCreator(context: RouteContext, create: Handler): Handler {
+  return async (call) => {
+    const answer = await create(call);
+    const [role] = await restrictedRoles(context, call);
+    if (role === undefined || answer.status >= 300) return answer;
+    // The subscription exists whatever the outcome is, and the role's first consumer records it again.
+    const owners = context.broker.cluster.atEach(await partsOf(context, call), call);
+    await owners.call('recordUse', () => ({ subscription: call.subscription(), role }));
+    return answer;
+  };
+}
+
+function refusingOthers(context: RouteContext, change: Handler): Handler {
+  return async (call) => {
+    const roles = await restrictedRoles(context, call);
+    if (roles[0] === undefined || !(await isOfOthers(context, call, roles))) return change(call);
+    throw authErrors.OTHERS_SUBSCRIPTION(roles[0], call.subscription());
+  };
+}
+
+/** The caller's roles. None for an admin, and where the topic keeps no backlog. */
+async function restrictedRoles({ broker }: RouteContext, call: Call): Promise<readonly string[]> {
+  const { identity } = call;
+  if (identity?.role === undefined) return [];
+  const { tenant, namespaceName, domain } = call.topic();
+  return domain === 'non-persistent' || (await passes(broker.gate, 'tenant admin', identity, { tenant, namespaceName })) ? [] : rolesOf(identity);
+}
+
+async function isOfOthers(context: RouteContext, call: Call, roles: readonly string[]): Promise<boolean> {
+  const { cluster, directory } = context.broker;
+  const subscription = call.subscription();
+  const granted = new Grants((await directory.namespace(call.topic().namespaceName)) ?? {}).rolesOfSubscription(subscription);
+  if (roles.some((role) => granted.includes(role))) return false;
+  const owners = cluster.atEach(await partsOf(context, call), call);
+  const uses = (await owners.call('isUsedBy', () => ({ subscription, roles }))).map(useIn);
+  return uses.includes(false) && !uses.includes(true);
+}
+
+/** The route itself reports a missing topic. A broker of release 0.5.0 records no roles. */
+function useIn(outcome: Outcome<boolean | null>): boolean | null {
+  if ('result' in outcome) return outcome.result;
+  if (topicErrors.NOT_FOUND.is(outcome.error) || topicErrors.UNSUPPORTED.is(outcome.error)) return null;
+  throw outcome.error;
+}
+
+async function partsOf(context: RouteContext, call: Call): Promise<TopicRef[]> {
+  const partitions = await partitionsOf(context, call.topic());
+  return (partitions.length === 0 ? [call.topic()] : partitions).map((name) => ({ name }));
+}

@@ -1,0 +1,275 @@
+import { entryId, ledgerId, type Position } from '@daybook/proto';
+import { messageIdForms, parseAnyMessageId } from '@daybook/proto/browser';
+import { topicErrors } from '../../../../common/contract/errors.js';
+import type { BacklogAnalysis, InitialPosition, MessageIds } from '../../../../common/contract/topic.js';
+import { Refused } from '../../../shared/error-mapping.js';
+import { type Answer, jsonAnswer, noContent, notSupported, Unreadable } from '../../answer.js';
+import type { Call } from '../../call.js';
+import { isJsonObject, type JsonValue } from '../../json-body.js';
+import { atOwner, discards, does, flag, type JsonSchema, names, notYet, object, query, type Routes, tells, text } from '../../route.js';
+import { deletionQuery } from '../base/incarnations.js';
+import { applyTo, askPartitions, mergedAnswer, type RouteContext, singleTopic } from '../base/route-context.js';
+import { propertiesSchema, textsOf } from '../base/topic-properties.js';
+
+const topicPath = '/admin/v2/persistent/:tenant/:namespace/:topic';
+const one = `${topicPath}/subscription/:subscription`;
+
+const startSchema: JsonSchema = {
+  description: `the position must be "latest", "earliest", {"ledgerId":...,"entryId":...} or ${messageIdForms}`,
+  anyOf: [
+    { type: ['string', 'null'] },
+    // Numbers are looked at later: they may have 64 bits.
+    { type: 'object', properties: { ledgerId: {}, entryId: {}, partitionIndex: {}, batchIndex: {}, excluded: {}, properties: propertiesSchema } },
+  ],
+};
+
+/** One in a path: nothing is found for anything else. */
+function wholeNumber(unit: string): JsonSchema {
+  return { type: 'string', pattern: '^-?\\d{1,19}$', title: 'whole number', description: unit };
+}
+
+/** `/admin/v2/persistent/.../subscription`: answered by the topic's owner. */
+export function addSubscriptionRoutes(routes: Routes, context: RouteContext): void {
+  routes
+    .add('GET', `${topicPath}/subscriptions`, 'consumer', tells("Lists a topic's subscriptions", names), async (call) =>
+      mergedAnswer(await askPartitions(context, call, 'subscriptions', {}), (all) => all),
+    )
+    .add(
+      'PUT',
+      one,
+      'consumer',
+      does('Creates a subscription at the position in the body; by default at the end, or at the beginning if it is the first', {
+        querystring: { type: 'object', properties: { replicated: flag } },
+        body: startSchema,
+      }),
+      (call) => createSubscription(call, context),
+    )
+    .add('DELETE', one, 'consumer', discards('Deletes a subscription; requires force if it has consumers', { querystring: deletionQuery }), (call) =>
+      applyTo(context, call, {
+        kind: 'unsubscribe',
+        subscription: call.subscription(),
+        isForced: call.flag('force'),
+        tag: call.query.incarnation,
+        ifConsumed: call.flag('ifConsumed'),
+      }),
+    );
+  addPlaceRoutes(routes, context);
+  addReplayRoute(routes, context);
+  addSkipRoute(routes, context);
+  addBacklogRoutes(routes, context);
+  routes.add('*', `${one}/*`, 'consumer', notYet, async (call) => {
+    const subscription = call.subscription();
+    const all = await askPartitions(context, call, 'subscriptions', {});
+    if (!all.some(({ result }) => result.includes(subscription))) throw topicErrors.SUBSCRIPTION_NOT_FOUND(subscription, call.topic().full);
+    throw notSupported(`${call.method} ${call.parameter('*')} of a subscription`);
+  });
+}
+
+/** Where a subscription goes on: further on, or back. */
+function addPlaceRoutes(routes: Routes, context: RouteContext): void {
+  routes
+    .add('POST', `${one}/skip_all`, 'consumer', discards("Clears a subscription's backlog"), (call) =>
+      applyTo(context, call, { kind: 'skip', subscription: call.subscription() }),
+    )
+    .add(
+      'POST',
+      `${one}/resetcursor/:time`,
+      'consumer',
+      discards('Resets a subscription to a publish time', {
+        params: { type: 'object', properties: { time: wholeNumber('ms since 1970') } },
+      }),
+      (call) => applyTo(context, call, { kind: 'seek', subscription: call.subscription(), publishTimeMs: Number(call.parameter('time')) }),
+    )
+    .add(
+      'POST',
+      `${one}/resetcursor`,
+      'consumer',
+      discards('Resets a subscription to a message, or to just after it', { ...atOwner, body: startSchema }),
+      async (call) => {
+        const to = requiredPosition(call.json());
+        const topic = await singleTopic(context, call);
+        await topic.seek(call.subscription(), to, call.caller);
+        return noContent;
+      },
+    )
+    .add(
+      'POST',
+      `${one}/expireMessages/:seconds`,
+      'consumer',
+      discards("Expires a subscription's messages older than the given age", {
+        params: { type: 'object', properties: { seconds: wholeNumber('s') } },
+      }),
+      (call) => expire(call, context, call.subscription()),
+    )
+    .add(
+      'POST',
+      `${one}/expireMessages`,
+      'consumer',
+      discards("Expires a subscription's messages up to a message id", { ...atOwner, body: startSchema }),
+      async (call) => {
+        const to = requiredPosition(call.json());
+        const topic = await singleTopic(context, call);
+        if (to !== 'earliest') await topic.expire(call.subscription(), to === 'latest' ? topic.lastPosition : to.position, call.caller);
+        return noContent;
+      },
+    )
+    .add(
+      'POST',
+      `${topicPath}/all_subscription/expireMessages/:seconds`,
+      'topic admin',
+      discards('Expires messages older than the given age on all subscriptions', {
+        params: { type: 'object', properties: { seconds: wholeNumber('s') } },
+      }),
+      (call) => expire(call, context, undefined),
+    );
+}
+
+function addReplayRoute(routes: Routes, context: RouteContext): void {
+  const summary = 'Delivers the messages from a publish time (ms since 1970) or from a message id on again, and skips none';
+  routes.add(
+    'POST',
+    `${one}/replay`,
+    'consumer',
+    does(summary, { ...atOwner, querystring: query({ timestamp: text, messageId: text }) }),
+    async (call) => {
+      const { timestamp, messageId } = call.query;
+      const subscription = call.subscription();
+      if (messageId === undefined && /^\d{1,15}$/.test(timestamp ?? ''))
+        return applyTo(context, call, { kind: 'seek', subscription, publishTimeMs: Number(timestamp), isReplay: true });
+      const position = timestamp === undefined ? messageNamed(messageId ?? '') : undefined;
+      if (position === undefined) throw new Refused(400, `Specify either timestamp, in ms since 1970, or messageId, as ${messageIdForms}`);
+      const { storage } = await singleTopic(context, call);
+      await storage.replay(subscription, { position, isInclusive: true }, call.caller);
+      return noContent;
+    },
+  );
+}
+
+function addSkipRoute(routes: Routes, context: RouteContext): void {
+  const summary = 'Skips the message or entry with that id, or a number of entries; with exact=true a number of messages, also inside a batch';
+  routes.add('POST', `${one}/skip/:what`, 'consumer', discards(summary, { ...atOwner, querystring: query({ exact: flag }) }), async (call) => {
+    const what = skipped(call.parameter('what'));
+    const topic = await singleTopic(context, call);
+    await topic.skip(call.subscription(), typeof what === 'number' && call.flag('exact') ? { messagesCount: what } : what, call.caller);
+    return noContent;
+  });
+}
+
+/** How much is before a subscription. */
+function addBacklogRoutes(routes: Routes, context: RouteContext): void {
+  routes
+    .add(
+      'PUT',
+      `${topicPath}/backlogSize`,
+      'topic user',
+      tells('Returns the backlog size in bytes after a message', { type: 'number' }, { body: startSchema }),
+      async (call) => {
+        const start = initialPosition(call.json());
+        const from = typeof start === 'string' ? start : { ...start, isInclusive: false };
+        return mergedAnswer(await askPartitions(context, call, 'bytesFrom', { from }), (bytes) => bytes);
+      },
+    )
+    .add(
+      'POST',
+      `${one}/analyzeBacklog`,
+      'consumer',
+      tells("Counts a subscription's backlog, optionally from a given message", object('entries, messages'), { ...atOwner, body: startSchema }),
+      async (call) => {
+        const body = call.json();
+        const from = body === undefined || body === null ? undefined : initialPosition(body);
+        const { storage } = await singleTopic(context, call);
+        return jsonAnswer(analysisJson(await storage.analyzeBacklog(call.subscription(), from)));
+      },
+    );
+}
+
+/** There are no filters, which could reject or postpone some of it. */
+function analysisJson({ entries, messages, first, last, isAborted }: BacklogAnalysis): Record<string, unknown> {
+  const id = (position: Position | undefined) => position && `${position.ledgerId}:${position.entryId}`;
+  return {
+    entries,
+    messages,
+    filterRejectedEntries: 0,
+    filterAcceptedEntries: entries,
+    filterRescheduledEntries: 0,
+    filterRejectedMessages: 0,
+    filterAcceptedMessages: messages,
+    filterRescheduledMessages: 0,
+    aborted: isAborted,
+    firstMessageId: id(first),
+    lastMessageId: id(last),
+  };
+}
+
+function createSubscription(call: Call, context: RouteContext): Promise<Answer> {
+  const subscription = call.subscription();
+  const body = call.json();
+  const properties = isJsonObject(body) && isJsonObject(body.properties) ? [...textsOf(body.properties)] : undefined;
+  return applyTo(context, call, {
+    kind: 'subscribe',
+    subscription,
+    initial: initialPosition(body),
+    isStartUnnamed: body === undefined || body === null || (isJsonObject(body) && body.ledgerId === undefined),
+    isReplicated: call.flag('replicated'),
+    properties,
+  });
+}
+
+/** Nothing, `"latest"`, `"earliest"`, or a message id; `excluded` begins after the message instead of with it. */
+function initialPosition(body: JsonValue | undefined): InitialPosition {
+  if (body === undefined || body === null) return 'latest';
+  if (body === 'latest' || body === 'earliest') return body;
+  const named = typeof body === 'string' ? messageNamed(body) : undefined;
+  if (named !== undefined) return { position: named, isInclusive: true };
+  if (!isJsonObject(body)) throw new Unreadable(String(startSchema.description));
+  if (body.ledgerId === undefined && body.entryId === undefined) return 'latest';
+  const ledger = long(body.ledgerId, 'ledgerId');
+  const entry = long(body.entryId, 'entryId');
+  if (ledger < 0n) return 'earliest';
+  if (ledger > safeMax || entry > safeMax) return 'latest';
+  const position = { ledgerId: ledgerId(ledger), entryId: entryId(entry < 0n ? -1n : entry) };
+  const batchIndex = Number(long(body.batchIndex ?? -1, 'batchIndex'));
+  return { position: batchIndex < 0 ? position : { ...position, batchIndexes: [batchIndex] }, isInclusive: body.excluded !== true };
+}
+
+/** Pulsar's admin clients send these, or the response of `lastMessageId`. */
+const positionFields = ['ledgerId', 'entryId', 'partitionIndex', 'batchIndex', 'batchSize', 'excluded', 'properties'];
+
+/** For requests that skip messages, where a missing or mistyped id must not mean `"latest"`. */
+function requiredPosition(body: JsonValue | undefined): InitialPosition {
+  if (body === undefined || body === null)
+    throw new Refused(400, 'The request entity cannot be empty: expected a message id {"ledgerId":...,"entryId":...}');
+  if (!isJsonObject(body)) return initialPosition(body);
+  if (body.ledgerId === undefined) throw new Unreadable(String(startSchema.description));
+  const unknown = Object.keys(body).find((name) => !positionFields.includes(name));
+  if (unknown !== undefined) throw new Unreadable(`a position has no field ${unknown.slice(0, 60)}: its fields are ${positionFields.join(', ')}`);
+  return initialPosition(body);
+}
+
+function expire(call: Call, context: RouteContext, subscription: string | undefined): Promise<Answer> {
+  const ageSeconds = Number(call.parameter('seconds'));
+  if (ageSeconds < 0) throw new Refused(412, 'The expiry time must be 0 seconds or more');
+  return applyTo(context, call, { kind: 'expire', subscription, publishTimeMs: context.clock.wallMs() - ageSeconds * 1000 });
+}
+
+/** How many messages, or the id of one. */
+function skipped(text: string): MessageIds | number {
+  const what = /^\d{1,15}$/.test(text) ? Number(text) : messageNamed(text);
+  if (what === undefined || what === 0)
+    throw new Refused(400, `Specify the messages: skip/COUNT skips the oldest unacknowledged ones, and skip/ID takes ${messageIdForms}`);
+  return what;
+}
+
+function messageNamed(text: string): MessageIds | undefined {
+  const id = parseAnyMessageId(text);
+  return id && { ledgerId: id.ledgerId, entryId: id.entryId, ...(id.batchIndex >= 0 && { batchIndexes: [id.batchIndex] }) };
+}
+
+const safeMax = BigInt(Number.MAX_SAFE_INTEGER);
+
+function long(value: JsonValue | undefined, name: string): bigint {
+  const number = typeof value === 'number' && Number.isInteger(value) ? BigInt(value) : typeof value === 'bigint' ? value : undefined;
+  if (number === undefined) throw new Unreadable(`${name} must be a whole number`);
+  if (BigInt.asIntN(64, number) !== number) throw new Unreadable(`${name} is beyond 64 bits`);
+  return number;
+}

@@ -1,0 +1,74 @@
+import { checkClustersExist } from '../../../../cluster/policies/directory.js';
+import type { TenantInfo } from '../../../../common/contract/broker.js';
+import { Refused } from '../../../shared/error-mapping.js';
+import { jsonAnswer, noContent } from '../../answer.js';
+import type { Call } from '../../call.js';
+import { discards, does, force, type JsonSchema, names, type Routes, tells } from '../../route.js';
+import { checkForceAllowed, type RouteContext } from '../base/route-context.js';
+
+const tenantSchema: JsonSchema = {
+  type: ['object', 'null'],
+  description: 'TenantInfo must be a JSON object',
+  properties: { adminRoles: texts('adminRoles'), allowedClusters: texts('allowedClusters') },
+};
+
+function texts(name: string): JsonSchema {
+  return { type: ['array', 'null'], items: { type: 'string' }, description: `${name} must be an array of strings` };
+}
+
+/** `/admin/v2/tenants`. */
+export function addTenantRoutes(routes: Routes, context: RouteContext): void {
+  const { directory } = context.broker;
+  const infoOf = async (call: Call): Promise<TenantInfo> => {
+    const info = tenantInfo(call);
+    checkClustersExist(info.allowedClusters, await directory.clusters());
+    return info;
+  };
+  routes
+    .add('GET', '/admin/v2/tenants', 'superuser', tells('Lists the tenants', names), async () => jsonAnswer(await directory.tenants()))
+    .add(
+      'GET',
+      '/admin/v2/tenants/:tenant',
+      'superuser',
+      tells("Returns a tenant's admin roles and allowed clusters", tenantSchema),
+      async (call) => {
+        const info = await directory.tenant(call.tenant());
+        if (info === undefined) throw new Refused(404, 'Tenant does not exist');
+        return jsonAnswer({ adminRoles: info.adminRoles, allowedClusters: info.allowedClusters });
+      },
+    )
+    .add('PUT', '/admin/v2/tenants/:tenant', 'superuser', does('Creates a tenant', { body: tenantSchema }), async (call) => {
+      const name = call.tenant();
+      await directory.createTenant(name, await infoOf(call));
+      return noContent;
+    })
+    .add('POST', '/admin/v2/tenants/:tenant', 'superuser', does('Updates a tenant', { body: tenantSchema }), async (call) => {
+      await directory.updateTenant(call.tenant(), await infoOf(call));
+      return noContent;
+    })
+    .add(
+      'DELETE',
+      '/admin/v2/tenants/:tenant',
+      'superuser',
+      discards('Deletes an empty tenant; with force, also its namespaces and topics', { querystring: force }),
+      async (call) => {
+        const name = call.tenant();
+        if ((await directory.tenant(name)) === undefined) throw new Refused(404, "Tenant doesn't exist");
+        if (call.flag('force')) await checkForceAllowed(context, 'Tenant');
+        if (call.flag('force') && (await directory.namespaces(name)).length > 0) await checkForceAllowed(context, 'Namespace');
+        await (call.flag('force') ? context.broker.admin.deleteTenant(name, call) : directory.deleteTenant(name));
+        return noContent;
+      },
+    );
+}
+
+function tenantInfo(call: Call): TenantInfo {
+  const body = call.json<Partial<TenantInfo>>();
+  if (body === undefined || body === null) throw new Refused(412, 'TenantInfo is null');
+  const allowedClusters = [...new Set(body.allowedClusters)];
+  const adminRoles = [...new Set(body.adminRoles)];
+  if (!body.allowedClusters) throw new Refused(412, 'Clusters cannot be null');
+  if (allowedClusters.length === 0 || allowedClusters.some((name) => name.trim() === '')) throw new Refused(412, 'Clusters cannot be empty or blank');
+  if (adminRoles.some((role) => role !== role.trim())) throw new Refused(412, 'AdminRoles contains whitespace in the beginning or end.');
+  return { adminRoles, allowedClusters };
+}

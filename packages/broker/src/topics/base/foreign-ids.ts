@@ -1,0 +1,21 @@
+import { comparePositions, type Position } from '@daybook/proto';
+import { topicErrors } from '../../common/contract/errors.js';
+import { type Cursor, type ManagedLedger, positionText } from '../../storage/managed-ledger-api.js';
+
+/** Whether the log can have issued an id. Clients also name the entry after a ledger's last one, and entries that have been trimmed. */
+export function isOwnId(log: ManagedLedger, id: Position): boolean {
+  const { beforeFirst, lastConfirmed } = log;
+  if (comparePositions(id, beforeFirst) <= 0) return true;
+  const entriesCount = id.ledgerId === lastConfirmed.ledgerId ? lastConfirmed.entryId + 1 : log.ledger(id.ledgerId)?.entries;
+  return entriesCount !== undefined && id.entryId <= entriesCount;
+}
+
+/**
+ * Throws `TOPIC_FOREIGN_MESSAGE_ID` for an id that the log cannot have issued. The start of an unknown ledger may be that of an empty
+ * one which the log has dropped, so it passes if `cursor` is already beyond it.
+ */
+export function checkOwnId(log: ManagedLedger, topic: string, id: Position, cursor?: Cursor): void {
+  if (isOwnId(log, id)) return;
+  if (id.entryId <= 0 && cursor !== undefined && comparePositions(id, log.next(cursor.markDelete)) <= 0) return;
+  throw topicErrors.FOREIGN_MESSAGE_ID(positionText(id), topic);
+}

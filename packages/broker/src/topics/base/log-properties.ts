@@ -1,0 +1,74 @@
+import { withoutSecrets } from '../../cluster/policies/offload.js';
+import { compactionKey, compactionWantedKey } from '../../features/compaction/compaction.js';
+import { deletedSubscriptionsKey } from '../../features/replication/deleted-subscriptions.js';
+import { coordinatorEpochKey } from '../../features/transactions/coordinator.js';
+import { transactionsKey } from '../../features/transactions/participant-recovery.js';
+
+/* The broker's internal keys among a log's properties. Their values move and are deleted with the log. All are persisted. */
+
+/** The topic's own policies, as JSON. */
+export const policiesKey = '#policies';
+/** For a partition: the revision of its topic's policies at which each of its own was set, as JSON. */
+export const policyRevisionsKey = '#policyRevisions';
+/** How often a producer has taken exclusive access, counted from 0. Pulsar uses the same name. */
+export const epochKey = 'pulsar.topic.epoch';
+/** The creation time in ms since 1970. */
+export const createdKey = '#created';
+/** Tells a plain topic from earlier and later ones with its name. Releases before 0.5.0 set none. */
+export const incarnationKey = '#incarnation';
+/** Leases that stop trimming, as JSON. */
+export const holdsKey = '#holds';
+/** Until when old messages were unconsumed, as JSON. The default retention counts from then. */
+export const waitedKey = '#waited';
+/** Set while a restore or import writes to the topic. */
+export const loadingKey = '#loading';
+/** The id of the last finished restore or import. */
+export const loadedKey = '#loaded';
+
+const internalKeys: readonly string[] = [
+  policiesKey,
+  policyRevisionsKey,
+  epochKey,
+  compactionKey,
+  compactionWantedKey,
+  createdKey,
+  incarnationKey,
+  transactionsKey,
+  coordinatorEpochKey,
+  holdsKey,
+  waitedKey,
+  loadingKey,
+  loadedKey,
+  deletedSubscriptionsKey,
+];
+
+/** Removes the broker's internal keys from a topic's properties. */
+export function userProperties(properties: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
+  return new Map([...properties].filter(([key]) => !internalKeys.includes(key)));
+}
+
+/** Applies a user's change, and undoes its effect on internal keys. */
+export function changeUserProperties(all: Map<string, string>, change: (properties: Map<string, string>) => void): void {
+  const internal = internalKeys.map((key) => [key, all.get(key)] as const);
+  change(all);
+  for (const [key, value] of internal) {
+    if (value === undefined) all.delete(key);
+    else all.set(key, value);
+  }
+}
+
+export function policiesIn(properties: ReadonlyMap<string, string>): Record<string, unknown> {
+  const policies = JSON.parse(properties.get(policiesKey) ?? '{}') as Record<string, unknown>;
+  if (policies.offload_policies !== undefined) policies.offload_policies = withoutSecrets(policies.offload_policies);
+  return policies;
+}
+
+/** Whether the unfinished load of a topic is an import, and not a restore. */
+export function isImporting(all: ReadonlyMap<string, string>): boolean {
+  return JSON.parse(all.get(loadingKey) ?? '{}').isImport === true;
+}
+
+/** Whether the unfinished load of a topic is a copy by `daybook migrate`, whose ids have this prefix. */
+export function isMigratingIn(all: ReadonlyMap<string, string>): boolean {
+  return String(JSON.parse(all.get(loadingKey) ?? '{}').id).startsWith('migrate-');
+}

@@ -1,0 +1,76 @@
+import type { Watch } from '@daybook/metadata';
+import { managedLedgerName, partitionedTopicOf, type TopicName } from '@daybook/proto';
+import type { Policies } from '../../cluster/policies/namespace-policies.js';
+import { noPolicies, partitionPolicies, type RevisedPolicies, withException } from '../../cluster/policies/topic-policies.js';
+import type { PartitionedTopics } from '../../common/contract/broker.js';
+import type { StoredKey } from '../../common/contract/idempotency.js';
+import type { DeletedKeys, Layout } from '../../common/contract/scalable-topics.js';
+import type { ManagedLedger, ManagedLedgers } from '../../storage/managed-ledger-api.js';
+import { policiesIn, policiesKey, policyRevisionsKey } from './log-properties.js';
+
+/** The policies of a partition's topic. They are read before the partition opens, so it never acts without them. */
+export interface SharedPolicies {
+  readonly initial: RevisedPolicies;
+  /** The current one, if the topic is scalable. */
+  readonly layout?: Layout | undefined;
+  /** The operation that is checking whether the topic can be deleted. No producer is admitted meanwhile. */
+  readonly pendingDeletionId?: string | undefined;
+  /** Those of the keys that have an older value in an ancestor or a former partition. */
+  olderValuesAmong?(keys: DeletedKeys): Promise<ReadonlySet<string>>;
+  /** The idempotency keys of a segment's ancestors. */
+  readonly inheritedKeys?: (() => AsyncIterable<readonly StoredKey[]>) | undefined;
+  follow(listener: (shared: RevisedPolicies, isOutdated?: boolean) => void): Watch;
+}
+
+/** The topic-level policies of a loaded topic: those in its log, over those of its partitioned topic if it has one. */
+export class OwnPolicies {
+  /** A change of the partitioned topic's record could not be read. */
+  isOutdated = false;
+  readonly #log: ManagedLedger;
+  readonly #watch: Watch | undefined;
+  #shared: RevisedPolicies;
+
+  constructor(log: ManagedLedger, shared: SharedPolicies | undefined, changed: () => void) {
+    this.#log = log;
+    this.#shared = shared?.initial ?? noPolicies;
+    this.#watch = shared?.follow((next, isOutdated = false) => {
+      this.isOutdated = isOutdated;
+      this.#shared = next;
+      changed();
+    });
+  }
+
+  get values(): Readonly<Policies> {
+    return partitionPolicies(storedIn(this.#log.properties), this.#shared);
+  }
+
+  async set(key: string, value: unknown): Promise<void> {
+    await this.#log.setProperties((all) => {
+      const { policies, policyRevisions } = withException(storedIn(all), this.#shared, key, value);
+      all.set(policiesKey, JSON.stringify(policies));
+      if (Object.keys(policyRevisions).length === 0) all.delete(policyRevisionsKey);
+      else all.set(policyRevisionsKey, JSON.stringify(policyRevisions));
+    });
+  }
+
+  stop(): void {
+    this.#watch?.stop();
+  }
+}
+
+/** The topic-level policies of a topic, partition or partitioned topic, read without loading it. */
+export async function readOwnPolicies(
+  ledgers: Pick<ManagedLedgers, 'describe'>,
+  partitioned: { sharedPoliciesOf(partition: TopicName): Promise<SharedPolicies | undefined>; find: PartitionedTopics['find'] },
+  name: TopicName,
+): Promise<Readonly<Policies>> {
+  const whole = await partitioned.find(partitionedTopicOf(name));
+  if (whole !== undefined && name.partition === undefined) return whole.policies ?? {};
+  const [log, shared] = await Promise.all([ledgers.describe(managedLedgerName(name)), whole && partitioned.sharedPoliciesOf(name)]);
+  return partitionPolicies(storedIn(log?.properties ?? new Map()), shared?.initial ?? noPolicies);
+}
+
+/** The policies among a log's properties. */
+export function storedIn(properties: ReadonlyMap<string, string>): RevisedPolicies {
+  return { policies: policiesIn(properties), policyRevisions: JSON.parse(properties.get(policyRevisionsKey) ?? '{}') as Record<string, number> };
+}

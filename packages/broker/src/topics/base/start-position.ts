@@ -1,0 +1,77 @@
+import { comparePositions, type Position } from '@daybook/proto';
+import type { InitialPosition, MessageIds, SeekTarget } from '../../common/contract/topic.js';
+import type { Compaction } from '../../features/compaction/compaction.js';
+import { EntryDelivery } from '../../features/subscriptions/base/consumer.js';
+import { decodeCompactedEntry } from '../../features/subscriptions/reading/compacted-entry.js';
+import type { CompactedView } from '../../features/subscriptions/reading/compacted-view.js';
+import { beforeFirstPublished } from '../../features/subscriptions/reading/entry-times.js';
+import { beforeAll, type Cursor, justBefore, type ManagedLedger, precedesTrimmed } from '../../storage/managed-ledger-api.js';
+
+/** After which position a new subscription begins; what lies outside the log begins at its nearer end. */
+export function startOf(log: ManagedLedger, initial: InitialPosition): Position {
+  if (initial === 'earliest') return log.beforeFirst;
+  if (initial === 'latest') return log.lastConfirmed;
+  const { position, isInclusive } = initial;
+  if (comparePositions(position, log.lastConfirmed) > 0) return log.lastConfirmed;
+  if (comparePositions(position, log.beforeFirst) <= 0) return log.beforeFirst;
+  return isInclusive || position.batchIndexes !== undefined ? log.previous(position) : position;
+}
+
+/** The same for a subscription that may read the compacted view, which also has entries of trimmed ledgers. */
+export function startInView(log: ManagedLedger, initial: InitialPosition): Position {
+  if (initial === 'latest') return log.lastConfirmed;
+  const { position, isInclusive } = initial === 'earliest' ? { position: beforeAll as MessageIds, isInclusive: false } : initial;
+  const mark = isInclusive || position.batchIndexes !== undefined ? justBefore(position) : { ledgerId: position.ledgerId, entryId: position.entryId };
+  if (!precedesTrimmed(log, mark)) return startOf(log, initial);
+  return mark.ledgerId < 0 || mark.entryId < -1 ? beforeAll : mark;
+}
+
+/** Whether a message after this start has been trimmed. */
+export function startsInTrimmed(log: ManagedLedger, initial: InitialPosition): boolean {
+  if (typeof initial === 'string') return false;
+  const { position, isInclusive } = initial;
+  const { batchIndexes: [index] = [], batchSize = 0 } = position;
+  return precedesTrimmed(log, isInclusive || (index !== undefined && index !== batchSize - 1) ? justBefore(position) : position);
+}
+
+/** The cursor after it was set to {@link startOf} this. Where that is within a batch, the messages before it count as acknowledged. */
+export function begun(cursor: Cursor, initial: InitialPosition): Cursor {
+  if (typeof initial !== 'object') return cursor;
+  const { position, isInclusive } = initial;
+  const { batchIndexes: [first] = [], batchSize = 0 } = position;
+  if (first !== undefined) cursor.acknowledgePart(position, { firstCount: isInclusive ? first : first + 1 }, batchSize);
+  return cursor;
+}
+
+/** Forgets the acknowledgements after `start`, which is at or beyond the cursor's mark. The mark stays, so no backlog is skipped. */
+export function replayFrom(cursor: Cursor, start: Position): Promise<void> {
+  const kept = cursor.stats().individuallyDeletedRanges.filter(({ after }) => comparePositions(after, start) < 0);
+  const isDurable = cursor.reset(cursor.markDelete);
+  for (const { after, upTo } of kept) cursor.acknowledgeUnread(after, comparePositions(upTo, start) < 0 ? upTo : start);
+  return isDurable;
+}
+
+/** Completes an id that has a batch index but no batch size, as REST sends it. The index is dropped if the entry is no batch. */
+export async function withBatchSize(log: ManagedLedger, id: MessageIds): Promise<MessageIds> {
+  if (id.batchIndexes === undefined || (id.batchSize ?? 0) > 0) return id;
+  const entry = await log.readOne(id);
+  const batchSize = entry && new EntryDelivery(entry).message?.metadata.messagesInBatch;
+  return batchSize === undefined ? { ledgerId: id.ledgerId, entryId: id.entryId } : { ...id, batchSize };
+}
+
+export async function resolvedStart(log: ManagedLedger, start: SeekTarget, compaction?: Pick<Compaction, 'withView'>): Promise<InitialPosition> {
+  if (typeof start === 'string') return start;
+  if (!('publishTimeMs' in start)) return { ...start, position: await withBatchSize(log, start.position) };
+  const position = await beforeFirstPublished(log, start.publishTimeMs);
+  const mayBeTrimmed = log.lastTrimmed !== undefined && comparePositions(position, log.beforeFirst) <= 0;
+  const inView = mayBeTrimmed ? await compaction?.withView((view) => firstPublishedIn(view, start.publishTimeMs)) : undefined;
+  return inView !== undefined && precedesTrimmed(log, justBefore(inView))
+    ? { position: inView, isInclusive: true }
+    : { position, isInclusive: false };
+}
+
+async function firstPublishedIn(view: CompactedView, timeMs: number): Promise<Position | undefined> {
+  const log = await view.log();
+  const stored = await log.readOne(log.next(await beforeFirstPublished(log, timeMs)));
+  return stored && decodeCompactedEntry(stored.payload).entry.position;
+}

@@ -1,0 +1,65 @@
+import type { TopicName } from '@daybook/proto';
+import type { Clock, Logger, Random } from '@daybook/runtime';
+import type { MessageRate } from '../../cluster/policies/message-rate.js';
+import type { Policies } from '../../cluster/policies/namespace-policies.js';
+import type { TenantAccount } from '../../cluster/quotas/tenant-account.js';
+import type { Audit } from '../../common/contract/audit.js';
+import type { NamedRecords } from '../../common/contract/broker.js';
+import type { DeadLetterPublisher } from '../../common/contract/dead-letters.js';
+import type { FairBudget } from '../../common/memory/fair-budget.js';
+import type { ReplicationHost } from '../../features/replication/replication-host.js';
+import type { DispatchLimits } from '../../features/subscriptions/reading/subscription-parts.js';
+import type { TransactionHost } from '../../features/transactions/transaction-host.js';
+import type { ManagedLedgerOptions } from '../../storage/managed-ledger-api.js';
+import type { GroupRate } from './group-rates.js';
+import type { SiblingFilters } from './sibling-filters.js';
+
+/** A topic that another broker may take away. */
+export interface LosableTopic {
+  readonly name: TopicName;
+  abandon(error: Error): Promise<void>;
+}
+
+/** What all topics of a broker share. */
+export interface TopicHost {
+  readonly brokerId: string;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly limits: DispatchLimits;
+  readonly logger: Pick<Logger, 'info' | 'warn'>;
+  /** For messages read for subscriptions. */
+  readonly memory: FairBudget;
+  readonly audit?: Pick<Audit, 'created'> | undefined;
+  readonly letterbox: DeadLetterPublisher;
+  /** Undefined where topics run without a broker. */
+  readonly siblingFilters?: SiblingFilters | undefined;
+  readonly transactions: TransactionHost['transactions'];
+  /** Lists the topics with a running redrive, so that their next owner loads them. */
+  readonly redrives: Pick<NamedRecords, 'set'>;
+  /** Undefined where topics run without a broker. */
+  readonly replication?: ReplicationHost | undefined;
+  /** What holds where nobody sets a policy. */
+  readonly brokerPolicies: Readonly<Policies>;
+  /** How messages are stored where these policies hold. */
+  ledgerOptions(policies: Readonly<Policies>): ManagedLedgerOptions;
+  /** Of all topics together; undefined: not limited. */
+  readonly publishRate: MessageRate | undefined;
+  readonly dispatchRate: MessageRate | undefined;
+  /** Of the resource group with this name. */
+  groupRate(name: unknown): GroupRate | undefined;
+  /** Undefined for a tenant without quotas. Its topics get their policies again when its quotas change. */
+  accountOf(tenant: string): TenantAccount | undefined;
+  /** How long a producer may be away before deduplication forgets it. */
+  readonly producerInactiveMs: number;
+  /** How long an idempotency key is remembered. */
+  readonly idempotencyWindowMs: number;
+  /** Calls the listener with the policies of a namespace, soon, and after each change. */
+  followPolicies(namespaceName: string, listener: (policies: Policies) => void): { stop(): void };
+  /** Whether what a role publishes to a topic named `...-DLQ` can be dead letters. */
+  mayBeDeadLetters?(topic: TopicName, role: string): Promise<boolean>;
+  hasSchema(topic: TopicName): Promise<boolean>;
+  /** A producer name never used before. */
+  makeProducerName(): string;
+  /** The log cannot be written any more (another broker has it): it has to be abandoned and forgotten. */
+  lost(topic: LosableTopic, error: Error): void;
+}

@@ -1,0 +1,544 @@
+import { comparePositions, type Position, type TopicName } from '@daybook/proto';
+import type { Clock, Logger, Random } from '@daybook/runtime';
+import { OneAtATime } from '@daybook/runtime/internal';
+import type { DeletionRules } from '../../cluster/policies/deletion-rules.js';
+import { MessageRate, noRates, type RateLevel, type RateLimit } from '../../cluster/policies/message-rate.js';
+import type { Policies } from '../../cluster/policies/namespace-policies.js';
+import { subscriptionDispatchRate, topicDispatchRate } from '../../cluster/policies/rates.js';
+import { type TopicLimits, topicLimits } from '../../cluster/policies/topic-limits.js';
+import type { TenantAccount } from '../../cluster/quotas/tenant-account.js';
+import type { Audit } from '../../common/contract/audit.js';
+import type { DeadLetterPublisher } from '../../common/contract/dead-letters.js';
+import { topicErrors } from '../../common/contract/errors.js';
+import type { Caller, ConsumerSession, EndReason, InitialPosition, SeekTarget, SubscribeOptions } from '../../common/contract/topic.js';
+import type { Inflow } from '../../common/contract/traffic.js';
+import type { MessageFilter } from '../../common/filters/message-filter.js';
+import type { FairBudget } from '../../common/memory/fair-budget.js';
+import { attemptEach } from '../../common/rules/attempt-each.js';
+import type { Compaction } from '../../features/compaction/compaction.js';
+import { deletedGeneration, recordDeletion } from '../../features/replication/deleted-subscriptions.js';
+import { type Consumer, readsView } from '../../features/subscriptions/base/consumer.js';
+import { subscriptionIdOf, userMark, withNewSubscriptionId } from '../../features/subscriptions/base/subscription-id.js';
+import { recordRole, withRole } from '../../features/subscriptions/base/subscription-roles.js';
+import { awaitsFilterKey, checkFilterChange, type FilterChange, storeNotes } from '../../features/subscriptions/filter-changes.js';
+import type { CursorChoice } from '../../features/subscriptions/reading/backlog-size.js';
+import type { CompactedView } from '../../features/subscriptions/reading/compacted-view.js';
+import type { DispatchLimits, OpenTransactions, SubscriptionHost } from '../../features/subscriptions/reading/subscription-parts.js';
+import { TailFeed } from '../../features/subscriptions/reading/tail-feed.js';
+import { baselineOf, migrateViewPosition, startingAt, withBaseline } from '../../features/subscriptions/reading/view-position.js';
+import { copyProperties, generationOf, isReplicated, replicatedMark } from '../../features/subscriptions/replication-role.js';
+import { Subscription } from '../../features/subscriptions/subscription.js';
+import { imposedFilter, notesWithFilter, storedFilter, sweptUpTo, wantedFilter } from '../../features/subscriptions/subscription-filter.js';
+import { storedUnusedMs, storeUnusedMs } from '../../features/subscriptions/unused-time.js';
+import { ParticipantState } from '../../features/transactions/participant-state.js';
+import { isSubscriptionCursor } from '../../storage/cursor-kinds.js';
+import { type Cursor, deadLetterCursor, isBrokersCursor, type ManagedLedger } from '../../storage/managed-ledger-api.js';
+import { skipAborted } from '../../storage/visibility.js';
+import { admitConsumer, admitSubscription, SubscribeRate } from '../base/admission.js';
+import { checkOwnId } from '../base/foreign-ids.js';
+import type { GroupRate } from '../base/group-rates.js';
+import type { SiblingFilters } from '../base/sibling-filters.js';
+import { begun, replayFrom, resolvedStart, startInView, startOf, startsInTrimmed } from '../base/start-position.js';
+import { Tombstones } from '../base/tombstones.js';
+import { admitUserSubscription } from '../base/user-limits.js';
+
+/** What the subscriptions of all topics share. */
+export interface SubscriptionsHost {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly limits: DispatchLimits;
+  readonly logger: Pick<Logger, 'info' | 'warn'>;
+  readonly memory: FairBudget;
+  readonly audit?: Pick<Audit, 'created'> | undefined;
+  readonly letterbox: DeadLetterPublisher;
+  /** Undefined where topics run without a broker. */
+  readonly siblingFilters?: SiblingFilters | undefined;
+  readonly brokerPolicies: Readonly<Policies>;
+  readonly dispatchRate: MessageRate | undefined;
+  groupRate(name: unknown): GroupRate | undefined;
+  accountOf(tenant: string): TenantAccount | undefined;
+}
+
+/** With fewer subscriptions, sharing their reads gains nothing. */
+const fanOutMin = 4;
+
+interface CursorStart {
+  readonly mark: Position;
+  readonly properties: Cursor['properties'];
+}
+
+/** A closed one may have passed its name on, and the consumers of a replicated one may be connected to another cluster. */
+export function hasExpired({ cursor, unusedMs, isClosed }: Subscription, { unusedSubscriptionMaxMs }: DeletionRules): boolean {
+  return !isClosed && cursor.isDurable && unusedMs >= unusedSubscriptionMaxMs && !isReplicated(cursor);
+}
+
+/** The subscriptions of one topic, by name: those with a durable cursor from the start, transient ones while their consumers live. */
+export class Subscriptions implements SubscriptionHost {
+  limits: TopicLimits;
+  #policies: Readonly<Policies> = {};
+  /** Those that hold for all of them together. */
+  #sharedRates = noRates;
+  readonly #host: SubscriptionsHost;
+  readonly #topic: TopicName;
+  readonly #log: ManagedLedger;
+  readonly #compaction: Compaction;
+  /** What is published. */
+  readonly #inflow: Inflow;
+  readonly #byName = new Map<string, Subscription>();
+  /** Names whose cursor is being made or deleted right now. Whoever wants to use one waits, looks again, and acts in the same turn: others have waited, too. */
+  #busy: Map<string, Promise<void>> | undefined;
+  #openingCount = 0;
+  readonly #tombstones: Tombstones;
+  readonly #subscribeRate = new SubscribeRate();
+  #feed: TailFeed | undefined;
+  #sweeps: OneAtATime | undefined;
+  #isClosed = false;
+  /** Of subscriptions that are gone. */
+  #goneMessagesOut = 0;
+  #goneBytesOut = 0;
+
+  constructor(host: SubscriptionsHost, topic: TopicName, log: ManagedLedger, inflow: Inflow, compaction: Compaction) {
+    this.#compaction = compaction;
+    this.#inflow = inflow;
+    this.#host = host;
+    this.#topic = topic;
+    this.#log = log;
+    this.#tombstones = new Tombstones(host.clock);
+    this.limits = topicLimits(host.brokerPolicies);
+    for (const cursor of log.cursors.values()) if (isSubscriptionCursor(cursor)) this.#add(cursor);
+  }
+
+  get transactions(): OpenTransactions | undefined {
+    const { visibility } = this.#log;
+    return visibility instanceof ParticipantState ? visibility : undefined;
+  }
+
+  get feed(): TailFeed {
+    this.#feed ??= new TailFeed({ clock: this.#host.clock, owner: this.#topic.tenant }, this.#log);
+    return this.#feed;
+  }
+
+  get hasFanOut(): boolean {
+    return this.#byName.size >= fanOutMin;
+  }
+
+  get sweeps(): OneAtATime {
+    this.#sweeps ??= new OneAtATime();
+    return this.#sweeps;
+  }
+
+  /** Takes out of the backlogs what filters have rejected lately. */
+  applyFilters(): void {
+    this.#feed?.skipAll();
+  }
+
+  get #account(): TenantAccount | undefined {
+    return this.#host.accountOf(this.#topic.tenant);
+  }
+
+  get compactedView(): CompactedView | undefined {
+    return this.#compaction.view;
+  }
+
+  /** For each subscription that reads compacted, the position after which it needs tombstones. */
+  tombstonesNeededAfter(): Position[] {
+    return this.list().flatMap(({ cursor }) => {
+      const baseline = baselineOf(cursor);
+      return baseline === undefined ? [] : comparePositions(baseline, cursor.markDelete) > 0 ? baseline : cursor.markDelete;
+    });
+  }
+
+  get names(): string[] {
+    return [...this.#byName.keys()];
+  }
+
+  list(): Subscription[] {
+    return [...this.#byName.values()];
+  }
+
+  /** Holds from now on, also for those who are connected: nobody is sent away. */
+  limit(limits: TopicLimits, policies: Readonly<Policies>): void {
+    const { dispatchRate: ofBroker } = this.#host;
+    this.limits = limits;
+    this.#policies = policies;
+    const own = this.#rate('Topic', topicDispatchRate(policies));
+    const ofGroup = this.#host.groupRate(policies.resource_group_name)?.dispatch;
+    const rates = [own, ofGroup, this.#account?.dispatch.rate, ofBroker].filter((rate) => rate !== undefined);
+    this.#sharedRates = rates.length === 0 ? noRates : rates;
+    for (const subscription of this.#byName.values()) {
+      subscription.throttle.rates = this.#ratesOf(subscription.name);
+      subscription.wake();
+    }
+  }
+
+  #ratesOf(subscription: string): readonly MessageRate[] {
+    const own = this.#rate('Subscription', subscriptionDispatchRate(this.#policies, subscription));
+    return own === undefined ? this.#sharedRates : [own, ...this.#sharedRates];
+  }
+
+  #rate(level: RateLevel, limit: RateLimit | undefined): MessageRate | undefined {
+    const { clock } = this.#host;
+    return limit && new MessageRate(clock, level, limit, () => this.#inflow.rate(clock.monoMs()));
+  }
+
+  get hasDurable(): boolean {
+    for (const { cursor } of this.#byName.values()) if (cursor.isDurable) return true;
+    return false;
+  }
+
+  durableCursors(): Cursor[] {
+    return this.list().flatMap(({ cursor }) => (cursor.isDurable ? [cursor] : []));
+  }
+
+  /** The cursors that expiry moves, those of replicators included. */
+  expiringCursors(): Cursor[] {
+    return [...this.#log.cursors.values()].filter(({ name }) => name === deadLetterCursor || !isBrokersCursor(name));
+  }
+
+  /** Expires everything up to here, for durable subscriptions. */
+  evict(upTo: Position, isChosen: CursorChoice): void {
+    for (const subscription of this.#byName.values()) {
+      const { cursor } = subscription;
+      if (!cursor.isDurable || comparePositions(cursor.markDelete, upTo) >= 0 || !isChosen(cursor)) continue;
+      if (subscription.isLoadingView) {
+        cursor.releasedUpTo = upTo;
+        continue;
+      }
+      subscription.expire(upTo).catch((error: unknown) => {
+        this.#host.logger.info({ topic: this.#topic.full, subscription: cursor.name, error }, 'an eviction is not durable yet');
+      });
+    }
+  }
+
+  get consumersCount(): number {
+    let count = 0;
+    for (const subscription of this.#byName.values()) count += subscription.consumers.length;
+    return count;
+  }
+
+  get subscriptionsCount(): number {
+    return this.#byName.size + this.#openingCount;
+  }
+
+  outTotals(): { messages: number; bytes: number } {
+    const total = { messages: this.#goneMessagesOut, bytes: this.#goneBytesOut };
+    for (const subscription of this.#byName.values()) {
+      total.messages += subscription.traffic.messagesOutCount;
+      total.bytes += subscription.traffic.bytesOutCount;
+    }
+    return total;
+  }
+
+  find(name: string): Subscription | undefined {
+    return this.#byName.get(name);
+  }
+
+  /** `TOPIC_SUBSCRIPTION_NOT_FOUND`. */
+  get(name: string): Subscription {
+    const subscription = this.#byName.get(name);
+    if (subscription === undefined) throw topicErrors.SUBSCRIPTION_NOT_FOUND(name, this.#topic.full);
+    return subscription;
+  }
+
+  async subscribe(options: SubscribeOptions, session: ConsumerSession): Promise<Consumer> {
+    this.#subscribeRate.count(this.#host.clock, this.limits, options);
+    const join = async (): Promise<Consumer> => {
+      const consumer = await this.#subscribe(options, session);
+      const isInView = readsView(options) && this.compactedView !== undefined;
+      if (!options.isDurable && !isInView && startsInTrimmed(this.#log, options.initial)) session.missed?.();
+      return consumer;
+    };
+    // A reader's subscription ends with an unload.
+    return options.isAdmitted && !options.isDurable ? join() : this.#withinQuota(options.subscription, join);
+  }
+
+  /** Runs `use`, which creates the subscription if it is missing, within the tenant's `maxSubscriptions`. */
+  #withinQuota<T>(name: string, use: () => Promise<T>): Promise<T> {
+    const account = this.#byName.has(name) ? undefined : this.#account;
+    return account === undefined ? use() : account.addSubscriptions(() => (this.#byName.has(name) ? 0 : 1), use);
+  }
+
+  async #subscribe(options: SubscribeOptions, session: ConsumerSession): Promise<Consumer> {
+    const name = options.subscription;
+    const wanted = wantedFilter(this.#topic, options);
+    for (;;) {
+      this.#assertOpen();
+      const existing = this.#byName.get(name);
+      const busy = this.#busy?.get(name);
+      if (busy !== undefined) await busy;
+      else if (existing === undefined) {
+        // A reader's subscription is created and joined in one step, as nothing else would end it.
+        const creating = this.#createFor(options, typeof wanted === 'object');
+        if (creating !== undefined) await creating;
+      } else {
+        const filter = wanted === 'none' ? undefined : (wanted ?? existing.filter);
+        return filter?.text === existing.filter?.text
+          ? this.#attach(existing, options, session)
+          : this.#attachWith(filter, existing, options, session);
+      }
+    }
+  }
+
+  /** Creates a consumer's subscription, at once unless it is durable. */
+  #createFor(options: SubscribeOptions, isFiltered: boolean): Promise<void> | undefined {
+    const { subscription: name, caller } = options;
+    const initial = options.isStartUnnamed && options.isDurable && !this.hasDurable ? 'earliest' : options.initial;
+    if (this.#tombstones.has(name)) throw topicErrors.RECENTLY_DELETED(`subscription ${name} of ${this.#topic.full}`);
+    admitConsumer(this.#topic, this, options, undefined);
+    admitUserSubscription(this.#topic, options.caller, name, () => new Set([...this.#byName.keys(), ...(this.#busy?.keys() ?? [])]));
+    const { mark, properties } = this.#startOf(initial, readsView(options));
+    if (options.isDurable) {
+      const own = new Map(withRole(properties, caller?.role));
+      if (caller?.user !== undefined) own.set(userMark, 1n);
+      if (isFiltered) own.set(awaitsFilterKey, 1n);
+      return this.#whileBusy(name, () => this.#open(name, initial, { mark, properties: own })).then(() => this.auditCreation(name, caller));
+    }
+    const own = readsView(options) && typeof initial === 'object' && !options.hasSought ? withBaseline(properties, mark) : properties;
+    this.#add(begun(this.#log.openTransientCursor(name, mark, own), initial), initial);
+    return undefined;
+  }
+
+  /** Records a subscription that a client has created by connecting. */
+  auditCreation(subscription: string, caller: Caller | undefined): void {
+    if (caller?.protocol !== undefined)
+      this.#host.audit?.created({ caller, action: 'create-subscription', target: { topic: this.#topic.full, subscription } });
+  }
+
+  /** `TOPIC_SUBSCRIPTION_EXISTS`. */
+  async create(name: string, start: InitialPosition): Promise<void> {
+    const initial = await resolvedStart(this.#log, start, this.#compaction);
+    await this.#withinQuota(name, () => this.#create(name, initial));
+  }
+
+  /** Creates the copy of a remote cluster's replicated subscription, unless it exists, or this generation was deleted here. */
+  async createCopy(name: string, generation: number): Promise<void> {
+    const isWanted = (): boolean => !this.#byName.has(name) && generation > deletedGeneration(this.#log, name);
+    if (!isWanted()) return;
+    await this.#withinQuota(name, async () => {
+      while (this.#busy?.has(name)) await this.#busy.get(name);
+      this.#assertOpen();
+      if (!isWanted()) return;
+      admitSubscription(this.#topic, this, name);
+      const properties = new Map(copyProperties(generation)).set(awaitsFilterKey, 1n);
+      await this.#whileBusy(name, () => this.#open(name, 'earliest', this.#startOf('earliest', true, properties)));
+    });
+  }
+
+  /** Creates a subscription of a parent segment. No limit applies: a refusal would stop the split, and with it the producers. */
+  inherit(name: string): Promise<void> {
+    return this.#create(name, 'earliest', { isAdmitted: true });
+  }
+
+  async #create(name: string, initial: InitialPosition, { isAdmitted = false } = {}): Promise<void> {
+    while (this.#busy?.has(name)) await this.#busy.get(name);
+    this.#assertOpen();
+    if (this.#byName.has(name)) throw topicErrors.SUBSCRIPTION_EXISTS();
+    if (!isAdmitted) admitSubscription(this.#topic, this, name);
+    this.#tombstones.lift(name);
+    await this.#whileBusy(name, () => this.#open(name, initial, this.#startOf(initial, true)));
+  }
+
+  /** If `id` is given, the subscription is deleted only if it still has that id. */
+  async delete(name: string, force: boolean, id?: number): Promise<void> {
+    while (this.#busy?.has(name)) await this.#busy.get(name);
+    const subscription = this.get(name);
+    if (id !== undefined && id !== subscriptionIdOf(subscription.cursor)) throw topicErrors.SUBSCRIPTION_NOT_FOUND(name, this.#topic.full);
+    if (subscription.consumers.length > 0) {
+      if (!force) throw topicErrors.SUBSCRIPTION_IN_USE();
+      // Its clients would come back and make it again before anybody saw that it was gone.
+      this.#tombstones.add(name);
+    }
+    await this.remove(name);
+  }
+
+  async remove(name: string): Promise<void> {
+    const subscription = this.#byName.get(name);
+    if (subscription === undefined) return;
+    const { cursor } = subscription;
+    this.#forget(subscription);
+    subscription.close('subscription-deleted');
+    if (!cursor.isDurable) return;
+    await this.#whileBusy(name, async () => {
+      try {
+        if (cursor.properties.has(replicatedMark)) await recordDeletion(this.#log, name, generationOf(cursor));
+        await this.#log.deleteCursor(name, { keepsOnFailure: true });
+      } catch (error) {
+        // Not deleted as far as we know: it must not be gone from sight while it still holds data back.
+        this.#tombstones.lift(name);
+        const left = this.#log.cursors.get(name);
+        if (left !== undefined && !this.#isClosed) this.#add(left);
+        throw error;
+      }
+    });
+  }
+
+  async placeOf(to: SeekTarget, moved: Cursor): ReturnType<SubscriptionHost['placeOf']> {
+    if (typeof to === 'object' && 'position' in to) checkOwnId(this.#log, this.#topic.full, to.position, moved);
+    const start = await resolvedStart(this.#log, to, this.#compaction);
+    const move = async (cursor: Cursor, isReplay: boolean): Promise<void> => {
+      const { mark, properties } = this.#startOf(start, true, cursor.properties);
+      const isReplayAhead = isReplay && comparePositions(mark, cursor.markDelete) >= 0;
+      if (!isReplayAhead) cursor.setProperties(properties);
+      const isDurable = isReplayAhead ? replayFrom(cursor, mark) : cursor.reset(mark);
+      if (!isReplayAhead) begun(cursor, start);
+      skipAborted(this.#log, cursor);
+      await isDurable;
+      await cursor.flush();
+    };
+    return { start, move };
+  }
+
+  abandoned(name: string): void {
+    const subscription = this.#byName.get(name);
+    if (subscription !== undefined) this.#forget(subscription);
+  }
+
+  close(reason: EndReason): void {
+    this.#isClosed = true;
+    if (reason === 'unloaded') this.applyFilters();
+    this.#feed?.close();
+    for (const subscription of this.list()) subscription.close(reason);
+  }
+
+  /** Stores for how long each subscription has been unused, if the stored time lags by this share of the expiry time. */
+  storeUnusedTimes({ unusedSubscriptionMaxMs: maxMs }: DeletionRules, share: number): void {
+    if (maxMs === Number.POSITIVE_INFINITY || !this.#log.mayWrite('unusedTimes')) return;
+    for (const { cursor, unusedMs } of this.#byName.values())
+      if (cursor.isDurable && unusedMs - storedUnusedMs(cursor) > share * maxMs) storeUnusedMs(cursor, unusedMs);
+  }
+
+  /** Deletes the durable subscriptions that have been inactive for longer than the policies allow. */
+  async removeUnused(rules: DeletionRules): Promise<void> {
+    await attemptEach(this.list(), async (subscription) => {
+      const { name, unusedMs } = subscription;
+      if (!hasExpired(subscription, rules)) return;
+      await this.remove(name);
+      this.#host.logger.info({ topic: this.#topic.full, subscription: name, unusedMs }, 'deleted an inactive subscription');
+    });
+  }
+
+  #attach(subscription: Subscription, options: SubscribeOptions, session: ConsumerSession): Consumer {
+    this.#admit(subscription, options);
+    this.#account?.joined(session);
+    const { cursor } = subscription;
+    // A new partition or segment has inherited the subscription, or an administrator has created it.
+    if (options.caller?.user !== undefined && cursor.isDurable && !cursor.properties.has(userMark))
+      cursor.setProperties(new Map(cursor.properties).set(userMark, 1n));
+    recordRole(cursor, options.caller?.role);
+    if (cursor.properties.has(awaitsFilterKey)) cursor.setProperties(new Map([...cursor.properties].filter(([key]) => key !== awaitsFilterKey)));
+    storeUnusedMs(cursor, 0);
+    return subscription.addConsumer(options, session);
+  }
+
+  /** Changes the subscription's filter first. */
+  async #attachWith(
+    filter: MessageFilter | undefined,
+    subscription: Subscription,
+    options: SubscribeOptions,
+    session: ConsumerSession,
+  ): Promise<Consumer> {
+    const { name, cursor } = subscription;
+    const conflict = (): Error => topicErrors.CONSUMER_BUSY(`The connected consumers of ${name} have another filter`);
+    this.#admit(subscription, options);
+    if (subscription.consumers.length > 0) throw conflict();
+    if (!cursor.isDurable) {
+      subscription.setFilter(filter);
+      return this.#attach(subscription, options, session);
+    }
+    return this.#whileBusy(name, async () => {
+      const change = { filter, imposed: imposedFilter(this.#topic, options) };
+      const isImposed = filter?.text === change.imposed?.text;
+      const mayDiscard = isImposed || cursor.properties.has(awaitsFilterKey);
+      if (!mayDiscard && this.#topic.partition !== undefined) await this.#host.siblingFilters?.check(this.#topic, name, change);
+      if (!mayDiscard) await this.checkFilterChange(name, change);
+      await storeNotes(subscription, notesWithFilter(cursor, filter), { isImposed });
+      this.#assertOpen();
+      if (subscription.isClosed || subscription.filter?.text !== filter?.text) throw conflict();
+      return this.#attach(subscription, options, session);
+    });
+  }
+
+  /** Rejects with `TOPIC_FILTER_DISCARDS`. */
+  checkFilterChange(name: string, change: FilterChange): Promise<void> {
+    return checkFilterChange({ clock: this.#host.clock, owner: this.#topic.tenant }, this.#log, this.get(name), change);
+  }
+
+  #admit(subscription: Subscription, options: SubscribeOptions): void {
+    admitConsumer(this.#topic, this, options, subscription);
+    if (subscription.cursor.isDurable !== options.isDurable) {
+      const kind = subscription.cursor.isDurable ? 'Durable' : 'NonDurable';
+      throw topicErrors.CONSUMER_BUSY(`${kind} subscription with the same name already exists.`);
+    }
+  }
+
+  /** `mayReadView`: false if its first consumer is known not to read compacted. */
+  #startOf(initial: InitialPosition, mayReadView: boolean, properties?: Cursor['properties']): CursorStart {
+    const mark = mayReadView && this.compactedView !== undefined ? startInView(this.#log, initial) : startOf(this.#log, initial);
+    return { mark, properties: startingAt(this.#log, mark, properties) };
+  }
+
+  async #open(name: string, initial: InitialPosition, { mark, properties }: CursorStart): Promise<void> {
+    this.#openingCount++;
+    try {
+      const cursor = await this.#log.openCursor(name, mark, withNewSubscriptionId(properties, this.#host.random));
+      this.#assertOpen();
+      this.#add(begun(cursor, initial), initial);
+    } finally {
+      this.#openingCount--;
+    }
+  }
+
+  /** `initial`: of one that is new. */
+  #add(cursor: Cursor, initial?: InitialPosition): void {
+    const { clock, random, limits, logger, memory, letterbox } = this.#host;
+    const parts = {
+      name: cursor.name,
+      topicName: this.#topic.full,
+      partition: this.#topic.partition,
+      clock,
+      random,
+      limits,
+      logger,
+      memory: memory.account(this.#topic.tenant),
+      letterbox,
+      log: this.#log,
+      cursor,
+      host: this,
+    };
+    migrateViewPosition(this.#log, cursor);
+    skipAborted(this.#log, cursor);
+    const subscription = new Subscription(parts);
+    subscription.throttle.rates = this.#ratesOf(cursor.name);
+    const filter = cursor.isDurable ? storedFilter(cursor) : undefined;
+    if (filter !== undefined) subscription.setFilter(filter, sweptUpTo(cursor));
+    if (initial !== undefined) subscription.createdMs = clock.wallMs();
+    if (initial === 'latest') subscription.earlierCount = this.#log.countBetween(this.#log.beforeFirst, cursor.markDelete);
+    this.#byName.set(cursor.name, subscription);
+  }
+
+  #forget(subscription: Subscription): void {
+    this.#byName.delete(subscription.name);
+    this.#goneMessagesOut += subscription.traffic.messagesOutCount;
+    this.#goneBytesOut += subscription.traffic.bytesOutCount;
+  }
+
+  async #whileBusy<T>(name: string, work: () => Promise<T>): Promise<T> {
+    const done = work();
+    const settled = done.then(
+      () => {},
+      () => {},
+    );
+    this.#busy ??= new Map();
+    this.#busy.set(name, settled);
+    try {
+      return await done;
+    } finally {
+      this.#busy?.delete(name);
+      if (this.#busy?.size === 0) this.#busy = undefined;
+    }
+  }
+
+  #assertOpen(): void {
+    if (this.#isClosed) throw topicErrors.UNAVAILABLE(this.#topic.full, 'it is being closed');
+  }
+}

@@ -1,0 +1,46 @@
+import { comparePositions } from '@daybook/proto';
+import { offloadRules } from '../../cluster/policies/offload.js';
+import type { PolicyLevels } from '../../cluster/policies/policy-table.js';
+import type { Reason } from '../../common/contract/explanation.js';
+import type { TopicStats } from '../../common/contract/topic-stats.js';
+import { type ManagedLedger, snapshotCursors } from '../../storage/managed-ledger-api.js';
+import type { OffloadOwner, OffloadStatus } from '../../storage/offload/offload-api.js';
+import type { TopicTransactions } from './topic-transactions.js';
+
+/** The parts of a topic that replay its log when it is loaded. */
+interface ReplayingTopic {
+  readonly publishing: { takeSnapshots(): Promise<void> };
+  readonly transactions: TopicTransactions;
+}
+
+export function offloadOwner(topic: ReplayingTopic, log: ManagedLedger, levels: PolicyLevels): OffloadOwner {
+  return {
+    rules: offloadRules(levels),
+    async checkpoint(upTo) {
+      await topic.transactions.participant?.checkpointPast(upTo);
+      const cursors = snapshotCursors.flatMap((name) => log.cursors.get(name) ?? []);
+      const isBehind = (): boolean => cursors.some(({ markDelete }) => comparePositions(markDelete, upTo) < 0);
+      if (isBehind()) await topic.publishing.takeSnapshots();
+      if (isBehind()) return false;
+      for (const cursor of cursors) await cursor.flush();
+      return true;
+    },
+  };
+}
+
+export function offloadStats(status: OffloadStatus): Partial<TopicStats> {
+  return {
+    offloadedStorageSize: status.offloadedBytes,
+    lastOffloadLedgerId: status.lastLedgerId,
+    lastOffloadSuccessTimeStamp: status.lastSuccessMs,
+    lastOffloadFailureTimeStamp: status.lastFailureMs,
+  };
+}
+
+/** Empty unless offloading is failing. */
+export function explainOffload({ offload }: ManagedLedger): Reason[] {
+  const { lastError, pendingBytes } = offload.status;
+  if (lastError === '' || !offload.isEnabled) return [];
+  const text = `offloading fails (${lastError}): publishing continues, and ${pendingBytes} bytes wait on the bookies`;
+  return [{ code: 'offload', text, wayOut: "check the bucket or folder and the broker's credentials; the broker keeps retrying", pendingBytes }];
+}

@@ -1,0 +1,136 @@
+import type { Clock } from '@daybook/runtime';
+import { topicErrors } from '../../common/contract/errors.js';
+import type { ProducerOptions } from '../../common/contract/topic.js';
+import type { Producer } from './producers.js';
+
+/** How long a new segment waits for the exclusive producer of its parent. */
+const reservationMs = 5000;
+const gaveUp = 'The producer stopped waiting for exclusive access';
+
+/** Who has the topic for itself, or is about to. */
+interface Turn {
+  /** Undefined while the new epoch is being stored. */
+  producer: Producer | undefined;
+  /** The name of a producer that is expected. */
+  readonly reservedFor?: string;
+}
+
+interface Waiting {
+  readonly turn: Turn;
+  resolve(): void;
+  reject(error: Error): void;
+}
+
+export interface ExclusiveAccessParts {
+  readonly clock: Clock;
+  /** Those that are connected. */
+  producers(): readonly Producer[];
+  /** How often the topic has been taken so far. */
+  epoch(): number;
+  /** Counts one more; durable when it resolves, with the new number. */
+  raiseEpoch(): Promise<number>;
+}
+
+/**
+ * Producers that want a topic for themselves. Each that gets it raises the topic's epoch, which is stored before it publishes anything: one that comes back
+ * with an older epoch was replaced meanwhile, and is refused.
+ */
+export class ExclusiveAccess {
+  readonly #parts: ExclusiveAccessParts;
+  #turn: Turn | undefined;
+  #waiting: Waiting[] = [];
+
+  constructor(parts: ExclusiveAccessParts) {
+    this.#parts = parts;
+  }
+
+  get waitingCount(): number {
+    return this.#waiting.length;
+  }
+
+  get holder(): Producer | undefined {
+    return this.#turn?.producer;
+  }
+
+  /** Keeps others out for a while, unless the topic is in use already. */
+  reserveFor(producerName: string): void {
+    if (this.#turn?.reservedFor === undefined && (this.#turn !== undefined || this.#parts.producers().length > 0)) return;
+    const turn = { producer: undefined, reservedFor: producerName };
+    this.#turn = turn;
+    this.#parts.clock.after(reservationMs, () => this.#turn === turn && this.#free());
+  }
+
+  /** Before a producer joins that shares the topic: `TOPIC_PRODUCER_BUSY`. */
+  checkShared(): void {
+    if (this.#turn !== undefined || this.#waiting.length > 0) throw topicErrors.TAKEN(this.#refusalText);
+  }
+
+  /** `join` is called when the topic is this producer's, in the same turn. `TOPIC_PRODUCER_FENCED`. */
+  async take({ accessMode, producerName, topicEpoch, giveUp, queued }: ProducerOptions, join: (epoch: number) => Producer): Promise<Producer> {
+    const { producers, epoch, raiseEpoch } = this.#parts;
+    if (giveUp?.aborted) throw topicErrors.PRODUCER_FENCED(gaveUp);
+    if (topicEpoch !== undefined && topicEpoch < epoch()) {
+      throw topicErrors.PRODUCER_FENCED(`Topic epoch has already moved. Current epoch: ${epoch()}, Producer epoch: ${topicEpoch}`);
+    }
+    const turn: Turn = { producer: undefined };
+    if (accessMode === 'ExclusiveWithFencing') this.#takeFromAll(turn);
+    else if (producerName !== undefined && this.#turn?.reservedFor === producerName) this.#turn = turn;
+    else if (this.#turn === undefined && this.#waiting.length === 0 && producers().length === 0) this.#turn = turn;
+    else if (accessMode === 'WaitForExclusive') {
+      queued?.();
+      await this.#wait(turn, giveUp);
+    } else throw topicErrors.PRODUCER_FENCED(this.#refusalText);
+    try {
+      const taken = topicEpoch === epoch() ? topicEpoch : await raiseEpoch();
+      if (this.#turn !== turn) throw topicErrors.PRODUCER_FENCED('Another producer has taken exclusive access to the topic');
+      turn.producer = join(taken);
+      return turn.producer;
+    } catch (error) {
+      if (this.#turn === turn) this.#free();
+      throw error;
+    }
+  }
+
+  /** A producer has gone. */
+  left(producer: Producer): void {
+    if (this.#turn === undefined ? this.#waiting.length > 0 && this.#parts.producers().length === 0 : this.#turn.producer === producer) this.#free();
+  }
+
+  /** The topic is served no more. */
+  close(error: Error): void {
+    for (const waiting of this.#waiting.splice(0)) waiting.reject(error);
+  }
+
+  get #refusalText(): string {
+    const name = this.#turn?.producer?.producerName ?? this.#turn?.reservedFor;
+    return name === undefined
+      ? 'Topic has other producers, or one is acquiring exclusive access'
+      : `Topic has an existing exclusive producer: ${name}`;
+  }
+
+  #takeFromAll(turn: Turn): void {
+    this.#turn = turn;
+    this.close(topicErrors.PRODUCER_FENCED('Another producer has taken exclusive access to the topic'));
+    for (const producer of this.#parts.producers()) producer.end('fenced');
+  }
+
+  /** Until everybody has left who was there or came before. */
+  #wait(turn: Turn, giveUp: AbortSignal | undefined): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const waiting: Waiting = { turn, resolve, reject };
+      const leave = () => {
+        this.#waiting = this.#waiting.filter((one) => one !== waiting);
+        reject(topicErrors.PRODUCER_FENCED(gaveUp));
+      };
+      this.#waiting.push(waiting);
+      if (giveUp?.aborted) leave();
+      else giveUp?.addEventListener('abort', leave);
+    });
+  }
+
+  #free(): void {
+    const next = this.#waiting.shift();
+    this.#turn = next?.turn;
+    next?.resolve();
+  }
+}

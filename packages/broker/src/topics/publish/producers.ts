@@ -1,0 +1,398 @@
+import { messagePayloadBytesMax, type TopicName } from '@daybook/proto';
+import type { Clock } from '@daybook/runtime';
+import { LazyMap, type RecentValues, recentValues } from '@daybook/runtime/internal';
+import type { MessageRate } from '../../cluster/policies/message-rate.js';
+import { type TopicLimits, topicLimits } from '../../cluster/policies/topic-limits.js';
+import type { StorageQuota } from '../../cluster/quotas/storage-quota.js';
+import type { MigrationTarget } from '../../common/contract/cluster-migration.js';
+import { topicErrors } from '../../common/contract/errors.js';
+import type { Reason } from '../../common/contract/explanation.js';
+import type { AccessMode, Caller, EndReason, MessageFacts, ProducerOptions, ProducerSession, TopicProducer } from '../../common/contract/topic.js';
+import { Inflow } from '../../common/contract/traffic.js';
+import type { TransactionUse } from '../../common/contract/transactions.js';
+import { transactionOf } from '../../common/contract/transactions.js';
+import { ownProducerName, userRefusal } from '../../common/contract/users.js';
+import type { Work } from '../../common/contract/work.js';
+import { chunkedMessageKey } from '../../common/payloads/chunks.js';
+import { factsIn } from '../../common/payloads/message-facts.js';
+import type { EncodedMessage } from '../../common/rules/publish-all.js';
+import { AdmissionQueue } from '../../features/transactions/admission-queue.js';
+import { admitProducer, checkMessage, lacksEncryption, type ProducedTopic, type ProducerClaims } from '../base/admission.js';
+import type { TopicHost } from '../base/topic-host.js';
+import { publishRateOf } from '../base/user-limits.js';
+import { withoutClaimedSender } from './claimed-sender.js';
+import type { DeduplicationLog } from './deduplication-log.js';
+import { prepareStamping, stamped, stampedBatchBytesMax, unstampable } from './sender-stamp.js';
+
+/** A producer remembers this many of its latest refused chunked messages. */
+const refusedMessagesMax = 32;
+
+/** What a producer asks of the topic it belongs to. */
+export interface ProducerOwner {
+  readonly deduplication: Pick<DeduplicationLog, 'joined' | 'isDuplicate' | 'status'>;
+  /** Resolves when the topic may store entries of this transaction; undefined if it may already. */
+  admit(use: TransactionUse): Promise<void> | undefined;
+  /** The same for entries with idempotency keys. */
+  admitKeys(): Promise<void> | undefined;
+  append(producer: Producer, entry: Uint8Array, facts: MessageFacts): void;
+  isFullFor(producer: Producer): boolean;
+  onDrain(task: () => void, producer: Producer): void;
+  /** It is closed, and its name free. */
+  left(producer: Producer): void;
+  withdraw(producer: Producer, unansweredCount: number): boolean;
+}
+
+/** The move of a topic's clients to another cluster. */
+export interface Migration {
+  readonly target: MigrationTarget;
+  refusal(producer: Pick<ProducerOptions, 'forwards' | 'replicatesFrom'>): Error | undefined;
+  explain(): Reason;
+  close(): void;
+}
+
+/** One connected producer: its name, its sequence and its counters. */
+export class Producer implements TopicProducer {
+  readonly producerName: string;
+  readonly producerId: number;
+  readonly caller: Caller;
+  readonly connectedSinceMs: number;
+  readonly accessMode: AccessMode;
+  readonly failsOverQuota: boolean;
+  readonly verifiesChecksums: boolean;
+  readonly topicEpoch: number | undefined;
+  readonly claims: ProducerClaims;
+  readonly inflow = new Inflow();
+  readonly session: ProducerSession;
+  readonly #owner: ProducerOwner;
+  readonly #producers: Producers;
+  /** Shared by all producers of a user on this broker. */
+  readonly #userRate: MessageRate | undefined;
+  /** It is an authenticated client. Without authentication, no sender can be trusted anyway. */
+  readonly #mayClaimSender: boolean;
+  inFlightCount = 0;
+  /** Whether its messages can be dead letters. Known only on a topic that is named like a dead-letter topic. */
+  mayBeDeadLetters: boolean | undefined;
+  #admissions: AdmissionQueue | undefined;
+  /** By message, because concurrent sends interleave their chunks. */
+  #refusedChunks: RecentValues<{ readonly chunkId: number; readonly error: Error }> | undefined;
+  #nextSequenceId: bigint;
+  #isEvicted = false;
+  #isClosed = false;
+
+  constructor(parts: {
+    owner: ProducerOwner;
+    session: ProducerSession;
+    options: ProducerOptions;
+    producerName: string;
+    producerId: number;
+    connectedSinceMs: number;
+    producers: Producers;
+    topicEpoch: number | undefined;
+  }) {
+    this.#owner = parts.owner;
+    this.#producers = parts.producers;
+    this.session = parts.session;
+    this.producerName = parts.producerName;
+    this.producerId = parts.producerId;
+    this.caller = parts.options.caller;
+    this.#userRate = publishRateOf(parts.producers.clock, this.caller);
+    this.connectedSinceMs = parts.connectedSinceMs;
+    this.accessMode = parts.options.accessMode ?? 'Shared';
+    this.failsOverQuota = parts.options.failsOverQuota === true;
+    this.verifiesChecksums = parts.options.verifiesChecksums === true;
+    this.topicEpoch = parts.topicEpoch;
+    const { isEncrypted = false, hasSchema = false, forwards, limitsEachMessage = false, replicatesFrom } = parts.options;
+    this.claims = { isEncrypted, hasSchema, forwards, limitsEachMessage, replicatesFrom };
+    this.#mayClaimSender = this.caller.role !== undefined && forwards === undefined && replicatesFrom === undefined;
+    const lastSequenceId = replicatesFrom !== undefined ? undefined : parts.owner.deduplication.joined(parts.producerName);
+    this.#nextSequenceId = (parts.options.initialSequenceId ?? lastSequenceId ?? -1n) + 1n;
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  get isReplicator(): boolean {
+    return this.claims.replicatesFrom !== undefined;
+  }
+
+  nextSequenceId(own = this.#nextSequenceId): bigint {
+    this.#nextSequenceId = own + 1n;
+    return own;
+  }
+
+  isDuplicate(sequenceId: bigint): boolean {
+    return this.#owner.deduplication.isDuplicate({ producerName: this.producerName, sequenceId });
+  }
+
+  refusalOf(entry: Uint8Array, facts: MessageFacts): Error | undefined {
+    const producers = this.#producers;
+    let refusal = producers.migration?.refusal(this.claims) ?? checkMessage(producers, this.claims, entry, facts);
+    if (this.caller.user !== undefined && transactionOf(facts) !== undefined) return userRefusal(this.caller, 'transactions');
+    if (facts.encryptionKeys?.length && facts.messagesInBatch !== undefined && this.#stampsSender) return unstampable('that is encrypted');
+    if (refusal === undefined && (facts.needsDeduplication || facts.idempotencyDigest !== undefined)) refusal = this.#deduplicationRefusal(facts);
+    // A marker is not stored.
+    return refusal ?? (this.isReplicator && facts.markerType !== undefined ? undefined : producers.storageRefusal(this.claims));
+  }
+
+  /** False for a producer that passes on messages which another topic or cluster has accepted. */
+  get #isOrigin(): boolean {
+    return this.claims.forwards === undefined && !this.isReplicator;
+  }
+
+  #deduplicationRefusal(facts: MessageFacts): Error | undefined {
+    if (!this.#isOrigin) return undefined;
+    if (facts.needsDeduplication && this.#owner.deduplication.status === 'Disabled')
+      return topicErrors.MESSAGE_INVALID('sequenceId has no effect without the deduplication policy. Enable that, or use idempotencyKey');
+    if (facts.idempotencyDigest === undefined) return undefined;
+    // These clients write the metadata themselves, and could name another role's key.
+    if (this.caller.protocol === 'binary') return topicErrors.MESSAGE_INVALID('the binary protocol has no idempotency keys');
+    if (transactionOf(facts) === undefined) return undefined;
+    return topicErrors.MESSAGE_INVALID('a transaction cannot use idempotencyKey, because the retry of an aborted send would be dropped');
+  }
+
+  #admission(facts: MessageFacts): Promise<void> | undefined {
+    const id = facts.markerType === undefined ? transactionOf(facts) : undefined;
+    if (id !== undefined) return this.#owner.admit({ id, role: this.caller.role });
+    return facts.idempotencyDigest !== undefined && this.#isOrigin ? this.#owner.admitKeys() : undefined;
+  }
+
+  publish(entry: Uint8Array, facts: MessageFacts = factsIn(entry)): void {
+    if (this.#isClosed) return;
+    const refusal = facts.chunkId === undefined ? this.refusalOf(entry, facts) : this.#chunkRefusal(entry, facts);
+    if (refusal !== undefined) throw refusal;
+    this.#userRate?.take(facts.messagesInBatch ?? 1, entry.length);
+    if (this.#userRate !== undefined || this.#producers.limits.stampsSender) ({ entry, facts } = this.#stamped(entry, facts));
+    const checked = this.#mayClaimSender && !this.#stampsSender ? withoutClaimedSender(this.#producers.work, entry, facts) : entry;
+    const pending = checked instanceof Promise ? checked : undefined;
+    if (!(checked instanceof Promise)) entry = checked;
+    const admission = this.#admission(facts);
+    if (admission === undefined && pending === undefined && this.#admissions?.isEmpty !== false) return void this.append(entry, facts);
+    this.#admissions ??= new AdmissionQueue(this);
+    this.#admissions.add(entry, admission, pending);
+  }
+
+  /** Replicated, imported and restored messages keep what their origin has stored. */
+  get #stampsSender(): boolean {
+    const { forwards } = this.claims;
+    return this.#producers.limits.stampsSender && !this.isReplicator && forwards !== 'import' && forwards !== 'restore';
+  }
+
+  #stamped(entry: Uint8Array, facts: MessageFacts): EncodedMessage {
+    const { caller, claims } = this;
+    const sender = this.#stampsSender ? { caller, forwards: claims.forwards } : undefined;
+    const needsName = caller.user !== undefined && (facts.producerName !== this.producerName || facts.uuid !== undefined);
+    if ((sender === undefined && !needsName) || facts.markerType !== undefined) return { entry, facts };
+    return stamped(entry, { producerName: needsName ? this.producerName : undefined, sender });
+  }
+
+  append(entry: Uint8Array, facts: MessageFacts = factsIn(entry)): void {
+    this.#owner.append(this, entry, facts);
+    this.inFlightCount++;
+  }
+
+  /** So many publishes have their response. */
+  responded(count: number): void {
+    this.inFlightCount -= count;
+    // The topic is still in the middle of its responses.
+    if (this.inFlightCount > 0) return;
+    if (this.#admissions?.isEmpty === false) queueMicrotask(() => this.#admissions?.advance());
+    if (this.#isEvicted) queueMicrotask(() => this.evict());
+  }
+
+  /** Disconnects the producer once its publishes have their responses. It learns the reason when it reconnects. */
+  evict(): void {
+    this.#isEvicted = true;
+    if (this.inFlightCount === 0) this.end('unloaded');
+  }
+
+  get isFull(): boolean {
+    return this.#owner.isFullFor(this) || this.#admissions?.isFull === true || this.#userRate?.roomCount(1) === 0;
+  }
+
+  onDrain(task: () => void): void {
+    const waitMs = this.#userRate?.waitMs ?? 0;
+    if (waitMs > 0) this.#producers.clock.after(waitMs, task);
+    else if (this.#admissions?.isFull) this.#admissions.onDrain(task);
+    else this.#owner.onDrain(task, this);
+  }
+
+  withdraw(unansweredCount: number): boolean {
+    const isWithdrawn = this.#owner.withdraw(this, unansweredCount);
+    if (isWithdrawn) this.responded(1);
+    return isWithdrawn;
+  }
+
+  get payloadBytesMax(): number {
+    return this.#producers.payloadBytesMax;
+  }
+
+  get batchBytesMax(): number | undefined {
+    return this.#producers.limits.stampsSender ? Math.min(this.payloadBytesMax, stampedBatchBytesMax) : undefined;
+  }
+
+  get delayMaxMs(): number {
+    return this.#producers.limits.delayMaxMs;
+  }
+
+  close(): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.#producers.removed(this);
+    this.#owner.left(this);
+  }
+
+  end(reason: EndReason | 'fenced'): void {
+    if (this.#isClosed) return;
+    this.close();
+    this.session.ended(reason);
+  }
+
+  /** The chunks behind a refused one are refused too. Clients take the last chunk's response for the result of the whole message. */
+  #chunkRefusal(entry: Uint8Array, facts: MessageFacts): Error | undefined {
+    const { chunkId = 0 } = facts;
+    const key = chunkedMessageKey(facts);
+    const refused = this.#refusedChunks?.get(key);
+    if (refused !== undefined && chunkId > refused.chunkId) return refused.error;
+    this.#refusedChunks?.delete(key);
+    const error = this.refusalOf(entry, facts);
+    if (error === undefined) return undefined;
+    this.#refusedChunks ??= recentValues(refusedMessagesMax);
+    this.#refusedChunks.set(key, { chunkId, error });
+    return error;
+  }
+}
+
+const noReplicators: ReadonlyMap<string, Producer> = new Map();
+
+/** The producers of one topic, and the limits that apply to them. A name belongs to one producer, and is free when that closes. */
+export class Producers implements ProducedTopic {
+  readonly name: TopicName;
+  readonly clock: Clock;
+  limits: TopicLimits;
+  payloadBytesMax = messagePayloadBytesMax;
+  /** Set if the topic is persistent and its tenant has `maxStoredBytes`. */
+  storageQuota: StorageQuota | undefined;
+  /** Set while the topic's clients are sent to another cluster. */
+  migration: Migration | undefined;
+  readonly #host: TopicHost;
+  readonly #byName = new LazyMap<string, Producer>();
+  #replicators: Map<string, Producer> | undefined;
+  #topicHasSchema = false;
+  #nextId = 0;
+
+  constructor(host: TopicHost, name: TopicName) {
+    this.#host = host;
+    this.name = name;
+    this.clock = host.clock;
+    this.limits = topicLimits(host.brokerPolicies);
+  }
+
+  get work(): Work {
+    return { clock: this.clock, owner: this.name.tenant };
+  }
+
+  get isSchemaRequired(): boolean {
+    return this.limits.isSchemaEnforced && this.#topicHasSchema;
+  }
+
+  /** Also applies to connected producers. */
+  applyLimits(limits: TopicLimits): void {
+    this.limits = limits;
+    if (this.name.domain === 'persistent') this.storageQuota = this.#host.accountOf(this.name.tenant)?.storage;
+    this.payloadBytesMax = Math.min(limits.payloadBytesMax, topicLimits(this.#host.brokerPolicies).payloadBytesMax, messagePayloadBytesMax);
+    if (this.count === 0) return;
+    for (const producer of this.list()) if (lacksEncryption(limits, producer.claims)) producer.evict();
+    this.lookUpSchema().catch((error: unknown) => {
+      this.#host.logger.warn({ topic: this.name.full, error }, 'cannot read the schema, so connected producers are not checked for one');
+    });
+  }
+
+  storageRefusal({ forwards, replicatesFrom }: ProducerClaims): Error | undefined {
+    if (this.storageQuota === undefined || forwards === 'restore') return undefined;
+    return replicatesFrom === undefined ? this.storageQuota.refusal(forwards === 'dead-letters') : this.storageQuota.replicatorRefusal();
+  }
+
+  /** Runs `join` within the tenant's `maxConnections`. The broker's own producers and replicators are never refused for it. */
+  connect(options: ProducerOptions, session: ProducerSession, join: () => Promise<TopicProducer>): Promise<TopicProducer> {
+    const isExclusive = (options.accessMode ?? 'Shared') !== 'Shared';
+    const refusal = (isExclusive ? userRefusal(options.caller, 'exclusive access') : undefined) ?? this.migration?.refusal(options);
+    if (this.migration !== undefined && topicErrors.MIGRATED.is(refusal)) session.migrated?.(this.migration.target);
+    if (refusal !== undefined) return Promise.reject(refusal);
+    const { forwards, replicatesFrom } = options;
+    const account = (forwards ?? replicatesFrom) === undefined || forwards === 'import' ? this.#host.accountOf(this.name.tenant) : undefined;
+    return account === undefined ? join() : account.connect(session, options, join);
+  }
+
+  /** Updates {@link isSchemaRequired}, and loads what stamping needs. Call it before admitting a producer. */
+  async lookUpSchema(): Promise<void> {
+    if (this.limits.stampsSender) await prepareStamping();
+    if (this.limits.isSchemaEnforced) this.#topicHasSchema = await this.#host.hasSchema(this.name);
+  }
+
+  get count(): number {
+    return this.#byName.size;
+  }
+
+  /** The connected replicators of remote clusters, by cluster, or in a segment by name: each remote segment has its own. {@link count} and {@link list} leave them out. */
+  get replicators(): ReadonlyMap<string, Producer> {
+    return this.#replicators ?? noReplicators;
+  }
+
+  /** Includes replicators. */
+  get connectedCount(): number {
+    return this.count + this.replicators.size;
+  }
+
+  /** @internal For a producer that closes. */
+  removed(producer: Producer): void {
+    const { replicatesFrom } = producer.claims;
+    if (replicatesFrom === undefined) this.#byName.delete(producer.producerName);
+    else for (const [key, one] of this.replicators) if (one === producer) this.#replicators?.delete(key);
+  }
+
+  has(producerName: string): boolean {
+    return this.#byName.has(producerName);
+  }
+
+  list(): Producer[] {
+    return [...this.#byName.values()];
+  }
+
+  /** Throws what {@link admitProducer} throws, and `TOPIC_PRODUCER_BUSY`. */
+  add(owner: ProducerOwner, options: ProducerOptions, session: ProducerSession, topicEpoch?: number, isSegment = false): Producer {
+    admitProducer(this, options);
+    const { replicatesFrom } = options;
+    const producerName =
+      replicatesFrom === undefined ? this.#freeName(options.caller, options.producerName) : (options.producerName ?? replicatesFrom);
+    const connectedSinceMs = this.clock.wallMs();
+    const producer = new Producer({
+      owner,
+      session,
+      options,
+      producerName,
+      producerId: this.#nextId++,
+      connectedSinceMs,
+      producers: this,
+      topicEpoch,
+    });
+    if (replicatesFrom === undefined) {
+      this.#byName.set(producerName, producer);
+      this.#host.accountOf(this.name.tenant)?.joined(session);
+    } else {
+      // After a lost connection, the predecessor has not timed out yet.
+      this.#replicators ??= new Map();
+      const key = isSegment ? producerName : replicatesFrom;
+      this.#replicators.get(key)?.end('unloaded');
+      this.#replicators.set(key, producer);
+    }
+    return producer;
+  }
+
+  #freeName(caller: Caller, asked: string | undefined): string {
+    let name = ownProducerName(caller, asked);
+    if (name !== undefined && this.#byName.has(name)) throw topicErrors.PRODUCER_BUSY(name, this.name.full);
+    while (name === undefined || this.#byName.has(name)) name = ownProducerName(caller, this.#host.makeProducerName());
+    return name;
+  }
+}

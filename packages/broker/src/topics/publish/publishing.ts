@@ -1,0 +1,503 @@
+import { ledgerErrors } from '@daybook/ledger';
+import type { EntryId, LedgerId, Position, TopicName } from '@daybook/proto';
+import { entryId, noEntry } from '@daybook/proto';
+import { bytesBeforePayload, checksummedFrom } from '@daybook/proto/internal';
+import { noteTraffic, recentMonoMs, within } from '@daybook/runtime/internal';
+import { ageLimits } from '../../cluster/policies/ageing.js';
+import { isSubscriptionCreated } from '../../cluster/policies/auto-creation.js';
+import type { BacklogLimits } from '../../cluster/policies/backlog-quota.js';
+import type { Policies } from '../../cluster/policies/namespace-policies.js';
+import type { TopicLimits } from '../../cluster/policies/topic-limits.js';
+import { topicErrors } from '../../common/contract/errors.js';
+import type { StoredKey } from '../../common/contract/idempotency.js';
+import type { MarkerListener } from '../../common/contract/replication.js';
+import type { Resends, StoredSends } from '../../common/contract/resends.js';
+import type { Caller, MessageFacts, ProducerOptions, ProducerSession, TopicProducer } from '../../common/contract/topic.js';
+import type { TopicFeature } from '../../common/contract/topic-feature.js';
+import type { Inflow } from '../../common/contract/traffic.js';
+import type { TransactionUse } from '../../common/contract/transactions.js';
+import { transactionOf } from '../../common/contract/transactions.js';
+import { isLeadingChunk } from '../../common/payloads/chunks.js';
+import { hasDeadLetterName } from '../../common/payloads/letter-format.js';
+import type { DeadLetterTopic } from '../../features/dead-letters/dead-letter-topic.js';
+import { isReplicated, vouched } from '../../features/replication/inbound/source-position.js';
+import { SourcePositions } from '../../features/replication/inbound/source-positions.js';
+import type { CursorChoice } from '../../features/subscriptions/reading/backlog-size.js';
+import { fingerprintOf } from '../../features/transactions/participant-state.js';
+import type { TopicParticipant } from '../../features/transactions/topic-participant.js';
+import {
+  type Cursor,
+  idempotencyCursor,
+  type ManagedAppendListener,
+  type ManagedLedger,
+  sourcePositionsCursor,
+} from '../../storage/managed-ledger-api.js';
+import { admitProducer } from '../base/admission.js';
+import { epochKey } from '../base/log-properties.js';
+import type { OldestMessages } from '../base/oldest-messages.js';
+import type { SharedPolicies } from '../base/own-policies.js';
+import type { TopicHost } from '../base/topic-host.js';
+import type { Subscriptions } from '../parts/subscriptions.js';
+import type { TopicTransactions } from '../parts/topic-transactions.js';
+import { AppendRuns } from './append-runs.js';
+import { DeduplicationLog } from './deduplication-log.js';
+import { ExclusiveAccess } from './exclusive-access.js';
+import { IdempotencyKeys } from './idempotency-keys.js';
+import type { ProducerOwner } from './producers.js';
+import { type Producer, Producers } from './producers.js';
+import type { HeldPublish } from './publish-control.js';
+import { type PublishControl, type PublishPolicies, publishControl, publishRates, sharedPublishRates } from './publish-control.js';
+import { ResendSearch } from './resend-search.js';
+
+/** The position in the receipt of a duplicate, as in Pulsar, and of a dropped marker. */
+const storedBefore: Position = { ledgerId: -1 as LedgerId, entryId: noEntry };
+
+/** A larger marker is dropped. */
+const markerBytesMax = 64 * 1024;
+
+/** How long an unload waits for publishes under way before it fails them. */
+const drainMaxMs = 1000;
+
+export type TopicState = 'open' | 'closing' | 'closed';
+
+export interface PublishedTopic {
+  readonly isSegment: boolean;
+  readonly name: TopicName;
+  readonly state: TopicState;
+  readonly inflow: Inflow;
+  readonly oldest: OldestMessages;
+  readonly subscriptions: Subscriptions;
+  readonly features: readonly TopicFeature[];
+  readonly transactions: TopicTransactions;
+  readonly deadLetters: DeadLetterTopic;
+  readonly effectivePolicies: Readonly<Policies> | undefined;
+  backlogCursors(): readonly Cursor[];
+  cursorsLimitingRemotes(quotaBytes: number): readonly Cursor[];
+  evict(upTo: Position, isChosen: CursorChoice): void;
+  assertOpen(): void;
+  lose(error: Error): void;
+}
+
+/** The write path of a persistent topic: admits producers, appends their entries and returns receipts in order. */
+export class Publishing implements ProducerOwner, ManagedAppendListener {
+  readonly producers: Producers;
+  readonly deduplication: DeduplicationLog;
+  readonly access: ExclusiveAccess;
+  markerListener: MarkerListener | undefined;
+  readonly #host: TopicHost;
+  readonly #topic: PublishedTopic;
+  readonly #log: ManagedLedger;
+  readonly #runs = new AppendRuns<Producer>();
+  /** Undefined unless the topic has had a remote replicator. */
+  #sources: SourcePositions | undefined;
+  /** Undefined unless the topic has had an idempotency key. */
+  #keys: IdempotencyKeys | undefined;
+  readonly #shared: SharedPolicies | undefined;
+  #resendSearch: ResendSearch | undefined;
+  #control: PublishControl | undefined;
+  #terminating: Promise<Position> | undefined;
+  #whenAnswered: (() => void)[] | undefined;
+
+  constructor(host: TopicHost, topic: PublishedTopic, log: ManagedLedger, shared?: SharedPolicies) {
+    this.#shared = shared;
+    this.#host = host;
+    this.#topic = topic;
+    this.#log = log;
+    this.producers = new Producers(host, topic.name);
+    log.listen(this);
+    const { clock, logger, producerInactiveMs: inactiveMs } = host;
+    this.access = new ExclusiveAccess({
+      producers: () => this.producers.list(),
+      clock: host.clock,
+      epoch: () => Number(log.properties.get(epochKey) ?? -1),
+      raiseEpoch: () => this.#raiseEpoch(),
+    });
+    this.deduplication = new DeduplicationLog({
+      clock,
+      logger,
+      topicName: topic.name.full,
+      log,
+      inactiveMs,
+      underWayCount: () => this.#runs.count,
+    });
+    // Frees the entries that a crash has left behind the cursor.
+    if (log.cursors.get(sourcePositionsCursor)?.backlog) void this.#openSources().release();
+    else if (log.cursors.has(sourcePositionsCursor)) this.#openSources();
+    if (log.cursors.has(idempotencyCursor)) this.#openKeys();
+  }
+
+  #openKeys(): IdempotencyKeys {
+    const { clock, logger, idempotencyWindowMs: windowMs } = this.#host;
+    const inherited = this.#shared?.inheritedKeys;
+    this.#keys ??= new IdempotencyKeys({ clock, logger, topicName: this.#topic.name.full, log: this.#log, windowMs, inherited });
+    return this.#keys;
+  }
+
+  admitKeys(): Promise<void> | undefined {
+    return this.#openKeys().admit();
+  }
+
+  async idempotencyKeys(): Promise<StoredKey[]> {
+    return (await this.#keys?.list()) ?? [];
+  }
+
+  /** Call once the producer has reconnected, so that its earlier connection can publish nothing more. */
+  async storedSends(resends: Resends): Promise<StoredSends[]> {
+    const { clock, producerInactiveMs } = this.#host;
+    const { name } = this.#topic;
+    const log = this.#log;
+    await this.#runs.settled();
+    this.#topic.assertOpen();
+    if (log.hasAppendsInDoubt) throw topicErrors.UNAVAILABLE(name.full, 'messages that timed out may still be stored');
+    const isWanted = (producerName: string): boolean => log.terminatedAt !== undefined || this.producers.has(producerName);
+    this.#resendSearch ??= new ResendSearch({ clock, log, topicName: name.full, tenant: name.tenant, isWanted });
+    return this.#resendSearch.find({ ...resends, sinceMs: Math.max(resends.sinceMs, clock.wallMs() - producerInactiveMs) });
+  }
+
+  #openSources(): SourcePositions {
+    const { clock, logger } = this.#host;
+    this.#sources ??= new SourcePositions({
+      clock,
+      logger,
+      topicName: this.#topic.name.full,
+      log: this.#log,
+      isSegment: this.#topic.isSegment,
+      underWayCount: () => this.#runs.count,
+    });
+    return this.#sources;
+  }
+
+  /** Stores the deduplication state, so that the log can be trimmed up to its end. */
+  async takeSnapshots(): Promise<void> {
+    await Promise.all([this.deduplication.release(), this.#sources?.release(), this.#keys?.release()]);
+  }
+
+  get pendingDeletionId(): string | undefined {
+    return this.#shared?.pendingDeletionId;
+  }
+
+  get control(): PublishControl | undefined {
+    return this.#control;
+  }
+
+  isFullFor({ isReplicator }: Producer): boolean {
+    return this.#topic.state !== 'open' || this.#log.isFull || this.#control?.isFull(isReplicator) === true;
+  }
+
+  applyPolicies(effective: Readonly<Policies>, limits: TopicLimits, backlog: BacklogLimits): void {
+    this.producers.applyLimits(limits);
+    this.#controlBy({ backlog, rates: publishRates(this.#host, this.#topic.name, effective) });
+  }
+
+  /** During a restore or import. An import is paced by the rates that the tenant's admins cannot change. */
+  applyLoadPolicies(effective: Readonly<Policies>, limits: TopicLimits, isImport: boolean): void {
+    this.producers.applyLimits(limits);
+    if (isImport) this.#controlBy({ rates: sharedPublishRates(this.#host, this.#topic.name, effective) });
+  }
+
+  #controlBy(policies: PublishPolicies): void {
+    const before = this.#control;
+    this.#control = publishControl(policies, {
+      clock: this.#host.clock,
+      logger: this.#host.logger,
+      topicName: this.#topic.name.full,
+      log: this.#log,
+      oldest: this.#topic.oldest,
+      agePauseMs: this.#host.limits.quotaCheckMs,
+      evict: (upTo, isChosen) => this.#topic.evict(upTo, isChosen),
+      cursors: () => this.#topic.backlogCursors(),
+      cursorsLimitingRemotes: (quotaBytes) => this.#topic.cursorsLimitingRemotes(quotaBytes),
+      publish: (held) => this.#publishHeld(held),
+    });
+    const held = before?.close() ?? [];
+    if (this.#control !== undefined) this.#control.adopt(held);
+    else for (const one of held) this.#publishHeld(one);
+  }
+
+  addProducer(options: ProducerOptions, session: ProducerSession): Promise<TopicProducer> {
+    return this.producers.connect(options, session, () => this.#addProducer(options, session));
+  }
+
+  async #addProducer(options: ProducerOptions, session: ProducerSession): Promise<TopicProducer> {
+    if (this.producers.storageQuota !== undefined) await this.producers.storageQuota.ready();
+    await this.producers.lookUpSchema();
+    for (const feature of this.#topic.features) if (feature.ready !== undefined) await feature.ready();
+    // A producer that is refused must not create a cursor or fence another producer.
+    this.#admitProducer(options);
+    if (options.replicatesFrom !== undefined) await this.#openSources().ready();
+    if (options.initialSubscription !== undefined) await this.#createSubscription(options.initialSubscription, options.caller);
+    if (options.forwards === 'dead-letters') await this.#topic.deadLetters.expectFromBroker({ hasRetention: this.#hasRetention });
+    else if (options.publishesDeadLetters) await this.#topic.deadLetters.expectFromClient();
+    const { name } = this.#topic;
+    const role = options.caller?.role;
+    const isChecked = hasDeadLetterName(name) && options.forwards !== 'restore';
+    const mayBeDeadLetters = isChecked && (role === undefined || (await this.#host.mayBeDeadLetters?.(name, role)) !== false);
+    const join = (topicEpoch: number | undefined): Producer => {
+      this.#assertAdmitting();
+      const producer = this.producers.add(this, options, session, topicEpoch, this.#topic.isSegment);
+      if (isChecked) producer.mayBeDeadLetters = mayBeDeadLetters;
+      return producer;
+    };
+    if (options.replicatesFrom !== undefined) {
+      this.markerListener?.replicatorConnected(options.replicatesFrom);
+      // Exclusive access is a matter of each cluster.
+      return join(undefined);
+    }
+    if ((options.accessMode ?? 'Shared') !== 'Shared') return this.access.take(options, join);
+    this.access.checkShared();
+    return join(undefined);
+  }
+
+  #assertAdmitting(): void {
+    this.#topic.assertOpen();
+    if (this.pendingDeletionId !== undefined) throw topicErrors.UNAVAILABLE(this.#topic.name.full, 'its deletion has been requested');
+  }
+
+  #admitProducer(options: ProducerOptions): void {
+    this.#assertAdmitting();
+    this.#assertNotTerminated();
+    admitProducer(this.producers, options);
+    if (options.isForMarkers) return;
+    const refusal = options.isAdmitted ? undefined : this.producers.storageRefusal(options);
+    if (refusal !== undefined) throw refusal;
+    const excess = this.#control?.excessFor(options.replicatesFrom !== undefined);
+    if (excess !== undefined) throw topicErrors.PRODUCER_OVER_QUOTA(excess.detail);
+  }
+
+  async #createSubscription(subscription: string, caller: Caller | undefined): Promise<void> {
+    const { name, subscriptions, effectivePolicies = {} } = this.#topic;
+    if (subscriptions.names.includes(subscription)) return;
+    if (!isSubscriptionCreated(effectivePolicies)) throw topicErrors.INITIAL_SUBSCRIPTION_REFUSED(subscription, name.full);
+    await subscriptions.create(subscription, 'earliest').then(
+      () => subscriptions.auditCreation(subscription, caller),
+      (error: unknown) => (topicErrors.SUBSCRIPTION_EXISTS.is(error) ? undefined : Promise.reject(error)),
+    );
+  }
+
+  get #hasRetention(): boolean {
+    const { ageMs, isDefault } = ageLimits(this.#topic.effectivePolicies ?? {}).retention;
+    return ageMs > 0 && !isDefault;
+  }
+
+  left(producer: Producer): void {
+    if (producer.isReplicator) return;
+    this.deduplication.left(producer.producerName);
+    this.access.left(producer);
+  }
+
+  onDrain(task: () => void, { isReplicator }: Producer): void {
+    // Not open: the sessions are about to be told that it ends.
+    if (this.#topic.state !== 'open') return;
+    if (this.#log.isFull) this.#log.onDrain(task);
+    else if (this.#control !== undefined) this.#control.onDrain(task, isReplicator);
+    else this.#host.clock.endOfTurn(task);
+  }
+
+  admit(use: TransactionUse): Promise<void> | undefined {
+    return this.#topic.transactions.admit(use);
+  }
+
+  append(producer: Producer, entry: Uint8Array, facts: MessageFacts): void {
+    this.#assertNotTerminated();
+    if (facts.replicatedFrom !== undefined && producer.claims.forwards !== 'restore')
+      ({ entry, facts } = vouched(entry, facts, producer.claims.replicatesFrom));
+    if (this.#control === undefined || this.#control.admit(producer, entry, facts)) this.#publish(producer, entry, facts);
+  }
+
+  withdraw(producer: Producer, unansweredCount: number): boolean {
+    return this.#control?.withdraw(producer, unansweredCount) === true;
+  }
+
+  appended(ledgerId: LedgerId, first: EntryId, count: number): void {
+    if (this.#topic.state !== 'closed') {
+      this.deduplication.stored(count);
+      this.#keys?.stored(count);
+      this.#topic.transactions.participant?.stored(ledgerId, first, count);
+    }
+    this.#answer(count, { ledgerId, entryId: first });
+  }
+
+  failed(count: number, error: Error): void {
+    if (this.#topic.state === 'closed') return;
+    const isTracked = this.deduplication.isEnabled || this.#sources !== undefined || this.#keys?.hasAppendsInFlight;
+    if (isTracked || this.#topic.transactions.participant?.hasAppendsInFlight) {
+      // They may be stored all the same, and only who opens the log again can tell.
+      this.#topic.lose(error);
+      return;
+    }
+    this.#failRuns(count, error);
+    this.#checkDrained();
+  }
+
+  fenced(error: Error): void {
+    this.#topic.lose(error);
+  }
+
+  terminate(caller?: Caller): Promise<Position> {
+    this.#terminating ??= this.#terminate(caller).finally(() => {
+      this.#terminating = undefined;
+    });
+    return this.#terminating;
+  }
+
+  /** Before an unload: waits briefly for the receipts of publishes in flight. */
+  async drain(): Promise<void> {
+    for (const held of this.#control?.close() ?? []) this.#publishHeld(held);
+    if (this.#runs.count > 0) await this.#drain();
+    this.deduplication.finish();
+    this.#keys?.finish();
+    this.#sources?.close({ isClean: this.#runs.count === 0 });
+  }
+
+  /** The topic has closed: everything in flight fails. */
+  failAll(error: Error): void {
+    for (const { producer } of this.#control?.close() ?? []) if (!producer.isClosed) producer.session.publishFailed(1, error);
+    this.#sources?.close({ isClean: false });
+    this.#keys?.stop();
+    this.access.close(error);
+    this.#failRuns(this.#runs.count, error);
+    this.#checkDrained();
+  }
+
+  async #raiseEpoch(): Promise<number> {
+    await this.#log.setProperties((all) => all.set(epochKey, String(Number(all.get(epochKey) ?? -1) + 1)));
+    return Number(this.#log.properties.get(epochKey));
+  }
+
+  /** What is under way is answered first: nothing is published after this began, unless it fails. */
+  async #terminate(caller: Caller | undefined): Promise<Position> {
+    this.#topic.assertOpen();
+    this.#control?.release();
+    // They came before the end.
+    this.#control?.flush();
+    if (this.#runs.count > 0) await this.#allAnswered();
+    this.#topic.assertOpen();
+    const isNew = this.#log.terminatedAt === undefined;
+    const last = await this.#log.terminate();
+    for (const subscription of this.#topic.subscriptions.list()) subscription.wake();
+    if (isNew)
+      this.#host.logger.info(
+        { topic: this.#topic.name.full, last, caller: caller?.address },
+        'the topic was terminated: it accepts no more messages',
+      );
+    return last;
+  }
+
+  /** Whoever published it may be gone meanwhile: then nobody knows of it. */
+  #publishHeld({ producer, entry, facts }: HeldPublish): void {
+    if (!producer.isClosed) this.#publish(producer, entry, facts);
+  }
+
+  #publish(producer: Producer, entry: Uint8Array, facts: MessageFacts): void {
+    const { messagesInBatch = 1 } = facts;
+    const isMarker = facts.markerType !== undefined;
+    const sources = isReplicated(facts) ? this.#sources : undefined;
+    // After an interruption, a forwarder looks for its entries in the log, so none may be dropped.
+    const isForwarded = producer.claims.forwards !== undefined;
+    const digest = isForwarded || producer.isReplicator ? undefined : facts.idempotencyDigest;
+    if (isMarker) this.#passOnMarker(producer, entry, facts.markerType as number);
+    if (
+      isMarker ||
+      (sources === undefined ? !isForwarded && this.#isDuplicate(facts, digest) : sources.isDuplicate(entry, facts)) ||
+      !this.#storeOnce(producer, entry, facts)
+    ) {
+      this.#runs.pushDuplicate(producer);
+      // Behind what is under way, and never from inside `publish`.
+      if (this.#runs.count === 0) this.#host.clock.endOfTurn(() => this.#answer(0));
+    } else {
+      this.#control?.published(messagesInBatch, entry.length);
+      if (producer.mayBeDeadLetters !== undefined)
+        this.#topic.deadLetters.publishingUnderName({ mayBeDeadLetter: producer.mayBeDeadLetters, isAppending: this.#runs.count > 0 });
+      this.#runs.push(producer);
+      this.deduplication.published(facts);
+      if (digest !== undefined) this.#keys?.published(digest, this.#runs.count);
+      sources?.published(entry, facts);
+      if (producer.claims.forwards !== 'dead-letters') this.#topic.deadLetters.ordinaryMessagePublished();
+    }
+    if (isMarker) return;
+    const monoMs = recentMonoMs(this.#host.clock);
+    this.#topic.inflow.add(monoMs, messagesInBatch, entry.length);
+    producer.inflow.add(monoMs, messagesInBatch, entry.length);
+  }
+
+  /** An idempotency key alone decides, whatever the sequence id is. */
+  #isDuplicate(facts: MessageFacts, digest: string | undefined): boolean {
+    return digest === undefined ? this.deduplication.isDuplicate(facts) : this.#openKeys().isDuplicate(digest);
+  }
+
+  #passOnMarker({ claims: { replicatesFrom } }: Producer, entry: Uint8Array, type: number): void {
+    if (replicatesFrom === undefined || entry.length > markerBytesMax) return;
+    const payload = Uint8Array.from(entry.subarray(bytesBeforePayload(entry)));
+    this.#sources?.whenStored((isStored) => isStored && this.markerListener?.markerReceived(replicatesFrom, { type, payload }));
+  }
+
+  /** False if the entry's transaction already has it. */
+  #storeOnce(producer: Producer, entry: Uint8Array, facts: MessageFacts): boolean {
+    const id = transactionOf(facts);
+    if (id === undefined) {
+      this.#store(producer, entry, facts);
+      return true;
+    }
+    return this.#storeInTransaction(id, producer, entry, facts);
+  }
+
+  #storeInTransaction(id: string, producer: Producer, entry: Uint8Array, facts: MessageFacts): boolean {
+    const participant = this.#topic.transactions.participant as TopicParticipant;
+    return participant.publish(id, fingerprintOf(entry, facts), this.#runs.count, () => this.#store(producer, entry, facts));
+  }
+
+  #store(producer: Producer, entry: Uint8Array, facts: MessageFacts): void {
+    try {
+      const { messagesInBatch = 1, publishTimeMs, storedAtMs } = facts;
+      const checkedFrom = producer.verifiesChecksums ? checksummedFrom(entry) : undefined;
+      this.#log.append(entry, { messagesCount: isLeadingChunk(facts) ? 0 : messagesInBatch, publishTimeMs, storedAtMs, checkedFrom });
+      this.producers.storageQuota?.stored(entry.length);
+    } catch (error) {
+      // About this entry alone: whoever published it is told, everybody else goes on.
+      if (ledgerErrors.TOO_LARGE.is(error)) throw error;
+      // Answered in its turn with everything else that is under way, and never from inside `publish`.
+      this.#host.clock.endOfTurn(() => this.#topic.lose(error instanceof Error ? error : new Error(String(error))));
+    }
+  }
+
+  /** The oldest `count` publishes under way are stored from `first` on; those in between and behind them were stored before. */
+  #answer(count: number, first?: Position): void {
+    noteTraffic(this.#host.clock, this.#topic.name.tenant);
+    if (this.#topic.state === 'closed') return;
+    this.#runs.shift(count, (producer, runCount, offset) => {
+      producer.responded(runCount);
+      if (producer.isClosed) return;
+      if (offset === undefined || first === undefined) producer.session.published(storedBefore, runCount);
+      else producer.session.published({ ledgerId: first.ledgerId, entryId: entryId(first.entryId + offset) }, runCount);
+    });
+    this.#sources?.stored(count);
+    this.#checkDrained();
+  }
+
+  #assertNotTerminated(): void {
+    if (this.#terminating !== undefined || this.#log.terminatedAt !== undefined) throw topicErrors.TERMINATED(this.#topic.name.full);
+  }
+
+  #drain(): Promise<void> {
+    return within(this.#host.clock, drainMaxMs, this.#allAnswered());
+  }
+
+  #allAnswered(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#whenAnswered = [...(this.#whenAnswered ?? []), resolve];
+    });
+  }
+
+  #checkDrained(): void {
+    if (this.#whenAnswered === undefined || this.#runs.count > 0) return;
+    for (const resolve of this.#whenAnswered) resolve();
+    this.#whenAnswered = undefined;
+  }
+
+  #failRuns(count: number, error: Error): void {
+    this.#runs.shift(count, (producer, runCount) => {
+      producer.responded(runCount);
+      if (!producer.isClosed) producer.session.publishFailed(runCount, error);
+    });
+  }
+}

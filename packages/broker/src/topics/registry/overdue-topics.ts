@@ -1,0 +1,48 @@
+import { partitionedTopicOf, type TopicName } from '@daybook/proto';
+import { ageLimits } from '../../cluster/policies/ageing.js';
+import { backlogLimits } from '../../cluster/policies/backlog-quota.js';
+import type { Policies } from '../../cluster/policies/namespace-policies.js';
+import { effectivePolicies } from '../../cluster/policies/policy-table.js';
+import { noPolicies, partitionPolicies, type RevisedPolicies } from '../../cluster/policies/topic-policies.js';
+import type { BrokerApi } from '../../common/contract/broker.js';
+import type { StoredPartitions } from '../partitions/partitioned-topics.js';
+import type { IdleTopic } from '../upkeep/idle-backlogs.js';
+
+export interface PolicySources extends Pick<BrokerApi, 'directory' | 'policies'> {
+  readonly partitionedTopics: Pick<StoredPartitions, 'sharedPoliciesOf'>;
+}
+
+/** The unloaded topics whose policies seem to allow a deletion. That is only a reason to load them: a loaded topic decides by itself. */
+export async function overdueTopics(broker: PolicySources, topics: readonly IdleTopic[], nowMs: number): Promise<IdleTopic[]> {
+  const namespaces = new Map<string, Readonly<Policies> | undefined>();
+  const shared = new Map<string, RevisedPolicies>();
+  const sharedPoliciesOf = async (name: TopicName): Promise<RevisedPolicies> => {
+    const { full } = partitionedTopicOf(name);
+    // It may be being deleted.
+    if (!shared.has(full)) shared.set(full, (await broker.partitionedTopics.sharedPoliciesOf(name).catch(() => undefined))?.initial ?? noPolicies);
+    return shared.get(full) as RevisedPolicies;
+  };
+  const overdue: IdleTopic[] = [];
+  for (const topic of topics) {
+    const { name, space, policies: own = noPolicies } = topic;
+    if (space === undefined) continue;
+    if (!namespaces.has(name.namespaceName)) namespaces.set(name.namespaceName, await broker.directory.namespace(name.namespaceName));
+    const namespace = namespaces.get(name.namespaceName);
+    const levels = namespace && { broker: broker.policies, namespace, topic: partitionPolicies(own, await sharedPoliciesOf(name)) };
+    if (levels !== undefined && isOverdue(topic, effectivePolicies(levels), nowMs)) overdue.push(topic);
+  }
+  return overdue;
+}
+
+function isOverdue({ subscriptions, deadLetters, space, waitedUntilMs = 0 }: IdleTopic, policies: Readonly<Policies>, nowMs: number): boolean {
+  const { ttlMs = Number.POSITIVE_INFINITY, retention } = ageLimits(policies);
+  const { bytes: backlogBytesMax, bytesAction } = backlogLimits(policies);
+  const backlogs = deadLetters === undefined ? subscriptions : [...subscriptions, deadLetters];
+  if (backlogs.some(({ oldestMs }) => oldestMs !== undefined && oldestMs + ttlMs <= nowMs)) return true;
+  if (bytesAction === 'consumer_backlog_eviction' && subscriptions.some(({ bytes }) => bytes > backlogBytesMax)) return true;
+  const { acknowledgedStoredMs, bytes = 0 } = space ?? {};
+  if (acknowledgedStoredMs === undefined) return false;
+  if (!retention.isDefault) return acknowledgedStoredMs + retention.ageMs < nowMs || bytes > retention.bytes;
+  const consumedBytes = bytes - subscriptions.reduce((most, one) => Math.max(most, one.bytes), 0);
+  return subscriptions.length > 0 && (Math.max(acknowledgedStoredMs, waitedUntilMs) + retention.ageMs < nowMs || consumedBytes > retention.bytes);
+}

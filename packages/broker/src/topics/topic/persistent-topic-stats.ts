@@ -1,0 +1,195 @@
+import { comparePositions } from '@daybook/proto';
+import { isoTime } from '@daybook/runtime';
+import type { SubscriptionReading, TopicInternalStats } from '../../common/contract/topic.js';
+import {
+  noPublisherStats,
+  noReplicationStats,
+  noSubscriptionStats,
+  noTopicStats,
+  type PublisherStats,
+  type SubscriptionStats,
+  type TopicStats,
+} from '../../common/contract/topic-stats.js';
+import type { Inflow } from '../../common/contract/traffic.js';
+import type { Compaction } from '../../features/compaction/compaction.js';
+import { replicatorReading } from '../../features/replication/replicator-status.js';
+import type { TopicReplication } from '../../features/replication/topic-replication.js';
+import { backlogBytesOf } from '../../features/subscriptions/reading/backlog-size.js';
+import type { Subscription } from '../../features/subscriptions/subscription.js';
+import { subscriptionStats } from '../../features/subscriptions/subscription-stats.js';
+import { type Cursor, compactionCursor, type ManagedLedger } from '../../storage/managed-ledger-api.js';
+import { createdKey } from '../base/log-properties.js';
+import type { MessageTimes, OldestMessages } from '../base/oldest-messages.js';
+import type { Subscriptions } from '../parts/subscriptions.js';
+import { offloadStats } from '../parts/topic-offload.js';
+import type { TopicTransactions } from '../parts/topic-transactions.js';
+import type { Producer } from '../publish/producers.js';
+import type { Publishing } from '../publish/publishing.js';
+
+/** What the figures are made from. */
+export interface MeasuredTopic {
+  readonly subscriptions: Pick<Subscriptions, 'list' | 'outTotals'>;
+  readonly publishing: Publishing;
+  readonly transactions: TopicTransactions;
+  readonly inflow: Inflow;
+  readonly replication: TopicReplication | undefined;
+
+  readonly oldest: OldestMessages;
+  readonly brokerId: string;
+  readonly compaction: Pick<Compaction, 'last' | 'failedMs'>;
+}
+
+export function persistentTopicStats(topic: MeasuredTopic, log: ManagedLedger, { monoMs, wallMs }: { monoMs: number; wallMs: number }): TopicStats {
+  const subscriptions: Record<string, SubscriptionStats> = {};
+  let rateOut = 0;
+  let throughputOut = 0;
+  let backlogBytes = 0;
+  let rangesCount = 0;
+  let delayedBytes = 0;
+  let oldest: { readonly name: string; readonly times: MessageTimes } | undefined;
+  for (const subscription of topic.subscriptions.list()) {
+    const times = topic.oldest.known(subscription.cursor);
+    const stats = subscriptionStats(subscription, monoMs, {
+      backlogBytes: backlogBytesOf(log, subscription.cursor),
+      earliestMs: times?.publishTimeMs,
+    });
+    // Defined, not assigned: `__proto__` is a legal subscription name.
+    Object.defineProperty(subscriptions, subscription.name, { value: stats, enumerable: true, configurable: true, writable: true });
+    rateOut += stats.msgRateOut;
+    throughputOut += stats.msgThroughputOut;
+    rangesCount += stats.nonContiguousDeletedMessagesRanges;
+    delayedBytes += stats.delayedMessageIndexSizeInBytes;
+    if (!stats.isDurable) continue;
+    backlogBytes = Math.max(backlogBytes, stats.backlogSize);
+    if (stats.msgBacklog > 0 && times !== undefined && times.storedAtMs < (oldest?.times.storedAtMs ?? Number.POSITIVE_INFINITY))
+      oldest = { name: subscription.name, times };
+  }
+  for (const cursor of topic.replication?.cursors ?? []) {
+    backlogBytes = Math.max(backlogBytes, backlogBytesOf(log, cursor));
+    const times = cursor.backlog > 0 ? topic.oldest.known(cursor) : undefined;
+    if (times !== undefined && times.storedAtMs < (oldest?.times.storedAtMs ?? Number.POSITIVE_INFINITY)) oldest = { name: cursor.name, times };
+  }
+  const toCompact = log.cursors.get(compactionCursor);
+  if (toCompact !== undefined) subscriptions[compactionCursor] = compactionBacklog(toCompact, log);
+  const out = topic.subscriptions.outTotals();
+  const { bytes: quotaBytes, ageMs: quotaAgeMs } = topic.publishing.control?.quota?.limits ?? noQuota;
+  const { lastMonoMs: publishedMs } = topic.inflow;
+  return {
+    ...noTopicStats,
+    ...inflowStats(topic.inflow, monoMs),
+    ...offloadStats(log.offload.status),
+    msgRateOut: rateOut,
+    msgThroughputOut: throughputOut,
+    bytesInCounter: topic.inflow.bytesCount,
+    msgInCounter: topic.inflow.messagesCount,
+    bytesOutCounter: out.bytes,
+    msgOutCounter: out.messages,
+    storageSize: log.totalBytes,
+    backlogSize: backlogBytes,
+    backlogQuotaLimitSize: finite(quotaBytes),
+    backlogQuotaLimitTime: finite(quotaAgeMs / 1000),
+    oldestBacklogMessageAgeSeconds: oldest === undefined ? -1 : Math.max(0, Math.floor((wallMs - oldest.times.storedAtMs) / 1000)),
+    oldestBacklogMessageSubscriptionName: oldest?.name,
+    earliestMsgPublishTimeInBacklogs: oldest?.times.publishTimeMs ?? 0,
+    publishRateLimitedTimes: topic.publishing.control?.rateLimitedCount ?? 0,
+    delayedMessageIndexSizeInBytes: delayedBytes,
+    publishers: topic.publishing.producers.list().map((producer) => publisherStats(producer, monoMs)),
+    subscriptions,
+    replication: withInbound(topic.replication?.stats({ monoMs, wallMs }) ?? {}, topic.publishing.producers.replicators, monoMs),
+    waitingPublishers: topic.publishing.access.waitingCount,
+    deduplicationStatus: topic.publishing.deduplication.status,
+    nonContiguousDeletedMessagesRanges: rangesCount,
+    compaction: compactionStats(topic.compaction),
+    ownerBroker: topic.brokerId,
+    ...transactionStats(topic.transactions),
+    topicCreationTimeStamp: Number(log.properties.get(createdKey) ?? 0),
+    lastPublishTimeStamp: publishedMs === undefined ? 0 : Math.round(wallMs - monoMs + publishedMs),
+  };
+}
+
+/** Adds the connected replicators of remote clusters. Their counters begin with each connection, as in Pulsar. */
+function withInbound(outbound: TopicStats['replication'], replicators: ReadonlyMap<string, Producer>, monoMs: number): TopicStats['replication'] {
+  const both = new Map(Object.entries(outbound));
+  for (const { inflow, caller, connectedSinceMs, claims } of replicators.values()) {
+    const cluster = claims.replicatesFrom as string;
+    const { msgRateIn, msgThroughputIn } = inflowStats(inflow, monoMs);
+    const known = both.get(cluster) ?? noReplicationStats;
+    both.set(cluster, {
+      ...known,
+      ...{ msgRateIn: known.msgRateIn + msgRateIn, msgThroughputIn: known.msgThroughputIn + msgThroughputIn },
+      ...{ msgInCount: known.msgInCount + inflow.messagesCount, bytesInCount: known.bytesInCount + inflow.bytesCount },
+      ...{ inboundConnection: caller.address, inboundConnectedSince: isoTime(connectedSinceMs) },
+    });
+  }
+  return Object.fromEntries(both);
+}
+
+/** Shown as Pulsar does, as if it was a subscription; nobody waits for it. */
+function compactionBacklog({ backlog, backlogMessages, markDelete }: Cursor, log: ManagedLedger): SubscriptionStats {
+  const backlogSize = backlog === 0 ? 0 : log.bytesAfter(markDelete);
+  return { ...noSubscriptionStats, msgBacklog: backlog, backlogMessages, msgBacklogNoDelayed: backlog, backlogSize, isDurable: true, durable: true };
+}
+
+function compactionStats({ last, failedMs }: Pick<Compaction, 'last' | 'failedMs'>): TopicStats['compaction'] {
+  return {
+    lastCompactionRemovedEventCount: last?.removedCount ?? 0,
+    lastCompactionSucceedTimestamp: last?.endedMs ?? 0,
+    lastCompactionFailedTimestamp: failedMs,
+    lastCompactionDurationTimeInMills: last?.tookMs ?? 0,
+  };
+}
+
+function transactionStats({ participant }: TopicTransactions): Partial<TopicStats> {
+  if (participant === undefined) return {};
+  const { state, counts } = participant;
+  return { ongoingTxnCount: state.published.size, committedTxnCount: counts.committed, abortedTxnCount: counts.aborted };
+}
+
+const noQuota = { bytes: Number.POSITIVE_INFINITY, ageMs: Number.POSITIVE_INFINITY };
+
+/** -1: no limit. */
+function finite(limit: number): number {
+  return Number.isFinite(limit) ? limit : -1;
+}
+
+export function publisherStats({ inflow, producerId, producerName, caller, connectedSinceMs, accessMode }: Producer, monoMs: number): PublisherStats {
+  return {
+    ...noPublisherStats,
+    ...inflowStats(inflow, monoMs),
+    accessMode,
+    producerId,
+    producerName,
+    address: caller.address,
+    metadata: { ...caller.metadata },
+    connectedSince: isoTime(connectedSinceMs),
+    clientVersion: caller.clientVersion ?? '',
+  };
+}
+
+/** What both have. */
+export function inflowStats(inflow: Inflow, monoMs: number) {
+  const { countPerSecond, bytesPerSecond } = inflow.rate(monoMs);
+  return {
+    msgRateIn: countPerSecond,
+    msgThroughputIn: bytesPerSecond,
+    averageMsgSize: countPerSecond === 0 ? 0 : bytesPerSecond / countPerSecond,
+  };
+}
+
+export function persistentTopicInternalStats({ subscriptions, replication }: MeasuredTopic, log: ManagedLedger): TopicInternalStats {
+  const reading = new Map(subscriptions.list().map((one) => [one.name, readingOf(one, log)]));
+  for (const replicator of replication?.replicators.values() ?? []) reading.set(replicator.cursor.name, replicatorReading(replicator, log));
+  return { log: log.internalStats(), reading };
+}
+
+function readingOf({ cursor, reader, traffic, consumers }: Subscription, log: ManagedLedger): SubscriptionReading {
+  return {
+    position: reader.position,
+    entriesSinceMarkDelete: comparePositions(reader.position, cursor.markDelete) > 0 ? log.countBetween(cursor.markDelete, reader.position) : 0,
+    isWaitingForAppend: reader.isWaitingForAppend,
+    isReading: reader.isReading,
+    isReadingAgain: reader.isReadingAgain,
+    acknowledgedCount: traffic.acknowledgedCount,
+    hasConsumers: consumers.length > 0,
+  };
+}

@@ -1,0 +1,606 @@
+import type { Position, TopicName } from '@daybook/proto';
+import { forEachOf, type Timer } from '@daybook/runtime';
+import { takeTurn, within } from '@daybook/runtime/internal';
+import { isUsersTopic } from '../../cluster/ownership/lookup.js';
+import { isSubscriptionCreated } from '../../cluster/policies/auto-creation.js';
+import type { DeletionRules } from '../../cluster/policies/deletion-rules.js';
+import { deletionRules } from '../../cluster/policies/deletion-rules.js';
+import { Grants } from '../../cluster/policies/grants.js';
+import type { Policies } from '../../cluster/policies/namespace-policies.js';
+import { isOutdated } from '../../cluster/policies/outdated.js';
+import { effectivePolicies } from '../../cluster/policies/policy-table.js';
+import { replicatorDispatchRate } from '../../cluster/policies/rates.js';
+import { type TopicLimits, topicLimits } from '../../cluster/policies/topic-limits.js';
+import { topicErrors } from '../../common/contract/errors.js';
+import type { Reason, SubscriptionExplanation, TopicExplanation } from '../../common/contract/explanation.js';
+import type { Inheritance } from '../../common/contract/scalable-topics.js';
+import type {
+  Caller,
+  CompactionStatus,
+  ConsumerSession,
+  EndReason,
+  InitialPosition,
+  MessageIds,
+  ProducerOptions,
+  ProducerSession,
+  ReadEntry,
+  SeekTarget,
+  SkipTarget,
+  SubscribeOptions,
+  Topic,
+  TopicConsumer,
+  TopicInternalStats,
+  TopicProducer,
+} from '../../common/contract/topic.js';
+import type { TopicFeature } from '../../common/contract/topic-feature.js';
+import type { TopicStats } from '../../common/contract/topic-stats.js';
+import { Inflow } from '../../common/contract/traffic.js';
+import { isCoordinatorTopic } from '../../common/contract/transactions.js';
+import { activeSegments } from '../../common/rules/segment-layout.js';
+import { Compaction, compactionWantedKey } from '../../features/compaction/compaction.js';
+import { DeadLetterTopic } from '../../features/dead-letters/dead-letter-topic.js';
+import { type ReplicationHost, remoteClustersOf } from '../../features/replication/replication-host.js';
+import { TopicReplication } from '../../features/replication/topic-replication.js';
+import { EntryDelivery } from '../../features/subscriptions/base/consumer.js';
+import type { CursorChoice } from '../../features/subscriptions/reading/backlog-size.js';
+import { reasonsOf } from '../../features/subscriptions/reasons.js';
+import type { Subscription } from '../../features/subscriptions/subscription.js';
+import type { RecoveredParticipant } from '../../features/transactions/participant-recovery.js';
+import { isReplicatorCursor } from '../../storage/cursor-kinds.js';
+import { type Cursor, type ManagedLedger, snapshotCursors } from '../../storage/managed-ledger-api.js';
+import type { StorageCounts } from '../../storage/storage-meter.js';
+import { isAborted, isHeld, lastReadable } from '../../storage/visibility.js';
+import { checkOwnId } from '../base/foreign-ids.js';
+import type { Usage } from '../base/inactive-topics.js';
+import { changeUserProperties, epochKey, isImporting, loadingKey, userProperties } from '../base/log-properties.js';
+import { OldestMessages } from '../base/oldest-messages.js';
+import { OwnPolicies, type SharedPolicies } from '../base/own-policies.js';
+import { startOf, withBatchSize } from '../base/start-position.js';
+import type { TopicHost } from '../base/topic-host.js';
+import { subscribeForDeletions } from '../parts/subscribe-compacted.js';
+import { Subscriptions } from '../parts/subscriptions.js';
+import { explainOffload, offloadOwner } from '../parts/topic-offload.js';
+import { TopicTransactions } from '../parts/topic-transactions.js';
+import { beingLoaded, explainPublishing, sealedSegment, segmentWithoutConsumers } from '../publish/explain-publishing.js';
+import type { TopicState } from '../publish/publishing.js';
+import { Publishing } from '../publish/publishing.js';
+import { Ageing } from '../upkeep/ageing.js';
+import { whenHoldsLapse } from '../upkeep/backup-holds.js';
+import { persistentTopicInternalStats, persistentTopicStats } from './persistent-topic-stats.js';
+import { StoredMessages } from './stored-messages.js';
+import { followMigration } from './topic-migration.js';
+
+const subscribingCpuMs = 0.5;
+
+/** How long a request waits for a running expiry check, so that it sees no expired messages. */
+const expiryWaitMaxMs = 2000;
+const countedAtOnceMax = 4;
+
+/**
+ * A topic over a managed ledger: producers append to it, subscriptions read from it.
+ *
+ * open -> closing (unload: publishes under way are answered, nobody new gets in) -> closed (sessions ended). Loss of the log goes to closed at once. The
+ * log is this topic's alone, and ends with it.
+ */
+export class PersistentTopic implements Topic {
+  readonly name: TopicName;
+  readonly publishing: Publishing;
+  readonly transactions: TopicTransactions;
+  readonly subscriptions: Subscriptions;
+  readonly inflow = new Inflow();
+  /** What holds for it; undefined until it is known. */
+  effectivePolicies: Readonly<Policies> | undefined;
+  readonly oldest: OldestMessages;
+  /** A restore or import is writing to it: clients are refused, and only storage policies apply. Changes only by an unload. */
+  readonly isLoading: boolean;
+
+  /** Undefined for a topic without remote clusters. */
+  replication: TopicReplication | undefined;
+  readonly compaction: Compaction;
+  readonly deadLetters: DeadLetterTopic;
+  /** In the order in which they close. Replication joins once the topic has a remote cluster. */
+  readonly features: TopicFeature[];
+  readonly #host: TopicHost;
+  readonly #log: ManagedLedger;
+  readonly #shared: SharedPolicies | undefined;
+
+  readonly #ageing: Ageing;
+  readonly #policies: { stop(): void };
+  readonly #ownPolicies: OwnPolicies;
+  #namespacePolicies: Readonly<Policies> | undefined;
+  /** Undefined until it is known what holds; nobody gets in before. */
+  #limits: TopicLimits | undefined;
+  #whenKnown: (() => void)[] = [];
+  /** Defined while the log is held. */
+  #holdTimer: Timer | undefined;
+  #updatesCount = 0;
+
+  #state: TopicState = 'open';
+
+  /** Over a log that was just opened: nobody listens to it yet. */
+  constructor(host: TopicHost, name: TopicName, log: ManagedLedger, recovered?: RecoveredParticipant, shared?: SharedPolicies) {
+    this.name = name;
+    this.#log = log;
+    this.#shared = shared;
+    this.#host = host;
+    this.isLoading = log.properties.has(loadingKey);
+    this.#ownPolicies = new OwnPolicies(log, shared, () => this.#applyPolicies());
+
+    this.oldest = new OldestMessages(log, () => this.backlogCursors());
+    // Field by field: an object that is spread from another one has a hidden class of its own, half a kilobyte for each topic.
+    const { clock, logger } = host;
+    const tombstonesNeededAfter = (): Position[] => this.subscriptions.tombstonesNeededAfter();
+    this.compaction = new Compaction({ clock, logger, topicName: name, log, tombstonesNeededAfter, olderValuesAmong: shared?.olderValuesAmong });
+    this.subscriptions = new Subscriptions(host, name, log, this.inflow, this.compaction);
+    const { subscriptions } = this;
+    this.#ageing = new Ageing({
+      clock,
+      logger,
+      topicName: name.full,
+      log,
+      cursors: () => subscriptions.expiringCursors(),
+      expire: (mark) => this.evict(mark),
+    });
+    this.deadLetters = new DeadLetterTopic({ host, name, log, subscriptions, marked: () => this.#applyPolicies() });
+    this.transactions = new TopicTransactions(host, this, log, recovered);
+    this.publishing = new Publishing(host, this, log, shared);
+    this.features = [this.transactions, this.deadLetters, this.compaction, this.publishing.deduplication];
+    if (host.replication !== undefined && [...log.cursors.values()].some(isReplicatorCursor)) this.#addReplication(host.replication);
+    this.#watchHolds();
+    this.#policies = host.followPolicies(name.namespaceName, (policies) => {
+      this.#namespacePolicies = policies;
+      this.#applyPolicies();
+    });
+  }
+
+  get state(): TopicState {
+    return this.#state;
+  }
+
+  get log(): ManagedLedger {
+    return this.#log;
+  }
+
+  get brokerId(): string {
+    return this.#host.brokerId;
+  }
+
+  get subscriptionNames(): readonly string[] {
+    return this.subscriptions.names;
+  }
+
+  get awaitsSubscription(): boolean {
+    return !this.subscriptions.hasDurable;
+  }
+
+  get beforeFirst(): Position {
+    return this.#log.beforeFirst;
+  }
+
+  get lastPosition(): Position {
+    return this.#log.lastConfirmed;
+  }
+
+  get lastReadablePosition(): Position | undefined {
+    return this.#log.visibility && lastReadable(this.#log);
+  }
+
+  markDeleteOf(subscription: string): Position | undefined {
+    return this.subscriptions.find(subscription)?.cursor.markDelete;
+  }
+
+  subscriptionCreatedMs(subscription: string): number | undefined {
+    return this.subscriptions.find(subscription)?.createdMs;
+  }
+
+  get storageBytes(): number {
+    return this.#log.totalBytes;
+  }
+
+  /** What the log wrote and read in the last complete period, and how many copies it keeps. */
+  get storageUse(): { readonly counts: Readonly<StorageCounts>; readonly replicasCount: number } {
+    return { counts: this.#log.meter.lastComplete(this.#host.clock.monoMs()), replicasCount: this.#log.options.writeQuorumSize };
+  }
+
+  get meteredBytes(): number {
+    return this.#log.totalBytes + this.#log.pendingBytes + (this.compaction.last?.bytes ?? 0);
+  }
+
+  get isHeldByRemoteQuota(): boolean {
+    return this.replication?.hasBacklogHeldByQuota === true;
+  }
+
+  listSubscriptions(): readonly Subscription[] {
+    return this.subscriptions.list();
+  }
+
+  /** The cursors of durable subscriptions and replicators, whose backlogs count towards quotas. */
+  backlogCursors(): Cursor[] {
+    const cursors = this.subscriptions.durableCursors();
+    for (const feature of this.features) if (feature.backlogCursors !== undefined) cursors.push(...feature.backlogCursors());
+    return cursors;
+  }
+
+  cursorsLimitingRemotes(quotaBytes: number): Cursor[] {
+    return this.replication?.cursorsLimitingRemotes(quotaBytes) ?? this.subscriptions.durableCursors();
+  }
+
+  /** Expires the chosen backlogs up to here. Features have no filters, so they follow the subscriptions without one. */
+  evict(upTo: Position, isChosen: CursorChoice = () => true): void {
+    this.subscriptions.evict(upTo, isChosen);
+    if (isChosen({ notes: new Map() })) for (const feature of this.features) feature.evict?.(upTo);
+  }
+
+  /**
+   * Frees what the default retention keeps, because a quota is nearly reached. Once it is reached, this trims the current ledger too if every
+   * subscription has acknowledged it. Without a subscription, connected readers count instead.
+   */
+  async freeAcknowledged({ isReached }: { isReached: boolean }): Promise<void> {
+    if (this.isLoading) return;
+    await this.checkAges();
+    await this.#log.trim({ isSpaceShort: true });
+    const durable = this.backlogCursors();
+    const cursors = durable.length > 0 ? durable : this.subscriptions.list().map(({ cursor }) => cursor);
+    if (!isReached || cursors.some(({ backlog }) => backlog > 0)) return;
+    if (snapshotCursors.some((name) => this.#log.cursors.get(name)?.backlog)) await this.publishing.takeSnapshots();
+    await this.#log.trimIfConsumed({ isSpaceShort: true });
+  }
+
+  /** For a topic that stays loaded only for this: does now what eviction, expiry and trimming would do within a while. */
+  async applyLimitsNow(): Promise<void> {
+    await this.checkAges();
+    await this.publishing.control?.quota?.firstCheck;
+    await this.publishing.takeSnapshots();
+    await Promise.all(this.subscriptions.durableCursors().map((cursor) => cursor.flush()));
+    await this.#log.trim();
+  }
+
+  /** Connected producers and consumers. */
+  get connectionsCount(): number {
+    return this.publishing.producers.connectedCount + this.subscriptions.consumersCount;
+  }
+
+  get usage(): Usage {
+    const cursors = this.subscriptions.list().map(({ cursor }) => cursor);
+    return {
+      producersCount: this.publishing.producers.connectedCount,
+      consumersCount: this.subscriptions.consumersCount,
+      subscriptionsCount: cursors.length,
+      hasBacklog: cursors.some(({ backlog }) => backlog > 0),
+      publishedCount: this.inflow.messagesCount,
+    };
+  }
+
+  /** A backup or export is copying it, or it has just been restored. */
+  get isHeld(): boolean {
+    return this.#holdTimer !== undefined;
+  }
+
+  get deletionRules(): DeletionRules {
+    const effective = this.effectivePolicies;
+    const isCompacted = this.compaction.isWanted(Number(effective?.compaction_threshold ?? 0));
+    const hasGrants = new Grants(this.#namespacePolicies ?? {}).hasAnyOnTopic(this.name.full);
+    const hasWork = this.#updatesCount > 0 || this.features.some(({ hasPendingWork }) => hasPendingWork);
+    return deletionRules({
+      effective,
+      isOutdated: this.#ownPolicies.isOutdated || isOutdated(this.#namespacePolicies) || isOutdated(this.#host.brokerPolicies),
+      own: this.policies,
+      isHeld: this.isHeld,
+      hasMessages: this.meteredBytes > 0,
+      isInternal: !isUsersTopic(this.name),
+      isDeadLetterTopic: this.deadLetters.isExemptFromExpiry,
+      awaitsCompactionCursor: isCompacted && this.compaction.cursor === undefined,
+      hasLastingState: isCompacted || hasGrants || this.properties.size > 0 || hasWork || this.#log.terminatedAt !== undefined,
+    });
+  }
+
+  get storage(): StoredMessages {
+    return new StoredMessages(this.#host, this, this.#log);
+  }
+
+  get properties(): ReadonlyMap<string, string> {
+    return userProperties(this.#log.properties);
+  }
+
+  async setProperties(change: (properties: Map<string, string>) => void): Promise<void> {
+    await this.#update(() => this.#log.setProperties((all) => changeUserProperties(all, change)));
+  }
+
+  get policies(): Readonly<Record<string, unknown>> {
+    return this.#ownPolicies.values;
+  }
+
+  async setPolicy(key: string, value: unknown): Promise<void> {
+    await this.#update(() => this.#ownPolicies.set(key, value));
+    this.#applyPolicies();
+  }
+
+  /** A policy or property prevents deletion as inactive from the start of its write. */
+  async #update(write: () => Promise<void>): Promise<void> {
+    this.assertOpen();
+    this.#updatesCount++;
+    await write().finally(() => this.#updatesCount--);
+  }
+
+  /** Call after a change of the log's holds. */
+  applyHolds(): void {
+    if (this.#state !== 'open') return;
+    this.#watchHolds();
+    this.#ageing.apply(this.deletionRules);
+  }
+
+  #watchHolds(): void {
+    this.#holdTimer?.cancel();
+    this.#holdTimer = whenHoldsLapse(this.#host.clock, this.#log, () => this.applyHolds());
+  }
+
+  /** Takes over from a parent segment what its producers and readers rely on. */
+  async inherit({ isCompacted, producerEpoch, exclusiveProducer }: Inheritance): Promise<void> {
+    if (exclusiveProducer !== undefined) this.publishing.access.reserveFor(exclusiveProducer);
+    if (!isCompacted && producerEpoch === undefined) return;
+    await this.#log.setProperties((all) => {
+      if (isCompacted) all.set(compactionWantedKey, '');
+      if (producerEpoch !== undefined) all.set(epochKey, String(Math.max(producerEpoch, Number(all.get(epochKey) ?? -1))));
+    });
+    this.#applyPolicies();
+  }
+
+  #applyPolicies(): void {
+    const namespace = this.#namespacePolicies;
+    if (namespace === undefined || this.#state !== 'open') return;
+    const levels = { broker: this.#host.brokerPolicies, namespace, topic: this.policies };
+    const effective = effectivePolicies(levels);
+    this.#log.options = this.#host.ledgerOptions(effective);
+    if (this.#log.offload.isEnabled) this.#log.offload.follow(offloadOwner(this, this.#log, levels));
+    if (this.isLoading) {
+      this.#limits = topicLimits(effective);
+      this.publishing.applyLoadPolicies(effective, this.#limits, isImporting(this.#log.properties));
+      this.#replicate(namespace, effective, undefined);
+      return void this.#wakeEntrants();
+    }
+    this.effectivePolicies = effective;
+    const rules = this.deletionRules;
+    this.#replicate(namespace, effective, rules.ttlMs);
+    this.#ageing.apply(rules);
+    for (const feature of this.features) feature.applyPolicies?.(effective, () => this.#ageing.apply(this.deletionRules));
+    this.#limits = topicLimits(effective);
+    this.subscriptions.limit(this.#limits, effective);
+    this.publishing.applyPolicies(effective, this.#limits, rules.backlog);
+    followMigration(this.#host, this, this.publishing.producers, namespace);
+    this.#wakeEntrants();
+  }
+
+  #replicate(namespace: Readonly<Policies>, effective: Readonly<Policies>, ttlMs: number | undefined): void {
+    const host = this.#host.replication;
+    if (host === undefined || isCoordinatorTopic(this.name)) return;
+    const isRestoring = this.isLoading && !isImporting(this.#log.properties);
+    const remotes = isRestoring ? undefined : remoteClustersOf(host.clusterName, namespace, effective);
+    if (remotes?.length && this.replication === undefined) this.#addReplication(host);
+    this.replication?.apply({ remotes, rate: replicatorDispatchRate(effective), ttlMs });
+  }
+
+  #addReplication(host: ReplicationHost): void {
+    this.replication = new TopicReplication(host, this, this.#log);
+    this.features.push(this.replication);
+  }
+
+  async lookAtAges(waitMaxMs: number, { ofAll }: { ofAll: boolean }): Promise<void> {
+    if (waitMaxMs <= 0) return;
+    let isWanted = true;
+    const look = async (): Promise<void> => {
+      await this.policiesApplied();
+      const counting = forEachOf(this.subscriptions.list(), countedAtOnceMax, ({ cursor }) => cursor.countBacklog(() => isWanted));
+      await Promise.allSettled([counting, ofAll ? this.oldest.readAll() : this.oldest.storedAtMs()]);
+    };
+    await within(this.#host.clock, waitMaxMs, look()).catch(() => {});
+    isWanted = false;
+  }
+
+  /** Resolves once the policies are known and overdue messages have expired, as after downtime. */
+  async policiesApplied(): Promise<void> {
+    await this.#knownLimits();
+    if (this.#ageing.running !== undefined) await within(this.#host.clock, expiryWaitMaxMs, this.#ageing.running).catch(() => {});
+  }
+
+  get isRetentionDue(): boolean {
+    return this.#ageing.isDue && this.#log.entriesCount > 0;
+  }
+
+  /** Brings expiry and the retention boundary up to date. */
+  checkAges(): Promise<void> {
+    this.#ageing.refresh();
+    return this.policiesApplied();
+  }
+
+  async #knownLimits({ isLoader = false } = {}): Promise<void> {
+    this.assertOpen();
+    if (this.isLoading && !isLoader) throw topicErrors.BEING_LOADED(this.name.full);
+    if (this.#limits === undefined) await new Promise<void>((resolve) => this.#whenKnown.push(resolve));
+    this.assertOpen();
+  }
+
+  #wakeEntrants(): void {
+    for (const wake of this.#whenKnown.splice(0)) wake();
+  }
+
+  async addProducer(options: ProducerOptions, session: ProducerSession): Promise<TopicProducer> {
+    await this.#knownLimits({ isLoader: options.forwards === 'import' || options.forwards === 'restore' });
+    return this.publishing.addProducer(options, session);
+  }
+
+  async subscribe(options: SubscribeOptions, session: ConsumerSession): Promise<TopicConsumer> {
+    await takeTurn(this.#host.clock, this.name.tenant, subscribingCpuMs);
+    await this.policiesApplied();
+    const isNew = options.isDurable && !this.subscriptions.names.includes(options.subscription);
+    if (isNew && !isSubscriptionCreated(this.effectivePolicies ?? {})) throw topicErrors.SUBSCRIPTION_NOT_FOUND(options.subscription, this.name.full);
+    const { isCompacted, needsDeletions, initial: start } = options;
+    const join = (): Promise<TopicConsumer> =>
+      isCompacted && needsDeletions && typeof start === 'object'
+        ? subscribeForDeletions(this, { options, start: start.position, session, clock: this.#host.clock })
+        : this.subscriptions.subscribe(options, session);
+    return this.#host.accountOf(this.name.tenant)?.connect(session, options, join) ?? join();
+  }
+
+  async read(position: Position): Promise<ReadEntry | undefined> {
+    if (isHeld(this.#log, position) || isAborted(this.#log, position)) return undefined;
+    const entry = await this.#log.readOne(position);
+    return entry && new EntryDelivery(entry);
+  }
+
+  peek(subscription: string, number: number): Promise<ReadEntry | undefined> {
+    return this.storage.peek(subscription, number);
+  }
+
+  async createSubscription(name: string, initial: InitialPosition): Promise<void> {
+    await this.#knownLimits();
+    await this.subscriptions.create(name, initial);
+  }
+
+  async deleteSubscription(name: string, force: boolean): Promise<void> {
+    this.assertOpen();
+    await this.subscriptions.delete(name, force);
+  }
+
+  async seek(subscription: string, to: SeekTarget, caller?: Caller): Promise<void> {
+    this.assertOpen();
+    await this.subscriptions.get(subscription).seek(to);
+    this.#host.logger.info({ topic: this.name.full, subscription, to, caller: caller?.address }, 'subscription reset on request');
+  }
+
+  async expire(name: string, upTo: MessageIds | { readonly publishTimeMs: number }, caller?: Caller): Promise<void> {
+    this.assertOpen();
+    await this.storage.expire(name, upTo, caller);
+  }
+
+  /** A subscription, or a replicator by the name of its cursor. Throws `TOPIC_SUBSCRIPTION_NOT_FOUND`. */
+  backlogOf(name: string): Pick<Subscription, 'cursor' | 'skip' | 'expire'> {
+    return this.replication?.backlogNamed(name) ?? this.subscriptions.get(name);
+  }
+
+  async skip(subscription: string, what: SkipTarget, caller?: Caller): Promise<void> {
+    this.assertOpen();
+    if (typeof what === 'object' && 'ledgerId' in what) checkOwnId(this.#log, this.name.full, what);
+    const target = typeof what === 'object' && 'batchIndexes' in what ? await withBatchSize(this.#log, what) : what;
+    const skippedCount = await this.backlogOf(subscription).skip(target);
+    const fields = { topic: this.name.full, subscription, skippedCount, caller: caller?.address };
+    this.#host.logger.info(fields, 'messages skipped on request');
+  }
+
+  compact(caller?: Caller): void {
+    this.assertOpen();
+    this.compaction.start();
+    this.#host.logger.info({ topic: this.name.full, caller: caller?.address }, 'compaction started');
+  }
+
+  get compactionStatus(): CompactionStatus {
+    return this.compaction.status;
+  }
+
+  stats(): TopicStats {
+    const { clock } = this.#host;
+    this.subscriptions.applyFilters();
+    return persistentTopicStats(this, this.#log, { monoMs: clock.monoMs(), wallMs: clock.wallMs() });
+  }
+
+  bytesFrom(initial: InitialPosition): number {
+    return this.#log.bytesAfter(startOf(this.#log, initial));
+  }
+
+  get isSegment(): boolean {
+    return this.#shared?.layout !== undefined;
+  }
+
+  /** Other segments have taken over its keys. */
+  get isSealed(): boolean {
+    const layout = this.#shared?.layout;
+    const isLast = layout?.isTerminated && activeSegments(layout).some(({ segmentId }) => segmentId === this.name.partition);
+    return layout !== undefined && this.#log.terminatedAt !== undefined && !isLast;
+  }
+
+  explain(): TopicExplanation {
+    const subscriptions = this.subscriptions.names.map((name) => [name, this.explainSubscription(name)]);
+    return {
+      publishing: [
+        ...(this.isSealed ? [sealedSegment] : explainPublishing(this.#log, this.publishing.control, this.publishing.producers)),
+        ...explainOffload(this.#log),
+      ],
+      subscriptions: Object.fromEntries(subscriptions) as TopicExplanation['subscriptions'],
+      ...(this.replication?.replicators.size && { replication: this.replication.explain() }),
+    };
+  }
+
+  explainSubscription(name: string): SubscriptionExplanation {
+    const subscription = this.subscriptions.get(name);
+    const reasons = this.isLoading ? [beingLoaded(this.log)] : reasonsOf(subscription.explain());
+    const hasParents = this.#shared?.layout?.segments.some(({ segmentId, parentIds }) => segmentId === this.name.partition && parentIds.length > 0);
+    const ofSegment = (reason: Reason): Reason => (hasParents && reason.code === 'no-consumers' ? segmentWithoutConsumers : reason);
+    return { backlog: subscription.cursor.backlogMessages, reasons: reasons.map(ofSegment) };
+  }
+
+  terminate(caller?: Caller): Promise<Position> {
+    return this.publishing.terminate(caller);
+  }
+
+  internalStats(): TopicInternalStats {
+    return persistentTopicInternalStats(this, this.#log);
+  }
+
+  /** What is being published is answered before, as far as that goes quickly; then all sessions end, and everything is durable. */
+  async unload(): Promise<void> {
+    if (this.#state === 'open') {
+      this.#state = 'closing';
+      await this.publishing.drain();
+      if (this.#state === 'closing') this.subscriptions.storeUnusedTimes(this.deletionRules, 0);
+      this.#end('unloaded', this.#unavailable());
+    }
+    await this.#closeFeatures();
+    await this.#log.close();
+  }
+
+  async delete(): Promise<void> {
+    this.#end('topic-deleted', this.#unavailable());
+    await this.#closeFeatures();
+    await this.#log.delete();
+  }
+
+  async #closeFeatures(): Promise<void> {
+    for (const feature of this.features) await feature.close?.(this.#unavailable());
+  }
+
+  /** Somebody else has it: nothing may be served any more, from this moment on. */
+  async abandon(error: Error): Promise<void> {
+    this.#end('unloaded', error);
+    await Promise.all([this.#log.close(), ...this.features.map((feature) => feature.close?.(error))]);
+  }
+
+  assertOpen(): void {
+    if (this.#state !== 'open') throw this.#unavailable();
+  }
+
+  #unavailable(): Error {
+    return topicErrors.UNAVAILABLE(this.name.full, 'it is being closed');
+  }
+
+  /** The log can no longer be used: the topic closes, and is loaded again on demand. */
+  lose(error: Error): void {
+    if (this.#state === 'closed') return;
+    this.#end('unloaded', error);
+    this.#host.lost(this, error);
+  }
+
+  #end(reason: EndReason, error: Error): void {
+    if (this.#state === 'closed') return;
+    this.#state = 'closed';
+    this.#policies.stop();
+    this.#ownPolicies.stop();
+    this.#holdTimer?.cancel();
+    this.#ageing.close();
+    for (const feature of this.features) feature.stop?.(error);
+    this.publishing.producers.migration?.close();
+    this.#wakeEntrants();
+    this.publishing.failAll(error);
+    this.subscriptions.close(reason);
+    const { producers } = this.publishing;
+    for (const producer of [...producers.list(), ...producers.replicators.values()]) producer.end(reason);
+  }
+}

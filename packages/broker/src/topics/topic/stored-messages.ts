@@ -1,0 +1,290 @@
+import { comparePositions, entryId, type LedgerId, type Position, type TopicName } from '@daybook/proto';
+import type { TopicDeadLetters } from '../../common/contract/dead-letters.js';
+import { topicErrors } from '../../common/contract/errors.js';
+import type {
+  BacklogAnalysis,
+  Caller,
+  InitialPosition,
+  MessageIds,
+  ReadEntry,
+  SeekTarget,
+  SubscriptionNotes,
+  TopicStorage,
+} from '../../common/contract/topic.js';
+import type { TopicFeature } from '../../common/contract/topic-feature.js';
+import type { Compaction } from '../../features/compaction/compaction.js';
+import { deletedGeneration } from '../../features/replication/deleted-subscriptions.js';
+import type { TopicReplication } from '../../features/replication/topic-replication.js';
+import { EntryDelivery } from '../../features/subscriptions/base/consumer.js';
+import { indexesExcept } from '../../features/subscriptions/books/split-batches.js';
+import { storeNotes } from '../../features/subscriptions/filter-changes.js';
+import { beforeFirstPublished, lastStoredBefore } from '../../features/subscriptions/reading/entry-times.js';
+import { isReplicated, replicatedMark } from '../../features/subscriptions/replication-role.js';
+import type { Subscription } from '../../features/subscriptions/subscription.js';
+import { isSubscriptionCursor } from '../../storage/cursor-kinds.js';
+import type { ManagedLedger, StoredEntry } from '../../storage/managed-ledger-api.js';
+import { deadLetterCursor } from '../../storage/managed-ledger-api.js';
+import type { Offload, OffloadRequest } from '../../storage/offload/offload-api.js';
+import { isAborted, isPassed, lastReadable, lastStable } from '../../storage/visibility.js';
+import { checkOwnId, isOwnId } from '../base/foreign-ids.js';
+import { resolvedStart, startOf, withBatchSize } from '../base/start-position.js';
+import type { TopicHost } from '../base/topic-host.js';
+import type { Subscriptions } from '../parts/subscriptions.js';
+import type { TopicTransactions } from '../parts/topic-transactions.js';
+import type { DeduplicationLog } from '../publish/deduplication-log.js';
+
+interface StoredTopic {
+  readonly isLoading: boolean;
+  readonly name: TopicName;
+  readonly subscriptions: Pick<Subscriptions, 'get' | 'list' | 'applyFilters'>;
+  readonly compaction: Compaction;
+  readonly transactions: TopicTransactions;
+  readonly publishing: { readonly deduplication: DeduplicationLog; takeSnapshots(): Promise<void> };
+  readonly deadLetters: TopicDeadLetters;
+  readonly features: readonly TopicFeature[];
+  readonly replication: Pick<TopicReplication, 'subscriptions'> | undefined;
+  backlogOf(name: string): Pick<Subscription, 'cursor' | 'expire'>;
+  policiesApplied(): Promise<void>;
+  checkAges(): Promise<void>;
+  read(position: Position): Promise<ReadEntry | undefined>;
+}
+
+/** Bounds the reads for the id of the last message. */
+const redrivenSkippedMax = 10_000;
+
+/** As in Pulsar: more takes too long for a call. */
+const analyzedEntriesMax = 10_000;
+const analyzedAtOnceBytes = 1024 * 1024;
+
+/** A persistent topic as its operators see it: made for one call. */
+export class StoredMessages implements TopicStorage {
+  readonly #host: TopicHost;
+  readonly #topic: StoredTopic;
+  readonly #log: ManagedLedger;
+
+  constructor(host: TopicHost, topic: StoredTopic, log: ManagedLedger) {
+    this.#host = host;
+    this.#topic = topic;
+    this.#log = log;
+  }
+
+  get log(): ManagedLedger {
+    return this.#log;
+  }
+
+  get deadLetters(): TopicDeadLetters {
+    return this.#topic.deadLetters;
+  }
+
+  unconsumedCount(): number {
+    this.#topic.subscriptions.applyFilters();
+    const cursors = [...this.#log.cursors.values()].filter((cursor) => isSubscriptionCursor(cursor) || cursor.name === deadLetterCursor);
+    if (cursors.length === 0) return this.#log.entriesCount;
+    return cursors.reduce((max, { backlog, backlogMessages }) => Math.max(max, backlog, backlogMessages), 0);
+  }
+
+  /** The start of a ledger passes, because empty ledgers are dropped. So does any id while there has been no message to skip. */
+  isForeignId(id: Position): boolean {
+    const hasHadMessages = this.#log.entriesCount > 0 || this.#log.lastTrimmed !== undefined;
+    return hasHadMessages && id.entryId >= 0 && !isOwnId(this.#log, id);
+  }
+
+  async replay(subscription: string, to: SeekTarget, caller: Caller): Promise<void> {
+    await this.#topic.subscriptions.get(subscription).seek(to, { isReplay: true });
+    this.#host.logger.info({ topic: this.#topic.name.full, subscription, to, caller: caller.address }, 'subscription replayed on request');
+  }
+
+  async lastSequenceIds(): Promise<ReadonlyMap<string, bigint>> {
+    // A migration adds partitions to a topic that is still closed.
+    if (this.#topic.isLoading) return new Map();
+    await this.#topic.policiesApplied();
+    await this.#topic.publishing.deduplication.ready();
+    return this.#topic.publishing.deduplication.lastSequenceIds();
+  }
+
+  async readUncommitted(position: Position): Promise<ReadEntry | undefined> {
+    const entry = await this.#log.readOne(position);
+    return entry && new EntryDelivery(entry);
+  }
+
+  async peek(subscription: string, number: number): Promise<ReadEntry | undefined> {
+    await this.#topic.policiesApplied();
+    const { cursor } = this.#topic.backlogOf(subscription);
+    if (number > cursor.backlog) return undefined;
+    let position = this.#log.next(cursor.markDelete);
+    for (let passed = 1, left = number; ; passed++, position = this.#log.next(position)) {
+      if (!isPassed(this.#log, cursor, position) && --left === 0) return this.#topic.read(position);
+      if (comparePositions(position, this.#log.lastConfirmed) >= 0) return undefined;
+      // Others want their turn.
+      if (passed % 10_000 === 0) await this.#host.clock.sleep(0);
+    }
+  }
+
+  async expire(name: string, upTo: MessageIds | { readonly publishTimeMs: number }, caller: Caller | undefined): Promise<void> {
+    const topic = this.#topic.name.full;
+    const subscription = this.#topic.backlogOf(name);
+    if (subscription.cursor.backlog === 0) throw topicErrors.NOTHING_TO_EXPIRE(name, topic);
+    if ('ledgerId' in upTo) checkOwnId(this.#log, topic, upTo);
+    const mark = 'publishTimeMs' in upTo ? await lastStoredBefore(this.#log, upTo.publishTimeMs + 1) : await withBatchSize(this.#log, upTo);
+    const expiredCount = await subscription.expire(mark);
+    this.#host.logger.info({ topic, subscription: name, expiredCount, caller: caller?.address }, 'messages expired on request');
+  }
+
+  async positionAt(publishTimeMs: number): Promise<Position> {
+    const log = this.#log;
+    const before = await beforeFirstPublished(log, publishTimeMs);
+    // Behind the last one there is only a place.
+    return before.ledgerId === log.lastConfirmed.ledgerId && before.entryId === log.lastConfirmed.entryId
+      ? { ledgerId: before.ledgerId, entryId: entryId(before.entryId + 1) }
+      : log.next(before);
+  }
+
+  startOf(to: SeekTarget): Promise<InitialPosition> {
+    return resolvedStart(this.#log, to, this.#topic.compaction);
+  }
+
+  async lastMessage({ isCompacted }: { isCompacted: boolean }): ReturnType<TopicStorage['lastMessage']> {
+    const log = this.#log;
+    const { compaction } = this.#topic;
+    const view = isCompacted ? compaction.view : undefined;
+    const isInView = view !== undefined && (log.entriesCount === 0 || !isAfter(lastReadable(log), view.upTo));
+    const compacted = isInView ? await compaction.withView((current) => current.lastLiveEntry()) : undefined;
+    const entry = isInView ? compacted?.entry : await this.#lastForEverybody();
+    if (entry === undefined) return undefined;
+    const size = new EntryDelivery(entry).message?.metadata.messagesInBatch ?? 0;
+    const hidden = compacted === undefined ? [] : [...compacted.droppedIndexes, ...compacted.tombstoneIndexes];
+    return { ...entry.position, batchIndex: indexesExcept(size, hidden).at(-1) ?? -1 };
+  }
+
+  /** A reader would wait in vain for a message that was redriven for one subscription. */
+  async #lastForEverybody(): Promise<StoredEntry | undefined> {
+    const log = this.#log;
+    let entry = await log.readOne(lastReadable(log));
+    for (let left = redrivenSkippedMax; entry !== undefined && left > 0; left--) {
+      if (new EntryDelivery(entry).message?.metadata.onlyForSubscription === undefined) break;
+      entry = await log.readOne(log.previous(entry.position));
+    }
+    return entry;
+  }
+
+  async examine(from: 'earliest' | 'latest', number: number): Promise<ReadEntry | undefined> {
+    const log = this.#log;
+    if (log.visibility !== undefined) return this.#examineVisible(from, number);
+    const stored = log.internalStats().ledgers.filter(({ entries }) => entries > 0);
+    let left = number;
+    let found: Position | undefined;
+    for (const { ledgerId, entries } of from === 'earliest' ? stored : stored.reverse()) {
+      const passed = Math.min(left, entries);
+      found = { ledgerId: ledgerId as LedgerId, entryId: entryId(from === 'earliest' ? passed - 1 : entries - passed) };
+      left -= passed;
+      if (left === 0) break;
+    }
+    const entry = found && (await log.readOne(found));
+    return entry && new EntryDelivery(entry);
+  }
+
+  async #examineVisible(from: 'earliest' | 'latest', number: number): Promise<ReadEntry | undefined> {
+    const log = this.#log;
+    const last = lastStable(log);
+    let found: Position | undefined;
+    let at = from === 'earliest' ? log.next(log.beforeFirst) : last;
+    for (let left = log.countBetween(log.beforeFirst, last), count = 0; left > 0 && count < number; left--) {
+      if (!isAborted(log, at)) {
+        found = at;
+        count++;
+      }
+      at = from === 'earliest' ? log.next(at) : log.previous(at);
+      if (left % 10_000 === 0) await this.#host.clock.sleep(0);
+    }
+    return found && this.#topic.read(found);
+  }
+
+  stateLog(): ReturnType<TopicStorage['stateLog']> {
+    return this.#topic.transactions.stateLog();
+  }
+
+  get offload(): Offload {
+    return this.#log.offload;
+  }
+
+  async startOffload(request: OffloadRequest, caller: Caller): Promise<void> {
+    await this.#topic.policiesApplied();
+    await this.#log.offload.request(request);
+    this.#host.logger.info({ topic: this.#topic.name.full, caller: caller.address }, 'offload requested');
+  }
+
+  async trim(): Promise<void> {
+    await this.#topic.checkAges();
+    await this.#log.trim();
+  }
+
+  /** Closes the current ledger, or a concurrent publish would keep it from being deleted. Resolves with the last position. */
+  async prepareTruncation(): Promise<Position> {
+    const log = this.#log;
+    if (this.#topic.isLoading) throw topicErrors.BEING_LOADED(this.#topic.name.full);
+    if (log.entriesCount > 0 && log.terminatedAt === undefined) await log.roll();
+    return log.lastConfirmed;
+  }
+
+  async truncate(caller: Caller, mark?: Position): Promise<void> {
+    const log = this.#log;
+    const { name, subscriptions, features, publishing, isLoading } = this.#topic;
+    if (isLoading) throw topicErrors.BEING_LOADED(name.full);
+    // If the roll fails on full disks, trimming still frees space.
+    const rolled = mark ?? this.prepareTruncation();
+    await Promise.allSettled([rolled]);
+    const upTo = mark ?? log.lastConfirmed;
+    for (const feature of features) await feature.truncate?.(upTo, mark !== undefined);
+    await publishing.takeSnapshots();
+    // A reader holds nothing back, and is told of the gap when it finds its messages gone.
+    for (const subscription of subscriptions.list()) if (subscription.cursor.isDurable) await subscription.skip({ upTo });
+    await log.trim({ isForced: true, upTo: mark });
+    await rolled;
+    this.#host.logger.info({ topic: name.full, caller: caller.address }, 'topic truncated on request');
+  }
+
+  async analyzeBacklog(subscription: string, from: InitialPosition | undefined): Promise<BacklogAnalysis> {
+    const log = this.#log;
+    const { cursor } = this.#topic.backlogOf(subscription);
+    const found = { entries: 0, messages: 0, first: undefined as Position | undefined, last: undefined as Position | undefined };
+    let after = from === undefined ? cursor.markDelete : startOf(log, from);
+    for (;;) {
+      const read = await log.read(after, { entriesMax: 100, bytesMax: analyzedAtOnceBytes });
+      if (read.length === 0) return { ...found, isAborted: false };
+      for (const entry of read) {
+        after = entry.position;
+        if (isAborted(log, after) || (from === undefined && cursor.isAcknowledged(after))) continue;
+        if (found.entries === analyzedEntriesMax) return { ...found, isAborted: true };
+        found.entries++;
+        found.messages += new EntryDelivery(entry).message?.metadata.messagesInBatch ?? 1;
+        found.first ??= after;
+        found.last = after;
+      }
+    }
+  }
+
+  acknowledgedInBatch(subscription: string, position: Position, size: number): readonly number[] {
+    return this.#topic.backlogOf(subscription).cursor.acknowledgedPart(position, size);
+  }
+
+  notesOf(subscription: string): SubscriptionNotes {
+    const { cursor } = this.#topic.subscriptions.get(subscription);
+    return { properties: cursor.notes, isReplicated: isReplicated(cursor) };
+  }
+
+  async setNotes(subscription: string, notes: Partial<SubscriptionNotes>): Promise<void> {
+    const found = this.#topic.subscriptions.get(subscription);
+    const { cursor, replicationRole } = found;
+    if (!cursor.isDurable) throw topicErrors.UNSUPPORTED('Storing properties on a non-durable subscription');
+    if (notes.isReplicated === false) cursor.setProperties(new Map(cursor.properties).set(replicatedMark, 0n));
+    // The time exceeds generations that this cluster has never seen.
+    else if (notes.isReplicated && !isReplicated(cursor))
+      replicationRole.begin(Math.max(Math.floor(this.#host.clock.wallMs()), deletedGeneration(this.#log, subscription) + 1));
+    this.#topic.replication?.subscriptions.wake();
+    await (notes.properties === undefined ? cursor.flush() : storeNotes(found, notes.properties));
+  }
+}
+
+function isAfter(entry: Position, position: Position): boolean {
+  return entry.entryId >= 0 && comparePositions(entry, position) > 0;
+}

@@ -1,0 +1,144 @@
+import { comparePositions, type Position } from '@daybook/proto';
+import type { Clock, Logger } from '@daybook/runtime';
+import type { AgeLimits } from '../../cluster/policies/ageing.js';
+import { DueTimer } from '../../features/subscriptions/base/due-timer.js';
+import { lastLedgerStoredBefore, lastStoredBefore, storedAtMs } from '../../features/subscriptions/reading/entry-times.js';
+import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.js';
+import { keptByDefault, promptMs, recordWaiting } from '../base/default-retention.js';
+import { lastLedgerBeyond } from '../base/entry-sizes.js';
+
+/** Between two looks. */
+const pauseMinMs = 1000;
+const pauseMaxMs = 60_000;
+
+export interface AgeingParts {
+  readonly clock: Clock;
+  readonly logger: Pick<Logger, 'warn'>;
+  readonly topicName: string;
+  readonly log: ManagedLedger;
+  /** The durable cursors. */
+  cursors(): readonly Cursor[];
+  /** Acknowledges everything up to `mark` on all of them. */
+  expire(mark: Position): void;
+}
+
+/** What time does to a topic: unacknowledged messages expire, and acknowledged ones are kept for a while. */
+export class Ageing {
+  readonly #parts: AgeingParts;
+  readonly #timer: DueTimer;
+  #limits: AgeLimits | undefined;
+  #running: Promise<void> | undefined;
+  #isClosed = false;
+  #recordedAtMs = 0;
+
+  constructor(parts: AgeingParts) {
+    this.#parts = parts;
+    this.#timer = new DueTimer(parts.clock, () => this.#start());
+    // Until it is known what holds, nothing goes.
+    parts.log.keepAfter = parts.log.beforeFirst;
+  }
+
+  apply(limits: AgeLimits): void {
+    this.#limits = limits;
+    // The boundary from the previous limits no longer counts, and finding the new one takes reads that may fail.
+    this.#parts.log.keepAfter = this.#parts.log.beforeFirst;
+    this.#timer.arm(undefined);
+    this.#start();
+  }
+
+  /** Checks now instead of at the next interval. */
+  refresh(): void {
+    this.#start();
+  }
+
+  /** Whether the default retention applies, and is due for a check. */
+  get isDue(): boolean {
+    return this.#limits?.retention.isDefault === true && this.#parts.clock.wallMs() - this.#recordedAtMs >= promptMs;
+  }
+
+  /** The check in progress, if there is one. It never rejects. */
+  get running(): Promise<void> | undefined {
+    return this.#running;
+  }
+
+  #start(): void {
+    // Without limits, #run would finish synchronously and leave #running set forever.
+    if (!this.#isClosed && this.#limits !== undefined) this.#running ??= this.#run();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#timer.arm(undefined);
+  }
+
+  async #run(): Promise<void> {
+    const { clock, logger, topicName } = this.#parts;
+    let nextMs: number | undefined;
+    let limits: AgeLimits | undefined;
+    do {
+      limits = this.#limits;
+      if (limits === undefined || this.#isClosed) break;
+      try {
+        const expiryMs = await this.#expire(limits);
+        const retentionMs = limits.retention.isDefault ? await this.#retainByDefault(limits) : this.#retain(limits);
+        nextMs = Math.min(limits.ttlMs === undefined ? expiryMs : Math.min(expiryMs, pauseMaxMs), retentionMs);
+        await this.#trimCurrentLedger(limits);
+      } catch (error) {
+        if (!this.#isClosed) logger.warn({ topic: topicName, error }, 'cannot check the age of messages: expiry is postponed');
+        nextMs = pauseMinMs;
+      }
+      // They may have changed meanwhile.
+    } while (limits !== this.#limits);
+    this.#running = undefined;
+    if (this.#isClosed || nextMs === undefined || nextMs === Number.POSITIVE_INFINITY) return;
+    this.#timer.arm(clock.monoMs() + Math.max(nextMs, pauseMinMs));
+  }
+
+  /** Returns after how long something may expire next. */
+  async #expire(limits: AgeLimits): Promise<number> {
+    const { ttlMs } = limits;
+    if (ttlMs === undefined) return Number.POSITIVE_INFINITY;
+    const { clock, log, cursors, expire } = this.#parts;
+    const [slowest] = cursors()
+      .flatMap(({ backlog, markDelete }) => (backlog > 0 ? [markDelete] : []))
+      .sort(comparePositions);
+    if (slowest === undefined) return ttlMs;
+    const oldest = await log.readOne(log.next(slowest));
+    const leftMs = oldest === undefined ? 0 : Math.min(storedAtMs(log, oldest) - clock.wallMs(), pauseMaxMs) + ttlMs;
+    if (leftMs > 0) return leftMs;
+    const mark = await lastStoredBefore(log, clock.wallMs() - ttlMs + 1);
+    if (!this.#isClosed && limits === this.#limits) expire(mark);
+    return 0;
+  }
+
+  /** A quiet topic does not wait for its next rollover. Closing a ledger has a cost, so a short TTL counts as a minute. */
+  async #trimCurrentLedger({ retention, ttlMs }: AgeLimits): Promise<void> {
+    const { clock, log } = this.#parts;
+    const ageMs = Math.max(retention.ageMs || (ttlMs ?? Number.POSITIVE_INFINITY), pauseMaxMs);
+    if (log.entriesCount === 0 || ageMs === Number.POSITIVE_INFINITY || this.#isClosed) return;
+    if (log.countBetween(lastLedgerStoredBefore(log, clock.wallMs() - ageMs), log.lastConfirmed) === 0) await log.trimIfConsumed();
+  }
+
+  /** It needs no timer, because housekeeping calls {@link refresh}. Each trim finds the boundary anew, because subscriptions and free space change meanwhile. */
+  async #retainByDefault(limits: AgeLimits): Promise<number> {
+    const { clock, log } = this.#parts;
+    this.#recordedAtMs = clock.wallMs();
+    await recordWaiting(log, limits.retention, clock.wallMs());
+    if (limits === this.#limits) log.keepAfter = (isSpaceShort) => keptByDefault(log, limits.retention, clock.wallMs(), isSpaceShort);
+    return Number.POSITIVE_INFINITY;
+  }
+
+  /** Returns when to check again. */
+  #retain(limits: AgeLimits): number {
+    const { clock, log } = this.#parts;
+    const { ageMs, bytes } = limits.retention;
+    let keepAfter: Position | undefined;
+    if (ageMs !== 0 && bytes !== 0) {
+      const old = lastLedgerStoredBefore(log, clock.wallMs() - ageMs);
+      const surplus = lastLedgerBeyond(log, bytes);
+      keepAfter = comparePositions(old, surplus) > 0 ? old : surplus;
+    }
+    if (limits === this.#limits) log.keepAfter = keepAfter;
+    return keepAfter === undefined || Math.min(ageMs, bytes) === Number.POSITIVE_INFINITY ? Number.POSITIVE_INFINITY : pauseMaxMs;
+  }
+}

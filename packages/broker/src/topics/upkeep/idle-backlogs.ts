@@ -1,0 +1,279 @@
+import { managedLedgerName, type TopicName, topicNameOfManagedLedger } from '@daybook/proto';
+import { type Clock, forEachOf, type Logger } from '@daybook/runtime';
+import { eachInSteps, inSlices } from '@daybook/runtime/internal';
+import type { Ownership } from '../../cluster/ownership/ownership.js';
+import type { RevisedPolicies } from '../../cluster/policies/topic-policies.js';
+import { userMark } from '../../features/subscriptions/base/subscription-id.js';
+import { isFiltered } from '../../features/subscriptions/reading/backlog-size.js';
+import { publishTimeOf } from '../../features/subscriptions/reading/entry-times.js';
+import type { CursorBacklog, ManagedLedgers, StoredSpace } from '../../storage/managed-ledger-api.js';
+import { waitedUntilMs } from '../base/default-retention.js';
+import { policiesKey } from '../base/log-properties.js';
+import { storedIn } from '../base/own-policies.js';
+
+const readAtOnceMax = 4;
+const namesPerStep = 2000;
+
+export interface SubscriptionBacklog {
+  readonly name: string;
+  /** In messages. */
+  readonly backlog: number;
+  readonly entriesCount: number;
+  /** When its first message was stored; undefined without a backlog, or when that message could not be read. */
+  readonly oldestMs: number | undefined;
+}
+
+export interface IdleBacklog extends SubscriptionBacklog {
+  readonly bytes: number;
+  /** A user token has used it. */
+  readonly isOfUser?: true;
+}
+
+export interface IdleTopic {
+  readonly name: TopicName;
+  readonly subscriptions: readonly IdleBacklog[];
+  readonly deadLetters?: IdleBacklog | undefined;
+  /** The topic-level policies, if any are set. */
+  readonly policies?: RevisedPolicies | undefined;
+  readonly space?: StoredSpace | undefined;
+  /** The latest time at which a message of the oldest ledger is recorded as unconsumed. */
+  readonly waitedUntilMs?: number | undefined;
+  /** The last read failed, so this is an earlier state or none. */
+  readonly isStale?: true;
+}
+
+/** By full name. Undefined stands for a topic without subscriptions and messages. */
+type IdleTopics = Map<string, IdleTopic | undefined>;
+
+export function totalBacklog(subscriptions: readonly SubscriptionBacklog[]): number {
+  return subscriptions.reduce((sum, { backlog }) => sum + backlog, 0);
+}
+
+export interface IdleBacklogsParts {
+  clock: Clock;
+  logger: Logger;
+  ledgers: ManagedLedgers;
+  ownership: Ownership;
+}
+
+/**
+ * Backlogs of the topics that this broker would serve and that nobody has asked for, so that a dead consumer shows from the start of the process on. They are
+ * read from the metadata without loading the topics, in the background.
+ */
+export class IdleBacklogs {
+  readonly #parts: IdleBacklogsParts;
+  /** Undefined until all were read: half of a sum would look like good news. */
+  #counts: IdleTopics | undefined;
+  /** What becomes of {@link #counts}, while all are being read. */
+  #next: IdleTopics | undefined;
+  #readingAll: Promise<void> | undefined;
+  /** Topics that {@link readChanges} has found and not read yet. */
+  #unreadCount = 0;
+  /** Could not be read, as bookies are away for example. */
+  readonly #unknown = new Map<string, TopicName>();
+  #readAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(parts: IdleBacklogsParts) {
+    this.#parts = parts;
+  }
+
+  /** Undefined while it is not known. */
+  total(isLoaded: (full: string) => boolean): number | undefined {
+    if (this.#counts === undefined) return undefined;
+    let total = 0;
+    for (const [full, count] of this.known()) if (!isLoaded(full)) total += count;
+    return total;
+  }
+
+  /** Each that is known, by full name. */
+  known(): ReadonlyMap<string, number> {
+    return new Map(this.subscriptions().map(([full, subscriptions]) => [full, totalBacklog(subscriptions)]));
+  }
+
+  /** The subscriptions of each topic that has a backlog. */
+  subscriptions(): [topic: string, subscriptions: readonly IdleBacklog[]][] {
+    return this.topics().flatMap(({ name, subscriptions }) => (totalBacklog(subscriptions) > 0 ? [[name.full, subscriptions]] : []));
+  }
+
+  /** The topics that have subscriptions or dead letters, or that could not be read. */
+  topics(): IdleTopic[] {
+    return this.all().filter(({ subscriptions, deadLetters, isStale }) => subscriptions.length > 0 || deadLetters !== undefined || isStale);
+  }
+
+  /** Also those that only have messages. */
+  all(): IdleTopic[] {
+    return [...(this.#counts?.values() ?? [])].filter((topic) => topic !== undefined);
+  }
+
+  /** False while topics are known to be missing from {@link topics}. */
+  get isComplete(): boolean {
+    return this.#counts !== undefined && this.#unreadCount === 0;
+  }
+
+  /** Since all were read. */
+  get ageMs(): number {
+    return this.#parts.clock.monoMs() - this.#readAtMs;
+  }
+
+  /** Reads all of this broker's topics that are not loaded. Concurrent callers share one pass. */
+  readAll(stop: AbortSignal, isLoaded: (name: TopicName) => boolean = () => false): Promise<void> {
+    this.#readingAll ??= this.#readAll(stop, isLoaded).finally(() => (this.#readingAll = undefined));
+    return this.#readingAll;
+  }
+
+  /** Reads the topics that have passed to this broker or could not be read, and drops those that have left it. */
+  async readChanges(stop: AbortSignal, isLoaded: (name: TopicName) => boolean): Promise<void> {
+    if (this.#counts === undefined) await this.readAll(stop, isLoaded);
+    const counts = this.#counts;
+    if (counts === undefined) return;
+    const gone = new Set(counts.keys());
+    const unread: TopicName[] = [];
+    const compare = (name: TopicName): void => {
+      gone.delete(name.full);
+      if (!isLoaded(name) && (!counts.has(name.full) || counts.get(name.full)?.isStale)) unread.push(name);
+    };
+    await inSlices(this.#parts.clock, 'idle topics', eachInSteps(await this.#ownNames(stop), 1000, compare));
+    if (stop.aborted) return;
+    for (const full of gone) this.forget(full);
+    this.#unreadCount = unread.length;
+    await this.#readOwn(unread, counts, stop).finally(() => (this.#unreadCount = 0));
+  }
+
+  async #ownNames(stop: AbortSignal): Promise<TopicName[]> {
+    const { ledgers, ownership } = this.#parts;
+    const all: TopicName[] = [];
+    for await (const log of ledgers.names(stop)) {
+      const name = topicNameOfManagedLedger(log);
+      if (name !== undefined) all.push(name);
+    }
+    const own: TopicName[] = [];
+    for (const names of byNamespace(all)) {
+      for (let from = 0; from < names.length; from += namesPerStep) {
+        if (from > 0) await this.#parts.clock.sleep(1, stop);
+        own.push(...(await ownership.own(names.slice(from, from + namesPerStep))));
+      }
+    }
+    return own;
+  }
+
+  async #readAll(stop: AbortSignal, isLoaded: (name: TopicName) => boolean): Promise<void> {
+    const counts: IdleTopics = new Map();
+    this.#next = counts;
+    const own = (await this.#ownNames(stop)).filter((name) => !isLoaded(name));
+    this.#unknown.clear();
+    await this.#readOwn(own, counts, stop);
+    if (stop.aborted || this.#next !== counts) return;
+    this.#counts = counts;
+    this.#next = undefined;
+    this.#readAtMs = this.#parts.clock.monoMs();
+  }
+
+  /** Retries the topics that could not be read, and drops those that another broker owns by now. */
+  async readUnknown(stop: AbortSignal): Promise<void> {
+    for (const known of byNamespace(this.all().map(({ name }) => name))) {
+      const own = new Set((await this.#parts.ownership.own(known)).map(({ full }) => full));
+      for (const { full } of known) if (!own.has(full)) this.forget(full);
+    }
+    const names = [...this.#unknown.values()];
+    this.#unknown.clear();
+    if (this.#counts !== undefined) await this.#readOwn(names, this.#counts, stop);
+  }
+
+  /** The topic is not loaded here any more. Never rejects. */
+  async read(name: TopicName): Promise<void> {
+    // A pass in progress may have skipped it.
+    const [counts, next] = [this.#counts ?? this.#next, this.#next];
+    if (counts === undefined) return;
+    try {
+      if ((await this.#parts.ownership.own([name])).length === 0) return;
+      await this.#read(name, counts);
+      next?.set(name.full, counts.get(name.full));
+    } catch (error) {
+      this.#parts.logger.debug({ topic: name.full, error }, 'the backlog of an unloaded topic is not known');
+    }
+  }
+
+  /** It is loaded, or gone. */
+  forget(full: string): void {
+    this.#counts?.delete(full);
+    this.#next?.delete(full);
+    this.#unknown.delete(full);
+  }
+
+  /** Others may have any of them by now. */
+  forgetAll(): void {
+    this.#counts = undefined;
+    this.#next = undefined;
+    this.#readAtMs = Number.NEGATIVE_INFINITY;
+  }
+
+  async #readOwn(names: readonly TopicName[], counts: IdleTopics, stop: AbortSignal): Promise<void> {
+    let readCount = 0;
+    await forEachOf(names, readAtOnceMax, async (name) => {
+      // A store in this very process answers without a pause, and others want their turn.
+      if (++readCount % 20 === 0) await this.#parts.clock.sleep(1, stop);
+      if (!stop.aborted) await this.#read(name, counts);
+    });
+    if (this.#unknown.size > 0) {
+      this.#parts.logger.info(
+        { topicsCount: this.#unknown.size },
+        'backlogs of topics that are not loaded cannot be read yet: they are missing in the metric',
+      );
+    }
+  }
+
+  /** What cannot be read now counts as it did before. */
+  async #read(name: TopicName, counts: IdleTopics): Promise<void> {
+    const before = this.#counts?.get(name.full);
+    const measure = async (cursor: CursorBacklog, known: IdleBacklog | undefined): Promise<IdleBacklog> => {
+      const oldestMs = await cursor.readOldest().then(
+        (entry) => entry && (entry.stamp?.storedAtMs ?? publishTimeOf(entry)),
+        () => {
+          this.#unknown.set(name.full, name);
+          return known?.oldestMs;
+        },
+      );
+      const { backlog: entriesCount, bytes, properties } = cursor;
+      return {
+        name: cursor.name,
+        backlog: await cursor.countMessages(),
+        entriesCount,
+        bytes: isFiltered(cursor) ? Math.round(bytes * cursor.share) : bytes,
+        oldestMs,
+        ...(properties.has(userMark) && { isOfUser: true }),
+      };
+    };
+    try {
+      const log = await this.#parts.ledgers.inspect(managedLedgerName(name));
+      const known = new Map(before?.subscriptions.map((one) => [one.name, one]));
+      const subscriptions: IdleBacklog[] = [];
+      for (const cursor of log.subscriptions) subscriptions.push(await measure(cursor, known.get(cursor.name)));
+      const deadLetters = log.deadLetters?.backlog ? await measure(log.deadLetters, before?.deadLetters) : undefined;
+      const policies = log.properties.has(policiesKey) ? storedIn(log.properties) : undefined;
+      const { space } = log;
+      const topic = {
+        name,
+        subscriptions,
+        deadLetters,
+        policies,
+        space,
+        waitedUntilMs: space && waitedUntilMs(log.properties, space.oldestLedgerId),
+      };
+      counts.set(name.full, subscriptions.length > 0 || space !== undefined ? topic : undefined);
+    } catch (error) {
+      this.#unknown.set(name.full, name);
+      counts.set(name.full, { name, subscriptions: [], ...before, isStale: true });
+      this.#parts.logger.debug({ topic: name.full, error }, 'the backlog of a topic that is not loaded cannot be read now');
+    }
+  }
+}
+
+function byNamespace(names: readonly TopicName[]): Iterable<TopicName[]> {
+  const namespaces = new Map<string, TopicName[]>();
+  for (const name of names) {
+    const others = namespaces.get(name.namespaceName);
+    if (others === undefined) namespaces.set(name.namespaceName, [name]);
+    else others.push(name);
+  }
+  return namespaces.values();
+}
