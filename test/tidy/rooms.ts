@@ -15,11 +15,14 @@ const rooms: Readonly<Record<string, string>> = {
   'cli/src': 'package-files.ts common terminal connection members tools servers local-cluster commands test-broker',
   'cli/src/tools': 'autoscaler|shell|backup apply|migrate',
   'broker/src': 'storage common cluster features topics admin front-ends',
-  'broker/src/common': 'contract filters config codecs schemas workers payloads sockets',
+  'broker/src/common': 'memory contract rules filters config codecs schemas workers payloads sockets',
   'broker/src/cluster': 'policies auth audit schemas ownership quotas calls',
   'broker/src/features': 'subscriptions compaction transactions dead-letters replication',
+  'broker/src/features/subscriptions': 'base dispatchers books reading dispatch',
+  'broker/src/topics': 'base partitions|upkeep|parts publish topic registry metrics',
   'broker/src/admin': 'scalable replication backup bookies diagnosis reconcile scan operations',
   'broker/src/front-ends': 'shared routing binary|http|websocket',
+  'broker/src/front-ends/http/routes': 'base access|cluster|messages|subscriptions|transactions policies|topics|diagnosis tenants',
 };
 
 /** Entry points gather the exports of several rooms. */
