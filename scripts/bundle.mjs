@@ -41,6 +41,8 @@ const settings = {
   minifyWhitespace: true,
   lineLimit: 160,
   logLevel: 'warning',
+  // The client's bundle imports its own chunks only to fix their order.
+  logOverride: { 'ignored-bare-import': 'silent' },
 };
 
 function recordCodeCaches() {

@@ -10,21 +10,24 @@ t.test('client: its broker reports that the owner of a topic is lost → it stay
     ['the broker is shutting down', false],
   ]) {
     const reached: number[] = [];
-    // Mock brokers without multiplexing. The first socket is closed.
+    // These mock brokers close the first channel.
     const servers = [0, 1].map((index) =>
-      new WebSocketServer({ host: '127.0.0.1', port: 0, verifyClient: ({ req }, done) => done(req.url.includes('/producer/'), 404) }).on(
-        'connection',
-        (socket) => {
-          if (reached.push(index) === 1) socket.close(1012, reason);
-        },
-      ),
+      new WebSocketServer({ host: '127.0.0.1', port: 0 }).on('connection', (socket) => {
+        socket.once('message', (frame) => {
+          const { open } = JSON.parse(frame);
+          socket.send(JSON.stringify({ opened: open }));
+          if (reached.push(index) === 1) socket.send(JSON.stringify({ close: open, code: 1012, reason }));
+        });
+      }),
     );
     await Promise.all(servers.map((server) => once(server, 'listening')));
-    const client = new Client({ url: servers.map((server) => `http://127.0.0.1:${server.address().port}`), isMultiplexed: false });
+    const client = new Client({ url: servers.map((server) => `http://127.0.0.1:${server.address().port}`), connectTimeoutMs: 500 });
+    t.teardown(async () => {
+      await client.close();
+      for (const server of servers) server.close();
+    });
     client.producer('orders');
     await until(() => reached.length === 2, 'the producer reconnects');
     t.equal(reached[0] === reached[1], stays, reason);
-    await client.close();
-    for (const server of servers) server.close();
   }
 });
