@@ -25,6 +25,7 @@ import type { CursorChoice } from '../../features/subscriptions/reading/backlog-
 import type { CompactedView } from '../../features/subscriptions/reading/compacted-view.js';
 import type { DispatchLimits, OpenTransactions, SubscriptionHost } from '../../features/subscriptions/reading/subscription-parts.js';
 import { TailFeed } from '../../features/subscriptions/reading/tail-feed.js';
+import { type MatchingEntries, TopicIndex } from '../../features/subscriptions/reading/topic-index.js';
 import { baselineOf, migrateViewPosition, startingAt, withBaseline } from '../../features/subscriptions/reading/view-position.js';
 import { copyProperties, generationOf, isReplicated, replicatedMark } from '../../features/subscriptions/replication-role.js';
 import { Subscription } from '../../features/subscriptions/subscription.js';
@@ -33,6 +34,7 @@ import { storedUnusedMs, storeUnusedMs } from '../../features/subscriptions/unus
 import { ParticipantState } from '../../features/transactions/participant-state.js';
 import { isSubscriptionCursor } from '../../storage/cursor-kinds.js';
 import { type Cursor, deadLetterCursor, isBrokersCursor, type ManagedLedger } from '../../storage/managed-ledger-api.js';
+import type { ReadLimits } from '../../storage/read/read-ahead-cache.js';
 import { skipAborted } from '../../storage/visibility.js';
 import { admitConsumer, admitSubscription, SubscribeRate } from '../base/admission.js';
 import { checkOwnId } from '../base/foreign-ids.js';
@@ -91,6 +93,7 @@ export class Subscriptions implements SubscriptionHost {
   readonly #tombstones: Tombstones;
   readonly #subscribeRate = new SubscribeRate();
   #feed: TailFeed | undefined;
+  #index: TopicIndex | undefined;
   #sweeps: OneAtATime | undefined;
   #isClosed = false;
   /** Of subscriptions that are gone. */
@@ -116,6 +119,11 @@ export class Subscriptions implements SubscriptionHost {
   get feed(): TailFeed {
     this.#feed ??= new TailFeed({ clock: this.#host.clock, owner: this.#topic.tenant }, this.#log);
     return this.#feed;
+  }
+
+  readMatching(filter: MessageFilter, after: Position, limits: ReadLimits): Promise<MatchingEntries> {
+    this.#index ??= new TopicIndex(this.#log);
+    return this.#index.read(filter, after, limits);
   }
 
   get hasFanOut(): boolean {

@@ -6,10 +6,13 @@ import type { DeadLetterPublisher } from '../../../common/contract/dead-letters.
 import type { InitialPosition, SeekTarget } from '../../../common/contract/topic.js';
 import type { TransactionId } from '../../../common/contract/transactions.js';
 import type { Work } from '../../../common/contract/work.js';
+import type { MessageFilter } from '../../../common/filters/message-filter.js';
 import type { MemoryAccount } from '../../../common/memory/fair-budget.js';
 import type { Cursor, ManagedLedger } from '../../../storage/managed-ledger-api.js';
+import type { ReadLimits } from '../../../storage/read/read-ahead-cache.js';
 import type { CompactedView } from './compacted-view.js';
 import type { TailFeed } from './tail-feed.js';
+import type { MatchingEntries } from './topic-index.js';
 
 export interface DispatchLimits {
   /** Entries of a first read; a backlog raises it tenfold. */
@@ -36,6 +39,8 @@ export interface SubscriptionHost {
   /** Undefined until a transaction uses the topic. */
   readonly transactions?: OpenTransactions | undefined;
   readonly feed: TailFeed;
+  /** Reads the entries after `after` that may match, in order. No other entry in (after, upTo] matches, and `upTo` is after `after` unless the log ends there. */
+  readMatching(filter: MessageFilter, after: Position, limits: ReadLimits): Promise<MatchingEntries>;
   /** The subscriptions are so many that they should wait in the feed. */
   readonly hasFanOut: boolean;
   /** Lets one filtered subscription at a time read in the background. */
