@@ -39,7 +39,7 @@ export class ClientOrigins {
 
   /**
    * Whether the client's message ids are foreign, once all `topicsCount` topics are attached. One confirmed origin
-   * vouches for topics that are gone, because a cluster never reuses a ledger id. Owners of release 0.4.0 tell no origin.
+   * vouches for topics that are gone, because a cluster never reuses a ledger id.
    */
   isReset(topicsCount: number): boolean {
     const { told, confirmed, changed } = this.#counts;

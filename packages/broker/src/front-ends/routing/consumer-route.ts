@@ -156,12 +156,7 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
   }
 
   async seek(to: SeekTarget): Promise<Position | undefined> {
-    const [initial, lastDelivered] = [this.#initial, this.#lastDelivered];
-    const position = await this.call((consumer) => consumer.seek(to));
-    // Owners of release 0.3.0 do not report the new start.
-    const isUnchanged = this.#initial === initial && this.#lastDelivered === lastDelivered;
-    if (position !== undefined && !this.#isDurable && isUnchanged) this.#startAt({ position, isInclusive: false });
-    return position;
+    return this.call((consumer) => consumer.seek(to));
   }
 
   async resizeWindow(size: number): Promise<number | undefined> {

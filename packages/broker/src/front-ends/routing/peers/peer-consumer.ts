@@ -33,7 +33,7 @@ export class PeerConsumer implements PartitionConsumer {
       prefetchExpired: (position) => this.#prefetch.expire(position),
       missed: () => listener.missed(),
       discard: (isReset) => {
-        this.#prefetch.discard(isReset === true);
+        this.#prefetch.discard(isReset);
         this.writable();
       },
     };

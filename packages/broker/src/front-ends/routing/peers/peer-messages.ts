@@ -74,8 +74,7 @@ export interface PeerMessages {
   missed(body: null): void;
   /** With one entry per delivery. */
   deliver(deliveries: readonly WireDelivery[]): void;
-  /** Null from brokers of release 0.3.0. */
-  discard(isReset: boolean | null): void;
+  discard(isReset: boolean): void;
   ended(ending: Ending): void;
 }
 
