@@ -53,6 +53,14 @@ for (const shape of ['plain', 'partitioned', 'scalable']) {
     t.equal(await backlog(), 5);
   });
 
+  t.test(`batches in a ${shape} topic without subscriptions → a deletion counts their messages`, async (t) => {
+    const { client, admin, backlog } = await subscribed(t, shape);
+    await admin.delete(subscription);
+    const producer = await client.producer('t');
+    await Promise.all(numbers(200).map((text) => producer.send(text, { key: 'one' })));
+    t.equal(await backlog(), 200);
+  });
+
   t.test(`a filter that rejects the backlog of a ${shape} topic → refused on all partitions, unless it asks to discard`, async (t) => {
     const { client, admin, publish, backlog } = await subscribed(t, shape);
     await publish(numbers(3));

@@ -21,6 +21,7 @@ import { storeNotes } from '../../features/subscriptions/filter-changes.js';
 import { beforeFirstPublished, lastStoredBefore } from '../../features/subscriptions/reading/entry-times.js';
 import { isReplicated, replicatedMark } from '../../features/subscriptions/replication-role.js';
 import type { Subscription } from '../../features/subscriptions/subscription.js';
+import { messagesIn } from '../../storage/chain/ledger-chain.js';
 import { isSubscriptionCursor } from '../../storage/cursor-kinds.js';
 import type { ManagedLedger, StoredEntry } from '../../storage/managed-ledger-api.js';
 import { deadLetterCursor } from '../../storage/managed-ledger-api.js';
@@ -79,7 +80,7 @@ export class StoredMessages implements TopicStorage {
   unconsumedCount(): number {
     this.#topic.subscriptions.applyFilters();
     const cursors = [...this.#log.cursors.values()].filter((cursor) => isSubscriptionCursor(cursor) || cursor.name === deadLetterCursor);
-    if (cursors.length === 0) return this.#log.entriesCount;
+    if (cursors.length === 0) return this.#log.ledgers().reduce((sum, ledger) => sum + messagesIn(ledger), 0);
     return cursors.reduce((max, { backlog, backlogMessages }) => Math.max(max, backlog, backlogMessages), 0);
   }
 
