@@ -142,3 +142,18 @@ t.test('a dropped sequence id → a repeat says duplicate, and an id that was sk
   t.equal((await producer.send('row', { sequenceId: 3 })).duplicate, true);
   await t.rejects(producer.send('row', { sequenceId: 2 }), { code: 'SEND_FAILED', message: /higher sequenceId/ });
 });
+
+t.test('REST: a misspelt or misplaced idempotency key → refused, and nothing is stored', async (t) => {
+  const { cluster, admin } = await start(t);
+  const messages = [{ payload: 'x' }];
+  for (const [query, body, headers] of [
+    ['', { messages: [{ payload: 'x', idempotency_key: 'k' }] }, {}],
+    ['', { messages, idempotencyKey: 'k' }, {}],
+    ['', { messages }, { 'idempotency-key': 'k' }],
+    ['?idempotencyKey=k', { messages }, {}],
+  ]) {
+    const answer = await rest(cluster.brokers[1].base, 'POST', `/topics/${topics}/t${query}`, JSON.stringify(body), { headers });
+    t.match(answer, { status: 400, json: { reason: /give each message an "idempotencyKey"/ } });
+  }
+  t.same(await admin.get(`${topics}/t/unconsumed`), { count: 0 });
+});
