@@ -19,7 +19,7 @@ export const authErrors = defineErrors('AUTH', {
   OTHERS_SUBSCRIPTION: {
     retry: 'never',
     text: (role: string, subscription: string) =>
-      `Not authorized: only other roles than "${role}" have used the subscription ${subscription}. Ask one of them or an admin of the tenant, or grant the role that subscription`,
+      `Not authorized: the role "${role}" has neither created nor consumed the subscription ${subscription}. Ask an admin of the tenant, or grant the role that subscription`,
   },
   NOT_FOR_USERS: { retry: 'never', text: (feature: string) => `Not authorized: a user token does not allow ${feature}` },
   USER_BUSY: {

@@ -13,10 +13,9 @@ function bitsOf(role: string): bigint {
   return hashes.reduce((bits, hash) => bits | (1n << BigInt(hash % filterBits)), 0n);
 }
 
-/** Undefined if no role has used it. */
-export function isUsedBy({ properties }: Pick<Cursor, 'properties'>, roles: readonly string[]): boolean | undefined {
-  const filter = properties.get(rolesKey);
-  return filter === undefined ? undefined : roles.map(bitsOf).some((bits) => (filter & bits) === bits);
+export function isUsedBy({ properties }: Pick<Cursor, 'properties'>, roles: readonly string[]): boolean {
+  const filter = properties.get(rolesKey) ?? 0n;
+  return roles.map(bitsOf).some((bits) => (filter & bits) === bits);
 }
 
 export function withRole(properties: Cursor['properties'], role: string | undefined): Cursor['properties'] {

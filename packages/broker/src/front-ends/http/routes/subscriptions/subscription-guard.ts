@@ -10,7 +10,7 @@ import { partitionsOf, type RouteContext } from '../base/route-context.js';
 
 /**
  * The permission `consume` covers every subscription of a topic. These routes let a role change only the subscriptions that it
- * has created or consumed, that it was granted, or that no role has used. Any role may still connect a consumer.
+ * has created or consumed, that it was granted, or that have its name. Any role may still connect a consumer.
  */
 export function guardingSubscriptions(routes: Routes, context: RouteContext): Routes {
   return wrapping(routes, (handler, schema, { method, path, rule }) => {
@@ -52,7 +52,7 @@ async function isOfOthers(context: RouteContext, call: Call, roles: readonly str
   const { cluster, directory } = context.broker;
   const subscription = call.subscription();
   const granted = new Grants((await directory.namespace(call.topic().namespaceName)) ?? {}).rolesOfSubscription(subscription);
-  if (roles.some((role) => granted.includes(role))) return false;
+  if (roles.some((role) => role === subscription || granted.includes(role))) return false;
   const owners = cluster.atEach(await partsOf(context, call), call);
   const uses = (await owners.call('isUsedBy', () => ({ subscription, roles }))).map(useIn);
   return uses.includes(false) && !uses.includes(true);
