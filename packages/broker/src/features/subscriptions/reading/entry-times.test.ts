@@ -137,7 +137,7 @@ t.test('backlogs → are exact in messages with batches, chunks and holes, acros
     }
     while (left.length > 0) {
       const { consumer } = await world.consumer({ flow: { kind: 'credit' } });
-      for (let count = 0; count < 25 && left.length > 0; count++) consumer.acknowledge(left.splice(random.u32() % left.length, 1));
+      for (let count = 0; count < 25 && left.length > 0; count++) consumer.acknowledge(left.splice(random.u32() % left.length, 1)[0]);
       await world.complete(consumer.persistAcknowledgements());
       const [stored] = await world.complete(world.logsOfBroker().backlogs(logName));
       await world.crash();
