@@ -155,5 +155,5 @@ t.test('REST: a misspelt or misplaced idempotency key → refused, and nothing i
     const answer = await rest(cluster.brokers[1].base, 'POST', `/topics/${topics}/t${query}`, JSON.stringify(body), { headers });
     t.match(answer, { status: 400, json: { reason: /give each message an "idempotencyKey"/ } });
   }
-  t.same(await admin.get(`${topics}/t/unconsumed`), { count: 0 });
+  t.equal((await admin.get(`${topics}/t/unconsumed`)).count, 0);
 });

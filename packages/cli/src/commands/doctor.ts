@@ -43,7 +43,7 @@ async function fetchReport({ max, minAge, ...connection }: DoctorOptions): Promi
   if (minAge !== undefined && !/^\d{1,7}$/.test(minAge))
     throw cliErrors.USAGE(`--min-age ${minAge}: expected a whole number of seconds, below 10000000`);
   const path = `/admin/v2/broker-stats/cluster/problems?max=${max}${minAge === undefined ? '' : `&minAgeSeconds=${minAge}`}`;
-  const unsupported = (): Error => new Error(`${connection.url} has no diagnosis: it is an older release, or not a Daybook broker`);
+  const unsupported = (): Error => new Error(`${connection.url} has no diagnosis: it is not a Daybook broker`);
   const answer = await clientOf(connection)
     .admin.call('GET', path)
     .catch((error: { status?: number }) => Promise.reject(error.status === 404 || error.status === 405 ? unsupported() : error));

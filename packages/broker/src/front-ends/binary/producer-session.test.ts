@@ -178,7 +178,11 @@ t.test('entries with a verified, an absent and an unverified wrong checksum → 
     t.equal((await client.ask('SEND', { producerId: 1n, sequenceId: BigInt(index) }, entry)).type, 'SEND_RECEIPT');
   const unverified = entryOf(6, {}, 'x'.repeat(1024)).fill(0, 2, 6);
   const topic = await broker.topics.load(parseTopicName('t'), { create: false });
-  await publishAll(topic, { options: { producerName: 'q' }, messages: () => [unverified], encode: (entry) => ({ entry }) });
+  await publishAll(topic, {
+    options: { producerName: 'q', caller: { role: undefined, address: '' } },
+    messages: () => [unverified],
+    encode: (entry) => ({ entry }),
+  });
   // Unloading empties the tail cache.
   await rest(base, 'PUT', `/admin/v2/${topics}/t/unload`);
   const reader = await open();
