@@ -4,6 +4,7 @@ import { Document, isAlias, isMap, isScalar, isSeq, LineCounter, type Node, pars
 
 /** Aliases can multiply a small file. */
 const valuesMax = 500_000;
+const charactersMax = 50_000_000;
 const depthMax = 500;
 
 interface Source {
@@ -12,6 +13,7 @@ interface Source {
   readonly targets: ReadonlyMap<unknown, Node | undefined>;
   readonly lines: LineCounter;
   valuesLeft: number;
+  charactersLeft: number;
 }
 
 /** A value of a YAML or JSON file with its place. Its readers throw `TEXT_MALFORMED`, with the line and the path. */
@@ -28,6 +30,8 @@ export class Value {
     this.#node = isAlias(node) ? source.targets.get(node) : node;
     if (isAlias(node) && this.#node === undefined) this.fail(`there is no anchor for *${node.source}. Put text that starts with * in quotes`);
     if (--source.valuesLeft < 0 || path.length > depthMax) this.fail(`the file exceeds ${valuesMax} values or ${depthMax} levels`);
+    if (isScalar(this.#node)) source.charactersLeft -= this.#node.source?.length ?? 0;
+    if (source.charactersLeft < 0) this.fail(`the file exceeds ${charactersMax} characters of values, with its aliases expanded`);
   }
 
   get isNull(): boolean {
@@ -131,7 +135,7 @@ export function parseSource(text: string, name: string): Value {
       else if (node.anchor !== undefined) anchors.set(node.anchor, node);
     },
   });
-  return new Value({ name, targets, lines, valuesLeft: valuesMax }, document.contents, 1, []);
+  return new Value({ name, targets, lines, valuesLeft: valuesMax, charactersLeft: charactersMax }, document.contents, 1, []);
 }
 
 /** YAML that is safe on a terminal, and that YAML 1.1 tools such as Helm read in the same way. */
