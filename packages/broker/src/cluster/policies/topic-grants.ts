@@ -11,7 +11,8 @@ type ByTopic = Readonly<Record<string, unknown>>;
 
 /** Persisted. */
 const shardsCount = 64;
-const inlineBytesMax = 128 * 1024;
+/** Each change of the record is applied to all loaded topics and connections of the namespace. */
+const inlineBytesMax = 4 * 1024;
 const shardsAtOnceMax = 16;
 
 /** The key of the shard with a topic's grants; undefined while they are in the namespace's record. */
