@@ -59,3 +59,15 @@ t.test('a flood from many hosts on many targets → bounded, counted in full at 
     { address: '*', suppressed: 4850, examples: /^producer:t150,/ },
   ]);
 });
+
+t.test("a flood of a user's changes → a summary, and another user's change is recorded", async (t) => {
+  const { audit, entries, endWindow } = logged('json');
+  const byUser = (name: string) => ({ ...by(name), caller: { ...by(name).caller, user: { name } } });
+  for (let count = 0; count < 500; count++) {
+    audit.changed(byUser('noisy'));
+    audit.created(byUser('noisy'));
+  }
+  audit.changed(byUser('quiet'));
+  endWindow();
+  t.match(entries().slice(10), [{ role: 'quiet' }, { role: 'noisy', outcome: 'changed', suppressed: 990 }]);
+});

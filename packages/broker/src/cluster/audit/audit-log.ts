@@ -30,11 +30,11 @@ export class AuditLog implements Audit {
   }
 
   changed(attempt: Attempt): void {
-    this.#write(attempt, { outcome: 'changed' });
+    this.#writeChange(attempt);
   }
 
   created(attempt: Attempt): void {
-    this.#write(attempt, { outcome: 'changed' }, 'created automatically');
+    this.#writeChange(attempt, 'created automatically');
   }
 
   refused(attempt: Attempt, error: unknown): void {
@@ -42,13 +42,9 @@ export class AuditLog implements Audit {
   }
 
   failed(attempt: Attempt, error: unknown): void {
-    const { action, target = {} } = attempt;
-    const caller = { ...attempt.caller, role: attempt.caller.role ?? refusedRoleOf(error) };
+    const named = { ...attempt, caller: { ...attempt.caller, role: attempt.caller.role ?? refusedRoleOf(error) } };
     const result = { outcome: isRefusal(error) ? 'refused' : 'failed', code: codeOf(error) };
-    const source = { role: caller.role && printable(caller.role), protocol: caller.protocol, ...result };
-    const host = harmless(caller.address.replace(/:\d+$/, ''));
-    const subject = `${action}:${target.path ?? target.topic ?? target.namespace ?? ''}`;
-    if (this.#floods.admits(source, host, harmless(subject))) this.#write({ ...attempt, caller }, { ...result, quota: quotaNamedBy(error) });
+    if (this.#admits(named, result)) this.#write(named, { ...result, quota: quotaNamedBy(error) });
   }
 
   async change<T>(attempt: Attempt, work: Promise<T>): Promise<T> {
@@ -63,6 +59,18 @@ export class AuditLog implements Audit {
   /** Writes the pending summaries. */
   close(): void {
     this.#floods.flush();
+  }
+
+  /** An application's users are not trusted with the log's disk, so their changes are limited like refusals. */
+  #writeChange(attempt: Attempt, text?: string): void {
+    const result = { outcome: 'changed' };
+    if (attempt.caller.user === undefined || this.#admits(attempt, result)) this.#write(attempt, result, text);
+  }
+
+  #admits({ caller, action, target = {} }: Attempt, result: { outcome: string; code?: string }): boolean {
+    const source = { role: caller.role && printable(caller.role), protocol: caller.protocol, ...result };
+    const subject = `${action}:${target.path ?? target.topic ?? target.namespace ?? ''}`;
+    return this.#floods.admits(source, harmless(caller.address.replace(/:\d+$/, '')), harmless(subject));
   }
 
   #write({ caller, action, target = {} }: Attempt, result: { outcome: string; code?: string; quota?: string | undefined }, text?: string): void {
