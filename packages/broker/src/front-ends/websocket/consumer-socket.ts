@@ -1,6 +1,8 @@
 import type { TopicName } from '@daybook/proto';
 import { DaybookError } from '@daybook/runtime';
+import { takeTurn } from '@daybook/runtime/internal';
 import type { Delivery, MessageIds } from '../../common/contract/topic.js';
+import { workOwner } from '../../common/contract/work.js';
 import { smallMessageBytes } from '../../common/memory/message-memory.js';
 import { type ConsumerClient, RoutedConsumer, type RoutedConsumerOptions, type TopicStart } from '../routing/routed-consumer.js';
 import type { Opening } from '../routing/routes.js';
@@ -170,10 +172,7 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
         void this.#responder.run(command.context, async () => ({ retry: await consumer.retry(command.ids[0] as ClientMessageId, command.delayMs) }));
         break;
       case 'seek':
-        consumer.seek(command.to, command.topic).then(
-          () => this.#session.send(seekAnswer),
-          (error: unknown) => this.#commandFailed('seek', error),
-        );
+        void this.#seek(command);
         break;
       case 'permit':
         this.#permit(command.count);
@@ -195,6 +194,18 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
         break;
       case 'nothing':
     }
+  }
+
+  /** The session's next command waits, because each seek writes a cursor and reads the log again. */
+  async #seek({ to, topic }: Extract<Command, { kind: 'seek' }>): Promise<void> {
+    const session = this.#session;
+    session.hold(holds.seek);
+    await this.#consumer.seek(to, topic).then(
+      () => session.send(seekAnswer),
+      (error: unknown) => this.#commandFailed('seek', error),
+    );
+    await takeTurn(this.#options.clock, workOwner(session.caller, this.#options.topic.tenant), 1);
+    session.release(holds.seek);
   }
 
   #query(question: Question, frameOf: (answer: boolean) => string): void {

@@ -10,5 +10,9 @@ export const holds = {
   commands: 8,
   /** A new token is being checked. */
   token: 16,
+  /** Other clients have their turn on the CPU. */
+  turn: 32,
+  /** A seek is in progress. */
+  seek: 64,
 } as const;
 export type Hold = (typeof holds)[keyof typeof holds];

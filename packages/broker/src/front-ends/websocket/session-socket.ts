@@ -1,8 +1,9 @@
 import type { Socket } from 'node:net';
 import type { BudgetWaiter, Clock } from '@daybook/runtime';
-import { onInput } from '@daybook/runtime/internal';
+import { onInput, takeTurn } from '@daybook/runtime/internal';
 import { type Audit, evicted } from '../../common/contract/audit.js';
 import type { Caller } from '../../common/contract/topic.js';
+import { workOwner } from '../../common/contract/work.js';
 import type { MemoryAccount } from '../../common/memory/fair-budget.js';
 import { type Direction, evictionReasons, type MessageMemory, smallMessageBytes } from '../../common/memory/message-memory.js';
 import { connectionMemory } from '../../common/sockets/connection-memory.js';
@@ -15,6 +16,9 @@ import type { WebSocketLimits } from './limits.js';
 import { Outbox } from './outbox.js';
 import type { HeldSocket } from './read-ahead.js';
 import { isRenewal } from './renewal-frame.js';
+
+/** A socket waits for its turn after so many frames. Users are many, and send few frames each. */
+const framesPerTurn = { user: 50, service: 500 };
 
 /** With its last bytes. */
 export type TooLargeMessage = Parameters<FrameListener['tooLarge']>[0];
@@ -81,6 +85,7 @@ export class SessionSocket implements ClientSession, FrameListener, Pinged, Held
   #renew: ((frame: Buffer) => void) | undefined;
   #watch: { stop(): void } | undefined;
   #holds = 0;
+  #framesCount = 0;
   /** Above 0 while the socket is read in spite of a hold. */
   #readAheadBytesMax = 0;
   #usesTextPings = false;
@@ -255,7 +260,7 @@ export class SessionSocket implements ClientSession, FrameListener, Pinged, Held
   }
 
   get isNotReadByUs(): boolean {
-    return (this.#holds & (holds.topic | holds.memory | holds.commands | holds.token)) !== 0;
+    return (this.#holds & ~holds.client) !== 0;
   }
 
   get signsOfLife(): number {
@@ -293,11 +298,13 @@ export class SessionSocket implements ClientSession, FrameListener, Pinged, Held
     else if (this.#renew !== undefined && isRenewal(message)) this.#renew(Buffer.from(message));
     else this.#handler?.message(message);
     this.#endMessage();
+    this.#countFrame();
   }
 
   binary(message: Buffer): void {
     this.#handler?.binaryMessage(message);
     this.#endMessage();
+    this.#countFrame();
   }
 
   tooLarge(message: TooLargeMessage): void {
@@ -312,6 +319,7 @@ export class SessionSocket implements ClientSession, FrameListener, Pinged, Held
   pinged(data: Buffer): void {
     if (this.#isEnded) return;
     this.#outbox.pong(data);
+    this.#countFrame();
     this.#watchOutgoing();
   }
 
@@ -319,6 +327,13 @@ export class SessionSocket implements ClientSession, FrameListener, Pinged, Held
   ponged(data: Buffer): void {
     const bytes = Number(data.toString('latin1'));
     if (bytes > this.#readBytes && bytes <= this.sentBytes) this.#readBytes = bytes;
+  }
+
+  #countFrame(): void {
+    if (++this.#framesCount < framesPerTurn[this.caller.user === undefined ? 'service' : 'user']) return;
+    this.#framesCount = 0;
+    this.hold(holds.turn);
+    void takeTurn(this.#host.clock, workOwner(this.caller, this.memory.tenant), 1).then(() => this.release(holds.turn));
   }
 
   #endMessage(): void {
