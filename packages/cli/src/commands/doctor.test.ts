@@ -64,7 +64,7 @@ t.test('doctor with an incomplete report, or on an older release → exit code 1
   }).listen(port, '127.0.0.1');
   t.teardown(() => server.close());
   t.match(await doctor(`http://127.0.0.1:${port}`), { code: 1, output: 'but the check is incomplete:\n  broker b: silent' });
-  t.match(await doctor(`http://127.0.0.1:${port}`), { code: 1, errors: 'older release' });
+  t.match(await doctor(`http://127.0.0.1:${port}`), { code: 1, errors: 'not a Daybook broker' });
 });
 
 t.test('doctor → a printed command reaches the same cluster without showing a token, and scaling decisions are listed', async (t) => {
