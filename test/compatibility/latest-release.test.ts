@@ -55,6 +55,9 @@ async function administer(t, url, namespace, brokerIds) {
     for (const local of ['a', 'b', 'c', 'd']) await admin.put(`persistent/public/${namespace}/${local}/subscription/s`, 'earliest');
     await admin.put(`${topic}/partitions`, 4);
     await admin.put(subscription);
+    await admin.post(`namespaces/public/${namespace}/unsubscribe/a%2Fb`);
+    t.equal(await backlog(), undefined);
+    await admin.put(subscription);
     await admin.delete(`namespaces/public/${namespace}?force=true`);
     t.notOk((await admin.get('namespaces/public')).includes(`public/${namespace}`));
   } finally {

@@ -85,6 +85,18 @@ const namespaceChanges = new Map<string, NamespaceChange['kind']>([
   ['unsubscribe', 'unsubscribe'],
 ]);
 
+/** Changes a namespace by those calls while such a broker is live, because it takes a forwarded request for its own share only. */
+export async function changeNamespace(broker: BrokerApi, call: Call, change: NamespaceChange): Promise<void> {
+  const { admin, brokerId, cluster, features } = broker;
+  if (features.previousReleaseBrokerId === undefined) return admin.changeNamespace(change, call);
+  const { kind, ...part } = change;
+  const others = cluster.everywhere(call, { brokerIds: (await broker.liveBrokers()).filter((id) => id !== brokerId) });
+  const askOthers = async (name: string, isCheck: boolean) => resultsOf(await others.call(name as never, { ...part, isCheck } as never));
+  if (kind === 'unsubscribe') await askOthers('unsubscribe', true);
+  await admin.changeNamespace(change, call, { brokerIds: [brokerId] });
+  await askOthers(kind === 'skip' ? 'clearBacklog' : 'unsubscribe', false);
+}
+
 /** Turns the peer messages of release 0.5.0 into calls. */
 export function previousReleaseHandlers({ admin, brokerId, cluster }: BrokerApi): Handlers {
   return {
