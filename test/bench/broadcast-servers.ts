@@ -1,4 +1,4 @@
-// The peers of the fan-out benchmark. They keep no message, and sync nothing.
+// The peers of the benchmarks with many WebSockets. They sync nothing.
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -24,12 +24,12 @@ export function startNatsWebSocket(): Promise<Service> {
   });
 }
 
-export function startCentrifugo(): Promise<Service> {
+export function startCentrifugo(settings: object = { client: { insecure: true } }): Promise<Service> {
   return start('Centrifugo', async (folder, port) => {
     const file = join(folder, 'config.json');
     const config = {
       http_server: { address: '127.0.0.1', port },
-      client: { insecure: true },
+      ...settings,
       usage_stats: { disabled: true },
       log: { level: 'error' },
     };
@@ -43,6 +43,25 @@ export function startBareBroadcast(): Promise<Service> {
     server.on('connection', (from) => from.on('message', (data) => {
       for (const to of server.clients) if (to !== from) to.send(data, { binary: false });
     }));`;
+  return startBare(program);
+}
+
+/** A socket's path lists its channels. A message is the name of a channel, a space and the text. */
+export function startBareChannels(): Promise<Service> {
+  return startBare(`const server = new (require(process.argv[1]).Server)({ host: '127.0.0.1', port: Number(process.argv[2]), backlog: 65535 });
+    const channels = new Map();
+    server.on('connection', (socket, { url }) => {
+      const names = url.slice(1).split(',');
+      for (const name of names) channels.set(name, (channels.get(name) ?? new Set()).add(socket));
+      socket.on('error', () => {}).on('close', () => names.forEach((name) => channels.get(name).delete(socket)));
+      socket.on('message', (data) => {
+        const cut = data.indexOf(32), text = data.subarray(cut + 1);
+        for (const to of channels.get(data.toString('latin1', 0, cut)) ?? []) to.send(text, { binary: false });
+      });
+    });`);
+}
+
+function startBare(program: string): Promise<Service> {
   const library = fileURLToPath(new URL('.', import.meta.resolve('ws')));
   return start('Bare ws', async (_, port) => [process.execPath, ['-e', program, library, String(port)]]);
 }

@@ -11,6 +11,7 @@ import { fanOut, users } from './sections/fan-out.js';
 import { growth } from './sections/growth.js';
 import { java, javaSystems, javaWorkloads, type Topology, topologies } from './sections/java.js';
 import { drain, tail } from './sections/latency.js';
+import { live, liveCluster } from './sections/live.js';
 import { neighbours } from './sections/neighbours.js';
 import { replication } from './sections/replication.js';
 import { scalable } from './sections/scalable.js';
@@ -54,6 +55,8 @@ const sections: Record<string, Section> = {
   growth: { measure: growth, systems: ['daybook'], flags: ['rows', 'scale'] },
   topics: { measure: topics, systems: pair, flags: ['scale'] },
   failover: { measure: failover, systems: ['daybook'], flags: ['rows', 'scale'] },
+  live: { measure: live, systems: ['daybook'], flags: ['users'] },
+  'live-cluster': { measure: liveCluster, systems: ['daybook'], flags: ['users'] },
   'fan-out': { measure: fanOut, systems: ['daybook'], flags: ['rows', 'turns', 'scale'] },
   users: { measure: users, systems: ['daybook'], flags: ['rows', 'scale'] },
   neighbours: { measure: neighbours, systems: pair, flags: ['rows', 'turns', 'seconds', 'java-warm-up'] },
@@ -100,6 +103,7 @@ Sections: ${Object.keys(sections).join(', ')}
   --warm-up 10         seconds of each workload of java before its turns; may be 0
   --java-warm-up 15    seconds of publishing and consuming on Pulsar before shapes, tail and neighbours
   --scale 1            multiplies the sizes in transactions, startup, growth, topics, failover, fan-out, users, replication and scalable
+  --users 4000         in live and live-cluster
   --burst-seconds 20   length of the burst before each turn of tail
   --tail-seconds 120   length of a turn of tail
   --rate 2000          messages per second in tail and drain
@@ -122,6 +126,7 @@ const syntax = {
     'warm-up': { type: 'string', default: '10' },
     'java-warm-up': { type: 'string', default: '15' },
     scale: { type: 'string', default: '1' },
+    users: { type: 'string', default: '4000' },
     'burst-seconds': { type: 'string', default: '20' },
     'tail-seconds': { type: 'string', default: '120' },
     rate: { type: 'string', default: '2000' },
@@ -193,6 +198,7 @@ const run: Run = {
   warmUpSeconds: values['warm-up'] === '0' ? 0 : positive('warm-up'),
   javaWarmUpSeconds: positive('java-warm-up'),
   scale: positive('scale'),
+  usersCount: Math.ceil(positive('users')),
   burstSeconds: positive('burst-seconds'),
   tailSeconds: positive('tail-seconds'),
   rate: positive('rate'),

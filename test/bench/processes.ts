@@ -12,7 +12,9 @@ export interface Service {
   readonly folder: string;
   /** Of a cluster. */
   readonly zooKeeperPort?: number;
+  pids(): readonly number[];
   cpuMs(): number;
+  residentMiB(): number;
   peakMiB(): number;
   stop(): Promise<void>;
 }
@@ -91,12 +93,14 @@ export function isListening(port: number): Promise<boolean> {
   });
 }
 
-export function usageOf(pids: () => number[]): Pick<Service, 'cpuMs' | 'peakMiB'> {
+export function usageOf(pids: () => readonly number[]): Pick<Service, 'pids' | 'cpuMs' | 'residentMiB' | 'peakMiB'> {
   const sum = (measure: (pid: number) => number): number => pids().reduce((total, pid) => total + measure(pid), 0);
   const lastCpuMs = new Map<number, number>();
   const read = (pid: number, file: string): string => readFileSync(`/proc/${pid}/${file}`, 'utf8');
   const mebibytes = (text: string, field: string): number => Number(new RegExp(`${field}:\\s*(\\d+)`).exec(text)?.[1]) / 1024;
   return {
+    pids,
+    residentMiB: () => sum((pid) => mebibytes(read(pid, 'status'), 'VmRSS')),
     cpuMs: () =>
       sum((pid) => {
         if (!existsSync(`/proc/${pid}`)) return lastCpuMs.get(pid) ?? 0;

@@ -13,6 +13,7 @@ export interface Run {
   readonly warmUpSeconds: number;
   readonly javaWarmUpSeconds: number;
   readonly scale: number;
+  readonly usersCount: number;
   readonly burstSeconds: number;
   readonly tailSeconds: number;
   readonly rate: number;

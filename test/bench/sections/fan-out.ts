@@ -1,5 +1,4 @@
 // One topic with many WebSocket readers: the cost of a delivery, and what an application's users do to a broker.
-import { createHmac } from 'node:crypto';
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
@@ -14,16 +13,13 @@ import { untilQuiet } from '../machine.js';
 import type { Service } from '../processes.js';
 import { figure, median, progress, quantile, type Report, type Run, spread, turnsText } from '../section.js';
 import { startCluster, startDaybook } from '../servers.js';
+import { signedToken, withTokens } from '../tokens.js';
 
-const secret = Buffer.alloc(32, 'fan-out');
-const withTokens = ['authenticationEnabled=true', 'superUserRoles=root', `tokenSecretKey=data:;base64,${secret.toString('base64')}`];
 const messagesPerTurn = 50;
 const connectingAtOnce = 50;
 
 function tokenOf(sub: string, permission?: object): string {
-  const claims = { sub, daybook: permission && { permissions: [{ actions: ['consume'], ...permission }] } };
-  const signed = [{ alg: 'HS256' }, claims].map((part) => Buffer.from(JSON.stringify(part)).toString('base64url')).join('.');
-  return `${signed}.${createHmac('sha256', secret).update(signed).digest('base64url')}`;
+  return signedToken({ sub, daybook: permission && { permissions: [{ actions: ['consume'], ...permission }] } });
 }
 
 async function connectAll(count: number, open: (index: number) => Promise<WebSocket>): Promise<WebSocket[]> {
