@@ -9,7 +9,7 @@ interface Socket extends Connection {
 type OnText = (bytes: Buffer, start: number, end: number) => void;
 
 // The sockets of `daybook bench`: an ordinary WebSocket library costs more per message than the broker does.
-const generator = new URL('../../../../packages/cli/dist/bench/', import.meta.url);
+const generator = new URL('../../../../packages/cli/dist/commands/bench/', import.meta.url);
 const { clientFrame } = (await import(`${generator}frames.js`)) as { clientFrame(payload: Buffer): Buffer };
 const { LoadSocket } = (await import(`${generator}load-socket.js`)) as {
   LoadSocket: { open(options: { url: string; path: string; onText: OnText; onLost(reason: string): void }): Promise<Socket> };
