@@ -16,17 +16,18 @@ import { countAcknowledged, RateWindow, Traffic } from '../../common/contract/tr
 import type { MessageFilter } from '../../common/filters/message-filter.js';
 import type { Cursor } from '../../storage/managed-ledger-api.js';
 import { justBefore, keepsTrimmedKey, precedesTrimmed, storesAllBatchesKey } from '../../storage/managed-ledger-api.js';
-import { isHeld } from '../../storage/visibility.js';
 import { Consumer, type ConsumerOwner, randomConsumerName } from './base/consumer.js';
-import { explain, type Obstacle } from './base/explain.js';
-import type { Throttle } from './base/throttle.js';
-import { Books } from './books/books.js';
+import type { Obstacle } from './base/explain.js';
+import { Throttle } from './base/throttle.js';
+import type { Books } from './books/books.js';
 import type { DelayedDelivery } from './dispatch/delayed-delivery.js';
-import { Deliveries } from './dispatch/deliveries.js';
-import { DispatchLoop } from './dispatch/dispatch-loop.js';
+import type { Deliveries } from './dispatch/deliveries.js';
+import type { DispatchLoop } from './dispatch/dispatch-loop.js';
 import { FilterSweep } from './dispatch/filter-sweep.js';
 import { beginFilterTrial, filterTrialStart } from './dispatch/filter-trial.js';
-import { Settlement } from './dispatch/settlement.js';
+import { Machinery } from './dispatch/machinery.js';
+import { RestingReader } from './dispatch/resting-reader.js';
+import type { Settlement } from './dispatch/settlement.js';
 import { TrimmedAcks } from './dispatch/trimmed-acks.js';
 import { Undeliverable } from './dispatch/undeliverable.js';
 import { UnreadCumulativeAcks } from './dispatch/unread-cumulative-acks.js';
@@ -46,10 +47,8 @@ import { storedUnusedMs, storeUnusedMs } from './unused-time.js';
  */
 export class Subscription implements ConsumerOwner {
   readonly name: string;
-  readonly cursor: Cursor;
   readonly traffic = new Traffic();
   readonly throttle: Throttle;
-  readonly settlement: Settlement;
   lastMarkDeleteAdvancedMs = 0;
   /** Messages that were there before it began at the end; 0 when it did not, or that is not known any more. */
   earlierCount = 0;
@@ -59,9 +58,14 @@ export class Subscription implements ConsumerOwner {
   readonly expireRate = new RateWindow();
   lastExpiredMs = 0;
   readonly #parts: SubscriptionParts;
-  readonly #books: Books;
-  readonly #deliveries: Deliveries;
-  readonly #loop: DispatchLoop;
+  /** At most one of these two is set. A new reader has neither. */
+  #running: Machinery | undefined;
+  #resting: RestingReader | undefined;
+  /** Work in progress may refer to its machinery. */
+  #isRestless = false;
+  #filter: MessageFilter | undefined;
+  /** By machinery that has ended. */
+  #missedCount = 0;
   /** These are created on first use. */
   #unreadAcks: UnreadCumulativeAcks | undefined;
   #undeliverable: Undeliverable | undefined;
@@ -75,15 +79,19 @@ export class Subscription implements ConsumerOwner {
 
   constructor(parts: SubscriptionParts) {
     this.name = parts.name;
-    this.cursor = parts.cursor;
     this.#parts = parts;
-    this.#books = new Books(parts.cursor);
-    this.settlement = new Settlement(parts, this.#books, this);
-    this.#deliveries = new Deliveries(parts, this.#books, this.settlement);
-
     this.#unusedSinceMs = parts.clock.monoMs() - storedUnusedMs(parts.cursor);
-    this.#loop = new DispatchLoop(parts, this.#books, this.#deliveries, this.settlement, this);
-    this.throttle = this.#loop.throttle;
+    this.throttle = new Throttle(parts.clock);
+    if (parts.cursor.isDurable) this.rouse();
+  }
+
+  get cursor(): Cursor {
+    this.#resting?.updateCursor();
+    return this.#parts.cursor;
+  }
+
+  get settlement(): Settlement {
+    return this.#machinery.settlement;
   }
 
   get isClosed(): boolean {
@@ -92,15 +100,15 @@ export class Subscription implements ConsumerOwner {
 
   /** The type of the connected consumers, or of the last ones; undefined before the first. */
   get type(): SubscriptionType | undefined {
-    return this.#dispatcher?.type;
+    return this.#resting === undefined ? this.#dispatcher?.type : 'Exclusive';
   }
 
   get consumers(): readonly Consumer[] {
-    return this.#dispatcher?.consumers ?? [];
+    return this.#resting === undefined ? (this.#dispatcher?.consumers ?? []) : [this.#resting.consumer];
   }
 
   get activeConsumer(): Consumer | undefined {
-    return this.#dispatcher?.activeConsumer;
+    return this.#resting?.consumer ?? this.#dispatcher?.activeConsumer;
   }
 
   /** Ready to go out again. */
@@ -125,7 +133,7 @@ export class Subscription implements ConsumerOwner {
   }
 
   get missedCount(): number {
-    return this.#loop.missedCount;
+    return this.#missedCount + (this.#running?.loop.missedCount ?? 0);
   }
 
   get undeliverableCount(): number {
@@ -134,8 +142,9 @@ export class Subscription implements ConsumerOwner {
 
   /** How many unacknowledged messages one consumer may hold. */
   get unackedPerConsumerMax(): number {
+    if (this.#resting !== undefined || this.#dispatcher?.isOrdered) return Number.POSITIVE_INFINITY;
     const { unackedPerConsumerMax, unackedPerSubscriptionMax } = this.#parts.host.limits;
-    return this.#dispatcher?.isOrdered ? Number.POSITIVE_INFINITY : Math.min(unackedPerConsumerMax, unackedPerSubscriptionMax);
+    return Math.min(unackedPerConsumerMax, unackedPerSubscriptionMax);
   }
 
   get isBlockedOnUnacked(): boolean {
@@ -163,13 +172,14 @@ export class Subscription implements ConsumerOwner {
   }
 
   get filter(): MessageFilter | undefined {
-    return this.#loop.filter;
+    return this.#filter;
   }
 
   /** Connected consumers attach again, so that the filters of their tokens still apply. `appliedUpTo`: the filter has been applied that far. */
   setFilter(filter: MessageFilter | undefined, appliedUpTo = this.cursor.markDelete): void {
     if (this.#isClosed || filter?.text === this.filter?.text) return;
-    this.#loop.filter = filter;
+    if ((this.#running ?? this.#resting) !== undefined) this.#loop.filter = filter;
+    this.#filter = filter;
     this.#sweepFrom(appliedUpTo);
     for (const consumer of [...this.consumers]) consumer.end('unloaded');
   }
@@ -182,7 +192,6 @@ export class Subscription implements ConsumerOwner {
   /** Takes a place; what blocks it from others is free again the moment its consumer closes. `TOPIC_CONSUMER_BUSY`. */
   addConsumer(options: SubscribeOptions, session: ConsumerSession): Consumer {
     invariant(!this.#isClosed, 'consumers are added only to open subscriptions');
-    const dispatcher = this.#dispatcherFor(options.type);
     const nowMs = this.#parts.clock.wallMs();
     const consumer = new Consumer({
       owner: this,
@@ -190,17 +199,73 @@ export class Subscription implements ConsumerOwner {
       options,
       consumerName: options.consumerName ?? randomConsumerName(this.#parts.random),
       connectedSinceMs: nowMs,
+      // A non-durable subscription ends with its consumer.
+      isOnlyOne: options.type === 'Exclusive' && !options.isDurable,
     });
-    dispatcher.add(consumer);
-    this.#loop.serve(dispatcher);
-    if (options.flow.kind === 'window') this.traffic.lastFlowMs = nowMs;
-    this.#loop.arm();
-    this.wake();
+    const isNew = (this.#running ?? this.#resting) === undefined;
+    const resting = isNew && options.type === 'Exclusive' && this.#mayRest(consumer) ? new RestingReader(this.#parts, this, consumer, []) : undefined;
+    if (resting?.place !== undefined) this.#resting = resting;
+    else this.#serve(consumer, options.type);
+    if (options.flow.kind === 'window') this.traffic.lastFlowMs = consumer.traffic.lastFlowMs = nowMs;
     return consumer;
   }
 
+  #serve(consumer: Consumer, type: SubscriptionType): void {
+    const dispatcher = this.#dispatcherFor(type);
+    dispatcher.add(consumer);
+    this.#loop.serve(dispatcher);
+    this.#loop.arm();
+    this.wake();
+  }
+
   wake(): void {
-    this.#loop.wake();
+    if (this.#resting === undefined) this.#running?.loop.wake();
+    else if (!this.#mayRest(this.#resting.consumer)) this.rouse();
+  }
+
+  /** @internal For a resting reader. Whatever needs the machinery rouses it too. */
+  rouse(): DispatchLoop {
+    return this.#machinery.loop;
+  }
+
+  /** @internal For the dispatch loop, which waits in the feed. */
+  idle(): void {
+    const consumer = this.type === 'Exclusive' ? this.activeConsumer : undefined;
+    const state = consumer !== undefined && this.#mayRest(consumer) ? this.#running?.handOver(consumer) : undefined;
+    if (consumer === undefined || state === undefined) return;
+    this.#missedCount = this.missedCount;
+    this.#running = undefined;
+    this.#resting = new RestingReader(this.#parts, this, consumer, state.held, state.place);
+  }
+
+  #mayRest(consumer: Consumer): boolean {
+    const { cursor, host } = this.#parts;
+    if (cursor.isDurable || this.#isRestless || this.#undeliverable !== undefined || this.throttle.rates.length > 0) return false;
+    return cursor.properties.size === 0 && RestingReader.suits(consumer) && host.feed.isUsable;
+  }
+
+  get #machinery(): Machinery {
+    if (this.#running !== undefined) return this.#running;
+    const resting = this.#resting;
+    const place = resting?.place;
+    resting?.updateCursor();
+    this.#resting = undefined;
+    this.#running = new Machinery(this.#parts, this, this.#filter);
+    if (resting !== undefined && place !== undefined) this.#running.takeOver(resting, place);
+    if (this.#isClosed) this.#running.loop.close();
+    return this.#running;
+  }
+
+  get #books(): Books {
+    return this.#machinery.books;
+  }
+
+  get #deliveries(): Deliveries {
+    return this.#machinery.deliveries;
+  }
+
+  get #loop(): DispatchLoop {
+    return this.#machinery.loop;
   }
 
   settled(): void {
@@ -217,16 +282,21 @@ export class Subscription implements ConsumerOwner {
 
   acknowledge(consumer: Consumer, ids: readonly MessageIds[]): void {
     if (this.#isClosed) return;
+    if (this.#resting?.acknowledge(ids)) {
+      countAcknowledged(ids.length, this.#parts.clock, consumer.traffics);
+      this.lastMarkDeleteAdvancedMs = this.traffic.lastAckedMs;
+      return;
+    }
     const markBefore = this.cursor.markDelete;
     let count = 0;
     // Not delivered here is fine: whoever knows an id of this topic may acknowledge it, and it never comes.
     for (const id of this.withChunks(ids)) count += this.#settle(id);
     if (count === 0) return;
-    this.#countAcknowledged(count, [consumer.traffic, this.traffic]);
+    this.#countAcknowledged(count, consumer.traffics);
     if (comparePositions(this.cursor.markDelete, markBefore) !== 0) this.lastMarkDeleteAdvancedMs = this.traffic.lastAckedMs;
   }
 
-  #countAcknowledged(count: number, traffics: Traffic[]): void {
+  #countAcknowledged(count: number, traffics: readonly Traffic[]): void {
     countAcknowledged(count, this.#parts.clock, traffics);
     if (count > 0) this.replicationRole.acknowledged();
   }
@@ -241,7 +311,7 @@ export class Subscription implements ConsumerOwner {
     if (this.#isClosed || !this.#isOwn(position)) return;
     const apply = (): void => {
       const count = this.#passDelivered(position);
-      if (count > 0) this.#countAcknowledged(count, [consumer.traffic, this.traffic]);
+      if (count > 0) this.#countAcknowledged(count, consumer.traffics);
     };
     if (!this.cursor.isDurable || !UnreadCumulativeAcks.mayHaveChunks(this.#parts, this.#loop.reader.position, position)) return void apply();
     this.#unreadAcks ??= new UnreadCumulativeAcks(this.#parts, this.#deliveries);
@@ -374,6 +444,7 @@ export class Subscription implements ConsumerOwner {
 
   /** Acknowledges messages on an operator's request. Durable when it resolves, with how many were skipped. */
   async skip(what: SkipTarget): Promise<number> {
+    this.#isRestless = true;
     if (this.cursor.backlog > 0) this.replicationRole.resign();
     let skippedCount: number;
     if (what === 'all') skippedCount = this.#passUpTo(this.#parts.log.lastConfirmed);
@@ -421,20 +492,11 @@ export class Subscription implements ConsumerOwner {
   }
 
   isAtEnd(consumer: Consumer): boolean {
-    const { log } = this.#parts;
-    const { position, compacted } = this.#loop.reader;
-    if (log.terminatedAt === undefined) return false;
-    if (!consumer.needsRewind || consumer !== this.activeConsumer)
-      return !this.#loop.isInView && this.cursor.backlog <= this.#books.entriesHeldBy(consumer);
-    return !compacted?.covers(position) && log.countBetween(position, log.lastConfirmed) + this.#books.redelivery.count === 0;
+    return this.#parts.log.terminatedAt !== undefined && this.#machinery.isAtEnd(consumer);
   }
 
   hasDeliveredAllTo(consumer: Consumer): boolean {
-    const { log } = this.#parts;
-    const { position, compacted } = this.#loop.reader;
-    if (log.terminatedAt === undefined || this.isAtEnd(consumer)) return log.terminatedAt !== undefined;
-    const isAlone = (this.activeConsumer ?? consumer) === consumer && this.consumers.every((one) => one === consumer || one.heldCount === 0);
-    return isAlone && this.replayCount === 0 && !compacted?.covers(position) && log.countBetween(position, log.lastConfirmed) === 0;
+    return this.#parts.log.terminatedAt !== undefined && this.#machinery.hasDeliveredAllTo(consumer);
   }
 
   hasBacklogFor(consumer: Consumer): boolean {
@@ -453,9 +515,11 @@ export class Subscription implements ConsumerOwner {
 
   closed(consumer: Consumer, isClean: boolean): void {
     this.#dispatcher?.remove(consumer);
+    this.#resting?.leave();
+    this.#resting = undefined;
     if (this.#isClosed) return;
-    this.#books.takeBack(consumer, { isFailure: !isClean });
-    this.#books.disown(consumer);
+    this.#running?.books.takeBack(consumer, { isFailure: !isClean });
+    this.#running?.books.disown(consumer);
     if (this.consumers.length === 0) this.#unusedSinceMs = this.#parts.clock.monoMs();
     if (this.consumers.length === 0 && !this.cursor.isDurable) {
       this.#shutDown();
@@ -475,57 +539,18 @@ export class Subscription implements ConsumerOwner {
 
   /** What blocks it right now; empty when it moves. */
   explain(): Obstacle[] {
-    const { consumerName: consumer = '', filteredCount = 0 } = this.activeConsumer ?? {};
-    const count = Math.min(filteredCount, this.cursor.backlog - this.#books.count);
-    const filtered: Obstacle[] = count > 0 ? [{ kind: 'outside-key-ranges', consumer, count }] : [];
-    const undelivered = this.#undeliverable?.explain() ?? [];
-    // Such messages count as held, but no consumer can acknowledge them.
-    const areAllStuck = undelivered.some((one) => one.kind === 'undeliverable' && one.count >= this.#books.heldCount);
-    return [...this.#dispatchObstacles().filter(({ kind }) => kind !== 'all-delivered' || !areAllStuck), ...filtered, ...undelivered];
-  }
-
-  #dispatchObstacles(): Obstacle[] {
-    const dueMs = this.#books.nextRedeliveryMs;
-    const {
-      host: { transactions },
-      log,
-    } = this.#parts;
-    // Without a consumer nothing is read, so the reader never reaches the transaction.
-    const isHeldBack = this.cursor.backlog > 0 && (this.consumers.length === 0 || isHeld(log, log.next(this.#loop.reader.position)));
-    return explain({
-      heldBy: isHeldBack ? transactions?.heldBy : undefined,
-      reservedBy: transactions?.reserved.get(this.name)?.anyHolder,
-      backlogCount: Math.max(this.cursor.backlog, this.#loop.isInView ? this.#books.count + 1 : 0),
-      earlierCount: this.traffic.messagesOutCount + this.expiredCount === 0 ? this.earlierCount : 0,
-      heldCount: this.#books.heldCount,
-      readyCount: this.#books.redelivery.readyCount,
-      waitingCount: this.#books.waitingCount,
-      nextDueInMs: dueMs === undefined ? undefined : Math.max(0, dueMs - this.#parts.clock.monoMs()),
-      unackedMax: this.#deliveries.unackedMax,
-      consumers: this.consumers.map((consumer) => ({
-        name: consumer.consumerName,
-        permitsAvailable: consumer.permits.available,
-        isWritable: consumer.isWritable,
-        heldCount: consumer.heldCount,
-        unackedMax: consumer.unackedMax,
-      })),
-      handingOver: this.#dispatcher?.handingOver?.consumerName,
-      keyWaits: (this.#dispatcher?.keyWaits?.() ?? []).map(({ holder, ...wait }) => ({ consumer: holder.consumerName, ...wait })),
-      delayedCount: this.#loop.delayed.count,
-      delayedUntilMs: this.#loop.delayed.nextDueMs,
-      deadLetters: { count: this.#books.leavingCount, failure: this.#deliveries.deadLetters?.failure },
-      readFailure: this.#loop.reader.failure,
-      isWaitingForMemory: this.#loop.reader.isWaitingForMemory,
-      rate: this.throttle.limitedBy,
-    });
+    return this.#machinery.explain(
+      this.#undeliverable?.explain() ?? [],
+      this.traffic.messagesOutCount + this.expiredCount === 0 ? this.earlierCount : 0,
+    );
   }
 
   get #dispatcher(): Dispatcher | undefined {
-    return this.#books.dispatcher;
+    return this.#running?.books.dispatcher;
   }
 
   #dispatcherFor(type: SubscriptionType): Dispatcher {
-    const current = this.#dispatcher;
+    const current = this.#books.dispatcher;
     if (current?.type === type) return current;
     if (current !== undefined && current.consumers.length > 0) {
       throw topicErrors.CONSUMER_BUSY(
@@ -564,10 +589,11 @@ export class Subscription implements ConsumerOwner {
 
   #shutDown(): void {
     this.#isClosed = true;
-    this.#loop.close();
+    this.#resting?.leave();
+    this.#running?.loop.close();
     this.#sweep?.close();
     this.#trimmedAcks?.clear();
     this.#unreadAcks?.clear();
-    this.#deliveries.deadLetters?.close();
+    this.#running?.deliveries.deadLetters?.close();
   }
 }

@@ -27,6 +27,7 @@ import { Permits } from './permits.js';
 /** What a consumer asks of the subscription it belongs to. */
 export interface ConsumerOwner {
   readonly cursor: Cursor;
+  readonly traffic: Traffic;
   readonly filter: MessageFilter | undefined;
   readonly unackedPerConsumerMax: number;
   /** Some message was held on a connection that was cut. */
@@ -57,6 +58,8 @@ export interface ConsumerParts {
   options: SubscribeOptions;
   consumerName: string;
   connectedSinceMs: number;
+  /** The subscription never has another consumer, so both have the same traffic. */
+  isOnlyOne: boolean;
 }
 
 const nothing: readonly number[] = [];
@@ -112,7 +115,9 @@ export class Consumer implements TopicConsumer, ResizableWindow {
   readonly caller: Caller;
   readonly connectedSinceMs: number;
   readonly permits: Permits;
-  readonly traffic = new Traffic();
+  readonly traffic: Traffic;
+  /** Its own and the subscription's. */
+  readonly traffics: readonly Traffic[];
   /** Delivered to it and not acknowledged, given back or timed out. */
   heldCount = 0;
   /** Given back by it and not yet due. */
@@ -156,7 +161,8 @@ export class Consumer implements TopicConsumer, ResizableWindow {
     this.isPrefetching = options.isPrefetching === true;
     this.caller = options.caller;
     this.connectedSinceMs = parts.connectedSinceMs;
-    if (options.flow.kind === 'window') this.traffic.lastFlowMs = parts.connectedSinceMs;
+    this.traffic = parts.isOnlyOne ? parts.owner.traffic : new Traffic();
+    this.traffics = parts.isOnlyOne ? [this.traffic] : [this.traffic, parts.owner.traffic];
     this.permits = new Permits(options.flow);
   }
 
@@ -304,6 +310,6 @@ export function readsView({ isCompacted, needsDeletions, initial }: SubscribeOpt
 export function randomConsumerName(random: Random): string {
   const alphabet = 'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789';
   let name = '';
-  for (const byte of random.bytes(5)) name += alphabet[byte % alphabet.length];
+  for (let bits = random.u32(); name.length < 5; bits = Math.floor(bits / alphabet.length)) name += alphabet[bits % alphabet.length];
   return name;
 }

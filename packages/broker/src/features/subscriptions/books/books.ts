@@ -74,6 +74,12 @@ export class Books {
     return this.pending.count + this.redelivery.count + this.#leaving.size + (this.#split?.batches.size ?? 0);
   }
 
+  /** Nothing is known of any entry except who holds it, and each takes one slot. */
+  get hasOnlyHeldEntries(): boolean {
+    const { pending, redelivery } = this;
+    return this.count === pending.count && !redelivery.isTracking && this.#batches.size === 0 && !this.#parked?.size;
+  }
+
   get heldCount(): number {
     return this.#levels.reduce((sum, { pending }) => sum + pending.count, 0);
   }

@@ -1,7 +1,7 @@
 import type { Position } from '@daybook/proto';
 import { comparePositions } from '@daybook/proto';
 import type { UndeliverableReport } from '../../../common/contract/topic.js';
-import { countDelivered, type Traffic } from '../../../common/contract/traffic.js';
+import { countDelivered } from '../../../common/contract/traffic.js';
 import type { MessageFilter, Term } from '../../../common/filters/message-filter.js';
 import type { StoredEntry } from '../../../storage/managed-ledger-api.js';
 import { justBefore, positionText } from '../../../storage/managed-ledger-api.js';
@@ -10,7 +10,7 @@ import { type Consumer, EntryDelivery } from '../base/consumer.js';
 import { DecodedEntry } from '../base/decoded-entry.js';
 import { DueTimer, earliest } from '../base/due-timer.js';
 import type { RedeliveryRun } from '../base/ready-messages.js';
-import { Throttle } from '../base/throttle.js';
+import type { Throttle } from '../base/throttle.js';
 import type { Books } from '../books/books.js';
 import { missingOf } from '../books/redelivery.js';
 import { splitMessagesMax } from '../books/split-batches.js';
@@ -23,6 +23,7 @@ import type { Follower, TailReader } from '../reading/tail-feed.js';
 import { leaveView } from '../reading/view-position.js';
 import { DelayedDelivery } from './delayed-delivery.js';
 import type { Deliveries } from './deliveries.js';
+import type { FeedPlace } from './resting-reader.js';
 import { type Redaction, ScreenedEntry, screen, verdictOn } from './screening.js';
 import type { Settlement } from './settlement.js';
 
@@ -34,7 +35,9 @@ const filteredReadMin = 100;
 const unreadable = 'a filter cannot be applied to an encrypted or corrupt batch';
 
 export interface LoopOwner {
-  readonly traffic: Traffic;
+  readonly throttle: Throttle;
+  /** The loop waits in the feed, with nothing else to do. */
+  idle(): void;
   reportUndeliverable(report: UndeliverableReport): void;
 }
 
@@ -74,7 +77,7 @@ export class DispatchLoop implements TailReader {
     this.#settlement = settlement;
     this.#owner = owner;
     this.#readUpTo = [parts.cursor.markDelete, ...(this.#deliveries.deadLetters?.positions ?? [])].sort(comparePositions).at(-1) as Position;
-    this.throttle = new Throttle(parts.clock);
+    this.throttle = owner.throttle;
     this.delayed = new DelayedDelivery({
       clock: parts.clock,
       bytesMax: parts.limits.delayedBytesMax,
@@ -163,7 +166,30 @@ export class DispatchLoop implements TailReader {
     const { host } = this.#parts;
     const follower = host.hasFanOut || this.#filter !== undefined ? host.feed.follow(this, after) : undefined;
     this.#follower = follower;
-    return follower && { stop: () => host.feed.leave(follower) };
+    return follower && { stop: () => this.#leaveFeed() };
+  }
+
+  #leaveFeed(): void {
+    if (this.#follower !== undefined) this.#parts.host.feed.leave(this.#follower);
+    this.#follower = undefined;
+  }
+
+  /** Takes the place of a resting reader. */
+  takeOver({ follower, position, ordinal }: FeedPlace): void {
+    follower.reader = this;
+    this.#follower = follower;
+    this.#readUpTo = position;
+    this.reader.followFrom(position, ordinal, { stop: () => this.#leaveFeed() });
+    this.wake();
+  }
+
+  /** Closes the loop, but keeps its place in the feed for a resting reader. Undefined unless it has one. */
+  handOver(): FeedPlace | undefined {
+    const follower = this.#follower;
+    if (follower === undefined || !this.reader.canRead) return undefined;
+    this.#follower = undefined;
+    this.close();
+    return { follower, position: this.reader.position, ordinal: this.reader.ordinal };
   }
 
   wake(): void {
@@ -306,6 +332,7 @@ export class DispatchLoop implements TailReader {
     }
     const newCount = Math.min(this.#isSparse ? Math.max(roomCount, filteredReadMin) : roomCount, this.#deliveries.newEntriesMax);
     if (newCount > 0) this.reader.readNew(newCount);
+    if (this.reader.isFollowing) this.#owner.idle();
   }
 
   /** A rate limit counts on reads that bring no more than was asked for. */
@@ -445,7 +472,7 @@ export class DispatchLoop implements TailReader {
   #flush(touched: readonly Consumer[]): void {
     for (const consumer of touched) {
       if (consumer.turn !== undefined) {
-        countDelivered(consumer.turn.deliveries, this.#parts.clock, [consumer.traffic, this.#owner.traffic]);
+        countDelivered(consumer.turn.deliveries, this.#parts.clock, consumer.traffics);
         this.throttle.took(consumer.turn.deliveries);
       }
       consumer.flush();

@@ -98,6 +98,10 @@ export class EntryReader {
     this.#entriesMax = parts.entriesMax;
   }
 
+  get ordinal(): number {
+    return this.#ordinal;
+  }
+
   get isReading(): boolean {
     return this.#reading !== 'nothing';
   }
@@ -179,6 +183,12 @@ export class EntryReader {
   skipTo(position: Position, ordinal: number): void {
     this.position = position;
     this.#ordinal = ordinal;
+  }
+
+  /** Continues in the feed, which it has joined by other means. */
+  followFrom(position: Position, ordinal: number, following: { stop(): void }): void {
+    this.skipTo(position, ordinal);
+    this.#following = following;
   }
 
   stopWaiting(): void {

@@ -29,7 +29,7 @@ export interface TailReader {
 
 /** A reader's place in the feed. */
 export interface Follower {
-  readonly reader: TailReader;
+  reader: TailReader;
   readonly terms: readonly Term[] | undefined;
   position: Position;
 }
@@ -191,12 +191,14 @@ export class TailFeed {
       else this.drop(follower);
     };
     yield* eachInSteps(this.#unindexed, readersPerStep, (follower) => give(follower, entries));
-    for (const [index, found] of candidates.entries())
+    for (const [index, found] of candidates.entries()) {
+      const offered = entries.slice(index, index + 1);
       for (const followers of found)
         yield* eachInSteps(followers, readersPerStep, (follower) => {
           this.#skip(follower, entries[index - 1]?.position ?? this.#position, this.#ordinal + index);
-          give(follower, entries.slice(index, index + 1));
+          give(follower, offered);
         });
+    }
   }
 }
 

@@ -1,0 +1,107 @@
+import { encodeMessage, joinBatch } from '@daybook/proto';
+import t from 'tap';
+import { parseFilter } from '../../../common/filters/parse-filter.js';
+import { names, type TestConsumer, TopicWorld } from '../testing/topic-world.js';
+import { Machinery } from './machinery.js';
+import { RestingReader } from './resting-reader.js';
+
+const reader = { type: 'Exclusive', isDurable: false, initial: 'latest' } as const;
+const metadata = { producerName: 'p', sequenceId: 0n, publishTimeMs: 1, properties: [], encryptionKeys: [], replicateTo: [] };
+const keys = ['a', 'b', 'c'];
+
+function batchOf(...batchKeys: string[]): Buffer {
+  const payload = joinBatch(batchKeys.map((partitionKey) => ({ metadata: { properties: [], partitionKey }, payload: Buffer.of(1) })));
+  return encodeMessage({ metadata: { ...metadata, messagesInBatch: batchKeys.length }, payload });
+}
+
+t.test('a reader keeps up → it needs no machinery and no read of its own, and its statistics are exact', async (t) => {
+  const world = await TopicWorld.open();
+  const rousings = t.capture(Machinery.prototype, 'takeOver', Machinery.prototype.takeOver);
+  const all = await world.consumer({ ...reader, subscription: 'all' });
+  const own = await world.consumer({ ...reader, subscription: 'own', filter: "key = 'a'" });
+  await world.publishMessages(...names('m', 6).map((text, index) => ({ text, key: keys[index % 3] })));
+  all.ack('m0', 'm1');
+  own.ack('m0');
+  await world.settle();
+  t.same([all.texts, own.texts], [names('m', 6), ['m0', 'm3']]);
+  t.same([rousings().length, world.reads.length], [0, 1]);
+  t.match(world.topic.stats().subscriptions, {
+    all: { msgBacklog: 4, unackedMessages: 4, msgOutCounter: 6, type: 'Exclusive', consumers: [{ availablePermits: 996, msgOutCounter: 6 }] },
+    own: { msgBacklog: 1, unackedMessages: 1, msgOutCounter: 2 },
+  });
+  await world.settle();
+  t.equal(rousings().length, 2, 'statistics rouse it');
+  await world.publishMessages({ text: 'm6', key: 'a' });
+  world.topic.stats();
+  t.equal(rousings().length, 2, 'it has gone back to rest');
+});
+
+t.test('a dispatch rate or the end of the topic → a resting reader notices', async (t) => {
+  const world = await TopicWorld.open();
+  const one = await world.consumer({ ...reader, subscription: 'r' });
+  world.setPolicies({
+    subscriptionDispatchRate: { standalone: { dispatchThrottlingRateInMsg: 2, dispatchThrottlingRateInByte: -1, ratePeriodInSecond: 1 } },
+  });
+  await world.publish(...names('m', 6));
+  t.ok(one.texts.length < 6);
+  await world.advance(5000);
+  t.same(one.texts, names('m', 6));
+  world.setPolicies({});
+  await world.settle();
+  await world.complete(world.topic.terminate());
+  one.ack(...one.texts);
+  t.ok(one.consumer.isEndOfTopic());
+});
+
+t.test('any history → a reader that may rest behaves like one that may not', async (t) => {
+  const takes = t.capture(RestingReader.prototype, 'take', RestingReader.prototype.take);
+  for (let seed = 1; seed <= 40; seed++) {
+    const world = await TopicWorld.open({}, seed);
+    const random = world.queue.random.fork('history');
+    const pick = <T>(items: readonly T[]): T => items[random.u32() % items.length] as T;
+    const pairs: [TestConsumer, TestConsumer][] = [];
+    for (const [index, filter] of [undefined, undefined, "key = 'a'", "key IN ('a', 'b')", "NOT key = 'a'"].entries()) {
+      const options = { ...reader, filter: filter && parseFilter(filter).text, flow: { kind: 'window', size: pick([2, 5, 100]) } } as const;
+      // An acknowledgement timeout prevents the rest.
+      const twin = await world.consumer({ ...options, subscription: `twin-${index}`, ackTimeoutMs: 1e9 });
+      pairs.push([await world.consumer({ ...options, subscription: `reader-${index}` }), twin]);
+    }
+    const ackedCounts = pairs.map(() => 0);
+    const seen = (one: TestConsumer) => one.deliveries.map((d) => [d.entry.position, d.messagesCount, d.redeliveryCount, d.acknowledgedIndexes]);
+    for (let step = 0; step < 120; step++) {
+      const index = random.u32() % pairs.length;
+      const pair = pairs[index] as [TestConsumer, TestConsumer];
+      const positions = pair[0].deliveries.map(({ entry }) => entry.position);
+      const onBoth = (act: (one: TestConsumer) => void) => pair.forEach(act);
+      const action = pick(['publish', 'publish', 'publish', 'ack', 'ack', 'ack', 'ack', 'batch', 'stray', 'stall', 'wait', 'stats']);
+      if (action === 'publish') await world.publishMessages(...names('m', pick([1, 1, 3])).map((text) => ({ text, key: pick(keys) })));
+      else if (action === 'batch' && seed % 2 === 0) await world.publishEntries(batchOf(pick(keys), pick(keys)));
+      else if (action === 'wait') await world.advance(1500);
+      else if (action === 'ack') {
+        const ids = positions.slice(ackedCounts[index], (ackedCounts[index] as number) + pick([1, 10, 10]));
+        (ackedCounts[index] as number) += ids.length;
+        onBoth(({ consumer }) => consumer.acknowledge(ids));
+      } else if (action === 'stray' && positions.length > 0) {
+        const [ids, how] = [positions.slice(-pick([1, 2]), undefined).slice(0, 1), pick(['alone', 'cumulative', 'negative'])];
+        onBoth(({ consumer }) =>
+          how === 'negative' ? consumer.negativeAcknowledge(ids, 0) : consumer.acknowledge(ids, { isCumulative: how !== 'alone' }),
+        );
+      } else if (action === 'stall')
+        onBoth((one) => {
+          one.isWritable = !one.isWritable;
+          one.consumer.writable();
+        });
+      await world.settle();
+      const views = pair.map((one, at) => {
+        const stats = action === 'stats' ? world.topic.stats().subscriptions[`${at === 0 ? 'reader' : 'twin'}-${index}`] : undefined;
+        return JSON.stringify([
+          seen(one),
+          stats && [stats.msgBacklog, stats.unackedMessages, stats.msgOutCounter, stats.reason?.code, one.consumer.markDelete],
+        ]);
+      });
+      if (views[0] !== views[1]) return void t.equal(views[0], views[1], `seed ${seed}, step ${step}`);
+    }
+  }
+  const { length } = takes();
+  t.ok(length > 1000, `resting readers have been offered entries ${length} times`);
+});
