@@ -3,6 +3,7 @@ import { type Clock, DaybookError } from '@daybook/runtime';
 import type { JWTPayload, JWTVerifyGetKey, JWTVerifyOptions } from 'jose';
 import { authErrors } from '../../common/contract/auth-errors.js';
 import type { Identity } from '../../common/contract/gate.js';
+import { readWithSecret, type Signed } from './secret-tokens.js';
 import type { TenantIssuer } from './tenant-issuers.js';
 import { checkSecret, type TokenKey } from './token-keys.js';
 import { type UserClaim, userClaim, userOf } from './user-claim.js';
@@ -65,18 +66,15 @@ export function idOfToken(token: string): string {
 
 type SignatureOptions = Pick<TokenOptions, 'clock' | 'keys' | 'clockSkewMs'>;
 
-interface Signed {
-  readonly payload: JWTPayload;
-  readonly keyId?: string | undefined;
-}
-
 /** What a token claims, when its signature and times are good. `AUTH_REFUSED`. */
 export async function readClaims(token: string, options: SignatureOptions): Promise<JWTPayload> {
   return (await readSigned(token, options)).payload;
 }
 
-/** The library is loaded with the first token: no start waits for it. */
+/** The library is loaded with the first token that needs it: no start waits for it. */
 async function readSigned(token: string, { clock, keys, clockSkewMs }: SignatureOptions): Promise<Signed> {
+  const signed = typeof keys === 'function' ? undefined : readWithSecret(token, keys, clock.wallMs());
+  if (signed !== undefined) return signed;
   const { errors } = await import('jose');
   try {
     // biome-ignore lint/style/noRestrictedGlobals: the library wants a Date; the time in it is the clock's.
