@@ -38,13 +38,19 @@ export function hasSpareDescriptor(): boolean {
   }
 }
 
+/** The same without a system call where the socket shows its descriptor: it got the lowest free one. */
+function leavesSpareDescriptor(socket: Socket): boolean {
+  const { fd = -1 } = (socket as { _handle?: { fd?: number } })._handle ?? {};
+  return fd < 0 ? hasSpareDescriptor() : fd + 1 < descriptorsLimit() - reservedDescriptors();
+}
+
 /** Makes a server close new connections at once while only the reserve is left, and survive a failed `accept`. */
 export function keepDescriptorReserve<S extends Server>(server: S, warn?: (peer: string, text: string) => void): S {
   descriptorsLimit();
   const emit = server.emit.bind(server) as (event: string, ...args: unknown[]) => boolean;
   // A listener could not keep a refused socket from the server's other listeners.
   server.emit = (event: string, ...args: unknown[]): boolean => {
-    if (event === 'connection' && !hasSpareDescriptor()) {
+    if (event === 'connection' && !leavesSpareDescriptor(args[0] as Socket)) {
       const socket = args[0] as Socket;
       warn?.(`${socket.remoteAddress}:${socket.remotePort}`, `refused a connection: ${shortageText}`);
       socket.destroy();

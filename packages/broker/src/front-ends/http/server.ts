@@ -173,15 +173,17 @@ async function createRestApp(options: HttpServerOptions): Promise<RestApp> {
  * for WebSockets, and clients that merely offer HTTP/2, as Java's does with each new connection, would be refused.
  */
 class Request extends IncomingMessage {
-  constructor(socket: Socket) {
-    super(socket);
-    let isOffered = false;
-    Object.defineProperty(this, 'upgrade', {
-      get: () => isOffered && this.method === 'GET' && this.headers.upgrade?.toLowerCase() === 'websocket' && this.url?.startsWith('/ws/') === true,
-      set: (value: boolean) => {
-        isOffered = value;
-      },
-    });
+  /** Not private, because Node's constructor sets it. */
+  declare isUpgradeOffered: boolean;
+
+  get upgrade(): boolean {
+    return (
+      this.isUpgradeOffered && this.method === 'GET' && this.headers.upgrade?.toLowerCase() === 'websocket' && this.url?.startsWith('/ws/') === true
+    );
+  }
+
+  set upgrade(isOffered: boolean) {
+    this.isUpgradeOffered = isOffered;
   }
 }
 

@@ -50,6 +50,7 @@ export class Access {
   readonly #options: AccessOptions;
   readonly #origins: ReadonlySet<string>;
   readonly #hosts: ReadonlySet<string>;
+  #isBoundToLoopback: boolean | undefined;
 
   constructor(options: AccessOptions) {
     this.#options = options;
@@ -71,7 +72,8 @@ export class Access {
   }
 
   get #isLocal(): boolean {
-    return isLoopback(this.#options.boundAddress());
+    this.#isBoundToLoopback ??= isLoopback(this.#options.boundAddress());
+    return this.#isBoundToLoopback;
   }
 
   /** A broker that listens for others has names it cannot know: of services, ingresses, proxies. */
