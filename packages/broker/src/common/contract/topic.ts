@@ -370,6 +370,8 @@ export interface SubscribeOptions extends SessionOrigin {
    * permit restarts the message's acknowledgement timeout. A timeout before the permit does not count as a redelivery.
    */
   isPrefetching?: boolean | undefined;
+  /** The front end has waited for a turn of the event loop for this subscription alone, so the topic does not wait again. */
+  hasHadTurn?: boolean | undefined;
   /** For routing: the origin of the client's message ids, or empty if it has none yet. Undefined: it does not track origins. */
   origin?: string | undefined;
 }

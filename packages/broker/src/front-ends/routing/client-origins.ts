@@ -1,40 +1,45 @@
 import type { TopicName } from '@daybook/proto';
+import { LazyMap } from '@daybook/runtime/internal';
 import { originKey } from './topic-origin.js';
 
 /** The origins that a client has presented or been told on one connection. See `topic-origin.ts`. */
 export class ClientOrigins {
-  readonly #byKey = new Map<string, string>();
-  /** The name hashes of the presented origins. */
-  readonly #names = new Set<string>();
-  readonly #counts = { told: 0, confirmed: 0, changed: 0 };
+  /** Most clients have one topic, which needs no map. */
+  #last = '';
+  readonly #earlier = new LazyMap<string, string>();
+  /** The name hashes of the presented origins: one, or a set. */
+  readonly #names: ReadonlySet<string> | string | undefined;
+  #toldCount = 0;
+  #confirmedCount = 0;
+  #changedCount = 0;
 
   constructor(presented: readonly string[]) {
-    for (const origin of presented) {
-      this.#byKey.set(keyIn(origin), origin);
-      this.#names.add(nameIn(origin));
-    }
+    for (const origin of presented) this.#set(origin);
+    this.#names = presented.length > 1 ? new Set(presented.map(nameIn)) : presented.map(nameIn)[0];
   }
 
   /** Empty if the client has none for this topic. */
   of(topic: TopicName): string {
-    return this.#byKey.get(originKey(topic)) ?? '';
+    return this.#get(originKey(topic));
   }
 
   /** Whether the client has consumed this topic before, but not this partition of it. */
   isNewPartition(topic: TopicName): boolean {
-    const key = originKey(topic);
-    return this.#names.has(nameIn(key)) && !this.#byKey.has(key);
+    const [names, key] = [this.#names, originKey(topic)];
+    return this.#get(key) === '' && (typeof names === 'object' ? names.has(nameIn(key)) : names === nameIn(key));
   }
 
   forget(topic: TopicName): void {
-    this.#byKey.delete(originKey(topic));
+    const key = originKey(topic);
+    if (keyIn(this.#last) === key) this.#last = '';
+    this.#earlier.delete(key);
   }
 
   told(origin: string, isChanged: boolean): void {
-    this.#counts.told++;
-    if (isChanged) this.#counts.changed++;
-    else if (this.#byKey.has(keyIn(origin))) this.#counts.confirmed++;
-    this.#byKey.set(keyIn(origin), origin);
+    this.#toldCount++;
+    if (isChanged) this.#changedCount++;
+    else if (this.#get(keyIn(origin)) !== '') this.#confirmedCount++;
+    this.#set(origin);
   }
 
   /**
@@ -42,8 +47,17 @@ export class ClientOrigins {
    * vouches for topics that are gone, because a cluster never reuses a ledger id.
    */
   isReset(topicsCount: number): boolean {
-    const { told, confirmed, changed } = this.#counts;
-    return changed > 0 || (this.#names.size > 0 && confirmed === 0 && told >= topicsCount);
+    return this.#changedCount > 0 || (this.#names !== undefined && this.#confirmedCount === 0 && this.#toldCount >= topicsCount);
+  }
+
+  #get(key: string): string {
+    return keyIn(this.#last) === key ? this.#last : (this.#earlier.get(key) ?? '');
+  }
+
+  #set(origin: string): void {
+    const lastKey = keyIn(this.#last);
+    if (lastKey !== '' && lastKey !== keyIn(origin)) this.#earlier.set(lastKey, this.#last);
+    this.#last = origin;
   }
 }
 

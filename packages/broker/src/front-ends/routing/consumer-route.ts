@@ -4,6 +4,7 @@ import type { MemoryAccount } from '../../common/memory/fair-budget.js';
 import { smallMessageBytes } from '../../common/memory/message-memory.js';
 import { ChunkJoiner } from '../../common/payloads/chunks.js';
 import { Refused } from '../shared/error-mapping.js';
+import { Departure } from './departure.js';
 import type { Route } from './routes.js';
 import { type ConsumerListener, type Ending, ownerLost, type PartitionConsumer, type TopicOwner } from './topic-owner.js';
 import type { WindowHolder } from './window-shares.js';
@@ -12,6 +13,9 @@ import type { WindowHolder } from './window-shares.js';
 export interface RouteParent {
   readonly isWritable: boolean;
   readonly joinsChunks: boolean;
+  /** What the client has asked for. */
+  readonly subscribe: SubscribeOptions;
+  /** The same for one route, as a new object. */
   subscribeOptionsOf(route: ConsumerRoute): SubscribeOptions;
   started(): void;
   originTold(origin: string, isChanged: boolean): void;
@@ -39,12 +43,13 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
   unprobedCount = 0;
   readonly #parent: RouteParent;
   readonly #isDurable: boolean;
-  readonly #chunks = new ChunkJoiner((ids) => this.#parent.chunksLost(this, ids));
+  /** Created for the first chunk. */
+  #chunks: ChunkJoiner | undefined;
   #chunkMemory: MemoryAccount | undefined;
   #chargedBytes = 0;
-  readonly #leaving = new AbortController();
+  readonly #leaving = new Departure();
   /** Each gets undefined if the route is closed first. */
-  readonly #waiting: ((consumer: PartitionConsumer | undefined) => void)[] = [];
+  #waiting: ((consumer: PartitionConsumer | undefined) => void)[] | undefined;
   #consumerName: string | undefined;
   /** For a non-durable subscription this follows the deliveries, so that it continues there after a move. */
   #initial: InitialPosition;
@@ -55,17 +60,20 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
     this.topic = topic;
     this.#initial = initial;
     this.#parent = parent;
-    ({ isDurable: this.#isDurable, consumerName: this.#consumerName } = parent.subscribeOptionsOf(this));
+    ({ isDurable: this.#isDurable, consumerName: this.#consumerName } = parent.subscribe);
   }
 
   attach(owner: TopicOwner, create: boolean, isAdmitted: boolean): Promise<void> {
-    const options = { ...this.#parent.subscribeOptionsOf(this), initial: this.#start, consumerName: this.#consumerName };
+    const options = this.#parent.subscribeOptionsOf(this);
+    options.initial = this.#start;
+    options.consumerName = this.#consumerName;
     options.isAdmitted ||= isAdmitted;
+    options.hasHadTurn &&= !isAdmitted;
     if (options.flow.kind === 'window') {
       this.windowSize ||= options.flow.size;
-      options.flow = { kind: 'window', size: this.windowSize };
+      if (options.flow.size !== this.windowSize) options.flow = { kind: 'window', size: this.windowSize };
     }
-    return owner.subscribe({ topic: this.topic, create, signal: this.#leaving.signal }, options, this);
+    return owner.subscribe({ topic: this.topic, create, signal: this.#leaving }, options, this);
   }
 
   starting(start: InitialPosition): void {
@@ -88,10 +96,10 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
   }
 
   attached(consumer: PartitionConsumer, consumerName?: string): void {
-    if (this.#leaving.signal.aborted) return void consumer.close({ isClean: true });
+    if (this.#leaving.aborted) return void consumer.close({ isClean: true });
     this.consumer = consumer;
     this.#consumerName ??= consumerName;
-    for (const task of this.#waiting.splice(0)) task(consumer);
+    this.#runWaiting(consumer);
     this.#parent.attached(consumer);
   }
 
@@ -100,7 +108,8 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
   }
 
   deliver(entries: readonly Delivery[]): void {
-    const deliveries = this.#parent.joinsChunks ? this.#chunks.join(entries) : entries;
+    if (this.#parent.joinsChunks && entries.some(isChunk)) this.#chunks ??= new ChunkJoiner((ids) => this.#parent.chunksLost(this, ids));
+    const deliveries = this.#chunks?.join(entries) ?? entries;
     this.#chargeChunks();
     const last = deliveries.at(-1);
     if (last === undefined) return;
@@ -118,12 +127,12 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
 
   expired({ message }: Delivery): void {
     if (message?.metadata.chunkId === undefined) return;
-    this.#chunks.abandon(message.metadata);
+    this.#chunks?.abandon(message.metadata);
     this.#chargeChunks();
   }
 
   discard(isReset = false): void {
-    this.#chunks.clear();
+    this.#chunks?.clear();
     this.#chargeChunks();
     this.#parent.discard(this, isReset);
   }
@@ -137,22 +146,22 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
   }
 
   acknowledge(ids: readonly MessageIds[]): void {
-    if (this.consumer !== undefined) this.consumer.acknowledge(this.#chunks.withChunks(ids));
+    if (this.consumer !== undefined) this.consumer.acknowledge(this.withChunks(ids));
     else this.#whenAttached((consumer) => consumer && this.acknowledge(ids));
   }
 
   /** The ids, with the earlier chunks of chunked messages. The route then forgets those. */
   withChunks(ids: readonly MessageIds[]): readonly MessageIds[] {
-    return this.#chunks.withChunks(ids);
+    return this.#chunks?.withChunks(ids) ?? ids;
   }
 
   acknowledgeUpTo(ids: readonly MessageIds[]): void {
-    for (const id of ids) this.#chunks.forgetUpTo(id);
+    for (const id of ids) this.#chunks?.forgetUpTo(id);
     this.#whenAttached((consumer) => consumer?.acknowledge(ids, { isCumulative: true }));
   }
 
   negativeAcknowledge(ids: readonly MessageIds[], delayMs: number | undefined): void {
-    this.#whenAttached((consumer) => consumer?.negativeAcknowledge(this.#chunks.withChunks(ids), delayMs));
+    this.#whenAttached((consumer) => consumer?.negativeAcknowledge(this.withChunks(ids), delayMs));
   }
 
   async seek(to: SeekTarget): Promise<Position | undefined> {
@@ -178,9 +187,15 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
     this.consumer?.close({ isClean });
     this.consumer = undefined;
     this.#leaving.abort();
-    this.#chunks.clear();
+    this.#chunks?.clear();
     this.#chunkMemory?.close();
-    for (const task of this.#waiting.splice(0)) task(undefined);
+    this.#runWaiting(undefined);
+  }
+
+  #runWaiting(consumer: PartitionConsumer | undefined): void {
+    const tasks = this.#waiting;
+    this.#waiting = undefined;
+    if (tasks !== undefined) for (const task of tasks) task(consumer);
   }
 
   get #start(): InitialPosition {
@@ -194,9 +209,10 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
 
   #chargeChunks(): void {
     const chunks = this.#chunks;
+    if (chunks === undefined) return;
     // Evicting a consumer with a few small chunks would free nothing.
     const change = (chunks.bytes > smallMessageBytes ? chunks.bytes : 0) - this.#chargedBytes;
-    if (change === 0 || this.#leaving.signal.aborted) return;
+    if (change === 0 || this.#leaving.aborted) return;
     this.#chargedBytes += change;
     this.#chunkMemory ??= this.#parent.chunkMemory(this, () => chunks.receivedBytes);
     if (change > 0) this.#chunkMemory.take(change);
@@ -204,7 +220,12 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
   }
 
   #whenAttached(task: (consumer: PartitionConsumer | undefined) => void): void {
-    if (this.consumer !== undefined || this.#leaving.signal.aborted) task(this.consumer);
-    else this.#waiting.push(task);
+    if (this.consumer !== undefined || this.#leaving.aborted) return void task(this.consumer);
+    this.#waiting ??= [];
+    this.#waiting.push(task);
   }
+}
+
+function isChunk({ message }: Delivery): boolean {
+  return message?.metadata.chunkId !== undefined;
 }

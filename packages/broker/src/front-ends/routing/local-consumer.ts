@@ -34,6 +34,8 @@ export interface PresentedOrigin {
   /** Undefined once the broker has said whether it still holds. */
   text: string | undefined;
   readonly isForeign: boolean;
+  /** The newest ledger that the last told origin covers. */
+  toldLedgerId: number | undefined;
 }
 
 /** A routed consumer's place in a topic of this broker. */
@@ -193,12 +195,13 @@ export class LocalConsumer implements PartitionConsumer, ConsumerSession {
   /** Reports the topic's origin if it has changed. The first call must follow the subscription's creation. */
   #tellOrigin(hasMoved: boolean): void {
     const presented = this.#origin;
-    const origin = presented?.origins.issue(this.#subscription, { hasMoved });
-    if (presented === undefined || origin === undefined) return;
+    const { ledgerId } = this.#topic.lastPosition;
+    if (presented === undefined || (ledgerId === presented.toldLedgerId && !hasMoved)) return;
+    presented.toldLedgerId = ledgerId;
     const { origins, text, isForeign } = presented;
     presented.text = undefined;
     this.#listener.originTold(
-      origin,
+      origins.issue(this.#subscription),
       text !== undefined && (isForeign || (this.#isDurable && origins.isSubscriptionReplaced(this.#subscription, text))),
     );
   }

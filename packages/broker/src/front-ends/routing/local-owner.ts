@@ -1,10 +1,10 @@
 import type { Clock, Logger } from '@daybook/runtime';
 import type { BrokerApi } from '../../common/contract/broker.js';
 import { isChangingHands, topicErrors } from '../../common/contract/errors.js';
-import type { SubscribeOptions, Topic } from '../../common/contract/topic.js';
+import type { SubscribeOptions } from '../../common/contract/topic.js';
 import { LocalConsumer, type PresentedOrigin } from './local-consumer.js';
 import { LocalProducer } from './local-producer.js';
-import { clusterIdentity, TopicOrigin } from './topic-origin.js';
+import { TopicOrigin } from './topic-origin.js';
 import type { Attachment, ConsumerListener, ProducerListener, ProducerRequest, TopicOwner } from './topic-owner.js';
 
 export interface RoutingParts {
@@ -21,7 +21,11 @@ export class LocalOwner implements TopicOwner {
     this.#parts = parts;
   }
 
-  async addProducer<Tag>({ topic: name, create, signal }: Attachment, request: ProducerRequest, listener: ProducerListener<Tag>): Promise<void> {
+  async addProducer<Tag>(
+    { topic: name, create, signal }: Attachment<AbortSignal>,
+    request: ProducerRequest,
+    listener: ProducerListener<Tag>,
+  ): Promise<void> {
     const topic = await this.#parts.broker.topics.load(name, { create }, request.caller);
     if (signal.aborted) return;
     const joining = new LocalProducer(this.#parts, topic, request, listener).join(signal);
@@ -34,13 +38,17 @@ export class LocalOwner implements TopicOwner {
 
   async subscribe({ topic: name, create, signal }: Attachment, options: SubscribeOptions, listener: ConsumerListener): Promise<void> {
     const topic = await this.#parts.broker.topics.load(name, { create }, options.caller);
-    const origin = await this.#checkOrigin(topic, options.origin);
+    const presented = name.domain === 'persistent' ? options.origin : undefined;
+    let origin: PresentedOrigin | undefined;
+    if (presented !== undefined) {
+      const origins = TopicOrigin.known(topic) ?? (await TopicOrigin.of(this.#parts, topic));
+      origin = {
+        origins,
+        text: presented || undefined,
+        isForeign: presented !== '' && !(await origins.continues(presented)),
+        toldLedgerId: undefined,
+      };
+    }
     if (!signal.aborted) await new LocalConsumer(this.#parts.broker, topic, options, listener, origin).join(options);
-  }
-
-  async #checkOrigin(topic: Topic, presented: string | undefined): Promise<PresentedOrigin | undefined> {
-    if (presented === undefined || topic.name.domain !== 'persistent') return undefined;
-    const origins = new TopicOrigin(this.#parts, topic, await clusterIdentity(this.#parts.broker));
-    return { origins, text: presented || undefined, isForeign: presented !== '' && !(await origins.continues(presented)) };
   }
 }

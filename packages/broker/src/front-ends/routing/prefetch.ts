@@ -11,7 +11,7 @@ export class Prefetch {
   readonly #listener: ConsumerListener;
   readonly #permit: (count: number) => void;
   readonly #kept: Delivery[] = [];
-  readonly #expired = new WeakSet<Delivery>();
+  #expired: WeakSet<Delivery> | undefined;
 
   constructor(flow: Flow, listener: ConsumerListener, permit: (count: number) => void) {
     this.#pool = flow.kind === 'credit' ? flow.pool : undefined;
@@ -37,14 +37,14 @@ export class Prefetch {
   expire(position: Position): void {
     // Only leading chunks can precede it.
     const last = this.#kept.at(-1);
-    if (last !== undefined && comparePositions(last.entry.position, position) === 0) this.#expired.add(last);
+    if (last !== undefined && comparePositions(last.entry.position, position) === 0) this.#expired = (this.#expired ?? new WeakSet()).add(last);
   }
 
   release(): void {
     while (this.#pool !== undefined && this.#pool.available > 0 && !this.isEmpty) {
       const delivery = this.#kept.shift() as Delivery;
       this.#permit(delivery.messagesCount);
-      if (this.#expired.has(delivery)) this.#listener.expired(delivery);
+      if (this.#expired?.has(delivery)) this.#listener.expired(delivery);
       else {
         this.#pool.take(delivery.messagesCount);
         this.#listener.deliver([delivery]);

@@ -15,7 +15,7 @@ import { ConsumerRoute, type RouteParent } from './consumer-route.js';
 import { DeliveryOrder } from './delivery-order.js';
 import { MessageSources } from './message-sources.js';
 import { PermitPool } from './permit-pool.js';
-import { type Opening, Routes, type RoutesOptions } from './routes.js';
+import { type Opening, Routes, type RoutesOptions, type RoutesUser } from './routes.js';
 import type { SegmentConsumer } from './segment-set.js';
 import { SubscriptionCommands } from './subscription-commands.js';
 import { type Ending, type PartitionConsumer, type Question, subscriptionDeleted } from './topic-owner.js';
@@ -66,7 +66,7 @@ export interface ConsumerClient {
 }
 
 /** A consumer or reader of one topic, or of several on any brokers. */
-export class RoutedConsumer implements PartitionConsumer, RouteParent {
+export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUser<ConsumerRoute> {
   readonly #options: RoutedConsumerOptions;
   readonly #client: ConsumerClient;
   readonly #routes: Routes<ConsumerRoute>;
@@ -78,8 +78,9 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
   /** For several topics in window flow. */
   readonly #shares: WindowShares | undefined;
   /** For credit flow. */
-  readonly #pool: PermitPool;
-  readonly #rotation: WakeRotation;
+  readonly #pool: PermitPool | undefined;
+  /** For several topics. */
+  readonly #rotation: WakeRotation | undefined;
   #isStarted = false;
   #isClosed = false;
   /** The unsubscribe in flight. Unlike `#isUnsubscribing`, this also covers the check for other consumers. */
@@ -90,35 +91,48 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
   constructor(options: RoutedConsumerOptions, client: ConsumerClient) {
     this.#options = options;
     this.#client = client;
-    this.#sources = options.spread && new MessageSources();
-    this.#pool = new PermitPool(options.clock, () => this.writable());
+    const { spread, clock } = options;
     const { flow, type } = options.subscribe;
-    const hasRoom = (): boolean => this.isWritable && (flow.kind !== 'credit' || this.#pool.available > 0);
-    this.#rotation = new WakeRotation(options.clock, () => this.#routes.all, hasRoom);
-    if (options.spread !== undefined && !options.isReader && (type === 'Exclusive' || type === 'Failover')) this.#order = new DeliveryOrder();
-    if (options.spread !== undefined && flow.kind === 'window') this.#shares = new WindowShares(flow.size, options.clock, () => this.#routes.all);
-    const routeTo = (topic: TopicName, isLate: boolean): ConsumerRoute => {
-      const segments = this.#topics?.segmentsOf(topic);
-      // A segment joins again after a seek on this connection, which is no change of origin.
-      if (isLate && segments !== undefined) options.origins?.forget(topic);
-      const route = new ConsumerRoute(topic, this.#startIn(topic, isLate), this);
-      for (const { id, isCumulative } of segments?.takeEarlyAcks(topic) ?? []) route[isCumulative ? 'acknowledgeUpTo' : 'acknowledge']([id]);
-      return route;
-    };
-    const { spread } = options;
-    const topics = spread && new ConsumedTopics(options, spread.topics, this.#asSegmentConsumer());
-    this.#topics = topics;
-    this.#routes = new Routes(spread && topics ? { ...options, spread: { ...spread, topics } } : options, {
-      needsEveryTopic: false,
-      routeTo,
-      removed: (route) => {
-        const { topic } = route;
-        this.#sources?.forget(route);
-        this.#order?.forget(topic, { isAfresh: topics?.segmentsOf(topic)?.isWaiting(topic.partition ?? -1) !== true });
-      },
-      isSegment: (topic) => topics?.segmentsOf(topic) !== undefined,
-      ended: (ending) => client.ended(ending),
-    });
+    if (flow.kind === 'credit') this.#pool = new PermitPool(clock, this.writable.bind(this));
+    if (spread === undefined) {
+      this.#routes = new Routes(options, this);
+      return;
+    }
+    const hasRoom = (): boolean => this.isWritable && (this.#pool?.available ?? 1) > 0;
+    this.#sources = new MessageSources();
+    this.#rotation = new WakeRotation(clock, () => this.#routes.all, hasRoom);
+    if (!options.isReader && (type === 'Exclusive' || type === 'Failover')) this.#order = new DeliveryOrder();
+    if (flow.kind === 'window') this.#shares = new WindowShares(flow.size, clock, () => this.#routes.all);
+    this.#topics = new ConsumedTopics(options, spread.topics, this.#asSegmentConsumer());
+    this.#routes = new Routes({ ...options, spread: { ...spread, topics: this.#topics } }, this);
+  }
+
+  /** @internal For {@link Routes}, as are the four below. */
+  get needsEveryTopic(): boolean {
+    return false;
+  }
+
+  routeTo(topic: TopicName, isLate: boolean): ConsumerRoute {
+    const segments = this.#topics?.segmentsOf(topic);
+    // A segment joins again after a seek on this connection, which is no change of origin.
+    if (isLate && segments !== undefined) this.#options.origins?.forget(topic);
+    const route = new ConsumerRoute(topic, this.#startIn(topic, isLate), this);
+    for (const { id, isCumulative } of segments?.takeEarlyAcks(topic) ?? []) route[isCumulative ? 'acknowledgeUpTo' : 'acknowledge']([id]);
+    return route;
+  }
+
+  removed(route: ConsumerRoute): void {
+    const { topic } = route;
+    this.#sources?.forget(route);
+    this.#order?.forget(topic, { isAfresh: this.#topics?.segmentsOf(topic)?.isWaiting(topic.partition ?? -1) !== true });
+  }
+
+  isSegment(topic: TopicName): boolean {
+    return this.#topics?.segmentsOf(topic) !== undefined;
+  }
+
+  ended(ending: Ending): void {
+    this.#client.ended(ending);
   }
 
   #startIn(topic: TopicName, isLate: boolean): InitialPosition {
@@ -173,7 +187,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
   }
 
   permit(count: number): void {
-    if (this.#options.subscribe.flow.kind !== 'credit' || count === 0) return;
+    if (this.#pool === undefined || count === 0) return;
     this.#pool.add(count);
     if (this.#sources === undefined) return void this.#routes.all[0]?.consumer?.permit(count);
     const { all } = this.#routes;
@@ -184,7 +198,8 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
   }
 
   writable(): void {
-    this.#rotation.wake();
+    if (this.#rotation === undefined) this.#routes.all[0]?.consumer?.writable();
+    else this.#rotation.wake();
   }
 
   /** `isPartitionOnly`: the client has the message from another connection, which may have delivered in another order. */
@@ -316,7 +331,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
   close(how?: { readonly isClean: boolean }): void {
     this.#isClosed = true;
     this.#shares?.close();
-    this.#pool.cancelReservation();
+    this.#pool?.cancelReservation();
     const closeRoutes = (): void => this.#routes.close(how?.isClean === true);
     // An unsubscribe has no response, so a client may close right after sending it.
     if (this.#pendingUnsubscribe === undefined) closeRoutes();
@@ -332,11 +347,15 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
     return this.#options.isForPeer !== true;
   }
 
+  get subscribe(): SubscribeOptions {
+    return this.#options.subscribe;
+  }
+
   subscribeOptionsOf(route: ConsumerRoute): SubscribeOptions {
     const { subscribe, spread, origins } = this.#options;
     let { flow } = subscribe;
     if (this.#shares !== undefined) flow = { kind: 'window', size: this.#shares.equalShare };
-    else if (spread !== undefined) flow = { kind: 'credit', pool: this.#pool.viewOf(route) };
+    else if (spread !== undefined && this.#pool !== undefined) flow = { kind: 'credit', pool: this.#pool.viewOf(route) };
     return { ...subscribe, flow, joinsChunks: true, origin: origins?.of(route.topic) };
   }
 
@@ -353,15 +372,16 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
   }
 
   attached(consumer: PartitionConsumer): void {
-    if (this.#sources === undefined && this.#pool.available > 0) consumer.permit(this.#pool.available);
+    if (this.#sources === undefined && this.#pool !== undefined && this.#pool.available > 0) consumer.permit(this.#pool.available);
     this.#client.resume();
   }
 
   deliver(route: ConsumerRoute, deliveries: readonly Delivery[]): void {
     if (this.#isClosed) return;
-    const count = deliveries.reduce((sum, { messagesCount }) => sum + messagesCount, 0);
+    let count = 0;
+    for (const { messagesCount } of deliveries) count += messagesCount;
     if (this.#sources !== undefined) this.#sources.delivered(route, deliveries);
-    else if (this.#options.subscribe.flow.kind === 'credit') this.#pool.take(count);
+    else this.#pool?.take(count);
     this.#order?.delivered(route.topic, deliveries);
     this.#client.deliver(route.topic, deliveries);
     this.#shares?.delivered(route, count);
@@ -403,7 +423,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
 
   chunksLost(route: ConsumerRoute, ids: readonly Position[]): void {
     // For a single topic, the pool counts only what was delivered.
-    if (this.#sources === undefined && this.#options.subscribe.flow.kind === 'credit') this.#pool.take(1);
+    if (this.#sources === undefined) this.#pool?.take(1);
     this.undeliverable(route.topic, ids, 'its chunks are incomplete, or larger than 64 MiB together', 1);
   }
 

@@ -83,6 +83,11 @@ export class Routes<R extends Route> {
     const create = how.create && spread?.topics.isOpen !== true;
     this.#watch = spread?.topics.watch(() => this.#changed());
     try {
+      if (spread === undefined && firstTopicGranted === undefined) {
+        const route = this.#user.routeTo(this.#options.topic, false);
+        this.all = [route];
+        return await this.#attach(route, how);
+      }
       const routes = this.#add(spread === undefined ? [this.#options.topic] : await spread.topics.list(), false);
       const elsewhere = await this.#attachAll(waitsForFirstTopic ? routes.slice(0, 1) : routes, { ...how, create });
       if (firstTopicGranted !== undefined) this.#afterGrant(() => this.#attachAll(routes.slice(1), { create, patienceMs: movePatienceMs }));

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { ledgerErrors } from '@daybook/ledger';
-import { type Position, partitionedTopicOf, type TopicName } from '@daybook/proto';
+import { type LedgerId, type Position, partitionedTopicOf, type TopicName } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
 import type { BrokerApi } from '../../common/contract/broker.js';
 import type { Topic } from '../../common/contract/topic.js';
@@ -23,9 +23,14 @@ export function isOrigin(text: unknown): text is string {
   return typeof text === 'string' && originPattern.test(text);
 }
 
+const keys = new WeakMap<TopicName, string>();
+const ofTopics = new WeakMap<Topic, TopicOrigin>();
+
 /** The part of an origin before `~`. */
 export function originKey(topic: TopicName): string {
-  return `${hash(partitionedTopicOf(topic).full, 8)}.${topic.partition ?? ''}`;
+  const key = keys.get(topic) ?? `${hash(partitionedTopicOf(topic).full, 8)}.${topic.partition ?? ''}`;
+  keys.set(topic, key);
+  return key;
 }
 
 /** Differs between clusters, also if they have the same name. */
@@ -33,29 +38,49 @@ export async function clusterIdentity(broker: BrokerApi): Promise<string> {
   return hash(JSON.stringify([await broker.instanceId?.(), broker.clusterName]), 11);
 }
 
-/** Issues and checks the origins of a persistent topic on its owner, for one consumer. */
+/** Issues and checks the origins of a persistent topic on its owner. All of its consumers share one. */
 export class TopicOrigin {
   readonly #broker: Pick<BrokerApi, 'ledgerMetadata'>;
   readonly #clock: Clock;
   readonly #topic: Topic;
-  readonly #prefix: string;
-  #issuedLedgerId: number | undefined;
+  readonly #cluster: string;
+  /** The creation time that {@link #prefix} was made from. */
+  #created: string | undefined;
+  #knownPrefix: string | undefined;
+  /** Of the ledger that was last asked for, so that a crowd of returning clients costs one read. */
+  #creation: { readonly ledgerId: LedgerId; readonly atMs: Promise<number> } | undefined;
 
-  constructor({ broker, clock }: { broker: BrokerApi; clock: Clock }, topic: Topic, cluster: string) {
+  static known(topic: Topic): TopicOrigin | undefined {
+    return ofTopics.get(topic);
+  }
+
+  static async of(parts: { broker: BrokerApi; clock: Clock }, topic: Topic): Promise<TopicOrigin> {
+    const cluster = await clusterIdentity(parts.broker);
+    const origin = ofTopics.get(topic) ?? new TopicOrigin(parts, topic, cluster);
+    ofTopics.set(topic, origin);
+    return origin;
+  }
+
+  private constructor({ broker, clock }: { broker: BrokerApi; clock: Clock }, topic: Topic, cluster: string) {
     this.#broker = broker;
     this.#clock = clock;
     this.#topic = topic;
-    const incarnation = JSON.stringify([cluster, topic.storage.log.properties.get(createdKey)]);
-    this.#prefix = `${originKey(topic.name)}~${hash(incarnation, 11)}.`;
+    this.#cluster = cluster;
   }
 
-  /** Undefined while the previously issued origin still covers every message. */
-  issue(subscription: string, { hasMoved }: { hasMoved: boolean }): string | undefined {
+  get #prefix(): string {
+    const created = this.#topic.storage.log.properties.get(createdKey);
+    if (created !== this.#created) this.#knownPrefix = undefined;
+    this.#created = created;
+    this.#knownPrefix ??= `${originKey(this.#topic.name)}~${hash(JSON.stringify([this.#cluster, created]), 11)}.`;
+    return this.#knownPrefix;
+  }
+
+  /** Covers every message up to the end of the newest ledger. */
+  issue(subscription: string): string {
     const { ledgerId } = this.#topic.lastPosition;
-    if (ledgerId === this.#issuedLedgerId && !hasMoved) return undefined;
-    this.#issuedLedgerId = ledgerId;
     const mark = this.#topic.markDeleteOf?.(subscription) ?? beforeAll;
-    return this.#prefix + [ledgerId, Math.ceil(this.#clock.wallMs()), mark.ledgerId, mark.entryId].map((field) => field.toString(36)).join('.');
+    return `${this.#prefix}${ledgerId.toString(36)}.${Math.ceil(this.#clock.wallMs()).toString(36)}.${mark.ledgerId.toString(36)}.${mark.entryId.toString(36)}`;
   }
 
   /** Whether the message ids of an earlier origin mean the same messages here. */
@@ -65,15 +90,22 @@ export class TopicOrigin {
     const ledgers = this.#topic.storage.log.ledgers();
     if (ledgerId > (ledgers.at(-1)?.ledgerId ?? ledgerId)) return false;
     const newest = ledgers.findLast((ledger) => ledger.ledgerId <= ledgerId);
-    if (newest === undefined) return true;
-    try {
-      const { createdAtMs = 0 } = await this.#broker.ledgerMetadata(newest.storedIn ?? newest.ledgerId);
-      return createdAtMs <= issuedMs;
-    } catch (error) {
-      // It was offloaded, or trimmed just now.
-      if (ledgerErrors.NOT_FOUND.is(error)) return true;
-      throw error;
-    }
+    return newest === undefined || (await this.#creationOf(newest.storedIn ?? newest.ledgerId)) <= issuedMs;
+  }
+
+  #creationOf(ledgerId: LedgerId): Promise<number> {
+    if (this.#creation?.ledgerId === ledgerId) return this.#creation.atMs;
+    const atMs = this.#broker.ledgerMetadata(ledgerId).then(
+      ({ createdAtMs = 0 }) => createdAtMs,
+      (error: unknown) => {
+        this.#creation = undefined;
+        // It was offloaded, or trimmed just now.
+        if (ledgerErrors.NOT_FOUND.is(error)) return 0;
+        throw error;
+      },
+    );
+    this.#creation = { ledgerId, atMs };
+    return atMs;
   }
 
   /**

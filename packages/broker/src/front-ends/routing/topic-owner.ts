@@ -12,6 +12,7 @@ import type {
   TopicProducer,
 } from '../../common/contract/topic.js';
 import { type closeCodes, ownerLostReason } from '../shared/close-codes.js';
+import type { DepartureSignal } from './departure.js';
 
 /**
  * The broker that serves a topic: this one or a peer. Both calls reject as `Topic` does. They
@@ -19,15 +20,15 @@ import { type closeCodes, ownerLostReason } from '../shared/close-codes.js';
  */
 export interface TopicOwner {
   /** With `WaitForExclusive` it resolves before the producer is attached. */
-  addProducer<Tag>(target: Attachment, request: ProducerRequest, listener: ProducerListener<Tag>): Promise<void>;
+  addProducer<Tag>(target: Attachment<AbortSignal>, request: ProducerRequest, listener: ProducerListener<Tag>): Promise<void>;
   subscribe(target: Attachment, options: SubscribeOptions, listener: ConsumerListener): Promise<void>;
 }
 
-export interface Attachment {
+export interface Attachment<Signal = DepartureSignal> {
   readonly topic: TopicName;
   readonly create: boolean;
   /** Aborted when the client has left. */
-  readonly signal: AbortSignal;
+  readonly signal: Signal;
 }
 
 /** Why a producer or consumer has ended. After `moved` it can be attached again without the client noticing. */

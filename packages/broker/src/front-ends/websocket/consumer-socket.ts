@@ -13,13 +13,15 @@ import type { ClientMessageId } from '../shared/message-id-text.js';
 import { startText } from '../shared/message-id-text.js';
 import { attachedNotice, caughtUpAnswer, endOfTopicAnswer, gapNotice, originNotice, resetNotice, seekAnswer, startAnswer } from './answer-frames.js';
 import { type Command, scanAcknowledgement } from './command-frame.js';
-import { DeliveryQueue, type DeliveryQueueParts } from './delivery-queue.js';
+import { DeliveryQueue, isPacked } from './delivery-queue.js';
 import { DeliveryWriter } from './delivery-writer.js';
 import { holds } from './holds.js';
 import { Responder } from './responder.js';
 import { closeWith, type SessionParts } from './session-parts.js';
 import type { ClientSession, SessionHandler } from './session-socket.js';
 
+/** So many messages are written without a slice of their own. */
+const directMax = 8;
 const foreignId = 'the message id is from another cluster, or from an earlier topic or subscription of this name';
 const unreadable = 'it is corrupt, or larger than 64 MiB when decompressed';
 
@@ -40,7 +42,10 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
   readonly #options: ConsumerSocketOptions;
   readonly #session: ClientSession;
   readonly #consumer: RoutedConsumer;
-  readonly #unsent: DeliveryQueue;
+  readonly #writer: DeliveryWriter;
+  /** Created when a delivery first needs it. */
+  #unsent: DeliveryQueue | undefined;
+  readonly #isWindowed: boolean;
   #responder: Responder | undefined;
   /** The client's message ids are from another origin, and it has not confirmed that yet. */
   #hasForeignIds = false;
@@ -48,18 +53,26 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
   constructor(options: ConsumerSocketOptions) {
     this.#options = options;
     this.#session = options.session;
-    const consumer = new RoutedConsumer(options, this);
-    const parts: DeliveryQueueParts = {
-      clock: options.clock,
-      session: options.session,
-      writer: new DeliveryWriter(options.session, options),
-      memory: options.broker.memory.delivering,
-      drained: () => consumer.writable(),
-      unreadable: (topic, { entry, messagesCount }) => consumer.undeliverable(topic, [entry.position], unreadable, messagesCount),
-      failed: (error) => this.#commandFailed('delivery', error),
-    };
-    this.#consumer = consumer;
-    this.#unsent = new DeliveryQueue(parts, options.subscribe.flow.kind === 'credit' ? 0 : Number.POSITIVE_INFINITY);
+    this.#consumer = new RoutedConsumer(options, this);
+    this.#writer = new DeliveryWriter(options.session, options);
+    this.#isWindowed = options.subscribe.flow.kind === 'window';
+  }
+
+  get #queue(): DeliveryQueue {
+    const consumer = this.#consumer;
+    this.#unsent ??= new DeliveryQueue(
+      {
+        clock: this.#options.clock,
+        session: this.#session,
+        writer: this.#writer,
+        memory: this.#options.broker.memory.delivering,
+        drained: () => consumer.writable(),
+        unreadable: (topic, { entry, messagesCount }) => consumer.undeliverable(topic, [entry.position], unreadable, messagesCount),
+        failed: (error) => this.#commandFailed('delivery', error),
+      },
+      this.#isWindowed ? Number.POSITIVE_INFINITY : 0,
+    );
+    return this.#unsent;
   }
 
   async open(how: Opening): Promise<string | undefined> {
@@ -97,17 +110,17 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
   }
 
   get isWritable(): boolean {
-    return this.#unsent.hasRoom && this.#session.isWritable;
+    return this.#unsent?.hasRoom !== false && this.#session.isWritable;
   }
 
   writable(): void {
-    this.#unsent.resume();
+    this.#unsent?.resume();
     this.#consumer.writable();
   }
 
   closed(): void {
     this.#consumer.close({ isClean: !this.#session.wasCut });
-    this.#unsent.discard();
+    this.#unsent?.discard();
   }
 
   ended(ending: Ending): void {
@@ -131,13 +144,15 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
   }
 
   deliver(topic: TopicName, deliveries: readonly Delivery[]): void {
-    this.#unsent.add(topic, deliveries);
+    const isDirect = deliveries.length <= directMax && this.#isWindowed && this.#unsent?.isIdle !== false && deliveries.every(isShared);
+    if (isDirect) this.#writer.writeShared(topic, deliveries);
+    else this.#queue.add(topic, deliveries);
   }
 
   discard(from: TopicName, isReset: boolean): number {
     if (isReset && this.#options.hasResetNotices) this.#options.session.send(resetNotice(from));
     if (!isReset && this.#options.hasRedeliveryNotices && this.#options.spread) this.#options.session.send(resetNotice(from, 'redelivering'));
-    return this.#unsent.discard(from);
+    return this.#unsent?.discard(from) ?? 0;
   }
 
   /** Here the same ids belong to other messages. Acknowledgements are ignored, and commands that have a response fail. */
@@ -181,7 +196,7 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
         this.#query('isEndOfTopic', endOfTopicAnswer);
         break;
       case 'is-caught-up':
-        this.#query('isCaughtUp', (isCaughtUp) => caughtUpAnswer(isCaughtUp && this.#unsent.isEmpty));
+        this.#query('isCaughtUp', (isCaughtUp) => caughtUpAnswer(isCaughtUp && this.#unsent?.isEmpty !== false));
         break;
       case 'unsubscribe':
         consumer.unsubscribe().catch((error: unknown) => this.#commandFailed('unsubscribe', error));
@@ -216,8 +231,8 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
 
   /** In window flow a permit means nothing; 0 asks for nothing. */
   #permit(count: number): void {
-    if (this.#options.subscribe.flow.kind !== 'credit' || count === 0) return;
-    this.#unsent.permit(count);
+    if (this.#isWindowed || count === 0) return;
+    this.#queue.permit(count);
     this.#consumer.permit(count);
   }
 
@@ -240,4 +255,9 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
     const code = error instanceof Refused && error.status === 503 ? closeCodes.serviceRestart : closeCodes.commandFailed;
     this.#session.close(code, `${command} failed: ${isExpected ? error.message : 'see the log of the broker'}`);
   }
+}
+
+/** The usual case when a topic has many readers: one plain message, which is encoded once for all of them. */
+function isShared({ message, messagesCount, encodings }: Delivery): boolean {
+  return encodings !== undefined && messagesCount === 1 && message !== undefined && !isPacked(message);
 }

@@ -56,6 +56,11 @@ export class DeliveryQueue {
     this.#permits = permits;
   }
 
+  /** Nothing waits or runs here, so a message may be written past it. */
+  get isIdle(): boolean {
+    return this.isEmpty && !this.#isBusy;
+  }
+
   get isEmpty(): boolean {
     return this.#unsent.length === 0;
   }
@@ -67,7 +72,6 @@ export class DeliveryQueue {
 
   add(topic: TopicName, deliveries: readonly Delivery[]): void {
     if (deliveries.length === 0) return;
-    if (deliveries.length === 1 && this.#writeAtOnce(topic, deliveries[0] as Delivery)) return;
     const isFirst = this.#unsent.push({ topic, deliveries, index: 0, sentCount: 0, skippedCount: 0, current: undefined }) === 1;
     if (isFirst && !this.#isBusy) {
       this.#isUntried = true;
@@ -96,18 +100,6 @@ export class DeliveryQueue {
     this.#unsent = this.#unsent.filter((unsent) => !isDropped(unsent));
     this.#charge();
     return count;
-  }
-
-  /** The usual case when a topic has many readers. */
-  #writeAtOnce(topic: TopicName, delivery: Delivery): boolean {
-    const { message, messagesCount, encodings } = delivery;
-    if (encodings === undefined || messagesCount !== 1 || message === undefined || isPacked(message)) return false;
-    if (!this.isEmpty || this.#isBusy || this.#permits < 1) return false;
-    const { writer } = this.#parts;
-    this.#permits--;
-    writer.write(topic, delivery, message);
-    writer.flush();
-    return true;
   }
 
   get #canSend(): boolean {
@@ -206,6 +198,6 @@ function bytesOf({ entry, message }: Delivery): number {
   return Math.max(entry.payload.length, message?.payload.length ?? 0);
 }
 
-function isPacked(message: StoredMessage): boolean {
+export function isPacked(message: StoredMessage): boolean {
   return isPlainBatch(message) || codecOf(message.metadata) !== undefined;
 }

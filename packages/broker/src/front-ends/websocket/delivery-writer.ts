@@ -76,16 +76,29 @@ export class DeliveryWriter {
     return valuesCount;
   }
 
-  flush(): void {
-    if (this.#membersCount === 0) return;
+  /** Writes and flushes deliveries that are one message each. The binary frame of a single one is kept for its other readers. */
+  writeShared(topic: TopicName, deliveries: readonly Delivery[]): void {
+    const { encodings, redeliveryCount } = deliveries[0] as Delivery;
+    const frames = this.#isBinary && deliveries.length === 1 && redeliveryCount === 0 ? encodings : undefined;
+    const slot = this.#slotOf(0) + 2;
+    const known = frames?.[slot];
+    if (known !== undefined) return void this.#session.sendBinary(known);
+    for (const delivery of deliveries) this.write(topic, delivery, delivery.message as StoredMessage);
+    const frame = this.flush();
+    if (frames !== undefined && frame !== undefined) frames[slot] = flattened(frame);
+  }
+
+  /** Returns the binary frame that it has sent. */
+  flush(): string | undefined {
+    if (this.#membersCount === 0) return undefined;
     const list = `[${this.#members}]`;
     const { length } = list;
-    this.#session.sendBinary(
-      String.fromCharCode(length >>> 24, (length >>> 16) & 0xff, (length >>> 8) & 0xff, length & 0xff) + list + this.#payloads,
-    );
+    const frame = String.fromCharCode(length >>> 24, (length >>> 16) & 0xff, (length >>> 8) & 0xff, length & 0xff) + list + this.#payloads;
+    this.#session.sendBinary(frame);
     this.#members = '';
     this.#membersCount = 0;
     this.#payloads = '';
+    return frame;
   }
 
   #switchTo(topic: TopicName): void {
@@ -94,9 +107,9 @@ export class DeliveryWriter {
     if (this.#isTopicNamed) this.#topicMember = `,"topic":${jsonText(partitionedTopicOf(topic).full)}`;
   }
 
-  /** Where the text of a message is among its entry's encodings. The payload of a binary frame follows it. */
+  /** Where the text of a message is among its entry's encodings. For binary frames, its payload and its whole frame follow. */
   #slotOf(index: number): number {
-    return 8 * index + 4 * Number(this.#isBinary) + 2 * Number(this.#isTopicNamed);
+    return 12 * index + 6 * Number(this.#isBinary) + 3 * Number(this.#isTopicNamed);
   }
 
   /** False unless another consumer's socket has encoded the message in this form. */
@@ -116,9 +129,7 @@ export class DeliveryWriter {
     );
     const octets = this.#isBinary ? payload.toString('latin1') : '';
     if (encodings !== undefined && redeliveryCount === 0 && payload.length <= frameBytes && index < frameMessages) {
-      // Reading a character flattens the string, which every socket would otherwise do.
-      text.charCodeAt(0);
-      encodings[this.#slotOf(index)] = text;
+      encodings[this.#slotOf(index)] = flattened(text);
       encodings[this.#slotOf(index) + 1] = octets;
     }
     this.#addText(text, octets);
@@ -130,4 +141,10 @@ export class DeliveryWriter {
     this.#payloads += payload;
     if (this.#payloads.length >= frameBytes || this.#membersCount >= frameMessages) this.flush();
   }
+}
+
+/** Reading a character flattens the string, which every socket would otherwise do. */
+function flattened(text: string): string {
+  text.charCodeAt(0);
+  return text;
 }

@@ -7,6 +7,7 @@ import type { ConnectionUse } from '../../common/contract/connections.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { Identity } from '../../common/contract/gate.js';
 import { quotaErrors } from '../../common/contract/quotas.js';
+import type { SubscribeOptions } from '../../common/contract/topic.js';
 import { ownProducerName } from '../../common/contract/users.js';
 import { ClientOrigins } from '../routing/client-origins.js';
 import { PeerOwner } from '../routing/peers/peer-owner.js';
@@ -17,7 +18,6 @@ import { withoutQuery } from '../shared/credentials.js';
 import { type EarlierSessions, type Turn, turnOf } from '../shared/earlier-sessions.js';
 import { Refused, statusOf } from '../shared/error-mapping.js';
 import { type Forwarder, onceMoreWithoutOwner } from '../shared/forward.js';
-import { merged } from '../shared/merged.js';
 import { layoutForClient, refuseOnScalable } from '../shared/scalable-for-client.js';
 import { AbandonedHandshakes, type Departure } from './abandoned-handshakes.js';
 import { readCommand, readReaderCommand } from './command-frame.js';
@@ -76,9 +76,12 @@ interface Attachment {
 export class SessionOpener {
   readonly #parts: SessionOpenerParts;
   readonly #abandoned: AbandonedHandshakes;
+  /** For all sessions without a turn. */
+  readonly #ownerAt: SessionParts['ownerAt'];
 
   constructor(parts: SessionOpenerParts) {
     this.#parts = parts;
+    this.#ownerAt = peerOwners(parts.peers, undefined);
     this.#abandoned = new AbandonedHandshakes(parts.clock);
   }
 
@@ -135,11 +138,14 @@ export class SessionOpener {
     const { asked, turn, hasOrigins } = attachment;
     const { caller } = session;
     const deadLetterTopic = asked.kind === 'consumer' ? asked.parameters.deadLetters?.topic : undefined;
-    const isScalable = asked.several === undefined && (await layoutForClient(broker, asked.topic, caller)) !== undefined;
+    // A topic whose own log is open here is a plain one.
+    const isPlain =
+      asked.several === undefined && !asked.topic.isScalable && asked.topic.domain === 'persistent' && broker.topics.isLoaded(asked.topic);
+    const isScalable = !isPlain && asked.several === undefined && (await layoutForClient(broker, asked.topic, caller)) !== undefined;
     for (const name of Array.isArray(asked.several) ? asked.several : []) if (name.isScalable) await layoutForClient(broker, name, caller);
-    const topics = await topicSetOf(broker, { ...asked, deadLetterTopic });
+    const topics = isPlain ? undefined : await topicSetOf(broker, { ...asked, deadLetterTopic });
     const isRouted = topics !== undefined || applicant.forward === undefined;
-    const ownerAt = isRouted ? async (brokerId: string) => new PeerOwner(await this.#parts.peers.connectionTo(brokerId), turn) : undefined;
+    const ownerAt = isRouted ? (turn === undefined ? this.#ownerAt : peerOwners(this.#parts.peers, turn)) : undefined;
     const parts = { broker, clock, random, logger, limits, session, topic: asked.topic, ownerAt, spread: topics && { topics, isScalable } };
     const opening = { create: true, patienceMs: limits.handshakeMs, isOver: () => applicant.hasLeft() };
     // A plain topic may need forwarding before the upgrade. It has no use for the positions of many partitions anyway.
@@ -176,7 +182,7 @@ export class SessionOpener {
         ...parts,
         parameters: { ...asked.parameters, producerName: ownProducerName(caller, asked.parameters.producerName) },
       });
-    const { isBinary, isTopicNamed, isStartTold, hasResetNotices, hasRedeliveryNotices, partitionStarts, ...given } = asked.parameters;
+    const given = asked.parameters;
     const isReader = asked.kind === 'reader';
     const presented = hasOrigins ? originsIn(asked.query) : undefined;
     if (isReader && parts.spread !== undefined && typeof given.initial === 'object' && !presented?.length) {
@@ -184,27 +190,67 @@ export class SessionOpener {
         'The partitioned topic startMessageId is illegal: use earliest or latest, optionally followed by a message id per partition, or read one partition',
       );
     }
-    const subscribe = merged(given, {
+    // Literals, because V8 makes a large dictionary of what is merged from so many parts.
+    const subscribe: SubscribeOptions = {
       subscription: isReader ? `reader-${this.#randomName()}` : asked.subscription,
       // One name in all partitions: Failover spreads them by it.
       consumerName: given.consumerName ?? (parts.spread && this.#randomName()),
       caller,
-    });
-    const frames = {
+      type: given.type,
+      isDurable: given.isDurable,
+      initial: given.initial,
+      isStartUnnamed: given.isStartUnnamed,
+      priorityLevel: given.priorityLevel,
+      keyRanges: given.keyRanges,
+      filter: given.filter,
+      negativeAckDelayMs: given.negativeAckDelayMs,
+      negativeAckDelayMaxMs: given.negativeAckDelayMaxMs,
+      ackTimeoutMs: given.ackTimeoutMs,
+      deadLetters: given.deadLetters,
+      flow: given.flow,
+      isCompacted: given.isCompacted,
+      needsDeletions: given.needsDeletions,
+      hasGapNotices: given.hasGapNotices,
+      hasHadTurn: isReader && parts.spread === undefined,
+      isAdmitted: false,
+      joinsChunks: true,
+      origin: undefined,
+    };
+    const { broker, clock, random, logger, limits, session, topic, ownerAt, spread } = parts;
+    const { isBinary, isTopicNamed, isStartTold, hasResetNotices, hasRedeliveryNotices, partitionStarts } = given;
+    return new ConsumerSocket({
+      broker,
+      clock,
+      random,
+      logger,
+      limits,
+      session,
+      topic,
+      ownerAt,
+      spread,
       isBinary,
       isTopicNamed,
       isStartTold,
       hasResetNotices,
       hasRedeliveryNotices,
+      partitionStarts,
       readCommand: isReader ? readReaderCommand : readCommand,
-    };
-    const origins = presented && new ClientOrigins(presented);
-    return new ConsumerSocket(merged(merged(parts, frames), { subscribe, origins, partitionStarts, isReader }));
+      origins: presented && new ClientOrigins(presented),
+      subscribe,
+      isReader,
+    });
   }
 
+  /** Ten hexadecimal digits. */
   #randomName(): string {
-    return Buffer.from(this.#parts.random.bytes(5)).toString('hex');
+    const { random } = this.#parts;
+    const half = (): string => ((random.u32() >>> 12) | 0x10_0000).toString(16).slice(1);
+    return half() + half();
   }
+}
+
+function peerOwners(peers: Peers, turn: Turn | undefined): SessionParts['ownerAt'] {
+  return async (brokerId) => new PeerOwner(await peers.connectionTo(brokerId), turn);
 }
 
 function usesOf(asked: SessionRequest): ConnectionUse[] {

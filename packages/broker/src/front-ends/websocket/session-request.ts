@@ -10,6 +10,7 @@ import {
   type TopicName,
   topicNameOf,
 } from '@daybook/proto';
+import { recentValues } from '@daybook/runtime/internal';
 import { schemaVersionBytes } from '../../common/contract/schemas.js';
 import type { AccessMode, Flow, InitialPosition, KeyRange, SubscribeOptions, SubscriptionType } from '../../common/contract/topic.js';
 import { parseFilter } from '../../common/filters/parse-filter.js';
@@ -96,6 +97,9 @@ type Query = ReadonlyMap<string, string>;
 
 const int32Max = 0x7fff_ffff;
 const queueSizeMax = 1000;
+/** The sessions of a topic share its name, and whatever is derived from that. */
+const recentNames = recentValues<TopicName>(4 * 1024 * 1024);
+const nameOverheadBytes = 400;
 const noStarts: ReadonlyMap<number, InitialPosition> = new Map();
 
 /**
@@ -143,7 +147,14 @@ function topicOf([domain, tenant, namespace, local]: readonly string[]): TopicNa
     throw new InvalidParameter('Invalid topic name format');
   }
   try {
-    return topicNameOf(domain, tenant, namespace, local);
+    const key = [domain, tenant, namespace, local].join('/');
+    const known = recentNames.get(key);
+    if (known !== undefined) return known;
+    topicNameOf(domain, tenant, namespace, local);
+    // It is valid, so no part has a slash. The parts of the URL would keep all of that in memory.
+    const name = topicNameOf(...(key.split('/') as [string, string, string, string]));
+    recentNames.set(key, name, { size: key.length + nameOverheadBytes });
+    return name;
   } catch (error) {
     if (protoErrors.TOPIC_NAME_INVALID.is(error)) throw new InvalidParameter(error.message);
     throw error;

@@ -4,10 +4,12 @@ import type { BrokerApi } from '../../common/contract/broker.js';
 import type { Identity, Rule, Target } from '../../common/contract/gate.js';
 import { refuseUser } from '../../common/contract/users.js';
 import { defaultDeadLetterTopic } from '../../common/payloads/letter-format.js';
-import { merged } from '../shared/merged.js';
 import type { SessionRequest } from './session-request.js';
 
 export type SessionRule = readonly [Rule, Target];
+
+/** The readers of a topic share its rules. */
+const ofReaders = new WeakMap<TopicName, readonly SessionRule[]>();
 
 interface Client {
   readonly identity: Identity;
@@ -18,12 +20,11 @@ interface Client {
 /** Every rule that a client has to pass before its socket is opened, with the rule's target. */
 export async function sessionRules(broker: BrokerApi, asked: SessionRequest, client: Client): Promise<readonly SessionRule[]> {
   const { topic } = asked;
-  const target = targetOf(topic);
   switch (asked.kind) {
     case 'producer':
-      return [['producer', target]];
+      return [['producer', targetOf(topic)]];
     case 'reader':
-      return [['consumer', merged(target, { isReader: true })]];
+      return readerRules(topic);
     case 'consumer': {
       const { subscription, parameters } = asked;
       const letters = parameters.deadLetters?.topic;
@@ -58,6 +59,12 @@ async function isOwnDefault(
     if ((await topics.exists(other)) || (await partitionedTopics.find(other)) !== undefined) return false;
   }
   return true;
+}
+
+function readerRules(topic: TopicName): readonly SessionRule[] {
+  const rules = ofReaders.get(topic) ?? [['consumer', { ...targetOf(topic), isReader: true }]];
+  ofReaders.set(topic, rules);
+  return rules;
 }
 
 function targetOf(topic: TopicName): Target {

@@ -1,7 +1,7 @@
 import type { Turn } from '../../shared/earlier-sessions.js';
 import { Refused } from '../../shared/error-mapping.js';
 import { type Attachment, type Ending, ownerLost } from '../topic-owner.js';
-import type { PeerConnection } from './peer-connection.js';
+import type { Channel, PeerConnection } from './peer-connection.js';
 import { type Body, type Handlers, type MessageName, type OpenChannel, type Result, serviceChannel } from './peer-messages.js';
 
 const openTimeoutMs = 5000;
@@ -10,7 +10,7 @@ const openTimeoutMs = 5000;
 export class ClientChannel {
   readonly #connection: PeerConnection;
   readonly #address: OpenChannel;
-  readonly #signal: AbortSignal;
+  readonly #signal: Attachment['signal'];
   readonly #ended: (ending: Ending) => void;
   readonly #abandon = (): void => this.close(true);
   #isConfirmed = false;
@@ -23,11 +23,17 @@ export class ClientChannel {
     this.#ended = ended;
   }
 
-  async open<N extends 'openProducer' | 'openConsumer'>(name: N, body: Omit<Body<N>, keyof OpenChannel>, handlers: Handlers): Promise<void> {
+  async open<N extends 'openProducer' | 'openConsumer'>(
+    name: N,
+    body: Omit<Body<N>, keyof OpenChannel>,
+    handlers: Handlers,
+    delivered?: Channel['delivered'],
+  ): Promise<void> {
     if (this.#signal.aborted) return;
     this.#signal.addEventListener('abort', this.#abandon);
     this.#connection.channels.set(this.#address.channelId, {
       handlers: { ...handlers, ended: (ending) => this.#end(ending) },
+      delivered,
       lost: () => this.#end(ownerLost),
     });
     try {

@@ -1,18 +1,31 @@
 import type { Socket } from 'node:net';
 import { decodePulsarFrame, encodePulsarFrame } from '@daybook/proto';
 import { DaybookError, type Timer } from '@daybook/runtime';
+import type { Delivery } from '../../../common/contract/topic.js';
 import { FairBudget } from '../../../common/memory/fair-budget.js';
 import { type FrameHandler, FrameSocket } from '../../../common/sockets/frame-socket.js';
 import { Refused } from '../../shared/error-mapping.js';
 import type { RoutingParts } from '../local-owner.js';
 import { ownerLost } from '../topic-owner.js';
-import { type Body, fromWireError, type Handlers, type MessageName, type Result, toWireError, type WireError } from './peer-messages.js';
+import {
+  type Body,
+  fromWireError,
+  type Handlers,
+  type MessageName,
+  type Result,
+  serviceChannel,
+  toWireError,
+  type WireError,
+} from './peer-messages.js';
+import { SharedDeliveriesOut } from './shared-deliveries.js';
 
 const pingMs = 15_000;
 const silentPingsMax = 3;
 
 export interface Channel {
   readonly handlers: Handlers;
+  /** For a consumer: what has come in a frame for many channels. */
+  readonly delivered?: ((deliveries: readonly Delivery[]) => void) | undefined;
   /** The connection has ended. `isClean`: because this broker shuts down. */
   lost(isClean: boolean): void;
 }
@@ -30,6 +43,7 @@ export interface CallOptions {
 export class PeerConnection implements FrameHandler {
   readonly frameBytesMax = 256 * 1024 * 1024;
   readonly channels = new Map<number, Channel>();
+  readonly shared: SharedDeliveriesOut;
   readonly #parts: RoutingParts;
   readonly #socket: Socket;
   readonly #frames: FrameSocket;
@@ -43,6 +57,7 @@ export class PeerConnection implements FrameHandler {
   constructor(parts: RoutingParts, socket: Socket) {
     this.#parts = parts;
     this.#socket = socket;
+    this.shared = new SharedDeliveriesOut(parts.clock, (frame, entries) => this.send(serviceChannel, 'deliverShared', frame, entries));
     // One frame is received at a time. It must not queue for memory behind stalled clients.
     const receiving = new FairBudget(parts.clock, this.frameBytesMax).account('');
     const memory = { receiving, delivering: parts.broker.memory.delivering.account('(brokers)') };
@@ -125,6 +140,7 @@ export class PeerConnection implements FrameHandler {
   }
 
   #write(channelId: number, requestId: number | undefined, name: string, body: unknown, attachments: readonly Uint8Array[] = []): void {
+    this.shared.flush();
     const command = { channelId, requestId, name, sizes: attachments.map(({ length }) => length) };
     this.#frames.send(encodePulsarFrame('DAYBOOK_PEER', command, [...attachments, Buffer.from(JSON.stringify(body))]), 'delivery');
   }

@@ -1,11 +1,10 @@
 import type { Position } from '@daybook/proto';
-import type { Flow, MessageIds, NextAttempt, SeekTarget, UndeliverableReport } from '../../../common/contract/topic.js';
-import { EntryDelivery } from '../../../features/subscriptions/base/consumer.js';
+import type { Delivery, Flow, MessageIds, NextAttempt, SeekTarget, UndeliverableReport } from '../../../common/contract/topic.js';
 import { Prefetch } from '../prefetch.js';
 import type { ConsumerListener, PartitionConsumer, Question } from '../topic-owner.js';
 import type { ClientChannel } from './client-channel.js';
 import { FrameBatch } from './frame-batch.js';
-import { deliveryWindowBytes, type Handlers, toWireId, type WireDelivery, type WireId } from './peer-messages.js';
+import { deliveryOf, deliveryWindowBytes, type Handlers, toWireId, type WireId } from './peer-messages.js';
 
 /** A consumer of another broker's topic. `served-consumer.ts` is the other end. */
 export class PeerConsumer implements PartitionConsumer {
@@ -29,7 +28,10 @@ export class PeerConsumer implements PartitionConsumer {
         this.#prefetch.start();
         listener.attached(this);
       },
-      deliver: (deliveries, entries) => this.#received(deliveries, entries),
+      deliver: (deliveries, entries) =>
+        this.delivered(
+          deliveries.map((wire, index) => deliveryOf(wire, { position: { ledgerId: wire[0], entryId: wire[1] }, payload: entries[index] as Buffer })),
+        ),
       prefetchExpired: (position) => this.#prefetch.expire(position),
       missed: () => listener.missed(),
       discard: (isReset) => {
@@ -41,6 +43,12 @@ export class PeerConsumer implements PartitionConsumer {
 
   get hasBacklog(): boolean {
     return !this.#prefetch.isEmpty;
+  }
+
+  delivered(deliveries: readonly Delivery[]): void {
+    for (const { entry } of deliveries) this.#receivedBytes += entry.payload.length;
+    this.#prefetch.add(deliveries);
+    this.writable();
   }
 
   permit(count: number): void {
@@ -101,18 +109,5 @@ export class PeerConsumer implements PartitionConsumer {
   #inOrder(): ClientChannel {
     this.#acknowledgements.flush();
     return this.#channel;
-  }
-
-  #received(listed: readonly WireDelivery[], entries: readonly Buffer[]): void {
-    const deliveries = listed.map(([ledgerId, entryId, redeliveryCount, messagesCount, acknowledgedIndexes], index) => {
-      const delivery = new EntryDelivery({ position: { ledgerId, entryId }, payload: entries[index] as Buffer });
-      delivery.redeliveryCount = redeliveryCount;
-      delivery.messagesCount = messagesCount;
-      if (acknowledgedIndexes !== undefined) delivery.acknowledgedIndexes = acknowledgedIndexes;
-      this.#receivedBytes += delivery.entry.payload.length;
-      return delivery;
-    });
-    this.#prefetch.add(deliveries);
-    this.writable();
   }
 }

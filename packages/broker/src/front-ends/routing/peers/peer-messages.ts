@@ -5,6 +5,7 @@ import type { GroupCalls } from '../../../common/contract/consumer-groups.js';
 import type { MessageRef, Sender } from '../../../common/contract/dead-letters.js';
 import type {
   Caller,
+  Delivery,
   InitialPosition,
   MessageIds,
   NextAttempt,
@@ -12,6 +13,8 @@ import type {
   SubscribeOptions,
   UndeliverableReport,
 } from '../../../common/contract/topic.js';
+import { EntryDelivery } from '../../../features/subscriptions/base/consumer.js';
+import type { StoredEntry } from '../../../storage/managed-ledger-api.js';
 import type { Turn } from '../../shared/earlier-sessions.js';
 import { Refused } from '../../shared/error-mapping.js';
 import type { Ending, ProducerRequest, Question } from '../topic-owner.js';
@@ -74,6 +77,8 @@ export interface PeerMessages {
   missed(body: null): void;
   /** With one entry per delivery. */
   deliver(deliveries: readonly WireDelivery[]): void;
+  /** To the service channel, with one entry for each of `added`. From feature level 6 on. */
+  deliverShared(frame: SharedFrame): void;
   discard(isReset: boolean): void;
   ended(ending: Ending): void;
 }
@@ -86,6 +91,16 @@ export interface OpenChannel {
   readonly turn: Turn | undefined;
 }
 
+/** Deliveries for many channels: `shared-deliveries.ts`. */
+export interface SharedFrame {
+  /** The entries that get the next serial numbers. */
+  readonly added: readonly (readonly [LedgerId, EntryId])[];
+  /** Each of a group's channels gets all of its deliveries, whose entries have these serial numbers. */
+  readonly groups: readonly { serials: readonly number[]; deliveries: readonly WireDelivery[]; channelIds: readonly number[] }[];
+  /** No later frame names an earlier entry. */
+  readonly keptFrom: number;
+}
+
 export type MessageName = keyof PeerMessages;
 export type Body<N extends MessageName> = Parameters<PeerMessages[N]>[0];
 export type Result<N extends MessageName> = ReturnType<PeerMessages[N]>;
@@ -95,6 +110,20 @@ export type Outcome = readonly [serial: number, LedgerId, EntryId] | readonly [s
 export type WireDelivery = readonly [LedgerId, EntryId, redeliveryCount: number, messagesCount: number, acknowledgedIndexes?: readonly number[]];
 export type WireId = readonly [LedgerId, EntryId, batchIndexes?: readonly number[], batchSize?: number];
 export type WireError = { readonly code: string; readonly message: string } & ({ readonly retry: Retry } | { readonly status: number });
+
+export function toWireDelivery({ entry, redeliveryCount, messagesCount, acknowledgedIndexes }: Delivery): WireDelivery {
+  const { ledgerId, entryId } = entry.position;
+  if (acknowledgedIndexes.length === 0) return [ledgerId, entryId, redeliveryCount, messagesCount];
+  return [ledgerId, entryId, redeliveryCount, messagesCount, acknowledgedIndexes];
+}
+
+export function deliveryOf([, , redeliveryCount, messagesCount, acknowledgedIndexes]: WireDelivery, entry: StoredEntry): Delivery {
+  const delivery = new EntryDelivery(entry);
+  delivery.redeliveryCount = redeliveryCount;
+  delivery.messagesCount = messagesCount;
+  if (acknowledgedIndexes !== undefined) delivery.acknowledgedIndexes = acknowledgedIndexes;
+  return delivery;
+}
 
 export function toWireId({ ledgerId, entryId, batchIndexes, batchSize = 0 }: MessageIds): WireId {
   return batchIndexes === undefined ? [ledgerId, entryId] : [ledgerId, entryId, batchIndexes, batchSize];

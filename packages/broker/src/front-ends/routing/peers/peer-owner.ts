@@ -55,12 +55,13 @@ export class PeerOwner implements TopicOwner {
   subscribe(target: Attachment, options: SubscribeOptions, listener: ConsumerListener): Promise<void> {
     const channel = new ClientChannel(this.#connection, target, this.#turn, (ending) => listener.ended(ending));
     const { flow } = options;
-    const { handlers } = new PeerConsumer(channel, flow, listener);
+    const consumer = new PeerConsumer(channel, flow, listener);
     const isPrefetching = flow.kind === 'credit' && flow.pool !== undefined;
     return channel.open(
       'openConsumer',
-      { options: { ...options, isPrefetching, flow: flow.kind === 'credit' ? { kind: 'credit' } : flow } },
-      handlers,
+      { options: { ...options, isPrefetching, hasHadTurn: false, flow: flow.kind === 'credit' ? { kind: 'credit' } : flow } },
+      consumer.handlers,
+      (deliveries) => consumer.delivered(deliveries),
     );
   }
 }

@@ -67,7 +67,11 @@ export class PeerServer {
     const place = { destroy: () => close(false, replaced) };
     const session = sessionOf(
       { ...this.#parts, topic: parseTopicName(topic) },
-      { send: (name, body, attachments) => connection.send(channelId, name, body, attachments), end: (ending) => close(true, ending) },
+      {
+        send: (name, body, attachments) => connection.send(channelId, name, body, attachments),
+        deliverShared: (deliveries) => connection.shared.add(channelId, deliveries),
+        end: (ending) => close(true, ending),
+      },
     );
     connection.channels.set(channelId, {
       handlers: { ...session.handlers, close: ({ isClean }) => (session.drain === undefined ? close(isClean) : session.drain(() => close(isClean))) },

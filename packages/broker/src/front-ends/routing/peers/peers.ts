@@ -2,7 +2,8 @@ import { Refused } from '../../shared/error-mapping.js';
 import type { Forwarder } from '../../shared/forward.js';
 import type { RoutingParts } from '../local-owner.js';
 import { type CallOptions, PeerConnection } from './peer-connection.js';
-import { type Body, type MessageName, peerPath, type Result, serviceChannel } from './peer-messages.js';
+import { type Body, type Handlers, type MessageName, peerPath, type Result, serviceChannel } from './peer-messages.js';
+import { SharedDeliveriesIn } from './shared-deliveries.js';
 
 const callTimeoutMs = 60_000;
 
@@ -47,7 +48,11 @@ export class Peers {
     }
     const connection = new PeerConnection(this.#parts, socket);
     this.#connections.set(brokerId, connection);
-    connection.channels.set(serviceChannel, { handlers: {}, lost: () => this.#connections.delete(brokerId) });
+    const shared = new SharedDeliveriesIn();
+    const handlers: Handlers = {
+      deliverShared: (frame, entries) => shared.received(frame, entries, (id, deliveries) => connection.channels.get(id)?.delivered?.(deliveries)),
+    };
+    connection.channels.set(serviceChannel, { handlers, lost: () => this.#connections.delete(brokerId) });
     return connection;
   }
 }

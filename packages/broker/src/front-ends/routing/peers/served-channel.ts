@@ -1,3 +1,4 @@
+import type { Delivery } from '../../../common/contract/topic.js';
 import type { Opening } from '../routes.js';
 import type { Ending } from '../topic-owner.js';
 import type { Body, Handlers, MessageName } from './peer-messages.js';
@@ -5,6 +6,8 @@ import type { Body, Handlers, MessageName } from './peer-messages.js';
 /** The owner's end of a channel. */
 export interface ServedChannel {
   send<N extends MessageName>(name: N, body: Body<N>, attachments?: readonly Uint8Array[]): void;
+  /** For entries that other channels get too. */
+  deliverShared(deliveries: readonly Delivery[]): void;
   /** Closes the session, and tells the other broker why. */
   end(ending: Ending): void;
 }

@@ -6,17 +6,18 @@ import type { Opening, RoutesOptions } from '../routes.js';
 import { isOrigin } from '../topic-origin.js';
 import type { Ending } from '../topic-owner.js';
 import { FrameBatch } from './frame-batch.js';
-import { deliveryWindowBytes, fromWireId, type Handlers, type WireDelivery } from './peer-messages.js';
+import { deliveryWindowBytes, fromWireId, type Handlers, toWireDelivery } from './peer-messages.js';
 import type { ServedChannel, ServedSession } from './served-channel.js';
 
 /** Consumes a topic of this broker for a client of another one. */
 export class ServedConsumer implements ServedSession, ConsumerClient {
   readonly #channel: ServedChannel;
+  readonly #features: RoutesOptions['broker']['features'];
   readonly #consumer: RoutedConsumer;
   readonly #deliveries = new FrameBatch<Delivery>((batch) =>
     this.#channel.send(
       'deliver',
-      batch.map(toWire),
+      batch.map(toWireDelivery),
       batch.map(({ entry }) => entry.payload),
     ),
   );
@@ -42,8 +43,10 @@ export class ServedConsumer implements ServedSession, ConsumerClient {
 
   constructor(options: RoutesOptions, subscribe: SubscribeOptions, channel: ServedChannel) {
     this.#channel = channel;
+    this.#features = options.broker.features;
+    const { broker, clock, logger, topic } = options;
     const origins = subscribe.origin === undefined ? undefined : new ClientOrigins([subscribe.origin].filter(isOrigin));
-    this.#consumer = new RoutedConsumer({ ...options, subscribe, origins, isForPeer: true }, this);
+    this.#consumer = new RoutedConsumer({ broker, clock, logger, topic, subscribe, origins, isForPeer: true }, this);
   }
 
   async open(how: Opening): Promise<string | undefined> {
@@ -69,11 +72,10 @@ export class ServedConsumer implements ServedSession, ConsumerClient {
   }
 
   deliver(_topic: TopicName, deliveries: readonly Delivery[]): void {
-    for (const delivery of deliveries) {
-      const { length } = delivery.entry.payload;
-      this.#unconsumedBytes += length;
-      this.#deliveries.add(delivery, length);
-    }
+    for (const { entry } of deliveries) this.#unconsumedBytes += entry.payload.length;
+    const areShared = deliveries.every(({ encodings }) => encodings !== undefined);
+    if (areShared && this.#features.supports('sharedDeliveries')) return void this.#channel.deliverShared(deliveries);
+    for (const delivery of deliveries) this.#deliveries.add(delivery, delivery.entry.payload.length);
     this.#deliveries.flush();
   }
 
@@ -101,10 +103,4 @@ export class ServedConsumer implements ServedSession, ConsumerClient {
   ended(ending: Ending): void {
     this.#channel.end(ending);
   }
-}
-
-function toWire({ entry, redeliveryCount, messagesCount, acknowledgedIndexes }: Delivery): WireDelivery {
-  const { ledgerId, entryId } = entry.position;
-  if (acknowledgedIndexes.length === 0) return [ledgerId, entryId, redeliveryCount, messagesCount];
-  return [ledgerId, entryId, redeliveryCount, messagesCount, acknowledgedIndexes];
 }
