@@ -10,7 +10,7 @@ import type { MessageMemory } from '../../common/memory/message-memory.js';
 import { hangUpRefusing } from '../../common/sockets/hang-up.js';
 import type { Access } from '../shared/access.js';
 import type { ClientConnections } from '../shared/client-connections.js';
-import type { ConnectionLimits } from '../shared/connection-limits.js';
+import { type ConnectionLimits, listenBacklog } from '../shared/connection-limits.js';
 import { withoutQuery } from '../shared/credentials.js';
 import { type Refused, statusOf } from '../shared/error-mapping.js';
 import { clientHeaders, clientOf } from '../shared/forward.js';
@@ -92,7 +92,8 @@ export function createHttpServer(options: HttpServerOptions): HttpServer {
   server.on('clientError', (error, socket) => answerMalformed(error, socket as Socket, options.clock));
   return {
     server,
-    listen: ({ host, port }) => new Promise((resolve, reject) => server.once('error', reject).listen(port, host, resolve)),
+    listen: ({ host, port }) =>
+      new Promise((resolve, reject) => server.once('error', reject).listen({ port, host, backlog: listenBacklog }, resolve)),
     close: async () => {
       const closed = new Promise<void>((resolve) => server.close(() => resolve()));
       server.closeIdleConnections();

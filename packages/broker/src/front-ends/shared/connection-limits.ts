@@ -5,6 +5,8 @@ import type { Gate } from '../../common/contract/gate.js';
 import { accessErrors } from './access.js';
 import { isFromBroker } from './forward.js';
 
+/** How many new connections may wait for the broker, as when all its clients reconnect. The system's `somaxconn` caps it. */
+export const listenBacklog = 32_768;
 /** How long a refused client may take to ask for something, and so to hear why. */
 const silenceMs = 10_000;
 const closeFramesMs = 50;

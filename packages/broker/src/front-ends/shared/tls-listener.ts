@@ -5,6 +5,7 @@ import type { Clock, Logger } from '@daybook/runtime';
 import { keepDescriptorReserve } from '@daybook/runtime/internal';
 import { CertificateFiles, rareWarnings, tellRefused } from '@daybook/runtime/real';
 import type { Credentials } from '../../common/contract/gate.js';
+import { listenBacklog } from './connection-limits.js';
 
 export interface TlsOptions {
   /** 0: a free one. */
@@ -43,7 +44,7 @@ export async function listenWithTls(
   const server = createServer(settings, (socket) => plain.emit('connection', socket));
   keepDescriptorReserve(server, rareWarnings({ clock, logger }));
   if (options.isCertificateRequired) tellRefused(server, { clock, logger, settings: 'brokerClientTlsEnabled, if it is a broker' });
-  await new Promise<void>((resolve, reject) => server.once('error', reject).listen(options.port, host, resolve));
+  await new Promise<void>((resolve, reject) => server.once('error', reject).listen({ port: options.port, host, backlog: listenBacklog }, resolve));
   files.onChange((found) => server.setSecureContext(found));
   const { port } = server.address() as AddressInfo;
   logger.info({ port }, 'accepting TLS connections');
