@@ -12,7 +12,7 @@ const endings: [name: string, bytes: string, lastWords: string][] = [
   ['an upgrade that is refused', upgrade('/ws/v2/nothing'), 'HTTP/1.1 404 '],
   ['a frame that breaks the protocol', `${producer}\x81\x01x`, '\x03\xeaclient frames must be masked'],
   ['a close', `${producer}\x88\x80\0\0\0\0`, '\x88\0'],
-  ['pings without an answer', producer, '\x03\xf0two pings were left unanswered'],
+  ['pings without an answer', producer, '\x03\xf0pings were left unanswered'],
 ];
 
 for (const [name, bytes, lastWords] of endings) {

@@ -4,11 +4,12 @@ import type { Caller } from '../../common/contract/topic.js';
 import type { MemoryAccount } from '../../common/memory/fair-budget.js';
 import { closeCodes } from '../shared/close-codes.js';
 import { jsonText } from './answer-frames.js';
+import { binaryTrailerOf, type Downloads } from './downloads.js';
 import type { SessionRights } from './session-rights.js';
 import type { ClientSession, SessionHandler, TooLargeMessage } from './session-socket.js';
 
 /** The client gets credit in steps of this. */
-const creditStepBytes = 256 * 1024;
+const creditStepBytes = 32 * 1024;
 /** The memory of a waiting frame beside its bytes. */
 const frameOverheadBytes = 128;
 
@@ -21,6 +22,8 @@ export type ChannelInput =
 /** The connection, as its channels see it. */
 export interface ChannelHost {
   readonly session: ClientSession;
+  /** Undefined for a client that answers no probes. */
+  readonly downloads: Downloads | undefined;
   /** So many more bytes, or fewer, wait in the channels. */
   queued(bytes: number): void;
   /** {@link Channel.writable} has to be called when the socket takes more. */
@@ -54,7 +57,7 @@ export class Channel implements ClientSession {
     this.id = id;
     this.caller = caller;
     this.#textTrailer = `#${id}`;
-    this.#binaryTrailer = String.fromCharCode(id >>> 24, (id >>> 16) & 0xff, (id >>> 8) & 0xff, id & 0xff);
+    this.#binaryTrailer = binaryTrailerOf(id);
   }
 
   get memory(): MemoryAccount {
@@ -62,28 +65,29 @@ export class Channel implements ClientSession {
   }
 
   get isWritable(): boolean {
-    if (this.#host.session.isWritable) return true;
+    if (this.#host.session.isWritable) return this.#host.downloads?.hasRoomFor(this) !== false;
     if (!this.isEnded) this.#host.blocked(this);
     return false;
   }
 
-  open(handler: SessionHandler, hasOrigins: boolean): void {
+  /** `confirmation`: the frame that tells the client. */
+  open(handler: SessionHandler, confirmation: string): void {
     const early = this.#early ?? [];
     this.#handler = handler;
     this.#early = undefined;
-    this.#host.session.send(`{"opened":${this.id},"origins":${hasOrigins}}`);
+    this.#host.session.send(confirmation);
     for (const task of early) task();
     this.#drain();
   }
 
   send(octets: string): void {
     if (this.#early !== undefined) this.#early.push(() => this.send(octets));
-    else if (!this.isEnded) this.#host.session.send(octets + this.#textTrailer);
+    else if (!this.isEnded && !this.#host.downloads?.defers(this, octets, true)) this.#host.session.send(octets + this.#textTrailer);
   }
 
   sendBinary(octets: string): void {
     if (this.#early !== undefined) this.#early.push(() => this.sendBinary(octets));
-    else if (!this.isEnded) this.#host.session.sendBinary(octets + this.#binaryTrailer);
+    else if (!this.isEnded && !this.#host.downloads?.defers(this, octets, false)) this.#host.session.sendBinary(octets + this.#binaryTrailer);
   }
 
   hold(reason: number): void {
@@ -155,6 +159,7 @@ export class Channel implements ClientSession {
     }
     if (this.#waiting?.length === 0) this.#waiting = undefined;
     this.#isDraining = false;
+    this.#credit();
     if (freedBytes > 0) this.#host.queued(-freedBytes);
   }
 
@@ -164,7 +169,12 @@ export class Channel implements ClientSession {
     else if (input.kind === 'text') this.#handler?.message(input.data);
     else this.#handler?.binaryMessage(input.data);
     this.#uncreditedBytes += input.bytes;
-    if (this.#uncreditedBytes < creditStepBytes || this.isEnded) return;
+    this.#credit();
+  }
+
+  /** Only while the channel takes more: what the client sends next would otherwise wait here, in memory that all channels share. */
+  #credit(): void {
+    if (this.#uncreditedBytes < creditStepBytes || this.isEnded || !this.#isReady) return;
     this.#host.session.send(`{"credit":${this.id},"bytes":${this.#uncreditedBytes}}`);
     this.#uncreditedBytes = 0;
   }

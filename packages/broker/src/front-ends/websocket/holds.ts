@@ -14,5 +14,7 @@ export const holds = {
   turn: 32,
   /** A seek is in progress. */
   seek: 64,
+  /** The user changes its channels or tokens faster than it may. */
+  pace: 128,
 } as const;
 export type Hold = (typeof holds)[keyof typeof holds];

@@ -6,6 +6,7 @@ class FakeSocket implements Pinged {
   pings = 0;
   isSilent = false;
   isNotReadByUs = false;
+  usesTextPings = false;
   signsOfLife = 0;
   sentBytes = 0;
   readBytes = 0;
@@ -91,4 +92,29 @@ t.test('keep-alive: no sockets → no timer', async (t) => {
   keepAlive.watch(socket);
   await queue.run({ untilMs: 116_000 });
   t.equal(socket.pings, 1, 'and a new socket starts it again');
+});
+
+t.test('keep-alive: a client that pings → is not pinged while it is heard, and is out as soon as any other', async (t) => {
+  const { queue, keepAlive } = world();
+  const socket = Object.assign(new FakeSocket(), { usesTextPings: true });
+  keepAlive.watch(socket);
+  for (let second = 10; second <= 140; second += 10) {
+    await queue.run({ untilMs: second * 1000 });
+    socket.signsOfLife++;
+  }
+  t.equal(socket.pings, 0);
+  await queue.run({ untilMs: 185_000 });
+  t.same([socket.pings, socket.isSilent], [1, true]);
+});
+
+t.test('keep-alive: a probe → ends only a client that could have answered, and does not', async (t) => {
+  const { queue, keepAlive } = world();
+  const sockets = [{}, {}, { isNotReadByUs: true }, { sentBytes: 1_000_000 }].map((more) => Object.assign(new FakeSocket(), more));
+  for (const watch of sockets.map((socket) => keepAlive.watch(socket))) for (const _ of [1, 2]) watch.probe();
+  sockets[1].signsOfLife++;
+  await queue.run({ untilMs: 4000 });
+  t.same(
+    sockets.map(({ pings, isSilent }) => [pings, isSilent]),
+    [true, false, false, false].map((isSilent) => [1, isSilent]),
+  );
 });

@@ -9,6 +9,8 @@ export interface Pinged {
   silent(): void;
   /** True while this side does not read from the socket for reasons of its own: nothing can be heard then. */
   readonly isNotReadByUs: boolean;
+  /** The client watches the connection with pings of its own. */
+  readonly usesTextPings: boolean;
   /** Grows with each byte that comes from the client, and when it makes room for more of ours. */
   readonly signsOfLife: number;
   /** Of all that was sent, how many bytes went out, and how many are known to have been read. */
@@ -16,6 +18,16 @@ export interface Pinged {
   readonly readBytes: number;
 }
 
+export interface SocketWatch {
+  /** Pings now, and ends the session unless the client shows a sign of life within a few seconds. */
+  probe(): void;
+  stop(): void;
+}
+
+/** How long a client has to answer a probe, beside the time to read what was sent before. */
+const probeMs = 3000;
+/** A client that pings is not pinged while it is heard, unless its answer would confirm this much. */
+const unconfirmedBytesMin = 64 * 1024;
 /** What the buffers of both systems hold at most, unseen from here: a slow client answers a ping only after it has read all that. */
 const unseenBytesMax = 16 * 1024 * 1024;
 /** A client that has shown no speed yet is taken to have this one at least. */
@@ -39,11 +51,11 @@ export class KeepAlive {
     this.#periodMs = periodMs;
   }
 
-  watch(socket: Pinged): { stop(): void } {
-    const watched = new Watched(socket, this.#clock.monoMs());
+  watch(socket: Pinged): SocketWatch {
+    const watched = new Watched(socket, this.#clock, this.#watched);
     this.#watched.add(watched);
     this.#timer ??= this.#clock.after(this.#periodMs, this.#tick);
-    return { stop: () => this.#watched.delete(watched) };
+    return watched;
   }
 
   close(): void {
@@ -59,30 +71,57 @@ export class KeepAlive {
     for (const watched of [...this.#watched]) {
       watched.look(nowMs);
       if (watched.silentCount >= 2 + Math.floor(watched.readingMs / this.#periodMs)) {
-        this.#watched.delete(watched);
-        watched.socket.silent();
+        watched.giveUp();
         continue;
       }
-      watched.silentCount++;
-      watched.socket.ping();
+      const { usesTextPings, sentBytes, readBytes } = watched.socket;
+      if (watched.silentCount++ > 0 || !usesTextPings || sentBytes - readBytes >= unconfirmedBytesMin) watched.socket.ping();
     }
   };
 }
 
-class Watched {
+class Watched implements SocketWatch {
   readonly socket: Pinged;
-  /** Pings since something was heard. */
+  /** Periods since something was heard. */
   silentCount = 0;
+  readonly #clock: Clock;
+  readonly #all: Set<Watched>;
+  #probe: Timer | undefined;
   #signsOfLife: number;
   #readBytes: number;
   #readAtMs: number;
   #bytesPerSecond = slowestBytesPerSecond;
 
-  constructor(socket: Pinged, nowMs: number) {
+  constructor(socket: Pinged, clock: Clock, all: Set<Watched>) {
     this.socket = socket;
+    this.#clock = clock;
+    this.#all = all;
     this.#signsOfLife = socket.signsOfLife;
     this.#readBytes = socket.readBytes;
-    this.#readAtMs = nowMs;
+    this.#readAtMs = clock.monoMs();
+  }
+
+  probe(): void {
+    if (this.#probe !== undefined || !this.#all.has(this)) return;
+    const { signsOfLife } = this.socket;
+    this.socket.ping();
+    this.#probe = this.#clock.after(probeMs + this.readingMs, () =>
+      // The answer may have arrived while the broker was busy.
+      this.#clock.endOfTurn(() => {
+        this.#probe = undefined;
+        if (this.socket.signsOfLife === signsOfLife && !this.socket.isNotReadByUs) this.giveUp();
+      }),
+    );
+  }
+
+  stop(): void {
+    this.#probe?.cancel();
+    this.#all.delete(this);
+  }
+
+  giveUp(): void {
+    this.stop();
+    this.socket.silent();
   }
 
   look(nowMs: number): void {

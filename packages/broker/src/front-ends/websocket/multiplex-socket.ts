@@ -4,12 +4,15 @@ import { takeTurn } from '@daybook/runtime/internal';
 import type { ConnectionUse } from '../../common/contract/connections.js';
 import type { Gate, Identity } from '../../common/contract/gate.js';
 import type { Caller } from '../../common/contract/topic.js';
+import { closeCodes } from '../shared/close-codes.js';
+import type { ConnectedUsers } from '../shared/connected-users.js';
 import { withoutQuery } from '../shared/credentials.js';
 import type { EarlierSessions, Turn } from '../shared/earlier-sessions.js';
 import { Refused } from '../shared/error-mapping.js';
 import { clientHasLeft } from './abandoned-handshakes.js';
 import { jsonText } from './answer-frames.js';
 import { Channel, type ChannelHost, type ChannelInput } from './channel.js';
+import { Downloads } from './downloads.js';
 import { handshakeCpuMs, handshakeOwner } from './handshake.js';
 import { holds } from './holds.js';
 import { membersOf } from './renewal-frame.js';
@@ -21,8 +24,11 @@ export const multiplexPath = '/ws/v2/multiplex';
 
 const channelsMax = 10_000;
 const channelIdMax = 0x7fff_ffff;
-const controlBytesMax = 32 * 1024;
-/** Beyond either, the whole connection waits. A client that keeps to its credit reaches the first only with many stalled producers. */
+/** Has room for the longest filter, in which a character may take nine bytes. */
+const controlBytesMax = 64 * 1024;
+/** The connection is closed after so many malformed frames. */
+const errorsMax = 100;
+/** Beyond either, the whole connection waits. A client that keeps to its credit stays below the first. */
 const queuedBytesMax = 32 * 1024 * 1024;
 const openingMax = 100;
 const trailerBytes = 4;
@@ -33,12 +39,16 @@ export interface MultiplexParts {
   readonly clock: Clock;
   readonly opener: SessionOpener;
   readonly earlier: EarlierSessions;
+  readonly users: ConnectedUsers;
+  /** Over how long the clients of this broker should spread their reconnects. */
+  spreadMs(): number;
 }
 
 /** Carries many producers, consumers and readers of one client, each on a channel: docs/internals/multiplexing.md. */
 export class MultiplexSocket implements SessionHandler, ChannelHost {
   readonly isReady = true;
   readonly session: SessionSocket;
+  readonly downloads: Downloads | undefined;
   readonly #parts: MultiplexParts;
   readonly #channels = new Map<number, Channel>();
   /** In the order in which they get their turn. */
@@ -47,8 +57,12 @@ export class MultiplexSocket implements SessionHandler, ChannelHost {
   #caller: Caller;
   #queuedBytes = 0;
   #openingCount = 0;
+  #errorsCount = 0;
 
-  constructor(parts: MultiplexParts, session: SessionSocket, identity: Identity) {
+  /** `version`: of the protocol, as the client has asked for it. */
+  constructor(parts: MultiplexParts, session: SessionSocket, identity: Identity, version: number) {
+    this.downloads = version >= 2 ? new Downloads(session, parts.clock) : undefined;
+    session.usesTextPings = version >= 2;
     this.#parts = parts;
     this.session = session;
     this.#identity = identity;
@@ -79,7 +93,7 @@ export class MultiplexSocket implements SessionHandler, ChannelHost {
 
   tooLargeMessage({ bytes: frameBytes, end, isText }: TooLargeMessage): void {
     const trailer = isText ? textTrailerOf(end) : { at: end.length - trailerBytes, id: end.readUInt32BE(end.length - trailerBytes) };
-    if (trailer === undefined) return void this.#error(`a control frame is limited to ${controlBytesMax} bytes`);
+    if (trailer === undefined) return void this.#unreadable(end, frameBytes);
     const bytes = frameBytes - (end.length - trailer.at);
     this.#toChannel(trailer.id, { kind: 'too-large', message: { bytes, end: end.subarray(0, trailer.at), isText }, bytes });
   }
@@ -115,6 +129,7 @@ export class MultiplexSocket implements SessionHandler, ChannelHost {
   ended(channel: Channel): void {
     this.#channels.delete(channel.id);
     this.#blocked?.delete(channel);
+    this.downloads?.drop(channel);
   }
 
   /** A frame for an unknown channel has crossed its close. */
@@ -123,33 +138,55 @@ export class MultiplexSocket implements SessionHandler, ChannelHost {
   }
 
   #control(frame: Buffer): void {
-    if (frame.length > controlBytesMax) return void this.#error(`a control frame is limited to ${controlBytesMax} bytes`);
-    const { open, path, origins, close, abort } = membersOf(frame);
+    if (frame.length > controlBytesMax) return void this.#unreadable(frame, frame.length);
+    const { open, path, origins, close, abort, probed } = membersOf(frame);
     const id = open ?? close ?? abort;
-    if (typeof id !== 'number' || !Number.isInteger(id) || id < 1 || id > channelIdMax)
+    if (probed === true) this.downloads?.probed();
+    else if (!isChannelId(id)) this.#unreadable(frame, frame.length);
+    else if (close !== undefined) this.#toChannel(id, { kind: 'close', bytes: 0 });
+    else if (abort !== undefined) this.#channels.get(id)?.destroy();
+    else if (this.#channels.has(id)) this.#fault(`{"error":"channel ${id} is in use","channel":${id}}`);
+    else if (typeof path !== 'string') this.#fault(refusalText(id, new Refused(400, 'an open frame requires a "path" string')));
+    else void this.#open(id, path, origins === true);
+  }
+
+  /** If the frame was meant to open a channel, its client waits for an answer that names it. `known`: the frame, or its end. */
+  #unreadable(known: Buffer, bytes: number): void {
+    const ends = `${known.toString('latin1', 0, 32)} ${known.subarray(-32).toString('latin1')}`;
+    const id = Number(/^\{"open":(\d+),|,"open":(\d+)\}$/.exec(ends)?.slice(1).join(''));
+    const isOpen = isChannelId(id) && !this.#channels.has(id);
+    const tooLarge = `a control frame is limited to ${controlBytesMax} bytes, and this one has ${bytes}`;
+    if (bytes > controlBytesMax && isOpen) this.#fault(refusalText(id, new Refused(414, `${tooLarge}: shorten the filter or the list of topics`)));
+    else if (bytes > controlBytesMax) this.#error(tooLarge);
+    else if (isOpen) this.#fault(refusalText(id, new Refused(400, 'the open frame is not valid JSON')));
+    else
       this.#error(
         `a text frame must end with # and a channel id, or be an object whose "open", "close" or "abort" is an id from 1 to ${channelIdMax}`,
       );
-    else if (close !== undefined) this.#toChannel(id, { kind: 'close', bytes: 0 });
-    else if (abort !== undefined) this.#channels.get(id)?.destroy();
-    else if (this.#channels.has(id)) this.#error(`channel ${id} is in use`);
-    else void this.#open(id, typeof path === 'string' ? path : '', origins === true);
   }
 
   #error(text: string): void {
-    this.session.send(`{"error":${jsonText(text)}}`);
+    this.#fault(`{"error":${jsonText(text)}}`);
+  }
+
+  /** Answers a malformed frame. */
+  #fault(answer: string): void {
+    this.session.send(answer);
+    this.session.pause(this.#parts.users.charge(this.#identity));
+    if (++this.#errorsCount === errorsMax) this.session.close(closeCodes.policyViolation, `the client has sent ${errorsMax} malformed frames`);
   }
 
   async #open(id: number, url: string, tracksOrigins: boolean): Promise<void> {
-    const { gate, clock, opener } = this.#parts;
+    const { gate, clock, opener, users } = this.#parts;
     const identity = this.#identity;
     const channel = new Channel(this, id, this.#caller);
     this.#channels.set(id, channel);
     if (++this.#openingCount === openingMax) this.session.hold(holds.commands);
+    this.session.pause(users.charge(identity));
     let slot: Watch | undefined;
     try {
       if (this.#channels.size > channelsMax) throw new Refused(429, `a connection may have at most ${channelsMax} channels`);
-      slot = gate.occupy(identity, 'sessions');
+      slot = users.occupy(identity, 'sessions');
       await takeTurn(clock, handshakeOwner(identity), handshakeCpuMs);
       const applicant: Applicant<Channel> = {
         ...{ url, identity, tracksOrigins, isFromBroker: false },
@@ -168,8 +205,8 @@ export class MultiplexSocket implements SessionHandler, ChannelHost {
     } catch (error) {
       slot?.stop();
       gate.audit.refused({ caller: channel.caller, action: 'connect', target: { path: withoutQuery(url) } }, error);
-      const { status, code, message } = opener.refusalOf(error, url);
-      if (!channel.isEnded) this.session.send(`{"refused":${id},"status":${status},"code":"${code}","reason":${jsonText(message)}}`);
+      const refusal = opener.refusalOf(error, url);
+      if (!channel.isEnded) this.session.send(refusalText(id, refusal));
       channel.end();
     }
     this.#openingCount--;
@@ -177,7 +214,7 @@ export class MultiplexSocket implements SessionHandler, ChannelHost {
   }
 
   #opened(channel: Channel, { handler, rules, turn, uses, hasOrigins }: OpenedSession, identity: Identity, slot: Watch): void {
-    const { gate, earlier } = this.#parts;
+    const { gate, earlier, clock, spreadMs } = this.#parts;
     if (channel.isEnded) {
       handler.closed();
       throw clientHasLeft();
@@ -189,8 +226,18 @@ export class MultiplexSocket implements SessionHandler, ChannelHost {
     channel.rights = rights;
     // The token may have been renewed meanwhile.
     rights.renewed(this.#identity);
-    channel.open(handler, hasOrigins);
+    // With the broker's time, a client renews its token in time whatever its own clock says.
+    const advice = this.downloads === undefined ? '' : `,"nowMs":${Math.floor(clock.wallMs())},"spreadMs":${spreadMs()}`;
+    channel.open(handler, `{"opened":${channel.id},"origins":${hasOrigins}${advice}}`);
   }
+}
+
+function isChannelId(id: unknown): id is number {
+  return typeof id === 'number' && Number.isInteger(id) && id >= 1 && id <= channelIdMax;
+}
+
+function refusalText(id: number, { status, code, message }: Refused): string {
+  return `{"refused":${id},"status":${status},"code":"${code}","reason":${jsonText(message)}}`;
 }
 
 function releaseOf(channel: Channel, slot: Watch, turn: Turn | undefined, earlier: EarlierSessions): () => void {

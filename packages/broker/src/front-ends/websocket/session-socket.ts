@@ -11,7 +11,7 @@ import { hangUp } from '../../common/sockets/hang-up.js';
 import { type CloseCode, closeCodes, closeFrame } from '../shared/close-codes.js';
 import { type FrameListener, FrameReader, textPing } from './frame-reader.js';
 import { type Hold, holds } from './holds.js';
-import type { KeepAlive, Pinged } from './keep-alive.js';
+import type { KeepAlive, Pinged, SocketWatch } from './keep-alive.js';
 import type { WebSocketLimits } from './limits.js';
 import { Outbox } from './outbox.js';
 import type { HeldSocket } from './read-ahead.js';
@@ -71,11 +71,15 @@ export interface SessionHost {
   gone(session: SessionSocket): void;
 }
 
+/** While a large message arrives, the client's pings wait behind it. It gets a pong this often. */
+const progressMs = 1000;
+
 /** One WebSocket: messages in, frames out (one write a turn), back-pressure both ways, keep-alive and exactly one end. */
 export class SessionSocket implements ClientSession, FrameListener, Pinged, HeldSocket {
   readonly caller: Caller;
   readonly memory: MemoryAccount;
   wasCut = false;
+  usesTextPings = false;
   readonly #receiving: MemoryAccount;
   readonly #host: SessionHost;
   readonly #socket: Socket;
@@ -83,12 +87,11 @@ export class SessionSocket implements ClientSession, FrameListener, Pinged, Held
   readonly #reader: FrameReader;
   #handler: SessionHandler | undefined;
   #renew: ((frame: Buffer) => void) | undefined;
-  #watch: { stop(): void } | undefined;
+  #watch: SocketWatch | undefined;
   #holds = 0;
   #framesCount = 0;
   /** Above 0 while the socket is read in spite of a hold. */
   #readAheadBytesMax = 0;
-  #usesTextPings = false;
   #isEnded = false;
   /** Of what was sent, how much the client has read: told by its answers to pings. */
   #readBytes = 0;
@@ -96,6 +99,7 @@ export class SessionSocket implements ClientSession, FrameListener, Pinged, Held
   /** Memory for the message that is coming in parts: taken, or waited for. */
   #receivingBytes = 0;
   #memoryWaiter: BudgetWaiter | undefined;
+  #progressAtMs = 0;
   /** A close asked for before the handshake was complete. */
   #earlyClose: { code: CloseCode; reason: string } | undefined;
 
@@ -134,7 +138,7 @@ export class SessionSocket implements ClientSession, FrameListener, Pinged, Held
     socket.on('close', () => this.#gone());
     this.#watch = this.#host.keepAlive.watch(this);
     this.#outbox.open();
-    if (this.#holds !== 0) this.#pause();
+    if (this.#holds !== 0) this.#stopReading();
     if (this.#earlyClose !== undefined) this.close(this.#earlyClose.code, this.#earlyClose.reason);
     else if (head.length > 0) this.#reader.push(head);
   }
@@ -164,7 +168,7 @@ export class SessionSocket implements ClientSession, FrameListener, Pinged, Held
   }
 
   hold(reason: Hold): void {
-    if (this.#holds === 0 && this.#handler !== undefined) this.#pause();
+    if (this.#holds === 0 && this.#handler !== undefined) this.#stopReading();
     this.#holds |= reason;
   }
 
@@ -182,17 +186,31 @@ export class SessionSocket implements ClientSession, FrameListener, Pinged, Held
     } else if (this.#readAheadBytesMax > 0) this.#answerWaitingPings();
   }
 
+  /** Takes no message for so long. */
+  pause(delayMs: number): void {
+    if (delayMs <= 0) return;
+    this.hold(holds.pace);
+    this.#host.clock.after(delayMs, () => this.release(holds.pace));
+  }
+
+  probe(): void {
+    this.#watch?.probe();
+  }
+
   readAhead(bytesMax: number): void {
     if ((this.#holds & holds.client) !== 0) return;
     this.#readAheadBytesMax = (this.#holds & holds.memory) === 0 ? bytesMax : smallMessageBytes;
     this.#answerWaitingPings();
-    if (!this.#socket.isPaused()) return;
-    // Further pings are out of reach. An unsolicited pong (RFC 6455 section 5.5.3) shows that the broker is alive.
-    if (this.#usesTextPings) this.send('pong');
+    if (this.#socket.isPaused()) this.#showLife();
+  }
+
+  /** While the client's pings are out of reach, an unsolicited pong (RFC 6455 section 5.5.3) shows that the broker is alive. */
+  #showLife(): void {
+    if (this.usesTextPings) this.send('pong');
     else this.pinged(Buffer.alloc(0));
   }
 
-  #pause(): void {
+  #stopReading(): void {
     if (this.#isEnded) return;
     this.#socket.pause();
     this.#host.keepAlive.readAhead.add(this);
@@ -203,6 +221,9 @@ export class SessionSocket implements ClientSession, FrameListener, Pinged, Held
     if (this.#readAheadBytesMax === 0) this.#reader.push(bytes);
     else this.#reader.enqueue(bytes);
     if (this.#readAheadBytesMax > 0) this.#answerWaitingPings();
+    if (this.#receivingBytes === 0 || this.#host.clock.monoMs() - this.#progressAtMs < progressMs) return;
+    this.#progressAtMs = this.#host.clock.monoMs();
+    this.#showLife();
   }
 
   #answerWaitingPings(): void {
@@ -213,7 +234,7 @@ export class SessionSocket implements ClientSession, FrameListener, Pinged, Held
   }
 
   #answerTextPing(): void {
-    this.#usesTextPings = true;
+    this.usesTextPings = true;
     this.send('pong');
   }
 
@@ -256,7 +277,7 @@ export class SessionSocket implements ClientSession, FrameListener, Pinged, Held
 
   silent(): void {
     this.wasCut = true;
-    this.close(closeCodes.policyViolation, 'two pings were left unanswered');
+    this.close(closeCodes.policyViolation, 'pings were left unanswered');
   }
 
   get isNotReadByUs(): boolean {
@@ -283,6 +304,7 @@ export class SessionSocket implements ClientSession, FrameListener, Pinged, Held
   begins(bytes: number): boolean {
     if (this.#receivingBytes > 0) return this.#memoryWaiter === undefined;
     this.#receivingBytes = bytes;
+    this.#progressAtMs = this.#host.clock.monoMs();
     if (this.#receiving.tryAcquire(bytes)) return true;
     this.hold(holds.memory);
     this.#memoryWaiter = this.#receiving.acquireThen(bytes, () => {

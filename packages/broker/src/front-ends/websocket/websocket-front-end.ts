@@ -1,6 +1,5 @@
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
-import type { Watch } from '@daybook/metadata';
 import type { Clock } from '@daybook/runtime';
 import { takeTurn } from '@daybook/runtime/internal';
 import type { Audit } from '../../common/contract/audit.js';
@@ -11,9 +10,10 @@ import type { MessageMemory } from '../../common/memory/message-memory.js';
 import type { Access } from '../shared/access.js';
 import type { ClientConnections } from '../shared/client-connections.js';
 import { closeCodes } from '../shared/close-codes.js';
+import { ConnectedUsers } from '../shared/connected-users.js';
 import type { ConnectionLimits } from '../shared/connection-limits.js';
 import { credentialsOf, withoutQuery } from '../shared/credentials.js';
-import type { Turn } from '../shared/earlier-sessions.js';
+import { type Turn, turnOf } from '../shared/earlier-sessions.js';
 import { Refused } from '../shared/error-mapping.js';
 import { clientOf, forwardedHeader } from '../shared/forward.js';
 import { merged } from '../shared/merged.js';
@@ -66,6 +66,7 @@ export class WebSocketFrontEnd implements SessionHost {
   /** The sockets whose upgrade has no response yet. The HTTP server waits for them, but can no longer close them. */
   readonly #handshakes = new Set<Socket>();
   readonly #opener: SessionOpener;
+  readonly #users: ConnectedUsers;
   readonly #multiplexParts: MultiplexParts;
   #isClosing = false;
 
@@ -77,7 +78,15 @@ export class WebSocketFrontEnd implements SessionHost {
     this.memory = options.broker.memory;
     this.audit = options.broker.gate.audit;
     this.#opener = new SessionOpener(options);
-    this.#multiplexParts = { gate: options.broker.gate, clock: options.clock, earlier: options.earlier, opener: this.#opener };
+    this.#users = new ConnectedUsers(options.broker.gate, options.clock);
+    this.#multiplexParts = {
+      gate: options.broker.gate,
+      clock: options.clock,
+      earlier: options.earlier,
+      opener: this.#opener,
+      users: this.#users,
+      spreadMs: () => Math.min(spreadMsMax, Math.ceil(this.#sessions.size / reconnectsPerMs)),
+    };
   }
 
   /** Open sockets. */
@@ -97,6 +106,9 @@ export class WebSocketFrontEnd implements SessionHost {
     try {
       const identity = await this.#identify(request);
       caller = merged(caller, { role: identity.role, user: identity.user });
+      if (this.#users.debtMs(identity) > this.limits.handshakeMs) throw new Refused(429, 'the user opens connections and channels too often');
+      const debtMs = this.#users.charge(identity);
+      if (debtMs > 0) await this.clock.sleep(debtMs);
       await takeTurn(this.clock, handshakeOwner(identity), handshakeCpuMs);
       const upgrade = { request, socket, head, identity, caller };
       if (withoutQuery(request.url) === multiplexPath) this.#acceptChannels(upgrade);
@@ -125,6 +137,7 @@ export class WebSocketFrontEnd implements SessionHost {
     while (this.#sessions.size + this.#handshakes.size > 0 && clock.monoMs() < deadlineMs) await clock.sleep(10);
     for (const remaining of [...this.#sessions, ...this.#handshakes]) remaining.destroy();
     this.keepAlive.close();
+    this.#users.close();
   }
 
   async #identify(request: IncomingMessage): Promise<Identity> {
@@ -138,9 +151,13 @@ export class WebSocketFrontEnd implements SessionHost {
   }
 
   #acceptChannels(upgrade: Upgrade): void {
-    const { socket, identity, caller } = upgrade;
+    const { request, socket, identity, caller } = upgrade;
+    const query = new URLSearchParams(request.url?.slice(multiplexPath.length));
+    const turn = turnOf(query.get('session') ?? undefined, identity.role);
+    if (turn !== undefined && !this.#options.earlier.end(turn)) throw new Refused(409, 'a newer connection of this client has replaced this one');
     const session = new SessionSocket(this, socket, caller);
-    this.#open(upgrade, session, carriedChannels(new MultiplexSocket(this.#multiplexParts, session, identity)), undefined);
+    const handler = new MultiplexSocket(this.#multiplexParts, session, identity, Number(query.get('version') ?? 1));
+    this.#open(upgrade, session, carriedChannels(handler, turn), undefined);
   }
 
   async #acceptSession(upgrade: Upgrade): Promise<void> {
@@ -170,11 +187,10 @@ export class WebSocketFrontEnd implements SessionHost {
   #open({ request, socket, head, identity }: Upgrade, session: SessionSocket, carried: Carried, protocol: string | undefined): void {
     const { broker, earlier, clients, logger } = this.#options;
     const { handler, turn, uses, renewed } = carried;
-    let slot: Watch;
     try {
       // A socket that the client has closed stays half-open, and its session would miss the `end` event.
       if (!socket.readable || this.#isClosing) throw this.#isClosing ? new Refused(503, shuttingDown) : clientHasLeft();
-      slot = broker.gate.occupy(identity, 'connections');
+      this.#users.add(identity, session);
     } catch (error) {
       carried.stop?.();
       handler.closed();
@@ -192,25 +208,31 @@ export class WebSocketFrontEnd implements SessionHost {
     });
     if (turn !== undefined) earlier.add(turn, session);
     const pass = new GuestPass({ gate: broker.gate, session, logger, identity, renewed });
-    session.open(handler, head, (frame) => void pass.renew(frame));
+    session.open(handler, head, (frame) => {
+      session.pause(this.#users.charge(identity));
+      void pass.renew(frame);
+    });
     socket.on('close', () => {
       if (turn !== undefined) earlier.remove(turn, session);
       carried.stop?.();
       life?.stop();
-      slot.stop();
+      this.#users.remove(identity, session);
       pass.end();
     });
   }
 }
 
+/** Clients that all reconnect at once would overflow the listen backlog, and their systems would try again only seconds later. */
+const reconnectsPerMs = 10;
+const spreadMsMax = 1000;
 const shuttingDown = 'the broker is shutting down';
 
 function carriedSession({ handler, turn, uses }: OpenedSession, rights: SessionRights): Carried {
   return { handler, turn, uses: () => uses, renewed: (identity) => rights.renewed(identity), stop: () => rights.stop() };
 }
 
-function carriedChannels(handler: MultiplexSocket): Carried {
-  return { handler, uses: () => handler.uses(), renewed: (identity) => handler.renewed(identity) };
+function carriedChannels(handler: MultiplexSocket, turn: Turn | undefined): Carried {
+  return { handler, turn, uses: () => handler.uses(), renewed: (identity) => handler.renewed(identity) };
 }
 
 function destroyOnError(this: Socket): void {

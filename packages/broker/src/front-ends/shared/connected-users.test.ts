@@ -1,0 +1,48 @@
+import { EventQueue, SimClock } from '@daybook/runtime/sim';
+import t from 'tap';
+import { userOf } from '../../cluster/auth/user-claim.js';
+import { UserSlots } from '../../cluster/auth/user-slots.js';
+import type { Gate } from '../../common/contract/gate.js';
+import { ConnectedUsers } from './connected-users.js';
+
+const identityOf = (role: string, limits = {}) => ({ role, user: userOf({ permissions: [], limits }, role) });
+
+function world() {
+  const queue = new EventQueue({ seed: 1 });
+  const slots = new UserSlots();
+  return { queue, users: new ConnectedUsers({ occupy: (identity, kind) => slots.take(identity, kind) } as Gate, new SimClock(queue)) };
+}
+
+t.test('connected users: a loop of changes → slows that user after a burst, and nobody else', async (t) => {
+  const { queue, users } = world();
+  const [busy, other] = [identityOf('busy'), identityOf('other')];
+  let count = 0;
+  for (; queue.nowMs < 10_000; count++) {
+    const debtMs = users.charge(busy);
+    if (debtMs > 0) await queue.run({ untilMs: queue.nowMs + debtMs });
+    if (count === 430) t.equal(queue.nowMs, 0, 'all connections and sessions can be opened twice at once');
+  }
+  t.ok(count > 980 && count < 1000, `${count} changes in 10 s`);
+  t.same([users.charge(other), users.charge({ role: 'service' })], [0, 0]);
+  await queue.run({ untilMs: 60_000 });
+  t.same([users.debtMs(busy), queue.pendingCount], [0, 0]);
+});
+
+t.test("connected users: at a limit → the user's connections are probed, and one that has ended gives up its slot", async (t) => {
+  const { users } = world();
+  const identity = identityOf('u', { connections: 1, sessions: 1 });
+  const probed: string[] = [];
+  const [first, second, stranger] = ['first', 'second', 'stranger'].map((name) => ({ isEnded: false, probe: () => probed.push(name) }));
+  users.add(identityOf('v'), stranger);
+  users.add(identity, first);
+  t.throws(() => users.add(identity, second), { code: 'AUTH_USER_BUSY' });
+  users.occupy(identity, 'sessions');
+  t.throws(() => users.occupy(identity, 'sessions'), { code: 'AUTH_USER_BUSY' });
+  t.same(probed, ['first', 'first']);
+  first.isEnded = true;
+  users.add(identity, second);
+  users.remove(identity, first);
+  t.throws(() => users.add(identity, first), { code: 'AUTH_USER_BUSY' }, 'its slot is freed only once');
+  users.remove(identity, second);
+  users.add(identity, first);
+});
