@@ -56,8 +56,8 @@ const integration = [
   /^packages\/runtime\/dist\/(real\/|bytes\/crc32c\.|sim\/event-queue\.)/,
 ];
 
-/** Tests that inspect their process: its memory, its V8 flags or the modules that it has loaded. */
-const ownProcess = [/\/(append\/payload-queue|cursors\/ack-set|shared\/error-mapping|real\/heap-headroom)\.test\./];
+/** Tests that inspect their process: its memory, its V8 flags or the modules that it has loaded. The network model replaces its timers. */
+const ownProcess = [/\/(append\/payload-queue|cursors\/ack-set|shared\/error-mapping|real\/heap-headroom|client\/networks)\.test\./];
 
 export const levels = ['unit', 'integration', 'slow', 'long'];
 

@@ -105,6 +105,6 @@ export class Client {
     for (const open of [this.#brokers.receiving, this.#brokers.sending]) await Promise.all([...open].map((one) => one.close(options)));
     await this.#transactions?.close();
     this.#transactions = undefined;
-    await within(this.#brokers.multiplexer.closing(), { timeoutMs: 1000 }, () => '').catch(() => {});
+    await within(Promise.all([...this.#brokers.sockets].map(({ closed }) => closed)), { timeoutMs: 1000 }, () => '').catch(() => {});
   }
 }

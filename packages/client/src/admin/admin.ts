@@ -1,5 +1,5 @@
 import { ClientError, unreachable } from '../base/errors.js';
-import { timerMsMax } from '../base/time-limit.js';
+import { timerMsMax, within } from '../base/time-limit.js';
 import type { CallOptions, PlainRequest } from '../base/types.js';
 import type { AdminCalls } from '../generated/admin-calls.js';
 import type { Brokers } from '../sockets/brokers.js';
@@ -27,7 +27,7 @@ export class AdminClient {
     const { timeoutMs = this.#brokers.timeoutMs, signal } = options;
     const limit = AbortSignal.timeout(Math.min(timerMsMax, timeoutMs));
     const signals = signal === undefined ? limit : AbortSignal.any([signal, limit]);
-    const token = await this.#brokers.token();
+    const token = await within(this.#brokers.tokens.request(), { ...options, timeoutMs }, () => 'the token function does not return');
     const request: PlainRequest = {
       method,
       signal: signals,

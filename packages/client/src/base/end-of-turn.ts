@@ -1,4 +1,15 @@
 const { setImmediate } = globalThis as { setImmediate?: (task: () => void) => void };
 
+/** A hidden tab delays timers by a second or a minute, but not messages. */
+function afterMessage(task: () => void): void {
+  const { port1, port2 } = new MessageChannel();
+  port1.addEventListener('message', () => {
+    port1.close();
+    task();
+  });
+  port1.start();
+  port2.postMessage(0);
+}
+
 /** Runs a task when everything that is due now has run, so that what comes in one turn goes out together. */
-export const endOfTurn: (task: () => void) => void = setImmediate ?? ((task) => void setTimeout(task, 0));
+export const endOfTurn: (task: () => void) => void = setImmediate ?? afterMessage;

@@ -2,7 +2,12 @@ import { ClientError } from './errors.js';
 
 const excerptLengthMax = 200;
 
-/** A broker's refusal of a WebSocket handshake. */
+/** A broker's refusal of a socket or channel. */
+export interface Refusal {
+  readonly status: number;
+  readonly reason: string;
+}
+
 export function refusalOf(url: string, status: number, reason: string): ClientError {
   return new ClientError('REFUSED', `${new URL(url).pathname} was refused with ${status}: ${reason}`, status);
 }

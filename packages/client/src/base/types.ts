@@ -31,7 +31,7 @@ export interface ClientOptions {
    * several, the client fails over between them.
    */
   url: string | readonly string[];
-  /** Authentication token (a JSON Web Token). A function is called for each new connection, to allow renewal. */
+  /** Authentication token (a JSON Web Token). A function is called when handles connect, and to renew the token. If it throws or hangs, it is called again. */
   token?: string | (() => string | Promise<string>);
   /** Timeout for calls without their own `timeoutMs`. Default 30,000. */
   timeoutMs?: number;
@@ -42,7 +42,7 @@ export interface ClientOptions {
   connectTimeoutMs?: number;
   /** Whether all producers, consumers and readers share one WebSocket. Default true. */
   isMultiplexed?: boolean;
-  /** Called for every connection event. */
+  /** Called for every connection event. What it throws is logged. */
   onConnection?: (event: ConnectionEvent) => void;
   /**
    * The `@opentelemetry/api` module, to propagate traces through messages. It is passed in because bundlers cannot

@@ -1,5 +1,5 @@
 import { endOfTurn } from '../base/end-of-turn.js';
-import type { Socket } from '../sockets/socket.js';
+import type { Socket } from '../sockets/channel.js';
 import { partitionIn } from './reading-place.js';
 
 /** A command names no more. */

@@ -5,9 +5,9 @@ import type { CallOptions, ConsumerMessage, ConsumerOptions, RunOptions } from '
 import { queryText } from '../base/url.js';
 import { type MessageOwner, messagesIn, ReceivedMessage } from '../messages/message.js';
 import type { Brokers } from '../sockets/brokers.js';
+import type { Socket } from '../sockets/channel.js';
 import { Commands } from '../sockets/commands.js';
 import { Connection } from '../sockets/connection.js';
-import type { Socket } from '../sockets/socket.js';
 import { Acknowledgements } from './acknowledgements.js';
 import { BusyKeys } from './busy-keys.js';
 import type { Claim } from './inbox.js';

@@ -8,7 +8,7 @@ import { Inbox } from './inbox.js';
 import { partitionIn, ReadingPlace } from './reading-place.js';
 
 /** How long the broker may count a message that the application has taken. */
-const ackDelayMs = 10_000;
+const ackDelayMs = 60_000;
 
 /**
  * Reads a topic from any position, without a subscription. After reconnecting, it resumes after the last message that
@@ -21,7 +21,6 @@ export class Reader<T = unknown> implements AsyncIterable<Message<T>> {
   readonly #inbox = new Inbox();
   readonly #acksMax: number;
   #acks: string[] = [];
-  #ackTimer: ReturnType<typeof setTimeout> | undefined;
   #place: ReadingPlace;
 
   /** @internal Made by `client.reader()`. */
@@ -64,7 +63,7 @@ export class Reader<T = unknown> implements AsyncIterable<Message<T>> {
       },
       unreachable: (error) => this.#inbox.failTakers(error),
       ended: (error) => {
-        clearTimeout(this.#ackTimer);
+        brokers.readerAcks.delete(this.#sendAcks);
         this.#inbox.end(error);
       },
     });
@@ -90,7 +89,7 @@ export class Reader<T = unknown> implements AsyncIterable<Message<T>> {
 
   async close(): Promise<void> {
     this.#inbox.end('closed');
-    clearTimeout(this.#ackTimer);
+    this.#brokers.readerAcks.delete(this.#sendAcks);
     await this.#connection.close();
     this.#brokers.receiving.delete(this);
   }
@@ -108,14 +107,15 @@ export class Reader<T = unknown> implements AsyncIterable<Message<T>> {
 
   /** One frame for many messages costs the broker much less. A partition has only a share of the window, so it cannot wait. */
   #makeRoom(messageId: string): void {
-    if (partitionIn(messageId) >= 0) this.#connection.socket?.send(JSON.stringify({ messageId }));
+    const { socket } = this.#connection;
+    if (socket === undefined) return;
+    if (partitionIn(messageId) >= 0) socket.send(JSON.stringify({ messageId }));
     else if (this.#acks.push(messageId) >= this.#acksMax) this.#sendAcks();
-    else this.#ackTimer ??= setTimeout(() => this.#sendAcks(), ackDelayMs);
+    else if (this.#acks.length === 1) this.#brokers.readerAcks.add(this.#sendAcks, ackDelayMs);
   }
 
-  #sendAcks(): void {
-    clearTimeout(this.#ackTimer);
-    this.#ackTimer = undefined;
+  readonly #sendAcks = (): void => {
+    this.#brokers.readerAcks.delete(this.#sendAcks);
     if (this.#acks.length > 0) this.#connection.socket?.send(JSON.stringify({ messageIds: this.#acks.splice(0) }));
-  }
+  };
 }

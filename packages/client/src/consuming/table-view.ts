@@ -5,6 +5,7 @@ import { fullTopicName, queryText } from '../base/url.js';
 import { type MessageOwner, messagesIn, type ReceivedMessage, withoutSubscription } from '../messages/message.js';
 import type { Brokers } from '../sockets/brokers.js';
 import { Connection } from '../sockets/connection.js';
+import { claimsOf } from '../sockets/token-source.js';
 import { Acknowledgements } from './acknowledgements.js';
 import { partitionIn, ReadingPlace } from './reading-place.js';
 import { Row, TableChanges } from './table-rows.js';
@@ -18,7 +19,8 @@ const outrun = 1013;
 /**
  * The latest value of each key of a topic, kept up to date in memory. After reconnecting, the view resumes after its
  * last message. If the broker no longer has all later messages, or compaction has made a full read shorter, the view
- * rereads the topic while serving its current rows: a key may have been deleted without leaving a tombstone.
+ * rereads the topic while serving its current rows: a key may have been deleted without leaving a tombstone. It also
+ * rereads when its token has other permissions, and first drops all rows if the token is another user's.
  */
 export class TableView<T> implements Iterable<[key: string, value: T]> {
   readonly topic: string;
@@ -35,6 +37,8 @@ export class TableView<T> implements Iterable<[key: string, value: T]> {
   #place = new ReadingPlace('earliest');
   /** The current rows are from another origin, so an equal id does not mean an equal value. */
   #hasForeignRows = false;
+  /** Whose token the rows were read with, and what it allowed. */
+  #reader: { readonly user: string; readonly rights: string } | undefined;
   #end: ClientError | undefined;
   #isClosed = false;
 
@@ -50,6 +54,7 @@ export class TableView<T> implements Iterable<[key: string, value: T]> {
     this.#connection = new Connection(brokers, {
       name: `table view of ${topic}`,
       path: () => `/ws/v2/reader/${path}${queryText(parameters)}`,
+      opening: (token) => this.#readAs(token),
       receiver: {
         position: () => `${this.#place}`,
         forgetIds: () => {
@@ -140,6 +145,18 @@ export class TableView<T> implements Iterable<[key: string, value: T]> {
     if (this.#end !== undefined && !this.#isClosed) throw this.#end;
     if (this.#rows === undefined) throw badArgument(`the table view of ${this.topic} is still loading: wait for ready() first`);
     return this.#rows;
+  }
+
+  /** A position holds only for one filter: with another token, earlier rows may be forbidden or newly allowed. */
+  #readAs(token: string | undefined): void {
+    const { exp, iat, nbf, jti, ...claims } = claimsOf(token);
+    const before = this.#reader;
+    // Only user tokens have filters. Their `$role` can stand for any claim.
+    this.#reader = { user: JSON.stringify([claims.iss, claims.sub]), rights: 'daybook' in claims ? JSON.stringify(claims) : '' };
+    if (before === undefined) return;
+    const isOtherUser = before.user !== this.#reader.user;
+    if (isOtherUser || before.rights !== this.#reader.rights) this.#readAgain();
+    if (isOtherUser) for (const key of [...(this.#rows?.keys() ?? [])]) this.#put(key, undefined);
   }
 
   #readAgain(): void {

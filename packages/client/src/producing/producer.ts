@@ -18,7 +18,8 @@ import {
   type Sender,
 } from '../messages/message-batch.js';
 import type { Brokers } from '../sockets/brokers.js';
-import { Connection, randomName } from '../sockets/connection.js';
+import { Connection } from '../sockets/connection.js';
+import { randomName } from '../sockets/multiplexer.js';
 import { schemaVersionOf } from './schema-version.js';
 import { SequenceIds } from './sequence-ids.js';
 
@@ -99,9 +100,12 @@ export class Producer<T = Payload> {
     this.#connection = new Connection(brokers, {
       name: `producer of ${topic}`,
       path: () => `/ws/v2/producer/${path}${queryText({ ...parameters, schemaVersion: this.#schemaVersion, resends: this.#resends() })}`,
-      prepare: async () => {
+      prepare: (signal) => {
         const { record } = options.schema ?? {};
-        if (record !== undefined) this.#schemaVersion ??= await schemaVersionOf(brokers, topic, record);
+        if (record === undefined || this.#schemaVersion !== undefined) return undefined;
+        return schemaVersionOf(brokers, topic, record, signal).then((version) => {
+          this.#schemaVersion = version;
+        });
       },
       opened: () => this.#sendAgain(),
       message: (data) => {

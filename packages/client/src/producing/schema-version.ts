@@ -7,10 +7,10 @@ import type { Brokers } from '../sockets/brokers.js';
 const answerMs = 5_000;
 
 /** The number that a definition has among the schemas of a topic; one that is new is added. */
-export async function schemaVersionOf(brokers: Brokers, topic: string, record: RecordDefinition): Promise<number> {
+export async function schemaVersionOf(brokers: Brokers, topic: string, record: RecordDefinition, signal: AbortSignal): Promise<number> {
   const admin = new AdminClient(brokers);
   const schema = { type: 'JSON', schema: stringifyExact(record), properties: {} };
-  const options = { topic, timeoutMs: answerMs };
+  const options = { topic, timeoutMs: answerMs, signal };
   try {
     // To add one takes more rights than a producer needs where it is there.
     const known = await admin.post('schemas/{tenant}/{namespace}/{topic}/version', schema, options);

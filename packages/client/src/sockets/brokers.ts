@@ -2,11 +2,18 @@ import { badArgument } from '../base/errors.js';
 import { checkOptions } from '../base/options.js';
 import { Tracing } from '../base/tracing.js';
 import type { ClientOptions } from '../base/types.js';
+import { JointTimer } from './joint-timer.js';
 import { Multiplexer } from './multiplexer.js';
-import { openSocket, type Socket, type SocketOptions } from './socket.js';
+import type { SharedSocket } from './shared-socket.js';
+import { TokenSource } from './token-source.js';
 
+/** After these a page's network may be another one, or back. */
+const pageEvents = ['online', 'visibilitychange', 'resume'];
 /** For so long after a failure other brokers are tried first. */
 const avoidedMs = 10_000;
+
+type Listen = (name: string, listener: () => void, isCapturing: boolean) => void;
+const page = globalThis as { addEventListener?: Listen; removeEventListener?: Listen };
 
 interface Closable {
   close(options?: { timeoutMs?: number }): Promise<void>;
@@ -22,9 +29,14 @@ export class Brokers {
   /** What is to be closed with the client: first those that receive, as their handlers may still want to send. */
   readonly receiving = new Set<Closable>();
   readonly sending = new Set<Closable>();
-  readonly multiplexer: Multiplexer;
-  /** The broker for sockets, until it fails. */
-  #chosenUrl: string | undefined;
+  readonly tokens: TokenSource;
+  /** All that are not gone yet. */
+  readonly sockets = new Set<SharedSocket>();
+  readonly retries = new JointTimer();
+  /** They also go out with a ping, which costs the broker a read anyway. */
+  readonly readerAcks = new JointTimer();
+  #multiplexer: Multiplexer | undefined;
+  #connectionsCount = 0;
   readonly #failedAtMs = new Map<string, number>();
 
   constructor(options: ClientOptions) {
@@ -36,20 +48,27 @@ export class Brokers {
     this.options = options;
     this.tracing = options.openTelemetry === undefined ? undefined : new Tracing(options.openTelemetry);
     this.urls = given.map((url) => url.replace(/\/+$/, ''));
-    this.multiplexer = new Multiplexer(this.hasNewTokens ? () => this.token() : undefined);
     this.timeoutMs = options.timeoutMs ?? 30_000;
     this.connectTimeoutMs = options.connectTimeoutMs ?? 5_000;
+    this.tokens = new TokenSource(options.token, this.timeoutMs);
   }
 
-  /** Whether the next call for a token may bring another one. */
-  get hasNewTokens(): boolean {
-    return typeof this.options.token === 'function';
+  /** For a new connection, which calls {@link leave} at its end. */
+  join(): Multiplexer {
+    if (this.#connectionsCount++ === 0) for (const name of pageEvents) page.addEventListener?.(name, this.#woken, true);
+    if (this.options.isMultiplexed === false) this.#multiplexer = undefined;
+    this.#multiplexer ??= new Multiplexer(this);
+    return this.#multiplexer;
   }
 
-  async token(): Promise<string | undefined> {
-    const { token } = this.options;
-    return typeof token === 'function' ? await token() : token;
+  leave(): void {
+    if (--this.#connectionsCount === 0) for (const name of pageEvents) page.removeEventListener?.(name, this.#woken, true);
   }
+
+  readonly #woken = (): void => {
+    for (const socket of this.sockets) socket.check();
+    this.retries.run();
+  };
 
   /** Any one that did not fail lately, else the one whose failure is the longest ago. */
   next(): string {
@@ -60,19 +79,7 @@ export class Brokers {
     return this.urls.reduce((oldest, url) => (failedAtMs(url) < failedAtMs(oldest) ? url : oldest));
   }
 
-  /** Sockets go to one broker, so that they can share a connection. One that keeps failing there tries the others. */
-  nextForSocket(failuresCount: number): string {
-    if (this.options.isMultiplexed === false || failuresCount > 1) return this.next();
-    this.#chosenUrl = this.multiplexer.brokerUrl ?? this.#chosenUrl ?? this.next();
-    return this.#chosenUrl;
-  }
-
-  openSocket(brokerUrl: string, options: SocketOptions): Promise<Socket> {
-    return this.options.isMultiplexed === false ? openSocket(options) : this.multiplexer.open(brokerUrl, options);
-  }
-
   failed(url: string): void {
-    if (url === this.#chosenUrl) this.#chosenUrl = undefined;
     this.#failedAtMs.set(url, performance.now());
   }
 

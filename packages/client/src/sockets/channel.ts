@@ -1,116 +1,212 @@
-import type { ClientError } from '../base/errors.js';
-import { refusalOf } from '../base/refusal.js';
-import type { Attempt, PlainWebSocket } from './node-socket.js';
-import type { Socket, SocketEnd } from './socket.js';
+import { ClientError } from '../base/errors.js';
+import { type Attachment, originNoticeIn } from '../base/origins.js';
+import type { Refusal } from '../base/refusal.js';
+import { abnormal, type Ending } from './web-socket.js';
 
-/** How much a channel may have sent that the broker has not processed. */
+/** How much a channel, and all channels together, may have sent that the broker has not processed. It stops reading the socket at 32 MiB. */
 const windowBytes = 2 * 1024 * 1024;
+const sharedWindowBytes = 8 * 1024 * 1024;
 const closeMs = 2_000;
+/** An open that has no answer is repeated after so long, also on a busy socket. */
+const openMsMax = 60_000;
 const encoder = /* @__PURE__ */ new TextEncoder();
 
+/** An open channel, as a producer, consumer or reader sees it. */
+export interface Socket {
+  send(data: string | Uint8Array): void;
+  /** Sends what was handed over, then closes. */
+  close(): void;
+}
+
+export interface ChannelUser {
+  /** How long the broker may say nothing at all while the channel opens. */
+  readonly timeoutMs: number;
+  /** Called when the connection has this token. Those that track origins have `commands`, which are sent first. */
+  request(token: string | undefined): { readonly path: string; readonly commands: readonly string[] | undefined };
+  /** Precedes all messages. Not called if the broker closes the channel before it has told all origins. */
+  opened(socket: Socket, attachment: Attachment | undefined): void;
+  message(data: string | Uint8Array): void;
+  /** Called once. */
+  ended(ending: Ending, spreadMs: number): void;
+}
+
+/** The shared socket, as its channels see it. */
+export interface ChannelHost {
+  /** The broker confirms bytes in steps of this, so fewer say nothing about a channel. */
+  readonly creditStepBytes: number;
+  /** What the channels have unconfirmed beyond that. */
+  excessBytes: number;
+  readonly heardAtMs: number;
+  send(data: string | Uint8Array): void;
+  ended(channel: Channel): void;
+}
+
 /** A broker's frame about a channel. */
-export interface ChannelNotice {
+export interface ChannelNotice extends Partial<Refusal> {
   readonly opened?: number;
   readonly origins?: boolean;
   readonly refused?: number;
-  readonly status?: number;
   readonly close?: number;
   readonly code?: number;
-  readonly reason?: string;
   readonly credit?: number;
   readonly bytes?: number;
 }
 
-/** One channel of a shared socket. It behaves like a WebSocket of its own. */
-export class Channel implements PlainWebSocket, Attempt {
-  readonly plain = this;
-  readonly isWatched = true;
-  readonly bufferedAmount = 0;
-  readonly readyState = 1;
-  binaryType = '';
-  protocol = '';
-  onopen: PlainWebSocket['onopen'] = null;
-  onmessage: PlainWebSocket['onmessage'] = null;
-  onclose: PlainWebSocket['onclose'] = null;
-  onerror = null;
-  readonly #socket: Pick<Socket, 'send'>;
-  readonly #id: number;
-  readonly #url: string;
-  readonly #gone: () => void;
+/** One channel of a shared socket, from the wish for it to its end: docs/internals/multiplexing.md. */
+export class Channel implements Socket {
+  readonly id: number;
+  readonly #host: ChannelHost;
+  readonly #user: ChannelUser;
+  #state: 'waiting' | 'opening' | 'open' | 'closing' | 'ended' = 'waiting';
+  #commands: readonly string[] | undefined;
+  /** Set until the broker has told the origins of all topics. Nothing may be acknowledged or delivered before. */
+  #attaching: { readonly origins: string[]; readonly early: (string | Uint8Array)[] } | undefined;
   /** What waits for credit. Null stands for the close. */
   readonly #waiting: (string | Uint8Array | null)[] = [];
-  #creditBytes = windowBytes;
-  #refusal: ClientError | undefined;
-  #closeTimer: ReturnType<typeof setTimeout> | undefined;
-  #isEnded = false;
+  #unconfirmedBytes = 0;
+  #pieces: Uint8Array[] = [];
+  /** For the open, or the close. */
+  #timer: ReturnType<typeof setTimeout> | undefined;
 
-  constructor(socket: Pick<Socket, 'send'>, id: number, url: string, gone: () => void) {
-    this.#socket = socket;
-    this.#id = id;
-    this.#url = url;
-    this.#gone = gone;
+  constructor(host: ChannelHost, id: number, user: ChannelUser) {
+    this.#host = host;
+    this.id = id;
+    this.#user = user;
+    this.#watchOpening(performance.now(), user.timeoutMs);
+  }
+
+  /** The connection is open, and has this token. */
+  begin(token: string | undefined): void {
+    if (this.#state !== 'waiting') return;
+    const { path, commands } = this.#user.request(token);
+    this.#state = 'opening';
+    this.#commands = commands;
+    // Of a frame that is far too large, the broker keeps only the end.
+    this.#host.send(JSON.stringify({ path, origins: commands !== undefined, open: this.id }));
   }
 
   send(data: string | Uint8Array): void {
-    if (this.#isEnded || this.#closeTimer !== undefined) return;
+    if (this.#state !== 'open') return;
     this.#waiting.push(data);
     this.#flush();
   }
 
   close(): void {
-    if (this.#isEnded || this.#closeTimer !== undefined) return;
-    this.#closeTimer = setTimeout(() => this.cut(), closeMs);
+    if (this.#state === 'closing' || this.#state === 'ended') return;
+    if (this.#state !== 'open' || this.#attaching !== undefined) return void this.#giveUp('close', { code: 1000, reason: '' });
+    this.#state = 'closing';
+    this.#timer = setTimeout(() => this.#giveUp('abort', { code: abnormal, reason: '' }), closeMs);
     this.#waiting.push(null);
     this.#flush();
   }
 
-  cut(): void {
-    if (!this.#isEnded) this.#socket.send(`{"abort":${this.#id}}`);
-    this.end({ code: 1006, reason: '' });
+  notified({ opened, origins, refused, status = 0, close, code = abnormal, reason = '', bytes = 0 }: ChannelNotice): void {
+    if (refused !== undefined) this.end({ status, reason });
+    else if (close !== undefined) this.end({ code, reason });
+    else if (opened === undefined) {
+      this.#count(-bytes);
+      this.#flush();
+    } else {
+      this.#state = 'open';
+      if (!origins) return void this.#opened(undefined);
+      this.#attaching = { origins: [], early: [] };
+      for (const command of this.#commands ?? []) this.send(command);
+    }
   }
 
-  async refusal(): Promise<ClientError | undefined> {
-    return this.#refusal;
+  /** A part of a binary frame. */
+  receivedPiece(piece: Uint8Array, isLast: boolean): void {
+    if (isLast && this.#pieces.length === 0) return void this.received(piece);
+    this.#pieces.push(piece);
+    if (!isLast) return;
+    const frame = new Uint8Array(this.#pieces.reduce((sum, { length }) => sum + length, 0));
+    let at = 0;
+    for (const part of this.#pieces.splice(0)) {
+      frame.set(part, at);
+      at += part.length;
+    }
+    this.received(frame);
   }
 
-  notified({ opened, origins, refused, status = 0, close, code = 1006, reason = '', bytes = 0 }: ChannelNotice): void {
-    if (refused !== undefined) this.#refusal = refusalOf(this.#url, status, reason);
-    if (opened !== undefined) {
-      this.protocol = origins ? 'daybook.origins' : 'daybook';
-      this.onopen?.();
-    } else if ((refused ?? close) !== undefined) this.end({ code, reason });
-    else this.#creditBytes += bytes;
-    this.#flush();
+  received(data: string | Uint8Array): void {
+    const attaching = this.#attaching;
+    if (attaching === undefined) return void this.#user.message(data);
+    const notice = originNoticeIn(data);
+    if (notice !== undefined) attaching.origins.push(notice.origin);
+    else if (typeof data !== 'string' || !/^\{"(attached|refused)"/.test(data)) attaching.early.push(data);
+    else {
+      const { refused, isReset } = JSON.parse(data) as { refused?: Refusal; isReset: boolean };
+      if (refused !== undefined) return void this.end(refused);
+      this.#attaching = undefined;
+      this.#opened({ origins: attaching.origins, isReset });
+      for (const early of attaching.early) this.#user.message(early);
+    }
   }
 
-  end(how: SocketEnd): void {
-    if (this.#isEnded) return;
-    this.#isEnded = true;
+  /** `spreadMs`: other clients have probably lost their sockets too, and their reconnects should be spread over so long. */
+  end(ending: Ending, spreadMs = 0): void {
+    if (this.#state === 'ended') return;
+    const wasOpen = this.#state === 'open' || this.#state === 'closing';
+    this.#state = 'ended';
     this.#waiting.length = 0;
-    clearTimeout(this.#closeTimer);
-    this.onclose?.(how);
-    this.#gone();
+    this.#count(-this.#unconfirmedBytes);
+    clearTimeout(this.#timer);
+    this.#host.ended(this);
+    const isCutShort = !wasOpen && !('status' in ending);
+    this.#user.ended(isCutShort ? new ClientError('UNREACHABLE', `the connection ended during the handshake (${ending.code})`) : ending, spreadMs);
+  }
+
+  #opened(attachment: Attachment | undefined): void {
+    clearTimeout(this.#timer);
+    this.#user.opened(this, attachment);
+  }
+
+  /** While anything arrives, the request or its answer may just be behind other frames on a slow link. */
+  #watchOpening(begunMs: number, delayMs: number): void {
+    this.#timer = setTimeout(() => {
+      const dueMs = Math.min(this.#host.heardAtMs, begunMs + openMsMax) + this.#user.timeoutMs;
+      if (dueMs > performance.now()) this.#watchOpening(begunMs, dueMs - performance.now());
+      else this.#giveUp('close', new ClientError('TIMEOUT', `the broker did not respond within ${this.#user.timeoutMs / 1000} s`));
+    }, delayMs);
+  }
+
+  #giveUp(how: 'close' | 'abort', ending: Ending): void {
+    if (this.#state !== 'waiting') this.#host.send(`{"${how}":${this.id}}`);
+    this.end(ending);
+  }
+
+  /** A channel that the broker keeps up with always has room, however many others are stalled. */
+  get #hasRoom(): boolean {
+    const { creditStepBytes, excessBytes } = this.#host;
+    return this.#unconfirmedBytes < creditStepBytes || (this.#unconfirmedBytes < windowBytes && excessBytes < sharedWindowBytes);
+  }
+
+  #count(bytes: number): void {
+    const { creditStepBytes } = this.#host;
+    const before = Math.max(creditStepBytes, this.#unconfirmedBytes);
+    this.#unconfirmedBytes += bytes;
+    this.#host.excessBytes += Math.max(creditStepBytes, this.#unconfirmedBytes) - before;
   }
 
   #flush(): void {
     let count = 0;
     for (const data of this.#waiting) {
-      if (data !== null && this.#creditBytes <= 0) break;
+      if (data !== null && !this.#hasRoom) break;
       count++;
-      this.#socket.send(data === null ? `{"close":${this.#id}}` : this.#framed(data));
+      this.#host.send(data === null ? `{"close":${this.id}}` : this.#framed(data));
     }
     this.#waiting.splice(0, count);
   }
 
   #framed(data: string | Uint8Array): string | Uint8Array {
     if (typeof data === 'string') {
-      this.#creditBytes -= /^[ -~]*$/.test(data) ? data.length : encoder.encode(data).length;
-      return `${data}#${this.#id}`;
+      this.#count(/^[ -~]*$/.test(data) ? data.length : encoder.encode(data).length);
+      return `${data}#${this.id}`;
     }
-    this.#creditBytes -= data.length;
+    this.#count(data.length);
     const frame = new Uint8Array(data.length + 4);
     frame.set(data);
-    new DataView(frame.buffer).setUint32(data.length, this.#id);
+    new DataView(frame.buffer).setUint32(data.length, this.id);
     return frame;
   }
 }

@@ -1,10 +1,12 @@
 import { ClientError } from '../base/errors.js';
 import { type Attachment, Origins, originNoticeIn } from '../base/origins.js';
+import { refusalOf } from '../base/refusal.js';
 import { within } from '../base/time-limit.js';
 import type { CallOptions, ConnectionEvent } from '../base/types.js';
 import type { Brokers } from './brokers.js';
-import type { Socket } from './socket.js';
-import { isRenewalAnswer, TokenRenewal } from './token-renewal.js';
+import type { Socket } from './channel.js';
+import { type Multiplexer, randomName } from './multiplexer.js';
+import type { Ending } from './web-socket.js';
 
 /** A consumer, reader or table view. Its message ids are valid only in their origin: one cluster, and one incarnation of a topic. */
 export interface Receiver {
@@ -20,8 +22,10 @@ export interface ConnectionUser {
   readonly name: string;
   /** What the socket is for, from `/ws/` on, with a query; asked for each new one. */
   path(): string;
-  /** What has to be done before a socket is opened. */
-  prepare?(): Promise<void>;
+  /** What has to be done before a socket is opened, if anything. */
+  prepare?(closing: AbortSignal): Promise<void> | undefined;
+  /** The next socket is opened with this token. Precedes {@link path} and {@link Receiver.position}. */
+  opening?(token: string | undefined): void;
   /** Set by those that hold message ids. */
   readonly receiver?: Receiver;
   opened(socket: Socket): void;
@@ -37,47 +41,61 @@ export interface ConnectionUser {
 }
 
 const retryMinMs = 100;
-const retryMaxMs = 5_000;
-/** The first try after a loss comes within this: not from all clients at once. */
-const spreadMs = 50;
+/** Short, so that all clients are back soon after a broker is. */
+const retryMaxMs = 2_000;
+/** After about two minutes of failures. */
+const patientRetry = { round: 80, maxMs: 5_000 };
+/** The first try after a loss comes within this, or what the broker has asked for: not from all clients at once. */
+const spreadMsMin = 50;
+/** Retries reuse a token for so long, unless it may be why they failed. */
+const tokenReuseMs = 10_000;
 /** A connection that lived for less was no success. */
 const livedMs = 1_000;
 /** So long the broker may keep our place for a session of ours that broke. */
 const placeTakenMs = 60_000;
-const closeMaxMs = 3_000;
-/** Each time that nothing was heard for so long the next socket gets twice as much: a large message may have been on its way over a slow network. */
-const silentMinMs = 7_000;
-const silentMaxMs = 120_000;
-/** A broker may wait for two seconds itself, for a topic that changes hands. */
+/** A broker may wait for two seconds itself, for a topic that changes hands. For slow links, it doubles twice after timeouts. */
 const handshakeMs = 5_000;
 
-/** Keeps one WebSocket open: after a loss it makes another one, with another broker if there is one, until it is closed or a broker says no for good. */
+/** How an attempt has ended. */
+interface Outcome {
+  readonly error: ClientError;
+  readonly wasOpen?: boolean;
+  readonly spreadMs?: number;
+}
+
+/** Keeps one channel open: after a loss it makes another one, with another broker if there is one, until it is closed or a broker says no for good. */
 export class Connection {
   #socket: Socket | undefined;
   readonly #brokers: Brokers;
   readonly #user: ConnectionUser;
+  readonly #multiplexer: Multiplexer;
+  readonly #closing = new AbortController();
+  /** Also while it opens or closes. */
+  #channel: Socket | undefined;
   readonly #begunMs = performance.now();
   #hasWorked = false;
   /** When a connection, or a try to make one, ended without a word. */
   #brokeMs = Number.NEGATIVE_INFINITY;
   #failuresCount = 0;
+  #timeoutsCount = 0;
   /** By which the broker knows that a new connection takes the place of the one before, which it may still hold for alive. */
   readonly #key = randomName();
   #number = 0;
   readonly #origins = new Origins();
   #isRestarting = false;
-  #silentMaxMs = silentMinMs;
   #end: ClientError | undefined;
   #lastError: ClientError | undefined;
-  #wake: () => void = () => undefined;
   #waiting: { resolve(): void; reject(error: ClientError): void }[] = [];
   readonly #over: Promise<void>;
 
   constructor(brokers: Brokers, user: ConnectionUser) {
     this.#brokers = brokers;
     this.#user = user;
+    this.#multiplexer = brokers.join();
     // In a moment: its user is not complete yet.
-    this.#over = Promise.resolve().then(() => this.#keepOpen());
+    this.#over = Promise.resolve()
+      .then(() => this.#keepOpen())
+      .finally(() => brokers.leave());
   }
 
   /** Undefined while there is none. */
@@ -112,26 +130,28 @@ export class Connection {
 
   /** Replaces the socket by a new one. */
   restart(): void {
-    this.#isRestarting = this.#socket !== undefined;
-    this.#socket?.close();
+    const socket = this.#socket;
+    this.#isRestarting ||= socket !== undefined;
     this.#socket = undefined;
-    this.#wake();
+    socket?.close();
   }
 
-  /** Resolves when the socket is gone. What was handed to it before is sent. */
+  /** Resolves when the socket is gone. What was handed to it before is sent, and an attempt in progress is given up. */
   async close(): Promise<void> {
     this.#end ??= new ClientError('CLOSED', `the ${this.#user.name} was closed`);
     for (const { reject } of this.#waiting.splice(0)) reject(this.#end);
-    this.restart();
-    // One that is being opened closes by itself.
-    if (this.#isRestarting) await within(this.#over, { timeoutMs: closeMaxMs }, () => 'no broker responds').catch(() => undefined);
+    this.#socket = undefined;
+    this.#closing.abort();
+    this.#channel?.close();
+    if (this.#channel !== undefined) await this.#over;
   }
 
   async #keepOpen(): Promise<void> {
-    while (this.#end === undefined) {
-      const url = this.#brokers.nextForSocket(this.#failuresCount);
-      const { error, wasOpen } = await this.#useOne(url);
+    for (let tokenAgeMsMax = 0; this.#end === undefined; ) {
+      const url = this.#multiplexer.nextUrl(this.#failuresCount);
+      const { error, wasOpen = false, spreadMs = 0 } = await this.#attempt(url, tokenAgeMsMax);
       if (this.#end !== undefined) return;
+      tokenAgeMsMax = wasOpen || error.status === 401 || error.status === 409 ? 0 : tokenReuseMs;
       if (this.#isRestarting) {
         this.#isRestarting = false;
         continue;
@@ -140,62 +160,72 @@ export class Connection {
       const goesOn = wasOpen ? this.#user.lost(error) || !isFinal(error) : this.#isPassing(error);
       if (!goesOn) return this.#ended(error, url);
       this.#tell(wasOpen ? 'lost' : 'failed', url, error);
-      if (!wasOpen) this.#failed(error);
-      await this.#pause();
+      // After a timeout somebody is there, and calls have their own limits.
+      if (!wasOpen && error.code !== 'TIMEOUT') this.#failed(error);
+      if (this.#end === undefined) await this.#pause(spreadMs);
     }
   }
 
-  /** From the handshake to the end of the socket. */
-  async #useOne(url: string): Promise<{ error: ClientError; wasOpen: boolean }> {
-    let socket: Socket;
-    let openedMs = Number.POSITIVE_INFINITY;
-    let renewal: TokenRenewal | undefined;
+  async #attempt(url: string, tokenAgeMsMax: number): Promise<Outcome> {
+    const { signal } = this.#closing;
     try {
-      await this.#user.prepare?.();
-      const token = await this.#brokers.token();
-      const { WebSocket } = this.#brokers.options;
-      const opened = (open: Socket, attachment: Attachment | undefined) => {
-        openedMs = performance.now();
-        if (token !== undefined && this.#brokers.hasNewTokens && !open.isShared) renewal = new TokenRenewal(open, token, () => this.#brokers.token());
-        if (this.#end === undefined) this.#opened(open, url, attachment);
-        else open.close();
-      };
-      const message = (data: string | Uint8Array) => {
-        if (!isRenewalAnswer(data)) this.#received(data, url);
-      };
-      const { receiver } = this.#user;
-      const resumption = receiver && this.#origins.resumption(receiver.position?.());
-      const path = this.#user.path();
-      socket = await this.#brokers.openSocket(url, {
-        url: `${url}${path}&session=${this.#key}.${this.#number++}${resumption?.query ? `&${resumption.query}` : ''}`,
-        resumeCommands: resumption?.commands,
-        token,
-        // The broker first loads every topic that matches.
-        timeoutMs: /[?&]topicsPattern=/.test(path) ? Math.max(handshakeMs, this.#brokers.timeoutMs) : handshakeMs,
-        silentMaxMs: this.#silentMaxMs,
-        WebSocket,
-        opened,
-        message,
-      });
+      const preparing = this.#user.prepare?.(signal);
+      if (preparing !== undefined) await preparing;
+      const token = await this.#brokers.tokens.shared(tokenAgeMsMax, signal);
+      signal.throwIfAborted();
+      return await this.#useChannel(url, token);
     } catch (error) {
       this.#failuresCount++;
-      const known = error instanceof ClientError ? error : new ClientError('UNREACHABLE', String(error), undefined, { cause: error });
-      if (!known.message.includes(ownerLost)) this.#brokers.failed(url);
-      if (known.code === 'UNREACHABLE') this.#brokeMs = performance.now();
-      return { error: known, wasOpen: false };
+      return { error: error instanceof ClientError ? error : new ClientError('UNREACHABLE', String(error), undefined, { cause: error }) };
     }
-    const { code, reason, isSilent } = await socket.closed;
-    renewal?.stop();
-    if (isSilent) this.#silentMaxMs = Math.min(silentMaxMs, 2 * this.#silentMaxMs);
-    this.#socket = undefined;
-    this.#brokeMs = performance.now();
-    if (this.#brokeMs - openedMs > livedMs) this.#failuresCount = 0;
-    else this.#failuresCount++;
-    if (code !== normalEnd && !reason.includes(ownerLost)) this.#brokers.failed(url);
-    return {
-      error: new ClientError('CLOSED', `the broker closed the ${this.#user.name} (${code}): ${reason || 'no reason given'}`, code),
-      wasOpen: true,
-    };
+  }
+
+  /** From the handshake to the end of the channel. */
+  #useChannel(url: string, token: string | undefined): Promise<Outcome> {
+    const user = this.#user;
+    const patienceMs = handshakeMs * 2 ** Math.min(2, Math.floor(this.#timeoutsCount / this.#brokers.urls.length));
+    const begunMs = performance.now();
+    let openedMs = Number.POSITIVE_INFINITY;
+    return new Promise((resolve) => {
+      const channel = this.#multiplexer.channel(url, token, patienceMs, {
+        // The broker first loads every topic that matches.
+        timeoutMs: /[?&]topicsPattern=/.test(user.path()) ? Math.max(patienceMs, this.#brokers.timeoutMs) : patienceMs,
+        request: (shown) => this.#request(shown),
+        opened: (socket, attachment) => {
+          openedMs = performance.now();
+          this.#opened(socket, url, attachment);
+        },
+        message: (data) => this.#received(data, url),
+        ended: (end, spreadMs) => {
+          const nowMs = performance.now();
+          const outcome = this.#outcomeOf(end, url);
+          const { code, status, message } = outcome.error;
+          this.#socket = this.#channel = undefined;
+          this.#failuresCount = nowMs - openedMs > livedMs ? 0 : this.#failuresCount + 1;
+          this.#timeoutsCount = outcome.wasOpen ? 0 : this.#timeoutsCount + Number(nowMs - begunMs > patienceMs / 2);
+          if (code !== 'REFUSED') this.#brokeMs = nowMs;
+          if (status !== normalEnd && !message.includes(ownerLost) && this.#end === undefined) this.#multiplexer.failed(url);
+          resolve({ ...outcome, spreadMs });
+        },
+      });
+      this.#channel = channel;
+    });
+  }
+
+  #request(token: string | undefined): { path: string; commands: readonly string[] | undefined } {
+    const { receiver } = this.#user;
+    this.#user.opening?.(token);
+    const { query, commands } = (receiver && this.#origins.resumption(receiver.position?.())) ?? {};
+    // A reader takes no place that its next connection would need.
+    const session = receiver?.position === undefined ? `&session=${this.#key}.${this.#number++}` : '';
+    return { path: `${this.#user.path()}${session}${query ? `&${query}` : ''}`, commands };
+  }
+
+  #outcomeOf(end: Ending, url: string): Outcome {
+    if (end instanceof ClientError) return { error: end };
+    if ('status' in end) return { error: refusalOf(url + this.#user.path(), end.status, end.reason) };
+    const text = `the broker closed the ${this.#user.name} (${end.code}): ${end.reason || 'no reason given'}`;
+    return { error: new ClientError('CLOSED', text, end.code), wasOpen: true };
   }
 
   #opened(socket: Socket, url: string, attachment: Attachment | undefined): void {
@@ -254,32 +284,40 @@ export class Connection {
   /** Whether another try may do better. */
   #isPassing({ code, message, status = 0 }: ClientError): boolean {
     const hadPlaceLately = performance.now() - this.#brokeMs < placeTakenMs;
-    const hasNewToken = this.#hasWorked && this.#brokers.hasNewTokens;
     return (
       code === 'UNREACHABLE' ||
       code === 'TIMEOUT' ||
       status === 429 ||
       status >= 500 ||
       (status === 409 && hadPlaceLately && !message.includes(producerReplaced)) ||
-      (status === 401 && hasNewToken)
+      (status === 401 && this.#brokers.tokens.isRenewable)
     );
   }
 
   /** Longer each time, once every broker was tried. */
-  #pause(): Promise<void> {
-    const round = Math.floor(this.#failuresCount / this.#brokers.urls.length);
-    const delayMs = round === 0 ? Math.random() * spreadMs : Math.min(retryMaxMs, retryMinMs * 2 ** (round - 1)) * (0.5 + Math.random() / 2);
+  #pause(spreadMs: number): Promise<void> {
+    const { retries, urls } = this.#brokers;
+    const { signal } = this.#closing;
+    const round = Math.floor(this.#failuresCount / urls.length);
+    const backoffMs = round === 0 ? 0 : Math.min(round < patientRetry.round ? retryMaxMs : patientRetry.maxMs, retryMinMs * 2 ** (round - 1));
+    const maxMs = Math.max(backoffMs, spreadMs, spreadMsMin);
     return new Promise((resolve) => {
-      const timer = setTimeout(resolve, delayMs);
-      this.#wake = () => {
-        clearTimeout(timer);
+      const wake = (): void => {
+        retries.delete(wake);
+        signal.removeEventListener('abort', wake);
         resolve();
       };
+      signal.addEventListener('abort', wake);
+      retries.add(wake, maxMs, maxMs - Math.random() * (maxMs - backoffMs / 2));
     });
   }
 
   #tell(kind: ConnectionEvent['kind'], url: string, error?: ClientError): void {
-    this.#brokers.options.onConnection?.({ kind, of: this.#user.name, url, ...(error === undefined ? {} : { error }) });
+    try {
+      this.#brokers.options.onConnection?.({ kind, of: this.#user.name, url, ...(error === undefined ? {} : { error }) });
+    } catch (thrown) {
+      console.error('onConnection has thrown:', thrown);
+    }
   }
 }
 
@@ -289,10 +327,6 @@ const gapNotice = '{"gap":true}';
 const ownerLost = 'OWNER_UNAVAILABLE';
 /** Pulsar's text for an exclusive producer that another has replaced. */
 const producerReplaced = 'Topic epoch has already moved';
-
-export function randomName(): string {
-  return Array.from(crypto.getRandomValues(new Uint8Array(12)), (byte) => byte.toString(16).padStart(2, '0')).join('');
-}
 
 /** Close codes by which a broker says that coming back is pointless: what it was sent cannot be read, or Daybook's own from 4000 on. */
 function isFinal({ status = 0 }: ClientError): boolean {

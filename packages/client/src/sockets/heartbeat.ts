@@ -1,47 +1,72 @@
 import type { PlainWebSocket } from './node-socket.js';
 
-const lookMs = 5_000;
+/** A ping is sent after so long without a word from the broker. */
+const quietMs = 10_000;
+/** The last part of the time for an answer. */
+const graceMs = 500;
+
+export interface HeartbeatOwner {
+  /** How long the broker has to answer a ping. */
+  answerMs(): number;
+  /** A ping is being sent. */
+  pinging(): void;
+  silent(): void;
+}
 
 /**
- * A network that is gone says nothing, and platforms notice it after minutes or never. Pages cannot send the pings of WebSockets, so this asks the broker in a text where nothing
- * comes by itself. Of a large message on its way here nothing is seen before it is complete: that is why `silentMaxMs` is the caller's to say.
+ * Notices a network that is gone, which platforms do after minutes or never. Only an unanswered ping counts, because timers run late in hidden
+ * tabs and not at all in frozen ones. The ping is a text, as pages cannot send those of WebSockets.
  */
 export class Heartbeat {
+  heardAtMs: number = performance.now();
   readonly #plain: PlainWebSocket;
-  readonly #timer: ReturnType<typeof setInterval>;
-  #aliveMs = performance.now();
-  #isHeard = false;
+  readonly #owner: HeartbeatOwner;
+  #state: 'heard' | 'asked' | 'overdue' = 'heard';
+  #timer: ReturnType<typeof setTimeout> | undefined;
+  /** What waited to be sent before the ping. */
   #waitingBytes = 0;
 
-  constructor(plain: PlainWebSocket, silentMaxMs: number, silent: () => void) {
+  constructor(plain: PlainWebSocket, owner: HeartbeatOwner) {
     this.#plain = plain;
-    // From the first ping on, the broker sends pongs by itself when later ones are stuck behind rate-limited messages.
-    plain.send('ping');
-    // After what has arrived was read: this page may have been busy, or asleep.
-    this.#timer = setInterval(() => setTimeout(() => this.#look(silentMaxMs, silent), 0), lookMs);
+    this.#owner = owner;
+    this.#lookAfter(quietMs);
   }
 
-  /** Whether the text was only an answer to this. */
-  hears(data: unknown): boolean {
-    this.#isHeard = true;
-    return data === 'pong';
+  heard(): void {
+    this.heardAtMs = performance.now();
+    this.#state = 'heard';
+  }
+
+  /** Pings now, unless an answer is outstanding. */
+  ask(): void {
+    if (this.#state !== 'heard') return;
+    this.#state = 'asked';
+    this.#waitingBytes = this.#plain.bufferedAmount;
+    this.#owner.pinging();
+    this.#plain.send('ping');
+    this.#lookAfter(this.#owner.answerMs() - graceMs);
   }
 
   stop(): void {
-    clearInterval(this.#timer);
+    clearTimeout(this.#timer);
   }
 
-  #look(silentMaxMs: number, silent: () => void): void {
-    const { bufferedAmount, readyState } = this.#plain;
-    if (readyState !== open) return;
-    const isAlive = this.#isHeard || bufferedAmount < this.#waitingBytes;
-    if (isAlive) this.#aliveMs = performance.now();
-    else if (performance.now() - this.#aliveMs > silentMaxMs) silent();
-    else this.#plain.send('ping');
-    this.#isHeard = false;
-    // Without the question of this turn, which is sent a moment later also when nobody gets it.
-    this.#waitingBytes = bufferedAmount;
+  #lookAfter(delayMs: number): void {
+    this.stop();
+    this.#timer = setTimeout(() => this.#look(), delayMs);
+  }
+
+  #look(): void {
+    const leftMs = this.heardAtMs + quietMs - performance.now();
+    if (this.#state === 'heard' && leftMs > 0) this.#lookAfter(leftMs);
+    else if (this.#state === 'heard' || this.#plain.bufferedAmount < this.#waitingBytes) {
+      this.#state = 'heard';
+      this.ask();
+    } else if (this.#state === 'overdue') this.#owner.silent();
+    else {
+      // After a freeze or a busy spell, a timer can run before the answer that has arrived meanwhile is read.
+      this.#state = 'overdue';
+      this.#lookAfter(graceMs);
+    }
   }
 }
-
-const open = 1;

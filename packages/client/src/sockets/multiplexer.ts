@@ -1,49 +1,82 @@
-import type { ClientError } from '../base/errors.js';
-import { refusalOf } from '../base/refusal.js';
+import type { ClientOptions } from '../base/types.js';
+import type { Channel, ChannelUser } from './channel.js';
+import type { JointTimer } from './joint-timer.js';
 import { SharedSocket } from './shared-socket.js';
-import { openSocket, type Socket, type SocketOptions } from './socket.js';
+import type { TokenSource } from './token-source.js';
 
-/** Opens the sockets of a client as channels of one connection. */
+/** How long a broker has to answer a ping. */
+const answerMsMin = 5_000;
+const answerMsMax = 160_000;
+/** Each silence doubles that time for this long, because the answer may have been behind a large message on a slow link. */
+const silenceRememberedMs = 300_000;
+
+export function randomName(): string {
+  return Array.from(crypto.getRandomValues(new Uint8Array(12)), (byte) => byte.toString(16).padStart(2, '0')).join('');
+}
+
+/** What the multiplexers of a client share. */
+export interface MultiplexerHost {
+  readonly urls: readonly string[];
+  readonly options: ClientOptions;
+  readonly tokens: TokenSource;
+  readonly sockets: Set<SharedSocket>;
+  readonly readerAcks: JointTimer;
+  next(): string;
+  failed(url: string): void;
+}
+
+/** Opens channels on one socket for each broker, and keeps them with one broker while that works. */
 export class Multiplexer {
-  readonly #nextToken: (() => Promise<string | undefined>) | undefined;
+  readonly #brokers: MultiplexerHost;
   readonly #sockets = new Map<string, SharedSocket>();
-  readonly #closing = new Set<Promise<void>>();
+  /** By these the broker knows that a socket replaces an earlier one, which it may still take for alive. */
+  readonly #key = randomName();
+  #number = 0;
+  /** The broker for new sockets, until it fails. */
+  #chosenUrl: string | undefined;
+  #answerMs = answerMsMin;
+  #silentAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(nextToken: (() => Promise<string | undefined>) | undefined) {
-    this.#nextToken = nextToken;
+  constructor(brokers: MultiplexerHost) {
+    this.#brokers = brokers;
   }
 
-  /** The broker to which there is a connection, or one is being opened. */
-  get brokerUrl(): string | undefined {
-    return this.#sockets.keys().next().value;
+  /** A channel that keeps failing on the client's socket tries the other brokers. */
+  nextUrl(failuresCount: number): string {
+    const [connectedUrl] = this.#sockets.keys();
+    if (connectedUrl !== undefined && failuresCount <= 1) return connectedUrl;
+    this.#chosenUrl ??= this.#brokers.next();
+    return this.#chosenUrl;
   }
 
-  /** Resolves when the sockets without channels have closed. */
-  closing(): Promise<unknown> {
-    return Promise.all(this.#closing);
+  failed(url: string): void {
+    if (url === this.#chosenUrl) this.#chosenUrl = undefined;
+    this.#brokers.failed(url);
   }
 
-  /** As {@link openSocket}. */
-  async open(brokerUrl: string, options: SocketOptions): Promise<Socket> {
-    const shared = this.#sharedSocket(brokerUrl, options);
-    const channel = await shared.channel(brokerUrl, options).catch((error: ClientError) => {
-      // The refusal names the caller's path instead of the shared one.
-      const { code, status = 0, message } = error;
-      throw code === 'REFUSED' ? refusalOf(options.url, status, message.slice(message.indexOf(': ') + 2)) : error;
+  /** `handshakeMs` applies if there is no socket yet. */
+  channel(url: string, token: string | undefined, handshakeMs: number, user: ChannelUser): Channel {
+    return (this.#sockets.get(url) ?? this.#connect(url, token, handshakeMs)).channel(token, user);
+  }
+
+  #connect(url: string, token: string | undefined, timeoutMs: number): SharedSocket {
+    const { tokens, options, urls, sockets, readerAcks } = this.#brokers;
+    const answerMs = (): number => (performance.now() - this.#silentAtMs < silenceRememberedMs ? this.#answerMs : answerMsMin);
+    const socket: SharedSocket = new SharedSocket({
+      // Two addresses may lead to the same broker.
+      url: `${url}/ws/v2/multiplex?version=2&session=${this.#key}${urls.indexOf(url)}.${this.#number++}`,
+      ...{ token, tokens, timeoutMs, answerMs, WebSocket: options.WebSocket },
+      pinging: readerAcks.run,
+      retired: () => this.#sockets.delete(url),
+      ended: (ending) => {
+        sockets.delete(socket);
+        if (!('isSilent' in ending)) return;
+        this.#answerMs = Math.min(answerMsMax, 2 * answerMs());
+        this.#silentAtMs = performance.now();
+      },
     });
-    if (channel !== undefined) return openSocket({ ...options, begin: channel });
-    // A token of another role needs a connection of its own.
-    return shared.isOver ? this.open(brokerUrl, options) : openSocket(options);
-  }
-
-  #sharedSocket(brokerUrl: string, options: SocketOptions): SharedSocket {
-    const retired = (): void => {
-      this.#sockets.delete(brokerUrl);
-      this.#closing.add(shared.closed);
-      void shared.closed.then(() => this.#closing.delete(shared.closed));
-    };
-    const shared: SharedSocket = this.#sockets.get(brokerUrl) ?? new SharedSocket(brokerUrl, options, { nextToken: this.#nextToken, retired });
-    this.#sockets.set(brokerUrl, shared);
-    return shared;
+    sockets.add(socket);
+    this.#sockets.set(url, socket);
+    return socket;
   }
 }

@@ -1,114 +1,172 @@
-import { Channel, type ChannelNotice } from './channel.js';
-import { openSocket, type Socket, type SocketOptions } from './socket.js';
-import { isRenewalAnswer, TokenRenewal } from './token-renewal.js';
+import { timerMsMax } from '../base/time-limit.js';
+import { Channel, type ChannelHost, type ChannelNotice, type ChannelUser } from './channel.js';
+import { claimsOf, type TokenSource } from './token-source.js';
+import { type Ending, WatchedWebSocket, type WebSocketOptions } from './web-socket.js';
 
-const multiplexPath = '/ws/v2/multiplex';
+/** A token is renewed when this share of its remaining time is over. */
+const renewedAtShare = 0.8;
+const renewalDelayMsMin = 500;
+/** In the trailer of a piece that the channel's next binary frame continues. */
+const continued = 0x8000_0000;
+const otherUser: Ending = { code: 1012, reason: 'the token is for another user' };
 
-export interface SharedSocketOwner {
-  /** Set if tokens can be renewed. */
-  readonly nextToken: (() => Promise<string | undefined>) | undefined;
-  /** It takes no more channels. */
+export interface SharedSocketOptions extends Omit<WebSocketOptions, 'opened' | 'message'> {
+  readonly tokens: TokenSource;
+  /** It takes no more channels. Precedes `ended`. */
   retired(): void;
 }
 
-/** The one WebSocket that a client has to a broker. It closes with its last channel. */
-export class SharedSocket {
-  /** Resolves when the socket is gone, or could not be opened. */
-  readonly closed: Promise<void>;
-  readonly #owner: SharedSocketOwner;
-  readonly #opened: Promise<Socket>;
-  readonly #channels = new Map<number, Channel>();
-  #lastId = 0;
-  /** Channels, and calls that are about to open one. */
-  #usersCount = 0;
-  #token: string | undefined;
-  #renewal: TokenRenewal | undefined;
-  /** One token is shown at a time. */
-  #showing: Promise<unknown> = Promise.resolve();
-  #answered: ((isAccepted: boolean) => void) | undefined;
-  #isOver = false;
+interface Notice extends ChannelNotice {
+  readonly authenticated?: boolean;
+  readonly probe?: boolean;
+  /** Brokers of 0.5.0 send neither of these two. */
+  readonly nowMs?: number;
+  readonly spreadMs?: number;
+}
 
-  constructor(brokerUrl: string, options: SocketOptions, owner: SharedSocketOwner) {
-    this.#owner = owner;
-    const own = { url: brokerUrl + multiplexPath, resumeCommands: undefined, opened: () => this.#adopt(options.token) };
-    this.#opened = openSocket({ ...options, ...own, begin: undefined, message: (data) => this.#received(data) });
-    this.closed = this.#opened
-      .then(({ closed }) => closed)
-      .then(
-        (end) => {
-          this.#retire();
-          for (const channel of [...this.#channels.values()]) channel.end(end);
-        },
-        () => this.#retire(),
-      );
+/** The one WebSocket that a client has to a broker, and its token. It closes with its last channel. */
+export class SharedSocket implements ChannelHost {
+  /** Resolves when the socket is gone. */
+  readonly closed: Promise<void>;
+  creditStepBytes: number = 256 * 1024;
+  excessBytes = 0;
+  readonly #options: SharedSocketOptions;
+  readonly #socket: WatchedWebSocket;
+  readonly #channels = new Map<number, Channel>();
+  /** They wait for the socket, or for `#wantedToken`. */
+  readonly #unopened: Channel[] = [];
+  readonly #retirement = new AbortController();
+  #lastId = 0;
+  #token: string | undefined;
+  #wantedToken: string | undefined;
+  /** The token that the broker is checking, and the channels that wait for it. */
+  #shown: { readonly token: string; readonly channels: readonly Channel[] } | undefined;
+  #renewalTimer: ReturnType<typeof setTimeout> | undefined;
+  /** The broker's time less `performance.now()`, from its first answer on. */
+  #clockOffsetMs: number | undefined;
+  #spreadMs = 0;
+
+  constructor(options: SharedSocketOptions) {
+    this.#options = options;
+    this.#token = this.#wantedToken = options.token;
+    let gone: () => void;
+    this.closed = new Promise((resolve) => {
+      gone = resolve;
+    });
+    this.#socket = new WatchedWebSocket({
+      ...options,
+      opened: () => this.#advance(),
+      message: (data) => this.#received(data),
+      ended: (ending) => {
+        this.#retire(ending);
+        options.ended(ending);
+        gone();
+      },
+    });
   }
 
-  /** Undefined if this socket cannot be used with the token. Rejects if it cannot be opened. */
-  async channel(brokerUrl: string, { url, token, resumeCommands }: SocketOptions): Promise<Channel | undefined> {
-    this.#usersCount++;
-    const socket = await this.#opened;
-    const leave = (): void => {
-      if (--this.#usersCount > 0) return;
-      this.#retire();
-      socket.close();
-    };
-    if (!(await this.#show(socket, token)) || this.#isOver) return void leave();
-    const id = ++this.#lastId;
-    const channel = new Channel(socket, id, url, () => this.#channels.delete(id) && leave());
-    this.#channels.set(id, channel);
-    socket.send(JSON.stringify({ open: id, path: url.slice(brokerUrl.length), origins: resumeCommands !== undefined }));
+  get heardAtMs(): number {
+    return this.#socket.heartbeat?.heardAtMs ?? 0;
+  }
+
+  /** The channel opens as soon as the connection has this token or a later one. */
+  channel(token: string | undefined, user: ChannelUser): Channel {
+    const channel = new Channel(this, ++this.#lastId, user);
+    this.#channels.set(channel.id, channel);
+    this.#unopened.push(channel);
+    this.#wantedToken = token;
+    this.#advance();
     return channel;
   }
 
-  get isOver(): boolean {
-    return this.#isOver;
+  /** Finds out now whether the connection still works. */
+  check(): void {
+    this.#socket.heartbeat?.ask();
   }
 
-  /** Resolves with whether the connection has this token now. */
-  #show(socket: Socket, token: string | undefined): Promise<boolean> {
-    const show = async (): Promise<boolean> => {
-      if (token === this.#token) return true;
-      if (this.#isOver || token === undefined) return false;
-      socket.send(JSON.stringify({ type: 'authenticate', token }));
-      const isAccepted = await new Promise<boolean>((resolve) => {
-        this.#answered = resolve;
-      });
-      if (isAccepted) this.#adopt(token);
-      return isAccepted;
+  /** @internal For the channels, as is the next one. */
+  send(data: string | Uint8Array): void {
+    this.#socket.send(data);
+  }
+
+  ended({ id }: Channel): void {
+    this.#channels.delete(id);
+    if (this.#channels.size === 0) this.#retire({ code: 1000, reason: '' });
+  }
+
+  #advance(): void {
+    if (this.#socket.heartbeat === undefined || this.#shown !== undefined || this.#retirement.signal.aborted) return;
+    const token = this.#wantedToken;
+    const channels = this.#unopened.splice(0);
+    if (token === this.#token) for (const channel of channels) channel.begin(token);
+    else if (token === undefined) this.#retire(otherUser);
+    else {
+      this.#shown = { token, channels };
+      this.send(JSON.stringify({ type: 'authenticate', token }));
+    }
+  }
+
+  #answered(isAccepted: boolean, reason: string): void {
+    const { token, channels = [] } = this.#shown ?? {};
+    this.#shown = undefined;
+    // This refusal has no code of its own.
+    if (reason.includes('this connection is authenticated as')) return void this.#retire(otherUser);
+    if (isAccepted) this.#token = token;
+    else if (this.#wantedToken === token) this.#wantedToken = this.#token;
+    for (const channel of channels) {
+      if (isAccepted) channel.begin(token);
+      else channel.end({ status: 401, reason });
+    }
+    this.#planRenewal();
+    this.#advance();
+  }
+
+  /** If no attempt succeeds, the broker closes the socket when the token expires, and the next one is opened with a new token. */
+  #planRenewal(): void {
+    const { tokens } = this.#options;
+    const { signal } = this.#retirement;
+    clearTimeout(this.#renewalTimer);
+    if (!tokens.isRenewable || signal.aborted) return;
+    const delayMs = (Number(claimsOf(this.#token).exp) * 1000 - performance.now() - Number(this.#clockOffsetMs)) * renewedAtShare;
+    const renew = async (): Promise<void> => {
+      this.#wantedToken = await tokens.shared(0, signal).catch(() => this.#wantedToken);
+      this.#planRenewal();
+      this.#advance();
     };
-    const shown = this.#showing.then(show);
-    this.#showing = shown;
-    return shown;
+    if (delayMs >= renewalDelayMsMin) this.#renewalTimer = setTimeout(renew, Math.min(timerMsMax, delayMs));
   }
 
-  #adopt(token: string | undefined): void {
-    const { nextToken } = this.#owner;
-    this.#token = token;
-    this.#renewal?.stop();
-    if (token === undefined || nextToken === undefined || this.#isOver) return;
-    const send = (frame: string | Uint8Array): void => void this.#opened.then((socket) => this.#show(socket, JSON.parse(frame as string).token));
-    this.#renewal = new TokenRenewal({ send }, token, nextToken);
-  }
-
-  #retire(): void {
-    if (this.#isOver) return;
-    this.#isOver = true;
-    this.#renewal?.stop();
-    this.#answered?.(false);
-    this.#owner.retired();
+  #retire(ending: Ending): void {
+    if (this.#retirement.signal.aborted) return;
+    this.#retirement.abort();
+    clearTimeout(this.#renewalTimer);
+    this.#options.retired();
+    for (const channel of [...this.#channels.values()]) channel.end(ending, this.#spreadMs);
+    this.#socket.close();
   }
 
   #received(frame: string | Uint8Array): void {
     if (typeof frame !== 'string') {
       const at = frame.length - 4;
-      this.#channels.get(new DataView(frame.buffer, frame.byteOffset + at).getUint32(0))?.onmessage?.({ data: frame.subarray(0, at) });
-    } else if (!frame.endsWith('}')) {
-      const at = frame.lastIndexOf('#');
-      this.#channels.get(Number(frame.slice(at + 1)))?.onmessage?.({ data: frame.slice(0, at) });
-    } else if (isRenewalAnswer(frame)) this.#answered?.(JSON.parse(frame).authenticated === true);
+      const trailer = new DataView(frame.buffer, frame.byteOffset + at).getUint32(0);
+      this.#channels.get(trailer % continued)?.receivedPiece(frame.subarray(0, at), trailer < continued);
+    } else if (frame.endsWith('}')) this.#notified(JSON.parse(frame));
     else {
-      const notice: ChannelNotice = JSON.parse(frame);
-      this.#channels.get(notice.opened ?? notice.refused ?? notice.close ?? notice.credit ?? 0)?.notified(notice);
+      const at = frame.lastIndexOf('#');
+      this.#channels.get(Number(frame.slice(at + 1)))?.received(frame.slice(0, at));
     }
+  }
+
+  #notified(notice: Notice): void {
+    const { authenticated, reason = '', opened, nowMs, spreadMs = this.#spreadMs } = notice;
+    if (notice.probe) return void this.send('{"probed":true}');
+    if (authenticated !== undefined) return void this.#answered(authenticated, reason);
+    this.#spreadMs = spreadMs;
+    if (opened !== undefined && this.#clockOffsetMs === undefined) {
+      this.#clockOffsetMs = (nowMs ?? Date.now()) - performance.now();
+      if (nowMs !== undefined) this.creditStepBytes = 32 * 1024;
+      this.#planRenewal();
+    }
+    this.#channels.get(opened ?? notice.refused ?? notice.close ?? notice.credit ?? 0)?.notified(notice);
   }
 }

@@ -1,0 +1,319 @@
+import { Client, type ClientOptions, type ConnectionEvent, type Reader } from '@daybook/client';
+import t, { type Test } from 'tap';
+import { ModelBroker } from './model-broker.js';
+import { NetworkModel } from './network-model.js';
+
+const minuteMs = 60_000;
+const nothingLeft = { timers: 0, sockets: 0, listeners: 0 };
+const never = () => new Promise<string>(() => {});
+
+function worldOf(seed: number) {
+  let broker: ModelBroker;
+  const model = new NetworkModel(seed, (made) => {
+    broker = new ModelBroker(made);
+    return broker;
+  });
+  const events: ConnectionEvent[] = [];
+  /** `faults` replace the next calls of the token function. */
+  const user = { name: 'ann', keys: ['a'], callsCount: 0, faults: [] as (() => string | Promise<string>)[] };
+  const token = () => {
+    user.callsCount++;
+    return user.faults.shift()?.() ?? broker.token(user.name, user.keys);
+  };
+  const clientOf = (more: Partial<ClientOptions> = {}) =>
+    new Client({ url: 'http://broker', WebSocket: model.WebSocket, token, onConnection: (event) => events.push(event), ...more });
+  const count = (wanted: string) => events.filter(({ kind }) => kind === wanted).length;
+  return { model, broker, user, events, clientOf, count };
+}
+
+/** The test's own assertions run after the globals are restored. */
+function scenario(name: string, play: (world: ReturnType<typeof worldOf>) => Promise<unknown>, expected: unknown): void {
+  t.test(name, async (t: Test) => {
+    const world = worldOf(1);
+    t.same(await play(world).finally(() => world.model.restore()), expected);
+  });
+}
+
+function collect(reader: Reader): string[] {
+  const texts: string[] = [];
+  void (async () => {
+    for await (const { text } of reader) texts.push(text);
+  })();
+  return texts;
+}
+
+const tokenFaults = (broker: ModelBroker) => ({
+  throws: () => Promise.reject(new Error('offline')),
+  hangs: never,
+  'returns a page': () => '<html>\n502</html>',
+  'returns a line': () => 'Bad Gateway',
+  'returns an expired token': () => broker.token('ann', ['a'], -1),
+});
+
+for (const fault of Object.keys(tokenFaults(undefined)))
+  scenario(
+    `a token function that ${fault}, at the first connection, a renewal and a reconnect → only the cut is a loss`,
+    async ({ model, broker, user, clientOf, count }) => {
+      const fail = () => user.faults.push(tokenFaults(broker)[fault]);
+      fail();
+      const reader = clientOf().reader('t');
+      let isAttached = false;
+      void reader.then(() => {
+        isAttached = true;
+      });
+      const texts = collect(reader);
+      await model.run(15_000);
+      fail();
+      await model.run(20 * minuteMs);
+      fail();
+      model.cut();
+      broker.publish('a', 'x');
+      await model.run(15_000);
+      return { isAttached, texts, losses: count('lost'), unused: user.faults.length };
+    },
+    { isAttached: true, texts: ['x'], losses: 1, unused: 0 },
+  );
+
+scenario(
+  'a token function that always takes 25 s → connects',
+  async ({ model, broker, clientOf, count }) => {
+    clientOf({ token: () => new Promise((resolve) => model.after(25_000, () => resolve(broker.token('ann', [])))) }).reader('t');
+    await model.run(2 * minuteMs);
+    return count('connected');
+  },
+  1,
+);
+
+for (const clockErrorMs of [-3 * 60 * minuteMs, -4 * minuteMs, 14.99 * minuteMs, 3 * 60 * minuteMs])
+  scenario(
+    `a device clock that is off by ${clockErrorMs} ms → a renewal every 12 minutes, and no loss`,
+    async ({ model, user, clientOf, count }) => {
+      model.clockErrorMs = clockErrorMs;
+      clientOf().reader('t');
+      await model.run(40 * minuteMs);
+      return [user.callsCount, count('lost')];
+    },
+    [4, 0],
+  );
+
+scenario(
+  'a broker that does not tell its time → renewals by the device clock',
+  async ({ model, broker, user, clientOf, count }) => {
+    broker.isPreviousRelease = true;
+    clientOf().reader('t');
+    await model.run(40 * minuteMs);
+    return [user.callsCount, count('lost')];
+  },
+  [4, 0],
+);
+
+scenario(
+  'a freeze at any moment around a ping, and a hidden tab → no loss',
+  async ({ model, clientOf, count }) => {
+    model.latencyMs = 400;
+    clientOf().reader('t');
+    for (let afterMs = 9_000; afterMs < 16_000; afterMs += 100) {
+      await model.run(afterMs);
+      model.freeze(20_000);
+      await model.run(20_000);
+    }
+    model.isHidden = true;
+    await model.run(60 * minuteMs);
+    return count('lost');
+  },
+  0,
+);
+
+scenario(
+  'a network that falls silent → noticed within 15 s, or 5 s after the page hears of a change; one that is back → used at once',
+  async ({ model, clientOf, count }) => {
+    clientOf().reader('t');
+    const silence = async (event?: string) => {
+      await model.run(6 * minuteMs);
+      const before = count('lost');
+      model.silence();
+      if (event !== undefined) model.tellPage(event);
+      return await model.run(minuteMs, () => count('lost') > before);
+    };
+    const noticed = [(await silence()) <= 15_000, (await silence('online')) <= 5_000, (await silence('visibilitychange')) <= 5_000];
+    model.reach = 'refusing';
+    await model.run(10 * minuteMs);
+    const failures = count('failed');
+    await model.run(minuteMs, () => count('failed') > failures);
+    model.reach = 'up';
+    model.tellPage('online');
+    return [...noticed, (await model.run(minuteMs, () => count('connected') === 4)) < 100];
+  },
+  [true, true, true, true],
+);
+
+scenario(
+  'a link so slow that a handshake takes 7 s, and a message that takes 40 s each way with no sign of life → it gets through',
+  async ({ model, clientOf }) => {
+    Object.assign(model, { latencyMs: 3_500, bytesPerSecond: 10_000 });
+    const client = clientOf({ connectTimeoutMs: minuteMs, timeoutMs: 10 * minuteMs });
+    const texts = collect(client.reader('t', { startAfter: 'earliest' }));
+    void client.producer('t').send('x'.repeat(400_000), { key: 'a' });
+    await model.run(10 * minuteMs);
+    return texts.map(({ length }) => length);
+  },
+  [400_000],
+);
+
+scenario(
+  'a channel opens behind a download of 30 s → it waits, and nothing fails',
+  async ({ model, broker, clientOf, count }) => {
+    model.bytesPerSecond = 50_000;
+    for (let i = 0; i < 150; i++) broker.publish('a', 'x'.repeat(10_000));
+    const client = clientOf();
+    client.reader('t', { startAfter: 'earliest' });
+    await model.run(1000);
+    client.producer('t');
+    await model.run(minuteMs);
+    return [count('connected'), count('failed'), count('lost')];
+  },
+  [2, 0, 0],
+);
+
+scenario(
+  '60 handles → one token request and one exchange, at the start and after an outage',
+  async ({ model, broker, user, clientOf, count }) => {
+    const client = clientOf();
+    for (let i = 0; i < 60; i++) client[i % 2 === 0 ? 'reader' : 'producer']('t');
+    const opensOf = () => {
+      const times = broker.opensAtMs.splice(0);
+      return [times.length, times.at(-1) - times[0] < model.latencyMs, user.callsCount, model.sockets.size];
+    };
+    await model.run(5000);
+    const first = opensOf();
+    model.reach = 'refusing';
+    model.cut();
+    await model.run(5000);
+    model.reach = 'up';
+    await model.run(2200);
+    return [first, opensOf(), count('connected')];
+  },
+  [[60, true, 1, 1], [60, true, 2, 1], 120],
+);
+
+for (const outageMs of [0, 3_000, 30_000])
+  scenario(
+    `all clients lose their broker for ${outageMs} ms → they return spread out, within 2.2 s`,
+    async ({ model, broker, clientOf, count }) => {
+      broker.spreadMs = 1000;
+      for (let i = 0; i < 100; i++) clientOf().reader('t');
+      await model.run(2000);
+      broker.opensAtMs.length = 0;
+      model.reach = 'refusing';
+      model.cut();
+      await model.run(outageMs);
+      model.reach = 'up';
+      await model.run(2200);
+      const times = broker.opensAtMs;
+      return [count('connected'), times.every((atMs, at) => at < 25 || atMs - times[at - 25] > 100)];
+    },
+    [200, true],
+  );
+
+t.test('a handle is closed at any moment while it connects → no event afterwards, and nothing is left', async (t) => {
+  for (const reach of ['up', 'refusing', 'swallowing'] as const)
+    for (const afterMs of [0, 5, 15, 35, 55, 75, 95, 200, 6000]) {
+      const { model, broker, events, clientOf } = worldOf(afterMs);
+      model.reach = reach;
+      const client = clientOf({ token: () => new Promise((resolve) => model.after(10, () => resolve(broker.token('ann', [])))) });
+      const handles = [client.reader('t'), client.producer('t'), client.tableView('t')];
+      if (afterMs > 0) await model.run(afterMs);
+      let closedCount = 0;
+      for (const handle of handles) void handle.close().then(() => closedCount++);
+      await model.run(0);
+      events.length = 0;
+      await model.run(100);
+      model.restore();
+      t.same([closedCount, events, model.leftovers], [3, [], nothingLeft], `${reach}, after ${afterMs} ms`);
+    }
+});
+
+scenario(
+  'a listener that always throws → the errors are logged, and the reader goes on',
+  async ({ model, broker, clientOf }) => {
+    const [logged, { error }] = [[], console];
+    console.error = (_, thrown) => logged.push(thrown.message);
+    const onConnection = ({ kind }) => {
+      throw new Error(kind);
+    };
+    const texts = collect(clientOf({ onConnection }).reader('t'));
+    await model.run(2000);
+    model.cut();
+    broker.publish('a', 'x');
+    await model.run(2000);
+    console.error = error;
+    return [texts, logged];
+  },
+  [['x'], ['connected', 'lost', 'connected']],
+);
+
+scenario(
+  "a table view's rights or user change, at a renewal or while it is offline → the rows of the new token, and never another user's",
+  async ({ model, broker, user, clientOf }) => {
+    for (const key of ['a', 'b', 'c']) broker.publish(key, '1');
+    const table = clientOf().tableView('t');
+    const seen: string[] = [];
+    const look = async (afterMs: number, isDone?: () => boolean) => {
+      await model.run(afterMs, isDone);
+      seen.push([...table.keys()].sort().join(''));
+    };
+    await look(2000);
+    user.keys = ['b', 'c'];
+    await look(13 * minuteMs);
+    user.keys = ['a', 'c'];
+    model.cut();
+    await look(2000);
+    Object.assign(user, { name: 'bob', keys: ['b'] });
+    await look(13 * minuteMs, () => broker.opensAtMs.length === 4);
+    await look(2000);
+    return seen;
+  },
+  ['a', 'bc', 'ac', '', 'b'],
+);
+
+t.test('random faults → every message once and in order, a right table, and nothing left after the close', async (t) => {
+  const firstSeed = 100 * Number(process.env.TEST_SEED ?? 1);
+  for (let seed = firstSeed; seed < firstSeed + Number(process.env.SEEDS ?? 20); seed++) {
+    const { model, broker, user, clientOf, count } = worldOf(seed);
+    const pick = <T>(choices: readonly T[]): T => choices[model.random.u32() % choices.length];
+    broker.isPreviousRelease = seed % 4 === 0;
+    const client = clientOf({ isMultiplexed: seed % 5 > 0, connectTimeoutMs: Number.POSITIVE_INFINITY, timeoutMs: 1000 * minuteMs });
+    const [texts, producer, table] = [collect(client.reader('t', { startAfter: 'earliest' })), client.producer('t'), client.tableView('t')];
+    const faults = [
+      () => model.cut(),
+      () => model.silence(),
+      () => model.freeze(pick([100, 10_000, 20 * minuteMs])),
+      () => model.tellPage('online'),
+      () => Object.assign(model, { reach: pick(['up', 'up', 'refusing', 'swallowing']) }),
+      () => Object.assign(model, { isHidden: !model.isHidden }),
+      () => Object.assign(model, { clockErrorMs: pick([0, -60, 60]) * minuteMs }),
+      () => Object.assign(model, { latencyMs: pick([1, 100, 3000]), bytesPerSecond: pick([2000, 1e6]) }),
+      () => user.faults.push(pick(Object.values(tokenFaults(broker)))),
+      () => Object.assign(user, { keys: ['a', pick(['b', 'c', 'd'])] }),
+      () => broker.publish(pick(['b', 'c', 'd']), pick(['', `${broker.log.length}`])),
+      () => client.reader('t').close(),
+    ];
+    const sent: string[] = [];
+    let storedCount = 0;
+    for (let step = 0; step < 60; step++) {
+      pick(faults)();
+      sent.push(`"${step}${' '.repeat(pick([0, 20_000]))}"`);
+      void producer.send(sent[step], { key: 'a' }).then(() => storedCount++);
+      await model.run(pick([0, 10, 150, 4000, 30_000]));
+    }
+    Object.assign(model, { reach: 'up', isHidden: false, latencyMs: 20, bytesPerSecond: 1e6 });
+    await model.run(45 * minuteMs);
+    const newest = new Map(broker.log.filter(({ key }) => user.keys.includes(key)).map(({ key, text }) => [key, text]));
+    const rows = [...newest].filter(([, text]) => text !== '').map(([key, text]) => [key, JSON.parse(text)]);
+    const seen = { texts: texts.filter((text) => text.startsWith('"')), storedCount, rows: [...table].sort(), ends: count('ended') };
+    void client.close();
+    await model.run(5000);
+    model.restore();
+    t.same([seen, model.leftovers], [{ texts: sent, storedCount: 60, rows: rows.sort(), ends: 0 }, nothingLeft], `seed ${seed}`);
+  }
+});
