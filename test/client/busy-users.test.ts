@@ -33,3 +33,17 @@ t.test('seeks and questions at once → each waits for the seek before it', asyn
   const kinds = (await consumer.take(40)).map((frame) => Object.keys(frame)[0]);
   t.same(kinds, new Array(20).fill(['seek', 'endOfTopic']).flat());
 });
+
+for (const isMultiplexed of [true, false]) {
+  t.test(
+    `a consumer of a list, ${isMultiplexed ? 'on a shared' : 'on its own'} socket → each topic counts as a session until it closes`,
+    async (t) => {
+      const { clientOf, token } = await start(t, { sessions: 4 });
+      const client = clientOf(token, { isMultiplexed, timeoutMs: 1000 });
+      const first = await client.consumer(['a', 'b', 'c'], 's', { type: 'Shared' });
+      await t.rejects(client.consumer(['a', 'b', 'c'], 's', { type: 'Shared' }).ready(), /4 sessions/);
+      await first.close();
+      await t.resolves(clientOf(token).consumer(['a', 'b', 'c'], 's', { type: 'Shared' }).ready());
+    },
+  );
+}

@@ -2,6 +2,7 @@ import type { Watch } from '@daybook/metadata';
 import type { Clock, Timer } from '@daybook/runtime';
 import { authErrors } from '../../common/contract/auth-errors.js';
 import type { Gate, Identity } from '../../common/contract/gate.js';
+import { allOf } from '../../common/contract/watches.js';
 
 /** A user's connection, which may be dead without the broker knowing. */
 export interface UserConnection {
@@ -54,6 +55,21 @@ export class ConnectedUsers {
       if (authErrors.USER_BUSY.is(error)) for (const { connection } of this.#connections.get(identity.role) ?? []) connection.probe();
       throw error;
     }
+  }
+
+  /** Takes all of `count` session slots or none, and counts each as a change. */
+  occupyMany(identity: Identity, count: number): Watch {
+    const slots: Watch[] = [];
+    try {
+      while (slots.length < count) {
+        slots.push(this.occupy(identity, 'sessions'));
+        this.charge(identity);
+      }
+    } catch (error) {
+      allOf(slots).stop();
+      throw error;
+    }
+    return allOf(slots);
   }
 
   /** How long the user has to wait before its next change. */

@@ -4,6 +4,7 @@ import { takeTurn } from '@daybook/runtime/internal';
 import type { ConnectionUse } from '../../common/contract/connections.js';
 import type { Gate, Identity } from '../../common/contract/gate.js';
 import type { Caller } from '../../common/contract/topic.js';
+import { allOf } from '../../common/contract/watches.js';
 import { closeCodes } from '../shared/close-codes.js';
 import type { ConnectedUsers } from '../shared/connected-users.js';
 import { withoutQuery } from '../shared/credentials.js';
@@ -213,14 +214,14 @@ export class MultiplexSocket implements SessionHandler, ChannelHost {
     this.session.release(holds.commands);
   }
 
-  #opened(channel: Channel, { handler, rules, turn, uses, hasOrigins }: OpenedSession, identity: Identity, slot: Watch): void {
+  #opened(channel: Channel, { handler, rules, turn, uses, hasOrigins, listSlots }: OpenedSession, identity: Identity, slot: Watch): void {
     const { gate, earlier, clock, spreadMs } = this.#parts;
     if (channel.isEnded) {
       handler.closed();
       throw clientHasLeft();
     }
     if (turn !== undefined) earlier.add(turn, channel);
-    channel.onEnded = releaseOf(channel, slot, turn, earlier);
+    channel.onEnded = releaseOf(channel, listSlots === undefined ? slot : allOf([slot, listSlots]), turn, earlier);
     channel.uses = uses;
     const rights = new SessionRights(gate, channel, identity, rules);
     channel.rights = rights;

@@ -1,3 +1,4 @@
+import type { Watch } from '@daybook/metadata';
 import { protoErrors } from '@daybook/proto';
 import type { Clock, DaybookError, Logger, Random } from '@daybook/runtime';
 import { directoryErrors } from '../../cluster/policies/errors.js';
@@ -14,6 +15,7 @@ import { PeerOwner } from '../routing/peers/peer-owner.js';
 import type { Peers } from '../routing/peers/peers.js';
 import type { Opening } from '../routing/routes.js';
 import { topicSetOf } from '../routing/topic-sets.js';
+import type { ConnectedUsers } from '../shared/connected-users.js';
 import { withoutQuery } from '../shared/credentials.js';
 import { type EarlierSessions, type Turn, turnOf } from '../shared/earlier-sessions.js';
 import { Refused, statusOf } from '../shared/error-mapping.js';
@@ -40,6 +42,7 @@ export interface SessionOpenerParts {
   readonly forwarder: Forwarder;
   readonly peers: Peers;
   readonly earlier: EarlierSessions;
+  readonly users: ConnectedUsers;
 }
 
 /** An authenticated client that asks for a producer, consumer or reader: with a WebSocket of its own, or on a channel. */
@@ -63,6 +66,8 @@ export interface OpenedSession {
   readonly uses: readonly ConnectionUse[];
   /** The broker tells the origins of message ids. */
   readonly hasOrigins: boolean;
+  /** Holds the user's slots for the further topics of a list. */
+  readonly listSlots?: Watch | undefined;
 }
 
 /** What a session needs of its request while it lasts. */
@@ -87,7 +92,7 @@ export class SessionOpener {
 
   /** Rejects with what {@link refusalOf} explains. */
   async open<S extends ClientSession>(applicant: Applicant<S>): Promise<void> {
-    const { broker, earlier } = this.#parts;
+    const { broker, earlier, users } = this.#parts;
     const { url, identity } = applicant;
     if (withoutQuery(url) === transactionsPath) {
       await broker.gate.check('known', identity, () => ({}));
@@ -105,13 +110,19 @@ export class SessionOpener {
     if (topic.partition !== undefined && asked.kind === 'producer') await refuseOnScalable(broker, topic, 'Publishing to one segment');
     const turn = turnOf(asked.query.get('session'), identity.role);
     const hasOrigins = asked.kind !== 'producer' && applicant.tracksOrigins;
+    const listSlots = typeof asked.several === 'object' ? users.occupyMany(identity, asked.several.length - 1) : undefined;
     const attach = async (): Promise<void> => {
       const session = applicant.sessionFor(topic.tenant);
       if (turn !== undefined && !earlier.end(turn)) throw new Refused(409, 'a newer connection of this client has replaced this one');
       const handler = await this.#attach(session, applicant, { asked, turn, hasOrigins });
-      if (handler !== undefined) applicant.opened(session, { handler, rules, turn, uses: usesOf(asked), hasOrigins });
+      if (handler !== undefined) applicant.opened(session, { handler, rules, turn, uses: usesOf(asked), hasOrigins, listSlots });
     };
-    await this.#abandoned.run(asked, applicant, () => onceMoreWithoutOwner(attach));
+    try {
+      await this.#abandoned.run(asked, applicant, () => onceMoreWithoutOwner(attach));
+    } catch (error) {
+      listSlots?.stop();
+      throw error;
+    }
   }
 
   refusalOf(error: unknown, url: string | undefined): Refused {

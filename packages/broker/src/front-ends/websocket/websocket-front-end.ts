@@ -27,7 +27,7 @@ import { type OpenedSession, SessionOpener, type SessionOpenerParts } from './se
 import { SessionRights } from './session-rights.js';
 import { type SessionHandler, type SessionHost, SessionSocket } from './session-socket.js';
 
-export interface WebSocketFrontEndOptions extends SessionOpenerParts {
+export interface WebSocketFrontEndOptions extends Omit<SessionOpenerParts, 'users'> {
   readonly access: Access;
   readonly connections: ConnectionLimits;
   readonly clients: ClientConnections;
@@ -77,8 +77,8 @@ export class WebSocketFrontEnd implements SessionHost {
     this.limits = options.limits;
     this.memory = options.broker.memory;
     this.audit = options.broker.gate.audit;
-    this.#opener = new SessionOpener(options);
     this.#users = new ConnectedUsers(options.broker.gate, options.clock);
+    this.#opener = new SessionOpener({ ...options, users: this.#users });
     this.#multiplexParts = {
       gate: options.broker.gate,
       clock: options.clock,
@@ -227,8 +227,12 @@ const reconnectsPerMs = 10;
 const spreadMsMax = 1000;
 const shuttingDown = 'the broker is shutting down';
 
-function carriedSession({ handler, turn, uses }: OpenedSession, rights: SessionRights): Carried {
-  return { handler, turn, uses: () => uses, renewed: (identity) => rights.renewed(identity), stop: () => rights.stop() };
+function carriedSession({ handler, turn, uses, listSlots }: OpenedSession, rights: SessionRights): Carried {
+  const stop = (): void => {
+    rights.stop();
+    listSlots?.stop();
+  };
+  return { handler, turn, uses: () => uses, renewed: (identity) => rights.renewed(identity), stop };
 }
 
 function carriedChannels(handler: MultiplexSocket, turn: Turn | undefined): Carried {
