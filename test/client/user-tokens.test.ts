@@ -127,6 +127,31 @@ t.test('a renewed token → its rights apply to open sessions, and the others st
   t.same(losses.sort(), ['reader of lost', 'reader of narrowed']);
 });
 
+for (const partitionsCount of [0, 2])
+  t.test(
+    `tabs share a subscription of ${partitionsCount} partitions, and one has a newer token → its filter applies, and the others get new tokens`,
+    async (t) => {
+      const { root, admin, clientOf } = await securedBrokers(t);
+      if (partitionsCount > 0) await admin.put(`${topics}/t/partitions`, partitionsCount);
+      const tokenWith = (keys: string, iat?: number, user = 'u') =>
+        tokenOf(user, { iat, daybook: { permissions: [{ topic: 't', actions: both, subscriptions: ['s'], filter: `key IN (${keys})` }] } });
+      const [old, newer] = [await tokenWith("'red'", 100), await tokenWith("'red', 'blue'", 200)];
+      const open = (token: string | (() => string), more = {}) => clientOf(token, more).consumer('t', 's', { type: 'Shared' });
+      let [current, connectionsCount] = [old, 0];
+      const renewing = await open(() => current, { onConnection: ({ kind }) => kind === 'connected' && connectionsCount++ });
+      const fixed = await open(old);
+      const unordered = [tokenWith("'blue'"), tokenWith("'blue'", 100), tokenWith("'blue'", 300, 'other')];
+      for (const token of unordered) t.equal(await statusOf(open(await token)), 409);
+      current = newer;
+      const newest = await open(newer);
+      await t.rejects(fixed.receive(), { status: 401, message: /newer token/ });
+      await until(() => connectionsCount === 2);
+      await newest.close();
+      await root.producer('t').send('to blue', { key: 'blue' });
+      t.same(textsOf(await take(1, renewing)), ['to blue']);
+    },
+  );
+
 t.test("a user's limits → connections, sessions, topics, subscriptions and rate", async (t) => {
   const { near, far, clientOf } = await securedBrokers(t);
   const permissions = [{ topic: '{role}.*', actions: both, subscriptions: ['tab-*'] }];

@@ -52,7 +52,8 @@ export async function issueUserToken(issuerKey: string, options: UserTokenOption
   for (const permission of permissions) checkAgainst(permissionKinds, 'a permission', permission);
   checkAgainst(limitKinds, 'limits', limits ?? {});
   const { kid, key } = await importKey(issuerKey);
-  const claims = { sub: user, jti: crypto.randomUUID(), exp: Math.floor(Date.now() / 1000) + expiresInSeconds, daybook: { permissions, limits } };
+  const iat = Math.floor(Date.now() / 1000);
+  const claims = { sub: user, jti: crypto.randomUUID(), iat, exp: iat + expiresInSeconds, daybook: { permissions, limits } };
   const signed = [{ alg: 'ES256', kid }, claims].map((part) => base64Url(encoder.encode(JSON.stringify(part)))).join('.');
   if (signed.length > signedLengthMax)
     throw badArgument('the token would not fit into the headers of a request: use patterns instead of many permissions');

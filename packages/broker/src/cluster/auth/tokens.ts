@@ -3,6 +3,7 @@ import { type Clock, DaybookError } from '@daybook/runtime';
 import type { JWTPayload, JWTVerifyGetKey, JWTVerifyOptions } from 'jose';
 import { authErrors } from '../../common/contract/auth-errors.js';
 import type { Identity } from '../../common/contract/gate.js';
+import type { User } from '../../common/contract/users.js';
 import { readWithSecret, type Signed } from './secret-tokens.js';
 import type { TenantIssuer } from './tenant-issuers.js';
 import { checkSecret, type TokenKey } from './token-keys.js';
@@ -34,9 +35,10 @@ export async function readToken(token: string, options: TokenOptions): Promise<I
   const expiresAtMs = payload.exp === undefined ? undefined : payload.exp * 1000 + clockSkewMs;
   const identity = { role, expiresAtMs, tokenId: idIn(payload, token), ...(keyId !== undefined && { keyId }) };
   const { issuer, hasMultiRoles } = options;
+  const user = (): User => Object.assign(userOf(payload[userClaim], role, issuer?.tenant), { issuedAtS: payload.iat });
   // The users of two tenants may have the same name.
-  if (issuer !== undefined) return { ...identity, role: `${role}@${issuer.tenant}`, issuer, user: userOf(payload[userClaim], role, issuer.tenant) };
-  if (payload[userClaim] !== undefined) return { ...identity, user: userOf(payload[userClaim], role) };
+  if (issuer !== undefined) return { ...identity, role: `${role}@${issuer.tenant}`, issuer, user: user() };
+  if (payload[userClaim] !== undefined) return { ...identity, user: user() };
   return hasMultiRoles && others.length > 0 ? { ...identity, roles: [role, ...others.filter(isRole)] } : identity;
 }
 

@@ -35,6 +35,8 @@ export interface User {
   readonly tenant?: string;
   readonly permissions: readonly Permission[];
   readonly limits: UserLimits;
+  /** The token's claim `iat`. Of two tokens of a user, the later one decides on a subscription's filter. */
+  readonly issuedAtS?: number | undefined;
 }
 
 /** An identity or a caller. */

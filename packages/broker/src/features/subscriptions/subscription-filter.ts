@@ -9,11 +9,25 @@ import { parseFilter, storedFilterLimits } from '../../common/filters/parse-filt
 import type { Cursor } from '../../storage/managed-ledger-api.js';
 
 /** The filter of a user token. */
-export function imposedFilter(topic: TopicName, { caller }: SubscribeOptions): MessageFilter | undefined {
+export function imposedFilter(topic: TopicName, { caller }: Pick<SubscribeOptions, 'caller'>): MessageFilter | undefined {
   const permission = caller?.user && permissionOf(caller.user, topic, 'consume');
   // The token was renewed after the request had been checked.
   if (caller?.user !== undefined && permission === undefined) throw authErrors.FORBIDDEN(caller.user.name, rules.consumer);
   return permission?.filter === undefined ? undefined : parseFilter(permission.filter, { limits: storedFilterLimits });
+}
+
+/**
+ * Whether the connected consumers are the same user's, with older tokens that impose another filter. Throws `AUTH_REFUSED` if one of them has
+ * the newer token, so that the caller's client fetches a new one.
+ */
+export function supersedes(topic: TopicName, { caller }: SubscribeOptions, connected: readonly Pick<SubscribeOptions, 'caller'>[]): boolean {
+  const { issuedAtS = Number.NaN } = caller?.user ?? {};
+  const imposed = imposedFilter(topic, { caller })?.text;
+  const leadsS = connected.map((other) =>
+    other.caller?.role === caller?.role && imposedFilter(topic, other)?.text !== imposed ? issuedAtS - Number(other.caller?.user?.issuedAtS) : 0,
+  );
+  if (leadsS.some((leadS) => leadS < 0)) throw authErrors.REFUSED('a newer token of this user has given the subscription another filter');
+  return leadsS.every((leadS) => leadS > 0);
 }
 
 /** The filter of a consumer together with that of its token. `none` removes a filter, and undefined leaves it as it is. */

@@ -256,7 +256,8 @@ export class Connection implements Peer, FrameHandler {
     if (identity.role !== this.identity.role) throw authErrors.REFUSED('the new credentials belong to another role');
     if (this.#state !== 'connected') return;
     // The client reconnects, and each of its producers and consumers is checked again.
-    if (!isDeepStrictEqual([identity.user, identity.roles], [this.identity.user, this.identity.roles])) this.disconnect();
+    const rightsOf = ({ user, roles }: Identity): unknown => [user?.permissions, user?.limits, roles];
+    if (!isDeepStrictEqual(rightsOf(identity), rightsOf(this.identity))) this.disconnect();
     this.caller = { ...this.caller, user: identity.user };
     this.#adopt(identity);
   }

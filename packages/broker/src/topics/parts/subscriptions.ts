@@ -29,7 +29,14 @@ import { type MatchingEntries, TopicIndex } from '../../features/subscriptions/r
 import { baselineOf, migrateViewPosition, startingAt, withBaseline } from '../../features/subscriptions/reading/view-position.js';
 import { copyProperties, generationOf, isReplicated, replicatedMark } from '../../features/subscriptions/replication-role.js';
 import { Subscription } from '../../features/subscriptions/subscription.js';
-import { imposedFilter, notesWithFilter, storedFilter, sweptUpTo, wantedFilter } from '../../features/subscriptions/subscription-filter.js';
+import {
+  imposedFilter,
+  notesWithFilter,
+  storedFilter,
+  supersedes,
+  sweptUpTo,
+  wantedFilter,
+} from '../../features/subscriptions/subscription-filter.js';
 import { storedUnusedMs, storeUnusedMs } from '../../features/subscriptions/unused-time.js';
 import { ParticipantState } from '../../features/transactions/participant-state.js';
 import { isSubscriptionCursor } from '../../storage/cursor-kinds.js';
@@ -448,7 +455,9 @@ export class Subscriptions implements SubscriptionHost {
     const { name, cursor } = subscription;
     const conflict = (): Error => topicErrors.CONSUMER_BUSY(`The connected consumers of ${name} have another filter`);
     this.#admit(subscription, options);
-    if (subscription.consumers.length > 0) throw conflict();
+    const { consumers, type } = subscription;
+    const mayJoin = cursor.isDurable && type === options.type && type !== 'Exclusive';
+    if (consumers.length > 0 && !(mayJoin && supersedes(this.#topic, options, consumers))) throw conflict();
     if (!cursor.isDurable) {
       subscription.setFilter(filter);
       return this.#attach(subscription, options, session);
