@@ -25,7 +25,7 @@ const slow = [
   ...chaos,
   /^examples\/dist\/(chat|commands|jobs)\./,
   /^test\/dist\/(docs\/(shell-blocks|geo-replication-page)|conformance\/(alerts|cluster)|compatibility\/stored-data)\./,
-  /^test\/dist\/client\/(browser|connections|first-messages|origins|other-runtimes|package|restored-copy|scalable-(replication|topics)|table-view|topic-shapes)\./,
+  /^test\/dist\/client\/(browser(-faults)?|slow-links|connections|first-messages|origins|other-runtimes|package|restored-copy|scalable-(replication|topics)|table-view|topic-shapes)\./,
   /^packages\/bookie\/dist\/(bookie-crash|garbage-crash|garbage-life|repair-journals|bookie-checkpoints|bookie-syncs)\./,
   /^test\/dist\/(advisories|runner|version|object-storage\/folder-offload)\./,
   cli('(bookie|broker)-process', 'backup/backup', 'cluster-secret', 'damaged-copies', 'encrypted-cluster', 'interrupted-start', 'main', 'package'),
