@@ -12,7 +12,12 @@ if (modifiedMs('bundle/index.js') <= modifiedMs('dist/.tsbuildinfo')) {
   rmSync(join(folder, 'bundle'), { recursive: true, force: true });
   await build({
     absWorkingDir: folder,
-    entryPoints: { index: 'dist/index.js', tokens: 'dist/base/tokens.js', 'node-socket': 'dist/sockets/node-socket.js' },
+    entryPoints: {
+      index: 'dist/index.js',
+      tokens: 'dist/base/tokens.js',
+      'node-socket': 'dist/sockets/node-socket.js',
+      'no-socket': 'dist/sockets/no-socket.js',
+    },
     outdir: 'bundle',
     bundle: true,
     splitting: true,

@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { gzipSync } from 'node:zlib';
+import { brotliCompressSync, gzipSync } from 'node:zlib';
 import { frontEndUnderTest } from '@daybook/broker/front-end/testing';
 import { build } from 'esbuild';
 import t from 'tap';
@@ -54,14 +54,17 @@ t.test('npm pack, installed alone in an empty folder → works, with its types, 
   t.same([output, code], ['7 ClientError\n', 0]);
 });
 
-t.test('bundled for a browser → small, and without any part of Node', async (t) => {
-  const { outputFiles } = await build({
-    stdin: { contents: "export * from '@daybook/client';", resolveDir: join(root, 'test') },
-    ...{ bundle: true, minify: true, write: false, platform: 'browser', format: 'esm', logLevel: 'silent' },
-  });
-  const [bundle] = outputFiles;
-  const size = gzipSync(bundle?.contents ?? '').length;
-  t.comment(`${size} bytes compressed`);
-  t.ok(size > 0 && size < 25 * kibibyte, `${size} bytes`);
-  t.notMatch(bundle?.text, /node:|require\("/);
+t.test('bundled for a browser → under 20 KB with Brotli, and without any part of Node', async (t) => {
+  const bundleOf = async (exports: string) => {
+    const { outputFiles } = await build({
+      stdin: { contents: `export ${exports} from '@daybook/client';`, resolveDir: join(root, 'test') },
+      ...{ bundle: true, minify: true, write: false, platform: 'browser', format: 'esm', logLevel: 'silent' },
+    });
+    return outputFiles[0].text;
+  };
+  const [client, all] = [await bundleOf('{ Client }'), await bundleOf('*')];
+  const [brotliBytes, gzipBytes] = [brotliCompressSync(client).length, gzipSync(client).length];
+  t.ok(brotliBytes > 0 && brotliBytes < 20 * kibibyte, `${brotliBytes} bytes with Brotli, ${gzipBytes} with gzip`);
+  t.ok(gzipSync(all).length < 25 * kibibyte, 'with all exports');
+  t.notMatch(all, /node:|require\("/);
 });

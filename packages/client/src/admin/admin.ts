@@ -27,7 +27,7 @@ export class AdminClient {
     const { timeoutMs = this.#brokers.timeoutMs, signal } = options;
     const limit = AbortSignal.timeout(Math.min(timerMsMax, timeoutMs));
     const signals = signal === undefined ? limit : AbortSignal.any([signal, limit]);
-    const token = await within(this.#brokers.tokens.request(), { ...options, timeoutMs }, () => 'the token function does not return');
+    const token = await within(this.#brokers.tokens.request(), { ...options, timeoutMs }, () => 'the token function timed out');
     const request: PlainRequest = {
       method,
       signal: signals,

@@ -153,7 +153,7 @@ export class Channel implements Socket {
     clearTimeout(this.#timer);
     this.#host.ended(this);
     const isCutShort = !wasOpen && !('status' in ending);
-    this.#user.ended(isCutShort ? new ClientError('UNREACHABLE', `the connection ended during the handshake (${ending.code})`) : ending, spreadMs);
+    this.#user.ended(isCutShort ? new ClientError('UNREACHABLE', 'the connection was lost during the handshake') : ending, spreadMs);
   }
 
   #opened(attachment: Attachment | undefined): void {
@@ -166,7 +166,7 @@ export class Channel implements Socket {
     this.#timer = setTimeout(() => {
       const dueMs = Math.min(this.#host.heardAtMs, begunMs + openMsMax) + this.#user.timeoutMs;
       if (dueMs > performance.now()) this.#watchOpening(begunMs, dueMs - performance.now());
-      else this.#giveUp('close', new ClientError('TIMEOUT', `the broker did not respond within ${this.#user.timeoutMs / 1000} s`));
+      else this.#giveUp('close', new ClientError('TIMEOUT', `no response within ${this.#user.timeoutMs / 1000} s`));
     }, delayMs);
   }
 

@@ -43,8 +43,9 @@ export interface ConnectionUser {
 const retryMinMs = 100;
 /** Short, so that all clients are back soon after a broker is. */
 const retryMaxMs = 2_000;
-/** After about two minutes of failures. */
-const patientRetry = { round: 80, maxMs: 5_000 };
+/** After about two minutes of failures, the pauses may be longer. */
+const eagerRoundsCount = 80;
+const lateRetryMaxMs = 5_000;
 /** The first try after a loss comes within this, or what the broker has asked for: not from all clients at once. */
 const spreadMsMin = 50;
 /** Retries reuse a token for so long, unless it may be why they failed. */
@@ -139,7 +140,7 @@ export class Connection {
   /** Resolves when the socket is gone. What was handed to it before is sent, and an attempt in progress is given up. */
   async close(): Promise<void> {
     this.#end ??= new ClientError('CLOSED', `the ${this.#user.name} was closed`);
-    for (const { reject } of this.#waiting.splice(0)) reject(this.#end);
+    this.#rejectWaiting(this.#end);
     this.#socket = undefined;
     this.#closing.abort();
     this.#channel?.close();
@@ -187,7 +188,7 @@ export class Connection {
     const begunMs = performance.now();
     let openedMs = Number.POSITIVE_INFINITY;
     return new Promise((resolve) => {
-      const channel = this.#multiplexer.channel(url, token, patienceMs, {
+      this.#channel = this.#multiplexer.channel(url, token, patienceMs, {
         // The broker first loads every topic that matches.
         timeoutMs: /[?&]topicsPattern=/.test(user.path()) ? Math.max(patienceMs, this.#brokers.timeoutMs) : patienceMs,
         request: (shown) => this.#request(shown),
@@ -208,7 +209,6 @@ export class Connection {
           resolve({ ...outcome, spreadMs });
         },
       });
-      this.#channel = channel;
     });
   }
 
@@ -270,15 +270,19 @@ export class Connection {
   #failed(error: ClientError): void {
     if (this.#hasWorked || performance.now() - this.#begunMs < this.#brokers.connectTimeoutMs) return;
     if (this.#failuresCount < this.#brokers.urls.length) return;
-    for (const { reject } of this.#waiting.splice(0)) reject(error);
+    this.#rejectWaiting(error);
     this.#user.unreachable(error);
   }
 
   #ended(error: ClientError, url: string): void {
     this.#end = error;
-    for (const { reject } of this.#waiting.splice(0)) reject(error);
+    this.#rejectWaiting(error);
     this.#user.ended(error);
     this.#tell('ended', url, error);
+  }
+
+  #rejectWaiting(error: ClientError): void {
+    for (const { reject } of this.#waiting.splice(0)) reject(error);
   }
 
   /** Whether another try may do better. */
@@ -299,7 +303,7 @@ export class Connection {
     const { retries, urls } = this.#brokers;
     const { signal } = this.#closing;
     const round = Math.floor(this.#failuresCount / urls.length);
-    const backoffMs = round === 0 ? 0 : Math.min(round < patientRetry.round ? retryMaxMs : patientRetry.maxMs, retryMinMs * 2 ** (round - 1));
+    const backoffMs = round === 0 ? 0 : Math.min(round < eagerRoundsCount ? retryMaxMs : lateRetryMaxMs, retryMinMs * 2 ** (round - 1));
     const maxMs = Math.max(backoffMs, spreadMs, spreadMsMin);
     return new Promise((resolve) => {
       const wake = (): void => {
@@ -314,7 +318,7 @@ export class Connection {
 
   #tell(kind: ConnectionEvent['kind'], url: string, error?: ClientError): void {
     try {
-      this.#brokers.options.onConnection?.({ kind, of: this.#user.name, url, ...(error === undefined ? {} : { error }) });
+      this.#brokers.options.onConnection?.({ kind, of: this.#user.name, url, ...(error && { error }) });
     } catch (thrown) {
       console.error('onConnection has thrown:', thrown);
     }

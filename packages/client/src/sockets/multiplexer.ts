@@ -65,7 +65,11 @@ export class Multiplexer {
     const socket: SharedSocket = new SharedSocket({
       // Two addresses may lead to the same broker.
       url: `${url}/ws/v2/multiplex?version=2&session=${this.#key}${urls.indexOf(url)}.${this.#number++}`,
-      ...{ token, tokens, timeoutMs, answerMs, WebSocket: options.WebSocket },
+      token,
+      tokens,
+      timeoutMs,
+      answerMs,
+      WebSocket: options.WebSocket,
       pinging: readerAcks.run,
       retired: () => this.#sockets.delete(url),
       ended: (ending) => {

@@ -110,7 +110,7 @@ export class SharedSocket implements ChannelHost {
     const { token, channels = [] } = this.#shown ?? {};
     this.#shown = undefined;
     // This refusal has no code of its own.
-    if (reason.includes('this connection is authenticated as')) return void this.#retire(otherUser);
+    if (reason.includes('is authenticated as')) return void this.#retire(otherUser);
     if (isAccepted) this.#token = token;
     else if (this.#wantedToken === token) this.#wantedToken = this.#token;
     for (const channel of channels) {

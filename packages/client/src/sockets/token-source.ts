@@ -35,7 +35,7 @@ export class TokenSource {
     const token: unknown = await given();
     if (token === undefined) return undefined;
     if (typeof token === 'string' && /^[ -~]*$/.test(token.trim())) return token.trim();
-    throw new ClientError('UNREACHABLE', 'the token function did not return a token: check the status of its response');
+    throw new ClientError('UNREACHABLE', 'the token function did not return a token');
   }
 
   /** The token of the call in progress, of one that has ended within `ageMsMax`, or of a new one. Rejects with `TIMEOUT` or `UNREACHABLE`. */
@@ -47,11 +47,7 @@ export class TokenSource {
       this.#latest = { token: this.request(), deadlineMs: nowMs + this.#requestMs * 2 ** this.#timeoutsCount };
     const request = this.#latest as Request;
     try {
-      const token = await within(
-        request.token,
-        { timeoutMs: Math.max(1, request.deadlineMs - nowMs), signal },
-        () => 'the token function does not return',
-      );
+      const token = await within(request.token, { timeoutMs: Math.max(1, request.deadlineMs - nowMs), signal }, () => 'the token function timed out');
       request.doneAtMs ??= performance.now();
       this.#timeoutsCount = 0;
       return token;

@@ -64,7 +64,7 @@ export class WatchedWebSocket {
     const open = await (given === undefined ? (await import('./node-socket.js')).nodeOpener() : undefined);
     if (this.#isEnded) return;
     // Pages cannot set headers, and a subprotocol has only these characters.
-    if (open === undefined && /[^\w!#-'*+.^`|~-]/.test(token ?? '')) return this.#end({ status: 401, reason: 'the token has invalid characters' });
+    if (open === undefined && /[^\w!#-'*+.^`|~-]/.test(token ?? '')) return this.#end({ status: 401, reason: 'the token is not valid' });
     const protocols = ['daybook', refusalProtocol, ...(token === undefined ? [] : [`daybook.token.${token}`])];
     const plain =
       open?.(url, token, { refused: (refusal) => this.#end(refusal), heard: () => this.heartbeat?.heard() }) ??
@@ -88,7 +88,7 @@ export class WatchedWebSocket {
     };
     plain.onclose = ({ code, reason }) => {
       if (plain.protocol === refusalProtocol && code > refusalCodes) this.#end({ status: code - refusalCodes, reason });
-      else if (this.heartbeat === undefined) this.#fail('closed during the handshake');
+      else if (this.heartbeat === undefined) this.#fail('the connection was lost during the handshake');
       else this.#end({ code, reason });
     };
   }
