@@ -19,7 +19,7 @@ export { type HttpResponse, httpRequest } from './real/http-request.js';
 export { closeHttpServer, isFromThisMachine } from './real/http-server.js';
 export { sentBytesOf } from './real/sent-bytes.js';
 export { onInput } from './real/socket-input.js';
-export { corkUntilNextTick } from './real/socket-output.js';
+export { corkUntilNextTick, TextOutput } from './real/socket-output.js';
 export { callWithinCpu } from './real/worker-deadline.js';
 export { serveTasks, WorkerPool } from './real/worker-pool.js';
 export { OneAtATime } from './tasks/one-at-a-time.js';

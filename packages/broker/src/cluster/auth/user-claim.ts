@@ -16,6 +16,9 @@ export const defaultUserLimits: UserLimits = {
   subscriptions: 10,
 };
 
+const onlyConsume = ['consume'] as const;
+const noPatterns: readonly NamePattern[] = [];
+
 const nameLengthMax = 256;
 const filtersLengthMax = 16_384;
 const name = z.string().min(1).max(1024);
@@ -87,9 +90,10 @@ function permissionOf({ topic, actions, subscriptions = [], filter }: UserClaim[
   const parsed = parseTopicName(`${topic.slice(0, cut)}x`);
   if (tenant !== undefined && parsed.tenant !== tenant) throw new RangeError(`its issuer is confined to the tenant ${tenant}`);
   return {
-    topic: { ...local, text: parsed.full.slice(0, -1) + local.text },
-    actions,
-    subscriptions: subscriptions.map((text) => patternOf(text, role)),
+    // Joined, because a concatenation would keep its parts for as long as the user is connected.
+    topic: { text: [parsed.full.slice(0, -1), local.text].join(''), isPrefix: local.isPrefix },
+    actions: actions.length === 1 && actions[0] === 'consume' ? onlyConsume : actions,
+    subscriptions: subscriptions.length === 0 ? noPatterns : subscriptions.map((text) => patternOf(text, role)),
     ...(filter !== undefined && { filter: parseFilter(filter, { role }).text }),
   };
 }
@@ -101,5 +105,5 @@ function patternOf(text: string, role: string): NamePattern {
   const fixed = isPrefix ? text.slice(0, -1) : text;
   if (fixed.includes('*')) throw new RangeError('* can stand only at the end of a name');
   if (isPrefix && fixed.endsWith('{role}')) throw new RangeError('{role}* would match the names of other users: put a separator before the *');
-  return { text: fixed.split('{role}').join(role), isPrefix };
+  return { text: fixed.replaceAll('{role}', () => role), isPrefix };
 }

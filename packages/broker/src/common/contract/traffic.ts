@@ -16,46 +16,48 @@ interface Rate {
  * topic costs no time, and one that never had traffic no memory.
  */
 export class RateWindow {
-  /** Messages, then bytes, of each bucket. */
+  /** Messages, then bytes, of each earlier bucket. */
   #sums: number[] | undefined;
-  #bucket = 0;
+  /** The current bucket; -1 before any traffic. Its sums are here, so that adding touches no other memory. */
+  #bucket = -1;
+  #count = 0;
+  #bytes = 0;
   #beganMs = 0;
 
   /** Once per batch; `nowMs` on the monotonic clock. */
   add(nowMs: number, count: number, bytes: number): void {
-    if (this.#sums === undefined) {
-      this.#sums = new Array(2 * bucketsCount).fill(0);
-      this.#bucket = Math.floor(nowMs / bucketMs);
-      this.#beganMs = Math.floor(nowMs);
-    }
-    this.#advance(this.#sums, nowMs);
-    const index = 2 * (this.#bucket % bucketsCount);
-    this.#sums[index]! += count;
-    this.#sums[index + 1]! += bytes;
+    if (this.#bucket < 0) this.#beganMs = Math.floor(nowMs);
+    this.#advance(nowMs);
+    this.#count += count;
+    this.#bytes += bytes;
   }
 
   read(nowMs: number): Rate {
-    if (this.#sums === undefined) return { countPerSecond: 0, bytesPerSecond: 0 };
-    this.#advance(this.#sums, nowMs);
-    let count = 0;
-    let bytes = 0;
-    for (let index = 0; index < this.#sums.length; index += 2) {
-      count += this.#sums[index]!;
-      bytes += this.#sums[index + 1]!;
+    if (this.#bucket < 0) return { countPerSecond: 0, bytesPerSecond: 0 };
+    this.#advance(nowMs);
+    let count = this.#count;
+    let bytes = this.#bytes;
+    for (let index = 0; index < (this.#sums?.length ?? 0); index += 2) {
+      count += this.#sums![index]!;
+      bytes += this.#sums![index + 1]!;
     }
     const spanMs = Math.min(windowMs + (nowMs % bucketMs), Math.max(1000, nowMs - this.#beganMs));
     return { countPerSecond: (count * 1000) / spanMs, bytesPerSecond: (bytes * 1000) / spanMs };
   }
 
-  #advance(sums: number[], nowMs: number): void {
+  #advance(nowMs: number): void {
     const bucket = Math.floor(nowMs / bucketMs);
-    const steps = Math.min(bucket - this.#bucket, bucketsCount);
-    for (let step = 1; step <= steps; step++) {
-      const index = 2 * ((this.#bucket + step) % bucketsCount);
-      sums[index] = 0;
-      sums[index + 1] = 0;
+    if (bucket <= this.#bucket) return;
+    if (this.#bucket < 0 || bucket - this.#bucket >= bucketsCount) this.#sums = undefined;
+    else {
+      this.#sums ??= new Array(2 * bucketsCount).fill(0);
+      for (let at = this.#bucket; at <= bucket; at++) {
+        this.#sums[2 * (at % bucketsCount)] = at === this.#bucket ? this.#count : 0;
+        this.#sums[2 * (at % bucketsCount) + 1] = at === this.#bucket ? this.#bytes : 0;
+      }
     }
-    this.#bucket = Math.max(bucket, this.#bucket);
+    this.#bucket = bucket;
+    this.#count = this.#bytes = 0;
   }
 }
 
@@ -98,7 +100,8 @@ export class Inflow {
 /** What went out and came back, of one consumer or of a whole subscription: counters, rates and times for the statistics. */
 export class Traffic {
   readonly outRate = new RateWindow();
-  readonly redeliverRate = new RateWindow();
+  /** Created for the first redelivery. */
+  redeliverRate: RateWindow | undefined;
   readonly ackRate = new RateWindow();
   messagesOutCount = 0;
   entriesOutCount = 0;
@@ -128,7 +131,9 @@ export function countDelivered(deliveries: readonly Delivery[], clock: Clock, bo
     traffic.bytesOutCount += bytes;
     traffic.lastConsumedMs = wallMs;
     traffic.outRate.add(monoMs, count, bytes);
-    if (againCount > 0) traffic.redeliverRate.add(monoMs, againCount, 0);
+    if (againCount === 0) continue;
+    traffic.redeliverRate ??= new RateWindow();
+    traffic.redeliverRate.add(monoMs, againCount, 0);
   }
 }
 

@@ -55,7 +55,7 @@ export class Subscription implements ConsumerOwner {
   /** Undefined if it was loaded with its topic. */
   createdMs: number | undefined;
   expiredCount = 0;
-  readonly expireRate = new RateWindow();
+  expireRate: RateWindow | undefined;
   lastExpiredMs = 0;
   readonly #parts: SubscriptionParts;
   /** At most one of these two is set. A new reader has neither. */
@@ -381,6 +381,7 @@ export class Subscription implements ConsumerOwner {
       this.replicationRole.resign();
       this.#loop.recountDelayed(count);
       this.expiredCount += count;
+      this.expireRate ??= new RateWindow();
       this.expireRate.add(this.#parts.clock.monoMs(), count, 0);
       this.lastExpiredMs = this.#parts.clock.wallMs();
     }

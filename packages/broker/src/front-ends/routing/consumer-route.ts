@@ -108,7 +108,7 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
   }
 
   deliver(entries: readonly Delivery[]): void {
-    if (this.#parent.joinsChunks && entries.some(isChunk)) this.#chunks ??= new ChunkJoiner((ids) => this.#parent.chunksLost(this, ids));
+    if (entries.some(isChunk) && this.#parent.joinsChunks) this.#chunks ??= new ChunkJoiner((ids) => this.#parent.chunksLost(this, ids));
     const deliveries = this.#chunks?.join(entries) ?? entries;
     this.#chargeChunks();
     const last = deliveries.at(-1);

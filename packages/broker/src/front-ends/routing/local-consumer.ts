@@ -34,8 +34,6 @@ export interface PresentedOrigin {
   /** Undefined once the broker has said whether it still holds. */
   text: string | undefined;
   readonly isForeign: boolean;
-  /** The newest ledger that the last told origin covers. */
-  toldLedgerId: number | undefined;
 }
 
 /** A routed consumer's place in a topic of this broker. */
@@ -49,6 +47,8 @@ export class LocalConsumer implements PartitionConsumer, ConsumerSession {
   readonly #origin: PresentedOrigin | undefined;
   readonly #initialEnd: Position;
   #consumer!: TopicConsumer & Partial<ResizableWindow>;
+  /** The newest ledger that the last told origin covers. */
+  #toldLedgerId: number | undefined;
   #isEnded = false;
 
   constructor(broker: BrokerApi, topic: Topic, options: SubscribeOptions, listener: ConsumerListener, origin: PresentedOrigin | undefined) {
@@ -196,8 +196,8 @@ export class LocalConsumer implements PartitionConsumer, ConsumerSession {
   #tellOrigin(hasMoved: boolean): void {
     const presented = this.#origin;
     const { ledgerId } = this.#topic.lastPosition;
-    if (presented === undefined || (ledgerId === presented.toldLedgerId && !hasMoved)) return;
-    presented.toldLedgerId = ledgerId;
+    if (presented === undefined || (ledgerId === this.#toldLedgerId && !hasMoved)) return;
+    this.#toldLedgerId = ledgerId;
     const { origins, text, isForeign } = presented;
     presented.text = undefined;
     this.#listener.originTold(

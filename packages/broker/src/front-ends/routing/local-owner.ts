@@ -46,7 +46,6 @@ export class LocalOwner implements TopicOwner {
         origins,
         text: presented || undefined,
         isForeign: presented !== '' && !(await origins.continues(presented)),
-        toldLedgerId: undefined,
       };
     }
     if (!signal.aborted) await new LocalConsumer(this.#parts.broker, topic, options, listener, origin).join(options);

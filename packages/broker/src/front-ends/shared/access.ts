@@ -50,6 +50,7 @@ export class Access {
   readonly #options: AccessOptions;
   readonly #origins: ReadonlySet<string>;
   readonly #hosts: ReadonlySet<string>;
+  #lastOwnHost: string | undefined;
   #isBoundToLoopback: boolean | undefined;
 
   constructor(options: AccessOptions) {
@@ -78,7 +79,10 @@ export class Access {
 
   /** A broker that listens for others has names it cannot know: of services, ingresses, proxies. */
   #isOwnHost(host: string): boolean {
-    return !this.#isLocal || isLoopback(nameIn(host)) || this.#hosts.has(nameIn(host));
+    if (!this.#isLocal || host === this.#lastOwnHost) return true;
+    const name = nameIn(host);
+    if (isLoopback(name) || this.#hosts.has(name)) this.#lastOwnHost = host;
+    return host === this.#lastOwnHost;
   }
 
   #isAllowed(origin: string, { host, 'x-forwarded-host': forwarded }: IncomingHttpHeaders): boolean {

@@ -1,7 +1,7 @@
 import { type EntryId, type LedgerId, messageIdText } from '@daybook/proto';
 import fc from 'fast-check';
 import t from 'tap';
-import { readCommand, readReaderCommand, scanAcknowledgement } from './command-frame.js';
+import { readCommand, readReaderCommand, scanAcknowledgement, scanAcknowledgements } from './command-frame.js';
 
 const read = (frame: string) => readCommand(Buffer.from(frame));
 
@@ -127,4 +127,17 @@ t.test('consumer command: an id with a byte changed or cut off → the scan neve
     }
   }
   t.ok(scannedCount > 500, `${scannedCount} ids scanned`);
+});
+
+t.test('a list of ids with a byte changed, added or missing → the scan reads it as the parser does, or leaves it to that', async (t) => {
+  const messageIds = [5, 300, 70_000].map((entryId) => messageIdText(7 as LedgerId, entryId as EntryId, -1, -1, 0));
+  const valid = JSON.stringify({ messageIds });
+  t.equal(scanAcknowledgements(Buffer.from(valid))?.length, 3);
+  for (let at = 0; at < valid.length; at++)
+    for (const added of ['', ...'",]}A =\\'])
+      for (const removedCount of [0, 1, 2, 8]) {
+        const frame = Buffer.from(valid.slice(0, at) + added + valid.slice(at + removedCount));
+        const ids = scanAcknowledgements(frame);
+        if (ids !== undefined) t.strictSame(readCommand(frame), { kind: 'acknowledge', ids }, frame.toString());
+      }
 });

@@ -42,6 +42,26 @@ export function scanAcknowledgement(frame: Buffer): ClientMessageId | undefined 
   return scanClientMessageId(frame, head.length, to);
 }
 
+const listHead = Buffer.from('{"messageIds":["');
+
+/** The same for one or many: `{"messageIds":["CDsQADAA","CDsQATAA"]}`. */
+export function scanAcknowledgements(frame: Buffer): ClientMessageId[] | undefined {
+  const single = scanAcknowledgement(frame);
+  if (single !== undefined) return [single];
+  const end = frame.length - 3;
+  if (end <= listHead.length || frame[end] !== quote || frame[end + 1] !== 0x5d || frame[end + 2] !== 0x7d) return undefined;
+  for (let i = 0; i < listHead.length; i++) if (frame[i] !== listHead[i]) return undefined;
+  const ids: ClientMessageId[] = [];
+  for (let from = listHead.length, to = from; ; from = to += 3) {
+    while (to < end && frame[to] !== quote) to++;
+    const id = to <= end ? scanClientMessageId(frame, from, to) : undefined;
+    if (id === undefined) return undefined;
+    ids.push(id);
+    if (to === end) return ids;
+    if (frame[to + 1] !== 0x2c || frame[to + 2] !== quote) return undefined;
+  }
+}
+
 const permitsMax = 0x7fff_ffff;
 
 export function readCommand(frame: Buffer): Command {

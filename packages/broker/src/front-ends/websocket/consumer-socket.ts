@@ -12,7 +12,7 @@ import { Refused } from '../shared/error-mapping.js';
 import type { ClientMessageId } from '../shared/message-id-text.js';
 import { startText } from '../shared/message-id-text.js';
 import { attachedNotice, caughtUpAnswer, endOfTopicAnswer, gapNotice, originNotice, resetNotice, seekAnswer, startAnswer } from './answer-frames.js';
-import { type Command, scanAcknowledgement } from './command-frame.js';
+import { type Command, scanAcknowledgements } from './command-frame.js';
 import { DeliveryQueue, isPacked } from './delivery-queue.js';
 import { DeliveryWriter } from './delivery-writer.js';
 import { holds } from './holds.js';
@@ -96,8 +96,8 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
   message(data: Buffer): void {
     if (data.length > smallMessageBytes) return void this.tooLargeMessage({ bytes: data.length });
     if (this.#hasForeignIds) return void this.#obeyWithoutIds(this.#options.readCommand(data));
-    const acknowledged = scanAcknowledgement(data);
-    if (acknowledged !== undefined) this.#consumer.acknowledge([acknowledged]);
+    const acknowledged = scanAcknowledgements(data);
+    if (acknowledged !== undefined) this.#consumer.acknowledge(acknowledged);
     else this.#obey(this.#options.readCommand(data));
   }
 

@@ -56,7 +56,7 @@ export class Outbox {
 
   /** Bytes that the client has not taken from us yet. */
   get bytesWaiting(): number {
-    return this.#turn.length + this.#waitingBytes + this.#sink.writableLength;
+    return this.#turn.length + this.#waitingBytes + (this.#isStuck ? this.#sink.writableLength : 0);
   }
 
   text(octets: string): void {

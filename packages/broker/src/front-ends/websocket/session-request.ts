@@ -65,7 +65,7 @@ export interface ConsumerParameters {
   consumerName: string | undefined;
   priorityLevel: number;
   keyRanges?: readonly KeyRange[] | undefined;
-  filter?: string;
+  filter?: string | undefined;
   deadLetters?: SubscribeOptions['deadLetters'];
   /** The client is told when the subscription is reset. */
   hasResetNotices?: boolean;
@@ -344,7 +344,7 @@ function readerParameters(query: Query): ConsumerParameters {
     initial: startOf(start),
     partitionStarts: ofPartitions.length === 0 ? noStarts : new Map(ofPartitions.map(partitionStart)),
     keyRanges: keyRanges(query, 'Exclusive'),
-    ...filterIn(query),
+    filter: filterIn(query).filter,
     isStartTold: bool(query, 'tellStart'),
     hasGapNotices: bool(query, 'gapNotices'),
     isCompacted: bool(query, 'readCompacted'),

@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 import type { BudgetWaiter, Clock } from '@daybook/runtime';
-import { onInput, takeTurn } from '@daybook/runtime/internal';
+import { onInput, TextOutput, takeTurn } from '@daybook/runtime/internal';
 import { type Audit, evicted } from '../../common/contract/audit.js';
 import type { Caller } from '../../common/contract/topic.js';
 import { workOwner } from '../../common/contract/work.js';
@@ -109,7 +109,7 @@ export class SessionSocket implements ClientSession, FrameListener, Pinged, Held
     this.caller = caller;
     const client = { isPaused: () => this.isNotReadByUs, evict: (direction: Direction) => this.#evict(direction) };
     ({ receiving: this.#receiving, delivering: this.memory } = connectionMemory(host.memory, socket, tenant, client));
-    this.#outbox = new Outbox({ sink: socket, clock: host.clock, memory: this.memory, sent: () => this.#sent() });
+    this.#outbox = new Outbox({ sink: new TextOutput(socket), clock: host.clock, memory: this.memory, sent: () => this.#sent() });
     this.#reader = new FrameReader(this, host.limits.frameBytesMax);
   }
 

@@ -9,7 +9,7 @@ type WaitCounter = `dispatchThrottled${'Msg' | 'Bytes'}EventsBy${RateLevel}Limit
 export class Throttle {
   rates = noRates;
   /** How often it had to wait, and for what. */
-  readonly waits: Partial<Record<WaitCounter, number>> = {};
+  waits: Partial<Record<WaitCounter, number>> | undefined;
   /** Until when nothing goes out. */
   untilMs: number | undefined;
   readonly #clock: Clock;
@@ -34,6 +34,7 @@ export class Throttle {
     this.untilMs = this.#clock.monoMs() + (by?.waitMs ?? 0);
     if (by !== undefined) {
       const counter: WaitCounter = `dispatchThrottled${by.lacks}EventsBy${by.level}Limit`;
+      this.waits ??= {};
       this.waits[counter] = (this.waits[counter] ?? 0) + 1;
     }
     return 0;

@@ -1,4 +1,5 @@
 import { comparePositions, type Position } from '@daybook/proto';
+import type { Clock } from '@daybook/runtime';
 import type { Delivery, MessageIds } from '../../../common/contract/topic.js';
 import { countDelivered } from '../../../common/contract/traffic.js';
 import type { MessageFilter, Term } from '../../../common/filters/message-filter.js';
@@ -33,6 +34,7 @@ export class RestingReader implements TailReader {
   /** Delivered and unacknowledged, in order. Everything else up to its position counts as acknowledged. */
   readonly held: Position[];
   readonly #parts: SubscriptionParts;
+  readonly #clock: Clock;
   readonly #owner: RestingOwner;
   readonly #filter: MessageFilter | undefined;
   #follower: Follower | undefined;
@@ -50,6 +52,7 @@ export class RestingReader implements TailReader {
     this.consumer = consumer;
     this.held = held;
     this.#parts = parts;
+    this.#clock = parts.clock;
     this.#owner = owner;
     this.#filter = owner.filter;
     this.#position = place?.position ?? parts.cursor.markDelete;
@@ -82,12 +85,13 @@ export class RestingReader implements TailReader {
     const filter = this.#filter;
     const all = deliveriesOf(entries);
     const deliveries = filter === undefined ? all : all?.filter((_, index) => filter.matches((entries[index] as DecodedEntry).subject));
-    if (!deliveries || (deliveries.length > 0 && deliveries.length > consumer.roomCount)) return this.#owner.rouse().take(entries);
+    const isTaken = deliveries && (deliveries.length === 0 || (deliveries.length <= consumer.permits.available && consumer.session.isWritable));
+    if (!isTaken) return this.#owner.rouse().take(entries);
     this.skip(this.#position, (entries[entries.length - 1] as DecodedEntry).position, this.#ordinal + entries.length);
     if (deliveries.length === 0) return true;
     for (const { entry } of deliveries) this.held.push(entry.position);
     consumer.take(deliveries.length);
-    countDelivered(deliveries, this.#parts.clock, consumer.traffics);
+    countDelivered(deliveries, this.#clock, consumer.traffics);
     consumer.session.deliver(deliveries);
     return true;
   }
