@@ -16,15 +16,24 @@ export class UserSlots {
     const count = counts.get(role) ?? 0;
     if (count >= user.limits[kind]) throw authErrors.USER_BUSY(user.name, user.limits[kind], kind);
     counts.set(role, count + 1);
-    let isTaken = true;
-    return {
-      stop: () => {
-        if (!isTaken) return;
-        isTaken = false;
-        const left = (counts.get(role) as number) - 1;
-        if (left === 0) counts.delete(role);
-        else counts.set(role, left);
-      },
-    };
+    return new Slot(counts, role);
+  }
+}
+
+class Slot implements Watch {
+  /** Undefined once it is free. */
+  #counts: Map<string | undefined, number> | undefined;
+  readonly #role: string | undefined;
+
+  constructor(counts: Map<string | undefined, number>, role: string | undefined) {
+    this.#counts = counts;
+    this.#role = role;
+  }
+
+  stop(): void {
+    const left = (this.#counts?.get(this.#role) ?? 0) - 1;
+    if (left === 0) this.#counts?.delete(this.#role);
+    else this.#counts?.set(this.#role, left);
+    this.#counts = undefined;
   }
 }

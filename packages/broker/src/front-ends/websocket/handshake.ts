@@ -14,8 +14,8 @@ const keyPattern = /^[+/0-9A-Za-z]{22}==$/;
 /** A list of protocols as section 4.1 has it: tokens with commas between them. */
 const protocolsPattern = /^[!#$%&'*+\-.^_`|~0-9A-Za-z]+(?:[ \t]*,[ \t]*[!#$%&'*+\-.^_`|~0-9A-Za-z]+)*$/;
 
-/** An estimate for opening or forwarding a session. */
-export const handshakeCpuMs = 0.5;
+/** An estimate for accepting a socket, forwarding one, or opening a few channels. */
+export const handshakeCpuMs = 0.2;
 
 /** Whose share of the event loop a handshake takes. The users of an application have one together. */
 export function handshakeOwner({ role, user }: Identity): string {

@@ -32,6 +32,7 @@ const errorsMax = 100;
 /** Beyond either, the whole connection waits. A client that keeps to its credit stays below the first. */
 const queuedBytesMax = 32 * 1024 * 1024;
 const openingMax = 100;
+const opensPerTurnMax = 10;
 const trailerBytes = 4;
 const hash = 0x23;
 
@@ -58,6 +59,7 @@ export class MultiplexSocket implements SessionHandler, ChannelHost {
   #caller: Caller;
   #queuedBytes = 0;
   #openingCount = 0;
+  #turn: { readonly begun: Promise<void>; opensCount: number } | undefined;
   #errorsCount = 0;
 
   /** `version`: of the protocol, as the client has asked for it. */
@@ -178,7 +180,7 @@ export class MultiplexSocket implements SessionHandler, ChannelHost {
   }
 
   async #open(id: number, url: string, tracksOrigins: boolean): Promise<void> {
-    const { gate, clock, opener, users } = this.#parts;
+    const { gate, opener, users } = this.#parts;
     const identity = this.#identity;
     const channel = new Channel(this, id, this.#caller);
     this.#channels.set(id, channel);
@@ -188,9 +190,12 @@ export class MultiplexSocket implements SessionHandler, ChannelHost {
     try {
       if (this.#channels.size > channelsMax) throw new Refused(429, `a connection may have at most ${channelsMax} channels`);
       slot = users.occupy(identity, 'sessions');
-      await takeTurn(clock, handshakeOwner(identity), handshakeCpuMs);
+      await this.#nextTurn();
       const applicant: Applicant<Channel> = {
-        ...{ url, identity, tracksOrigins, isFromBroker: false },
+        url,
+        identity,
+        tracksOrigins,
+        isFromBroker: false,
         sessionFor: (tenant) => {
           if (tenant !== undefined) this.session.chargeTo(tenant);
           return channel;
@@ -212,6 +217,16 @@ export class MultiplexSocket implements SessionHandler, ChannelHost {
     }
     this.#openingCount--;
     this.session.release(holds.commands);
+  }
+
+  /** Channels that are asked for together share a turn, so that one write answers them. */
+  #nextTurn(): Promise<void> {
+    if (this.#turn !== undefined && ++this.#turn.opensCount <= opensPerTurnMax) return this.#turn.begun;
+    const begun = takeTurn(this.#parts.clock, handshakeOwner(this.#identity), handshakeCpuMs).then(() => {
+      if (this.#turn?.begun === begun) this.#turn = undefined;
+    });
+    this.#turn = { begun, opensCount: 1 };
+    return begun;
   }
 
   #opened(channel: Channel, { handler, rules, turn, uses, hasOrigins, listSlots }: OpenedSession, identity: Identity, slot: Watch): void {
