@@ -30,6 +30,11 @@ export function snapshotLogName(log: string): string | undefined {
   return topicsLog.test(log) ? log.replace(topicsLog, '$1/snapshots/$2') : undefined;
 }
 
+/** The log beside a topic's own that holds its index by key and properties; undefined if `log` is not a topic's. */
+export function indexLogName(log: string): string | undefined {
+  return topicsLog.test(log) ? log.replace(topicsLog, '$1/index/$2') : undefined;
+}
+
 /** A cursor of the broker itself, for deduplication: its mark says up to where the log is in the snapshot that its properties are. No subscription has this name. */
 export const deduplicationCursor = 'pulsar.dedup';
 /** The same for deduplicating the entries of remote replicators. */

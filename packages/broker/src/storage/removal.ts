@@ -4,7 +4,7 @@ import { errorCode, forEachOf } from '@daybook/runtime';
 import { LedgerList, logNames } from './chain/ledger-list.js';
 import { deleteLedgers, type LedgerOwner, metadataOf, ownerOfLedger, recoveredEnd } from './chain/next-ledger.js';
 import { cursorLedgerAt, cursorsOf } from './cursors/cursor-record.js';
-import { compactedLogNames, snapshotLogName, transactionLogName } from './managed-ledger-api.js';
+import { compactedLogNames, indexLogName, snapshotLogName, transactionLogName } from './managed-ledger-api.js';
 import { discardUnlisted, hasTier } from './offload/discard.js';
 import type { LogContext } from './settings.js';
 
@@ -42,7 +42,7 @@ async function noteDeletion({ store }: LogContext, name: string, { isRepeated = 
 
 async function removeRest(context: LogContext, list: LedgerList): Promise<void> {
   if (!list.isAbsent) await context.onDeleting?.(list.name, context.store);
-  for (const name of [...compactedLogNames(list.name), transactionLogName(list.name), snapshotLogName(list.name)])
+  for (const name of [...compactedLogNames(list.name), transactionLogName(list.name), snapshotLogName(list.name), indexLogName(list.name)])
     if (name !== undefined) await deleteLog(context, await LedgerList.read(context, name));
   const ledgers = await list.ledgers();
   await deleteLedgers(

@@ -10,7 +10,15 @@ export const ownFeatureLevel: number = 6;
 export const previousRelease: { readonly version: string; readonly featureLevel: number } = { version: '0.5.0', featureLevel: 5 };
 
 /** The formats and calls that the previous release does not know. List each new format in docs/internals/stored-formats.md. */
-export type Feature = 'lossChecks' | 'idempotencyKeys' | 'resendSearch' | 'unusedTimes' | 'orderedRetries' | 'topicCalls' | 'sharedDeliveries';
+export type Feature =
+  | 'lossChecks'
+  | 'idempotencyKeys'
+  | 'resendSearch'
+  | 'unusedTimes'
+  | 'orderedRetries'
+  | 'topicCalls'
+  | 'sharedDeliveries'
+  | 'storedIndexes';
 
 /** Whether a rolling upgrade is complete. It is cheap enough to ask for each message. */
 export interface Features {

@@ -60,8 +60,8 @@ export function loadedTopicCalls({ broker, clock }: AdminParts, topic: Topic, ca
     unconsumedCount: async () => topic.storage.unconsumedCount(),
     scan(request) {
       const work = { clock, owner: name.tenant, memory: broker.memory.delivering };
-      const { log } = topic.storage;
-      return withReadMemory(broker.memory, name.tenant, () => new LogScan({ log, name, work, schemas: broker.schemas }, request).run());
+      const { log, index } = topic.storage;
+      return withReadMemory(broker.memory, name.tenant, () => new LogScan({ log, index, name, work, schemas: broker.schemas }, request).run());
     },
     async policies({ isForChange }) {
       if (isForChange && name.partition !== undefined)

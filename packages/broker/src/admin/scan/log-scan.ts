@@ -1,8 +1,10 @@
 import type { Position, TopicName } from '@daybook/proto';
 import { inSlices } from '@daybook/runtime/internal';
+import type { LogIndex } from '../../common/contract/log-index.js';
 import { type MessageFilter, type ScanCursor, type ScanMatch, type ScanRequest, type ScanResult, scanLimits } from '../../common/contract/scan.js';
 import type { Schemas, StoredSchema } from '../../common/contract/schemas.js';
 import { transactionOf } from '../../common/contract/transactions.js';
+import type { Term } from '../../common/filters/message-filter.js';
 import { versionNumber } from '../../common/payloads/message-line-format.js';
 import type { UnpackWork } from '../../common/payloads/unpack.js';
 import { inWorker } from '../../common/workers/in-worker.js';
@@ -19,6 +21,7 @@ const groupMax = { messages: 2000, bytes: 256 * 1024 };
 
 export interface ScanParts {
   readonly log: ManagedLedger;
+  readonly index: LogIndex;
   readonly name: TopicName;
   readonly work: UnpackWork;
   readonly schemas: Pick<Schemas, 'find'>;
@@ -48,7 +51,7 @@ export class LogScan {
   }
 
   async run(): Promise<ScanResult> {
-    const { log, work } = this.#parts;
+    const { log, work, index } = this.#parts;
     const { direction, filter, partitions, cursor: given } = this.#request;
     const isForward = direction === 'forward';
     const upTo = lastStable(log);
@@ -64,12 +67,13 @@ export class LogScan {
       ...{ scannedCount: reader.cost.messages, unreadableCount: this.#unreadableCount },
     });
     let stoppedBy: ScanResult['stoppedBy'] = 'end';
-    for await (const step of reader.steps({ direction, from: cursor, after, upTo })) {
+    for await (const step of reader.steps({ direction, from: cursor, after, upTo, only: { index, required: requiredBy(filter) } })) {
       if (step.messages.length > 0) await inSlices(work.clock, work.owner, this.#addCandidates(step.messages));
       cursor = step.cursor;
       const full = this.#hasGroup ? await this.#decide() : undefined;
       if (full !== undefined) return result('count', full);
-      if (reader.cost.messages * share < scanLimits.scannedMessages && reader.cost.bytes * share < scanLimits.scannedBytes) continue;
+      const isWithin = reader.cost.messages * share < scanLimits.scannedMessages && reader.cost.bytes * share < scanLimits.scannedBytes;
+      if (isWithin && reader.indexedCount * share < scanLimits.indexedEntries) continue;
       stoppedBy = 'scan-limit';
       break;
     }
@@ -154,6 +158,11 @@ export class LogScan {
 function cursorAt({ position, batchIndex }: ScannedMessage, isForward: boolean): ScanCursor {
   if (isForward) return { ...position, index: Math.max(0, batchIndex) };
   return batchIndex < 0 ? cursorAfter(position) : { ...position, index: batchIndex + 1 };
+}
+
+function requiredBy({ key, properties = {} }: MessageFilter): Term[][] {
+  const ofProperties = Object.entries(properties).flatMap(([name, value]): Term[][] => (value === null ? [] : [[[`.${name}`, value]]]));
+  return key === undefined ? ofProperties : [[['key', key]], ...ofProperties];
 }
 
 function passesMetadata({ metadata }: ScannedMessage, { key, properties = {}, sinceMs, untilMs }: MessageFilter): boolean {

@@ -5,6 +5,8 @@ export const scanLimits = {
   scannedMessages: 20_000,
   /** After decompression. */
   scannedBytes: 64 * 1024 * 1024,
+  /** For the index, on the first search by key or property. */
+  indexedEntries: 200_000,
   returnedMessages: 1000,
   returnedBytes: 2 * 1024 * 1024,
   partitions: 256,

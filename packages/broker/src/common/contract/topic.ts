@@ -4,6 +4,7 @@ import type { Offload, OffloadRequest } from '../../storage/offload/offload-api.
 import type { MigrationTarget } from './cluster-migration.js';
 import type { TopicDeadLetters } from './dead-letters.js';
 import type { SubscriptionExplanation, TopicExplanation } from './explanation.js';
+import type { LogIndex } from './log-index.js';
 import type { TopicStats } from './topic-stats.js';
 import type { User } from './users.js';
 
@@ -109,6 +110,7 @@ export interface TopicStorage {
   readonly deadLetters: TopicDeadLetters;
   /** For reading only. It includes the entries that transactions hide: apply `visibility.ts`. */
   readonly log: ManagedLedger;
+  readonly index: LogIndex;
   /** The log that holds the topic's transaction state, if it has any. */
   stateLog(): Promise<Pick<ManagedLedger, 'name' | 'internalStats'> | undefined>;
   /** Also finds entries that transactions hide. Not for showing to users. */
@@ -119,8 +121,12 @@ export interface TopicStorage {
   positionAt(publishTimeMs: number): Promise<Position>;
   /** Resolves a seek target to the start of a new subscription. */
   startOf(to: SeekTarget): Promise<InitialPosition>;
-  /** The last message that a consumer can receive; undefined if there is none. `batchIndex` is -1 outside a batch. */
-  lastMessage(options: { readonly isCompacted: boolean }): Promise<(Position & { readonly batchIndex: number }) | undefined>;
+  /** The last message that a consumer can receive, under the filter of its subscription; undefined if there is none. `batchIndex` is -1 outside a batch. */
+  lastMessage(options: {
+    readonly isCompacted: boolean;
+    readonly subscription?: string;
+    readonly caller?: Caller;
+  }): Promise<(Position & { readonly batchIndex: number }) | undefined>;
   /** The `number`th entry from that end, from 1 on; the last one of so many when there are fewer. Undefined: there is none at all. */
   examine(from: 'earliest' | 'latest', number: number): Promise<ReadEntry | undefined>;
   /** Gives back whole ledgers that nobody needs, without waiting for the time when that happens by itself. */

@@ -15,6 +15,11 @@ export type Condition =
 
 export type Term = readonly [field: Field, value: string];
 
+interface Filtered {
+  readonly partitionKey?: string | undefined;
+  readonly properties: readonly KeyValue[];
+}
+
 /** With more properties, a map is cheaper than a search for each comparison. */
 const searchedPropertiesMax = 8;
 
@@ -24,7 +29,7 @@ export class Subject {
   readonly #properties: readonly KeyValue[];
   #byName: Map<string, string> | undefined;
 
-  constructor({ partitionKey, properties }: { readonly partitionKey?: string | undefined; readonly properties: readonly KeyValue[] }) {
+  constructor({ partitionKey, properties }: Filtered) {
     this.#key = partitionKey;
     this.#properties = properties;
   }
@@ -45,18 +50,27 @@ export class Subject {
   }
 }
 
+/** Visits what {@link Subject.terms} yields. */
+export function eachTerm({ partitionKey, properties }: Filtered, visit: (field: Field, value: string) => void): void {
+  if (partitionKey !== undefined) visit('key', partitionKey);
+  for (const { key, value } of properties) visit(`.${key}`, value);
+}
+
 /** Selects messages by key and properties, in time linear in the sizes of the filter and the message: docs/filters.md. */
 export class MessageFilter {
   /** The same for filters that differ only in spelling. */
   readonly text: string;
-  /** Every matching message has one of these values. Undefined if there is no such list. */
+  /** Every matching message has a term from each of these lists. The shortest is the first. */
+  readonly required: readonly (readonly Term[])[];
+  /** The first of those lists. */
   readonly terms: readonly Term[] | undefined;
   readonly #condition: Condition;
 
   constructor(condition: Condition) {
     this.#condition = condition;
     this.text = textOf(condition);
-    this.terms = termsOf(condition);
+    this.required = requiredBy(condition);
+    this.terms = this.required[0];
   }
 
   matches(subject: Subject): boolean {
@@ -89,12 +103,12 @@ function holds(condition: Condition, subject: Subject): boolean {
   }
 }
 
-function termsOf(condition: Condition): readonly Term[] | undefined {
-  if (condition.kind === 'in') return Array.from(condition.values, (value) => [condition.field, value]);
-  if (condition.kind !== 'and' && condition.kind !== 'or') return undefined;
-  const lists = condition.operands.map(termsOf).filter((terms) => terms !== undefined);
-  if (condition.kind === 'and') return lists.sort((one, other) => one.length - other.length)[0];
-  return lists.length === condition.operands.length ? lists.flat() : undefined;
+function requiredBy(condition: Condition): (readonly Term[])[] {
+  if (condition.kind === 'in') return [Array.from(condition.values, (value) => [condition.field, value])];
+  if (condition.kind !== 'and' && condition.kind !== 'or') return [];
+  const ofOperands = condition.operands.map(requiredBy);
+  if (condition.kind === 'and') return ofOperands.flat().sort((one, other) => one.length - other.length);
+  return ofOperands.every(({ length }) => length > 0) ? [ofOperands.flatMap(([shortest = []]) => shortest)] : [];
 }
 
 function textOf(condition: Condition): string {

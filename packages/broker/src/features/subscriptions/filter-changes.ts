@@ -1,4 +1,3 @@
-import { takeTurn } from '@daybook/runtime/internal';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { Work } from '../../common/contract/work.js';
 import type { MessageFilter } from '../../common/filters/message-filter.js';
@@ -6,6 +5,7 @@ import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.js'
 import { isPassed } from '../../storage/visibility.js';
 import { beginFilterTrial, endFilterTrial, filterTrialStart } from './dispatch/filter-trial.js';
 import { type ScreenedEntry, screen } from './dispatch/screening.js';
+import type { TopicIndex } from './reading/topic-index.js';
 import type { Subscription } from './subscription.js';
 import { storedFilter, sweptUpTo } from './subscription-filter.js';
 
@@ -13,7 +13,6 @@ import { storedFilter, sweptUpTo } from './subscription-filter.js';
 export const awaitsFilterKey = 'daybook.awaitsFilter';
 
 const readLimits = { entriesMax: 500, bytesMax: 1024 * 1024 };
-const readCpuMs = 1;
 
 export interface FilterChange {
   readonly filter: MessageFilter | undefined;
@@ -25,22 +24,20 @@ export interface FilterChange {
 export async function checkFilterChange(
   work: Work,
   log: ManagedLedger,
+  index: TopicIndex,
   subscription: Subscription,
   { filter, imposed }: FilterChange,
 ): Promise<void> {
   const { name, cursor, filter: present } = subscription;
   if (filter === undefined || filter.text === present?.text || filter.text === imposed?.text || cursor.properties.has(awaitsFilterKey)) return;
   const dropped = [present, imposed].reduce<MessageFilter>((all, due) => due?.and(all) ?? all, filter.negated());
-  for (let after = cursor.markDelete; !subscription.isClosed; ) {
-    await takeTurn(work.clock, work.owner, readCpuMs);
-    const entries = await log.read(after, readLimits);
+  for (let after = cursor.markDelete; !subscription.isClosed && log.countBetween(after, log.lastConfirmed) > 0; ) {
+    const { entries, upTo } = await index.read(dropped, after, readLimits);
     const open = entries.filter(({ position }) => !isPassed(log, cursor, position));
     const screened = await screen(work, dropped, open, false);
     const count = screened.reduce((sum, entry) => sum + matchesCount(cursor, entry), 0);
     if (count > 0) throw topicErrors.FILTER_DISCARDS(name, count);
-    const last = (screened.length < open.length ? screened : entries).at(-1);
-    if (last === undefined) return;
-    after = last.position;
+    after = screened.length < open.length ? (screened.at(-1) as ScreenedEntry).position : upTo;
   }
 }
 

@@ -326,7 +326,8 @@ export class BinaryConsumer implements ConsumerSession {
 
   async lastMessageId(requestId: bigint): Promise<void> {
     const { topic, consumer } = this.#ready();
-    const last = await topic.storage.lastMessage({ isCompacted: this.#command.readCompacted === true });
+    const { readCompacted, subscription } = this.#command;
+    const last = await topic.storage.lastMessage({ isCompacted: readCompacted === true, subscription, caller: this.#peer.caller });
     const lastMessageId = { ledgerId: -1, entryId: -1, batchIndex: -1, ...last, partition: this.#partition };
     this.#peer.send('GET_LAST_MESSAGE_ID_RESPONSE', { requestId, lastMessageId, consumerMarkDeletePosition: consumer.markDelete });
   }

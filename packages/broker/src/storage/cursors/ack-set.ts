@@ -73,10 +73,11 @@ export class AckSet {
     return true;
   }
 
-  /** Acknowledges confirmed entries of one ledger, none of which has a partly acknowledged batch. */
+  /** Acknowledges confirmed entries of one ledger. */
   addRun({ ledgerId, entryId }: Position, lastEntryId: EntryId): void {
+    if (!this.batches.isEmpty) this.batches.forgetRun(ledgerId, entryId, lastEntryId);
     this.restoreRange(ledgerId, entryId, lastEntryId);
-    this.settle();
+    if (comparePositions({ ledgerId, entryId }, this.#order.next(this.#mark)) <= 0) this.settle();
   }
 
   /** Back or forth, forgetting single acknowledgements. */

@@ -81,6 +81,13 @@ export class BatchAcks {
     if (entries?.delete(entryId) && entries.size === 0) this.#ledgers.delete(ledgerId);
   }
 
+  forgetRun(ledgerId: LedgerId, first: EntryId, last: EntryId): void {
+    const entries = this.#ledgers.get(ledgerId);
+    if (entries === undefined) return;
+    const ids = entries.size <= last - first ? entries.keys() : Array.from({ length: last - first + 1 }, (_, index) => (first + index) as EntryId);
+    for (const entryId of ids) if (entryId >= first && entryId <= last) this.forget({ ledgerId, entryId });
+  }
+
   /** Up to and including `mark` all is acknowledged. */
   forgetUpTo(mark: Position): void {
     for (const [ledgerId, entries] of this.#ledgers) {

@@ -8,6 +8,9 @@ interface Chunk {
   count: number;
 }
 
+/** Stands for each chunk that a range has filled: a filter leaves millions of entries between two of its matches. Never changed. */
+const fullChunk: Chunk = { words: new Uint32Array(wordsPerChunk).fill(0xffffffff), count: bitsPerChunk };
+
 /** Which entries of one ledger are acknowledged: bits in chunks of 4096, so that a million scattered ones cost a bit or few each. */
 export class EntryBits {
   #chunks = new Map<number, Chunk>();
@@ -56,7 +59,13 @@ export class EntryBits {
   addRange(first: number, last: number): void {
     for (let id = first; id <= last; ) {
       const bit = id % bitsPerChunk;
-      if ((bit & 31) === 0 && id + 31 <= last) {
+      if (bit === 0 && id + bitsPerChunk - 1 <= last) {
+        const index = id / bitsPerChunk;
+        this.#count += bitsPerChunk - (this.#chunks.get(index)?.count ?? 0);
+        this.#chunks.set(index, fullChunk);
+        this.#firstChunk = Math.min(this.#firstChunk, index);
+        id += bitsPerChunk;
+      } else if ((bit & 31) === 0 && id + 31 <= last) {
         this.setWord(id / 32, 0xffffffff);
         id += 32;
       } else {
@@ -85,7 +94,7 @@ export class EntryBits {
       const chunk = this.#chunks.get(Math.floor(id / bitsPerChunk));
       if (chunk === undefined) return id;
       const base = id - (id % bitsPerChunk);
-      for (let word = (id % bitsPerChunk) >>> 5; word < wordsPerChunk; word++) {
+      for (let word = (id % bitsPerChunk) >>> 5; word < wordsPerChunk && chunk !== fullChunk; word++) {
         // Bits below the start count as set.
         const below = word === (id % bitsPerChunk) >>> 5 && (id & 31) !== 0 ? (1 << (id & 31)) - 1 : 0;
         const unset = ~((chunk.words[word] as number) | below) >>> 0;
@@ -102,6 +111,7 @@ export class EntryBits {
       this.#firstChunk = limitChunk;
       for (const [index, chunk] of this.#chunks) if (index < limitChunk) this.#remove(index, chunk);
     }
+    if (this.#chunks.get(limitChunk) === fullChunk) this.#chunks.set(limitChunk, { words: fullChunk.words.slice(), count: bitsPerChunk });
     const chunk = this.#chunks.get(limitChunk);
     if (chunk === undefined) return;
     const bit = limit % bitsPerChunk;

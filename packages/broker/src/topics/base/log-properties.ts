@@ -1,6 +1,7 @@
 import { withoutSecrets } from '../../cluster/policies/offload.js';
 import { compactionKey, compactionWantedKey } from '../../features/compaction/compaction.js';
 import { deletedSubscriptionsKey } from '../../features/replication/deleted-subscriptions.js';
+import { indexKey } from '../../features/subscriptions/reading/index-store.js';
 import { coordinatorEpochKey } from '../../features/transactions/coordinator.js';
 import { transactionsKey } from '../../features/transactions/participant-recovery.js';
 
@@ -40,6 +41,7 @@ const internalKeys: readonly string[] = [
   loadingKey,
   loadedKey,
   deletedSubscriptionsKey,
+  indexKey,
 ];
 
 /** Removes the broker's internal keys from a topic's properties. */

@@ -26,12 +26,13 @@ export function startInView(log: ManagedLedger, initial: InitialPosition): Posit
   return mark.ledgerId < 0 || mark.entryId < -1 ? beforeAll : mark;
 }
 
-/** Whether a message after this start has been trimmed. */
-export function startsInTrimmed(log: ManagedLedger, initial: InitialPosition): boolean {
-  if (typeof initial === 'string') return false;
+/** The position after which this start reads, if an entry after it has been trimmed. */
+export function startInTrimmed(log: ManagedLedger, initial: InitialPosition): Position | undefined {
+  if (typeof initial === 'string') return undefined;
   const { position, isInclusive } = initial;
   const { batchIndexes: [index] = [], batchSize = 0 } = position;
-  return precedesTrimmed(log, isInclusive || (index !== undefined && index !== batchSize - 1) ? justBefore(position) : position);
+  const after = isInclusive || (index !== undefined && index !== batchSize - 1) ? justBefore(position) : position;
+  return precedesTrimmed(log, after) ? after : undefined;
 }
 
 /** The cursor after it was set to {@link startOf} this. Where that is within a batch, the messages before it count as acknowledged. */

@@ -11,6 +11,7 @@ import type { Audit } from '../../common/contract/audit.js';
 import type { DeadLetterPublisher } from '../../common/contract/dead-letters.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { Caller, ConsumerSession, EndReason, InitialPosition, SeekTarget, SubscribeOptions } from '../../common/contract/topic.js';
+import type { TopicFeature } from '../../common/contract/topic-feature.js';
 import type { Inflow } from '../../common/contract/traffic.js';
 import type { MessageFilter } from '../../common/filters/message-filter.js';
 import type { FairBudget } from '../../common/memory/fair-budget.js';
@@ -23,6 +24,7 @@ import { recordRole, withRole } from '../../features/subscriptions/base/subscrip
 import { awaitsFilterKey, checkFilterChange, type FilterChange, storeNotes } from '../../features/subscriptions/filter-changes.js';
 import type { CursorChoice } from '../../features/subscriptions/reading/backlog-size.js';
 import type { CompactedView } from '../../features/subscriptions/reading/compacted-view.js';
+import { indexKey } from '../../features/subscriptions/reading/index-store.js';
 import type { DispatchLimits, OpenTransactions, SubscriptionHost } from '../../features/subscriptions/reading/subscription-parts.js';
 import { TailFeed } from '../../features/subscriptions/reading/tail-feed.js';
 import { type MatchingEntries, TopicIndex } from '../../features/subscriptions/reading/topic-index.js';
@@ -47,7 +49,7 @@ import { admitConsumer, admitSubscription, SubscribeRate } from '../base/admissi
 import { checkOwnId } from '../base/foreign-ids.js';
 import type { GroupRate } from '../base/group-rates.js';
 import type { SiblingFilters } from '../base/sibling-filters.js';
-import { begun, replayFrom, resolvedStart, startInView, startOf, startsInTrimmed } from '../base/start-position.js';
+import { begun, replayFrom, resolvedStart, startInTrimmed, startInView, startOf } from '../base/start-position.js';
 import { Tombstones } from '../base/tombstones.js';
 import { admitUserSubscription } from '../base/user-limits.js';
 
@@ -115,6 +117,7 @@ export class Subscriptions implements SubscriptionHost {
     this.#log = log;
     this.#tombstones = new Tombstones(host.clock);
     this.limits = topicLimits(host.brokerPolicies);
+    if (log.properties.has(indexKey)) this.#index = this.#newIndex();
     for (const cursor of log.cursors.values()) if (isSubscriptionCursor(cursor)) this.#add(cursor);
   }
 
@@ -128,9 +131,25 @@ export class Subscriptions implements SubscriptionHost {
     return this.#feed;
   }
 
-  readMatching(filter: MessageFilter, after: Position, limits: ReadLimits): Promise<MatchingEntries> {
-    this.#index ??= new TopicIndex(this.#log);
-    return this.#index.read(filter, after, limits);
+  readMatching(filter: MessageFilter, after: Position, limits: ReadLimits, user?: string): Promise<MatchingEntries> {
+    return this.index.read(filter, after, limits, user);
+  }
+
+  get index(): TopicIndex {
+    this.#index ??= this.#newIndex();
+    return this.#index;
+  }
+
+  #newIndex(): TopicIndex {
+    const { clock, logger } = this.#host;
+    const index = new TopicIndex({ work: { clock, owner: this.#topic.tenant }, log: this.#log, logger });
+    if (this.#isClosed) void index.close();
+    return index;
+  }
+
+  /** Closes the stored index with the topic, if there is one by then. */
+  get indexFeature(): TopicFeature {
+    return { close: () => this.#index?.close() };
   }
 
   get hasFanOut(): boolean {
@@ -260,7 +279,9 @@ export class Subscriptions implements SubscriptionHost {
     const join = async (): Promise<Consumer> => {
       const consumer = await this.#subscribe(options, session);
       const isInView = readsView(options) && this.compactedView !== undefined;
-      if (!options.isDurable && !isInView && startsInTrimmed(this.#log, options.initial)) session.missed?.();
+      const trimmedAfter = options.isDurable || isInView ? undefined : startInTrimmed(this.#log, options.initial);
+      const filter = this.find(options.subscription)?.filter;
+      if (trimmedAfter !== undefined && (filter === undefined || this.index.hasMissed(filter, trimmedAfter))) session.missed?.();
       return consumer;
     };
     // A reader's subscription ends with an unload.
@@ -412,6 +433,7 @@ export class Subscriptions implements SubscriptionHost {
     this.#isClosed = true;
     if (reason === 'unloaded') this.applyFilters();
     this.#feed?.close();
+    this.#index?.stop();
     for (const subscription of this.list()) subscription.close(reason);
   }
 
@@ -477,7 +499,7 @@ export class Subscriptions implements SubscriptionHost {
 
   /** Rejects with `TOPIC_FILTER_DISCARDS`. */
   checkFilterChange(name: string, change: FilterChange): Promise<void> {
-    return checkFilterChange({ clock: this.#host.clock, owner: this.#topic.tenant }, this.#log, this.get(name), change);
+    return checkFilterChange({ clock: this.#host.clock, owner: this.#topic.tenant }, this.#log, this.index, this.get(name), change);
   }
 
   #admit(subscription: Subscription, options: SubscribeOptions): void {

@@ -1,6 +1,7 @@
 import { comparePositions, entryId, type LedgerId, type Position, type TopicName } from '@daybook/proto';
 import type { TopicDeadLetters } from '../../common/contract/dead-letters.js';
 import { topicErrors } from '../../common/contract/errors.js';
+import type { LogIndex } from '../../common/contract/log-index.js';
 import type {
   BacklogAnalysis,
   Caller,
@@ -17,6 +18,7 @@ import { deletedGeneration } from '../../features/replication/deleted-subscripti
 import type { TopicReplication } from '../../features/replication/topic-replication.js';
 import { EntryDelivery } from '../../features/subscriptions/base/consumer.js';
 import { indexesExcept } from '../../features/subscriptions/books/split-batches.js';
+import { lastMatch } from '../../features/subscriptions/dispatch/last-match.js';
 import { storeNotes } from '../../features/subscriptions/filter-changes.js';
 import { beforeFirstPublished, lastStoredBefore } from '../../features/subscriptions/reading/entry-times.js';
 import { isReplicated, replicatedMark } from '../../features/subscriptions/replication-role.js';
@@ -37,7 +39,7 @@ import type { DeduplicationLog } from '../publish/deduplication-log.js';
 interface StoredTopic {
   readonly isLoading: boolean;
   readonly name: TopicName;
-  readonly subscriptions: Pick<Subscriptions, 'get' | 'list' | 'applyFilters'>;
+  readonly subscriptions: Pick<Subscriptions, 'get' | 'find' | 'list' | 'applyFilters' | 'index'>;
   readonly compaction: Compaction;
   readonly transactions: TopicTransactions;
   readonly publishing: { readonly deduplication: DeduplicationLog; takeSnapshots(): Promise<void> };
@@ -144,7 +146,22 @@ export class StoredMessages implements TopicStorage {
     return resolvedStart(this.#log, to, this.#topic.compaction);
   }
 
-  async lastMessage({ isCompacted }: { isCompacted: boolean }): ReturnType<TopicStorage['lastMessage']> {
+  get index(): LogIndex {
+    return this.#topic.subscriptions.index;
+  }
+
+  async lastMessage({ isCompacted, subscription, caller }: Parameters<TopicStorage['lastMessage']>[0]): ReturnType<TopicStorage['lastMessage']> {
+    const { compaction, subscriptions, name } = this.#topic;
+    const { filter, cursor } = (subscription === undefined ? undefined : subscriptions.find(subscription)) ?? {};
+    if (filter === undefined) return this.#lastUnfiltered(isCompacted);
+    const work = { clock: this.#host.clock, owner: name.tenant };
+    const parts = { work, log: this.#log, index: this.index, filter, user: caller?.user?.name, isCondensed: cursor?.isDurable === true };
+    const isInView = isCompacted && compaction.view !== undefined;
+    const found = await (isInView ? compaction.withView((view) => lastMatch(parts, view)) : lastMatch(parts, undefined));
+    return found === 'unknown' ? this.#lastUnfiltered(isCompacted) : found;
+  }
+
+  async #lastUnfiltered(isCompacted: boolean): ReturnType<TopicStorage['lastMessage']> {
     const log = this.#log;
     const { compaction } = this.#topic;
     const view = isCompacted ? compaction.view : undefined;

@@ -66,6 +66,8 @@ export class DispatchLoop implements TailReader {
   #served: Consumer | undefined;
   #filter: MessageFilter | undefined;
   #follower: Follower | undefined;
+  /** The last read has brought entries that do not match. */
+  #hasRejected = false;
   #missedCount = 0;
   #isWakeScheduled = false;
   #isClosed = false;
@@ -93,7 +95,8 @@ export class DispatchLoop implements TailReader {
       bytesMax: parts.limits.readBytesMax,
       isAcknowledged: (position) => isPassed(parts.log, parts.cursor, position),
       memory: parts.memory,
-      received: (entries, run) => this.#received(entries, run),
+      host: parts.host,
+      received: (entries, run, upTo) => this.#received(entries, run, upTo),
       follow: (after) => this.#follow(after),
       wake: () => this.wake(),
       missed: (count) => this.#missed(count),
@@ -125,8 +128,14 @@ export class DispatchLoop implements TailReader {
   set filter(filter: MessageFilter | undefined) {
     this.#filter = filter;
     this.reader.prepare = filter && ((entries) => screen(workOf(this.#parts), filter, entries, this.#redaction));
+    this.#select();
+    if (filter?.terms !== undefined) this.#parts.host.index.follow();
     this.delayed.clear();
     this.rewind();
+  }
+
+  #select(): void {
+    this.reader.selection = this.#filter && { filter: this.#filter, user: this.#served?.caller.user?.name };
   }
 
   get #redaction(): Redaction {
@@ -239,6 +248,7 @@ export class DispatchLoop implements TailReader {
     if (!active.readsView) leaveView(this.#parts.cursor);
     const before = this.#served;
     this.#served = active;
+    if (active !== before) this.#select();
     const mustRewind = active !== before && (active.readsView || before?.needsRewind === true);
     if (mustRewind) this.rewind();
     // A handover does not wait for entries without a slot, such as the chunks of an incomplete message.
@@ -337,7 +347,7 @@ export class DispatchLoop implements TailReader {
 
   /** A rate limit counts on reads that bring no more than was asked for. */
   get #isSparse(): boolean {
-    return this.#filter !== undefined && this.throttle.rates.length === 0;
+    return this.#filter !== undefined && (this.#hasRejected || this.#filter.terms === undefined) && this.throttle.rates.length === 0;
   }
 
   /** In entries. */
@@ -355,12 +365,12 @@ export class DispatchLoop implements TailReader {
     return allowedCount;
   }
 
-  #received(entries: readonly StoredEntry[], run: RedeliveryRun | undefined): void {
+  #received(entries: readonly StoredEntry[], run: RedeliveryRun | undefined, upTo?: Position): void {
     if (this.followActiveConsumer()) return;
     if (this.#wouldOvertake(run)) return void this.#flush([]);
     const touched: Consumer[] = [];
     this.#deliveries.splitCount = 0;
-    if (run === undefined) this.#handOutNew(entries, touched);
+    if (run === undefined) this.#handOutNew(entries, touched, upTo);
     else this.#handOutAgain(entries, run, touched);
     this.#flush(touched);
   }
@@ -372,23 +382,37 @@ export class DispatchLoop implements TailReader {
   }
 
   /** What finds no room is forgotten: the position stays before it, and it is read again. */
-  #handOutNew(entries: readonly StoredEntry[], touched: Consumer[]): void {
+  #handOutNew(entries: readonly StoredEntry[], touched: Consumer[], upTo: Position | undefined): void {
     const isSecondTime = comparePositions(this.reader.position, this.#readUpTo) < 0;
+    this.#hasRejected = false;
     for (const entry of entries) {
+      if (upTo !== undefined) this.#passUnmatched(this.#parts.log.previous(entry.position));
       if (isHeld(this.#parts.log, entry.position) || this.#deliveries.splitCount >= splitMessagesMax) break;
       const isKnown = isSecondTime && this.#books.has(entry.position);
-      if (!isKnown && !isPassed(this.#parts.log, this.#parts.cursor, entry.position) && this.#passesFilter(entry)) {
-        const delivery = new EntryDelivery(entry);
-        if (!this.#passIfForOthers(delivery) && !this.#isDelayed(delivery, this.reader.position)) {
-          const consumer = this.#consumerFor(delivery);
-          if (consumer === undefined) break;
-          if (consumer === 'later') this.#books.redelivery.putAside(entry.position);
-          else this.#give(consumer, delivery, touched);
-        }
-      }
+      if (!isKnown && !this.#handOut(entry, touched)) break;
       this.reader.position = entry.position;
     }
+    if (upTo !== undefined && (entries.length === 0 || this.reader.position === entries.at(-1)?.position)) this.#passUnmatched(upTo);
     if (comparePositions(this.reader.position, this.#readUpTo) > 0) this.#readUpTo = this.reader.position;
+  }
+
+  /** False if the entry finds no room. */
+  #handOut(entry: StoredEntry, touched: Consumer[]): boolean {
+    if (isPassed(this.#parts.log, this.#parts.cursor, entry.position) || !this.#passesFilter(entry)) return true;
+    const delivery = new EntryDelivery(entry);
+    if (this.#passIfForOthers(delivery) || this.#isDelayed(delivery, this.reader.position)) return true;
+    const consumer = this.#consumerFor(delivery);
+    if (consumer === 'later') this.#books.redelivery.putAside(entry.position);
+    else if (consumer !== undefined) this.#give(consumer, delivery, touched);
+    return consumer !== undefined;
+  }
+
+  /** Stops before the entries that an open transaction holds back. */
+  #passUnmatched(upTo: Position): void {
+    const last = isHeld(this.#parts.log, upTo) ? lastStable(this.#parts.log) : upTo;
+    if (comparePositions(this.reader.position, last) >= 0) return;
+    this.#settlement.passUnmatched(this.reader.position, last);
+    this.reader.position = last;
   }
 
   #handOutAgain(entries: readonly StoredEntry[], run: RedeliveryRun, touched: Consumer[]): void {
@@ -428,6 +452,7 @@ export class DispatchLoop implements TailReader {
     const { cursor } = this.#parts;
     const decoded = entry instanceof DecodedEntry ? entry : new DecodedEntry(entry);
     const verdict = entry instanceof ScreenedEntry ? entry.verdict : (verdictOn(this.#filter, decoded) ?? 'unreadable');
+    this.#hasRejected ||= verdict === 'none';
     if (verdict === 'unreadable') this.#owner.reportUndeliverable({ positions: [entry.position], cause: unreadable, isSkipped: !cursor.isDurable });
     this.#settlement.pass(decoded, verdict === 'unreadable' && !cursor.isDurable ? 'none' : verdict);
     return verdict !== 'unreadable' && verdict !== 'none' && !cursor.isAcknowledged(entry.position);

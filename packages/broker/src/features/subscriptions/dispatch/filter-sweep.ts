@@ -1,5 +1,4 @@
 import { comparePositions, type Position } from '@daybook/proto';
-import { takeTurn } from '@daybook/runtime/internal';
 import type { MessageFilter, Term } from '../../../common/filters/message-filter.js';
 import { lastStable } from '../../../storage/visibility.js';
 import type { DecodedEntry } from '../base/decoded-entry.js';
@@ -9,7 +8,6 @@ import { screen, verdictOn } from './screening.js';
 import type { Settlement } from './settlement.js';
 
 const readLimits = { entriesMax: 500, bytesMax: 1024 * 1024 };
-const readCpuMs = 1;
 const pauseMs = 1000;
 
 /** Takes the messages that do not match out of a durable subscription's backlog, whether or not a consumer reads that far. */
@@ -75,18 +73,22 @@ export class FilterSweep implements TailReader {
   }
 
   async #read(): Promise<void> {
-    const { log, cursor } = this.#parts;
+    const { log, cursor, host } = this.#parts;
     if (comparePositions(this.#position, cursor.markDelete) < 0) this.#position = cursor.markDelete;
     const end = lastStable(log);
     if (this.#isClosed || comparePositions(this.#position, end) >= 0) return;
-    const work = workOf(this.#parts);
-    await takeTurn(work.clock, work.owner, readCpuMs);
-    const entries = (await log.read(this.#position, readLimits)).filter(({ position }) => comparePositions(position, end) <= 0);
+    const { entries, edge } = await host.index.search({ filter: this.#filter, after: this.#position, upTo: end }, readLimits);
     const open = entries.filter(({ position }) => !cursor.isAcknowledged(position));
-    const screened = await screen(work, this.#filter, open, false);
+    const screened = await screen(workOf(this.#parts), this.#filter, open, false);
     if (this.#isClosed) return;
-    for (const entry of screened) this.#settlement.pass(entry, entry.verdict);
-    this.#position = (screened.length < open.length ? screened : entries).at(-1)?.position ?? end;
+    for (const entry of screened) {
+      this.#settlement.passUnmatched(this.#position, log.previous(entry.position));
+      this.#settlement.pass(entry, entry.verdict);
+      this.#position = entry.position;
+    }
+    if (screened.length < open.length) return;
+    this.#settlement.passUnmatched(this.#position, edge);
+    this.#position = edge;
   }
 
   #continue(): void {

@@ -4,7 +4,7 @@ import type { MessageIds } from '../../../common/contract/topic.js';
 import { acknowledgeRange } from '../../../storage/cursors/acknowledge-range.js';
 import type { BatchPart } from '../../../storage/cursors/batch-acks.js';
 import type { Cursor } from '../../../storage/managed-ledger-api.js';
-import { deadLetterCursor, justBefore } from '../../../storage/managed-ledger-api.js';
+import { deadLetterCursor, justBefore, precedesTrimmed } from '../../../storage/managed-ledger-api.js';
 import { EntryDelivery } from '../base/consumer.js';
 import type { DecodedEntry } from '../base/decoded-entry.js';
 import type { Books } from '../books/books.js';
@@ -79,7 +79,17 @@ export class Settlement {
 
   /** The same for the entries in (after, upTo], which the subscription has not read. */
   passRange(after: Position, upTo: Position): void {
-    this.#parts.cursor.acknowledgeUnread(after, upTo);
+    const { log, cursor } = this.#parts;
+    // Trimmed entries may live on in the compacted view.
+    const from = precedesTrimmed(log, after) ? log.beforeFirst : after;
+    if (comparePositions(from, upTo) < 0) cursor.acknowledgeUnread(from, upTo);
+  }
+
+  /** The same for what a read by the index has left out. */
+  passUnmatched(after: Position, upTo: Position): void {
+    if (this.#parts.log.countBetween(after, upTo) === 0) return;
+    this.passRange(after, upTo);
+    this.#owner.settled();
   }
 
   /** Acknowledges the first `count` unacknowledged entries or messages. Skipping entries needs no reads, so it passes damaged ones. */

@@ -1,12 +1,27 @@
 import { comparePositions, type Position } from '@daybook/proto';
 import type { MessageIds } from '../../../common/contract/topic.js';
+import type { MessageFilter } from '../../../common/filters/message-filter.js';
 import { beforeAll, justBefore, keepsTrimmedKey, precedesTrimmed, type StoredEntry } from '../../../storage/managed-ledger-api.js';
 import { EntryDelivery } from '../base/consumer.js';
 import type { CompactedView, ViewPage } from './compacted-view.js';
-import type { SubscriptionParts } from './subscription-parts.js';
+import { type SubscriptionParts, workOf } from './subscription-parts.js';
 import { baselineOf, withBaseline } from './view-position.js';
 
 type ReadLimits = { entriesMax: number; bytesMax: number };
+
+/** Narrows a read to the entries that may match. */
+export interface Selection {
+  readonly filter: MessageFilter;
+  /** Who is charged for the search. */
+  readonly user: string | undefined;
+}
+
+export interface ReadResult {
+  readonly entries: readonly StoredEntry[];
+  readonly isFromView: boolean;
+  /** Set if a filter has selected the entries from the log: no other one up to here matches. */
+  readonly upTo?: Position | undefined;
+}
 
 /** The view has nothing for the subscription in (after, upTo]. */
 interface Gap {
@@ -54,19 +69,21 @@ export class CompactedReads {
   }
 
   /** New entries from the view may be none although more follow: continue {@link past} `after`. */
-  async read(after: Position, limits: ReadLimits, isRedelivery: boolean): Promise<{ entries: StoredEntry[]; isFromView: boolean }> {
+  async read(after: Position, limits: ReadLimits, isRedelivery: boolean, only?: Selection): Promise<ReadResult> {
     for (;;) {
       const view = this.#view;
       if (view === undefined || !this.covers(after)) {
-        const entries = await this.#parts.log.read(after, limits);
+        const result = await this.#readLog(after, limits, only);
         // The log was trimmed during the read.
         if (precedesTrimmed(this.#parts.log, after) && this.covers(after)) continue;
-        if (entries.length > 0 && this.#logFrom === undefined) this.#begin(view?.upTo ?? beforeAll);
-        // If these ledgers are trimmed before they are acknowledged, only this gap leads the mark from one to the next.
-        if (!isRedelivery && !this.#isClosed) this.#noteGaps(after, entries.slice(0, 1), after);
-        return { entries, isFromView: false };
+        const hasMoved = comparePositions(result.upTo ?? result.entries[0]?.position ?? after, after) > 0;
+        if (hasMoved && this.#logFrom === undefined) this.#begin(view?.upTo ?? beforeAll);
+        if (!isRedelivery) this.#noteLogGap(after, result.entries, hasMoved);
+        return result;
       }
-      const page = await view.read(after, limits).catch((error: unknown) => (view === this.#view ? Promise.reject(error) : undefined));
+      const page = await view
+        .read(after, limits, only && { ...only, work: workOf(this.#parts) })
+        .catch((error: unknown) => (view === this.#view ? Promise.reject(error) : undefined));
       if (this.#isClosed) return { entries: [], isFromView: true };
       if (page === undefined) continue;
       return { entries: isRedelivery ? this.#visible(page, beforeAll) : this.#newEntries(view, after, page), isFromView: true };
@@ -99,6 +116,17 @@ export class CompactedReads {
     return this.#parts.host.compactedView;
   }
 
+  async #readLog(after: Position, limits: ReadLimits, only: Selection | undefined): Promise<ReadResult> {
+    const { log, host } = this.#parts;
+    const found = only ? await host.readMatching(only.filter, after, limits, only.user) : { entries: await log.read(after, limits) };
+    return { ...found, isFromView: false };
+  }
+
+  /** If these ledgers are trimmed before they are acknowledged, only this gap leads the mark from one to the next. */
+  #noteLogGap(after: Position, entries: readonly StoredEntry[], hasMoved: boolean): void {
+    if (!this.#isClosed) this.#noteGaps(after, entries.slice(0, 1), entries.length === 0 && hasMoved ? this.#parts.log.beforeFirst : after);
+  }
+
   /** Returns the subscription's baseline, which is `horizon` if it had none. */
   #begin(horizon: Position): Position {
     const { cursor } = this.#parts;
@@ -115,7 +143,7 @@ export class CompactedReads {
       return [];
     }
     const entries = this.#visible(page, baseline);
-    this.#noteGaps(after, entries, page.isLast ? view.upTo : (page.entries.at(-1)?.entry.position ?? after));
+    this.#noteGaps(after, entries, page.upTo);
     return entries;
   }
 

@@ -1,9 +1,12 @@
 import { comparePositions, type Position } from '@daybook/proto';
 import { partitionPointAsync } from '@daybook/runtime/internal';
+import type { Search } from '../../../common/contract/log-index.js';
+import type { Work } from '../../../common/contract/work.js';
 import { managedLedgerErrors } from '../../../storage/errors.js';
-import { type ManagedLedger, positionText, type StoredEntry } from '../../../storage/managed-ledger-api.js';
+import { beforeAll, type ManagedLedger, positionText, type StoredEntry } from '../../../storage/managed-ledger-api.js';
 import { positionFinder } from '../../../storage/read/entry-numbers.js';
 import { type CompactedEntry, decodeCompactedEntry } from './compacted-entry.js';
+import { TopicIndex } from './topic-index.js';
 
 /** Sequential readers continue from one of the positions that were read last, which saves them a binary search. */
 const rememberedMax = 10_000;
@@ -29,8 +32,12 @@ export interface ViewRecord {
 
 export interface ViewPage {
   readonly entries: readonly CompactedEntry[];
-  /** No entry follows. */
-  readonly isLast: boolean;
+  /** The position in the topic up to which the view has no other entries for the reader. */
+  readonly upTo: Position;
+}
+
+export interface ViewFilter extends Pick<Search, 'filter' | 'user'> {
+  readonly work: Work;
 }
 
 /** The entries that one compaction has kept, read by their positions in the topic. Its log is opened on first use. */
@@ -40,6 +47,7 @@ export class CompactedView {
   #log: Promise<ManagedLedger> | undefined;
   /** The numbers of recently read entries, by their positions in the topic. It is written for every entry, which makes an LRU cache slower. */
   readonly #numbers = new Map<string, number>();
+  #index: TopicIndex | undefined;
   #isClosed = false;
 
   constructor(record: ViewRecord, open: () => Promise<ManagedLedger>) {
@@ -64,14 +72,33 @@ export class CompactedView {
     return this.#log;
   }
 
-  /** At least one entry, if any follows `after`. */
-  async read(after: Position, limits: { entriesMax: number; bytesMax: number }): Promise<ViewPage> {
+  /** Of its log. It is built on first use, and not stored. */
+  async index(work: Work): Promise<TopicIndex> {
     const log = await this.log();
-    const skippedCount = this.#numbers.get(positionText(after)) ?? (await countUpTo(log, after));
-    const entries = (await log.read(positionFinder(log)(skippedCount), limits)).map(({ payload }) => decodeCompactedEntry(payload));
+    this.#index ??= new TopicIndex({ work, log, unwrap: ({ payload }) => decodeCompactedEntry(payload).entry });
+    if (this.#isClosed) this.#index.stop();
+    return this.#index;
+  }
+
+  /** At least one entry, if any follows `after`. With `only`, the entries that may match, which can be none although more follow. */
+  async read(after: Position, limits: { entriesMax: number; bytesMax: number }, only?: ViewFilter): Promise<ViewPage> {
+    const log = await this.log();
+    const skippedCount = this.#numbers.get(positionText(after)) ?? (comparePositions(after, beforeAll) <= 0 ? 0 : await countUpTo(log, after));
+    const start = positionFinder(log)(skippedCount);
+    const found = only && (await (await this.index(only.work)).read(only.filter, start, limits, only.user));
+    const stored = found?.entries ?? (await log.read(start, limits));
+    const end = found?.upTo ?? stored.at(-1)?.position ?? start;
+    const isLast = log.countBetween(end, log.lastConfirmed) === 0;
+    // Only the entry itself tells its position in the topic.
+    const last = isLast ? undefined : (stored.findLast(({ position }) => comparePositions(position, end) === 0) ?? (await log.readOne(end)));
+    const entries = stored.map(({ payload }) => decodeCompactedEntry(payload));
+    const upTo = isLast ? this.upTo : last === undefined ? after : decodeCompactedEntry(last.payload).entry.position;
+    const numberOf = (position: Position): number => log.countBetween(log.beforeFirst, position);
     if (this.#numbers.size > rememberedMax) this.#numbers.clear();
-    for (const [index, { entry }] of entries.entries()) this.#numbers.set(positionText(entry.position), skippedCount + index + 1);
-    return { entries, isLast: skippedCount + entries.length === log.entriesCount };
+    for (const [index, { entry }] of entries.entries())
+      this.#numbers.set(positionText(entry.position), numberOf((stored[index] as StoredEntry).position));
+    this.#numbers.set(positionText(upTo), numberOf(end));
+    return { entries, upTo };
   }
 
   async lastLiveEntry(): Promise<CompactedEntry | undefined> {
@@ -82,6 +109,7 @@ export class CompactedView {
 
   async close(): Promise<void> {
     this.#isClosed = true;
+    this.#index?.stop();
     await (await this.#log?.catch(() => undefined))?.close();
   }
 }

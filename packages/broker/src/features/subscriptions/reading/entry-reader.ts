@@ -6,7 +6,9 @@ import { smallMessageBytes } from '../../../common/memory/message-memory.js';
 import type { ManagedLedger, StoredEntry } from '../../../storage/managed-ledger-api.js';
 import { lastStable } from '../../../storage/visibility.js';
 import type { RedeliveryRun } from '../base/ready-messages.js';
-import type { CompactedReads } from './compacted-reads.js';
+import type { CompactedReads, ReadResult, Selection } from './compacted-reads.js';
+import type { SubscriptionHost } from './subscription-parts.js';
+import type { MatchingEntries } from './topic-index.js';
 
 /** A read starts small and grows up to this many times while the backlog fills every read. */
 const entriesGrowthMax = 10;
@@ -26,11 +28,6 @@ interface Read {
   readonly movesCount: number;
   /** The memory is reserved by the log's average entry size. */
   readonly isEstimated: boolean;
-}
-
-interface ReadResult {
-  readonly entries: readonly StoredEntry[];
-  readonly isFromView: boolean;
 }
 
 function resultOf(result: StoredEntry[] | ReadResult): ReadResult {
@@ -55,8 +52,10 @@ export interface EntryReaderParts {
   /** What is acknowledged already is not read. */
   isAcknowledged(position: Position): boolean;
   memory: MemoryAccount;
-  /** New entries, or those of a run that was asked for. */
-  received(entries: readonly StoredEntry[], run: RedeliveryRun | undefined): void;
+  /** Needed for a {@link EntryReader.selection}. */
+  host?: Pick<SubscriptionHost, 'index' | 'readMatching'>;
+  /** New entries, or those of a run that was asked for. With `upTo`, the new entries up to there that it leaves out do not match. */
+  received(entries: readonly StoredEntry[], run: RedeliveryRun | undefined, upTo?: Position): void;
   /** Joins the topic's feed, unless the reader has to wait for appends by itself. */
   follow?(after: Position): { stop(): void } | undefined;
   /** There may be something to read now. */
@@ -75,6 +74,8 @@ export class EntryReader {
   compacted: CompactedReads | undefined;
   /** Turns what was read into what is received: at least its first entry. {@link moveTo} has to follow a change. */
   prepare: ((entries: readonly StoredEntry[]) => Promise<readonly StoredEntry[]>) | undefined;
+  /** With it, only the new entries that may match are read. {@link moveTo} has to follow a change of its filter. */
+  selection: Selection | undefined;
   readonly #parts: EntryReaderParts;
   /** That of {@link position}, from when its entry was there for certain. */
   #ordinal: number;
@@ -137,8 +138,9 @@ export class EntryReader {
 
   /** Entries that were to be read next and are no longer there. */
   get removedCount(): number {
-    const { log } = this.#parts;
-    return this.compacted?.covers(this.position) ? 0 : Math.max(0, log.ordinal(log.beforeFirst) - this.#ordinal);
+    const { log, host } = this.#parts;
+    const count = this.compacted?.covers(this.position) ? 0 : Math.max(0, log.ordinal(log.beforeFirst) - this.#ordinal);
+    return count > 0 && this.selection !== undefined && host?.index.hasMissed(this.selection.filter, this.position) === false ? 0 : count;
   }
 
   get canRead(): boolean {
@@ -257,23 +259,30 @@ export class EntryReader {
   }
 
   #readNow({ after, limits, run, movesCount, isEstimated }: Read, bytesTaken: number): void {
-    const { log, memory } = this.#parts;
+    const { log, memory, host } = this.#parts;
     const confirmed = log.lastConfirmed;
-    const reading = this.compacted?.read(after, limits, run !== undefined) ?? log.read(after, limits);
+    const only = run === undefined ? this.selection : undefined;
+    const matching = (found: MatchingEntries): ReadResult => ({ ...found, isFromView: false });
+    const reading: Promise<StoredEntry[] | ReadResult> =
+      this.compacted?.read(after, limits, run !== undefined, only) ??
+      (only && host?.readMatching(only.filter, after, limits, only.user).then(matching)) ??
+      log.read(after, limits);
     const { prepare } = this;
     const prepared = async (result: Awaited<typeof reading>): Promise<ReadResult> => {
-      const { entries, isFromView } = resultOf(result);
-      return { entries: (await prepare?.(entries)) ?? entries, isFromView };
+      const { entries: all, isFromView, upTo } = resultOf(result);
+      const entries = (await prepare?.(all)) ?? all;
+      return { entries, isFromView, upTo: upTo && entries.length < all.length ? entries.at(-1)?.position : upTo };
     };
     (prepare === undefined ? reading : reading.then(prepared))
       .then(
         (result) => {
-          const { entries, isFromView } = resultOf(result);
+          const { entries, isFromView, upTo } = resultOf(result);
           this.#reading = 'nothing';
           if (this.#isClosed) return;
           this.#failure = undefined;
           if (movesCount !== this.#movesCount) this.#parts.wake();
           else if (isEstimated && !this.#hasMemoryFor(entries, bytesTaken)) this.#discard(entries);
+          else if (upTo !== undefined) this.#receiveMatching(entries, upTo);
           else if (run === undefined && entries.length === 0 && !isFromView) this.#watchAppends(confirmed);
           else if (run === undefined) this.receiveNew(entries, isFromView);
           else this.#parts.received(entries, run);
@@ -306,6 +315,16 @@ export class EntryReader {
     received(entries, undefined);
     this.position = this.compacted?.past(this.position) ?? this.position;
     this.#ordinal = log.ordinal(this.position);
+  }
+
+  #receiveMatching(entries: readonly StoredEntry[], upTo: Position): void {
+    const { log, received } = this.#parts;
+    this.#passRemoved();
+    received(entries, undefined, upTo);
+    this.#ordinal = log.ordinal(this.position);
+    // By the next turn, a busy topic has further entries.
+    const isAtEnd = entries.length === 0 && this.compacted === undefined && log.countBetween(this.position, log.lastConfirmed) === 0;
+    if (isAtEnd && !this.#isClosed) this.#watchAppends(this.position);
   }
 
   #grow(entriesCount: number): void {

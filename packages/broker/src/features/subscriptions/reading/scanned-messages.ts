@@ -1,6 +1,7 @@
 import { type BatchedMessage, comparePositions, type Position, type StoredMessage } from '@daybook/proto';
 import { inOneSlice } from '@daybook/runtime/internal';
 import { isPlainBatch } from '../../../common/codecs/decompress.js';
+import type { LogIndex, Search } from '../../../common/contract/log-index.js';
 import { type ScanCursor, type ScanDirection, scanLimits } from '../../../common/contract/scan.js';
 import type { Delivery } from '../../../common/contract/topic.js';
 import { ChunkJoiner, isLeadingChunk, qualifiedUuid } from '../../../common/payloads/chunks.js';
@@ -41,6 +42,8 @@ export interface ScanRange {
   /** Only entries in (after, upTo] are read. */
   readonly after: Position;
   readonly upTo: Position;
+  /** Leaves out entries without a term from each of these lists. */
+  readonly only?: { readonly index: LogIndex } & Search['filter'];
 }
 
 export function cursorAfter({ ledgerId, entryId }: Position): ScanCursor {
@@ -51,6 +54,8 @@ export function cursorAfter({ ledgerId, entryId }: Position): ScanCursor {
 export class MessageReader {
   /** What has been read, including aborted entries and the search for chunks. */
   readonly cost = { messages: 0, bytes: 0 };
+  /** The entries that the topic's index had to read first. */
+  indexedCount = 0;
   readonly #log: ManagedLedger;
   readonly #work: UnpackWork;
 
@@ -59,11 +64,16 @@ export class MessageReader {
     this.#work = work;
   }
 
-  async *steps({ direction, from, after, upTo }: ScanRange): AsyncGenerator<ScanStep> {
+  async *steps({ direction, from, after, upTo, only }: ScanRange): AsyncGenerator<ScanStep> {
     const isForward = direction === 'forward';
     const last = from.index > 0 ? this.#log.previous(cursorAfter(from)) : this.#log.previous(from);
-    const entries = isForward ? this.#forward(justBefore(from), upTo) : this.#backward(after, comparePositions(last, upTo) < 0 ? last : upTo);
-    for await (const entry of entries) {
+    const range = isForward ? { after: justBefore(from), upTo } : { after, upTo: comparePositions(last, upTo) < 0 ? last : upTo };
+    const plain = isForward ? this.#forward(range.after, range.upTo) : this.#backward(range.after, range.upTo);
+    for await (const entry of only?.required.length ? this.#matching(only.index, { ...range, filter: only, isBackward: !isForward }) : plain) {
+      if (!('payload' in entry)) {
+        yield { messages: [], cursor: cursorAfter(entry) };
+        continue;
+      }
       const { position } = entry;
       const cursor = isForward ? cursorAfter(position) : { ...position, index: 0 };
       const message = (await this.#decode(entry))?.message;
@@ -82,6 +92,18 @@ export class MessageReader {
     for await (const part of message === undefined ? [] : this.#chunksBefore(position, message))
       if (part.message?.metadata.chunkId === 0) return part.entry.position;
     return undefined;
+  }
+
+  /** After each search, it yields the position next to which the following one begins. */
+  async *#matching(index: LogIndex, search: Search & { readonly upTo: Position }): AsyncGenerator<StoredEntry | Position> {
+    for (let left = search, size = windowEntries.first; this.#log.countBetween(left.after, left.upTo) > 0; ) {
+      const { entries, edge, indexedCount } = await index.search(left, { entriesMax: size, bytesMax: windowBytesMax });
+      yield* entries;
+      this.indexedCount += indexedCount;
+      yield edge;
+      left = search.isBackward ? { ...left, upTo: edge } : { ...left, after: edge };
+      size = Math.min(2 * size, windowEntries.max);
+    }
   }
 
   async *#forward(after: Position, upTo: Position): AsyncGenerator<StoredEntry> {

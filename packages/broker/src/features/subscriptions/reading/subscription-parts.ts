@@ -12,7 +12,7 @@ import type { Cursor, ManagedLedger } from '../../../storage/managed-ledger-api.
 import type { ReadLimits } from '../../../storage/read/read-ahead-cache.js';
 import type { CompactedView } from './compacted-view.js';
 import type { TailFeed } from './tail-feed.js';
-import type { MatchingEntries } from './topic-index.js';
+import type { MatchingEntries, TopicIndex } from './topic-index.js';
 
 export interface DispatchLimits {
   /** Entries of a first read; a backlog raises it tenfold. */
@@ -40,7 +40,8 @@ export interface SubscriptionHost {
   readonly transactions?: OpenTransactions | undefined;
   readonly feed: TailFeed;
   /** Reads the entries after `after` that may match, in order. No other entry in (after, upTo] matches, and `upTo` is after `after` unless the log ends there. */
-  readMatching(filter: MessageFilter, after: Position, limits: ReadLimits): Promise<MatchingEntries>;
+  readMatching(filter: MessageFilter, after: Position, limits: ReadLimits, user?: string): Promise<MatchingEntries>;
+  readonly index: TopicIndex;
   /** The subscriptions are so many that they should wait in the feed. */
   readonly hasFanOut: boolean;
   /** Lets one filtered subscription at a time read in the background. */

@@ -1,23 +1,253 @@
-import type { Position } from '@daybook/proto';
-import type { MessageFilter } from '../../../common/filters/message-filter.js';
-import type { ManagedLedger, StoredEntry } from '../../../storage/managed-ledger-api.js';
+import { comparePositions, type EntryId, type Position } from '@daybook/proto';
+import type { Logger, Timer } from '@daybook/runtime';
+import { takeTurn, within } from '@daybook/runtime/internal';
+import type { Found, LogIndex, Search } from '../../../common/contract/log-index.js';
+import type { Work } from '../../../common/contract/work.js';
+import { type ManagedLedger, precedesTrimmed, type StoredEntry } from '../../../storage/managed-ledger-api.js';
 import type { ReadLimits } from '../../../storage/read/read-ahead-cache.js';
+import { type IndexBlock, PageCache } from './index-block.js';
+import { IndexBlocks, type IndexBlocksParts } from './index-blocks.js';
+import { anyTerm, hashOf, offsetsWith } from './index-pages.js';
+import { IndexStore, indexKey } from './index-store.js';
+import { readPositions } from './read-positions.js';
+import { inTurn } from './read-turns.js';
+
+/** New entries are indexed while the tail cache still has them. */
+const followDelayMs = 250;
+const loadWaitMaxMs = 2000;
+/** One search looks up about so many terms in blocks, and builds blocks until it has read so many entries for them. */
+const searchMax = { lookups: 256, indexed: 1000, builds: 4 };
+const cpuMs = { search: 0.02, lookup: 0.005, entry: 0.004 };
+
+export interface TopicIndexParts extends Pick<IndexBlocksParts, 'work' | 'log' | 'unwrap'> {
+  /** Without it, nothing is stored. */
+  readonly logger?: Pick<Logger, 'warn'> | undefined;
+  readonly cache?: PageCache | undefined;
+}
 
 export interface MatchingEntries {
   readonly entries: StoredEntry[];
   readonly upTo: Position;
 }
 
-/** Finds the entries of a log that a filter may match. */
-export class TopicIndex {
+type Hashes = readonly (readonly number[])[];
+
+/** The index of a topic or a compacted view: docs/internals/key-index.md. Whatever it cannot index, it reads entry by entry. */
+export class TopicIndex implements LogIndex {
+  readonly #work: Work;
   readonly #log: ManagedLedger;
+  readonly #cache: PageCache;
+  readonly #store: IndexStore | undefined;
+  readonly #blocks: IndexBlocks;
+  #loading: Promise<void> | undefined;
+  #following: { stop(): void } | undefined;
+  #timer: Timer | undefined;
+  #isStopped = false;
 
-  constructor(log: ManagedLedger) {
+  constructor({ work, log, unwrap, logger, cache = PageCache.of(work.clock) }: TopicIndexParts) {
+    this.#work = work;
     this.#log = log;
+    this.#cache = cache;
+    const store = logger && new IndexStore({ clock: work.clock, logger, log });
+    this.#store = store;
+    this.#blocks = new IndexBlocks({ work, log, cache, store, unwrap });
+    if (store === undefined || !log.properties.has(indexKey)) return;
+    const loaded = store.load().then((blocks) => this.#blocks.adopt(blocks));
+    this.#loading = within(work.clock, loadWaitMaxMs, loaded).then(() => {
+      this.#loading = undefined;
+    });
   }
 
-  async read(_filter: MessageFilter, after: Position, limits: ReadLimits): Promise<MatchingEntries> {
-    const entries = await this.#log.read(after, limits);
-    return { entries, upTo: entries.at(-1)?.position ?? after };
+  /** Indexes new entries from now on, so that a reader which comes back later finds them indexed. */
+  follow(): void {
+    if (this.#following === undefined) this.#followAfter(this.#log.lastConfirmed);
   }
+
+  /** See `SubscriptionHost.readMatching`. */
+  async read(filter: Search['filter'], after: Position, limits: ReadLimits, user?: string): Promise<MatchingEntries> {
+    const { entries, edge } = await this.search({ filter, after, user }, limits);
+    return { entries, upTo: edge };
+  }
+
+  search(search: Search, limits: ReadLimits): Promise<Found> {
+    const { clock, owner } = this.#work;
+    const run = (): Promise<Found> => takeTurn(clock, owner, cpuMs.search).then(() => this.#search(search, limits));
+    return search.user === undefined ? run() : inTurn(clock, `user ${search.user}`, run);
+  }
+
+  /** Whether an entry after this position was trimmed that may have matched. Only what is in memory can rule that out. */
+  hasMissed(filter: Search['filter'] | undefined, after: Position): boolean {
+    const hashes = hashesOf(filter);
+    for (let at = after; precedesTrimmed(this.#log, at); ) {
+      const block = hashes.length === 0 ? undefined : this.#blocks.following(at);
+      const lists = block && listsFor(block, hashes);
+      if (block === undefined || lists === undefined || block.missingFor(lists).length > 0) return true;
+      const from = block.has(at) ? at.entryId + 1 - block.first.entryId : 0;
+      if (!offsetsWith(lists, block.pages, { from, to: block.count - 1, step: 1 }).next().done) return true;
+      at = block.last;
+    }
+    return false;
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#following?.stop();
+    this.#timer?.cancel();
+    this.#blocks.close();
+  }
+
+  close(): Promise<void> | undefined {
+    this.stop();
+    return this.#store?.close();
+  }
+
+  #followAfter(position: Position): void {
+    if (this.#isStopped) return;
+    this.#following = this.#log.onAppended(position, () => {
+      this.#timer = this.#work.clock.after(followDelayMs, () => void this.#indexAfter(position));
+    });
+  }
+
+  /** What fails here is built when a reader needs it. */
+  async #indexAfter(position: Position): Promise<void> {
+    const log = this.#log;
+    const end = log.lastConfirmed;
+    await this.#loading;
+    for (let at = position, buildsCount = 0; log.countBetween(at, end) > 0 && buildsCount < searchMax.builds && !this.#isStopped; ) {
+      const block = this.#blocks.covering(log.next(at));
+      if (block !== undefined) [at, buildsCount] = [block.last, 0];
+      else buildsCount += (await this.#tryBuild(log.next(at))) ? 1 : searchMax.builds;
+    }
+    this.#followAfter(end);
+  }
+
+  #tryBuild(position: Position): Promise<boolean> {
+    return this.#blocks.build(position).then(
+      () => true,
+      () => false,
+    );
+  }
+
+  async #search(search: Search, limits: ReadLimits): Promise<Found> {
+    const log = this.#log;
+    if (this.#loading !== undefined) await this.#loading;
+    const walk = new Walk(log, search, Math.max(1, limits.entriesMax));
+    const indexedBefore = this.#blocks.indexedCount;
+    const lookupsCount = await this.#walkIndex(walk, hashesOf(search.filter));
+    if (!walk.hasMoved) walk.takeAll();
+    const { entries, count } = await readPositions(log, walk.positions, limits);
+    // This covers the caller's work on the entries too, and delays whatever the owner asks for next.
+    void takeTurn(this.#work.clock, this.#work.owner, lookupsCount * cpuMs.lookup + entries.length * cpuMs.entry);
+    const edge = walk.edgeAfter(count);
+    // The log names what it trims a moment before that is gone.
+    const isTrimmed = !search.isBackward && precedesTrimmed(log, edge) && comparePositions(edge, log.beforeFirst) < 0;
+    return {
+      entries: entries.filter(({ position }) => comparePositions(position, log.beforeFirst) > 0),
+      edge: isTrimmed ? log.beforeFirst : edge,
+      indexedCount: this.#blocks.indexedCount - indexedBefore,
+    };
+  }
+
+  /** Returns how many lookups it has made. */
+  async #walkIndex(walk: Walk, hashes: Hashes): Promise<number> {
+    const termsCount = hashes.reduce((sum, { length }) => sum + length, 0);
+    const indexedMax = this.#blocks.indexedCount + searchMax.indexed;
+    let [lookupsCount, buildsCount] = [0, 0];
+    for (let next = walk.next; next !== undefined && termsCount > 0 && lookupsCount < searchMax.lookups && !this.#isStopped; next = walk.next) {
+      const block = this.#blocks.covering(next);
+      if (block === undefined) {
+        const isEnough = walk.positions.length > 0 || (walk.hasMoved && this.#blocks.indexedCount > indexedMax);
+        if (isEnough || buildsCount++ === searchMax.builds || !(await this.#tryBuild(next))) break;
+        continue;
+      }
+      lookupsCount += termsCount;
+      const lists = listsFor(block, hashes);
+      const missing = block.missingFor(lists);
+      if (missing.length > 0) await this.#loadPages(block, missing);
+      if (block.missingFor(lists).length > 0 || !block.has(walk.next ?? block.after)) continue;
+      this.#cache.touch(block);
+      walk.takeFrom(block, lists);
+    }
+    return lookupsCount;
+  }
+
+  async #loadPages(block: IndexBlock, numbers: readonly number[]): Promise<void> {
+    const pages = await Promise.all(numbers.map((number) => this.#store?.page(block, number)));
+    if (this.#isStopped) return;
+    for (const [index, number] of numbers.entries()) block.pages[number] ??= pages[index];
+    this.#cache.touch(block);
+  }
+}
+
+/** Collects the positions that one search reads. */
+class Walk {
+  readonly positions: Position[] = [];
+  hasMoved = false;
+  readonly #log: ManagedLedger;
+  readonly #search: Search;
+  readonly #step: 1 | -1;
+  readonly #countMax: number;
+  /** As in {@link Found}. */
+  #edge: Position;
+
+  constructor(log: ManagedLedger, search: Search, countMax: number) {
+    this.#log = log;
+    this.#search = search;
+    this.#countMax = countMax;
+    this.#step = search.isBackward ? -1 : 1;
+    this.#edge = search.isBackward ? this.#upTo : search.after;
+  }
+
+  /** The entry to look at next. Undefined at the end, and when it has enough. */
+  get next(): Position | undefined {
+    const log = this.#log;
+    const { ledgerId, entryId } = this.#edge;
+    if (this.#leftCount === 0 || this.positions.length >= this.#countMax) return undefined;
+    return this.#step > 0 ? log.next(this.#edge) : log.previous({ ledgerId, entryId: (entryId + 1) as EntryId });
+  }
+
+  /** The block has {@link next}. */
+  takeFrom(block: IndexBlock, lists: Hashes): void {
+    const step = this.#step;
+    const from = (this.next as Position).entryId - block.first.entryId;
+    const to = Math.max(0, Math.min(block.count - 1, from + step * (this.#leftCount - 1)));
+    for (const offset of offsetsWith(lists, block.pages, { from, to, step })) if (this.positions.push(block.at(offset)) === this.#countMax) break;
+    this.#pass(this.positions.length === this.#countMax ? (this.positions.at(-1) as Position) : block.at(to));
+  }
+
+  takeAll(): void {
+    for (let { next } = this; next !== undefined; { next } = this) {
+      this.positions.push(next);
+      this.#pass(next);
+    }
+  }
+
+  /** If only so many of the positions were read. */
+  edgeAfter(count: number): Position {
+    const unread = this.positions[count];
+    if (unread === undefined)
+      return this.#step > 0 && this.#leftCount === 0 && comparePositions(this.#upTo, this.#edge) > 0 ? this.#upTo : this.#edge;
+    return this.#step > 0 ? this.#log.previous(unread) : unread;
+  }
+
+  get #upTo(): Position {
+    return this.#search.upTo ?? this.#log.lastConfirmed;
+  }
+
+  get #leftCount(): number {
+    return this.#step > 0 ? this.#log.countBetween(this.#edge, this.#upTo) : this.#log.countBetween(this.#search.after, this.#edge);
+  }
+
+  #pass(position: Position): void {
+    this.#edge = this.#step > 0 ? position : this.#log.previous(position);
+    this.hasMoved = true;
+  }
+}
+
+function hashesOf(filter: Search['filter'] | undefined): Hashes {
+  return filter?.required.map((terms) => terms.map(([field, value]) => hashOf(field, value))) ?? [];
+}
+
+function listsFor({ hasAnyTerm }: IndexBlock, hashes: Hashes): Hashes {
+  return hasAnyTerm ? hashes.map((list) => [...list, anyTerm]) : hashes;
 }

@@ -1,0 +1,29 @@
+import type { Position } from '@daybook/proto';
+import type { StoredEntry } from '../../storage/managed-ledger-api.js';
+import type { ReadLimits } from '../../storage/read/read-ahead-cache.js';
+
+export interface Search {
+  /** Every matching message has a value from each list. A field is `key`, or a dot and the name of a property. */
+  readonly filter: { readonly required: readonly (readonly (readonly [field: 'key' | `.${string}`, value: string])[])[] };
+  /** It walks through (after, upTo], by default to the end of the log. */
+  readonly after: Position;
+  readonly upTo?: Position | undefined;
+  readonly isBackward?: boolean | undefined;
+  /** The name of the user who is charged for it. */
+  readonly user?: string | undefined;
+}
+
+export interface Found {
+  /** Those that may match, in the order of the walk. */
+  readonly entries: StoredEntry[];
+  /** The new `after` of a search that goes on, or its new `upTo` if it walks backward. No other entry on the way there matches. */
+  readonly edge: Position;
+  /** How many entries had to be indexed first. */
+  readonly indexedCount: number;
+}
+
+/** Finds a log's entries by the keys and properties of their messages. Like the log, it ignores transactions and passes over trimmed entries. */
+export interface LogIndex {
+  /** One bounded step of a search. It makes progress, but may find nothing. */
+  search(search: Search, limits: ReadLimits): Promise<Found>;
+}
