@@ -188,7 +188,7 @@ export class StoredMessages implements TopicStorage {
   async examine(from: 'earliest' | 'latest', number: number): Promise<ReadEntry | undefined> {
     const log = this.#log;
     if (log.visibility !== undefined) return this.#examineVisible(from, number);
-    const stored = log.internalStats().ledgers.filter(({ entries }) => entries > 0);
+    const stored = log.ledgers().filter(({ entries }) => entries > 0);
     let left = number;
     let found: Position | undefined;
     for (const { ledgerId, entries } of from === 'earliest' ? stored : stored.reverse()) {

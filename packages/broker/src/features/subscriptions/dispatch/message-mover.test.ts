@@ -16,7 +16,7 @@ t.test('message mover: batched messages → each counts once against the bytes o
   const mover = new MessageMover({
     work: { clock: new RealClock(), owner: 'public' },
     letterbox: { send: async () => {} },
-    log: { readOne: async () => entry, internalStats: () => ({ ledgers: [] }) },
+    log: { readOne: async () => entry, ledgers: () => [] },
     cursor: { properties: new Map(), setProperties() {}, async flush() {} },
     stop: new AbortController().signal,
     isWanted: () => true,

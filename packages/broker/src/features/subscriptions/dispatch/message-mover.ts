@@ -26,7 +26,7 @@ export interface MessageMoverParts {
   readonly work: Work;
   readonly sender: Sender;
   readonly letterbox: DeadLetterPublisher;
-  readonly log: Pick<ManagedLedger, 'readOne' | 'internalStats'>;
+  readonly log: Pick<ManagedLedger, 'readOne' | 'ledgers'>;
   /** Its properties record the messages in flight. */
   readonly cursor: Cursor;
   readonly stop: AbortSignal;
@@ -59,7 +59,7 @@ export class MessageMover {
 
   constructor(parts: MessageMoverParts) {
     // Each owner opens a new ledger, and ledger ids only rise.
-    const epoch = parts.log.internalStats().ledgers.at(-1)?.ledgerId ?? 0;
+    const epoch = parts.log.ledgers().at(-1)?.ledgerId ?? 0;
     this.#parts = { ...parts, sender: { ...parts.sender, epoch } };
   }
 
