@@ -9,6 +9,7 @@ import type { Report, Run, ServerSystem, System } from './section.js';
 import { clients } from './sections/clients.js';
 import { fanOut, users } from './sections/fan-out.js';
 import { growth } from './sections/growth.js';
+import { inbox } from './sections/inbox.js';
 import { java, javaSystems, javaWorkloads, type Topology, topologies } from './sections/java.js';
 import { drain, tail } from './sections/latency.js';
 import { live, liveCluster } from './sections/live.js';
@@ -57,6 +58,7 @@ const sections: Record<string, Section> = {
   failover: { measure: failover, systems: ['daybook'], flags: ['rows', 'scale'] },
   live: { measure: live, systems: ['daybook'], flags: ['users'] },
   'live-cluster': { measure: liveCluster, systems: ['daybook'], flags: ['users'] },
+  inbox: { measure: inbox, systems: ['daybook'], flags: ['scale'] },
   'fan-out': { measure: fanOut, systems: ['daybook'], flags: ['rows', 'turns', 'scale'] },
   users: { measure: users, systems: ['daybook'], flags: ['rows', 'scale'] },
   neighbours: { measure: neighbours, systems: pair, flags: ['rows', 'turns', 'seconds', 'java-warm-up'] },

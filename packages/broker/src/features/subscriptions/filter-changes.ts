@@ -18,6 +18,8 @@ export interface FilterChange {
   readonly filter: MessageFilter | undefined;
   /** The filter of a user token. Its user is not due the messages that it rejects. */
   readonly imposed?: MessageFilter | undefined;
+  /** Who is charged for checking the change. */
+  readonly user?: string | undefined;
 }
 
 /** Rejects with `TOPIC_FILTER_DISCARDS` if the new filter rejects an unacknowledged message that the present one accepts. */
@@ -26,13 +28,13 @@ export async function checkFilterChange(
   log: ManagedLedger,
   index: TopicIndex,
   subscription: Subscription,
-  { filter, imposed }: FilterChange,
+  { filter, imposed, user }: FilterChange,
 ): Promise<void> {
   const { name, cursor, filter: present } = subscription;
   if (filter === undefined || filter.text === present?.text || filter.text === imposed?.text || cursor.properties.has(awaitsFilterKey)) return;
   const dropped = [present, imposed].reduce<MessageFilter>((all, due) => due?.and(all) ?? all, filter.negated());
   for (let after = cursor.markDelete; !subscription.isClosed && log.countBetween(after, log.lastConfirmed) > 0; ) {
-    const { entries, upTo } = await index.read(dropped, after, readLimits);
+    const { entries, upTo } = await index.read(dropped, after, readLimits, user);
     const open = entries.filter(({ position }) => !isPassed(log, cursor, position));
     const screened = await screen(work, dropped, open, false);
     const count = screened.reduce((sum, entry) => sum + matchesCount(cursor, entry), 0);

@@ -485,7 +485,7 @@ export class Subscriptions implements SubscriptionHost {
       return this.#attach(subscription, options, session);
     }
     return this.#whileBusy(name, async () => {
-      const change = { filter, imposed: imposedFilter(this.#topic, options) };
+      const change = { filter, imposed: imposedFilter(this.#topic, options), user: options.caller?.user?.name };
       const isImposed = filter?.text === change.imposed?.text;
       const mayDiscard = isImposed || cursor.properties.has(awaitsFilterKey);
       if (!mayDiscard && this.#topic.partition !== undefined) await this.#host.siblingFilters?.check(this.#topic, name, change);

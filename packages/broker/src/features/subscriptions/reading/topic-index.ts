@@ -17,6 +17,8 @@ const followDelayMs = 250;
 const loadWaitMaxMs = 2000;
 /** One search looks up about so many terms in blocks, and builds blocks until it has read so many entries for them. */
 const searchMax = { lookups: 256, indexed: 1000, builds: 4 };
+/** Reading this much costs less than a search, and waits for no turn. */
+const plainMax = { entries: 2, bytes: 16 * 1024 };
 const cpuMs = { search: 0.02, lookup: 0.005, entry: 0.004 };
 
 export interface TopicIndexParts extends Pick<IndexBlocksParts, 'work' | 'log' | 'unwrap'> {
@@ -65,7 +67,11 @@ export class TopicIndex implements LogIndex {
 
   /** See `SubscriptionHost.readMatching`. */
   async read(filter: Search['filter'], after: Position, limits: ReadLimits, user?: string): Promise<MatchingEntries> {
-    const { entries, edge } = await this.search({ filter, after, user }, limits);
+    const log = this.#log;
+    const isShort = log.countBetween(after, log.lastConfirmed) <= plainMax.entries && log.bytesAfter(after) <= plainMax.bytes;
+    const { entries, edge } = await (isShort
+      ? this.#search({ filter: { required: [] }, after }, limits)
+      : this.search({ filter, after, user }, limits));
     return { entries, upTo: edge };
   }
 

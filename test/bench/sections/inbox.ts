@@ -1,0 +1,72 @@
+// One topic holds the messages of many users: what it costs to find those of one key.
+import { Client } from '@daybook/client';
+import { figure, median, progress, type Report, type Run } from '../section.js';
+import { type Server, startDaybook } from '../servers.js';
+
+const sentAtOnce = 5000;
+const messagesPerUser = 100;
+const quietCount = 20;
+const timeoutMs = 600_000;
+
+/** Each quiet user has one message at either end. Returns the ids of the first ones. */
+async function fill(client: Client, count: number): Promise<string[]> {
+  await client.admin.post('namespaces/public/default/retention', { retentionTimeInMinutes: -1, retentionSizeInMB: -1 });
+  const producer = client.producer('inbox', { isBatching: false });
+  const sendToQuiet = (): Promise<string[]> =>
+    Promise.all(Array.from({ length: quietCount }, (_, user) => producer.send('x', { key: `quiet${user}` })));
+  const ids = await sendToQuiet();
+  const [text, usersCount] = ['x'.repeat(100), Math.ceil(count / messagesPerUser)];
+  for (let sent = 0; sent < count; sent += sentAtOnce)
+    await Promise.all(Array.from({ length: sentAtOnce }, (_, index) => producer.send(text, { key: `u${(sent + index) % usersCount}` })));
+  await sendToQuiet();
+  await producer.close();
+  return ids;
+}
+
+/** From opening a reader until it has so many messages. */
+async function readingMs(client: Client, key: string, startAfter: string, count = 1): Promise<number> {
+  const startMs = performance.now();
+  const reader = client.reader('inbox', { startAfter, filter: `key = '${key}'` });
+  for (let left = count; left > 0; left--) if ((await reader.receive())?.key !== key) throw new Error(`${key} lacks a message`);
+  const tookMs = performance.now() - startMs;
+  await reader.close();
+  return tookMs;
+}
+
+async function connected(server: Server): Promise<Client> {
+  const client = new Client({ url: server.httpUrl, timeoutMs });
+  await client.reader('other').ready();
+  return client;
+}
+
+export async function inbox(run: Run): Promise<Report> {
+  await run.servers();
+  const count = Math.ceil((10_000_000 * run.scale) / sentAtOnce) * sentAtOnce;
+  const server = await startDaybook(run.settings.daybook);
+  let client = await connected(server);
+  const table = [['Event', 'ms']];
+  const note = (event: string, ...timesMs: number[]): unknown => table.push(progress([event, figure(median(timesMs))]));
+  try {
+    const ids = await fill(client, count);
+    const resume = (user: number): Promise<number> => readingMs(client, `quiet${user}`, ids[user] as string);
+    const each = async (measure: (user: number) => Promise<number>): Promise<number[]> => {
+      const timesMs: number[] = [];
+      for (let user = 1; user < quietCount; user++) timesMs.push(await measure(user));
+      return timesMs;
+    };
+    note('The first filter that the topic ever sees: it is indexed', await resume(0));
+    note('A quiet user resumes before all other messages', ...(await each(resume)));
+    note(`A user reads its ${messagesPerUser} messages`, ...(await each((user) => readingMs(client, `u${user}`, 'earliest', messagesPerUser))));
+    await client.close();
+    await server.process.kill9();
+    await server.launch();
+    client = await connected(server);
+    await client.reader('inbox').ready();
+    note('After `kill -9`, the first quiet user resumes', await resume(0));
+    note('The next ones', ...(await each(resume)));
+    return { caption: `${figure(count)} unbatched messages of 100 bytes`, table };
+  } finally {
+    await client.close();
+    await server.stop();
+  }
+}
