@@ -35,7 +35,14 @@ export class Reader<T = unknown> implements AsyncIterable<Message<T>> {
     this.#place = new ReadingPlace(startAfter);
     const owner: MessageOwner = { topic: fullTopicName(topic), schema, ...withoutSubscription };
     brokers.receiving.add(this);
-    const parameters = { binary: true, receiverQueueSize: prefetchCount, readCompacted: isCompacted, filter, gapNotices: true };
+    const parameters = {
+      binary: true,
+      receiverQueueSize: prefetchCount,
+      readCompacted: isCompacted,
+      filter,
+      gapNotices: true,
+      positionNotices: true,
+    };
     this.#connection = new Connection(brokers, {
       name: `reader of ${topic}`,
       path: () => `/ws/v2/reader/${path}${queryText({ ...parameters, tellStart: !this.#place.isFixed })}`,
@@ -52,8 +59,11 @@ export class Reader<T = unknown> implements AsyncIterable<Message<T>> {
       isReady: () => this.#place.isKnown,
       message: (data) => {
         if (typeof data === 'string') {
-          this.#place.began((JSON.parse(data) as { start: string }).start);
-          this.#connection.release();
+          const { start, passed } = JSON.parse(data) as { start?: string; passed: string };
+          if (start !== undefined) {
+            this.#place.began(start);
+            this.#connection.release();
+          } else if (this.#inbox.count === 0) this.#place.passed(passed);
         } else for (const message of messagesIn(data, owner)) this.#inbox.put(message);
       },
       lost: () => {

@@ -369,6 +369,8 @@ export interface SubscribeOptions extends SessionOrigin {
   hasSought?: boolean | undefined;
   /** For routing: the client is told when it has missed messages, so `earliest` is resolved to a position as `latest` is. */
   hasGapNotices?: boolean | undefined;
+  /** A filtered reader is told its position now and then. */
+  hasPositionNotices?: boolean | undefined;
   /** The session reassembles chunked messages, so only the last chunk takes a slot or permit. */
   joinsChunks?: boolean | undefined;
   /**
@@ -404,6 +406,8 @@ export interface ConsumerSession {
   ended(reason: EndReason | 'outrun'): void;
   /** Messages were deleted before this non-durable subscription received them. It continues after them. */
   missed?(): void;
+  /** This filtered reader has acknowledged all of its messages up to here. It may be told the same position again. */
+  passed?(position: Position): void;
   /** Failover: whether this consumer is the active one; on joining and on each change. */
   activeChanged?(isActive: boolean): void;
   /** The subscription was moved by a seek or reset. `heldCount`: the unacknowledged messages that this session had. */

@@ -180,6 +180,7 @@ export class Subscription implements ConsumerOwner {
     if (this.#isClosed || filter?.text === this.filter?.text) return;
     if ((this.#running ?? this.#resting) !== undefined) this.#loop.filter = filter;
     this.#filter = filter;
+    if (filter?.terms !== undefined) this.#parts.host.index.follow();
     this.#sweepFrom(appliedUpTo);
     for (const consumer of [...this.consumers]) consumer.end('unloaded');
   }

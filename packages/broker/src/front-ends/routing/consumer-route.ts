@@ -1,4 +1,4 @@
-import type { Position, TopicName } from '@daybook/proto';
+import { comparePositions, type Position, type TopicName } from '@daybook/proto';
 import type { Delivery, InitialPosition, MessageIds, SeekTarget, SubscribeOptions } from '../../common/contract/topic.js';
 import type { MemoryAccount } from '../../common/memory/fair-budget.js';
 import { smallMessageBytes } from '../../common/memory/message-memory.js';
@@ -22,6 +22,7 @@ export interface RouteParent {
   repositioned(start: InitialPosition): void;
   prefetchExpired(position: Position): void;
   missed(): void;
+  passed(route: ConsumerRoute, position: Position): void;
   attached(consumer: PartitionConsumer): void;
   deliver(route: ConsumerRoute, deliveries: readonly Delivery[]): void;
   discard(route: ConsumerRoute, isReset: boolean): void;
@@ -119,6 +120,13 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
 
   missed(): void {
     this.#parent.missed();
+  }
+
+  passed(position: Position): void {
+    const start = this.#start;
+    if (typeof start === 'object' && comparePositions(position, start.position) <= 0) return;
+    this.#lastDelivered = position;
+    this.#parent.passed(this, position);
   }
 
   prefetchExpired(position: Position): void {

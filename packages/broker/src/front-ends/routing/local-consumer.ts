@@ -88,6 +88,10 @@ export class LocalConsumer implements PartitionConsumer, ConsumerSession {
     this.#listener.missed();
   }
 
+  passed(position: Position): void {
+    this.#listener.passed(position);
+  }
+
   prefetchExpired(position: Position): void {
     this.#listener.prefetchExpired(position);
   }

@@ -60,6 +60,7 @@ export interface ConsumerClient {
   prefetchExpired?(position: Position): void;
   /** See `ConsumerSession`. */
   missed?(): void;
+  passed?(topic: TopicName, position: Position): void;
   /** {@link RoutedConsumer.isReady} may have turned true. */
   resume(): void;
   ended(ending: Ending): void;
@@ -405,6 +406,10 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
 
   missed(): void {
     if (this.#options.subscribe.hasGapNotices) this.#client.missed?.();
+  }
+
+  passed(route: ConsumerRoute, position: Position): void {
+    if (this.#options.subscribe.hasPositionNotices) this.#client.passed?.(route.topic, position);
   }
 
   prefetchExpired(position: Position): void {

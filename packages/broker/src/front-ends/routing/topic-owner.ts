@@ -104,6 +104,7 @@ export interface ConsumerListener {
   /** On the owner: see `ConsumerSession`. */
   prefetchExpired(position: Position): void;
   missed(): void;
+  passed(position: Position): void;
   /** The owner has taken this message back instead, along with any leading chunks that were delivered. */
   expired(delivery: Delivery): void;
   /** Deliveries that have not reached the client are obsolete. `isReset`: because of a seek, not a move of the topic. */

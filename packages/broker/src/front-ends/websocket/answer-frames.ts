@@ -117,6 +117,10 @@ export function attachedNotice(isReset: boolean): string {
 
 export const gapNotice: string = '{"gap":true}';
 
+export function positionNotice(messageId: string): string {
+  return `{"passed":"${messageId}"}`;
+}
+
 export function resetNotice(topic: TopicName, kind: 'reset' | 'redelivering' = 'reset'): string {
   return `{"${kind}":{"topic":${jsonText(partitionedTopicOf(topic).full)},"partition":${topic.partition ?? -1}}}`;
 }

@@ -1,4 +1,4 @@
-import type { TopicName } from '@daybook/proto';
+import type { Position, TopicName } from '@daybook/proto';
 import { DaybookError } from '@daybook/runtime';
 import { takeTurn } from '@daybook/runtime/internal';
 import type { Delivery, MessageIds } from '../../common/contract/topic.js';
@@ -11,8 +11,20 @@ import { closeCodes } from '../shared/close-codes.js';
 import { Refused } from '../shared/error-mapping.js';
 import type { ClientMessageId } from '../shared/message-id-text.js';
 import { startText } from '../shared/message-id-text.js';
-import { attachedNotice, caughtUpAnswer, endOfTopicAnswer, gapNotice, originNotice, resetNotice, seekAnswer, startAnswer } from './answer-frames.js';
+
+import {
+  attachedNotice,
+  caughtUpAnswer,
+  endOfTopicAnswer,
+  gapNotice,
+  originNotice,
+  positionNotice,
+  resetNotice,
+  seekAnswer,
+  startAnswer,
+} from './answer-frames.js';
 import { type Command, scanAcknowledgements } from './command-frame.js';
+
 import { DeliveryQueue, isPacked } from './delivery-queue.js';
 import { DeliveryWriter } from './delivery-writer.js';
 import { holds } from './holds.js';
@@ -137,6 +149,11 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
 
   missed(): void {
     this.#session.send(gapNotice);
+  }
+
+  /** After a move of the topic, the notice may cover messages that are still waiting here. */
+  passed(topic: TopicName, position: Position): void {
+    if (this.#unsent?.isEmpty !== false) this.#session.send(positionNotice(startText({ position, isInclusive: false }, topic)));
   }
 
   originTold(origin: string, isChanged: boolean): void {

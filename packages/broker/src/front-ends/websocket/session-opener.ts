@@ -222,6 +222,7 @@ export class SessionOpener {
       isCompacted: given.isCompacted,
       needsDeletions: given.needsDeletions,
       hasGapNotices: given.hasGapNotices,
+      hasPositionNotices: given.hasPositionNotices,
       hasHadTurn: isReader && parts.spread === undefined,
       isAdmitted: false,
       joinsChunks: true,

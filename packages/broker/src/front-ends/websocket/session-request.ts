@@ -62,6 +62,7 @@ export interface ConsumerParameters {
   initial: InitialPosition;
   isStartUnnamed?: boolean;
   hasGapNotices?: boolean;
+  hasPositionNotices?: boolean;
   consumerName: string | undefined;
   priorityLevel: number;
   keyRanges?: readonly KeyRange[] | undefined;
@@ -347,6 +348,7 @@ function readerParameters(query: Query): ConsumerParameters {
     filter: filterIn(query).filter,
     isStartTold: bool(query, 'tellStart'),
     hasGapNotices: bool(query, 'gapNotices'),
+    hasPositionNotices: bool(query, 'positionNotices'),
     isCompacted: bool(query, 'readCompacted'),
     needsDeletions: bool(query, 'deletions'),
   };

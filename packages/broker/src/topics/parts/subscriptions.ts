@@ -22,6 +22,7 @@ import { type Consumer, readsView } from '../../features/subscriptions/base/cons
 import { subscriptionIdOf, userMark, withNewSubscriptionId } from '../../features/subscriptions/base/subscription-id.js';
 import { recordRole, withRole } from '../../features/subscriptions/base/subscription-roles.js';
 import { awaitsFilterKey, checkFilterChange, type FilterChange, storeNotes } from '../../features/subscriptions/filter-changes.js';
+import { PositionNotices } from '../../features/subscriptions/position-notices.js';
 import type { CursorChoice } from '../../features/subscriptions/reading/backlog-size.js';
 import type { CompactedView } from '../../features/subscriptions/reading/compacted-view.js';
 import { indexKey } from '../../features/subscriptions/reading/index-store.js';
@@ -103,6 +104,7 @@ export class Subscriptions implements SubscriptionHost {
   readonly #subscribeRate = new SubscribeRate();
   #feed: TailFeed | undefined;
   #index: TopicIndex | undefined;
+  #notices: PositionNotices | undefined;
   #sweeps: OneAtATime | undefined;
   #isClosed = false;
   /** Of subscriptions that are gone. */
@@ -150,6 +152,11 @@ export class Subscriptions implements SubscriptionHost {
   /** Closes the stored index with the topic, if there is one by then. */
   get indexFeature(): TopicFeature {
     return { close: () => this.#index?.close() };
+  }
+
+  get notices(): PositionNotices {
+    this.#notices ??= new PositionNotices({ clock: this.#host.clock, owner: this.#topic.tenant }, () => this.#byName.values());
+    return this.#notices;
   }
 
   get hasFanOut(): boolean {
@@ -434,6 +441,7 @@ export class Subscriptions implements SubscriptionHost {
     if (reason === 'unloaded') this.applyFilters();
     this.#feed?.close();
     this.#index?.stop();
+    this.#notices?.stop();
     for (const subscription of this.list()) subscription.close(reason);
   }
 
@@ -464,6 +472,7 @@ export class Subscriptions implements SubscriptionHost {
     recordRole(cursor, options.caller?.role);
     if (cursor.properties.has(awaitsFilterKey)) cursor.setProperties(new Map([...cursor.properties].filter(([key]) => key !== awaitsFilterKey)));
     storeUnusedMs(cursor, 0);
+    if (options.hasPositionNotices && subscription.filter !== undefined) this.notices.start();
     return subscription.addConsumer(options, session);
   }
 

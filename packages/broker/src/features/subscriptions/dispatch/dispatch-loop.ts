@@ -129,7 +129,6 @@ export class DispatchLoop implements TailReader {
     this.#filter = filter;
     this.reader.prepare = filter && ((entries) => screen(workOf(this.#parts), filter, entries, this.#redaction));
     this.#select();
-    if (filter?.terms !== undefined) this.#parts.host.index.follow();
     this.delayed.clear();
     this.rewind();
   }

@@ -34,6 +34,7 @@ export class PeerConsumer implements PartitionConsumer {
         ),
       prefetchExpired: (position) => this.#prefetch.expire(position),
       missed: () => listener.missed(),
+      passed: (position) => listener.passed(position),
       discard: (isReset) => {
         this.#prefetch.discard(isReset);
         this.writable();

@@ -75,6 +75,8 @@ export interface PeerMessages {
   consumerAttached(body: null): void;
   prefetchExpired(position: Position): void;
   missed(body: null): void;
+  /** Only if `openConsumer` had `hasPositionNotices`, which a broker of 0.5.0 never sets. */
+  passed(position: Position): void;
   /** With one entry per delivery. */
   deliver(deliveries: readonly WireDelivery[]): void;
   /** To the service channel, with one entry for each of `added`. From feature level 6 on. */

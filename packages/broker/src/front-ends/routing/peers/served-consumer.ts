@@ -89,6 +89,10 @@ export class ServedConsumer implements ServedSession, ConsumerClient {
     this.#channel.send('missed', null);
   }
 
+  passed(_topic: TopicName, position: Position): void {
+    this.#channel.send('passed', position);
+  }
+
   prefetchExpired(position: Position): void {
     this.#channel.send('prefetchExpired', position);
   }
