@@ -95,6 +95,38 @@ for (const [name, shape] of Object.entries(shapes)) {
     });
   }
 
+  t.test(`${name}: a filtered reader is told its position → a gap event only for its own messages`, async (t) => {
+    const { admin, second, send, proxied, events, offline, truncate } = await setUp(t, shape);
+    const own = () => second.broker.topics.loaded().filter(({ name }) => name.local.startsWith('t') && name.tenant === 'public');
+    const reader = proxied.reader('t', { filter: "key = 'mine'", prefetchCount: 2 });
+    /** The notices precede the answer to a later request on the same sockets. */
+    const tell = async () => {
+      await until(() => own().every((topic) => Object.values(topic.stats().subscriptions).every(({ msgBacklog }) => msgBacklog === 0)));
+      for (const { subscriptions } of own()) await subscriptions.notices.send();
+      await proxied.reader('t').ready();
+    };
+    await reader.ready();
+    await send(['mine']);
+    t.same(await sorted(1, reader), ['mine']);
+    await send(numbers(8));
+    await tell();
+    // The unload makes the broker forget what the deleted messages were.
+    await offline(() =>
+      truncate()
+        .then(() => admin.put('namespaces/public/default/unload'))
+        .then(() => send(['mine'])),
+    );
+    t.same(await sorted(1, reader), ['mine']);
+    t.notOk(events.includes('gap'));
+    await offline(() =>
+      send(['mine'])
+        .then(truncate)
+        .then(() => send(['mine'])),
+    );
+    t.same(await sorted(1, reader), ['mine']);
+    t.ok(events.includes('gap'));
+  });
+
   t.test(`${name}: messages are deleted ahead of a connected reader → a gap event, also if no message follows`, async (t) => {
     const { client, proxied, events, truncate } = await setUp(t, shape);
     const reader = proxied.reader('t', { prefetchCount: 2 });
@@ -105,6 +137,29 @@ for (const [name, shape] of Object.entries(shapes)) {
     await until(() => events.includes('gap'));
   });
 }
+
+t.test('a position notice arrives while the application has not taken a message → that message comes after a reconnect', async (t) => {
+  const { admin, second, client, moveTo, send, proxied, offline } = await setUp(t, shapes.plain);
+  await admin.put(`${topics}/t/subscription/keep`);
+  const reader = proxied.reader('t', { filter: "key = 'mine'" });
+  await reader.ready();
+  const topic = () => second.broker.topics.loadedAs(parseTopicName('t'));
+  const readers = () =>
+    topic()
+      ?.subscriptions.list()
+      .filter(({ filter }) => filter !== undefined) ?? [];
+  await send(['mine']);
+  await until(() => readers()[0].unackedCount === 1);
+  // The new subscription starts after the message, so its mark passes it.
+  await admin.put(`${topics}/t/unload`);
+  await moveTo(second);
+  const last = await client.producer('t').send('other');
+  await until(() => readers().length === 1 && topic().stats().subscriptions[readers()[0].name].msgBacklog === 0);
+  await topic().subscriptions.notices.send();
+  await proxied.reader('t', { startAfter: last }).ready();
+  await offline(async () => {});
+  t.same(await sorted(1, reader), ['mine']);
+});
 
 // Without a segment that the reader knows, nothing shows that the topic is still the same.
 for (const [count, kind] of [

@@ -1,5 +1,7 @@
 // One topic holds the messages of many users: what it costs to find those of one key.
 import { Client } from '@daybook/client';
+import { MessageEncoder } from '@daybook/proto';
+import { BinaryConnection } from '../drivers/binary.js';
 import { figure, median, progress, type Report, type Run } from '../section.js';
 import { type Server, startDaybook } from '../servers.js';
 
@@ -9,15 +11,26 @@ const quietCount = 20;
 const timeoutMs = 600_000;
 
 /** Each quiet user has one message at either end. Returns the ids of the first ones. */
-async function fill(client: Client, count: number): Promise<string[]> {
+async function fill({ serviceUrl }: Server, client: Client, count: number): Promise<string[]> {
   await client.admin.post('namespaces/public/default/retention', { retentionTimeInMinutes: -1, retentionSizeInMB: -1 });
   const producer = client.producer('inbox', { isBatching: false });
   const sendToQuiet = (): Promise<string[]> =>
     Promise.all(Array.from({ length: quietCount }, (_, user) => producer.send('x', { key: `quiet${user}` })));
   const ids = await sendToQuiet();
-  const [text, usersCount] = ['x'.repeat(100), Math.ceil(count / messagesPerUser)];
-  for (let sent = 0; sent < count; sent += sentAtOnce)
-    await Promise.all(Array.from({ length: sentAtOnce }, (_, index) => producer.send(text, { key: `u${(sent + index) % usersCount}` })));
+  const [payload, usersCount, encoder] = [Buffer.alloc(100, 'x'), Math.ceil(count / messagesPerUser), new MessageEncoder('filler')];
+  const connection = await BinaryConnection.open(serviceUrl);
+  await connection.ask('PRODUCER', { topic: 'persistent://public/default/inbox', producerId: 1n, requestId: 1n, producerName: 'filler' });
+  const send = (sequenceId: number): Promise<void> => {
+    const entry = encoder.encodeShared({ sequenceId, publishTimeMs: Date.now(), payload, key: `u${sequenceId % usersCount}` });
+    return connection.ask('SEND', { producerId: 1n, sequenceId: BigInt(sequenceId) }, entry);
+  };
+  for (let sent = 0; sent < count; sent += sentAtOnce) {
+    connection.socket.cork();
+    const receipts = Array.from({ length: sentAtOnce }, (_, index) => send(sent + index));
+    connection.socket.uncork();
+    await receipts.at(-1);
+  }
+  connection.socket.destroy();
   await sendToQuiet();
   await producer.close();
   return ids;
@@ -47,7 +60,7 @@ export async function inbox(run: Run): Promise<Report> {
   const table = [['Event', 'ms']];
   const note = (event: string, ...timesMs: number[]): unknown => table.push(progress([event, figure(median(timesMs))]));
   try {
-    const ids = await fill(client, count);
+    const ids = await fill(server, client, count);
     const resume = (user: number): Promise<number> => readingMs(client, `quiet${user}`, ids[user] as string);
     const each = async (measure: (user: number) => Promise<number>): Promise<number[]> => {
       const timesMs: number[] = [];

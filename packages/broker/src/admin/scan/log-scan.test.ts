@@ -151,6 +151,19 @@ t.test('Avro values in an offloaded ledger → decoded and filtered by a field',
     t.match(await all({ direction: 'backward', filter: { field } }), { length: 1, 0: /993.*Oslo/ });
 });
 
+t.test('a key or property in offloaded ledgers → only its messages are scanned, in either direction', async (t) => {
+  const config = { managedLedgerOffloadDriver: 'filesystem', fileSystemURI: t.testdir(), managedLedgerOffloadDeletionLagMs: 0 };
+  const { call, store, scan } = await setUp(t, config);
+  const metadataOf = (index: number) => ({ partitionKey: `k${index % 1000}`, properties: [{ key: 'third', value: `${Math.floor(index / 1000)}` }] });
+  await store(Array.from({ length: 3000 }, (_, index) => [`${index}`, metadataOf(index)]));
+  await call('PUT', `${shop}/orders/offload?keepBytes=0`, { ledgerId: Number.MAX_SAFE_INTEGER });
+  await until(async () => (await call('GET', `${shop}/orders/internalStats`)).json.ledgers[0].bookkeeperDeleted);
+  await call('PUT', `${shop}/orders/unload`);
+  t.match(await scan({ filter: { key: 'k7' } }), { texts: ['7', '1007', '2007'], scannedCount: 3, stoppedBy: 'end' });
+  t.match(await scan({ filter: { key: 'k7' }, direction: 'backward' }), { texts: ['2007', '1007', '7'], scannedCount: 3, stoppedBy: 'end' });
+  t.match(await scan({ filter: { key: 'k7', properties: { third: '1' } } }), { texts: ['1007'], scannedCount: 1 });
+});
+
 t.test('an open transaction → the messages before it are returned and it is named; aborted, its message stays hidden', async (t) => {
   const { store, scan, owner, open } = await setUp(t);
   const { transactions } = owner.broker;

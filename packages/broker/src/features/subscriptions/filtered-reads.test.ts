@@ -142,6 +142,24 @@ t.test('a reader that resumes before trimmed messages is told of a gap only if i
   t.same([quiet.gapsCount, quiet.deliveries.length, busy.gapsCount, busy.deliveries.length], [0, 1, 1, 1]);
 });
 
+t.test('a filtered reader is told its position once a minute, which passes no unacknowledged message', async (t) => {
+  const world = await keeping();
+  const told = [];
+  const session = Object.assign(new TestConsumer(() => 0), { passed: (position) => told.push(position) });
+  const options = { ...testSubscription, type: 'Exclusive', isDurable: false, filter: "key = 'a'", hasPositionNotices: true };
+  const consumer = await world.complete(world.topic.subscribe(options, session));
+  const positions = await publish(
+    world,
+    ['b', 'a', 'b'].map((key) => single(keyed(key))),
+  );
+  await world.advance(60_000);
+  consumer.acknowledge([positions[1]]);
+  await world.advance(60_000);
+  consumer.close();
+  await world.advance(120_000);
+  t.same(told, [positions[0], positions[2]]);
+});
+
 t.test('a compacted view is read by its index, and the last message is the last that matches', async (t) => {
   const world = await keeping();
   const old = await publish(world, [
