@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events';
 import { SimRandom } from '@daybook/runtime/sim';
 
 /** What the model's sockets are connected to. */
@@ -53,6 +54,7 @@ export class NetworkModel {
   constructor(seed: number, endpointOf: (model: NetworkModel) => Endpoint) {
     const model = this;
     this.random = new SimRandom(seed);
+    setMaxListeners(0, this.#page);
     const endpoint = endpointOf(this);
     this.WebSocket = class extends ModelSocket {
       constructor(url: string, protocols: string[]) {
