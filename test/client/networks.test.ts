@@ -276,6 +276,28 @@ scenario(
   ['a', 'bc', 'ac', '', 'b'],
 );
 
+scenario(
+  "the user changes while a send is unconfirmed → it fails, and is not stored in the next user's name",
+  async ({ model, user, clientOf }) => {
+    const producer = clientOf().producer('t');
+    const outcomes: string[] = [];
+    const send = (text: string) =>
+      producer.send(text).then(
+        () => outcomes.push(`${text}: stored`),
+        ({ code }) => outcomes.push(`${text}: ${code}`),
+      );
+    await model.run(2000);
+    model.cut();
+    user.name = 'bob';
+    void send('of ann');
+    await model.run(5000);
+    void send('of bob');
+    await model.run(2000);
+    return outcomes;
+  },
+  ['of ann: CLOSED', 'of bob: stored'],
+);
+
 t.test('random faults → every message once and in order, a right table, and nothing left after the close', async (t) => {
   const firstSeed = 100 * Number(process.env.TEST_SEED ?? 1);
   for (let seed = firstSeed; seed < firstSeed + Number(process.env.SEEDS ?? 20); seed++) {
