@@ -6,6 +6,7 @@ import { forEachOf } from '@daybook/runtime';
 import { pause, until } from '../../chaos/processes.js';
 import { usageOf } from '../processes.js';
 import { quantile } from '../section.js';
+import { signedToken } from '../tokens.js';
 import { type Audience, products } from './products.js';
 
 export interface Plan {
@@ -18,13 +19,13 @@ export interface Plan {
   readonly seconds: number;
   /** 0: not measured. */
   readonly idleSeconds: number;
-  /** A broker to kill at the end. */
-  readonly victimPid?: number | undefined;
+  /** At the end, the owner of the inboxes is killed. */
+  readonly takeover?: { readonly victimPid: number; readonly survivorUrl: string };
 }
 
 export type Figures = Record<string, number>;
 
-const { usersCount, seconds, idleSeconds, victimPid, ...plan } = workerData as Plan;
+const { usersCount, seconds, idleSeconds, takeover, ...plan } = workerData as Plan;
 const product = products[plan.product](plan.urls);
 const server = usageOf(() => plan.pids);
 const roomsCount = Math.ceil(usersCount / 10);
@@ -91,15 +92,15 @@ async function measureDeliveries(title: string, rate: number, audienceAt: (index
   figures[`${title}: p99, ms`] = quantile(Float64Array.from(latenciesMs).sort(), 0.99);
 }
 
-/** `interrupt` resolves when the clock starts. It ends when every user has a message that was sent while it was away. */
-async function measureReturn(title: string, interrupt: () => Promise<unknown>): Promise<void> {
+/** `interrupt` resolves when the clock starts. It ends when the users have what was sent to them while they were away. */
+async function measureReturn(title: string, audiences: readonly Audience[], interrupt: () => Promise<unknown>): Promise<void> {
   const costUs = await costOf(async () => {
     await interrupt();
     const startMs = performance.now();
     await pause(50);
     await until('all users are back', patienceMs, () => (product.connectedCount ?? usersCount) === usersCount);
-    await send('all');
-    await delivered(usersCount);
+    await Promise.all(audiences.map(send));
+    await delivered(audiences.reduce<number>((sum, to) => sum + listenersOf(to), 0));
     figures[`${title}: seconds`] = (performance.now() - startMs) / 1000;
   }, 3000);
   figures[`${title}: µs per user`] = costUs / usersCount;
@@ -119,13 +120,14 @@ await measureDeliveries('Rooms of ten, 500/s', 500, (index) => roomOf(userAt(ind
 await measureDeliveries('Inboxes, 1,000/s', 1000, userAt);
 figures['Memory per user, KiB'] = ((server.residentMiB() - emptyMiB) * 1024) / usersCount;
 if (idleSeconds > 0) figures[`Idle for ${idleSeconds} s, µs per user`] = (await costOf(() => pause(idleSeconds * 1000), 0)) / usersCount;
-await measureReturn('All reconnect', async () => {
+await measureReturn('All reconnect', ['all'], async () => {
   for (const socket of sockets) socket.destroy();
 });
-if (victimPid !== undefined)
-  await measureReturn('A broker is killed', async () => {
-    process.kill(victimPid, 'SIGKILL');
-    // The takeover is complete when the victim's topic accepts messages again. Nobody listens to this inbox.
-    await send(usersCount);
+if (takeover !== undefined)
+  await measureReturn('A broker is killed', ['all', ...Array(usersCount).keys()], async () => {
+    process.kill(takeover.victimPid, 'SIGKILL');
+    const url = `${takeover.survivorUrl}/admin/v2/persistent/public/default/inbox/lastMessageId`;
+    const headers = { authorization: `Bearer ${signedToken({ sub: 'root' })}` };
+    await until('the takeover', patienceMs, async () => (await fetch(url, { headers, signal: AbortSignal.timeout(patienceMs) })).ok);
   });
 parentPort?.postMessage(figures);

@@ -85,8 +85,9 @@ export async function liveCluster(run: Run): Promise<Report> {
   const { admin } = new Client({ url: urls, token: signedToken({ sub: 'root' }) });
   await admin.put('persistent/public/default/inbox');
   const { ownerBroker } = (await admin.get('persistent/public/default/inbox/stats')) as { ownerBroker: string };
-  const victimPid = brokers.find(({ address }) => address.endsWith(ownerBroker.replace(/.*:/, ':')))?.pid;
-  const figures = await figuresOf(run, cluster, 'daybook', { urls, pids: brokers.map(({ pid }) => pid), idleSeconds: 0, victimPid });
+  const victim = urls.findIndex((url) => url.endsWith(ownerBroker.replace(/.*:/, ':')));
+  const takeover = { victimPid: brokers[victim]?.pid as number, survivorUrl: urls[1 - victim] as string };
+  const figures = await figuresOf(run, cluster, 'daybook', { urls, pids: brokers.map(({ pid }) => pid), idleSeconds: 0, takeover });
   return {
     caption: `${figure(run.usersCount, 9)} users`,
     table: [['Figure', 'Both brokers'], ...Object.entries(figures).map(([title, value]) => [title, figure(value)])],
