@@ -175,7 +175,7 @@ export class BrokerDiagnosis implements Diagnosis {
 
   #observe(topic: PersistentTopic): void {
     this.#watch.conditions(topic);
-    for (const subscription of topic.subscriptions.list()) if (subscription.cursor.isDurable) this.#watch.subscription(topic, subscription);
+    for (const subscription of topic.subscriptions.listDurable()) this.#watch.subscription(topic, subscription);
   }
 
   *#sample(): Generator<void, void> {

@@ -136,9 +136,9 @@ export class TopicSurvey {
     topic: PersistentTopic,
     { survey, request, agesMs }: { survey: Survey; request: SurveyRequest; agesMs: ReadonlyMap<Cursor, number> },
   ): void {
-    for (const subscription of topic.subscriptions.list()) {
+    for (const subscription of topic.subscriptions.listDurable()) {
       const { cursor, name } = subscription;
-      if (!cursor.isDurable || !request.maySee(topic.name, name)) continue;
+      if (!request.maySee(topic.name, name)) continue;
       const surveyed = this.#watch.subscription(topic, subscription);
       if (request.purpose === 'problems' && surveyed.backlog === 0) continue;
       survey.subscriptions.push(surveyed.ageMs === undefined && agesMs.has(cursor) ? { ...surveyed, ageMs: agesMs.get(cursor) } : surveyed);

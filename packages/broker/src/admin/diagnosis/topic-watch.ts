@@ -154,7 +154,7 @@ export class TopicWatch {
     if (cursor === undefined || cursor.backlog === 0) return [];
     const { status, lastError } = topic.deadLetters.status;
     if (status === 'RUNNING' && lastError === '') return [];
-    const isBeingHandled = topic.subscriptions.list().some((one) => one.cursor.isDurable && one.consumers.length > 0);
+    const isBeingHandled = topic.subscriptions.listDurable().some((one) => one.consumers.length > 0);
     const forMs = this.#ageMs(topic, cursor) ?? null;
     return [
       { kind: 'dead-letters', topic: topic.name.full, forMs, count: cursor.backlogMessages, isBeingHandled, redriveError: lastError || undefined },

@@ -17,7 +17,7 @@ export async function expireSubscriptions({ broker, logger }: AdminParts, admin:
     const name = partitionedTopicOf(topic.name);
     // A partition never decides alone. A segment, for one, has no consumer while its ancestors are being read.
     if (topic.name.partition === undefined) return subscriptions.removeUnused(deletionRules);
-    for (const one of subscriptions.list())
+    for (const one of subscriptions.listDurable())
       if (hasExpired(one, deletionRules)) candidates.set(JSON.stringify([name.full, one.name]), { name, subscription: one.name });
   });
   await attemptEach(candidates.values(), async ({ name, subscription }) => {

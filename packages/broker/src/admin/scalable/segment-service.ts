@@ -28,7 +28,7 @@ export function segmentService(topic: PersistentTopic): Omit<SegmentCalls, 'remo
       totals: { MsgRateIn: inflow.messagesCount, BytesRateIn: inflow.bytesCount, MsgRateOut: out.messages, BytesRateOut: out.bytes },
       isPrunable: isSealed && isEmptyAndUnused(topic) && !(await recognisesRepeats(topic)),
       unreplicatedTo: topic.replication?.cursors.flatMap(({ name, backlog }) => (backlog > 0 ? clusterOfCursor(name) : [])) ?? [],
-      subscriptions: topic.subscriptions.list().flatMap((one) => (one.cursor.isDurable ? [reportOf(topic, one)] : [])),
+      subscriptions: topic.subscriptions.listDurable().map((one) => reportOf(topic, one)),
     };
   };
   return {

@@ -113,12 +113,12 @@ export class Subscription implements ConsumerOwner {
 
   /** Ready to go out again. */
   get replayCount(): number {
-    return this.#books.redelivery.readyCount;
+    return this.#running?.books.redelivery.readyCount ?? 0;
   }
 
   /** Read, and not to be delivered before their time. */
   get delayed(): Pick<DelayedDelivery, 'count' | 'bytesCount'> {
-    return this.#loop.delayed;
+    return this.#running?.loop.delayed ?? { count: 0, bytesCount: 0 };
   }
 
   /** Delivered by a connected consumer's count: held, or given back and not yet due. */
@@ -148,7 +148,7 @@ export class Subscription implements ConsumerOwner {
   }
 
   get isBlockedOnUnacked(): boolean {
-    return this.consumers.length > 0 && this.#books.count >= this.#deliveries.unackedMax;
+    return this.#resting === undefined && this.consumers.length > 0 && this.#books.count >= this.#deliveries.unackedMax;
   }
 
   /** True until it has acknowledged the compacted view that it started with. Expiry would cost it keys that never expire. */
@@ -541,10 +541,8 @@ export class Subscription implements ConsumerOwner {
 
   /** What blocks it right now; empty when it moves. */
   explain(): Obstacle[] {
-    return this.#machinery.explain(
-      this.#undeliverable?.explain() ?? [],
-      this.traffic.messagesOutCount + this.expiredCount === 0 ? this.earlierCount : 0,
-    );
+    const earlierCount = this.traffic.messagesOutCount + this.expiredCount === 0 ? this.earlierCount : 0;
+    return this.#resting?.explain(earlierCount) ?? this.#machinery.explain(this.#undeliverable?.explain() ?? [], earlierCount);
   }
 
   get #dispatcher(): Dispatcher | undefined {

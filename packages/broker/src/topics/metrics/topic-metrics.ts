@@ -46,7 +46,7 @@ export function addTopicMetrics(metrics: Metrics, topics: ServedTopics, clock: C
       let backlog = topics.idleBacklogs.total((full) => loaded.has(full));
       if (backlog === undefined) return;
       for (const topic of topics.loaded()) {
-        for (const subscription of topic.subscriptions.list()) if (subscription.cursor.isDurable) backlog += subscription.cursor.backlogMessages;
+        for (const subscription of topic.subscriptions.listDurable()) backlog += subscription.cursor.backlogMessages;
       }
       set(backlog, {});
     },

@@ -1,6 +1,6 @@
 import { comparePositions, type Position, type TopicName } from '@daybook/proto';
 import type { Clock, Logger, Random } from '@daybook/runtime';
-import { OneAtATime } from '@daybook/runtime/internal';
+import { LazyMap, OneAtATime } from '@daybook/runtime/internal';
 import type { DeletionRules } from '../../cluster/policies/deletion-rules.js';
 import { MessageRate, noRates, type RateLevel, type RateLimit } from '../../cluster/policies/message-rate.js';
 import type { Policies } from '../../cluster/policies/namespace-policies.js';
@@ -97,6 +97,8 @@ export class Subscriptions implements SubscriptionHost {
   /** What is published. */
   readonly #inflow: Inflow;
   readonly #byName = new Map<string, Subscription>();
+  /** Periodic tasks concern only these, and must not visit thousands of readers. */
+  readonly #durable = new LazyMap<string, Subscription>();
   /** Names whose cursor is being made or deleted right now. Whoever wants to use one waits, looks again, and acts in the same turn: others have waited, too. */
   #busy: Map<string, Promise<void>> | undefined;
   #openingCount = 0;
@@ -197,6 +199,10 @@ export class Subscriptions implements SubscriptionHost {
     return [...this.#byName.values()];
   }
 
+  listDurable(): Subscription[] {
+    return [...this.#durable.values()];
+  }
+
   /** Holds from now on, also for those who are connected: nobody is sent away. */
   limit(limits: TopicLimits, policies: Readonly<Policies>): void {
     const { dispatchRate: ofBroker } = this.#host;
@@ -223,12 +229,11 @@ export class Subscriptions implements SubscriptionHost {
   }
 
   get hasDurable(): boolean {
-    for (const { cursor } of this.#byName.values()) if (cursor.isDurable) return true;
-    return false;
+    return this.#durable.size > 0;
   }
 
   durableCursors(): Cursor[] {
-    return this.list().flatMap(({ cursor }) => (cursor.isDurable ? [cursor] : []));
+    return this.listDurable().map(({ cursor }) => cursor);
   }
 
   /** The cursors that expiry moves, those of replicators included. */
@@ -238,9 +243,9 @@ export class Subscriptions implements SubscriptionHost {
 
   /** Expires everything up to here, for durable subscriptions. */
   evict(upTo: Position, isChosen: CursorChoice): void {
-    for (const subscription of this.#byName.values()) {
+    for (const subscription of this.#durable.values()) {
       const { cursor } = subscription;
-      if (!cursor.isDurable || comparePositions(cursor.markDelete, upTo) >= 0 || !isChosen(cursor)) continue;
+      if (comparePositions(cursor.markDelete, upTo) >= 0 || !isChosen(cursor)) continue;
       if (subscription.isLoadingView) {
         cursor.releasedUpTo = upTo;
         continue;
@@ -448,13 +453,12 @@ export class Subscriptions implements SubscriptionHost {
   /** Stores for how long each subscription has been unused, if the stored time lags by this share of the expiry time. */
   storeUnusedTimes({ unusedSubscriptionMaxMs: maxMs }: DeletionRules, share: number): void {
     if (maxMs === Number.POSITIVE_INFINITY || !this.#log.mayWrite('unusedTimes')) return;
-    for (const { cursor, unusedMs } of this.#byName.values())
-      if (cursor.isDurable && unusedMs - storedUnusedMs(cursor) > share * maxMs) storeUnusedMs(cursor, unusedMs);
+    for (const { cursor, unusedMs } of this.#durable.values()) if (unusedMs - storedUnusedMs(cursor) > share * maxMs) storeUnusedMs(cursor, unusedMs);
   }
 
   /** Deletes the durable subscriptions that have been inactive for longer than the policies allow. */
   async removeUnused(rules: DeletionRules): Promise<void> {
-    await attemptEach(this.list(), async (subscription) => {
+    await attemptEach(this.listDurable(), async (subscription) => {
       const { name, unusedMs } = subscription;
       if (!hasExpired(subscription, rules)) return;
       await this.remove(name);
@@ -562,10 +566,12 @@ export class Subscriptions implements SubscriptionHost {
     if (initial !== undefined) subscription.createdMs = clock.wallMs();
     if (initial === 'latest') subscription.earlierCount = this.#log.countBetween(this.#log.beforeFirst, cursor.markDelete);
     this.#byName.set(cursor.name, subscription);
+    if (cursor.isDurable) this.#durable.set(cursor.name, subscription);
   }
 
   #forget(subscription: Subscription): void {
     this.#byName.delete(subscription.name);
+    this.#durable.delete(subscription.name);
     this.#goneMessagesOut += subscription.traffic.messagesOutCount;
     this.#goneBytesOut += subscription.traffic.bytesOutCount;
   }

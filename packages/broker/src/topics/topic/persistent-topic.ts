@@ -261,12 +261,12 @@ export class PersistentTopic implements Topic {
   }
 
   get usage(): Usage {
-    const cursors = this.subscriptions.list().map(({ cursor }) => cursor);
+    const all = this.subscriptions.list();
     return {
       producersCount: this.publishing.producers.connectedCount,
       consumersCount: this.subscriptions.consumersCount,
-      subscriptionsCount: cursors.length,
-      hasBacklog: cursors.some(({ backlog }) => backlog > 0),
+      subscriptionsCount: all.length,
+      hasBacklog: all.some(({ cursor }) => cursor.backlog > 0),
       publishedCount: this.inflow.messagesCount,
     };
   }

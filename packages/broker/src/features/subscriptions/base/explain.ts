@@ -3,6 +3,7 @@ import { errorCode } from '@daybook/runtime';
 import { quotaOfRate, type RateLevel } from '../../../cluster/policies/message-rate.js';
 import { managedLedgerErrors } from '../../../storage/errors.js';
 import { positionText } from '../../../storage/managed-ledger-api.js';
+import type { Consumer } from './consumer.js';
 
 /** Everything that decides whether a subscription moves, as counters at one moment. */
 export interface SubscriptionCounters {
@@ -44,6 +45,10 @@ export interface ConsumerCounters {
   isWritable: boolean;
   heldCount: number;
   unackedMax: number;
+}
+
+export function countersOf({ consumerName: name, permits, isWritable, heldCount, unackedMax }: Consumer): ConsumerCounters {
+  return { name, permitsAvailable: permits.available, isWritable, heldCount, unackedMax };
 }
 
 /** One reason why (some) messages do not move. */

@@ -2,7 +2,7 @@ import type { Position } from '@daybook/proto';
 import type { MessageFilter } from '../../../common/filters/message-filter.js';
 import { isHeld } from '../../../storage/visibility.js';
 import type { Consumer } from '../base/consumer.js';
-import { explain, type Obstacle } from '../base/explain.js';
+import { countersOf, explain, type Obstacle } from '../base/explain.js';
 import { Books } from '../books/books.js';
 import { ExclusiveDispatcher } from '../dispatchers/exclusive.js';
 import type { SubscriptionParts } from '../reading/subscription-parts.js';
@@ -106,13 +106,7 @@ export class Machinery {
       waitingCount: books.waitingCount,
       nextDueInMs: dueMs === undefined ? undefined : Math.max(0, dueMs - this.#parts.clock.monoMs()),
       unackedMax: deliveries.unackedMax,
-      consumers: consumers.map((consumer) => ({
-        name: consumer.consumerName,
-        permitsAvailable: consumer.permits.available,
-        isWritable: consumer.isWritable,
-        heldCount: consumer.heldCount,
-        unackedMax: consumer.unackedMax,
-      })),
+      consumers: consumers.map(countersOf),
       handingOver: books.dispatcher?.handingOver?.consumerName,
       keyWaits: (books.dispatcher?.keyWaits?.() ?? []).map(({ holder, ...wait }) => ({ consumer: holder.consumerName, ...wait })),
       delayedCount: loop.delayed.count,

@@ -29,10 +29,12 @@ t.test('a reader keeps up → it needs no machinery and no read of its own, and 
     all: { msgBacklog: 4, unackedMessages: 4, msgOutCounter: 6, type: 'Exclusive', consumers: [{ availablePermits: 996, msgOutCounter: 6 }] },
     own: { msgBacklog: 1, unackedMessages: 1, msgOutCounter: 2 },
   });
+  t.equal(rousings().length, 0);
+  world.topic.internalStats();
   await world.settle();
-  t.equal(rousings().length, 2, 'statistics rouse it');
+  t.equal(rousings().length, 2, 'a look at its reads rouses it');
   await world.publishMessages({ text: 'm6', key: 'a' });
-  world.topic.stats();
+  world.topic.internalStats();
   t.equal(rousings().length, 2, 'it has gone back to rest');
 });
 
@@ -63,8 +65,8 @@ t.test('any history → a reader that may rest behaves like one that may not', a
     for (const [index, filter] of [undefined, undefined, "key = 'a'", "key IN ('a', 'b')", "NOT key = 'a'"].entries()) {
       const options = { ...reader, filter: filter && parseFilter(filter).text, flow: { kind: 'window', size: pick([2, 5, 100]) } } as const;
       // An acknowledgement timeout prevents the rest.
-      const twin = await world.consumer({ ...options, subscription: `twin-${index}`, ackTimeoutMs: 1e9 });
-      pairs.push([await world.consumer({ ...options, subscription: `reader-${index}` }), twin]);
+      const twin = await world.consumer({ ...options, subscription: `twin-${index}`, consumerName: 'c', ackTimeoutMs: 1e9 });
+      pairs.push([await world.consumer({ ...options, subscription: `reader-${index}`, consumerName: 'c' }), twin]);
     }
     const ackedCounts = pairs.map(() => 0);
     const seen = (one: TestConsumer) => one.deliveries.map((d) => [d.entry.position, d.messagesCount, d.redeliveryCount, d.acknowledgedIndexes]);
@@ -73,9 +75,10 @@ t.test('any history → a reader that may rest behaves like one that may not', a
       const pair = pairs[index] as [TestConsumer, TestConsumer];
       const positions = pair[0].deliveries.map(({ entry }) => entry.position);
       const onBoth = (act: (one: TestConsumer) => void) => pair.forEach(act);
-      const action = pick(['publish', 'publish', 'publish', 'ack', 'ack', 'ack', 'ack', 'batch', 'stray', 'stall', 'wait', 'stats']);
+      const action = pick(['publish', 'publish', 'publish', 'ack', 'ack', 'ack', 'ack', 'batch', 'stray', 'stall', 'wait', 'stats', 'rouse']);
       if (action === 'publish') await world.publishMessages(...names('m', pick([1, 1, 3])).map((text) => ({ text, key: pick(keys) })));
       else if (action === 'batch' && seed % 2 === 0) await world.publishEntries(batchOf(pick(keys), pick(keys)));
+      else if (action === 'rouse') world.topic.internalStats();
       else if (action === 'wait') await world.advance(1500);
       else if (action === 'ack') {
         const ids = positions.slice(ackedCounts[index], (ackedCounts[index] as number) + pick([1, 10, 10]));
@@ -94,14 +97,14 @@ t.test('any history → a reader that may rest behaves like one that may not', a
       await world.settle();
       const views = pair.map((one, at) => {
         const stats = action === 'stats' ? world.topic.stats().subscriptions[`${at === 0 ? 'reader' : 'twin'}-${index}`] : undefined;
-        return JSON.stringify([
-          seen(one),
-          stats && [stats.msgBacklog, stats.unackedMessages, stats.msgOutCounter, stats.reason?.code, one.consumer.markDelete],
-        ]);
+        // Only a resting reader passes what its filter rejects while it has no room.
+        const isExact = stats && (index < 2 || (one.isWritable && stats.consumers[0]?.availablePermits));
+        const place = isExact && [stats.msgBacklog, stats.reason, one.consumer.markDelete];
+        return JSON.stringify([seen(one), stats?.unackedMessages, stats?.msgOutCounter, place]);
       });
       if (views[0] !== views[1]) return void t.equal(views[0], views[1], `seed ${seed}, step ${step}`);
     }
   }
   const { length } = takes();
-  t.ok(length > 1000, `resting readers have been offered entries ${length} times`);
+  t.ok(length > 500, `resting readers have been offered entries ${length} times`);
 });

@@ -6,6 +6,7 @@ import type { MessageFilter, Term } from '../../../common/filters/message-filter
 import { justBefore } from '../../../storage/managed-ledger-api.js';
 import { type Consumer, EntryDelivery } from '../base/consumer.js';
 import type { DecodedEntry } from '../base/decoded-entry.js';
+import { countersOf, explain, type Obstacle } from '../base/explain.js';
 import type { SubscriptionParts } from '../reading/subscription-parts.js';
 import type { Follower, TailReader } from '../reading/tail-feed.js';
 
@@ -24,6 +25,12 @@ export interface RestingOwner {
 
 /** All readers get the same deliveries for what the feed offers them. Null: some entry is more than one message for everybody. */
 const sharedDeliveries = new WeakMap<readonly DecodedEntry[], readonly Delivery[] | null>();
+
+const nothingWaits = {
+  ...{ readyCount: 0, waitingCount: 0, nextDueInMs: undefined, unackedMax: Number.POSITIVE_INFINITY, handingOver: undefined, keyWaits: [] },
+  ...{ delayedCount: 0, delayedUntilMs: undefined, deadLetters: { count: 0, failure: undefined } },
+  ...{ readFailure: undefined, isWaitingForMemory: false, rate: undefined },
+};
 
 /**
  * All that a reader needs while it keeps up with the end of its topic: it gets single messages from the feed, and acknowledges them in
@@ -125,6 +132,13 @@ export class RestingReader implements TailReader {
       after = position;
     }
     passUpTo(this.#position);
+  }
+
+  /** Statistics ask for this, and must not rouse every reader. */
+  explain(earlierCount: number): Obstacle[] {
+    this.updateCursor();
+    const [backlogCount, heldCount] = [this.#parts.cursor.backlog, this.held.length];
+    return explain({ ...nothingWaits, backlogCount, earlierCount, heldCount, consumers: [countersOf(this.consumer)] });
   }
 
   leave(): void {
