@@ -19,6 +19,9 @@ const loadWaitMaxMs = 2000;
 const searchMax = { lookups: 256, indexed: 1000, builds: 4 };
 /** Reading this much costs less than a search, and waits for no turn. */
 const plainMax = { entries: 2, bytes: 16 * 1024 };
+const pagesAtOnceMax = 16;
+/** A user who scans takes short steps, because each one lengthens a turn of the event loop. */
+const usersScanMax = 200;
 const cpuMs = { search: 0.02, lookup: 0.005, entry: 0.004 };
 
 export interface TopicIndexParts extends Pick<IndexBlocksParts, 'work' | 'log' | 'unwrap'> {
@@ -137,7 +140,8 @@ export class TopicIndex implements LogIndex {
   async #search(search: Search, limits: ReadLimits): Promise<Found> {
     const log = this.#log;
     if (this.#loading !== undefined) await this.#loading;
-    const walk = new Walk(log, search, Math.max(1, limits.entriesMax));
+    const isUsersScan = search.user !== undefined && search.filter.required.length === 0;
+    const walk = new Walk(log, search, Math.max(1, isUsersScan ? Math.min(usersScanMax, limits.entriesMax) : limits.entriesMax));
     const indexedBefore = this.#blocks.indexedCount;
     const lookupsCount = await this.#walkIndex(walk, hashesOf(search.filter));
     if (!walk.hasMoved) walk.takeAll();
@@ -168,8 +172,7 @@ export class TopicIndex implements LogIndex {
       }
       lookupsCount += termsCount;
       const lists = listsFor(block, hashes);
-      const missing = block.missingFor(lists);
-      if (missing.length > 0) await this.#loadPages(block, missing);
+      if (block.missingFor(lists).length > 0) await this.#loadPages(this.#blocksFrom(block, walk, pagesAtOnceMax / termsCount), hashes);
       if (block.missingFor(lists).length > 0 || !block.has(walk.next ?? block.after)) continue;
       this.#cache.touch(block);
       walk.takeFrom(block, lists);
@@ -177,11 +180,22 @@ export class TopicIndex implements LogIndex {
     return lookupsCount;
   }
 
-  async #loadPages(block: IndexBlock, numbers: readonly number[]): Promise<void> {
-    const pages = await Promise.all(numbers.map((number) => this.#store?.page(block, number)));
-    if (this.#isStopped) return;
-    for (const [index, number] of numbers.entries()) block.pages[number] ??= pages[index];
-    this.#cache.touch(block);
+  /** This block and those that the walk meets next. */
+  #blocksFrom(block: IndexBlock, walk: Walk, countMax: number): IndexBlock[] {
+    const beyond = ({ after, last }: IndexBlock): IndexBlock | undefined => this.#blocks.covering(walk.isBackward ? after : this.#log.next(last));
+    const blocks = [block];
+    for (let next = beyond(block); next !== undefined && blocks.length < countMax; next = beyond(next)) blocks.push(next);
+    return blocks;
+  }
+
+  /** The first block is needed now, so it enters the cache last. */
+  async #loadPages(blocks: readonly IndexBlock[], hashes: Hashes): Promise<void> {
+    const wanted = blocks.flatMap((block) => block.missingFor(listsFor(block, hashes)).map((number) => ({ block, number }))).reverse();
+    const pages = await Promise.all(wanted.map(({ block, number }) => this.#store?.page(block, number)));
+    for (const [index, { block, number }] of this.#isStopped ? [] : wanted.entries()) {
+      block.pages[number] ??= pages[index];
+      this.#cache.touch(block);
+    }
   }
 }
 
@@ -202,6 +216,10 @@ class Walk {
     this.#countMax = countMax;
     this.#step = search.isBackward ? -1 : 1;
     this.#edge = search.isBackward ? this.#upTo : search.after;
+  }
+
+  get isBackward(): boolean {
+    return this.#step < 0;
   }
 
   /** The entry to look at next. Undefined at the end, and when it has enough. */
