@@ -56,6 +56,8 @@ export interface Opening {
   readonly create: boolean;
   /** How long to wait for a topic that is changing owners. */
   readonly patienceMs: number;
+  /** See `AtOwnerOptions`. For a single topic only. */
+  readonly likelyOwner?: string | undefined;
   isOver?(): boolean;
 }
 
@@ -253,7 +255,7 @@ export class Routes<R extends Route> {
   /** A new client is refused at once if its name or place is taken. One that moves waits for it. */
   async #attach(route: R, how: Opening, isAdmitted = false): Promise<string | undefined> {
     const { broker, clock, ownerAt } = this.#options;
-    const { create, patienceMs } = how;
+    const { create, patienceMs, likelyOwner } = how;
     const { topic } = route;
     const passes = (error: unknown): boolean => (error instanceof Refused ? error.status === 503 : isPassing(error, { withPlaces: !create }));
     const isOver = (): boolean => this.#isClosed || how.isOver?.() === true;
@@ -261,7 +263,7 @@ export class Routes<R extends Route> {
     const atPeer =
       ownerAt && (async (brokerId: string) => route.attach(await ownerAt(brokerId), create || topic.domain !== 'persistent', isAdmitted));
     const done = await atOwner(
-      { broker, clock, topic, patienceMs, passes, isOver },
+      { broker, clock, topic, patienceMs, passes, isOver, likelyOwner },
       () => route.attach(new LocalOwner(this.#options), create, isAdmitted),
       atPeer,
     );

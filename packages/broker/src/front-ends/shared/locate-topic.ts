@@ -14,6 +14,8 @@ export interface AtOwnerOptions {
   /** How long what `passes` is tried again. */
   patienceMs: number;
   passes(error: unknown): boolean;
+  /** Another broker, which the first attempt tries without a lookup. */
+  likelyOwner?: string | undefined;
   /** Asked before each new attempt: true ends it. */
   isOver?(): boolean;
 }
@@ -31,7 +33,8 @@ export async function atOwner<T>(options: AtOwnerOptions, act: () => Promise<T>,
   for (let attempt = 0; ; attempt++) {
     const delayMs = backoffMs(attempt, firstDelayMs, delayMsMax);
     try {
-      const { brokerId, isSelf } = await broker.owner(topic);
+      const likely = attempt === 0 ? options.likelyOwner : undefined;
+      const { brokerId, isSelf } = likely === undefined ? await broker.owner(topic) : { brokerId: likely, isSelf: false };
       if (isSelf) return { kind: 'here', result: await act() };
       return actAt === undefined ? { kind: 'elsewhere', brokerId } : { kind: 'here', result: await actAt(brokerId) };
     } catch (error) {

@@ -149,16 +149,19 @@ export class SessionOpener {
     const { asked, turn, hasOrigins } = attachment;
     const { caller } = session;
     const deadLetterTopic = asked.kind === 'consumer' ? asked.parameters.deadLetters?.topic : undefined;
-    // A topic whose own log is open here is a plain one.
-    const isPlain =
-      asked.several === undefined && !asked.topic.isScalable && asked.topic.domain === 'persistent' && broker.topics.isLoaded(asked.topic);
+    // A topic whose own log is open, here or on a broker that serves it to this one, is a plain one. That saves a crowd its metadata reads.
+    const mayBePlain = asked.several === undefined && !asked.topic.isScalable && asked.topic.domain === 'persistent';
+    const isLocal = mayBePlain && broker.topics.isLoaded(asked.topic);
+    const isRemoteReader = mayBePlain && !isLocal && asked.kind === 'reader' && applicant.forward === undefined;
+    const likelyOwner = isRemoteReader ? this.#parts.peers.brokerServing(asked.topic) : undefined;
+    const isPlain = isLocal || likelyOwner !== undefined;
     const isScalable = !isPlain && asked.several === undefined && (await layoutForClient(broker, asked.topic, caller)) !== undefined;
     for (const name of Array.isArray(asked.several) ? asked.several : []) if (name.isScalable) await layoutForClient(broker, name, caller);
     const topics = isPlain ? undefined : await topicSetOf(broker, { ...asked, deadLetterTopic });
     const isRouted = topics !== undefined || applicant.forward === undefined;
     const ownerAt = isRouted ? (turn === undefined ? this.#ownerAt : peerOwners(this.#parts.peers, turn)) : undefined;
     const parts = { broker, clock, random, logger, limits, session, topic: asked.topic, ownerAt, spread: topics && { topics, isScalable } };
-    const opening = { create: true, patienceMs: limits.handshakeMs, isOver: () => applicant.hasLeft() };
+    const opening = { create: true, patienceMs: limits.handshakeMs, likelyOwner, isOver: () => applicant.hasLeft() };
     // A plain topic may need forwarding before the upgrade. It has no use for the positions of many partitions anyway.
     if (topics !== undefined && hasOrigins && asked.query.get('resume') === 'true') return this.#resuming(parts, applicant.url, opening);
     const handler = this.#handlerOf(parts, attachment);

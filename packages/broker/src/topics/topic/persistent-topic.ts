@@ -429,7 +429,7 @@ export class PersistentTopic implements Topic {
   }
 
   async subscribe(options: SubscribeOptions, session: ConsumerSession): Promise<TopicConsumer> {
-    if (!options.hasHadTurn) await takeTurn(this.#host.clock, this.name.tenant, subscribingCpuMs);
+    if (!options.hasHadTurn) await takeTurn(this.#host.clock, this.name.tenant, subscribingCpuMs / (options.isDurable ? 1 : 5));
     await this.policiesApplied();
     const isNew = options.isDurable && !this.subscriptions.names.includes(options.subscription);
     if (isNew && !isSubscriptionCreated(this.effectivePolicies ?? {})) throw topicErrors.SUBSCRIPTION_NOT_FOUND(options.subscription, this.name.full);

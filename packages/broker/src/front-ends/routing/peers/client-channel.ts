@@ -51,6 +51,7 @@ export class ClientChannel {
 
   /** The owner has accepted the channel. */
   confirm(): void {
+    if (!this.#isConfirmed && this.#connection.channels.has(this.#address.channelId)) this.#count(1);
     this.#isConfirmed = true;
   }
 
@@ -74,6 +75,15 @@ export class ClientChannel {
 
   #remove(): boolean {
     this.#signal.removeEventListener('abort', this.#abandon);
-    return this.#connection.channels.delete(this.#address.channelId);
+    const wasOpen = this.#connection.channels.delete(this.#address.channelId);
+    if (wasOpen && this.#isConfirmed) this.#count(-1);
+    return wasOpen;
+  }
+
+  #count(change: number): void {
+    const { channelCounts } = this.#connection;
+    const count = (channelCounts.get(this.#address.topic) ?? 0) + change;
+    if (count > 0) channelCounts.set(this.#address.topic, count);
+    else channelCounts.delete(this.#address.topic);
   }
 }

@@ -43,6 +43,8 @@ export interface CallOptions {
 export class PeerConnection implements FrameHandler {
   readonly frameBytesMax = 256 * 1024 * 1024;
   readonly channels = new Map<number, Channel>();
+  /** How many channels the other broker has accepted for each topic. */
+  readonly channelCounts = new Map<string, number>();
   readonly shared: SharedDeliveriesOut;
   readonly #parts: RoutingParts;
   readonly #socket: Socket;

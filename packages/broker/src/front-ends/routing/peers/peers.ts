@@ -1,3 +1,4 @@
+import type { TopicName } from '@daybook/proto';
 import { Refused } from '../../shared/error-mapping.js';
 import type { Forwarder } from '../../shared/forward.js';
 import type { RoutingParts } from '../local-owner.js';
@@ -27,6 +28,12 @@ export class Peers {
     const connecting = this.#connect(brokerId).finally(() => this.#connecting.delete(brokerId));
     this.#connecting.set(brokerId, connecting);
     return connecting;
+  }
+
+  /** The broker that serves this topic to a client of this one. It has ended those channels if it no longer does, or is about to. */
+  brokerServing({ full }: TopicName): string | undefined {
+    for (const [brokerId, { channelCounts }] of this.#connections) if (channelCounts.has(full)) return brokerId;
+    return undefined;
   }
 
   /** Calls one of the services of another broker's `PeerServer`. */

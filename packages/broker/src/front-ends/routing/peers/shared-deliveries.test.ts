@@ -4,7 +4,7 @@ import { RealClock } from '@daybook/runtime/real';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
 import { EntryDelivery } from '../../../features/subscriptions/base/consumer.js';
-import { frontEndUnderTest, TestClient } from '../../shared/testing/front-end-under-test.js';
+import { frontEndUnderTest, rest, TestClient } from '../../shared/testing/front-end-under-test.js';
 import { SharedDeliveriesIn, SharedDeliveriesOut } from './shared-deliveries.js';
 
 t.test('an entry is delivered in many frames → it crosses once while the other broker keeps it, and again afterwards', async (t) => {
@@ -67,4 +67,25 @@ t.test('many readers on another broker → a message crosses once, and each keep
   await until(() => of(2).length === 2);
   t.equal(topic.stats().msgOutCounter, 99);
   t.same([near.errors, far.errors], [[], []]);
+});
+
+t.test('a topic has a reader on another broker → further ones need no lookup, until the topic is gone', async (t) => {
+  const path = 'persistent/public/default/t';
+  const far = await frontEndUnderTest(t);
+  await far.broker.topics.load(parseTopicName('t'), { create: true });
+  const near = await frontEndUnderTest(t, { cluster: far.cluster });
+  const lookups = t.capture(near.broker, 'owner', near.broker.owner);
+  const client = await TestClient.open(near.base, 'multiplex');
+  const open = async (id: number) => {
+    client.send({ open: id, path: `/ws/v2/reader/${path}` });
+    t.match(await client.take(1), [{ opened: id }]);
+    return lookups().length;
+  };
+  t.same([await open(1), await open(2)], [1, 0]);
+  await rest(far.base, 'DELETE', `/admin/v2/${path}?force=true`);
+  t.match(await client.take(2), [{ code: 4404 }, { code: 4404 }]);
+  lookups();
+  client.send({ open: 3, path: `/ws/v2/reader/${path}` });
+  await client.take(1);
+  t.ok(lookups().length > 0);
 });
