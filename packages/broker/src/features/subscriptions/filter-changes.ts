@@ -43,6 +43,14 @@ export async function checkFilterChange(
   }
 }
 
+/** Whether {@link checkFilterChange} has found such a message. */
+export function isRefused(check: Promise<void>): Promise<boolean> {
+  return check.then(
+    () => false,
+    (error: unknown) => topicErrors.FILTER_DISCARDS.is(error) || Promise.reject(error),
+  );
+}
+
 /** Counts the unacknowledged messages of an entry that the filter has matched. */
 function matchesCount(cursor: Cursor, { position, message, verdict }: ScreenedEntry): number {
   if (verdict === 'none' || verdict === 'unreadable') return 0;
@@ -50,15 +58,15 @@ function matchesCount(cursor: Cursor, { position, message, verdict }: ScreenedEn
   return size - new Set([...(verdict === 'all' ? [] : verdict), ...cursor.acknowledgedPart(position, size)]).size;
 }
 
-/** Stores the notes of a durable subscription, and applies their filter. A filter that a token has imposed gets no trial. */
-export async function storeNotes(subscription: Subscription, notes: ReadonlyMap<string, string>, { isImposed = false } = {}): Promise<void> {
+/** Stores the notes of a durable subscription, and applies their filter. With `rejectsBacklog`, the filter's trial covers the backlog too. */
+export async function storeNotes(subscription: Subscription, notes: ReadonlyMap<string, string>, { rejectsBacklog = false } = {}): Promise<void> {
   const { cursor } = subscription;
   const stored = cursor.setNotes(notes);
   const filter = storedFilter(cursor);
   if (filter?.text === subscription.filter?.text) return stored;
   const trialStart = filterTrialStart(cursor);
-  if (filter === undefined || isImposed) endFilterTrial(cursor);
-  else if (trialStart === undefined) beginFilterTrial(cursor, sweptUpTo(cursor));
+  if (filter === undefined) endFilterTrial(cursor);
+  else if (trialStart === undefined) beginFilterTrial(cursor, rejectsBacklog ? cursor.markDelete : sweptUpTo(cursor));
   subscription.setFilter(filter);
   await Promise.all([stored, trialStart && subscription.seek({ position: trialStart, isInclusive: false }, { isReplay: true })]);
 }

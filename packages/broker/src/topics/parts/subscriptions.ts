@@ -21,7 +21,7 @@ import { deletedGeneration, recordDeletion } from '../../features/replication/de
 import { type Consumer, readsView } from '../../features/subscriptions/base/consumer.js';
 import { subscriptionIdOf, userMark, withNewSubscriptionId } from '../../features/subscriptions/base/subscription-id.js';
 import { recordRole, withRole } from '../../features/subscriptions/base/subscription-roles.js';
-import { awaitsFilterKey, checkFilterChange, type FilterChange, storeNotes } from '../../features/subscriptions/filter-changes.js';
+import { awaitsFilterKey, checkFilterChange, type FilterChange, isRefused, storeNotes } from '../../features/subscriptions/filter-changes.js';
 import { PositionNotices } from '../../features/subscriptions/position-notices.js';
 import type { CursorChoice } from '../../features/subscriptions/reading/backlog-size.js';
 import type { CompactedView } from '../../features/subscriptions/reading/compacted-view.js';
@@ -503,7 +503,8 @@ export class Subscriptions implements SubscriptionHost {
       const mayDiscard = isImposed || cursor.properties.has(awaitsFilterKey);
       if (!mayDiscard && this.#topic.partition !== undefined) await this.#host.siblingFilters?.check(this.#topic, name, change);
       if (!mayDiscard) await this.checkFilterChange(name, change);
-      await storeNotes(subscription, notesWithFilter(cursor, filter), { isImposed });
+      const rejectsBacklog = change.imposed !== undefined && (await isRefused(this.checkFilterChange(name, { ...change, imposed: undefined })));
+      await storeNotes(subscription, notesWithFilter(cursor, filter), { rejectsBacklog });
       this.#assertOpen();
       if (subscription.isClosed || subscription.filter?.text !== filter?.text) throw conflict();
       return this.#attach(subscription, options, session);
