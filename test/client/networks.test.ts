@@ -298,6 +298,21 @@ scenario(
   ['of ann: CLOSED', 'of bob: stored'],
 );
 
+scenario(
+  "a reader's user changes → it is reset, and gets the earlier messages of the new user",
+  async ({ model, broker, user, clientOf, count }) => {
+    broker.publish('b', 'of bob');
+    broker.publish('a', 'of ann');
+    const texts = collect(clientOf().reader('t', { startAfter: 'earliest' }));
+    await model.run(2000);
+    Object.assign(user, { name: 'bob', keys: ['b'] });
+    model.cut();
+    await model.run(5000);
+    return [texts, count('reset')];
+  },
+  [['of ann', 'of bob'], 1],
+);
+
 t.test('random faults → every message once and in order, a right table, and nothing left after the close', async (t) => {
   const firstSeed = 100 * Number(process.env.TEST_SEED ?? 1);
   for (let seed = firstSeed; seed < firstSeed + Number(process.env.SEEDS ?? 20); seed++) {

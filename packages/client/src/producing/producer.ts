@@ -20,7 +20,6 @@ import {
 import type { Brokers } from '../sockets/brokers.js';
 import { Connection } from '../sockets/connection.js';
 import { randomName } from '../sockets/multiplexer.js';
-import { claimsOf } from '../sockets/token-source.js';
 import { schemaVersionOf } from './schema-version.js';
 import { SequenceIds } from './sequence-ids.js';
 
@@ -98,7 +97,6 @@ export class Producer<T = Payload> {
       // No other process can have used a generated name.
       tellCluster: options.name === undefined ? undefined : true,
     };
-    let lastUser: string | undefined;
     this.#connection = new Connection(brokers, {
       name: `producer of ${topic}`,
       path: () => `/ws/v2/producer/${path}${queryText({ ...parameters, schemaVersion: this.#schemaVersion, resends: this.#resends() })}`,
@@ -109,12 +107,7 @@ export class Producer<T = Payload> {
           this.#schemaVersion = version;
         });
       },
-      opening: (token) => {
-        const { daybook, iss, sub } = claimsOf(token);
-        const user = daybook === undefined ? undefined : JSON.stringify([iss, sub]);
-        if (lastUser !== undefined && user !== lastUser) this.#failAll(new ClientError('CLOSED', 'the token is for another user'));
-        lastUser = user;
-      },
+      userChanged: () => this.#failAll(new ClientError('CLOSED', 'the token is for another user')),
       opened: () => this.#sendAgain(),
       message: (data) => {
         const frame = JSON.parse(String(data)) as Answer | Answer[] | { topicEpochs: string } | { cluster: string };

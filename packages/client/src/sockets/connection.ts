@@ -6,6 +6,7 @@ import type { CallOptions, ConnectionEvent } from '../base/types.js';
 import type { Brokers } from './brokers.js';
 import type { Socket } from './channel.js';
 import { type Multiplexer, randomName } from './multiplexer.js';
+import { claimsOf } from './token-source.js';
 import type { Ending } from './web-socket.js';
 
 /** A consumer, reader or table view. Its message ids are valid only in their origin: one cluster, and one incarnation of a topic. */
@@ -26,6 +27,8 @@ export interface ConnectionUser {
   prepare?(closing: AbortSignal): Promise<void> | undefined;
   /** The next socket is opened with this token. Precedes {@link path} and {@link Receiver.position}. */
   opening?(token: string | undefined): void;
+  /** The token is for another user of the application. Precedes {@link opening}. */
+  userChanged?(): void;
   /** Set by those that hold message ids. */
   readonly receiver?: Receiver;
   opened(socket: Socket): void;
@@ -83,6 +86,8 @@ export class Connection {
   readonly #key = randomName();
   #number = 0;
   readonly #origins = new Origins();
+  /** Whom the last token was for, if it was a user token. */
+  #tokenUser: string | undefined;
   #isRestarting = false;
   #end: ClientError | undefined;
   #lastError: ClientError | undefined;
@@ -191,7 +196,7 @@ export class Connection {
       this.#channel = this.#multiplexer.channel(url, token, patienceMs, {
         // The broker first loads every topic that matches.
         timeoutMs: /[?&]topicsPattern=/.test(user.path()) ? Math.max(patienceMs, this.#brokers.timeoutMs) : patienceMs,
-        request: (shown) => this.#request(shown),
+        request: (shown) => this.#request(url, shown),
         opened: (socket, attachment) => {
           openedMs = performance.now();
           this.#opened(socket, url, attachment);
@@ -212,8 +217,16 @@ export class Connection {
     });
   }
 
-  #request(token: string | undefined): { path: string; commands: readonly string[] | undefined } {
+  #request(url: string, token: string | undefined): { path: string; commands: readonly string[] | undefined } {
     const { receiver } = this.#user;
+    const { daybook, iss, sub } = claimsOf(token);
+    const before = this.#tokenUser;
+    this.#tokenUser = daybook === undefined ? undefined : JSON.stringify([iss, sub]);
+    if (before !== undefined && before !== this.#tokenUser) {
+      this.#user.userChanged?.();
+      // The other user's position would skip this user's messages.
+      if (receiver !== undefined) this.#readAgain(url);
+    }
     this.#user.opening?.(token);
     const { query, commands } = (receiver && this.#origins.resumption(receiver.position?.())) ?? {};
     // A reader takes no place that its next connection would need.
