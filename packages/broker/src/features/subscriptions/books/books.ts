@@ -135,6 +135,12 @@ export class Books {
     this.#dispatcher?.gave?.(position, holder, message?.metadata);
   }
 
+  /** The handout's holder has this entry already, and has acknowledged so many messages of its batch. */
+  adopt(position: Position, size: number | undefined, acknowledgedCount: number, handout: Handout<Consumer>): void {
+    if (size !== undefined) this.#batches.set(position, { size, isOpaque: false, outstandingCount: size - acknowledgedCount });
+    this.pending.add(position, handout);
+  }
+
   /** Gives the held leading chunks the deadline and the redelivery count of the last one, so that all return together. */
   alignChunks({ leading, last }: ChunkGroup): void {
     const { pending, redelivery } = this;

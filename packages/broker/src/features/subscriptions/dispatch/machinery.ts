@@ -32,12 +32,12 @@ export class Machinery {
   }
 
   /** Continues where a reader has rested. Its cursor has to be up to date. */
-  takeOver({ consumer, held }: RestingReader, place: FeedPlace): void {
+  takeOver({ consumer, held, leadingCount }: RestingReader, place: FeedPlace): void {
     const dispatcher = new ExclusiveDispatcher();
     dispatcher.add(consumer);
     this.loop.serve(dispatcher);
     const handout = this.books.pending.open(consumer, undefined);
-    for (const position of held) this.books.pending.add(position, handout);
+    for (const [index, entry] of held.entries()) this.books.adopt(entry, entry.batchSize, index === 0 ? leadingCount : 0, handout);
     this.loop.takeOver(place);
   }
 

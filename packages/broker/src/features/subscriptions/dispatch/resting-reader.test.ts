@@ -1,5 +1,6 @@
 import { encodeMessage, joinBatch } from '@daybook/proto';
 import t from 'tap';
+import type { Delivery, MessageIds } from '../../../common/contract/topic.js';
 import { parseFilter } from '../../../common/filters/parse-filter.js';
 import { names, type TestConsumer, TopicWorld } from '../testing/topic-world.js';
 import { Machinery } from './machinery.js';
@@ -13,6 +14,28 @@ function batchOf(...batchKeys: string[]): Buffer {
   const payload = joinBatch(batchKeys.map((partitionKey) => ({ metadata: { properties: [], partitionKey }, payload: Buffer.of(1) })));
   return encodeMessage({ metadata: { ...metadata, messagesInBatch: batchKeys.length }, payload });
 }
+
+function idsOf({ entry: { position }, message, acknowledgedIndexes }: Delivery): MessageIds[] {
+  const batchSize = message?.metadata.messagesInBatch;
+  if (batchSize === undefined) return [position];
+  const indexes = [...Array(batchSize).keys()].filter((index) => !acknowledgedIndexes.includes(index));
+  return indexes.map((index) => ({ ...position, batchIndexes: [index], batchSize }));
+}
+
+t.test('a batch is acknowledged in order → its reader goes on resting, and a later rousing knows the acknowledged part', async (t) => {
+  const world = await TopicWorld.open();
+  const rousings = t.capture(Machinery.prototype, 'takeOver', Machinery.prototype.takeOver);
+  const one = await world.consumer({ ...reader, subscription: 'r' });
+  await world.publishEntries(batchOf('a', 'b'), batchOf('a', 'b', 'c'));
+  const ids = one.deliveries.flatMap(idsOf);
+  one.consumer.acknowledge(ids.slice(0, 3));
+  t.match(world.topic.stats().subscriptions.r, { msgBacklog: 1, unackedMessages: 2 });
+  t.equal(rousings().length, 0);
+  one.take();
+  one.consumer.negativeAcknowledge('all', 0);
+  await world.settle();
+  t.same(one.deliveries.flatMap(idsOf), ids.slice(3));
+});
 
 t.test('a reader keeps up → it needs no machinery and no read of its own, and its statistics are exact', async (t) => {
   const world = await TopicWorld.open();
@@ -73,15 +96,15 @@ t.test('any history → a reader that may rest behaves like one that may not', a
     for (let step = 0; step < 120; step++) {
       const index = random.u32() % pairs.length;
       const pair = pairs[index] as [TestConsumer, TestConsumer];
-      const positions = pair[0].deliveries.map(({ entry }) => entry.position);
+      const positions = pair[0].deliveries.flatMap(idsOf);
       const onBoth = (act: (one: TestConsumer) => void) => pair.forEach(act);
       const action = pick(['publish', 'publish', 'publish', 'ack', 'ack', 'ack', 'ack', 'batch', 'stray', 'stall', 'wait', 'stats', 'rouse']);
       if (action === 'publish') await world.publishMessages(...names('m', pick([1, 1, 3])).map((text) => ({ text, key: pick(keys) })));
-      else if (action === 'batch' && seed % 2 === 0) await world.publishEntries(batchOf(pick(keys), pick(keys)));
+      else if (action === 'batch' && seed % 2 === 0) await world.publishEntries(batchOf(pick(keys), pick(keys), pick(keys)));
       else if (action === 'rouse') world.topic.internalStats();
       else if (action === 'wait') await world.advance(1500);
       else if (action === 'ack') {
-        const ids = positions.slice(ackedCounts[index], (ackedCounts[index] as number) + pick([1, 10, 10]));
+        const ids = positions.slice(ackedCounts[index], (ackedCounts[index] as number) + pick([1, 2, 10, 10]));
         (ackedCounts[index] as number) += ids.length;
         onBoth(({ consumer }) => consumer.acknowledge(ids));
       } else if (action === 'stray' && positions.length > 0) {
@@ -99,7 +122,7 @@ t.test('any history → a reader that may rest behaves like one that may not', a
         const stats = action === 'stats' ? world.topic.stats().subscriptions[`${at === 0 ? 'reader' : 'twin'}-${index}`] : undefined;
         // Only a resting reader passes what its filter rejects while it has no room.
         const isExact = stats && (index < 2 || (one.isWritable && stats.consumers[0]?.availablePermits));
-        const place = isExact && [stats.msgBacklog, stats.reason, one.consumer.markDelete];
+        const place = isExact && [stats.msgBacklog, stats.backlogMessages, stats.reason, one.consumer.markDelete.entryId];
         return JSON.stringify([seen(one), stats?.unackedMessages, stats?.msgOutCounter, place]);
       });
       if (views[0] !== views[1]) return void t.equal(views[0], views[1], `seed ${seed}, step ${step}`);

@@ -7,6 +7,7 @@ import { justBefore } from '../../../storage/managed-ledger-api.js';
 import { type Consumer, EntryDelivery } from '../base/consumer.js';
 import type { DecodedEntry } from '../base/decoded-entry.js';
 import { countersOf, explain, type Obstacle } from '../base/explain.js';
+import { splitMessagesMax } from '../books/split-batches.js';
 import type { SubscriptionParts } from '../reading/subscription-parts.js';
 import type { Follower, TailReader } from '../reading/tail-feed.js';
 
@@ -23,8 +24,21 @@ export interface RestingOwner {
   rouse(): TailReader;
 }
 
-/** All readers get the same deliveries for what the feed offers them. Null: some entry is more than one message for everybody. */
-const sharedDeliveries = new WeakMap<readonly DecodedEntry[], readonly Delivery[] | null>();
+/** An unacknowledged entry. */
+export interface HeldEntry extends Position {
+  readonly batchSize?: number;
+}
+
+/** What all readers get for the entries that the feed offers them. */
+interface Offer {
+  readonly deliveries: readonly Delivery[];
+  readonly held: readonly HeldEntry[];
+  readonly messagesCount: number;
+  readonly hasBatches: boolean;
+}
+
+/** Null: some entry needs the machinery. */
+const offers = new WeakMap<readonly DecodedEntry[], Offer | null>();
 
 const nothingWaits = {
   ...{ readyCount: 0, waitingCount: 0, nextDueInMs: undefined, unackedMax: Number.POSITIVE_INFINITY, handingOver: undefined, keyWaits: [] },
@@ -33,13 +47,15 @@ const nothingWaits = {
 };
 
 /**
- * All that a reader needs while it keeps up with the end of its topic: it gets single messages from the feed, and acknowledges them in
+ * All that a reader needs while it keeps up with the end of its topic: it gets messages from the feed, and acknowledges them in
  * order. For anything else it rouses its subscription, whose books and dispatch loop then take over.
  */
 export class RestingReader implements TailReader {
   readonly consumer: Consumer;
   /** Delivered and unacknowledged, in order. Everything else up to its position counts as acknowledged. */
-  readonly held: Position[];
+  readonly held: HeldEntry[];
+  /** How many messages of the first held entry are acknowledged, if that is a batch. */
+  leadingCount = 0;
   readonly #parts: SubscriptionParts;
   readonly #clock: Clock;
   readonly #owner: RestingOwner;
@@ -90,17 +106,22 @@ export class RestingReader implements TailReader {
   take(entries: readonly DecodedEntry[]): boolean {
     const { consumer } = this;
     const filter = this.#filter;
-    const all = deliveriesOf(entries);
-    const deliveries = filter === undefined ? all : all?.filter((_, index) => filter.matches((entries[index] as DecodedEntry).subject));
-    const isTaken = deliveries && (deliveries.length === 0 || (deliveries.length <= consumer.permits.available && consumer.session.isWritable));
-    if (!isTaken) return this.#owner.rouse().take(entries);
+    const all = sharedOffer(entries);
+    // A filter has to rewrite batches.
+    const offer = filter === undefined ? all : all?.hasBatches === false && offerOf(entries.filter(({ subject }) => filter.matches(subject)));
+    if (!offer || !this.#hasRoomFor(offer)) return this.#owner.rouse().take(entries);
     this.skip(this.#position, (entries[entries.length - 1] as DecodedEntry).position, this.#ordinal + entries.length);
-    if (deliveries.length === 0) return true;
-    for (const { entry } of deliveries) this.held.push(entry.position);
-    consumer.take(deliveries.length);
-    countDelivered(deliveries, this.#clock, consumer.traffics);
-    consumer.session.deliver(deliveries);
+    if (offer.messagesCount === 0) return true;
+    for (const entry of offer.held) this.held.push(entry);
+    consumer.take(offer.messagesCount);
+    countDelivered(offer.deliveries, this.#clock, consumer.traffics);
+    consumer.session.deliver(offer.deliveries);
     return true;
+  }
+
+  #hasRoomFor({ messagesCount }: Offer): boolean {
+    const { permits, session } = this.consumer;
+    return messagesCount === 0 || (messagesCount <= permits.available && session.isWritable);
   }
 
   dropped(): void {
@@ -109,10 +130,19 @@ export class RestingReader implements TailReader {
 
   /** False, and without effect, unless these are the oldest messages that it holds. */
   acknowledge(ids: readonly MessageIds[]): boolean {
-    const { held } = this;
-    if (ids.length === 0 || ids.length > held.length) return false;
-    if (!ids.every((id, index) => id.batchIndexes === undefined && comparePositions(id, held[index] as Position) === 0)) return false;
-    held.splice(0, ids.length);
+    let [entriesCount, leadingCount] = [0, this.leadingCount];
+    for (const id of ids) {
+      const entry = this.held[entriesCount];
+      const { batchIndexes } = id;
+      if (entry === undefined || comparePositions(id, entry) !== 0 || id.restFrom !== undefined) return false;
+      const isNext = entry.batchSize === undefined ? batchIndexes === undefined : batchIndexes?.length === 1 && batchIndexes[0] === leadingCount;
+      if (!isNext) return false;
+      leadingCount = (leadingCount + 1) % (entry.batchSize ?? 1);
+      if (leadingCount === 0) entriesCount++;
+    }
+    if (ids.length === 0) return false;
+    this.held.splice(0, entriesCount);
+    this.leadingCount = leadingCount;
     this.consumer.release(ids.length);
     this.#isCursorCurrent = false;
     return true;
@@ -132,6 +162,8 @@ export class RestingReader implements TailReader {
       after = position;
     }
     passUpTo(this.#position);
+    const [first] = this.held;
+    if (first !== undefined && this.leadingCount > 0) cursor.acknowledgePart(first, { firstCount: this.leadingCount }, first.batchSize ?? 0);
   }
 
   /** Statistics ask for this, and must not rouse every reader. */
@@ -147,17 +179,34 @@ export class RestingReader implements TailReader {
   }
 }
 
-function deliveriesOf(entries: readonly DecodedEntry[]): readonly Delivery[] | null {
-  let deliveries = sharedDeliveries.get(entries);
-  if (deliveries === undefined) {
-    deliveries = entries.every(isSingleMessage) ? entries.map((entry) => new EntryDelivery(entry)) : null;
-    sharedDeliveries.set(entries, deliveries);
+function sharedOffer(entries: readonly DecodedEntry[]): Offer | null {
+  let offer = offers.get(entries);
+  if (offer === undefined) {
+    offer = entries.every(isOrdinary) ? offerOf(entries) : null;
+    offers.set(entries, offer);
   }
-  return deliveries;
+  return offer;
 }
 
-function isSingleMessage({ message }: DecodedEntry): boolean {
+function offerOf(entries: readonly DecodedEntry[]): Offer {
+  const offer = { deliveries: [] as Delivery[], held: [] as HeldEntry[], messagesCount: 0, hasBatches: false };
+  for (const entry of entries) {
+    const { ledgerId, entryId } = entry.position;
+    const batchSize = entry.message?.metadata.messagesInBatch;
+    const delivery = new EntryDelivery(entry);
+    delivery.messagesCount = batchSize ?? 1;
+    offer.deliveries.push(delivery);
+    offer.held.push(batchSize === undefined ? entry.position : { ledgerId, entryId, batchSize });
+    offer.messagesCount += delivery.messagesCount;
+    offer.hasBatches ||= batchSize !== undefined;
+  }
+  return offer;
+}
+
+/** A whole message for everybody, or a batch whose messages can be told apart. */
+function isOrdinary({ message }: DecodedEntry): boolean {
   if (message === undefined) return false;
-  const { messagesInBatch, chunkId, onlyForSubscription } = message.metadata;
-  return messagesInBatch === undefined && chunkId === undefined && onlyForSubscription === undefined;
+  const { messagesInBatch, encryptionKeys, chunkId, onlyForSubscription } = message.metadata;
+  if (chunkId !== undefined || onlyForSubscription !== undefined) return false;
+  return messagesInBatch === undefined || (messagesInBatch > 0 && messagesInBatch <= splitMessagesMax && encryptionKeys.length === 0);
 }
