@@ -135,8 +135,8 @@ export class Subscriptions implements SubscriptionHost {
     return this.#feed;
   }
 
-  readMatching(filter: MessageFilter, after: Position, limits: ReadLimits, user?: string): Promise<MatchingEntries> {
-    return this.index.read(filter, after, limits, user);
+  readMatching(filter: MessageFilter, after: Position, limits: ReadLimits): Promise<MatchingEntries> {
+    return this.index.read(filter, after, limits);
   }
 
   get index(): TopicIndex {

@@ -85,7 +85,7 @@ export class CompactedView {
     const log = await this.log();
     const skippedCount = this.#numbers.get(positionText(after)) ?? (comparePositions(after, beforeAll) <= 0 ? 0 : await countUpTo(log, after));
     const start = positionFinder(log)(skippedCount);
-    const found = only && (await (await this.index(only.work)).read(only.filter, start, limits, only.user));
+    const found = only && (await (await this.index(only.work)).read(only.filter, start, limits));
     const stored = found?.entries ?? (await log.read(start, limits));
     const end = found?.upTo ?? stored.at(-1)?.position ?? start;
     const isLast = log.countBetween(end, log.lastConfirmed) === 0;

@@ -7,11 +7,14 @@ import type { ManagedLedger, StoredEntry } from '../../../storage/managed-ledger
 import { lastStable } from '../../../storage/visibility.js';
 import type { RedeliveryRun } from '../base/ready-messages.js';
 import type { CompactedReads, ReadResult, Selection } from './compacted-reads.js';
+import { inTurn } from './read-turns.js';
 import type { SubscriptionHost } from './subscription-parts.js';
 import type { MatchingEntries } from './topic-index.js';
 
 /** A read starts small and grows up to this many times while the backlog fills every read. */
 const entriesGrowthMax = 10;
+/** A user's filtered reads are short, because they lengthen the turns of the event loop. */
+const userEntriesMax = 200;
 /** An estimate of how fast entries are read and written to sockets. */
 const bytesPerMs = 256 * 1024;
 const retryDelayMinMs = 100;
@@ -263,17 +266,19 @@ export class EntryReader {
     const confirmed = log.lastConfirmed;
     const only = run === undefined ? this.selection : undefined;
     const matching = (found: MatchingEntries): ReadResult => ({ ...found, isFromView: false });
-    const reading: Promise<StoredEntry[] | ReadResult> =
+    const startReading = (): Promise<StoredEntry[] | ReadResult> =>
       this.compacted?.read(after, limits, run !== undefined, only) ??
-      (only && host?.readMatching(only.filter, after, limits, only.user).then(matching)) ??
+      (only && host?.readMatching(only.filter, after, limits).then(matching)) ??
       log.read(after, limits);
     const { prepare } = this;
-    const prepared = async (result: Awaited<typeof reading>): Promise<ReadResult> => {
+    const prepared = async (result: StoredEntry[] | ReadResult): Promise<ReadResult> => {
       const { entries: all, isFromView, upTo } = resultOf(result);
       const entries = (await prepare?.(all)) ?? all;
       return { entries, isFromView, upTo: upTo && entries.length < all.length ? entries.at(-1)?.position : upTo };
     };
-    (prepare === undefined ? reading : reading.then(prepared))
+    const read = (): ReturnType<typeof startReading> => (prepare === undefined ? startReading() : startReading().then(prepared));
+    // The turn includes the filtering, or all of a user's readers would hold their entries at once.
+    (only?.user === undefined ? read() : inTurn(this.#parts.clock, `user ${only.user}`, read))
       .then(
         (result) => {
           const { entries, isFromView, upTo } = resultOf(result);
@@ -329,7 +334,8 @@ export class EntryReader {
 
   #grow(entriesCount: number): void {
     if (entriesCount < this.#entriesMax) return;
-    this.#entriesMax = Math.min(this.#entriesMax * 2, this.#parts.entriesMax * entriesGrowthMax);
+    const max = this.selection?.user === undefined ? this.#parts.entriesMax * entriesGrowthMax : userEntriesMax;
+    this.#entriesMax = Math.min(this.#entriesMax * 2, max);
   }
 
   #failed(error: Error, position: Position): void {

@@ -40,7 +40,7 @@ export interface SubscriptionHost {
   readonly transactions?: OpenTransactions | undefined;
   readonly feed: TailFeed;
   /** Reads the entries after `after` that may match, in order. No other entry in (after, upTo] matches, and `upTo` is after `after` unless the log ends there. */
-  readMatching(filter: MessageFilter, after: Position, limits: ReadLimits, user?: string): Promise<MatchingEntries>;
+  readMatching(filter: MessageFilter, after: Position, limits: ReadLimits): Promise<MatchingEntries>;
   readonly index: TopicIndex;
   /** The subscriptions are so many that they should wait in the feed. */
   readonly hasFanOut: boolean;

@@ -20,8 +20,6 @@ const searchMax = { lookups: 256, indexed: 1000, builds: 4 };
 /** Reading this much costs less than a search, and waits for no turn. */
 const plainMax = { entries: 2, bytes: 16 * 1024 };
 const pagesAtOnceMax = 16;
-/** A user who scans takes short steps, because each one lengthens a turn of the event loop. */
-const usersScanMax = 200;
 const cpuMs = { search: 0.02, lookup: 0.005, entry: 0.004 };
 
 export interface TopicIndexParts extends Pick<IndexBlocksParts, 'work' | 'log' | 'unwrap'> {
@@ -140,8 +138,7 @@ export class TopicIndex implements LogIndex {
   async #search(search: Search, limits: ReadLimits): Promise<Found> {
     const log = this.#log;
     if (this.#loading !== undefined) await this.#loading;
-    const isUsersScan = search.user !== undefined && search.filter.required.length === 0;
-    const walk = new Walk(log, search, Math.max(1, isUsersScan ? Math.min(usersScanMax, limits.entriesMax) : limits.entriesMax));
+    const walk = new Walk(log, search, Math.max(1, limits.entriesMax));
     const indexedBefore = this.#blocks.indexedCount;
     const lookupsCount = await this.#walkIndex(walk, hashesOf(search.filter));
     if (!walk.hasMoved) walk.takeAll();
