@@ -38,7 +38,7 @@ export class TokenSource {
     throw new ClientError('UNREACHABLE', 'the token function did not return a token');
   }
 
-  /** The token of the call in progress, of one that has ended within `ageMsMax`, or of a new one. Rejects with `TIMEOUT` or `UNREACHABLE`. */
+  /** The token of the call in progress, of one that has ended within `ageMsMax`, or of a new one. Only the function's own `REFUSED` is final. */
   async shared(ageMsMax: number, signal: AbortSignal): Promise<string | undefined> {
     if (!this.isRenewable) return this.#given as string | undefined;
     const nowMs = performance.now();
@@ -52,7 +52,7 @@ export class TokenSource {
       this.#timeoutsCount = 0;
       return token;
     } catch (cause) {
-      const isKnown = cause instanceof ClientError && (cause.code === 'TIMEOUT' || cause.code === 'UNREACHABLE');
+      const isKnown = cause instanceof ClientError && cause.status === undefined && ['TIMEOUT', 'UNREACHABLE', 'REFUSED'].includes(cause.code);
       if (this.#latest === request) {
         this.#latest = undefined;
         if (isKnown && cause.code === 'TIMEOUT') this.#timeoutsCount = Math.min(4, this.#timeoutsCount + 1);
