@@ -218,6 +218,8 @@ export class SessionSocket implements ClientSession, FrameListener, Pinged, Held
 
   #received(bytes: Buffer): void {
     if (this.#isEnded) return;
+    // A pause costs a busy producer several percent, so only the frames of one read count for it.
+    if (this.caller.user === undefined) this.#framesCount = 0;
     if (this.#readAheadBytesMax === 0) this.#reader.push(bytes);
     else this.#reader.enqueue(bytes);
     if (this.#readAheadBytesMax > 0) this.#answerWaitingPings();
