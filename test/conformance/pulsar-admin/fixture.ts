@@ -50,6 +50,8 @@ export async function prepare(base: string): Promise<string> {
   await call('PUT', `/admin/v2/${topic}`);
   await call('PUT', `/admin/v2/${topic}/subscription/report`, 'earliest');
   const messages = [{ payload: 'a' }, { payload: 'b', key: 'k', properties: { page: 'home' } }, { payload: 'c' }, { payload: 'd' }, { payload: 'e' }];
-  const { messagePublishResults } = (await call('POST', `/topics/${topic}`, { messages })) as { messagePublishResults: { messageId: string }[] };
+  const { messagePublishResults } = (await call('POST', `/topics/${topic}`, { messages, valueSchema: '{"type":"STRING"}' })) as {
+    messagePublishResults: { messageId: string }[];
+  };
   return (messagePublishResults[0]?.messageId ?? '').split(':')[0] as string;
 }

@@ -18,7 +18,7 @@ const receiptWaitMs = 40_000;
 /** Browsers hide why a handshake failed. With this protocol, the broker accepts it and then closes with the reason. */
 const refusalProtocol = 'daybook.refusal';
 
-/** Returns the message's position. REST encodes with the topic's schema, but would give a topic without one the schema STRING. */
+/** Returns the message's position. REST encodes with the topic's schema. */
 export async function publish(topic: string, message: NewMessage): Promise<string> {
   const schemaVersion = (await schemasOf(topic)).at(-1)?.version;
   if (schemaVersion === undefined) return await publishBytes(topic, message).catch((error: Error) => throwInFull(topic, error));

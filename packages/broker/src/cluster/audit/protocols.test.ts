@@ -41,7 +41,7 @@ t.test('REST through another broker → the real caller, whatever the query and 
   t.match(await entry({ path, through: near.broker.brokerId }), { text: 'changed over REST', role: 'root', method: 'PUT', address });
   t.equal(await call('guest', 'DELETE', path, undefined, { ...forged, 'x-daybook-forwarded': 'forged:1' }), 403);
   t.match(await entry({ role: 'guest' }), { text: 'refused over REST', method: 'DELETE', code: 'AUTH_FORBIDDEN', address, path });
-  t.equal(await call('user', 'POST', `/topics/${topics}/t`, '{"messages":[{"payload":"x"}]}'), 200);
+  t.equal(await call('user', 'POST', `/topics/${topics}/t`, '{"valueSchema":"{\\"type\\":\\"STRING\\"}","messages":[{"payload":"x"}]}'), 200);
   t.match(await entry({ action: 'register-schema' }), { role: 'user', address, protocol: 'rest', version: 0 });
   t.equal(await call('user', 'POST', `/topics/${topics}/t`, ' '.repeat(2_000_000)), 413);
   t.match(await entry({ status: 413 }), { role: 'user', outcome: 'refused' });

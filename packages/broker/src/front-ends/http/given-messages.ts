@@ -4,7 +4,7 @@ import { inSlices, mapInSteps } from '@daybook/runtime/internal';
 import { parseOffsetTime } from '../../common/codecs/iso-time.js';
 import type { BrokerApi } from '../../common/contract/broker.js';
 import { idempotencyDigest, routingKeyOf } from '../../common/contract/idempotency.js';
-import type { Schema, StoredSchema } from '../../common/contract/schemas.js';
+import { type Schema, type StoredSchema, schemaVersionBytes } from '../../common/contract/schemas.js';
 import type { Caller, Topic } from '../../common/contract/topic.js';
 import type { Work } from '../../common/contract/work.js';
 import { schemaErrors } from '../../common/schemas/errors.js';
@@ -115,29 +115,33 @@ export function withScalarsAsText(body: GivenMessages, source: () => string): Gi
   return { ...body, messages };
 }
 
-/** The schema that the body names, or brings; else the topic's own; else they are texts, and so is the topic from then on. */
+/** The schema that the body names, or brings; else the topic's own; else none. */
 export async function schemaFor(
   broker: BrokerApi,
   topic: Topic,
   { schemaVersion, keySchema, valueSchema }: GivenMessages,
   caller: Caller,
-): Promise<StoredSchema> {
+): Promise<StoredSchema | undefined> {
   const wanted = wholeNumber(schemaVersion);
   const isNamed = wanted !== undefined && wanted >= 0n;
   const given = isNamed ? undefined : givenSchema(keySchema, valueSchema);
-  if (given === undefined) {
-    const found = await broker.schemas.find(topic.name, isNamed ? Number(wanted) : undefined);
-    if (found !== undefined) return found;
-    if (isNamed) throw schemaErrors.NOT_FOUND();
-  }
-  const schema = given ?? { type: 'STRING', data: '', properties: {} };
-  return { ...schema, version: await versionOfClientSchema(broker, topic, schema, caller), timestampMs: 0 };
+  if (given !== undefined) return { ...given, version: await versionOfClientSchema(broker, topic, given, caller), timestampMs: 0 };
+  const found = await broker.schemas.find(topic.name, isNamed ? Number(wanted) : undefined);
+  if (found === undefined && isNamed) throw schemaErrors.NOT_FOUND();
+  return found;
+}
+
+const textSchema: Schema = { type: 'STRING', data: '', properties: {} };
+
+/** Pulsar's Python client gives a STRING schema the definition `null`, which means the same as none. */
+export function withoutNullDefinition(schema: Schema): Schema {
+  return schema.type === 'STRING' && schema.data === 'null' ? { ...schema, data: '' } : schema;
 }
 
 function givenSchema(keySchema: string | null | undefined, valueSchema: string | null | undefined): Schema | undefined {
   if (!keySchema) return valueSchema ? schemaIn(valueSchema) : undefined;
   const key = schemaIn(keySchema);
-  const value = valueSchema ? schemaIn(valueSchema) : { type: 'STRING', data: '', properties: {} };
+  const value = valueSchema ? schemaIn(valueSchema) : textSchema;
   const definition = ({ data }: Schema) => (data === '' ? '""' : withoutComments(data));
   return {
     type: 'KEY_VALUE',
@@ -155,23 +159,31 @@ function schemaIn(info: string): Schema {
       properties?: Schema['properties'] | null;
     };
     const data = typeof schema === 'string' ? schema : schema === undefined || schema === null ? '' : stringifyJson(schema);
-    const isPlain = data === '' || /^\s*[{["/]/.test(data);
-    return { type: String(type), data: isPlain ? data : Buffer.from(data, 'base64').toString('utf8'), properties: properties ?? {} };
+    const isPlain = data === '' || data === 'null' || /^\s*[{["/]/.test(data);
+    return withoutNullDefinition({
+      type: String(type),
+      data: isPlain ? data : Buffer.from(data, 'base64').toString('utf8'),
+      properties: properties ?? {},
+    });
   } catch (error) {
     throw schemaErrors.INVALID('expected a string that contains {"type": "AVRO", "schema": "the definition", "properties": {}}', { cause: error });
   }
 }
 
-/** Reads messages for a topic with this schema; one that is wrong becomes its error. */
-export async function readMessages(work: Work, schema: StoredSchema, messages: readonly GivenMessage[]): Promise<(Publishable | Error)[]> {
+/** Reads messages for a topic with this schema, or as text without one; one that is wrong becomes its error. */
+export async function readMessages(
+  work: Work,
+  stored: StoredSchema | undefined,
+  messages: readonly GivenMessage[],
+): Promise<(Publishable | Error)[]> {
+  const schema = stored ?? textSchema;
   const texts = messages.map(({ payload, key }) => [payload, key ?? undefined] as const);
   const parsedBytes = texts.reduce((sum, [payload]) => sum + (schema.type === 'STRING' ? 0 : payload.length), 0);
   // Avro's defaults can make even a short value costly.
   const encoded = await (schema.type === 'AVRO' || schema.type === 'KEY_VALUE'
     ? inWorker(work, 'encodeMessages', schema, texts)
     : inWorkerIfLarge(work, parsedBytes, 'encodeMessages', schema, texts));
-  const schemaVersion = Buffer.alloc(8);
-  schemaVersion.writeBigInt64BE(BigInt(schema.version));
+  const schemaVersion = stored && schemaVersionBytes(BigInt(stored.version));
   const read = (given: GivenMessage, one: EncodedTexts): Publishable | Error => {
     if ('fault' in one) return new DaybookError(schemaErrors.VALUE_INVALID.code, 'never', one.fault);
     try {

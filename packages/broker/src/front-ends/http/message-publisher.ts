@@ -56,7 +56,7 @@ export class MessagePublisher {
       // Only an admitted producer may give the topic a schema.
       messages: async () => {
         const schema = await schemaFor(broker, topic, body, caller);
-        schemaVersion = schema.version;
+        schemaVersion = schema?.version ?? -1;
         return readMessages({ clock, owner: topic.name.tenant }, schema, body.messages);
       },
       encode: (message, producer) => (message instanceof Error ? message : this.#encode(message, producer, caller)),

@@ -37,7 +37,7 @@ t.test('HTTP: messages are published as they are described, each with an answer 
       { messageId: /^\d+:1:-1$/, errorCode: 0 },
       { errorCode: 2, errorMsg: /64-bit integer/ },
     ],
-    schemaVersion: 0,
+    schemaVersion: -1,
   });
   const [one, two] = await read(t, base, 't', 2);
   t.match(one, { payload: 'b25l', key: 'k', properties: { a: 'b' }, eventTime: '2020-10-18T18:21:02.772Z' });
@@ -141,4 +141,30 @@ t.test('HTTP: schema properties of other JSON types → they are served as strin
   const valueSchema = JSON.stringify({ type: 'STRING', properties: { flag: true, list: [1], text: 'x' } });
   await publish(base, 'persistent/public/default/t', { valueSchema, messages: [{ payload: 'v' }] });
   t.strictSame((await broker.schemas.find(parseTopicName('t'))).properties, { flag: 'true', list: '[1]', text: 'x' });
+});
+
+t.test('HTTP: a topic without a schema stays so, and can get any schema later', async (t) => {
+  const { base, broker } = await frontEndUnderTest(t);
+  const { json } = await publish(base, 'persistent/public/default/t', { messages: [{ payload: 'ü' }] });
+  t.match(json, { schemaVersion: -1, messagePublishResults: [{ errorCode: 0 }] });
+  t.equal(await broker.schemas.find(parseTopicName('t')), undefined);
+  const frames = await read(t, base, 't', 1);
+  t.same([payloads(frames), frames[0]?.schemaVersion], [['ü'], undefined]);
+  const typed = await publish(base, 'persistent/public/default/t', { valueSchema: '{"type":"INT32"}', messages: [{ payload: 1 }] });
+  t.match(typed, { status: 200, json: { schemaVersion: 0 } });
+});
+
+t.test('HTTP: the definition null of a STRING schema → the same schema as without a definition', async (t) => {
+  const { base } = await frontEndUnderTest(t);
+  const upload = (type: string, schema: string) => rest(base, 'POST', '/admin/v2/schemas/public/default/t/schema', JSON.stringify({ type, schema }));
+  for (const schema of ['null', '']) t.same((await upload('STRING', schema)).json, { version: { version: 0 } });
+  for (const schema of ['null', btoa('null')]) {
+    const body = { valueSchema: JSON.stringify({ type: 'STRING', schema }), messages: [{ payload: 'v' }] };
+    t.match(await publish(base, 'persistent/public/default/t', body), { status: 200, json: { schemaVersion: 0 } });
+  }
+  for (const [type, schema] of [
+    ['STRING', 'text'],
+    ['INT32', 'null'],
+  ] as const)
+    t.match((await upload(type, schema)).text, /needs no definition/);
 });

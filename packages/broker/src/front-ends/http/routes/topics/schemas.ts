@@ -6,6 +6,7 @@ import { inWorker } from '../../../../common/workers/in-worker.js';
 import { Refused } from '../../../shared/error-mapping.js';
 import { type Answer, emptyAnswer, jsonAnswer } from '../../answer.js';
 import type { Call } from '../../call.js';
+import { withoutNullDefinition } from '../../given-messages.js';
 import { force, type JsonSchema, type Routes, tells } from '../../route.js';
 import { slicedJsonAnswer } from '../../sliced-json.js';
 import { partitionsOf, type RouteContext } from '../base/route-context.js';
@@ -159,7 +160,7 @@ async function withStrategy(context: RouteContext, call: Call, act: (strategy: S
 
 function given(call: Call): Schema {
   const { type = '', schema, properties } = call.json<{ type?: string; schema?: string | null; properties?: Record<string, string> | null }>() ?? {};
-  return { type, data: schema ?? '', properties: properties ?? {} };
+  return withoutNullDefinition({ type, data: schema ?? '', properties: properties ?? {} });
 }
 
 function shown(schema: StoredSchema | undefined): Record<string, unknown> {
