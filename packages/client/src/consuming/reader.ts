@@ -22,6 +22,8 @@ export class Reader<T = unknown> implements AsyncIterable<Message<T>> {
   readonly #acksMax: number;
   #acks: string[] = [];
   #place: ReadingPlace;
+  /** The topic is terminated, and its last message has arrived. */
+  #isAtEnd = false;
 
   /** @internal Made by `client.reader()`. */
   constructor(brokers: Brokers, topic: string, options: ReaderOptions) {
@@ -42,6 +44,7 @@ export class Reader<T = unknown> implements AsyncIterable<Message<T>> {
       filter,
       gapNotices: true,
       positionNotices: true,
+      endNotice: true,
     };
     this.#connection = new Connection(brokers, {
       name: `reader of ${topic}`,
@@ -59,8 +62,11 @@ export class Reader<T = unknown> implements AsyncIterable<Message<T>> {
       isReady: () => this.#place.isKnown,
       message: (data) => {
         if (typeof data === 'string') {
-          const { start, passed } = JSON.parse(data) as { start?: string; passed: string };
-          if (start !== undefined) {
+          const { start, passed, endOfTopic } = JSON.parse(data) as { start?: string; passed: string; endOfTopic?: true };
+          if (endOfTopic) {
+            this.#isAtEnd = true;
+            this.#closeAtEnd();
+          } else if (start !== undefined) {
             this.#place.began(start);
             this.#connection.release();
           } else if (this.#inbox.count === 0) this.#place.passed(passed);
@@ -69,6 +75,7 @@ export class Reader<T = unknown> implements AsyncIterable<Message<T>> {
       lost: () => {
         // They come again: the next connection begins behind the last one that was taken.
         this.#inbox.clear();
+        this.#isAtEnd = false;
         return false;
       },
       unreachable: (error) => this.#inbox.failTakers(error),
@@ -81,10 +88,10 @@ export class Reader<T = unknown> implements AsyncIterable<Message<T>> {
 
   /** Resolves once the reader is connected. A reader that starts at `latest` receives messages published later. */
   async ready(options?: CallOptions): Promise<void> {
-    await this.#connection.ready(options);
+    if (!this.#isAtEnd) await this.#connection.ready(options);
   }
 
-  /** Returns the next message, or undefined on timeout or when the reader is closed. */
+  /** Returns the next message, or undefined on timeout, when the reader is closed, or after the last message of a terminated topic. */
   async receive(options: CallOptions = {}): Promise<Message<T> | undefined> {
     const { tracing, timeoutMs } = this.#brokers;
     const begun = new Date();
@@ -93,8 +100,13 @@ export class Reader<T = unknown> implements AsyncIterable<Message<T>> {
     return message as Message<T> | undefined;
   }
 
+  /** Leaving the loop closes the reader. */
   async *[Symbol.asyncIterator](): AsyncGenerator<Message<T>, void, undefined> {
-    for (let message = await this.#take(); message !== undefined; message = await this.#take()) yield message as Message<T>;
+    try {
+      for (let message = await this.#take(); message !== undefined; message = await this.#take()) yield message as Message<T>;
+    } finally {
+      void this.close();
+    }
   }
 
   async close(): Promise<void> {
@@ -112,7 +124,12 @@ export class Reader<T = unknown> implements AsyncIterable<Message<T>> {
     });
     if (message === undefined) return undefined;
     this.#makeRoom(message.id);
+    this.#closeAtEnd();
     return message;
+  }
+
+  #closeAtEnd(): void {
+    if (this.#isAtEnd && this.#inbox.count === 0) void this.close();
   }
 
   /** One frame for many messages costs the broker much less. A partition has only a share of the window, so it cannot wait. */

@@ -371,6 +371,8 @@ export interface SubscribeOptions extends SessionOrigin {
   hasGapNotices?: boolean | undefined;
   /** A filtered reader is told its position now and then. */
   hasPositionNotices?: boolean | undefined;
+  /** A reader is told when it has received all of a terminated topic, whatever it has acknowledged. */
+  hasEndNotice?: boolean | undefined;
   /** The session reassembles chunked messages, so only the last chunk takes a slot or permit. */
   joinsChunks?: boolean | undefined;
   /**
@@ -414,7 +416,7 @@ export interface ConsumerSession {
   repositioned?(start: InitialPosition, heldCount: number): void;
   /** With `isPrefetching`: this message has timed out before its permit. Must not call back into the consumer. */
   prefetchExpired?(position: Position): void;
-  /** The topic is terminated and fully acknowledged. May be called repeatedly. */
+  /** The topic is terminated and fully acknowledged, or fully delivered with `hasEndNotice`. May be called repeatedly. */
   reachedEnd?(): void;
   /** The topic has moved to another cluster, and nothing is left to consume here. May be called repeatedly. */
   migrated?(target: MigrationTarget): void;

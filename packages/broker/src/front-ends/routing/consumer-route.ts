@@ -23,6 +23,7 @@ export interface RouteParent {
   prefetchExpired(position: Position): void;
   missed(): void;
   passed(route: ConsumerRoute, position: Position): void;
+  reachedEnd(): void;
   attached(consumer: PartitionConsumer): void;
   deliver(route: ConsumerRoute, deliveries: readonly Delivery[]): void;
   discard(route: ConsumerRoute, isReset: boolean): void;
@@ -42,6 +43,8 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
   windowSize = 0;
   /** Acknowledgements since the parent last checked that the owner keeps up. */
   unprobedCount = 0;
+  /** The topic is terminated, and all of it was delivered. */
+  isAtEnd = false;
   readonly #parent: RouteParent;
   readonly #isDurable: boolean;
   /** Created for the first chunk. */
@@ -127,6 +130,11 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
     if (typeof start === 'object' && comparePositions(position, start.position) <= 0) return;
     this.#lastDelivered = position;
     this.#parent.passed(this, position);
+  }
+
+  reachedEnd(): void {
+    this.isAtEnd = true;
+    this.#parent.reachedEnd();
   }
 
   prefetchExpired(position: Position): void {

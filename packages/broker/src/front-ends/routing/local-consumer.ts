@@ -50,6 +50,7 @@ export class LocalConsumer implements PartitionConsumer, ConsumerSession {
   /** The newest ledger that the last told origin covers. */
   #toldLedgerId: number | undefined;
   #isEnded = false;
+  #isEndNoticeDue: boolean;
 
   constructor(broker: BrokerApi, topic: Topic, options: SubscribeOptions, listener: ConsumerListener, origin: PresentedOrigin | undefined) {
     this.#topic = topic;
@@ -59,6 +60,7 @@ export class LocalConsumer implements PartitionConsumer, ConsumerSession {
     this.#isDurable = options.isDurable;
     this.#caller = options.caller;
     this.#origin = origin;
+    this.#isEndNoticeDue = options.hasEndNotice === true;
     this.#initialEnd = this.#readableEnd;
   }
 
@@ -90,6 +92,12 @@ export class LocalConsumer implements PartitionConsumer, ConsumerSession {
 
   passed(position: Position): void {
     this.#listener.passed(position);
+  }
+
+  reachedEnd(): void {
+    if (!this.#isEndNoticeDue) return;
+    this.#isEndNoticeDue = false;
+    this.#listener.reachedEnd();
   }
 
   prefetchExpired(position: Position): void {

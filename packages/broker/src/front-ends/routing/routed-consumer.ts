@@ -1,3 +1,4 @@
+import type { Watch } from '@daybook/metadata';
 import type { Position, TopicName } from '@daybook/proto';
 import { within } from '@daybook/runtime/internal';
 import { topicErrors } from '../../common/contract/errors.js';
@@ -18,6 +19,7 @@ import { PermitPool } from './permit-pool.js';
 import { type Opening, Routes, type RoutesOptions, type RoutesUser } from './routes.js';
 import type { SegmentConsumer } from './segment-set.js';
 import { SubscriptionCommands } from './subscription-commands.js';
+import { whenAtEnd } from './topic-end.js';
 import { type Ending, type PartitionConsumer, type Question, subscriptionDeleted } from './topic-owner.js';
 import { WakeRotation } from './wake-rotation.js';
 import { WindowShares } from './window-shares.js';
@@ -61,6 +63,8 @@ export interface ConsumerClient {
   /** See `ConsumerSession`. */
   missed?(): void;
   passed?(topic: TopicName, position: Position): void;
+  /** The whole topic is terminated, and all of it was delivered. */
+  reachedEnd?(): void;
   /** {@link RoutedConsumer.isReady} may have turned true. */
   resume(): void;
   ended(ending: Ending): void;
@@ -88,6 +92,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
   #pendingUnsubscribe: Promise<void> | undefined;
   #isUnsubscribing = false;
   #pendingCount = 0;
+  #endWatch: Watch | undefined;
 
   constructor(options: RoutedConsumerOptions, client: ConsumerClient) {
     this.#options = options;
@@ -332,6 +337,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
   close(how?: { readonly isClean: boolean }): void {
     this.#isClosed = true;
     this.#shares?.close();
+    this.#endWatch?.stop();
     this.#pool?.cancelReservation();
     const closeRoutes = (): void => this.#routes.close(how?.isClean === true);
     // An unsubscribe has no response, so a client may close right after sending it.
@@ -410,6 +416,13 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
 
   passed(route: ConsumerRoute, position: Position): void {
     if (this.#options.subscribe.hasPositionNotices) this.#client.passed?.(route.topic, position);
+  }
+
+  reachedEnd(): void {
+    if (this.#isClosed || this.#routes.all.findLast(({ isAtEnd }) => !isAtEnd)) return;
+    this.#endWatch?.stop();
+    if (this.#options.spread === undefined) this.#client.reachedEnd?.();
+    else this.#endWatch = whenAtEnd(this.#options, this.#routes, () => this.#client.reachedEnd?.());
   }
 
   prefetchExpired(position: Position): void {

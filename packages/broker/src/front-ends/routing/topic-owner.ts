@@ -105,6 +105,8 @@ export interface ConsumerListener {
   prefetchExpired(position: Position): void;
   missed(): void;
   passed(position: Position): void;
+  /** Only with `hasEndNotice`. Follows the last delivery of a terminated topic. */
+  reachedEnd(): void;
   /** The owner has taken this message back instead, along with any leading chunks that were delivered. */
   expired(delivery: Delivery): void;
   /** Deliveries that have not reached the client are obsolete. `isReset`: because of a seek, not a move of the topic. */

@@ -61,6 +61,7 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
   #responder: Responder | undefined;
   /** The client's message ids are from another origin, and it has not confirmed that yet. */
   #hasForeignIds = false;
+  #isEndNoticeDue = false;
 
   constructor(options: ConsumerSocketOptions) {
     this.#options = options;
@@ -78,7 +79,10 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
         session: this.#session,
         writer: this.#writer,
         memory: this.#options.broker.memory.delivering,
-        drained: () => consumer.writable(),
+        drained: () => {
+          consumer.writable();
+          if (this.#isEndNoticeDue) this.reachedEnd();
+        },
         unreadable: (topic, { entry, messagesCount }) => consumer.undeliverable(topic, [entry.position], unreadable, messagesCount),
         failed: (error) => this.#commandFailed('delivery', error),
       },
@@ -154,6 +158,11 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
   /** After a move of the topic, the notice may cover messages that are still waiting here. */
   passed(topic: TopicName, position: Position): void {
     if (this.#unsent?.isEmpty !== false) this.#session.send(positionNotice(startText({ position, isInclusive: false }, topic)));
+  }
+
+  reachedEnd(): void {
+    this.#isEndNoticeDue = this.#unsent?.isEmpty === false;
+    if (!this.#isEndNoticeDue) this.#session.send(endOfTopicAnswer(true));
   }
 
   originTold(origin: string, isChanged: boolean): void {

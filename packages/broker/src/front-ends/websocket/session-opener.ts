@@ -1,5 +1,5 @@
 import type { Watch } from '@daybook/metadata';
-import { protoErrors } from '@daybook/proto';
+import { protoErrors, type TopicName } from '@daybook/proto';
 import type { Clock, DaybookError, Logger, Random } from '@daybook/runtime';
 import { directoryErrors } from '../../cluster/policies/errors.js';
 import { authErrors } from '../../common/contract/auth-errors.js';
@@ -121,6 +121,9 @@ export class SessionOpener {
       await this.#abandoned.run(asked, applicant, () => onceMoreWithoutOwner(attach));
     } catch (error) {
       listSlots?.stop();
+      // Pulsar's status for this is 503, after which a client would try again until its time is up.
+      if (topicErrors.TERMINATED.is(error) && applicant.forward === undefined && !(await this.#isScaling(topic)))
+        throw new Refused(412, error.message, error.code);
       throw error;
     }
   }
@@ -177,6 +180,12 @@ export class SessionOpener {
     }
   }
 
+  /** The partitions and segments that such a topic has left behind are terminated, but the topic is not. */
+  async #isScaling(topic: TopicName): Promise<boolean> {
+    const layout = (await this.#parts.broker.partitionedTopics.find(topic))?.layout;
+    return layout !== undefined && layout.isTerminated !== true;
+  }
+
   #resuming(parts: SessionParts, url: string, opening: Opening): SessionHandler {
     const attach = async (query: string): Promise<SessionHandler> => {
       // Only positions are taken from the frames: the other parameters have passed the permission checks.
@@ -226,6 +235,7 @@ export class SessionOpener {
       needsDeletions: given.needsDeletions,
       hasGapNotices: given.hasGapNotices,
       hasPositionNotices: given.hasPositionNotices,
+      hasEndNotice: given.hasEndNotice,
       hasHadTurn: isReader && parts.spread === undefined,
       isAdmitted: false,
       joinsChunks: true,

@@ -63,6 +63,7 @@ export interface ConsumerParameters {
   isStartUnnamed?: boolean;
   hasGapNotices?: boolean;
   hasPositionNotices?: boolean;
+  hasEndNotice?: boolean;
   consumerName: string | undefined;
   priorityLevel: number;
   keyRanges?: readonly KeyRange[] | undefined;
@@ -349,6 +350,7 @@ function readerParameters(query: Query): ConsumerParameters {
     isStartTold: bool(query, 'tellStart'),
     hasGapNotices: bool(query, 'gapNotices'),
     hasPositionNotices: bool(query, 'positionNotices'),
+    hasEndNotice: bool(query, 'endNotice'),
     isCompacted: bool(query, 'readCompacted'),
     needsDeletions: bool(query, 'deletions'),
   };

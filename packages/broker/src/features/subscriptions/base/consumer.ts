@@ -103,6 +103,7 @@ export class Consumer implements TopicConsumer, ResizableWindow {
   readonly #negativeAckDelayMaxMs: number;
   readonly ackTimeoutMs: number;
   readonly isCompacted: boolean;
+  readonly hasEndNotice: boolean;
   /** Reads the compacted view. One that needs every message since its start reads the log instead. */
   readonly readsView: boolean;
   /** An Exclusive consumer with key ranges. */
@@ -153,6 +154,7 @@ export class Consumer implements TopicConsumer, ResizableWindow {
     this.#negativeAckDelayMaxMs = options.negativeAckDelayMaxMs ?? options.negativeAckDelayMs;
     this.ackTimeoutMs = options.ackTimeoutMs;
     this.isCompacted = options.isCompacted === true;
+    this.hasEndNotice = options.hasEndNotice === true;
     this.readsView = readsView(options);
     this.filtersKeys = options.type === 'Exclusive' && options.keyRanges !== undefined;
     this.allowsOutOfOrder = options.allowsOutOfOrder === true;

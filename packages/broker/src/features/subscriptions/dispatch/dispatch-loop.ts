@@ -326,8 +326,7 @@ export class DispatchLoop implements TailReader {
     if (this.#isClosed || !this.reader.canRead) return;
     if (this.#follower !== undefined && this.reader.isFollowing && !this.#parts.host.feed.isUsable) this.#parts.host.feed.drop(this.#follower);
     this.followActiveConsumer();
-    if (this.#parts.log.terminatedAt !== undefined && this.#parts.cursor.backlog === 0 && !this.isInView)
-      for (const { session } of this.#consumers) session.reachedEnd?.();
+    if (this.#parts.log.terminatedAt !== undefined) this.#tellEnd();
     const roomCount = this.#roomCount();
     if (roomCount === 0) return;
     if (this.delayed.nextDueMs !== undefined) {
@@ -342,6 +341,12 @@ export class DispatchLoop implements TailReader {
     const newCount = Math.min(this.#isSparse ? Math.max(roomCount, filteredReadMin) : roomCount, this.#deliveries.newEntriesMax);
     if (newCount > 0) this.reader.readNew(newCount);
     if (this.reader.isFollowing) this.#owner.idle();
+  }
+
+  #tellEnd(): void {
+    const isAcknowledged = this.#parts.cursor.backlog === 0 && !this.isInView;
+    for (const consumer of this.#consumers)
+      if (isAcknowledged || (consumer.hasEndNotice && consumer.hasReceivedAll())) consumer.session.reachedEnd?.();
   }
 
   /** A rate limit counts on reads that bring no more than was asked for. */

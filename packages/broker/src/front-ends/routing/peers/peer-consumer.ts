@@ -35,6 +35,7 @@ export class PeerConsumer implements PartitionConsumer {
       prefetchExpired: (position) => this.#prefetch.expire(position),
       missed: () => listener.missed(),
       passed: (position) => listener.passed(position),
+      reachedEnd: () => listener.reachedEnd(),
       discard: (isReset) => {
         this.#prefetch.discard(isReset);
         this.writable();

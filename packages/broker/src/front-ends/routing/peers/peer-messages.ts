@@ -77,6 +77,8 @@ export interface PeerMessages {
   missed(body: null): void;
   /** Only if `openConsumer` had `hasPositionNotices`, which a broker of 0.5.0 never sets. */
   passed(position: Position): void;
+  /** The same for `hasEndNotice`. */
+  reachedEnd(body: null): void;
   /** With one entry per delivery. */
   deliver(deliveries: readonly WireDelivery[]): void;
   /** To the service channel, with one entry for each of `added`. From feature level 6 on. */

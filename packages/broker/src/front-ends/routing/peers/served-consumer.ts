@@ -93,6 +93,10 @@ export class ServedConsumer implements ServedSession, ConsumerClient {
     this.#channel.send('passed', position);
   }
 
+  reachedEnd(): void {
+    this.#channel.send('reachedEnd', null);
+  }
+
   prefetchExpired(position: Position): void {
     this.#channel.send('prefetchExpired', position);
   }
