@@ -50,8 +50,10 @@ export interface ManagedLedgersSettings {
   cursorRolloverTimeMs: number;
   /** A cursor state larger than this goes into several entries; below the bookies' limit of 5 MiB. */
   cursorEntryBytesMax: number;
-  /** A cursor state up to this many bytes may live in the metadata (on close, or while no ledger can be made). */
+  /** A cursor state up to this many bytes may live in the metadata (on close, while it changes rarely, or while no ledger can be made). */
   cursorInlineBytesMax: number;
+  /** A ledger costs several writes of metadata, so a cursor gets one only when it changes twice within this time. */
+  cursorRareWriteMs: number;
   /** A cursor's ledger that does not answer within this time is left for a new one. */
   cursorWriteWaitMaxMs: number;
   /** Unanswered appends of one log, and of all logs together. */
@@ -94,6 +96,7 @@ export const defaultSettings: Readonly<ManagedLedgersSettings> = Object.freeze({
   cursorRolloverTimeMs: 4 * 60 * 60 * 1000,
   cursorEntryBytesMax: 4 * mebibyte,
   cursorInlineBytesMax: 128 * 1024,
+  cursorRareWriteMs: 60_000,
   cursorWriteWaitMaxMs: 5_000,
   appendBytesMax: 16 * mebibyte,
   totalAppendBytesMax: 128 * mebibyte,

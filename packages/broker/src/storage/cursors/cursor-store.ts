@@ -27,7 +27,7 @@ interface CursorLedger {
 
 /**
  * Makes a cursor's state durable soon after each change, one write at a time, each with all that changed until then. The state goes into a ledger of the
- * cursor's own (made at the first change), or into the metadata while none can be made.
+ * cursor's own, or into the metadata while it changes rarely or no ledger can be made.
  */
 export class CursorStore {
   readonly #context: LogContext;
@@ -37,6 +37,7 @@ export class CursorStore {
   readonly #stop = new AbortController();
   #retry: Backoff | undefined;
   #ledger: CursorLedger | undefined;
+  #movedMonoMs = Number.NEGATIVE_INFINITY;
   /** Counts changes; what is durable trails behind. */
   #changes = 0;
   #durable = 0;
@@ -229,6 +230,7 @@ export class CursorStore {
     // The ledger client works in the next session too, but the record could never name the ledger.
     if (this.#context.store.session === 'lost') throw managedLedgerErrors.FENCED(this.#log.name);
     const snapshot = this.#inlineInfo();
+    if (this.#isRarelyWritten() && this.#fitsInline(entries, snapshot)) return await this.#replaceRecord(snapshot);
     let writer: LedgerWriter;
     try {
       writer = await this.#newLedger(entries);
@@ -253,6 +255,12 @@ export class CursorStore {
     this.lastSwitchMs = this.#context.clock.wallMs();
     // `abandon` may have run meanwhile, when it could not see this writer.
     if (this.#state === 'closed') this.#closeInBackground(writer);
+  }
+
+  #isRarelyWritten(): boolean {
+    const [beforeMs, nowMs] = [this.#movedMonoMs, this.#context.clock.monoMs()];
+    this.#movedMonoMs = nowMs;
+    return this.#ledger === undefined && nowMs - beforeMs > this.#context.settings.cursorRareWriteMs;
   }
 
   async #newLedger(entries: readonly Buffer[]): Promise<LedgerWriter> {

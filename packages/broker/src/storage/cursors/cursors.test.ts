@@ -25,7 +25,7 @@ interface Opened {
 }
 
 async function open(world: LogWorld, settings: Partial<ManagedLedgersSettings> = {}, options: ManagedLedgerOptions = smallOptions): Promise<Opened> {
-  const broker = world.broker(settings);
+  const broker = world.broker({ cursorRareWriteMs: Number.POSITIVE_INFINITY, ...settings });
   const log = await world.settle(broker.logs.open(name, options));
   const answers = new Answers(log);
   const cursor = await world.settle(log.openCursor('s', log.beforeFirst));
@@ -488,3 +488,29 @@ t.test(
     }
   },
 );
+
+t.test('cursor: it changes rarely → no ledger, and a crash loses nothing; twice in a minute → a ledger', async (t) => {
+  const world = new LogWorld();
+  const settings = { cursorRareWriteMs: 60_000 };
+  let opened = await open(world, settings);
+  const entries = await append(world, opened, 9);
+  const acknowledge = async (index: number) => {
+    opened.cursor.acknowledge(entries[index] as Position);
+    await world.settle(opened.cursor.flush());
+    return decodeManagedCursorInfo(world.tree.values.get(cursorPath)?.value as Buffer).cursorLedgerId;
+  };
+  t.equal(await acknowledge(1), undefined);
+  await world.runFor(61_000);
+  t.equal(await acknowledge(3), undefined);
+  opened.broker.crash();
+  opened = await open(world, settings);
+  t.equal(await acknowledge(5), undefined);
+  t.not(await acknowledge(7), undefined);
+  opened.broker.crash();
+  opened = await open(world, settings);
+  t.same(
+    entries.map((entry) => opened.cursor.isAcknowledged(entry)),
+    entries.map((_, index) => index % 2 === 1),
+  );
+  await world.end();
+});

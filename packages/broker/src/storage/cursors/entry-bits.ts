@@ -130,7 +130,7 @@ export class EntryBits {
 
   /** Calls `visit` with each non-empty word in ascending order; the word covers the entries from 32 x `wordIndex` on. */
   forEachWord(visit: (wordIndex: number, word: number) => void): void {
-    for (const index of [...this.#chunks.keys()].sort((a, b) => a - b)) {
+    for (const index of this.#indexes()) {
       const { words } = this.#chunks.get(index) as Chunk;
       for (let word = 0; word < wordsPerChunk; word++) {
         if (words[word] !== 0) visit(index * wordsPerChunk + word, words[word] as number);
@@ -141,24 +141,23 @@ export class EntryBits {
   /** Runs of set bits, ascending, both ends included; stops after `runsMax`. */
   runs(runsMax = Number.POSITIVE_INFINITY): { first: number; last: number }[] {
     const out: { first: number; last: number }[] = [];
-    let open: { first: number; last: number } | undefined;
-    this.forEachWord((wordIndex, word) => {
-      if (out.length > runsMax) return;
-      if (word === 0xffffffff && open?.last === wordIndex * 32 - 1) {
-        open.last += 32;
-        return;
-      }
-      for (let bit = 0; bit < 32; bit++) {
-        if ((word & (1 << bit)) === 0) continue;
-        const id = wordIndex * 32 + bit;
-        if (open !== undefined && open.last === id - 1) open.last = id;
-        else {
-          open = { first: id, last: id };
-          out.push(open);
-        }
-      }
-    });
-    return out.length > runsMax ? out.slice(0, runsMax) : out;
+    const add = (first: number, last: number): void => {
+      const open = out.at(-1);
+      if (open?.last === first - 1) open.last = last;
+      else out.push({ first, last });
+    };
+    for (const index of this.#indexes()) {
+      const { words, count } = this.#chunks.get(index) as Chunk;
+      const start = index * bitsPerChunk;
+      if (count === bitsPerChunk) add(start, start + bitsPerChunk - 1);
+      else addRuns(words, start, add);
+      if (out.length > runsMax) return out.slice(0, runsMax);
+    }
+    return out;
+  }
+
+  #indexes(): number[] {
+    return [...this.#chunks.keys()].sort((a, b) => a - b);
   }
 
   #chunk(index: number): Chunk {
@@ -175,4 +174,18 @@ export class EntryBits {
     this.#count -= chunk.count;
     this.#chunks.delete(index);
   }
+}
+
+/** Visits only the bits at which a run begins or ends. */
+function addRuns(words: Uint32Array, start: number, add: (first: number, last: number) => void): void {
+  let first = -1;
+  for (let at = 0; at < wordsPerChunk; at++) {
+    const word = (words[at] as number) | 0;
+    for (let edges = word ^ ((word << 1) | (first < 0 ? 0 : 1)); edges !== 0; edges &= edges - 1) {
+      const id = start + at * 32 + 31 - Math.clz32(edges & -edges);
+      if (first >= 0) add(first, id - 1);
+      first = first < 0 ? id : -1;
+    }
+  }
+  if (first >= 0) add(first, start + bitsPerChunk - 1);
 }
