@@ -10,6 +10,7 @@ export { LazyMap } from './collections/lazy-map.js';
 export { Queue } from './collections/queue.js';
 export { type RecentValues, recentValues } from './collections/recent-values.js';
 export { mergeRuns, type Run, subtractRuns } from './collections/runs.js';
+export { settingValue } from './config/config-values.js';
 export { alignedBufferBytes, alignedMemory, directBlockBytes } from './real/aligned-memory.js';
 export { hasSpareDescriptor, keepDescriptorReserve, reservedDescriptors } from './real/descriptors.js';
 export { lockFolder } from './real/disk-lock.js';

@@ -6,6 +6,7 @@ import { wholeNumber } from '../terminal/option-values.js';
 export function command(): Command {
   return withSet(new Command('cluster'))
     .description('Run a local cluster with ZooKeeper, bookies and brokers as separate processes. All stop when this command exits.')
+    .option('--config <file>', 'settings file in JSON, for all members (default: DAYBOOK_CONFIG)', process.env.DAYBOOK_CONFIG)
     .option('--bookies <count>', 'number of bookies', wholeNumber(1, 32), 3)
     .option('--brokers <count>', 'number of brokers', wholeNumber(1, 32), 2)
     .option('-p, --port <port>', 'port of the first broker; the others count up from it; 0 picks free ports', wholeNumber(0, 65_535), 8080)
@@ -16,7 +17,7 @@ export function command(): Command {
     .addHelpText(
       'after',
       `
-Settings from --set and DAYBOOK_... apply to every member that supports them. With three or more bookies, the write
+Settings from --config, --set and DAYBOOK_... apply to every member that supports them. With three or more bookies, the write
 quorum is 3 and the ack quorum 2; with fewer, every bookie stores every entry.
 
 On a non-loopback address, authentication is enabled with keys that are generated in FOLDER/keys. With authentication,

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { type ClusterRequest, planMembers, quorumsFor } from './cluster-plan.js';
+import { type ClusterRequest, planMembers, quorumsFor, settingsInFile } from './cluster-plan.js';
 
 const request: ClusterRequest = {
   bookiesCount: 3,
@@ -82,8 +82,19 @@ const refused: readonly (readonly [situation: string, change: Partial<ClusterReq
   ['a setting that differs from member to member', { settings: { port: '1' } }, /must differ between members/],
   ['a variable nobody knows', { environment: { DAYBOOK_FROBNICATE: '1' } }, /DAYBOOK_FROBNICATE/],
   ['a variable that differs from member to member', { environment: { DAYBOOK_JOURNAL_DIRECTORIES: '/x' } }, /must differ between members/],
-  ['a settings file', { environment: { DAYBOOK_CONFIG: 'x.json' } }, /does not read a settings file/],
 ];
 for (const [situation, change, message] of refused) {
   t.test(`plan: ${situation} -> CLI_USAGE`, async (t) => t.throws(() => planMembers({ ...request, ...change }), { code: 'CLI_USAGE', message }));
 }
+
+t.test('a settings file → its values as text, with paths beside it, unless the environment has them', async (t) => {
+  const settings = { superUserRoles: ['a,b'], tokenSecretKey: 'file:secret.key', authenticationEnabled: true, maxMessageSize: 5 };
+  const folder = t.testdir({ 'good.json': JSON.stringify(settings), 'bad.json': '{\n"maxMesageSize": 1}', 'own.json': '{"port": 1}' });
+  t.same(settingsInFile(`${folder}/good.json`, { DAYBOOK_MAX_MESSAGE_SIZE: '7' }), {
+    superUserRoles: '["a,b"]',
+    tokenSecretKey: `file:${folder}/secret.key`,
+    authenticationEnabled: 'true',
+  });
+  t.throws(() => settingsInFile(`${folder}/bad.json`, {}), /line 2.*maxMessageSize/);
+  t.throws(() => settingsInFile(`${folder}/own.json`, {}), /must differ between members/);
+});

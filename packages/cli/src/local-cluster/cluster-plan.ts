@@ -1,4 +1,6 @@
-import { configKeys } from '@daybook/runtime';
+import { dirname, resolve } from 'node:path';
+import { configKeys, readConfigFile, unknownKeyText } from '@daybook/runtime';
+import { settingValue } from '@daybook/runtime/internal';
 import type { ZodObject } from 'zod';
 import { cliErrors } from '../common/errors.js';
 import { reachable } from '../common/free-port.js';
@@ -125,11 +127,25 @@ interface Given {
   environment: Record<string, string | undefined>;
 }
 
+/** A file's settings as `--set` would give them, without those that the environment overrides. */
+export function settingsInFile(file: string, environment: ClusterRequest['environment']): Record<string, string> {
+  const content = readConfigFile(file);
+  if (!('values' in content)) throw cliErrors.USAGE(`${file} is not JSON: daybook cluster reads no .conf file`);
+  const keys = new Map(Object.values(schemas).flatMap((schema) => configKeys(schema).map((key) => [key.name, key] as const)));
+  const entries = Object.entries(content.values).flatMap(([name, given]) => {
+    const key = keys.get(name);
+    if (key === undefined) throw cliErrors.USAGE(`${file}, line ${content.lines.get(name)}: ${unknownKeyText(name, [...keys.keys()])}`);
+    if (ownSettings.includes(name)) throw cliErrors.USAGE(`${file} sets ${name}, which must differ between members: see daybook cluster --help`);
+    if (given === null || environment[key.environmentName] !== undefined) return [];
+    const value = settingValue(key, given, dirname(resolve(file)));
+    return [[name, typeof value === 'string' ? value : JSON.stringify(value)] as const];
+  });
+  return Object.fromEntries(entries);
+}
+
 /** Each role gets the settings it knows; one that no role knows is refused. */
 function sortSettings(settings: ClusterRequest['settings'], environment: ClusterRequest['environment']): Record<'bookie' | 'broker', Given> {
   const result = { bookie: known(schemas.bookie, settings, environment), broker: known(schemas.broker, settings, environment) };
-  if (environment.DAYBOOK_CONFIG !== undefined)
-    throw cliErrors.USAGE('DAYBOOK_CONFIG is set, but daybook cluster does not read a settings file: use --set');
   for (const name of Object.keys(settings)) {
     if (ownSettings.includes(name)) throw cliErrors.USAGE(`--set ${name}=... must differ between members: see daybook cluster --help`);
     if (!(name in result.bookie.settings) && !(name in result.broker.settings)) {

@@ -3,9 +3,11 @@ import { shellWord } from '@daybook/runtime/internal';
 import { RealDisk } from '@daybook/runtime/real';
 import { endWithParent, untilAskedToEnd } from '../common/life.js';
 import { ClusterFolder } from './cluster-folder.js';
+import { settingsInFile } from './cluster-plan.js';
 import { LocalCluster } from './local-cluster.js';
 
 export interface ClusterOptions {
+  config?: string;
   set: Record<string, string>;
   bookies: number;
   brokers: number;
@@ -42,9 +44,12 @@ export async function runCluster(options: ClusterOptions): Promise<void> {
 async function start(cluster: LocalCluster, folder: ClusterFolder, options: ClusterOptions): Promise<void> {
   const startMs = performance.now();
   const { host, metadata: url, logFormat, logLevel } = options;
-  const settings = options.allowAnonymous ? { ...options.set, allowAnonymous: 'true' } : options.set;
+  // The members would each read the whole file.
+  const { DAYBOOK_CONFIG: _, ...environment } = process.env;
+  const ofFile = options.config === undefined ? {} : settingsInFile(options.config, environment);
+  const settings = { ...ofFile, ...options.set, ...(options.allowAnonymous && { allowAnonymous: 'true' }) };
   const counts = { bookiesCount: options.bookies, brokersCount: options.brokers, firstBrokerPort: options.port };
-  const request = { ...counts, host, metadata: url, settings, environment: process.env, logFormat, logLevel };
+  const request = { ...counts, host, metadata: url, settings, environment, logFormat, logLevel };
   const { members, metadata, variables } = await cluster.start(request);
   if (Object.keys(variables).length > 0) print('Commands need the generated credentials:');
   for (const [name, value] of Object.entries(variables)) print(`  export ${name}=${shellWord(value)}`);
