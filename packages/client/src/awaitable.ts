@@ -20,11 +20,14 @@ async function attach(handle: Attachable): Promise<void> {
 /** Usable at once. Awaiting it waits until it has attached for the first time, and closes it if that fails. */
 export type Awaitable<Handle> = Handle & Promise<Handle>;
 
-export function awaitable<Handle extends Attachable>(handle: Handle): Awaitable<Handle> {
+export function awaitable<Handle extends Attachable>(
+  handle: Handle,
+  first: Promise<void> = handle.ready({ timeoutMs: Number.POSITIVE_INFINITY }),
+): Awaitable<Handle> {
   let attached: Promise<void> | undefined;
   let isResolving = false;
   // Once it has attached, an `await` must neither wait for a reconnect nor close it.
-  handle.ready({ timeoutMs: Number.POSITIVE_INFINITY }).then(
+  first.then(
     () => {
       attached ??= Promise.resolve();
     },

@@ -46,7 +46,8 @@ export class Client {
   producer<T>(topic: string, options: ProducerOptions & { schema: Schema<T> }): Awaitable<Producer<T | null>>;
   producer<T extends Payload = Payload>(topic: string, options?: ProducerOptions): Awaitable<Producer<T>>;
   producer(topic: string, options: ProducerOptions = {}): Awaitable<Producer> {
-    return awaitable(new Producer(this.#brokers, topic, options));
+    const producer = new Producer(this.#brokers, topic, options);
+    return awaitable(producer, producer.connected);
   }
 
   /** Creates a consumer, and the subscription if it does not exist. */
@@ -65,9 +66,17 @@ export class Client {
     const { pattern } = Object(topics) as { pattern?: string };
     const what = pattern ?? (Array.isArray(topics) ? topics.join(',') : '');
     if (what === '') throw badArgument("a topic is required: 'one', ['one', 'other'] or { pattern: 'persistent://public/default/order-.*' }");
+    const listed = pattern === undefined ? what.split(',').map(fullTopicName) : [];
     const parameters = { topicNames: 'true', ...(pattern === undefined ? { topics: what } : { topicsPattern: what }) };
     return awaitable(
-      new Consumer<T>(this.#brokers, { ...common, name: `consumer of ${what}`, topic: '', path: `/ws/v3/consumer/${name}`, parameters }),
+      new Consumer<T>(this.#brokers, {
+        ...common,
+        name: `consumer of ${what}`,
+        topic: '',
+        topics: listed,
+        path: `/ws/v3/consumer/${name}`,
+        parameters,
+      }),
     );
   }
 
@@ -103,6 +112,7 @@ export class Client {
         () => {},
       );
     for (const open of [this.#brokers.receiving, this.#brokers.sending]) await Promise.all([...open].map((one) => one.close(options)));
+    this.#brokers.closesCount++;
     await this.#transactions?.close();
     this.#transactions = undefined;
     await within(Promise.all([...this.#brokers.sockets].map(({ closed }) => closed)), { timeoutMs: 1000 }, () => '').catch(() => {});

@@ -36,6 +36,7 @@ export class TransactionRunner {
     this.#brokers = brokers;
     this.#connection = new Connection(brokers, {
       name: 'transaction connection',
+      topics: [],
       path: () => '/ws/v2/transactions?',
       opened: () => {},
       message: (data) => this.#commands.received(String(data)),

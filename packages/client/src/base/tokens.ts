@@ -11,6 +11,8 @@ export interface UserPermission {
   subscriptions?: readonly string[];
   /** The user receives only the messages that match. */
   filter?: string;
+  /** The only keys that the user may publish with, perhaps ending in `*`. Default: any key, or none. */
+  publishKeys?: readonly string[];
 }
 
 /** For the defaults, see docs/user-tokens.md. */
@@ -33,7 +35,7 @@ export interface UserTokenOptions {
 }
 
 const kinds = { user: 'string', permissions: 'object', limits: 'object', expiresInSeconds: 1 } as const;
-const permissionKinds = { topic: 'string', actions: 'object', subscriptions: 'object', filter: 'string' } as const;
+const permissionKinds = { topic: 'string', actions: 'object', subscriptions: 'object', filter: 'string', publishKeys: 'object' } as const;
 const limitKinds = { connections: 1, sessions: 1, messagesPerSecond: 1, bytesPerSecond: 1, topics: 0, subscriptions: 0 };
 /** Leaves room for a browser's other headers. */
 const signedLengthMax = 14_000;

@@ -32,7 +32,7 @@ export interface ClientOptions {
    */
   url: string | readonly string[];
   /** Authentication token (a JSON Web Token). A function is called when handles connect, and to renew the token. If it throws or hangs, it is called again. */
-  token?: string | (() => string | Promise<string>);
+  token?: string | ((request: TokenRequest) => string | Promise<string>);
   /** Timeout for calls without their own `timeoutMs`. Default 30,000. */
   timeoutMs?: number;
   /**
@@ -53,6 +53,12 @@ export interface ClientOptions {
   fetch?: ((url: string, request: PlainRequest) => Promise<PlainResponse>) | undefined;
   /** A class to use in place of the platform's own `WebSocket`. Node needs none. */
   WebSocket?: WebSocketClass;
+}
+
+/** What a `token` function is asked for. */
+export interface TokenRequest {
+  /** The full names of the topics that the client has open or is opening. A token that grants these is enough. */
+  readonly topics: readonly string[];
 }
 
 /** The subset of `@opentelemetry/api` that the client uses. */

@@ -31,6 +31,8 @@ export interface ConsumerTarget {
   readonly name: string;
   readonly subscription: string;
   readonly topic: string;
+  /** Set for a list, and empty for a pattern. */
+  readonly topics?: readonly string[];
   readonly path: string;
   /** Query parameters. */
   readonly parameters: Record<string, string>;
@@ -97,6 +99,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     };
     this.#connection = new Connection(brokers, {
       name: given.name,
+      topics: given.topics ?? [given.topic],
       path: () => given.path + queryText(parameters),
       receiver: { forgetIds: () => this.#forgetIds() },
       opened: (socket) => {

@@ -48,6 +48,7 @@ export class Reader<T = unknown> implements AsyncIterable<Message<T>> {
     };
     this.#connection = new Connection(brokers, {
       name: `reader of ${topic}`,
+      topics: [topic],
       path: () => `/ws/v2/reader/${path}${queryText({ ...parameters, tellStart: !this.#place.isFixed })}`,
       receiver: {
         position: () => `${this.#place}`,

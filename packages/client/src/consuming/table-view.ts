@@ -53,6 +53,7 @@ export class TableView<T> implements Iterable<[key: string, value: T]> {
     const parameters = { binary: true, receiverQueueSize: 1_000, readCompacted: true, deletions: true };
     this.#connection = new Connection(brokers, {
       name: `table view of ${topic}`,
+      topics: [topic],
       path: () => `/ws/v2/reader/${path}${queryText(parameters)}`,
       opening: (token) => this.#readAs(token),
       receiver: {

@@ -378,6 +378,8 @@ export interface AdminCalls {
     "tokens/revoked": { query: never; body: undefined; answer: Record<string, unknown> };
     /** Returns the public keys of a tenant's token issuers, by name */
     "tenants/{tenant}/issuers": { query: never; body: undefined; answer: Record<string, string> };
+    /** Lists a tenant's revoked users */
+    "tenants/{tenant}/revokedUsers": { query: never; body: undefined; answer: string[] };
     /** Returns this API as an OpenAPI 3.1 document */
     "openapi.json": { query: never; body: undefined; answer: Record<string, unknown> };
     /** Returns the API reference as an HTML page */
@@ -442,6 +444,8 @@ export interface AdminCalls {
     "tokens/revoked/{id}": { query: "expires"; body: undefined; answer: undefined };
     /** Adds an issuer of user tokens to a tenant */
     "tenants/{tenant}/issuers/{issuer}": { query: never; body: { publicKey: string }; answer: undefined };
+    /** Disconnects a user of the tenant's issuers, and refuses all its tokens */
+    "tenants/{tenant}/revokedUsers/{user}": { query: never; body: undefined; answer: undefined };
   };
   POST: {
     /** Replaces a cluster's record; omitted credentials and roles stay */
@@ -660,5 +664,7 @@ export interface AdminCalls {
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/connections": { query: never; body: undefined; answer: undefined };
     /** Removes an issuer, and disconnects the users of its tokens */
     "tenants/{tenant}/issuers/{issuer}": { query: never; body: undefined; answer: undefined };
+    /** Lifts the revocation of a user */
+    "tenants/{tenant}/revokedUsers/{user}": { query: never; body: undefined; answer: undefined };
   };
 }

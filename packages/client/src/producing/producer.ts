@@ -1,135 +1,53 @@
-import { endOfTurn } from '../base/end-of-turn.js';
-import { badArgument, ClientError } from '../base/errors.js';
-import { checkOptions, checkSendOptions } from '../base/options.js';
-import { timerMsMax, within } from '../base/time-limit.js';
+import { ClientError } from '../base/errors.js';
+import { checkOptions } from '../base/options.js';
 import type { CallOptions, Payload, ProducerOptions, Schema, SendOptions, SendResult } from '../base/types.js';
-import { queryText, topicPath } from '../base/url.js';
-import { batchIds } from '../messages/batch-ids.js';
 import type { TaggedSendOptions } from '../messages/message-batch.js';
-import {
-  type Answer,
-  bytesOf,
-  bytesWith,
-  failureOf,
-  jsonBytesOf,
-  MessageBatch,
-  membersOf,
-  rejectSender,
-  type Sender,
-} from '../messages/message-batch.js';
 import type { Brokers } from '../sockets/brokers.js';
-import { Connection } from '../sockets/connection.js';
-import { randomName } from '../sockets/multiplexer.js';
-import { schemaVersionOf } from './schema-version.js';
-import { SequenceIds } from './sequence-ids.js';
+import { SendQueue } from './send-queue.js';
+import { type SharedQueue, sharedQueue } from './shared-queues.js';
 
-/** Frames without an answer on one socket; what is sent meanwhile collects in larger ones. */
-const framesInFlightMax = 16;
-const queueBytesDefault = 64 * 1024 * 1024;
-/** `sendAll` takes no more from its source while more than this waits. */
-const readAheadBytes = 4 * 1024 * 1024;
-/** How the id of a message begins that was stored before. */
-const storedBefore = 'CP///////////wEQ////////////';
-
-/** Messages on their way to the broker. The same bytes go out again after a lost connection, so that the broker knows them by their sequence ids. */
-interface Frame {
-  readonly bytes: Uint8Array;
-  readonly queuedBytes: number;
-  readonly timeoutMs: number;
-  readonly deadlineMs: number;
-  readonly sealedAtMs: number;
-  readonly firstSequenceId: number;
-  /** Empty once the time was up. */
-  senders: readonly Sender[];
-  sentCount: number;
-  /** How many of those sends went to other clusters. */
-  sentElsewhereCount: number;
-}
-
-/** Publishes to one topic. Connects and reconnects automatically, and resends unconfirmed messages in order. */
+/**
+ * Publishes to one topic. Connects and reconnects automatically, and resends unconfirmed messages in order.
+ *
+ * Programs write `client.producer(topic).send(...)` and never close that producer. So one that sends as soon as it is made shares its
+ * connection with its like, and that connection ends when it is idle, unless one of them has been used again.
+ */
 export class Producer<T = Payload> {
   readonly topic: string;
-  /** The producer name, which the broker uses for deduplication. */
-  readonly name: string;
+  /** @internal Resolves with the first connection. */
+  readonly connected: Promise<void>;
   readonly #brokers: Brokers;
-  readonly #connection: Connection;
-  readonly #queueBytesMax: number;
-  readonly #isBatching: boolean;
-  readonly #schema: Schema<unknown> | undefined;
-  #schemaVersion: number | undefined;
-  readonly #frames: Frame[] = [];
-  /** The first so many frames are on the current socket. */
-  #sentCount = 0;
-  #batch = new MessageBatch();
-  /** Of the batch's first message. */
-  #batchDeadlineMs = 0;
-  #batchTimeoutMs = 0;
-  #isFlushDue = false;
-  #queuedBytes = 0;
-  readonly #sequenceIds = new SequenceIds();
-  #timer: ReturnType<typeof setTimeout> | undefined;
-  #cluster: string | undefined;
-  #isClosing = false;
-  #end: ClientError | undefined;
-  #waiting: (() => void)[] = [];
+  readonly #options: ProducerOptions & { schema?: Schema<unknown> };
+  readonly #closesCount: number;
+  #queue: SendQueue<unknown>;
+  #shared: SharedQueue | undefined;
+  #isNew = true;
+  #isUsed = false;
+  #isHolding = false;
+  #isClosed = false;
 
   /** @internal Made by `client.producer()`. */
   constructor(brokers: Brokers, topic: string, options: ProducerOptions & { schema?: Schema<unknown> }) {
-    const path = topicPath(topic);
     checkOptions('producer', options);
     this.topic = topic;
-    this.name = options.name ?? `client-${randomName()}`;
     this.#brokers = brokers;
-    brokers.sending.add(this);
-    this.#isBatching = options.isBatching ?? true;
-    this.#queueBytesMax = options.queueBytesMax ?? queueBytesDefault;
-    this.#schema = options.schema;
-    this.#schemaVersion = options.schemaVersion;
-    const parameters = {
-      producerName: this.name,
-      accessMode: options.accessMode,
-      // With the epochs of its last connection, a producer that was replaced meanwhile is refused.
-      topicEpochs: (options.accessMode ?? 'Shared') === 'Shared' ? undefined : 'new',
-      messageRoutingMode: options.routing ?? 'RoundRobinPartition',
-      // Calls have limits of their own.
-      sendTimeoutMillis: 0,
-      batchReceipts: true,
-      // No other process can have used a generated name.
-      tellCluster: options.name === undefined ? undefined : true,
-    };
-    this.#connection = new Connection(brokers, {
-      name: `producer of ${topic}`,
-      path: () => `/ws/v2/producer/${path}${queryText({ ...parameters, schemaVersion: this.#schemaVersion, resends: this.#resends() })}`,
-      prepare: (signal) => {
-        const { record } = options.schema ?? {};
-        if (record === undefined || this.#schemaVersion !== undefined) return undefined;
-        return schemaVersionOf(brokers, topic, record, signal).then((version) => {
-          this.#schemaVersion = version;
-        });
-      },
-      userChanged: () => this.#failAll(new ClientError('CLOSED', 'the token is for another user')),
-      opened: () => this.#sendAgain(),
-      message: (data) => {
-        const frame = JSON.parse(String(data)) as Answer | Answer[] | { topicEpochs: string } | { cluster: string };
-        if ('topicEpochs' in frame) parameters.topicEpochs = frame.topicEpochs;
-        else if ('cluster' in frame) this.#connectedTo(frame.cluster);
-        else this.#answered(frame);
-      },
-      lost: () => {
-        this.#sentCount = 0;
-        return false;
-      },
-      unreachable: (error) => this.#failAll(error),
-      ended: (error) => {
-        this.#end = error;
-        this.#failAll(error);
-      },
+    this.#options = options;
+    this.#closesCount = brokers.closesCount;
+    this.#queue = new SendQueue(brokers, topic, options);
+    this.connected = this.#queue.ready({ timeoutMs: Number.POSITIVE_INFINITY });
+    queueMicrotask(() => {
+      this.#isNew = false;
     });
+  }
+
+  /** The producer name, which the broker uses for deduplication. */
+  get name(): string {
+    return this.#queue.name;
   }
 
   /** Resolves once the producer is connected. Optional before `send`: use it to detect errors early. */
   async ready(options?: CallOptions): Promise<void> {
-    await this.#connection.ready(options);
+    await this.#use(false).ready(options);
   }
 
   /**
@@ -137,35 +55,8 @@ export class Producer<T = Payload> {
    * send many before awaiting them. Do not modify the payload's bytes until the promise settles.
    */
   send(payload: T, options: SendOptions = {}): Promise<SendResult> {
-    const { tracing } = this.#brokers;
-    return tracing === undefined ? this.#send(payload, options) : tracing.send(this.topic, options, (traced) => this.#send(payload, traced));
-  }
-
-  #send(payload: T, options: TaggedSendOptions): Promise<SendResult> {
-    try {
-      options.signal?.throwIfAborted();
-      const bytes = this.#bytesOf(payload);
-      const stored = new Promise<SendResult>((resolve, reject) => this.#add(bytes, options, this.#senderFor(options, resolve, reject)));
-      if (options.timeoutMs === undefined && options.signal === undefined) return stored;
-      return within(stored, options, () => this.#timeoutText(options.timeoutMs));
-    } catch (error) {
-      return Promise.reject(error);
-    }
-  }
-
-  #senderFor(
-    { txnId, sequenceId, idempotencyKey }: TaggedSendOptions,
-    resolve: (result: SendResult) => void,
-    reject: (error: Error) => void,
-  ): Sender {
-    if (txnId !== undefined) return { resolve, reject, isTransactional: true };
-    if (sequenceId === undefined && idempotencyKey === undefined) return resolve as Sender;
-    const duplicate = (id: string): void => {
-      const loss = sequenceId === undefined ? undefined : this.#sequenceIds.lossOf(sequenceId);
-      if (loss === undefined) resolve(Object.assign(Object(id), { duplicate: true }));
-      else reject(loss);
-    };
-    return { resolve, reject, duplicate };
+    if (this.#isClosed) return Promise.reject(this.#closedError());
+    return this.#use(options?.sequenceId === undefined).send(payload, options as TaggedSendOptions);
   }
 
   /**
@@ -173,268 +64,44 @@ export class Producer<T = Payload> {
    * with the first error. `timeoutMs` covers the whole call and has no default.
    */
   async sendAll(payloads: Iterable<T> | AsyncIterable<T>, options: Omit<SendOptions, 'sequenceId' | 'idempotencyKey'> = {}): Promise<number> {
-    if (((options as SendOptions).sequenceId ?? (options as SendOptions).idempotencyKey) !== undefined)
-      throw badArgument('sendAll would give all messages the same sequenceId or idempotencyKey: use send for each');
-    if (Object(payloads) !== payloads) throw badArgument('sendAll takes a list or a stream of payloads: use send for a single payload');
-    const { tracing } = this.#brokers;
-    if (tracing === undefined) return await this.#sendAll(payloads, options);
-    return await tracing.send(this.topic, options, (traced) => this.#sendAll(payloads, traced));
-  }
-
-  async #sendAll(payloads: Iterable<T> | AsyncIterable<T>, options: SendOptions): Promise<number> {
-    const { signal, timeoutMs, ...each } = options;
-    const task = { isStopped: false };
-    const limits = { ...(signal && { signal }), ...(timeoutMs !== undefined && { timeoutMs }) };
-    return await within(this.#sendEach(payloads, each, task), limits, () => this.#timeoutText(timeoutMs)).finally(() => {
-      task.isStopped = true;
-    });
-  }
-
-  async #sendEach(payloads: Iterable<T> | AsyncIterable<T>, options: SendOptions, task: { isStopped: boolean }): Promise<number> {
-    let count = 0;
-    let settledCount = 0;
-    let failure: Error | undefined;
-    // One for all: a promise for each message would cost as much as sending it.
-    const sender: Sender = {
-      resolve: () => void settledCount++,
-      reject: (error) => {
-        settledCount++;
-        failure ??= error;
-        task.isStopped = true;
-      },
-    };
-    const aheadBytes = Math.min(readAheadBytes, this.#queueBytesMax / 2);
-    const isFull = () => this.#queuedBytes > aheadBytes && !task.isStopped;
-    const sendOne = (payload: T) => {
-      this.#add(this.#bytesOf(payload), options, sender);
-      count++;
-    };
-    if (Symbol.iterator in payloads) {
-      for (const payload of payloads) {
-        while (isFull()) await this.#answer();
-        if (task.isStopped) break;
-        sendOne(payload);
-      }
-    } else {
-      for await (const payload of payloads) {
-        while (isFull()) await this.#answer();
-        if (task.isStopped) break;
-        sendOne(payload);
-      }
-    }
-    while (settledCount < count) await this.#answer();
-    if (failure !== undefined) throw failure;
-    return count;
+    if (this.#isClosed) throw this.#closedError();
+    const queue = this.#use(true);
+    // A stream may pause for longer than an idle queue lives.
+    const shared = this.#shared;
+    shared?.hold(1);
+    return await queue.sendAll(payloads, options).finally(() => shared?.hold(-1));
   }
 
   /** Waits until everything is stored or has failed, then closes. */
-  async close({ timeoutMs = this.#brokers.timeoutMs }: Pick<CallOptions, 'timeoutMs'> = {}): Promise<void> {
-    this.#isClosing = true;
-    await within(this.#drained(), { timeoutMs }, () => 'messages without an answer fail now').catch(() => undefined);
-    this.#end ??= new ClientError('CLOSED', `the producer of ${this.topic} was closed`);
-    this.#failAll(this.#end);
-    await this.#connection.close();
-    this.#brokers.sending.delete(this);
+  async close(options: Pick<CallOptions, 'timeoutMs'> = {}): Promise<void> {
+    const shared = this.#shared;
+    if (this.#isHolding && !this.#isClosed) shared?.hold(-1);
+    this.#isClosed = true;
+    await (shared === undefined || shared.isUsedByOne ? this.#queue.close(options) : this.#queue.drain(options));
   }
 
-  async #drained(): Promise<void> {
-    while (this.#queuedBytes > 0) await this.#answer();
-  }
-
-  #add(payload: Uint8Array, options: SendOptions, sender: Sender): void {
-    if (this.#end !== undefined) throw this.#end;
-    if (this.#isClosing) throw new ClientError('CLOSED', `the producer of ${this.topic} is closing and accepts no more messages`);
-    checkSendOptions(options);
-    if ((options.deliverAfterMs ?? options.deliverAt) !== undefined && this.topic.startsWith('non-persistent://'))
-      throw badArgument('a non-persistent topic cannot delay messages');
-    const members = membersOf(options);
-    const bytes = bytesWith(payload, members);
-    if (this.#queuedBytes > 0 && this.#queuedBytes + bytes > this.#queueBytesMax) {
-      const text = `more than ${this.#queueBytesMax} bytes are queued for ${this.topic}: await earlier calls of send, or use sendAll`;
-      throw new ClientError('QUEUE_FULL', text + this.#connection.trouble);
+  #use(mayShare: boolean): SendQueue<unknown> {
+    const { name, accessMode = 'Shared' } = this.#options;
+    if (this.#isNew && !this.#isUsed && mayShare && name === undefined && accessMode === 'Shared' && this.#queue.isOpen) this.#share();
+    this.#isUsed = true;
+    if (this.#shared === undefined || this.#isNew || this.#isHolding || this.#isClosed) return this.#queue;
+    if (this.#shared.hasLapsed && this.#closesCount === this.#brokers.closesCount) {
+      this.#queue = new SendQueue(this.#brokers, this.topic, this.#options);
+      this.#shared = undefined;
     }
-    const sequenceId = this.#sequenceIds.take(options.sequenceId);
-    // A shorter limit applies to the call only.
-    const timeoutMs = Math.max(this.#brokers.timeoutMs, options.timeoutMs || 0);
-    if (this.#batch.senders.length > 0 && !(this.#isBatching && timeoutMs === this.#batchTimeoutMs && this.#batch.hasRoomFor(bytes))) this.#seal();
-    this.#batchTimeoutMs = timeoutMs;
-    this.#queuedBytes += bytes;
-    if (this.#batch.senders.length === 0) this.#batchDeadlineMs = performance.now() + timeoutMs;
-    this.#batch.add({ payload, members, sequenceId, isOwnSequence: this.#sequenceIds.hasOwn }, sender);
-    if (this.#isFlushDue) return;
-    this.#isFlushDue = true;
-    endOfTurn(() => {
-      this.#isFlushDue = false;
-      this.#flush();
-    });
+    this.#shared?.hold(1);
+    this.#isHolding = true;
+    return this.#queue;
   }
 
-  #bytesOf(payload: T): Uint8Array {
-    if (this.#schema === undefined) return bytesOf(payload as Payload);
-    if (payload === null) return new Uint8Array(0);
-    try {
-      this.#schema.parse(payload);
-    } catch (error) {
-      throw new ClientError('BAD_ARGUMENT', `the value does not match the schema of ${this.topic}: ${(error as Error).message}`, undefined, {
-        cause: error,
-      });
-    }
-    return jsonBytesOf(payload, this.#schema.acceptsBigints);
+  /** Its own queue has not begun to connect yet. */
+  #share(): void {
+    this.#shared = sharedQueue(this.#brokers, this.#queue, this.#options);
+    if (this.#shared.queue !== this.#queue) void this.#queue.close();
+    this.#queue = this.#shared.queue;
   }
 
-  /** While many frames have no answer the batch grows. */
-  #flush(): void {
-    if (this.#batch.senders.length > 0 && (this.#frames.length < framesInFlightMax || this.#batch.isFull)) this.#seal();
-    this.#armTimer();
-    this.#pump();
-  }
-
-  #seal(): void {
-    const { senders, bytes, firstSequenceId } = this.#batch;
-    this.#frames.push({
-      bytes: this.#batch.toFrame(),
-      queuedBytes: bytes,
-      timeoutMs: this.#batchTimeoutMs,
-      deadlineMs: this.#batchDeadlineMs,
-      sealedAtMs: performance.now(),
-      firstSequenceId,
-      senders,
-      sentCount: 0,
-      sentElsewhereCount: 0,
-    });
-    this.#batch = new MessageBatch();
-  }
-
-  #pump(): void {
-    const { socket } = this.#connection;
-    while (socket !== undefined && this.#sentCount < Math.min(this.#frames.length, framesInFlightMax)) {
-      const frame = this.#frames[this.#sentCount++] as Frame;
-      frame.sentCount++;
-      socket.send(frame.bytes);
-    }
-  }
-
-  /** Names the messages without a receipt, which the broker then looks for in the topic. A program's own ids are left to the deduplication policy. */
-  #resends(): string | undefined {
-    const sent = this.#frames.filter(({ sentCount, senders }) => sentCount > 0 && senders.length > 0);
-    const [first, last] = [sent[0], sent.at(-1)];
-    if (first === undefined || last === undefined || this.#sequenceIds.hasOwn) return undefined;
-    return `${first.firstSequenceId}.${last.firstSequenceId + last.senders.length - 1}.${Math.ceil(performance.now() - first.sealedAtMs)}`;
-  }
-
-  /** On a new socket everything goes out that somebody still waits for. */
-  #sendAgain(): void {
-    this.#sentCount = 0;
-    for (const frame of this.#frames.filter(({ senders }) => senders.length === 0)) this.#drop(frame);
-    this.#pump();
-  }
-
-  /** A cluster's sequence ids say nothing about what was sent to another one. This precedes the connection's receipts. */
-  #connectedTo(cluster: string): void {
-    if (cluster !== (this.#cluster ?? cluster))
-      for (const [index, frame] of this.#frames.entries()) frame.sentElsewhereCount = frame.sentCount - (index < this.#sentCount ? 1 : 0);
-    this.#cluster = cluster;
-  }
-
-  /** A list for each frame, in order; one answer in its place when the frame as a whole was refused. */
-  #answered(answers: Answer | Answer[]): void {
-    const frame = this.#frames.shift();
-    if (frame === undefined) return;
-    this.#sentCount--;
-    for (let index = 0, place = 0; place < frame.senders.length; index++) {
-      const answer = (Array.isArray(answers) ? answers[index] : answers) ?? { result: 'no answer' };
-      const { messageId = '', count = 1 } = answer;
-      const failure = answer.result === 'ok' ? undefined : failureOf(answer);
-      const isDuplicate = messageId.startsWith(storedBefore);
-      for (const id of count > 1 ? batchIds(messageId, count) : [messageId]) {
-        const sender = frame.senders[place++] as Sender;
-        if (failure !== undefined) rejectSender(sender, failure);
-        else if (typeof sender === 'function' && !isDuplicate) sender(id);
-        else this.#confirm(sender, id, frame, isDuplicate);
-      }
-    }
-    this.#settled(frame);
-    this.#flush();
-  }
-
-  #confirm(sender: Sender, id: string, { sentCount, sentElsewhereCount }: Frame, isDuplicate: boolean): void {
-    if (isDuplicate && typeof sender === 'object' && sender.duplicate !== undefined) sender.duplicate(id);
-    else if (isDuplicate && sentCount - sentElsewhereCount === 1) rejectSender(sender, this.#nameTaken());
-    else if (typeof sender === 'function') sender(id);
-    else if (sentCount > 1 && sender.isTransactional)
-      sender.reject(new ClientError('SEND_FAILED', 'the connection was lost during a transactional send'));
-    else sender.resolve(id);
-  }
-
-  /** The broker took a message for one it has, and this producer never sent it before. */
-  #nameTaken(): ClientError {
-    const text = `the message was not stored: another process has used the producer name ${this.name} with higher sequence ids. Check the clocks, or choose another name`;
-    return new ClientError('SEND_FAILED', text);
-  }
-
-  #drop(frame: Frame): void {
-    this.#frames.splice(this.#frames.indexOf(frame), 1);
-    this.#settled(frame);
-  }
-
-  #settled({ queuedBytes }: Frame): void {
-    this.#queuedBytes -= queuedBytes;
-    this.#wake();
-  }
-
-  #wake(): void {
-    for (const wake of this.#waiting.splice(0)) wake();
-  }
-
-  /** The next one, of whatever kind. */
-  #answer(): Promise<void> {
-    return new Promise((resolve) => this.#waiting.push(resolve));
-  }
-
-  #failAll(error: ClientError): void {
-    if (this.#batch.senders.length > 0) this.#seal();
-    this.#sentCount = 0;
-    for (const frame of this.#frames.splice(0)) {
-      for (const sender of frame.senders) rejectSender(sender, error);
-      this.#settled(frame);
-    }
-    clearTimeout(this.#timer);
-    this.#timer = undefined;
-  }
-
-  /** One timer, for the earliest deadline. No later send can have a deadline before it fires. */
-  #armTimer(): void {
-    if (this.#timer !== undefined) return;
-    const waiting = [...this.#frames, { senders: this.#batch.senders, deadlineMs: this.#batchDeadlineMs }].filter(
-      ({ senders }) => senders.length > 0,
-    );
-    if (waiting.length === 0) return;
-    const dueMs = waiting.reduce((min, { deadlineMs }) => Math.min(min, deadlineMs), performance.now() + this.#brokers.timeoutMs);
-    this.#timer = setTimeout(
-      () => {
-        this.#timer = undefined;
-        this.#expire();
-        this.#armTimer();
-      },
-      Math.min(timerMsMax, Math.max(1, dueMs - performance.now())),
-    );
-  }
-
-  #expire(): void {
-    const nowMs = performance.now();
-    if (this.#batch.senders.length > 0 && this.#batchDeadlineMs <= nowMs) this.#seal();
-    for (const frame of this.#frames.filter(({ deadlineMs, senders }) => deadlineMs <= nowMs && senders.length > 0)) {
-      const error = new ClientError('TIMEOUT', this.#timeoutText(frame.timeoutMs));
-      for (const sender of frame.senders) rejectSender(sender, error);
-      frame.senders = [];
-      // On the socket it keeps its place until the answer comes.
-      if (this.#frames.indexOf(frame) >= this.#sentCount) this.#drop(frame);
-    }
-    this.#wake();
-    this.#flush();
-  }
-
-  #timeoutText(timeoutMs: number | undefined): string {
-    return `no receipt within ${timeoutMs} ms: the message may or may not be stored${this.#connection.trouble}`;
+  #closedError(): ClientError {
+    return new ClientError('CLOSED', `the producer of ${this.topic} was closed`);
   }
 }

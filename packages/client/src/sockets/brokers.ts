@@ -29,6 +29,7 @@ export class Brokers {
   /** What is to be closed with the client: first those that receive, as their handlers may still want to send. */
   readonly receiving = new Set<Closable>();
   readonly sending = new Set<Closable>();
+  closesCount = 0;
   readonly tokens: TokenSource;
   /** All that are not gone yet. */
   readonly sockets = new Set<SharedSocket>();

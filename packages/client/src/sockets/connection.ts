@@ -3,6 +3,7 @@ import { type Attachment, Origins, originNoticeIn } from '../base/origins.js';
 import { refusalOf } from '../base/refusal.js';
 import { within } from '../base/time-limit.js';
 import type { CallOptions, ConnectionEvent } from '../base/types.js';
+import { fullTopicName } from '../base/url.js';
 import type { Brokers } from './brokers.js';
 import type { Socket } from './channel.js';
 import { type Multiplexer, randomName } from './multiplexer.js';
@@ -21,6 +22,8 @@ export interface Receiver {
 export interface ConnectionUser {
   /** As `producer of orders`. */
   readonly name: string;
+  /** What its token has to grant. */
+  readonly topics: readonly string[];
   /** What the socket is for, from `/ws/` on, with a query; asked for each new one. */
   path(): string;
   /** What has to be done before a socket is opened, if anything. */
@@ -73,6 +76,7 @@ export class Connection {
   readonly #brokers: Brokers;
   readonly #user: ConnectionUser;
   readonly #multiplexer: Multiplexer;
+  readonly #topics: readonly string[];
   readonly #closing = new AbortController();
   /** Also while it opens or closes. */
   #channel: Socket | undefined;
@@ -98,10 +102,15 @@ export class Connection {
     this.#brokers = brokers;
     this.#user = user;
     this.#multiplexer = brokers.join();
+    this.#topics = user.topics.map(fullTopicName);
+    brokers.tokens.uses.add(this.#topics);
     // In a moment: its user is not complete yet.
     this.#over = Promise.resolve()
       .then(() => this.#keepOpen())
-      .finally(() => brokers.leave());
+      .finally(() => {
+        brokers.tokens.uses.delete(this.#topics);
+        brokers.leave();
+      });
   }
 
   /** Undefined while there is none. */
@@ -177,7 +186,7 @@ export class Connection {
     try {
       const preparing = this.#user.prepare?.(signal);
       if (preparing !== undefined) await preparing;
-      const token = await this.#brokers.tokens.shared(tokenAgeMsMax, signal);
+      const token = await this.#brokers.tokens.shared(tokenAgeMsMax, signal, this.#topics);
       signal.throwIfAborted();
       return await this.#useChannel(url, token);
     } catch (error) {

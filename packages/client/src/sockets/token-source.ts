@@ -8,6 +8,7 @@ const requestMsMin = 1_000;
 
 interface Request {
   readonly token: Promise<string | undefined>;
+  readonly topics: ReadonlySet<string>;
   readonly deadlineMs: number;
   /** Set once it has succeeded. */
   doneAtMs?: number;
@@ -17,6 +18,8 @@ interface Request {
 export class TokenSource {
   /** Whether the next call may bring another token. */
   readonly isRenewable: boolean;
+  /** The topics of each connection. */
+  readonly uses = new Set<readonly string[]>();
   readonly #given: ClientOptions['token'];
   readonly #requestMs: number;
   #latest: Request | undefined;
@@ -32,25 +35,30 @@ export class TokenSource {
   async request(): Promise<string | undefined> {
     const given = this.#given;
     if (typeof given !== 'function') return given;
-    const token: unknown = await given();
+    const token: unknown = await given({ topics: [...this.#topics()] });
     if (token === undefined) return undefined;
     if (typeof token === 'string' && /^[ -~]*$/.test(token.trim())) return token.trim();
     throw new ClientError('UNREACHABLE', 'the token function did not return a token');
   }
 
+  #topics(): Set<string> {
+    return new Set([...this.uses].flat());
+  }
+
   /** The token of the call in progress, of one that has ended within `ageMsMax`, or of a new one. Only the function's own `REFUSED` is final. */
-  async shared(ageMsMax: number, signal: AbortSignal): Promise<string | undefined> {
+  async shared(ageMsMax: number, signal: AbortSignal, topics: readonly string[] = []): Promise<string | undefined> {
     if (!this.isRenewable) return this.#given as string | undefined;
     const nowMs = performance.now();
+    const covers = (request: Request | undefined): boolean => topics.every((topic) => request?.topics.has(topic));
     const { doneAtMs, deadlineMs = 0 } = this.#latest ?? {};
-    if (nowMs >= (doneAtMs === undefined ? deadlineMs : doneAtMs + ageMsMax))
-      this.#latest = { token: this.request(), deadlineMs: nowMs + this.#requestMs * 2 ** this.#timeoutsCount };
+    if (doneAtMs === undefined ? nowMs >= deadlineMs : nowMs >= doneAtMs + ageMsMax || !covers(this.#latest))
+      this.#latest = { token: this.request(), topics: this.#topics(), deadlineMs: nowMs + this.#requestMs * 2 ** this.#timeoutsCount };
     const request = this.#latest as Request;
     try {
       const token = await within(request.token, { timeoutMs: Math.max(1, request.deadlineMs - nowMs), signal }, () => 'the token function timed out');
       request.doneAtMs ??= performance.now();
       this.#timeoutsCount = 0;
-      return token;
+      if (covers(request)) return token;
     } catch (cause) {
       const isKnown = cause instanceof ClientError && cause.status === undefined && ['TIMEOUT', 'UNREACHABLE', 'REFUSED'].includes(cause.code);
       if (this.#latest === request) {
@@ -59,6 +67,8 @@ export class TokenSource {
       }
       throw isKnown ? cause : new ClientError('UNREACHABLE', `the token function failed: ${cause}`, undefined, { cause });
     }
+    // Calls follow each other, so that a late token cannot replace one that grants more.
+    return await this.shared(ageMsMax, signal, topics);
   }
 }
 

@@ -1,0 +1,53 @@
+import type { ProducerOptions, Schema } from '../base/types.js';
+import type { Brokers } from '../sockets/brokers.js';
+import type { SendQueue } from './send-queue.js';
+
+/** A shared queue that no producer holds is closed after it has been empty for so long. */
+const lingerMs = 5_000;
+
+export interface SharedQueue {
+  readonly queue: SendQueue<unknown>;
+  readonly schema: Schema<unknown> | undefined;
+  /** Counts the producers that the program has kept. */
+  hold(change: 1 | -1): void;
+  isUsedByOne: boolean;
+  /** It was closed for being idle. */
+  hasLapsed: boolean;
+}
+
+const ofClients = new WeakMap<Brokers, Map<string, SharedQueue>>();
+
+/** The queue of the earlier one-line sends with this topic and these options, or else `own`, which later ones then get. */
+export function sharedQueue(
+  brokers: Brokers,
+  own: SendQueue<unknown>,
+  { schema, ...options }: ProducerOptions & { schema?: Schema<unknown> },
+): SharedQueue {
+  const queues = ofClients.get(brokers) ?? new Map<string, SharedQueue>();
+  ofClients.set(brokers, queues);
+  const key = JSON.stringify([own.topic, options]);
+  const earlier = queues.get(key);
+  if (earlier?.queue.isOpen && earlier.schema === schema) return Object.assign(earlier, { isUsedByOne: false });
+  let holdersCount = 0;
+  let timer: ReturnType<typeof setTimeout> | undefined;
+  const linger = (): void => {
+    clearTimeout(timer);
+    if (holdersCount > 0) return;
+    timer = setTimeout(() => {
+      if (!own.isEmpty) return;
+      if (queues.get(key) === shared) queues.delete(key);
+      shared.hasLapsed = own.isOpen;
+      void own.close();
+    }, lingerMs);
+    (timer as { unref?(): void }).unref?.();
+  };
+  const hold = (change: number): void => {
+    holdersCount += change;
+    linger();
+  };
+  const shared: SharedQueue = { queue: own, schema, hold, isUsedByOne: true, hasLapsed: false };
+  queues.set(key, shared);
+  own.onEmpty = linger;
+  linger();
+  return shared;
+}

@@ -1,0 +1,31 @@
+import { until } from '@daybook/runtime/testing';
+import t from 'tap';
+import { numbers, textsOf, topics, twoBrokers } from './two-brokers.js';
+
+t.test('client.producer(topic).send() in a loop → one producer, in order, and none once it is idle', async (t) => {
+  const { client, admin, read } = await twoBrokers(t);
+  const countOf = async (topic: string) => ((await admin.get(`${topics}/${topic}/stats`)) as { publishers: unknown[] }).publishers.length;
+  for (const text of numbers(20)) await client.producer('replies').send(text);
+  await Promise.all(numbers(20).map((text) => client.producer('replies').send(text)));
+  t.equal(await countOf('replies'), 1);
+  t.same(textsOf(await read(40, 'replies')), [...numbers(20), ...numbers(20)]);
+
+  const [closed, rested] = [client.producer('replies'), client.producer('replies')];
+  const sent = [closed.send('a'), rested.send('b')];
+  await closed.close();
+  await Promise.all(sent);
+  await t.rejects(closed.send('c'), { code: 'CLOSED' });
+
+  const [kept, awaited] = [client.producer('kept'), client.producer('awaited')];
+  await kept.send('once');
+  await kept.send('again');
+  await (await awaited).send('once');
+  const last = client.producer('replies');
+  await last.send('last');
+  await until(async () => (await countOf('replies')) === 0);
+  t.same([await countOf('kept'), await countOf('awaited')], [1, 1]);
+  await rested.send('awake');
+  t.equal(textsOf(await read(44, 'replies')).at(-1), 'awake');
+  await client.close();
+  await t.rejects(last.send('too late'), { code: 'CLOSED' });
+});
