@@ -90,6 +90,8 @@ export interface BrokerParts extends Pick<ReplicationParts, 'remoteLink'> {
   brokerId: string;
   version: string;
   clock: Clock;
+  /** By which the tokens of clients expire. Default: `clock`. */
+  tokenClock?: Clock;
   random: Random;
   /** All parts below are the caller's: they are closed after the broker. */
   store: MetadataStore;
@@ -202,12 +204,12 @@ class RunningBroker implements Broker {
     this.racks = { read: () => readBookieRacks(store), update: (change) => updateBookieRacks(store, change) };
     this.schemas = new StoredSchemas(store, clock, (tenant, write) => this.quotas.admitSchemaVersion(tenant, write));
     this.directory = this.#newDirectory();
-    this.gate = new BrokerGate({ ...this.#parts, audit: this.#audit, directory: this.directory });
+    this.features = new ClusterFeatures(this.#parts);
+    this.gate = new BrokerGate({ ...this.#parts, audit: this.#audit, directory: this.directory, features: this.features });
     const policies = (namespaceName: string) => this.directory.storedPolicies(namespaceName);
     this.#liveBrokers = new LiveBrokers(store, brokerId, clock);
     const tlsPortOf = (otherId: string) => this.#liveBrokers.tlsPortOf(otherId);
     this.toBrokers = parts.brokerTls === undefined ? {} : encryptedToBrokers({ ...parts.brokerTls, logger, tlsPortOf });
-    this.features = new ClusterFeatures(this.#parts);
     this.#isolation = new Isolation(this.directory.isolationRules(config.clusterName), clock);
     this.#ownership = this.#newOwnership();
     this.#membership = this.#newMembership();

@@ -5,6 +5,7 @@ export { loadable } from './admin/backup/topic-load.js';
 export { waitingReport } from './admin/diagnosis/cluster-findings.js';
 export { reconcile } from './admin/reconcile/reconcile.js';
 export { describeReconciliation, type Reconciliation } from './admin/reconcile/reconciliation.js';
+export { isIssuerName, issuerPem, issuersMax } from './cluster/auth/tenant-issuers.js';
 export { type UserClaim, userOf } from './cluster/auth/user-claim.js';
 export { checkQuotaBelowRetention, quotaTypes } from './cluster/policies/backlog-quota.js';
 export { deletionRules } from './cluster/policies/deletion-rules.js';
@@ -20,6 +21,8 @@ export type { Problem, ProblemReport } from './common/contract/diagnosis.js';
 export { quotaNames } from './common/contract/quotas.js';
 export type { Schema, SchemaStrategy, StoredSchema } from './common/contract/schemas.js';
 export { partitionsMax } from './common/contract/topic-groups.js';
+export { filterProperty } from './common/filters/message-filter.js';
+export { parseFilter, storedFilterLimits } from './common/filters/parse-filter.js';
 export { qualifiedUuid } from './common/payloads/chunks.js';
 export {
   batchedMetadata,

@@ -59,6 +59,25 @@ export function command(): Command {
       const rows = Object.entries(revoked).map(([id, expiresAtS]) => ({ id, expires: timeText(expiresAtS) }));
       printResult(options, rows, (all) => tableText(all, 'no token is revoked'));
     });
+  withConnection(tokens.command('revoke-user'))
+    .argument('<tenant>')
+    .argument('<user>', 'the name that an issuer of the tenant gives the user')
+    .description("Close a user's connections, and refuse all its tokens, also future ones.")
+    .option('--undo', 'lift the revocation')
+    .action(async (tenant: string, user: string, options: ConnectionOptions & { undo?: boolean }) => {
+      if (/^\.{0,2}$/.test(user)) throw cliErrors.USAGE('the name of a user must not be empty, "." or ".."');
+      const path = `/admin/v2/tenants/${encodeURIComponent(tenant)}/revokedUsers/${encodeURIComponent(user)}`;
+      await clientOf(options).admin.call(options.undo ? 'DELETE' : 'PUT', path);
+      printLine(`${options.undo ? 'no longer revoked' : 'revoked'}: ${user}`);
+    });
+  withConnection(withJson(tokens.command('revoked-users')))
+    .argument('<tenant>')
+    .description("List a tenant's revoked users.")
+    .action(async (tenant: string, options: ConnectionOptions & OutputOptions) => {
+      const users = (await clientOf(options).admin.get(`tenants/${encodeURIComponent(tenant)}/revokedUsers`)) as string[];
+      const rows = users.map((user) => ({ user }));
+      printResult(options, rows, (all) => tableText(all, 'no user is revoked'));
+    });
   return tokens.addHelpText(
     'after',
     `

@@ -16,6 +16,7 @@ export type Feature =
   | 'resendSearch'
   | 'unusedTimes'
   | 'orderedRetries'
+  | 'userRights'
   | 'topicCalls'
   | 'sharedDeliveries'
   | 'storedIndexes';

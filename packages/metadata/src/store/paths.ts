@@ -58,6 +58,9 @@ export const paths = {
   /** The lowest feature level that a broker needs to start. */
   minimumFeatureLevel: '/daybook/minimum-feature-level',
   revokedTokens: '/daybook/revoked-tokens',
+  /** Children: the tenants that have revoked a user. */
+  allRevokedUsers: '/daybook/revoked-users',
+  revokedUsers: (tenant: string) => `/daybook/revoked-users/${freePart(tenant)}`,
   /** Release 0.1.0 marked leaving bookies here. `Departures` migrates the marks. */
   drainingBookies: '/daybook/draining-bookies',
   drainingBookie: (id: BookieId) => `/daybook/draining-bookies/${namePart(id)}`,

@@ -29,6 +29,7 @@ const roots: readonly string[] = [
   paths.antiAffinity,
   paths.brokerSettings,
   paths.revokedTokens,
+  paths.allRevokedUsers,
 ];
 export const recordsAtOnceMax = 32;
 

@@ -2,6 +2,7 @@ import { blockOfLedgerId, deleteKey, LedgerIds, paths } from '@daybook/metadata'
 import { advanceLedgerIds } from '@daybook/metadata/internal';
 import { managedLedgerName, parseJson, parseTopicName, partitionedTopicOf, type TopicName } from '@daybook/proto';
 import { below, forEachOf, type Random } from '@daybook/runtime';
+import { usersIn } from '../../cluster/auth/revoked-users.js';
 import { withKeptFields } from '../../cluster/policies/cluster-secrets.js';
 import { Grants } from '../../cluster/policies/grants.js';
 import { newIncarnation } from '../../cluster/policies/incarnation.js';
@@ -143,7 +144,7 @@ async function restoreNamespace(parts: TargetParts, records: Records, namespace:
   const group = typeof saved.resource_group_name === 'string' ? [paths.record(paths.resourceGroups, saved.resource_group_name)] : [];
   const { tenant } = splitNamespaceName(namespace);
   // A tenant that exists keeps its quotas, or its lack of them.
-  const quotas = (await readRecord(store, paths.tenant(tenant))) === undefined ? [paths.tenantQuota(tenant)] : [];
+  const quotas = (await readRecord(store, paths.tenant(tenant))) === undefined ? [paths.tenantQuota(tenant), paths.revokedUsers(tenant)] : [];
   const known = await broker.directory.clusters();
   for (const one of [...group, ...quotas, parentOf(path)]) {
     const record = records.get(one);
@@ -181,6 +182,7 @@ async function writeRecords(parts: TargetParts, records: Records): Promise<void>
     const existing = (await readRecord(store, path))?.record;
     let restored = record;
     if (path === paths.revokedTokens) restored = withLatestExpiries(existing ?? {}, record);
+    if (isBelow(paths.allRevokedUsers, path)) restored = { users: [...new Set([...usersIn(existing), ...usersIn(record)])] };
     if (isBelow(paths.clusters, path)) restored = withKeptFields(record, existing ?? {});
     // Brokers may already own the bundles of a namespace that exists.
     if (isBelow(paths.tenants, path) && existing?.bundles !== undefined) restored = { ...record, bundles: existing.bundles };

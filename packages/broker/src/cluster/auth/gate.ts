@@ -1,5 +1,6 @@
 import { createHash, timingSafeEqual } from 'node:crypto';
 import type { MetadataStore, Watch } from '@daybook/metadata';
+import type { Features } from '@daybook/metadata/internal';
 import type { Clock, Counter, Logger, Metrics, Random } from '@daybook/runtime';
 import { checkMetricsSettings, multiRolesProvider, protectsMetrics, signInSettings } from '../../common/config/auth-settings.js';
 import type { BrokerConfig } from '../../common/config/config.js';
@@ -18,6 +19,7 @@ import { passes } from './passes.js';
 import { Passwords } from './passwords.js';
 import { PermissionWatches } from './permission-watches.js';
 import { RevokedTokens } from './revoked-tokens.js';
+import { RevokedUsers } from './revoked-users.js';
 import { type Facts, isAllowed, isAllowedToUser } from './rules.js';
 import { issuerKeyIn, TenantIssuers } from './tenant-issuers.js';
 import { needsTokenKey, type TokenKey, tokenKeys } from './token-keys.js';
@@ -34,6 +36,9 @@ export interface GateParts {
   readonly brokerId: string;
   readonly audit: Audit;
   readonly metrics?: Metrics | undefined;
+  readonly features: Pick<Features, 'refusal'>;
+  /** By which the tokens of clients expire. Default: `clock`. */
+  readonly tokenClock?: Clock | undefined;
 }
 
 interface Guest {
@@ -46,6 +51,7 @@ const nobody: Identity = { role: undefined };
 /** Says who somebody is and what they may do, by the settings of the broker. Without `authenticationEnabled` everybody may do everything. */
 export class BrokerGate implements Gate {
   readonly revokedTokens: RevokedTokens;
+  readonly revokedUsers: RevokedUsers;
   readonly audit: Audit;
   readonly protectsMetrics: boolean;
   readonly allowsWildcards: boolean;
@@ -80,11 +86,12 @@ export class BrokerGate implements Gate {
       ?.counter({ name: 'daybook_authentication_failures_total', help: 'Requests refused for an invalid token, or after too many failed attempts.' })
       .with({});
     this.revokedTokens = new RevokedTokens(parts, () => this.#dismissWithdrawn());
+    this.revokedUsers = new RevokedUsers(parts);
     if (!config.authenticationEnabled) return;
     if (config.adminToken !== undefined && config.superUserRoles.length === 0) throw authConfigErrors.NO_SUPERUSER();
     this.#passwords = config.basicAuthConf === undefined ? undefined : new Passwords(config.basicAuthConf);
     this.#tokens = {
-      clock,
+      clock: parts.tokenClock ?? clock,
       keys: tokenKeys(config, { isNeeded: needsTokenKey(config) }),
       roleClaim: config.tokenAuthClaim,
       audienceClaim: config.tokenAudienceClaim,
@@ -140,6 +147,11 @@ export class BrokerGate implements Gate {
     if (BrokerTokens.isOne(token)) return this.#brokerTokens.read(token);
     const identity = await readToken(token, await this.#optionsFor(token, options));
     if (this.#isRevoked(identity)) throw refusalOfRole(authErrors.REFUSED(revoked), identity.role);
+    const { user } = identity;
+    if (user?.tenant !== undefined && (await this.revokedUsers.has(user.tenant, user.name)))
+      throw refusalOfRole(authErrors.USER_REVOKED(user.name, user.tenant), identity.role);
+    const pending = user?.permissions.some(({ publishKeys }) => publishKeys) && this.#parts.features.refusal('userRights');
+    if (pending) throw pending;
     return identity;
   }
 
@@ -190,18 +202,23 @@ export class BrokerGate implements Gate {
   }
 
   watch(identity: Identity, ended: (why: string) => void): Watch {
-    const { clock } = this.#parts;
+    const { tokenClock: clock = this.#parts.clock } = this.#parts;
     const timer =
       identity.expiresAtMs === undefined ? undefined : clock.after(identity.expiresAtMs - clock.wallMs(), () => guest.leave('the token has expired'));
-    const { issuer } = identity;
+    const { issuer, user } = identity;
     const issuerWatch =
       issuer &&
       this.#permissions.watchIssuer(
         issuer,
         () => void this.#isRemoved(issuer).then((isRemoved) => isRemoved && this.#guests.has(guest) && leave(removed)),
       );
+    const userWatch =
+      issuer &&
+      user &&
+      this.revokedUsers.watch(issuer.tenant, user.name, () => queueMicrotask(() => this.#guests.has(guest) && leave('the user has been revoked')));
     const stop = () => {
       timer?.cancel();
+      userWatch?.stop();
       issuerWatch?.stop();
       this.#guests.delete(guest);
     };

@@ -1,6 +1,6 @@
 import { isAddressableName } from '@daybook/proto';
 import { recentValues } from '@daybook/runtime/internal';
-import { authErrors } from '../../common/contract/auth-errors.js';
+import { authConfigErrors, authErrors } from '../../common/contract/auth-errors.js';
 import type { Issuers } from '../../common/contract/broker.js';
 import type { Identity } from '../../common/contract/gate.js';
 import { publicKey, type TokenKey } from './token-keys.js';
@@ -9,6 +9,24 @@ const keyIdPattern = /^daybook:([^/]+)\/(.+)$/;
 const keysMax = 1000;
 
 export type TenantIssuer = NonNullable<Identity['issuer']>;
+
+export const issuersMax = 16;
+
+export function isIssuerName(name: string): boolean {
+  return /^[\w-]{1,64}$/.test(name);
+}
+
+/** An issuer's public key as it is stored. Throws a `RangeError` for any other text. */
+export function issuerPem(given: string): string {
+  if (given.includes('PRIVATE KEY')) throw new RangeError('This is a private key: send only the public one');
+  try {
+    const { key } = publicKey(given, undefined);
+    return key instanceof Uint8Array ? given : String(key.export({ type: 'spki', format: 'pem' }));
+  } catch (error) {
+    if (!authConfigErrors.BAD_KEY.is(error)) throw error;
+    throw new RangeError('publicKey must be a public key in PEM: EC, Ed25519, or RSA with 2,048 bits or more');
+  }
+}
 
 export function issuerKeyIn(record: { readonly issuers?: unknown } | undefined, name: string): string | undefined {
   const issuers = (record?.issuers ?? {}) as Issuers;

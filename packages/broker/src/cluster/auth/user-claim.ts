@@ -32,6 +32,7 @@ const claimSchema = z.strictObject({
         actions: z.array(z.enum(['produce', 'consume'])).min(1),
         subscriptions: z.array(name).max(20).optional(),
         filter: z.string().optional(),
+        publishKeys: z.array(name).min(1).max(20).optional(),
       }),
     )
     .max(100),
@@ -75,7 +76,9 @@ export function userOf(claim: unknown, userName: string, tenant?: string): User 
   return { name: userName, ...(tenant !== undefined && { tenant }), permissions, limits };
 }
 
-function permissionOf({ topic, actions, subscriptions = [], filter }: UserClaim['permissions'][number], role: string, tenant?: string): Permission {
+function permissionOf(given: UserClaim['permissions'][number], role: string, tenant?: string): Permission {
+  const { topic, actions, subscriptions = [], filter, publishKeys } = given;
+  if (!actions.includes('produce') && publishKeys !== undefined) throw new RangeError('publishKeys needs the action "produce"');
   if (!actions.includes('consume') && (filter !== undefined || subscriptions.length > 0))
     throw new RangeError('subscriptions and filter need the action "consume"');
   if (filter !== undefined && /\{role\}|'\$role'/.test(filter)) throw new RangeError('in a filter, write $role without quotes');
@@ -95,6 +98,7 @@ function permissionOf({ topic, actions, subscriptions = [], filter }: UserClaim[
     actions: actions.length === 1 && actions[0] === 'consume' ? onlyConsume : actions,
     subscriptions: subscriptions.length === 0 ? noPatterns : subscriptions.map((text) => patternOf(text, role)),
     ...(filter !== undefined && { filter: parseFilter(filter, { role }).text }),
+    ...(publishKeys !== undefined && { publishKeys: publishKeys.map((text) => patternOf(text, role)) }),
   };
 }
 

@@ -185,7 +185,8 @@ export class StoredDirectory implements Directory {
       if (incarnation === undefined || incarnation !== (wanted ?? incarnation)) throw directoryErrors.TENANT_NOT_FOUND(name);
       const store = incarnationStore(view, paths.tenant(name), incarnation);
       await this.#finishDeletionsOf(name);
-      const quotas = await store.get(paths.tenantQuota(name));
+      const besides = [paths.tenantQuota(name), paths.revokedUsers(name)];
+      const found = await Promise.all(besides.map((path) => store.get(path)));
       try {
         for (const parent of paths.parentsOfTenant(name)) await deleteEmptyKey(store, parent);
         // Its namespaces are children of the record: the store itself refuses while there is one, also one made this moment.
@@ -196,7 +197,7 @@ export class StoredDirectory implements Directory {
         throw error;
       }
       // A tenant that is created meanwhile may have set its own.
-      if (quotas !== undefined) await deleteKey(view, paths.tenantQuota(name), quotas.version);
+      for (const [index, one] of found.entries()) if (one !== undefined) await deleteKey(view, besides[index] as string, one.version);
     });
   }
 

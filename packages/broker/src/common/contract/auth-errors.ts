@@ -22,6 +22,12 @@ export const authErrors = defineErrors('AUTH', {
       `Not authorized: the role "${role}" has neither created nor consumed the subscription ${subscription}. Ask an admin of the tenant, or grant the role that subscription`,
   },
   NOT_FOR_USERS: { retry: 'never', text: (feature: string) => `Not authorized: a user token does not allow ${feature}` },
+  KEY_FORBIDDEN: { retry: 'never', text: (keys: string) => `Not authorized: the token allows publishing here only with the keys ${keys}` },
+  USER_REVOKED: { retry: 'never', text: (user: string, tenant: string) => `User "${user}" has been revoked by an admin of the tenant ${tenant}` },
+  TOO_MANY_REVOKED_USERS: {
+    retry: 'never',
+    text: (max: number) => `The names of a tenant's revoked users may have ${max} bytes: lift the revocations of users whose tokens have expired`,
+  },
   USER_BUSY: {
     retry: 'later',
     text: (user: string, max: number, limit: string) => `User "${user}" already has ${max} ${limit} on this broker (token limit ${limit})`,

@@ -91,6 +91,7 @@ export interface Gate {
   /** The provider's origins that a browser calls to sign in. Never rejects. */
   signInOrigins?(): Promise<readonly string[]>;
   readonly revokedTokens: RevokedTokenRecord;
+  readonly revokedUsers: RevokedUserRecords;
   readonly audit: Audit;
   /** The setting `authenticateMetricsEndpoint`. */
   readonly protectsMetrics?: boolean;
@@ -102,6 +103,13 @@ export interface RevokedTokenRecord {
   list(): Promise<Readonly<Record<string, number>>>;
   /** `AUTH_TOO_MANY_REVOKED`. */
   add(tokenId: string, expiresAtS: number): Promise<void>;
+}
+
+/** By tenant, the users whose tokens from its issuers are refused. */
+export interface RevokedUserRecords {
+  list(tenant: string): Promise<readonly string[]>;
+  /** `AUTH_TOO_MANY_REVOKED_USERS`. */
+  set(tenant: string, user: string, isRevoked: boolean): Promise<void>;
 }
 
 /** Who may use a route or a socket, in words for whoever may not. Superusers may use everything. */

@@ -13,6 +13,8 @@ export interface Permission {
   readonly actions: readonly ('produce' | 'consume')[];
   readonly subscriptions: readonly NamePattern[];
   readonly filter?: string;
+  /** If set, every published message needs one of these keys. */
+  readonly publishKeys?: readonly NamePattern[];
 }
 
 export interface UserLimits {

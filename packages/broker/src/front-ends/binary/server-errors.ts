@@ -43,7 +43,7 @@ const rows: readonly (readonly [ServerError, ...{ readonly code: string }[]])[] 
   ['MetadataError', topicErrors.SUBSCRIPTION_IN_USE],
   ['IncompatibleSchema', schemaErrors.INVALID, schemaErrors.INCOMPATIBLE, schemaErrors.REQUIRED, schemaErrors.UPDATES_DISABLED],
   ['AuthenticationError', authErrors.MISSING, authErrors.REFUSED, authErrors.TOO_MANY_FAILED],
-  ['AuthorizationError', authErrors.FORBIDDEN, authErrors.NOT_FOR_USERS, authErrors.USER_LIMIT],
+  ['AuthorizationError', authErrors.FORBIDDEN, authErrors.NOT_FOR_USERS, authErrors.USER_LIMIT, authErrors.USER_REVOKED],
   ['InvalidTopicName', protoErrors.TOPIC_NAME_INVALID],
   ['ChecksumError', protoErrors.MESSAGE_CHECKSUM_MISMATCH],
 ];

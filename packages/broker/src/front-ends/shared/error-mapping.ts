@@ -137,6 +137,9 @@ const backupStatus: StatusTable<typeof backupErrors> = {
 
 const authStatus: StatusTable<typeof authErrors> = {
   NOT_FOR_USERS: 403,
+  KEY_FORBIDDEN: 403,
+  USER_REVOKED: 403,
+  TOO_MANY_REVOKED_USERS: 409,
   OTHERS_SUBSCRIPTION: 403,
   USER_BUSY: 429,
   USER_LIMIT: 403,

@@ -11,7 +11,7 @@ import type { AccessMode, Caller, EndReason, MessageFacts, ProducerOptions, Prod
 import { Inflow } from '../../common/contract/traffic.js';
 import type { TransactionUse } from '../../common/contract/transactions.js';
 import { transactionOf } from '../../common/contract/transactions.js';
-import { ownProducerName, userRefusal } from '../../common/contract/users.js';
+import { type NamePattern, ownProducerName, permissionOf, userRefusal } from '../../common/contract/users.js';
 import type { Work } from '../../common/contract/work.js';
 import { chunkedMessageKey } from '../../common/payloads/chunks.js';
 import { factsIn } from '../../common/payloads/message-facts.js';
@@ -22,6 +22,7 @@ import type { TopicHost } from '../base/topic-host.js';
 import { publishRateOf } from '../base/user-limits.js';
 import { withoutClaimedSender } from './claimed-sender.js';
 import type { DeduplicationLog } from './deduplication-log.js';
+import { keyRefusal } from './publish-keys.js';
 import { prepareStamping, stamped, stampedBatchBytesMax, unstampable } from './sender-stamp.js';
 
 /** A producer remembers this many of its latest refused chunked messages. */
@@ -67,6 +68,7 @@ export class Producer implements TopicProducer {
   readonly #producers: Producers;
   /** Shared by all producers of a user on this broker. */
   readonly #userRate: MessageRate | undefined;
+  readonly #publishKeys: readonly NamePattern[] | undefined;
   /** It is an authenticated client. Without authentication, no sender can be trusted anyway. */
   readonly #mayClaimSender: boolean;
   inFlightCount = 0;
@@ -96,6 +98,7 @@ export class Producer implements TopicProducer {
     this.producerId = parts.producerId;
     this.caller = parts.options.caller;
     this.#userRate = publishRateOf(parts.producers.clock, this.caller);
+    this.#publishKeys = parts.producers.publishKeysOf(this.caller);
     this.connectedSinceMs = parts.connectedSinceMs;
     this.accessMode = parts.options.accessMode ?? 'Shared';
     this.failsOverQuota = parts.options.failsOverQuota === true;
@@ -129,6 +132,7 @@ export class Producer implements TopicProducer {
     const producers = this.#producers;
     let refusal = producers.migration?.refusal(this.claims) ?? checkMessage(producers, this.claims, entry, facts);
     if (this.caller.user !== undefined && transactionOf(facts) !== undefined) return userRefusal(this.caller, 'transactions');
+    if (this.#publishKeys !== undefined) refusal ??= keyRefusal(this.#publishKeys, entry);
     if (facts.encryptionKeys?.length && facts.messagesInBatch !== undefined && this.#stampsSender) return unstampable('that is encrypted');
     if (refusal === undefined && (facts.needsDeduplication || facts.idempotencyDigest !== undefined)) refusal = this.#deduplicationRefusal(facts);
     // A marker is not stored.
@@ -228,7 +232,8 @@ export class Producer implements TopicProducer {
   }
 
   get batchBytesMax(): number | undefined {
-    return this.#producers.limits.stampsSender ? Math.min(this.payloadBytesMax, stampedBatchBytesMax) : undefined;
+    const isRead = this.#producers.limits.stampsSender || this.#publishKeys !== undefined;
+    return isRead ? Math.min(this.payloadBytesMax, stampedBatchBytesMax) : undefined;
   }
 
   get delayMaxMs(): number {
@@ -321,7 +326,12 @@ export class Producers implements ProducedTopic {
     if (refusal !== undefined) return Promise.reject(refusal);
     const { forwards, replicatesFrom } = options;
     const account = (forwards ?? replicatesFrom) === undefined || forwards === 'import' ? this.#host.accountOf(this.name.tenant) : undefined;
-    return account === undefined ? join() : account.connect(session, options, join);
+    const prepared = this.publishKeysOf(options.caller) === undefined ? join : () => prepareStamping().then(join);
+    return account === undefined ? prepared() : account.connect(session, options, prepared);
+  }
+
+  publishKeysOf(caller: Caller | undefined): readonly NamePattern[] | undefined {
+    return caller?.user && permissionOf(caller.user, this.name, 'produce')?.publishKeys;
   }
 
   /** Updates {@link isSchemaRequired}, and loads what stamping needs. Call it before admitting a producer. */

@@ -68,17 +68,19 @@ function restamping({ caller: { role, user }, forwards }: NonNullable<Stamp['sen
   return (properties) => withoutSender(properties).concat(stamps);
 }
 
-function messagesOf({ metadata, payload }: StoredMessage): NonNullable<ReturnType<typeof batchIn>> {
+/** The messages of a batch that is small enough to be read at once. */
+export function messagesOf({ metadata, payload }: StoredMessage, refusal = unstampable): NonNullable<ReturnType<typeof batchIn>> {
   const { messagesInBatch = 0, uncompressedBytes = 0 } = metadata;
   const codec = codecOf(metadata);
-  if (metadata.chunkId !== undefined) throw unstampable('that is chunked');
-  if (messagesInBatch > stampedMessagesMax) throw unstampable(`of more than ${stampedMessagesMax} messages`);
+  if (metadata.encryptionKeys?.length) throw refusal('that is encrypted');
+  if (metadata.chunkId !== undefined) throw refusal('that is chunked');
+  if (messagesInBatch > stampedMessagesMax) throw refusal(`of more than ${stampedMessagesMax} messages`);
   if ((messagesInBatch > 1 || codec !== undefined) && (codec === undefined ? payload.length : uncompressedBytes) > stampedBatchBytesMax)
-    throw unstampable(`of more than ${stampedBatchBytesMax} bytes`);
-  if (codec !== undefined && !isLoaded(codec)) throw unstampable('while the policy is taking effect');
+    throw refusal(`of more than ${stampedBatchBytesMax} bytes`);
+  if (codec !== undefined && !isLoaded(codec)) throw refusal('while the policy is taking effect');
   const plain = codec === undefined ? payload : decompress(codec, payload, uncompressedBytes);
   const messages = plain && batchIn({ metadata, payload: plain });
-  if (messages === undefined) throw unstampable('that is corrupt');
+  if (messages === undefined) throw refusal('that is corrupt');
   return messages;
 }
 

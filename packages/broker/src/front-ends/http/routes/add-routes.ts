@@ -5,6 +5,7 @@ import { withPreviousRelease } from '../previous-release.js';
 import type { Routes } from '../route.js';
 import { addIssuerRoutes } from './access/issuers.js';
 import { addPermissionRoutes } from './access/permissions.js';
+import { addRevokedUserRoutes } from './access/revoked-users.js';
 import { addTokenRoutes } from './access/tokens.js';
 import { addApiRoutes } from './base/api.js';
 import { addIncarnationRoutes } from './base/incarnations.js';
@@ -85,6 +86,7 @@ export function addRoutes(server: Routes, context: RouteContext, metrics: Metric
   addPublishRoutes(routes, context);
   addTokenRoutes(routes, context);
   addIssuerRoutes(routes, context);
+  addRevokedUserRoutes(routes, context);
   addTransactionRoutes(routes, context);
   addTransactionTopicRoutes(routes, context);
   addBackupRoutes(routes, context);

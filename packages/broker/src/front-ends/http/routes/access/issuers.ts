@@ -1,12 +1,10 @@
-import { publicKey } from '../../../../cluster/auth/token-keys.js';
-import { authConfigErrors } from '../../../../common/contract/auth-errors.js';
+import { isIssuerName, issuerPem, issuersMax } from '../../../../cluster/auth/tenant-issuers.js';
 import { Refused } from '../../../shared/error-mapping.js';
 import { jsonAnswer, noContent } from '../../answer.js';
 import { does, type JsonSchema, type Routes, tells, text } from '../../route.js';
 import type { RouteContext } from '../base/route-context.js';
 
 const root = '/admin/v2/tenants/:tenant/issuers';
-const issuersMax = 16;
 
 const keySchema: JsonSchema = {
   type: 'object',
@@ -26,7 +24,7 @@ export function addIssuerRoutes(routes: Routes, { broker: { directory } }: Route
     })
     .add('PUT', `${root}/:issuer`, 'tenant admin', does('Adds an issuer of user tokens to a tenant', { body: keySchema }), async (call) => {
       const name = call.parameter('issuer');
-      if (!/^[\w-]{1,64}$/.test(name)) throw new Refused(400, "An issuer's name has 1 to 64 letters, digits, - or _");
+      if (!isIssuerName(name)) throw new Refused(400, "An issuer's name has 1 to 64 letters, digits, - or _");
       const pem = pemOf(call.json<{ publicKey: string }>()?.publicKey ?? '');
       await directory.updateIssuers(call.tenant(), (issuers) => {
         if (Object.hasOwn(issuers, name) && issuers[name] !== pem) throw new Refused(409, `The issuer ${name} exists with another key`);
@@ -47,12 +45,9 @@ export function addIssuerRoutes(routes: Routes, { broker: { directory } }: Route
 }
 
 function pemOf(given: string): string {
-  if (given.includes('PRIVATE KEY')) throw new Refused(400, 'This is a private key: send only the public one');
   try {
-    const { key } = publicKey(given, undefined);
-    return key instanceof Uint8Array ? given : String(key.export({ type: 'spki', format: 'pem' }));
+    return issuerPem(given);
   } catch (error) {
-    if (!authConfigErrors.BAD_KEY.is(error)) throw error;
-    throw new Refused(400, 'publicKey must be a public key in PEM: EC, Ed25519, or RSA with 2,048 bits or more');
+    throw error instanceof RangeError ? new Refused(400, error.message) : error;
   }
 }
