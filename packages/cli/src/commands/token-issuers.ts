@@ -1,8 +1,8 @@
-import { createPrivateKey, createPublicKey, generateKeyPairSync } from 'node:crypto';
 import { existsSync, writeFileSync } from 'node:fs';
 import { keyText } from '@daybook/runtime/text';
 import { Command } from 'commander';
 import { cliErrors } from '../common/errors.js';
+import { issuerPublicKey, newIssuerKey } from '../common/issuer-keys.js';
 import { readKeyFile } from '../common/key-files.js';
 import { type ConnectionOptions, clientOf, withConnection } from '../connection/connection.js';
 import { type OutputOptions, printLine, printResult, tableText } from '../terminal/output.js';
@@ -59,8 +59,7 @@ async function add(tenant: string, name: string, options: ConnectionOptions & { 
   const registered = (await admin.call('GET', pathOf(tenant))) as object;
   if (!existsSync(output)) {
     if (Object.hasOwn(registered, name)) throw cliErrors.NOT_DONE(`the issuer ${name} exists: choose another name, or remove it first`);
-    const jwk = generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey.export({ format: 'jwk' });
-    writeFileSync(output, `${JSON.stringify({ kid, ...jwk })}\n`, { mode: 0o600, flag: 'wx' });
+    writeFileSync(output, newIssuerKey(tenant, name), { mode: 0o600, flag: 'wx' });
   }
   await admin.call('PUT', pathOf(tenant, name), { publicKey: publicKeyIn(output, kid) });
   printLine(`Added the issuer ${name} to ${tenant}. Keep its private key on the application's server: ${output}`);
@@ -70,7 +69,7 @@ function publicKeyIn(file: string, kid: string): string {
   const found = issuerKeyIn(readKeyFile(file));
   if (found?.kid !== kid) throw cliErrors.USAGE(`${file} exists, and is not the key of this issuer`);
   try {
-    return String(createPublicKey(createPrivateKey({ key: JSON.parse(found.text), format: 'jwk' })).export({ type: 'spki', format: 'pem' }));
+    return issuerPublicKey(found.text);
   } catch {
     throw cliErrors.BAD_KEY_FILE(file, 'it is not a private key in JWK format');
   }

@@ -1,7 +1,10 @@
+import { randomBytes } from 'node:crypto';
 import { type BrokerConfig, brokerConfigSchema } from '@daybook/broker';
 import { loadConfig } from '@daybook/runtime';
 import { cliErrors } from '../common/errors.js';
 import { chosenPort } from '../common/free-port.js';
+import { issuerPublicKey, newIssuerKey } from '../common/issuer-keys.js';
+import { withKeysRead } from '../members/broker-keys.js';
 import { durationMs } from './duration.js';
 import { Faults } from './faults.js';
 import { type MemoryBroker, MemoryWorld, openMemoryBroker } from './memory-broker.js';
@@ -16,10 +19,26 @@ export async function startDaybook(options: StartOptions = {}): Promise<TestDayb
     throw cliErrors.USAGE('a broker inside a test keeps everything in memory: leave out "memory: false", or run "daybook standalone"');
   }
   const one = { managedLedgerDefaultEnsembleSize: 1, managedLedgerDefaultWriteQuorum: 1, managedLedgerDefaultAckQuorum: 1 };
-  const settings = { ...one, ...options.settings };
+  const settings = { ...one, ...(options.authentication && newCredentials()), ...options.settings };
   const { data: config } = brokerConfigSchema.safeParse(settings);
   // To say what is wrong with them takes longer than a start.
-  return RunningDaybook.start(config ?? (loadConfig({ schema: brokerConfigSchema, flags: settings }) as BrokerConfig), options.port ?? 0);
+  const checked = config ?? (loadConfig({ schema: brokerConfigSchema, flags: settings }) as BrokerConfig);
+  const daybook = await RunningDaybook.start(withKeysRead(checked), options.port ?? 0);
+  if (options.apply === undefined) return daybook;
+  try {
+    const { applyFile } = await import('../tools/apply/apply.js');
+    const { url, adminToken: token } = daybook;
+    await applyFile(options.apply, { url, ...(token !== undefined && { token }), allowDataLoss: true }, () => {});
+  } catch (error) {
+    await daybook.close();
+    throw error;
+  }
+  return daybook;
+}
+
+function newCredentials(): object {
+  const secret = (): string => randomBytes(32).toString('hex');
+  return { authenticationEnabled: true, superUserRoles: ['admin'], adminToken: secret(), tokenSecretKey: `data:;base64,${btoa(secret())}` };
 }
 
 /** How often another port is tried when somebody takes a free one before we do. */
@@ -32,6 +51,7 @@ class RunningDaybook implements TestDaybook {
   readonly #config: BrokerConfig;
   readonly #world: MemoryWorld;
   readonly #faults: Faults;
+  readonly #issuerKeys = new Map<string, string>();
   #broker: MemoryBroker;
   /** Restarts, one after the other. */
   #restarting: Promise<void> = Promise.resolve();
@@ -69,6 +89,21 @@ class RunningDaybook implements TestDaybook {
 
   get serviceUrl(): string {
     return this.#broker.serviceUrl;
+  }
+
+  get adminToken(): string | undefined {
+    return this.#config.adminToken;
+  }
+
+  async issuerKey(tenant: string): Promise<string> {
+    this.#checkOpen();
+    if (this.adminToken === undefined) throw cliErrors.USAGE('issuerKey needs startDaybook({ authentication: true })');
+    const key = this.#issuerKeys.get(tenant) ?? newIssuerKey(tenant, 'embedded');
+    this.#issuerKeys.set(tenant, key);
+    const { clientOf } = await import('../connection/connection.js');
+    const { admin } = clientOf({ url: this.url, token: this.adminToken });
+    await admin.call('PUT', `/admin/v2/tenants/${encodeURIComponent(tenant)}/issuers/embedded`, { publicKey: issuerPublicKey(key) });
+    return key;
   }
 
   async advance(duration: Duration): Promise<void> {

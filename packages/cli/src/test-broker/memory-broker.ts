@@ -56,7 +56,7 @@ export async function openMemoryBroker(world: MemoryWorld, config: BrokerConfig,
   const store = tree.openSession({ clock });
   const { client: ledgers } = bookies.connect({ logger });
   const parts = { clock, random, store, ledgers, registry: bookies.registry, logger };
-  const broker = await openBroker({ ...parts, hasOneBookie: true, config, brokerId: `${host}:${port}`, version: version() });
+  const broker = await openBroker({ ...parts, tokenClock: time.real, hasOneBookie: true, config, brokerId: `${host}:${port}`, version: version() });
   const closeBroker = async () => {
     await broker.close();
     await ledgers.close();

@@ -1,4 +1,7 @@
 import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
+import { Client } from '@daybook/client';
+import { issueUserToken } from '@daybook/client/tokens';
 import t, { type Test } from 'tap';
 import { WebSocket } from 'ws';
 import { durationMs } from './duration.js';
@@ -184,4 +187,24 @@ t.test('what cannot be → refused, with what to write instead', async (t) => {
   await t.rejects(startDaybook({ memory: false } as object), { message: /standalone/ });
   await t.rejects(startDaybook({ settings: { maxMesageSize: 1 } }), { message: /maxMessageSize/ });
   await t.rejects(startDaybook({ port: daybook.port }), { message: /in use/ });
+});
+
+t.test('authentication and an apply file → a user returns after a day; a bad file → its line', async (t) => {
+  const apply = `${t.testdir()}/app.yaml`;
+  writeFileSync(apply, 'tenants: {acme: {namespaces: {app: {topics: {room: {partitions: 2}}}}}}');
+  const daybook = await startDaybook({ authentication: true, apply });
+  t.teardown(() => daybook.close());
+  const key = await daybook.issuerKey('acme');
+  t.equal(await daybook.issuerKey('acme'), key);
+  const permissions = [{ topic: 'acme/app/room', actions: ['produce', 'consume'] as const }];
+  const user = new Client({ url: daybook.url, token: () => issueUserToken(key, { user: 'ann', permissions }) });
+  await user.producer('acme/app/room').send('before');
+  await daybook.advance('1 day');
+  t.equal((await user.reader('acme/app/room', { startAfter: 'earliest' }).receive())?.text, 'before');
+  await user.close();
+  await t.rejects(new Client(daybook.url).admin.get('tenants'), { status: 401 });
+  const { admin } = new Client({ url: daybook.url, token: String(daybook.adminToken) });
+  t.match(await admin.get('persistent/acme/app/room/partitions'), { partitions: 2 });
+  writeFileSync(apply, '\ntenants: {acme: {namespace: {}}}');
+  await t.rejects(startDaybook({ apply }), /line 2/);
 });

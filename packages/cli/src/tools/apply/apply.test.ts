@@ -2,6 +2,7 @@ import { createServer } from 'node:http';
 import { frontEndUnderTest, tokenOf, withTokens } from '@daybook/broker/front-end/testing';
 import { Client } from '@daybook/client';
 import t from 'tap';
+import { issuerPublicKey, newIssuerKey } from '../../common/issuer-keys.js';
 import { Daybook } from '../../testing/run-daybook.js';
 import { parseDeclaration } from './declaration.js';
 import type { PlanOptions } from './draft.js';
@@ -345,4 +346,30 @@ t.test('a limited retention replaces the default one → a loss, unless no topic
   for (const namespace of [month, { topics: { unread: month } }]) t.match(await errorsOf(file(namespace)), /limits the unconsumed messages/);
   for (const namespace of [{ policies: retention(-1) }, { topics: { read: month } }]) t.equal(await errorsOf(file(namespace)), '');
   t.match(await errorsOf(file({ topics: { read: { policies: retention(60) } } })), /shortens retention/);
+});
+
+t.test('issuers and filters: applied, exported, changed and pruned', async (t) => {
+  const [web, other] = [1, 2].map(() => issuerPublicKey(newIssuerKey('rights', 'web')));
+  const subscriptions = (filter: string) => ({ subscriptions: { eu: { filter }, late: { position: 'latest', filter: "key='it''s'" } } });
+  const file = (filter: string, issuers: object = { web }) =>
+    inTenant('rights')(
+      { topics: { a: subscriptions(filter), b: { partitions: 2, ...subscriptions(filter) }, c: { segments: 2, ...subscriptions(filter) } } },
+      { issuers },
+    );
+  t.match((await apply(file("properties.region='eu'"))).join('\n'), /\+ issuer web of tenant rights/);
+  const exported = exportText(await new StateReader({ url, token: root, retryFor: 10 }, undefined).read());
+  const { issuers, namespaces } = parseDeclaration(exported, 'f').get('rights')?.value ?? {};
+  t.equal(issuers?.value.get('web')?.value, web);
+  for (const { value } of namespaces?.value.get('n')?.value.topics?.value.values() ?? [])
+    t.equal(value.subscriptions?.value.get('eu')?.value.filter?.value, "properties.region = 'eu'");
+  t.equal(exported.match(/properties\.region/g)?.length, 3);
+
+  await client.producer('rights/n/a').send('x', { properties: { region: 'eu' } });
+  await t.rejects(apply(file("properties.region = 'us'")), /--allow-data-loss/);
+  await apply(file("properties.region = 'us'"), { allowDataLoss: true });
+  t.equal((await apply(file(''))).length, 3);
+  t.match(await errorsOf(file('', { web: other })), /exists with another key/);
+  await t.rejects(planOf(file('key =')), /line \d+.*filter/i);
+  await t.rejects(planOf(file('', { web: 'key' })), /line \d+.*public key in PEM/);
+  t.same(await apply(file('', {}), { prune: true }), ['- issuer web of tenant rights']);
 });

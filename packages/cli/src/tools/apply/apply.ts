@@ -1,7 +1,7 @@
 import { decodeText, printable, readInputFile, textErrors } from '@daybook/runtime/text';
 import { cliErrors } from '../../common/errors.js';
 import type { ConnectionOptions } from '../../connection/connection.js';
-import { printLine, printWarning } from '../../terminal/output.js';
+import * as output from '../../terminal/output.js';
 import { parseDeclaration } from './declaration.js';
 import type { Plan, PlanOptions, Remark, Step } from './draft.js';
 import { exportText } from './export-state.js';
@@ -17,7 +17,7 @@ export interface ApplyOptions extends ConnectionOptions, PlanOptions {
 const retryFor = 60;
 const fileBytesMax = 16 * 1024 * 1024;
 
-export async function applyFile(file: string, options: ApplyOptions): Promise<void> {
+export async function applyFile(file: string, options: ApplyOptions, printLine = output.printLine): Promise<void> {
   const source = file === '-' ? 'standard input' : file;
   const declaration = parseDeclaration(decodeText(file === '-' ? await standardInput() : readInputFile(file, fileBytesMax), source), source);
   const reader = new StateReader({ ...options, retryFor }, declaration);
@@ -25,7 +25,7 @@ export async function applyFile(file: string, options: ApplyOptions): Promise<vo
   const { steps, errors, warnings } = await plan();
   const remarkText = ({ line, text }: Remark): string => printable(`${source}, line ${line}: ${text}`);
   for (const step of steps) printLine(stepText(step));
-  for (const warning of warnings) printWarning(remarkText(warning));
+  for (const warning of warnings) output.printWarning(remarkText(warning));
   if (errors.length > 0) throw cliErrors.NOT_DONE([...errors.map(remarkText), 'Nothing was changed.'].join('\n'));
   if (steps.length === 0) return printLine('No changes.');
   const counts = (all: readonly Step[]): number[] => ['+', '~', '-'].map((sign) => all.filter((step) => step.sign === sign).length);

@@ -14,6 +14,8 @@ export interface Deletable {
 export interface SubscriptionState extends Deletable {
   readonly consumersCount: number;
   readonly backlogCount: number;
+  /** Empty if it has none. */
+  readonly filter: string;
 }
 
 export interface TopicState extends Deletable {
@@ -55,6 +57,7 @@ export interface TenantState {
   /** Undefined unless the caller is a superuser. */
   readonly info: { readonly adminRoles: readonly string[]; readonly allowedClusters: readonly string[] } | undefined;
   readonly quotas: ReadonlyMap<string, number>;
+  readonly issuers: ReadonlyMap<string, string>;
   /** By quota. Empty if the tenant neither has nor gets quotas. */
   readonly usage: ReadonlyMap<string, number>;
   readonly namespaces: ReadonlyMap<string, NamespaceState>;

@@ -1,4 +1,16 @@
-import { actions, checkEntityName, checkSubscriptionName, isBrokersCursor, isSystemTopic, quotaNames, type Schema } from '@daybook/broker/internal';
+import {
+  actions,
+  checkEntityName,
+  checkSubscriptionName,
+  isBrokersCursor,
+  isIssuerName,
+  isSystemTopic,
+  issuerPem,
+  parseFilter,
+  quotaNames,
+  type Schema,
+  storedFilterLimits,
+} from '@daybook/broker/internal';
 import { stringifyJson, topicNameOf } from '@daybook/proto';
 import { unquotedScalar } from '@daybook/runtime/text';
 import { checkedValue, type Level, type Slot, slots } from './policy-slots.js';
@@ -25,8 +37,14 @@ export interface DeclaredTopic {
   readonly policies: Section<unknown>;
   readonly grants: Section<readonly string[]>;
   readonly schema: Declared<Schema> | undefined;
-  /** The position at which each is created. */
-  readonly subscriptions: Section<string | undefined>;
+  readonly subscriptions: Section<DeclaredSubscription>;
+}
+
+export interface DeclaredSubscription {
+  /** At which it is created. */
+  readonly position: string | undefined;
+  /** In the spelling that brokers store. Empty: it has none. */
+  readonly filter: Declared<string> | undefined;
 }
 
 export interface DeclaredNamespace {
@@ -41,6 +59,8 @@ export interface DeclaredTenant {
   readonly adminRoles: Declared<readonly string[]> | undefined;
   readonly allowedClusters: Declared<readonly string[]> | undefined;
   readonly quotas: Section<number>;
+  /** Public keys in PEM. */
+  readonly issuers: Section<string>;
   readonly namespaces: Section<DeclaredNamespace>;
 }
 
@@ -88,13 +108,18 @@ function wholeNumber(given: Value, min: number): number {
 function tenantOf(given: Value, name: string): DeclaredTenant {
   given.checked(() => checkEntityName('Tenant', name));
   if (name === systemTenant) given.fail('this tenant belongs to the brokers');
-  const keys = given.entries(['adminRoles', 'allowedClusters', 'quotas', 'namespaces']);
+  const keys = given.entries(['adminRoles', 'allowedClusters', 'quotas', 'issuers', 'namespaces']);
   return {
     adminRoles: declared(keys.get('adminRoles'), names),
     allowedClusters: declared(keys.get('allowedClusters'), (list) =>
       list.items().length > 0 ? names(list) : list.fail('name at least one cluster'),
     ),
     quotas: section(keys.get('quotas'), (quota) => wholeNumber(quota, 0), quotaNames),
+    issuers: section(keys.get('issuers'), (key, issuer) => {
+      if (!isIssuerName(issuer)) key.fail("an issuer's name has 1 to 64 letters, digits, - or _");
+      const text = key.text();
+      return key.checked(() => issuerPem(text));
+    }),
     namespaces: section(keys.get('namespaces'), (entry, namespace) => namespaceOf(entry, name, namespace)),
   };
 }
@@ -133,10 +158,17 @@ function topicOf(given: Value): DeclaredTopic {
     subscriptions: section(keys.get('subscriptions'), (entry, name) => {
       entry.checked(() => checkSubscriptionName(name));
       if (isBrokersCursor(name)) entry.fail('this name belongs to the brokers');
-      const position = entry.entries(['position']).get('position');
-      return position && oneOf(position, ['earliest', 'latest']);
+      const own = entry.entries(['position', 'filter']);
+      const position = own.get('position');
+      return { position: position && oneOf(position, ['earliest', 'latest']), filter: declared(own.get('filter'), filterOf) };
     }),
   };
+}
+
+function filterOf(given: Value): string {
+  if (given.isNull) given.fail('the filter is missing: write "" to remove it');
+  const text = given.text().trim();
+  return text === '' ? '' : given.checked(() => parseFilter(text, { limits: storedFilterLimits }).text);
 }
 
 function grantOf(given: Value, role: string): string[] {

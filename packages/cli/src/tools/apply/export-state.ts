@@ -9,10 +9,11 @@ import { yamlText } from './yaml-format.js';
  */
 export function exportText({ tenants, clusterName }: ClusterState): string {
   return yamlText({
-    tenants: byName(tenants, ({ info, quotas, namespaces }, tenant) => ({
+    tenants: byName(tenants, ({ info, quotas, issuers, namespaces }, tenant) => ({
       ...(info && { adminRoles: info.adminRoles }),
       ...(info?.allowedClusters.some((cluster) => cluster !== clusterName) && { allowedClusters: info.allowedClusters }),
       quotas: byName(quotas, (limit) => limit),
+      issuers: byName(issuers, (key) => key),
       namespaces: byName(namespaces, (namespace, local) => namespaceData(`${tenant}/${local}`, namespace)),
     })),
   });
@@ -43,7 +44,7 @@ function topicData({ shape, policies, subscriptions }: TopicState, grants: Lists
     policies: policiesData('topic', policies),
     grants: listsData(grants),
     ...(schema && { schema: schemaData(schema) }),
-    subscriptions: byName(subscriptions, () => ({})),
+    subscriptions: byName(subscriptions, ({ filter }) => (filter === '' ? {} : { filter })),
   };
 }
 

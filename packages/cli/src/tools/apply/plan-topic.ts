@@ -3,6 +3,7 @@ import {
   checkNewSubscriptionName,
   checkSchema,
   deletionRules,
+  filterProperty,
   identityDigest,
   objectionTo,
   partitionsMax,
@@ -16,7 +17,7 @@ import { checkNewTopicName, hasPartitionMark, type TopicName, topicUrlPath } fro
 import { bytesText } from '../../terminal/output.js';
 import type { NamespaceState, SubscriptionState, TopicState } from './cluster-state.js';
 import { type Declared, type DeclaredTopic, entriesOf, type Shape } from './declaration.js';
-import type { Draft, Request } from './draft.js';
+import { type Draft, type Request, withField } from './draft.js';
 import { type AllowedClusters, checkClusters, type Owner, planPolicies, type Transition } from './plan-policies.js';
 import type { Json } from './policy-slots.js';
 
@@ -140,6 +141,19 @@ async function planSchema(
   return true;
 }
 
+/** How a body with properties names these positions. */
+const positionIds: Readonly<Record<string, object>> = { earliest: { ledgerId: -1, entryId: -1 }, latest: { ledgerId: 2 ** 53, entryId: 0 } };
+
+/** Only the broker knows whether the new filter rejects a message of the backlog. */
+function planFilter(draft: Draft, { name, path }: Pick<Owner, 'name' | 'path'>, { line, value }: Declared<string>, state: SubscriptionState): void {
+  if (value === state.filter) return;
+  const change = { key: 'filter', line, before: state.filter || undefined, after: value || undefined };
+  const query = draft.options.allowDataLoss ? '?discard=true' : '';
+  if (value !== '' && state.backlogCount > 0 && query !== '')
+    draft.warn(line, `the filter of ${name} discards the messages of its backlog that do not match`);
+  draft.change('topics', `filter of ${name}`, change, (filter) => ['PUT', `${path}/properties${query}`, withField(filterProperty, filter)]);
+}
+
 /** Returns the lines of the new subscriptions. */
 function planSubscriptions(draft: Draft, owner: Owner, { subscriptions, shape }: DeclaredTopic, countMax: number): number[] {
   const present: TopicState['subscriptions'] = owner.state?.subscriptions ?? new Map();
@@ -147,11 +161,23 @@ function planSubscriptions(draft: Draft, owner: Owner, { subscriptions, shape }:
   const added = [...entriesOf(subscriptions)].filter(([name]) => !present.has(name));
   for (const [index, [name, { line, value }]] of added.entries()) {
     // The steps run in any order, so all subscriptions that a topic gets together count as its first.
-    const position = value ?? (present.size === 0 ? 'earliest' : 'latest');
+    const position = value.position ?? (present.size === 0 ? 'earliest' : 'latest');
     const subject = `subscription ${name} of ${owner.name}`;
     draft.check(line, subject, () => checkNewSubscriptionName(name));
     if (countMax > 0 && present.size + index >= countMax) draft.refuse(line, `${subject} exceeds maxSubscriptionsPerTopic, which is ${countMax}`);
-    draft.add('topics', { line, sign: '+', text: `${subject} (at ${position})`, request: ['PUT', pathOf(name), position] });
+    const filter = value.filter?.value;
+    const body = filter ? { ...positionIds[position], properties: { [filterProperty]: filter } } : position;
+    draft.add('topics', {
+      line,
+      sign: '+',
+      text: `${subject} (at ${position}${filter ? `, filter ${filter}` : ''})`,
+      request: ['PUT', pathOf(name), body],
+    });
+  }
+  for (const [name, { value }] of entriesOf(subscriptions)) {
+    const state = present.get(name);
+    if (state !== undefined && value.filter !== undefined)
+      planFilter(draft, { name: `subscription ${name} of ${owner.name}`, path: pathOf(name) }, value.filter, state);
   }
   for (const { key, line } of draft.prunedIn({ name: owner.name, line: shape.line }, 'subscriptions', subscriptions, [...present.keys()])) {
     const subject = `subscription ${key} of ${owner.name}`;

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { checkNewEntityName } from '@daybook/broker/internal';
+import { checkNewEntityName, issuersMax } from '@daybook/broker/internal';
 import { type TopicName, topicNameOf } from '@daybook/proto';
 import type { ClusterState, NamespaceState, TenantState } from './cluster-state.js';
 import { type Declaration, type Declared, type DeclaredNamespace, type DeclaredTenant, entriesOf } from './declaration.js';
@@ -37,6 +37,7 @@ async function planTenant(draft: Draft, name: string, declared: Declared<Declare
     draft.needsSuperuser(change.line, subject);
     draft.change('tenants', subject, change, (after) => ['PUT', `tenants/${name}/quotas`, withField(change.key, after)]);
   }
+  planIssuers(draft, name, declared.value, state?.issuers ?? new Map());
   const counters = new Map<string, Counter>();
   const take: Tenant['take'] = (quota, count, line) => {
     const counter = counters.get(quota) ?? counterOf(draft, `the quota ${quota} of tenant ${name}`, state?.usage.get(quota) ?? 0, limits.get(quota));
@@ -52,6 +53,18 @@ async function planTenant(draft: Draft, name: string, declared: Declared<Declare
     const used = clusters.find((cluster) => state?.info?.allowedClusters.includes(cluster) && !allowedClusters?.includes(cluster));
     if (used !== undefined && !isChanging)
       draft.refuse(declared.value.allowedClusters?.line ?? declared.line, `namespace ${name}/${local} still uses the cluster ${used}`);
+  }
+}
+
+/** Users get in only when their topics exist. */
+function planIssuers(draft: Draft, tenant: string, { issuers }: DeclaredTenant, present: ReadonlyMap<string, string>): void {
+  let count = present.size;
+  for (const { key, line, before, after } of draft.changes(issuers, present)) {
+    const [text, path] = [`issuer ${key} of tenant ${tenant}`, `tenants/${tenant}/issuers/${key}`];
+    if (after === undefined) draft.add('deletions', { line, sign: '-', text, request: ['DELETE', path] });
+    else if (before !== undefined) draft.refuse(line, `${text} exists with another key: declare the new key under a new name`);
+    else if (++count > issuersMax) draft.refuse(line, `a tenant may have at most ${issuersMax} issuers`);
+    else draft.add('grants', { line, sign: '+', text, request: ['PUT', path, { publicKey: after }] });
   }
 }
 

@@ -1,4 +1,4 @@
-import { isBrokersCursor, isSystemTopic, type Schema } from '@daybook/broker/internal';
+import { filterProperty, isBrokersCursor, isSystemTopic, type Schema } from '@daybook/broker/internal';
 import { policyTable } from '@daybook/broker/policies';
 import { parseTopicName, partitionedTopicOf, type TopicName, topicNameOf, topicUrlPath } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
@@ -44,6 +44,7 @@ interface Stats {
     readonly msgBacklog: number;
     readonly backlogMessages?: number;
     readonly consumers: readonly unknown[];
+    readonly subscriptionProperties?: ByName<string>;
   }>;
   readonly partitions?: ByName<Stats>;
 }
@@ -115,6 +116,7 @@ export class StateReader {
     const declared = this.#declaration?.get(name)?.value;
     const record = isSuperuser ? await this.calls.json<NonNullable<TenantState['info']>>('GET', `tenants/${name}`) : undefined;
     const quotas = new Map(Object.entries(await this.calls.json<ByName<number>>('GET', `tenants/${name}/quotas`)));
+    const issuers = new Map(Object.entries(await this.calls.json<ByName<string>>('GET', `tenants/${name}/issuers`)));
     const namespaces = new Map<string, NamespaceState>();
     for (const full of await this.#list(`namespaces/${name}`)) {
       const local = full.slice(name.length + 1);
@@ -123,7 +125,7 @@ export class StateReader {
     const isLimited = declared !== undefined && quotas.size + entriesOf(declared.quotas).size > 0;
     const usage = isLimited ? await this.calls.json<ByName<{ used: number }>>('GET', `tenants/${name}/usage`) : {};
     const info = record && { adminRoles: sorted(record.adminRoles), allowedClusters: sorted(record.allowedClusters) };
-    return { info, quotas, usage: new Map(Object.entries(usage).map(([quota, { used }]) => [quota, used])), namespaces };
+    return { info, quotas, issuers, usage: new Map(Object.entries(usage).map(([quota, { used }]) => [quota, used])), namespaces };
   }
 
   async #namespace(tenant: string, namespace: string, ofTenant: DeclaredTenant | undefined): Promise<NamespaceState> {
@@ -189,9 +191,14 @@ export class StateReader {
       shape: { kind, count },
       ...(await this.#topicPolicies(path, declared?.policies)),
       subscriptions: new Map(
-        managedSubscriptions(stats, kind).map(([one, { consumers, msgBacklog, backlogMessages }]) => [
+        managedSubscriptions(stats, kind).map(([one, { consumers, msgBacklog, backlogMessages, subscriptionProperties }]) => [
           one,
-          { incarnation: incarnations.get(one), consumersCount: consumers.length, backlogCount: backlogMessages ?? msgBacklog },
+          {
+            incarnation: incarnations.get(one),
+            consumersCount: consumers.length,
+            backlogCount: backlogMessages ?? msgBacklog,
+            filter: subscriptionProperties?.[filterProperty] ?? '',
+          },
         ]),
       ),
       clientsCount: Object.values(stats.subscriptions).reduce((sum, { consumers }) => sum + consumers.length, stats.publishers.length),

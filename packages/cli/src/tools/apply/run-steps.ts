@@ -49,7 +49,7 @@ async function stillNeeded(pending: readonly Step[], replan: () => Promise<Plan>
 
 function reasonOf({ sign }: Step, status: number, cause: Error): string {
   if (sign === '-' && status === 404) return 'its target has been deleted, recreated or changed since the plan was made';
-  return cause.message.includes('unconsumed messages') ? `${cause.message}. Permit that with --allow-data-loss` : cause.message;
+  return /unconsumed messages|discard=true/.test(cause.message) ? `${cause.message}. Permit that with --allow-data-loss` : cause.message;
 }
 
 function outcomeLines(applied: readonly Step[], isRefusal: boolean, stepsCount: number): string[] {
