@@ -1,6 +1,6 @@
 export { AdminClient } from './admin/admin.js';
 export type { Awaitable } from './awaitable.js';
-export { ClientError, type ClientErrorCode } from './base/errors.js';
+export { ClientError, type ClientErrorCode, FinalError } from './base/errors.js';
 export type * from './base/types.js';
 export { topicPath } from './base/url.js';
 export { Client } from './client.js';

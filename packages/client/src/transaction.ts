@@ -64,7 +64,7 @@ export class TransactionRunner {
       return result;
     } catch (error) {
       // Both are harmless if the commit has succeeded after all. If the abort fails, the timeout applies.
-      for (const message of messages) message.nack();
+      for (const message of messages) message.fail(error);
       await this.#repeat({ type: 'abort', txnId, cluster }).catch(() => {});
       throw error;
     }

@@ -28,6 +28,11 @@ export class ClientError extends Error {
   }
 }
 
+/** A handler of `run` throws this to say "do not retry". The message becomes a dead letter, if the consumer has `deadLetters`. */
+export class FinalError extends Error {
+  override readonly name = 'FinalError';
+}
+
 export function unreachable(url: string, why: string, cause: unknown): ClientError {
   const hint = /certificate/i.test(why) ? "add the certificate's CA to NODE_EXTRA_CA_CERTS" : 'is a broker running there?';
   return new ClientError('UNREACHABLE', `${url} cannot be reached (${why}): ${hint}`, undefined, { cause });

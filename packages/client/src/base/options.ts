@@ -1,5 +1,14 @@
 import { badArgument } from './errors.js';
-import type { ClientOptions, ConsumerOptions, ProducerOptions, ReaderOptions, RunOptions, SendOptions, TableViewOptions } from './types.js';
+import type {
+  ClientOptions,
+  ConsumerOptions,
+  NackOptions,
+  ProducerOptions,
+  ReaderOptions,
+  RunOptions,
+  SendOptions,
+  TableViewOptions,
+} from './types.js';
 
 /** One of these words, a whole number from this one on, or what `typeof` says; texts are not empty. */
 type Kind = readonly string[] | number | 'string' | 'boolean' | 'function' | 'object' | 'schema' | 'text' | 'any';
@@ -42,6 +51,7 @@ const deadLetters: Kinds<NonNullable<ConsumerOptions['deadLetters']>> = { maxRet
 const reader: Kinds<ReaderOptions> = { schema: 'schema', startAfter: 'string', isCompacted: 'boolean', prefetchCount: 0, filter: 'text' };
 const tableView: Kinds<TableViewOptions> = { schema: 'schema' };
 const run: Kinds<RunOptions> = { concurrency: 1, onError: 'function' };
+const nack: Kinds<Omit<NackOptions, 'delayMs'>> = { reason: 'text', isFinal: 'boolean' };
 /** `membersOf` checks the values, which it has to look at anyway. */
 const send: Kinds<SendOptions> = {
   key: 'any',
@@ -55,7 +65,7 @@ const send: Kinds<SendOptions> = {
   signal: 'any',
 };
 
-const kindsOf = { client, producer, consumer, deadLetters, reader, tableView, run, transaction: { timeoutMs: 1 } };
+const kindsOf = { client, producer, consumer, deadLetters, reader, tableView, run, nack, transaction: { timeoutMs: 1 } };
 
 /** For programs without types, where an option with a wrong name or value would be as if it was not there. */
 export function checkOptions(of: keyof typeof kindsOf, options: object): void {

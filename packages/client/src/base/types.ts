@@ -306,13 +306,26 @@ export interface ConsumerMessage<T = unknown> extends Message<T> {
    * Negatively acknowledges the message. It is redelivered after `delayMs`, or the consumer's `retryDelayMs`. Except on `Shared`
    * subscriptions, later messages with its key wait for it.
    */
-  nack(options?: { delayMs?: number }): void;
+  nack(options?: NackOptions): void;
+  /**
+   * Lets the acknowledgement timeout end no earlier than `ms` from now; at most a day. Rejects with `REFUSED` if the consumer no longer
+   * holds the message. Does nothing without `ackTimeoutMs`.
+   */
+  extend(ms: number): Promise<void>;
+}
+
+export interface NackOptions {
+  delayMs?: number | undefined;
+  /** Becomes the dead letter's property `FAILURE_REASON`, if this was the last attempt. Cut to 1,000 characters. */
+  reason?: string | undefined;
+  /** Moves the message to the dead-letter topic at once. Throws `BAD_ARGUMENT` if the consumer has no `deadLetters`. */
+  isFinal?: boolean | undefined;
 }
 
 export interface RunOptions {
   /** How many messages are handled at once; default 1. Messages with the same key are handled one at a time, except on Shared subscriptions. */
   concurrency?: number;
-  /** Called when the handler fails; the message is redelivered. Default: prints the error. */
+  /** Called when the handler fails. Default: prints the error. */
   onError?: (error: unknown, message: ConsumerMessage) => void;
 }
 

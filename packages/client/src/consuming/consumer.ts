@@ -1,4 +1,4 @@
-import { badArgument, ClientError } from '../base/errors.js';
+import { badArgument, ClientError, FinalError } from '../base/errors.js';
 import { checkOptions } from '../base/options.js';
 import { within } from '../base/time-limit.js';
 import type { CallOptions, ConsumerMessage, ConsumerOptions, RunOptions } from '../base/types.js';
@@ -163,7 +163,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
   async run(handler: (message: ConsumerMessage<T>) => unknown, options: RunOptions = {}): Promise<void> {
     if (typeof handler !== 'function') throw badArgument('run takes a function that is called for each message');
     checkOptions('run', options);
-    const { concurrency = 1, onError = printError } = options;
+    const { concurrency = 1, onError = (error, { id }) => this.#printError(error, id) } = options;
     const { tracing } = this.#brokers;
     // Shared subscriptions promise no order.
     const keys = concurrency > 1 && this.#options.type !== 'Shared' ? new BusyKeys() : undefined;
@@ -173,12 +173,17 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
           await (tracing === undefined ? handler(message) : tracing.process(message, this.subscription, () => handler(message)));
           message.ack();
         } catch (error) {
-          message.nack();
+          (message as ReceivedMessage).fail(error);
           onError(error, message);
         }
       }
     };
     await Promise.all(Array.from({ length: concurrency }, work));
+  }
+
+  #printError(error: unknown, id: string): void {
+    const fate = this.#options.deadLetters ? 'becomes a dead letter' : 'will be redelivered, because the consumer has no deadLetters';
+    console.error(`a handler failed, and message ${id} ${error instanceof FinalError ? fate : 'will be redelivered'}:`, error);
   }
 
   /** Stops delivery until `resume`. Prefetched messages stay queued. */
@@ -381,17 +386,17 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
         this.#acknowledgements.addUpTo(message, connectionsCount === this.#connectionsCount);
         this.#settled(message);
       },
-      reserve: async (message, txnId) => {
-        // The next connection may lead to another origin.
-        while (this.#connection.socket === undefined) await this.ready();
-        if (isStale(message)) throw new ClientError('REFUSED', 'the subscription was reset after the message was received');
-        return await this.#commands.send({ type: 'acknowledge', messageId: message.id, txnId }, this.#brokers.timeoutMs);
+      reserve: (message, txnId) => this.#send(message, isStale, { type: 'acknowledge', messageId: message.id, txnId }),
+      extend: async (message, timeoutMs) => {
+        if (this.#options.ackTimeoutMs === undefined) return;
+        await this.#send(message, isStale, { type: 'extendAckTimeout', id: message.id, timeoutMs });
       },
-      giveBack: (message, delayMs) => {
+      hasDeadLetters: this.#options.deadLetters !== undefined,
+      giveBack: (message, options) => {
         if (isStale(message)) return void this.#done(message);
         // In the order of the calls.
         this.#acknowledgements.flush();
-        const command = { type: 'negativeAcknowledge', messageId: message.id, delayMs };
+        const command = { type: 'negativeAcknowledge', messageId: message.id, ...options };
         const isHeld = (this.#arrivedAgain.get(message) ?? connectionsCount) === this.#connectionsCount;
         if (isHeld && this.#keepsOrderOf(message)) this.#retry(message, command);
         // Without a connection it comes again anyway.
@@ -399,6 +404,14 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
         this.#settled(message);
       },
     };
+  }
+
+  /** A command about a message that has a response. */
+  async #send(message: ReceivedMessage, isStale: (message: ReceivedMessage) => boolean, command: Parameters<Commands['send']>[0]): Promise<unknown> {
+    // The next connection may lead to another origin.
+    while (this.#connection.socket === undefined) await this.ready();
+    if (isStale(message)) throw new ClientError('REFUSED', 'the subscription was reset after the message was received');
+    return await this.#commands.send(command, this.#brokers.timeoutMs);
   }
 
   #keepsOrderOf({ key }: ReceivedMessage): boolean {
@@ -436,8 +449,4 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
 
 function foreignMessage(): ClientError {
   return new ClientError('REFUSED', 'the message is from another cluster, or from an earlier topic or subscription of this name');
-}
-
-function printError(error: unknown, message: ConsumerMessage): void {
-  console.error(`a handler failed, and message ${message.id} will be redelivered:`, error);
 }

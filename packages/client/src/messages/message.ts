@@ -1,6 +1,7 @@
-import { badArgument, ClientError } from '../base/errors.js';
+import { badArgument, ClientError, FinalError } from '../base/errors.js';
 import { parseExact } from '../base/exact-json.js';
-import type { ConsumerMessage, Schema } from '../base/types.js';
+import { checkOptions } from '../base/options.js';
+import type { ConsumerMessage, NackOptions, Schema } from '../base/types.js';
 
 /** Where a message is from, and goes back to. */
 export interface MessageOwner {
@@ -11,7 +12,9 @@ export interface MessageOwner {
   isForeign?(): boolean;
   acknowledge(message: ReceivedMessage): void;
   acknowledgeUpTo(message: ReceivedMessage): void;
-  giveBack(message: ReceivedMessage, delayMs?: number): void;
+  readonly hasDeadLetters?: boolean;
+  giveBack(message: ReceivedMessage, options: NackOptions): void;
+  extend?(message: ReceivedMessage, ms: number): Promise<unknown> | undefined;
   reserve(message: ReceivedMessage, txnId: string): Promise<unknown>;
 }
 
@@ -111,8 +114,23 @@ export class ReceivedMessage implements ConsumerMessage {
     this.#settle(() => this.#owner.acknowledgeUpTo(this));
   }
 
-  nack({ delayMs }: { delayMs?: number } = {}): void {
-    this.#settle(() => this.#owner.giveBack(this, delayMs));
+  nack({ delayMs, reason, isFinal }: NackOptions = {}): void {
+    checkOptions('nack', { reason, isFinal });
+    if (isFinal && !this.#owner.hasDeadLetters) throw badArgument('isFinal needs a consumer with deadLetters, or the message would be lost');
+    // One character more than the broker keeps, so that it marks the cut.
+    this.#settle(() => this.#owner.giveBack(this, { delayMs, reason: reason?.slice(0, 1_001), isFinal }));
+  }
+
+  async extend(ms: number): Promise<void> {
+    await this.#owner.extend?.(this, ms);
+  }
+
+  /** @internal Gives the message back because of what a program has thrown. */
+  fail(error: unknown): void {
+    const isFinal = error instanceof FinalError && this.#owner.hasDeadLetters === true;
+    const { message, name } = Object(error) as Partial<Error>;
+    const reason = Object(error) === error ? message || name : String(error);
+    this.nack({ reason: typeof reason === 'string' ? reason : undefined, isFinal });
   }
 
   /** @internal */

@@ -30,8 +30,8 @@ export class Commands {
     const context = String(this.#count++);
     const responded = new Promise<CommandResponse>((resolve, reject) => this.#waiting.set(context, { resolve, reject }));
     this.#connection.socket.send(JSON.stringify({ ...command, context }));
-    return await within(responded, { timeoutMs }, () => `no response to a transaction's ${command.type} within ${Math.round(timeoutMs)} ms`).finally(
-      () => this.#waiting.delete(context),
+    return await within(responded, { timeoutMs }, () => `no response to ${command.type} within ${Math.round(timeoutMs)} ms`).finally(() =>
+      this.#waiting.delete(context),
     );
   }
 

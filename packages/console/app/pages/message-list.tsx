@@ -52,6 +52,7 @@ export function MessageList({ messages, chosen, choose }: MessageListProps): Rea
               </td>
               <td>
                 <Preview message={message} />
+                {message.properties.FAILURE_REASON !== undefined && <span className="reason muted">Failed: {message.properties.FAILURE_REASON}</span>}
               </td>
             </tr>
           ))}

@@ -17,6 +17,7 @@ export type Feature =
   | 'unusedTimes'
   | 'orderedRetries'
   | 'userRights'
+  | 'extendedTimeouts'
   | 'topicCalls'
   | 'sharedDeliveries'
   | 'storedIndexes';

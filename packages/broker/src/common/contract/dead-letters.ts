@@ -5,6 +5,14 @@ export interface MessageRef extends Position {
   readonly batch?: { readonly index: number; readonly size: number } | undefined;
 }
 
+/** What a consumer says about a message that it gives back. */
+export interface Failure {
+  /** At most `reasonLengthMax` characters. */
+  readonly reason?: string | undefined;
+  /** The message skips its remaining retries. No effect without a dead-letter policy. */
+  readonly isFinal?: boolean | undefined;
+}
+
 /** A message on its way to another topic. */
 export interface Letter {
   readonly position: MessageRef;

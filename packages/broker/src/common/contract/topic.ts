@@ -2,7 +2,7 @@ import type { Position, StoredMessage, TopicName } from '@daybook/proto';
 import type { ManagedLedger, ManagedLedgerStats, StoredEntry } from '../../storage/managed-ledger-api.js';
 import type { Offload, OffloadRequest } from '../../storage/offload/offload-api.js';
 import type { MigrationTarget } from './cluster-migration.js';
-import type { TopicDeadLetters } from './dead-letters.js';
+import type { Failure, TopicDeadLetters } from './dead-letters.js';
 import type { SubscriptionExplanation, TopicExplanation } from './explanation.js';
 import type { LogIndex } from './log-index.js';
 import type { TopicStats } from './topic-stats.js';
@@ -491,12 +491,14 @@ export interface TopicConsumer {
    * They come again after `delayMs`, or the consumer's negative-ack delay, never earlier; `all`: whatever it holds. What is not outstanding has no effect. The other
    * messages of a batch stay with their consumer.
    */
-  negativeAcknowledge(ids: readonly MessageIds[] | 'all', delayMs?: number): void;
+  negativeAcknowledge(ids: readonly MessageIds[] | 'all', delayMs?: number, failure?: Failure): void;
   /**
    * Counts a failure of a message that the client retries itself, to keep its key's order. Undefined if the client must not: the consumer
    * does not hold the message, or it goes to the dead-letter topic now.
    */
-  retry?(id: MessageIds, delayMs?: number): NextAttempt | undefined;
+  retry?(id: MessageIds, delayMs?: number, failure?: Failure): NextAttempt | undefined;
+  /** The message's acknowledgement timeout ends no earlier than `timeoutMs` from now. False if the consumer does not hold it. */
+  extend?(id: MessageIds, timeoutMs: number): boolean;
   /** Resolves when all acknowledgements so far survive a failover. Absent where nothing is stored. */
   persistAcknowledgements?(): Promise<void>;
   /** Shows the message in `explain` and the metrics, and frees its slots. */

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { BatchedMessage, KeyValue, Position, StoredMessage, TopicName } from '@daybook/proto';
-import { parseTopicName, partitionedTopicOf, protoErrors } from '@daybook/proto';
+import { messageIdText, parseTopicName, partitionedTopicOf, protoErrors } from '@daybook/proto';
 import { positionText } from '../../storage/managed-ledger-api.js';
 import { isPlainBatch } from '../codecs/decompress.js';
 import type { Letter, MessageRef, Sender } from '../contract/dead-letters.js';
@@ -17,6 +17,28 @@ const property = {
   redriven: 'REDRIVEN_FROM',
 } as const;
 const marks: readonly string[] = Object.values(property);
+
+/** The broker that moves a letter sets these, or removes them in a redrive. The target takes them for the letter's own. */
+const failureProperty = { reason: 'FAILURE_REASON', id: 'FAILED_MESSAGE_ID' } as const;
+
+export const reasonLengthMax = 1000;
+
+/** A copy that does not keep the whole text in memory. If it was cut, it ends with an ellipsis. */
+export function cutReason(reason: string, lengthMax: number = reasonLengthMax): string {
+  const cut = reason.length <= lengthMax ? reason : `${reason.slice(0, lengthMax - 1).replace(/[\ud800-\udbff]$/, '')}…`;
+  return Buffer.from(cut).toString();
+}
+
+/** The letter with this reason and the id that its consumers saw, or without either. Those of an earlier failure are dropped. */
+export function withFailure({ position, message }: Letter, { topicName }: Sender, reason: string | undefined): Letter {
+  const { ledgerId, entryId, batch } = position;
+  const properties = message.metadata.properties.filter(({ key }) => key !== failureProperty.reason && key !== failureProperty.id);
+  if (reason !== undefined) {
+    const id = messageIdText(ledgerId, entryId, parseTopicName(topicName).partition ?? -1, batch?.index ?? -1, batch?.size ?? 0);
+    properties.push({ key: failureProperty.reason, value: reason }, { key: failureProperty.id, value: id });
+  }
+  return { position, message: { ...message, metadata: { ...message.metadata, properties } } };
+}
 
 /** True for the name that Pulsar's clients and Daybook give a dead-letter topic by default. */
 export function hasDeadLetterName(name: TopicName): boolean {

@@ -162,3 +162,13 @@ t.test('a redrive names a chunk of an incomplete message → it is skipped with 
   await world.settle(1000);
   t.match(deadLetters.status, { moved: 0, skipped: 1, pending: 2, lastError: /last chunk is missing/ });
 });
+
+t.test('a final failure of a chunked message → all its chunks move at once', async (t) => {
+  const { world, publish, consume, stored, backlog } = await setUp();
+  const last = await publish('t', chunksOf('abc'));
+  const { consumer } = await consume('t', 5);
+  await world.settle(100);
+  consumer.negativeAcknowledge([last], undefined, { reason: 'bad', isFinal: true });
+  await world.settle(1000);
+  t.same([await stored('dead'), await backlog('t')], [{ texts: ['abc'], entriesCount: 3 }, 0]);
+});

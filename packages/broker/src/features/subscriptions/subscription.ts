@@ -1,5 +1,6 @@
 import { comparePositions, type Position } from '@daybook/proto';
 import { invariant } from '@daybook/runtime';
+import type { Failure } from '../../common/contract/dead-letters.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type {
   ConsumerSession,
@@ -303,8 +304,8 @@ export class Subscription implements ConsumerOwner {
   }
 
   /** Adds the leading chunks to the ids of delivered last chunks. */
-  withChunks(ids: readonly MessageIds[], purpose: 'ack' | 'nack' = 'ack'): readonly MessageIds[] {
-    return this.#deliveries.chunks?.expand(ids, purpose) ?? ids;
+  withChunks(ids: readonly MessageIds[]): readonly MessageIds[] {
+    return this.#deliveries.chunks?.expand(ids, 'ack') ?? ids;
   }
 
   /** Everything up to and including this message. An id that is none here has no effect. */
@@ -361,7 +362,7 @@ export class Subscription implements ConsumerOwner {
   /** The transaction that acknowledged these messages has aborted. */
   redeliver(ids: readonly MessageIds[]): void {
     for (const id of ids) {
-      this.#track(id);
+      this.#machinery.attempts.track(id);
       this.#books.restore(id);
       this.#deliveries.chunks?.reopen(id);
     }
@@ -461,29 +462,21 @@ export class Subscription implements ConsumerOwner {
     return skippedCount;
   }
 
-  negativeAcknowledge(consumer: Consumer, ids: readonly MessageIds[] | 'all', askedMs: number | undefined): void {
+  negativeAcknowledge(consumer: Consumer, ids: readonly MessageIds[] | 'all', delayMs: number | undefined, failure?: Failure): void {
     if (this.#isClosed) return;
-    const nowMs = this.#parts.clock.monoMs();
-    if (ids !== 'all') {
-      for (const id of this.withChunks(ids, 'nack')) {
-        this.#track(id);
-        this.#books.giveBack(id, consumer, nowMs, askedMs);
-      }
-    } else if (consumer === this.activeConsumer && consumer.needsRewind) this.#loop.rewind();
-    else this.#books.giveBackAll(consumer, nowMs, askedMs);
-    this.#loop.arm();
+    this.#machinery.attempts.giveBack(consumer, ids, delayMs, failure);
     this.wake();
   }
 
-  retry(consumer: Consumer, id: MessageIds, askedMs: number | undefined): NextAttempt | undefined {
+  retry(consumer: Consumer, id: MessageIds, delayMs: number | undefined, failure?: Failure): NextAttempt | undefined {
     if (this.#isClosed) return undefined;
-    this.#track(id);
-    const retry = this.#books.retry(id, consumer, this.#parts.clock.monoMs(), askedMs);
-    // After its last attempt, the message is ready for the dead-letter topic, which takes all of its chunks.
-    if (retry === undefined && this.#books.redelivery.isReady(id))
-      for (const chunk of this.withChunks([id], 'nack').slice(0, -1)) this.#books.giveBack(chunk, consumer, 0, 0);
+    const retry = this.#machinery.attempts.retry(consumer, id, delayMs, failure);
     this.wake();
     return retry;
+  }
+
+  extend(consumer: Consumer, id: MessageIds, timeoutMs: number): boolean {
+    return !this.#isClosed && this.#machinery.attempts.extend(consumer, id, timeoutMs);
   }
 
   async unsubscribe(consumer: Consumer): Promise<void> {
@@ -566,16 +559,6 @@ export class Subscription implements ConsumerOwner {
     this.#trimmedAcks ??= new TrimmedAcks(this.#parts.host, this.settlement);
     this.#trimmedAcks.add(id);
     return 0;
-  }
-
-  /** Enters a message in the books that was delivered without them, so that it can be redelivered alone. */
-  #track({ ledgerId, entryId }: Position): void {
-    const consumer = this.activeConsumer;
-    const position = { ledgerId, entryId };
-    if (!consumer?.hasUntracked || this.#books.has(position) || this.cursor.isAcknowledged(position)) return;
-    const isDelivered =
-      comparePositions(position, this.#loop.reader.position) <= 0 && this.#parts.log.countBetween(justBefore(position), position) === 1;
-    if (isDelivered) this.#books.holdWithoutSlot(position, consumer);
   }
 
   /** Returns how many messages of these were unacknowledged. */

@@ -56,6 +56,15 @@ t.test("a topic's messages in the console", { skip: withoutChromium, timeout: 20
     }
   });
 
+  t.test('the reason of a dead letter → text in the list and in the details', async (t) => {
+    const reason = '<img src=x> card declined';
+    await publish(pathOf('jobs-s-DLQ'), [{ payload: 'x', properties: { FAILURE_REASON: reason } }]);
+    const { page } = await look(t, browser);
+    await open(page, 'jobs-s-DLQ');
+    await page.getByText(`Failed: ${reason}`).click();
+    t.equal(await page.locator('.detail dd', { hasText: 'declined' }).textContent(), reason);
+  });
+
   t.test('a message id in any printed form → the list and a replay start there', async (t) => {
     await rest(base, 'PUT', `/admin/v2/${pathOf('ids')}/partitions`, '2');
     await subscribe('ids', 's');

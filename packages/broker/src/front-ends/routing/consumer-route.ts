@@ -1,4 +1,5 @@
 import { comparePositions, type Position, type TopicName } from '@daybook/proto';
+import type { Failure } from '../../common/contract/dead-letters.js';
 import type { Delivery, InitialPosition, MessageIds, SeekTarget, SubscribeOptions } from '../../common/contract/topic.js';
 import type { MemoryAccount } from '../../common/memory/fair-budget.js';
 import { smallMessageBytes } from '../../common/memory/message-memory.js';
@@ -176,8 +177,8 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
     this.#whenAttached((consumer) => consumer?.acknowledge(ids, { isCumulative: true }));
   }
 
-  negativeAcknowledge(ids: readonly MessageIds[], delayMs: number | undefined): void {
-    this.#whenAttached((consumer) => consumer?.negativeAcknowledge(this.withChunks(ids), delayMs));
+  negativeAcknowledge(ids: readonly MessageIds[], delayMs: number | undefined, failure?: Failure): void {
+    this.#whenAttached((consumer) => consumer?.negativeAcknowledge(this.withChunks(ids), delayMs, failure));
   }
 
   async seek(to: SeekTarget): Promise<Position | undefined> {

@@ -1,5 +1,6 @@
 import type { Position, TopicName } from '@daybook/proto';
 import type { BrokerApi } from '../../common/contract/broker.js';
+import type { Failure } from '../../common/contract/dead-letters.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type {
   Caller,
@@ -130,12 +131,16 @@ export class LocalConsumer implements PartitionConsumer, ConsumerSession {
     this.#consumer.acknowledge(ids, how);
   }
 
-  negativeAcknowledge(ids: readonly MessageIds[], delayMs?: number): void {
-    this.#consumer.negativeAcknowledge(ids, delayMs);
+  negativeAcknowledge(ids: readonly MessageIds[], delayMs?: number, failure?: Failure): void {
+    this.#consumer.negativeAcknowledge(ids, delayMs, failure);
   }
 
-  retry(id: MessageIds, delayMs?: number): NextAttempt | undefined {
-    return this.#consumer.retry?.(id, delayMs);
+  retry(id: MessageIds, delayMs?: number, failure?: Failure): NextAttempt | undefined {
+    return this.#consumer.retry?.(id, delayMs, failure);
+  }
+
+  extend(id: MessageIds, timeoutMs: number): boolean {
+    return this.#consumer.extend?.(id, timeoutMs) ?? true;
   }
 
   reportUndeliverable(report: UndeliverableReport): void {

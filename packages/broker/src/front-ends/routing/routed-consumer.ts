@@ -1,6 +1,7 @@
 import type { Watch } from '@daybook/metadata';
 import type { Position, TopicName } from '@daybook/proto';
 import { within } from '@daybook/runtime/internal';
+import type { Failure } from '../../common/contract/dead-letters.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { Delivery, InitialPosition, NextAttempt, SeekTarget, SubscribeOptions, UndeliverableReport } from '../../common/contract/topic.js';
 import type { TransactionId } from '../../common/contract/transactions.js';
@@ -259,16 +260,24 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
     );
   }
 
-  negativeAcknowledge(ids: readonly ClientMessageId[], delayMs?: number): void {
-    this.#settle(ids, (route, own) => route.negativeAcknowledge(own, delayMs));
+  negativeAcknowledge(ids: readonly ClientMessageId[], delayMs?: number, failure?: Failure): void {
+    this.#settle(ids, (route, own) => route.negativeAcknowledge(own, delayMs, failure));
   }
 
   /** See `TopicConsumer.retry`. While an owner may not know it, it is a negative acknowledgement. */
-  async retry(id: ClientMessageId, delayMs?: number): Promise<NextAttempt | undefined> {
-    if (!this.#options.broker.features.supports('orderedRetries')) return void this.negativeAcknowledge([id], delayMs);
+  async retry(id: ClientMessageId, delayMs?: number, failure?: Failure): Promise<NextAttempt | undefined> {
+    if (!this.#options.broker.features.supports('orderedRetries')) return void this.negativeAcknowledge([id], delayMs, failure);
     const route = this.#sources === undefined ? this.#routes.all[0] : this.#sources.sourceOf(id);
-    if (route === undefined) return void this.negativeAcknowledge([id], delayMs);
-    return route.call((consumer) => consumer.retry?.(id, delayMs));
+    if (route === undefined) return void this.negativeAcknowledge([id], delayMs, failure);
+    return route.call((consumer) => consumer.retry?.(id, delayMs, failure));
+  }
+
+  /** See `TopicConsumer.extend`. */
+  async extend(id: ClientMessageId, timeoutMs: number): Promise<boolean> {
+    const refusal = this.#options.broker.features.refusal('extendedTimeouts');
+    if (refusal !== undefined) throw refusal;
+    const route = this.#sources === undefined ? this.#routes.all[0] : this.#sources.sourceOf(id);
+    return (await route?.call((consumer) => consumer.extend?.(id, timeoutMs))) === true;
   }
 
   /** For a single topic only. */

@@ -1,4 +1,5 @@
 import type { EntryId, LedgerId, Position, TopicName } from '@daybook/proto';
+import type { Failure } from '../../common/contract/dead-letters.js';
 import type {
   Delivery,
   InitialPosition,
@@ -75,9 +76,11 @@ export interface ProducerListener<Tag> {
 export interface PartitionConsumer
   extends Pick<TopicConsumer, 'hasBacklog' | 'permit' | 'writable' | 'reportUndeliverable' | 'unsubscribe' | 'close'> {
   acknowledge(ids: readonly MessageIds[], options?: { readonly isCumulative?: boolean }): void;
-  negativeAcknowledge(ids: readonly MessageIds[], delayMs?: number): void;
+  negativeAcknowledge(ids: readonly MessageIds[], delayMs?: number, failure?: Failure): void;
   /** See `TopicConsumer.retry`. Absent for owners of old releases. */
-  retry?(id: MessageIds, delayMs?: number): NextAttempt | undefined | Promise<NextAttempt | undefined>;
+  retry?(id: MessageIds, delayMs?: number, failure?: Failure): NextAttempt | undefined | Promise<NextAttempt | undefined>;
+  /** See `TopicConsumer.extend`. */
+  extend?(id: MessageIds, timeoutMs: number): boolean | Promise<boolean>;
   /** Resolves with the new mark-delete position, if the owner reports it. */
   seek(to: SeekTarget): Promise<Position | undefined>;
   /** Undefined, or absent, where the window cannot be resized. */

@@ -1,6 +1,8 @@
 import { JsonSyntaxError, type LiteralJson, NumberText, parseLiteralJson } from '@daybook/proto';
 import { parseOffsetTime } from '../../common/codecs/iso-time.js';
+import type { Failure } from '../../common/contract/dead-letters.js';
 import type { SeekTarget } from '../../common/contract/topic.js';
+import { cutReason } from '../../common/payloads/letter-format.js';
 import { closeCodes } from '../shared/close-codes.js';
 import { type ClientMessageId, type ParsedMessageId, parseMessageId, scanClientMessageId } from '../shared/message-id-text.js';
 
@@ -8,8 +10,11 @@ import { type ClientMessageId, type ParsedMessageId, parseMessageId, scanClientM
 export type Command =
   | { kind: 'acknowledge' | 'acknowledge-up-to'; ids: readonly ClientMessageId[]; isPartitionOnly?: boolean }
   /** Without a delay: that of the consumer. */
-  | { kind: 'negative-acknowledge'; ids: readonly ClientMessageId[]; delayMs?: number }
-  | { kind: 'retry'; ids: readonly ClientMessageId[]; delayMs?: number; context: string }
+  | { kind: 'negative-acknowledge'; ids: readonly ClientMessageId[]; delayMs?: number; failure?: Failure }
+  | { kind: 'retry'; ids: readonly ClientMessageId[]; delayMs?: number; failure?: Failure; context: string }
+  | { kind: 'extend'; ids: readonly [ClientMessageId]; timeoutMs: number; context: string }
+  /** Only this command fails. */
+  | { kind: 'refused'; context: string; reason: string }
   | {
       kind: 'acknowledge-in-transaction';
       id: string;
@@ -110,6 +115,8 @@ function consumerCommand(members: Map<string, LiteralJson>): Command {
       return { kind: 'is-end-of-topic' };
     case 'negativeAcknowledge':
       return members.get('isKept') === true ? retry(members) : negativeAcknowledgement(members);
+    case 'extendAckTimeout':
+      return extension(members);
     case 'acknowledgeCumulative':
       return acknowledgement('acknowledge-up-to', members);
     case 'seek':
@@ -158,11 +165,14 @@ function acknowledgement(kind: 'acknowledge' | 'acknowledge-up-to', members: Map
   };
 }
 
-/** With a delay of its own, as an addition. */
+/** With a delay, a reason and `isFinal`, as additions. */
 function negativeAcknowledgement(members: Map<string, LiteralJson>): Command {
-  const command = withPositions('negative-acknowledge', members);
-  const delay = members.get('delayMs') ?? null;
-  if (command.kind !== 'negative-acknowledge' || delay === null) return command;
+  const plain = withPositions('negative-acknowledge', members);
+  if (plain.kind !== 'negative-acknowledge') return plain;
+  const [delay, reason, isFinal] = [members.get('delayMs') ?? null, members.get('reason') ?? '', members.get('isFinal') ?? false];
+  if (typeof reason !== 'string' || typeof isFinal !== 'boolean') return malformed('reason must be a string, and isFinal a boolean');
+  const command = reason === '' && !isFinal ? plain : { ...plain, failure: { reason: cutReason(reason), isFinal } };
+  if (delay === null) return command;
   const delayMs = delay instanceof NumberText ? Number(delay.text) : -1;
   return delayMs >= 0 && delayMs <= Number.MAX_SAFE_INTEGER ? { ...command, delayMs } : malformed('delayMs must be a number of milliseconds');
 }
@@ -175,6 +185,19 @@ function retry(members: Map<string, LiteralJson>): Command {
   if (command.kind !== 'negative-acknowledge' || command.ids.length > 1 || typeof context !== 'string')
     return malformed('isKept requires one messageId and a context');
   return { ...command, kind: 'retry', context };
+}
+
+const extensionMsMax = 24 * 60 * 60 * 1000;
+
+/** The message is named by `id`, because earlier releases and Pulsar take an unknown command with a `messageId` for an acknowledgement. */
+function extension(members: Map<string, LiteralJson>): Command {
+  const [text, timeout, context] = [members.get('id'), members.get('timeoutMs'), members.get('context')];
+  if (typeof context !== 'string') return malformed('extendAckTimeout requires a context');
+  const id = messageId(text);
+  if (id.kind !== 'position') return { kind: 'refused', context, reason: 'id must be the id of a delivered message' };
+  const timeoutMs = timeout instanceof NumberText ? Number(timeout.text) : 0;
+  if (timeoutMs >= 1 && timeoutMs <= extensionMsMax) return { kind: 'extend', ids: [id.position], timeoutMs, context };
+  return { kind: 'refused', context, reason: `an extension must be from 1 to ${extensionMsMax} ms` };
 }
 
 /** To a message, or to a time in ms since 1970 or as the frames have it. */

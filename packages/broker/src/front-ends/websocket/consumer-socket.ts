@@ -35,6 +35,7 @@ import type { ClientSession, SessionHandler } from './session-socket.js';
 /** So many messages are written without a slice of their own. */
 const directMax = 8;
 const foreignId = 'the message id is from another cluster, or from an earlier topic or subscription of this name';
+const notHeld = 'the consumer no longer holds the message: it was settled, has timed out, or came on an earlier connection';
 const unreadable = 'it is corrupt, or larger than 64 MiB when decompressed';
 
 export interface ConsumerSocketOptions extends SessionParts, RoutedConsumerOptions {
@@ -185,7 +186,7 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
   #obeyWithoutIds(command: Command): void {
     const isSeekToId = command.kind === 'seek' && typeof command.to === 'object' && 'position' in command.to;
     if (isSeekToId || command.kind === 'acknowledge-in-transaction') this.#commandFailed(command.kind, new Refused(409, foreignId));
-    else if (!('ids' in command)) this.#obey(command);
+    else if (!('ids' in command) || command.kind === 'extend') this.#obey(command);
   }
 
   #obey(command: Command): void {
@@ -206,11 +207,13 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
         );
         break;
       case 'negative-acknowledge':
-        consumer.negativeAcknowledge(command.ids, command.delayMs);
+        consumer.negativeAcknowledge(command.ids, command.delayMs, command.failure);
         break;
       case 'retry':
+      case 'extend':
+      case 'refused':
         this.#responder ??= new Responder(this.#options);
-        void this.#responder.run(command.context, async () => ({ retry: await consumer.retry(command.ids[0] as ClientMessageId, command.delayMs) }));
+        void this.#responder.run(command.context, () => this.#resultOf(command));
         break;
       case 'seek':
         void this.#seek(command);
@@ -235,6 +238,14 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
         break;
       case 'nothing':
     }
+  }
+
+  async #resultOf(command: Extract<Command, { kind: 'retry' | 'extend' | 'refused' }>): Promise<object> {
+    if (command.kind === 'refused') throw new Refused(400, command.reason);
+    const id = command.ids[0] as ClientMessageId;
+    if (command.kind === 'retry') return { retry: await this.#consumer.retry(id, command.delayMs, command.failure) };
+    if (this.#hasForeignIds || !(await this.#consumer.extend(id, command.timeoutMs))) throw new Refused(409, notHeld);
+    return {};
   }
 
   /** The session's next command waits, because each seek writes a cursor and reads the log again. */

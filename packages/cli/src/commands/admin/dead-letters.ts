@@ -4,7 +4,8 @@ import { ClientError } from '@daybook/client';
 import { Command } from 'commander';
 import { exitCodes } from '../../common/exit.js';
 import { type ConnectionOptions, clientOf, withConnection } from '../../connection/connection.js';
-import { type OutputOptions, ProgressLine, printResult } from '../../terminal/output.js';
+import { wholeNumber } from '../../terminal/option-values.js';
+import { type OutputOptions, ProgressLine, printResult, tableText } from '../../terminal/output.js';
 import { withJson } from '../../terminal/shell-options.js';
 import { topic } from './calls.js';
 
@@ -12,6 +13,13 @@ interface Options extends ConnectionOptions, OutputOptions {
   subscription?: string;
   allowOtherTenants?: true;
   wait?: boolean;
+  count?: number;
+}
+
+interface ScannedLetter {
+  readonly messageId: string;
+  readonly publishTime: string;
+  readonly properties: Readonly<Record<string, string>>;
 }
 
 /** How long the command keeps asking for progress while no broker serves the topic. */
@@ -26,11 +34,14 @@ export function deadLettersCommand(): Command {
   add('status', 'show the number of pending dead letters and the last redrive').action(async (name: string, options: Options) =>
     printResult(options, await request('GET', name, options), statusText),
   );
+  add('list', 'show the newest stored dead letters and why they failed, including those that are no longer pending')
+    .option('-n, --count <number>', 'how many, at most 1000', wholeNumber(1, 1000), 20)
+    .action(list);
   add('redrive', 'move pending dead letters back to their original topics')
     .option('-s, --subscription <name>', 'move the backlog of this subscription of the dead-letter topic instead')
     .option('--allow-other-tenants', 'superusers only: also move letters that name a topic of another tenant, which their producer may have forged')
     .option('--no-wait', 'start the redrive and exit')
-    .addHelpText('after', '\nThe broker continues if this command is interrupted. Every subscription of the original topic receives the messages.')
+    .addHelpText('after', '\nThe broker continues if this command is interrupted. Only the subscription that failed receives the messages again.')
     .action(redrive);
   add('cancel', 'stop a running redrive').action(async (name: string, options: Options) =>
     printResult(options, await request('DELETE', name, options), statusText),
@@ -40,6 +51,19 @@ export function deadLettersCommand(): Command {
 
 async function request(method: string, name: string, options: Options, body?: object): Promise<RedriveStatus> {
   return (await clientOf(options).admin.call(method, `/admin/v2/${topic(name)}/redrive`, body)) as RedriveStatus;
+}
+
+async function list(name: string, options: Options): Promise<void> {
+  const body = { direction: 'backward', count: options.count };
+  const { messages } = (await clientOf(options).admin.call('POST', `/admin/v2/${topic(name)}/scan`, body)) as { messages: ScannedLetter[] };
+  const rows = messages.map(({ messageId, publishTime, properties }) => ({
+    id: messageId,
+    time: publishTime,
+    subscription: properties.REAL_SUBSCRIPTION,
+    failedId: properties.FAILED_MESSAGE_ID ?? properties.ORIGIN_MESSAGE_ID,
+    reason: properties.FAILURE_REASON,
+  }));
+  printResult(options, rows, (all) => tableText(all, 'no dead letters'));
 }
 
 async function redrive(name: string, options: Options): Promise<void> {

@@ -1,6 +1,7 @@
 import type { Position, StoredMessage } from '@daybook/proto';
 import type { Random } from '@daybook/runtime';
 import { backoffMs } from '@daybook/runtime/internal';
+import type { Failure } from '../../../common/contract/dead-letters.js';
 import { topicErrors } from '../../../common/contract/errors.js';
 import type {
   Caller,
@@ -39,8 +40,9 @@ export interface ConsumerOwner {
   acknowledgeUpTo(consumer: Consumer, id: MessageIds): void;
   seek(to: SeekTarget): Promise<void>;
   seekWholeMessage(to: SeekTarget): Promise<void>;
-  negativeAcknowledge(consumer: Consumer, ids: readonly MessageIds[] | 'all', delayMs: number | undefined): void;
-  retry(consumer: Consumer, id: MessageIds, delayMs: number | undefined): NextAttempt | undefined;
+  negativeAcknowledge(consumer: Consumer, ids: readonly MessageIds[] | 'all', delayMs: number | undefined, failure?: Failure): void;
+  retry(consumer: Consumer, id: MessageIds, delayMs: number | undefined, failure?: Failure): NextAttempt | undefined;
+  extend(consumer: Consumer, id: MessageIds, timeoutMs: number): boolean;
   unsubscribe(consumer: Consumer): Promise<void>;
   /** The topic was terminated, and nobody else has what this consumer could still get. */
   isAtEnd(consumer: Consumer): boolean;
@@ -253,12 +255,16 @@ export class Consumer implements TopicConsumer, ResizableWindow {
     else for (const id of ids) this.#owner.acknowledgeUpTo(this, id);
   }
 
-  negativeAcknowledge(ids: readonly MessageIds[] | 'all', delayMs?: number): void {
-    if (!this.#isClosed) this.#owner.negativeAcknowledge(this, ids, delayMs);
+  negativeAcknowledge(ids: readonly MessageIds[] | 'all', delayMs?: number, failure?: Failure): void {
+    if (!this.#isClosed) this.#owner.negativeAcknowledge(this, ids, delayMs, failure);
   }
 
-  retry(id: MessageIds, delayMs?: number): NextAttempt | undefined {
-    return this.#isClosed ? undefined : this.#owner.retry(this, id, delayMs);
+  retry(id: MessageIds, delayMs?: number, failure?: Failure): NextAttempt | undefined {
+    return this.#isClosed ? undefined : this.#owner.retry(this, id, delayMs, failure);
+  }
+
+  extend(id: MessageIds, timeoutMs: number): boolean {
+    return !this.#isClosed && this.#owner.extend(this, id, timeoutMs);
   }
 
   async persistAcknowledgements(): Promise<void> {

@@ -9,12 +9,14 @@ export interface Handout<Holder> {
   deadlineMs: number | undefined;
   /** The deadline was renewed, which happens at most once. */
   isRenewed: boolean;
+  /** Its holder has asked for more time, so younger handouts may come before it. */
+  isExtended: boolean;
   /** Kept only with a deadline; at most half of them are no longer outstanding. */
   positions: Position[];
   outstandingCount: number;
 }
 
-/** One holder's handouts, oldest first: its ack timeout is constant, so that is by deadline. */
+/** One holder's handouts, by deadline. */
 interface Deadlines<Holder> {
   handouts: Handout<Holder>[];
   emptyCount: number;
@@ -54,11 +56,11 @@ export class PendingAcks<Holder> {
 
   /** Begins a handout; then {@link add} each of its messages (at least one). */
   open(holder: Holder, deadlineMs: number | undefined): Handout<Holder> {
-    const handout: Handout<Holder> = { holder, deadlineMs, isRenewed: false, positions: [], outstandingCount: 0 };
+    const handout: Handout<Holder> = { holder, deadlineMs, isRenewed: false, isExtended: false, positions: [], outstandingCount: 0 };
     if (deadlineMs !== undefined) {
       const own = this.#deadlines.get(holder);
       if (own === undefined) this.#deadlines.set(holder, { handouts: [handout], emptyCount: 0 });
-      // The last place, except for the messages of a batch that is split after it went out.
+      // The last place, except before extended handouts, and for the messages of a batch that is split after it went out.
       else own.handouts.splice(own.handouts.findLastIndex((one) => (one.deadlineMs ?? 0) <= deadlineMs) + 1, 0, handout);
     }
     return handout;
@@ -120,10 +122,18 @@ export class PendingAcks<Holder> {
   /** Postpones the deadline of what the holder has got since the last call. */
   renew(holder: Holder, deadlineMs: number): void {
     const handouts = this.#deadlines.get(holder)?.handouts ?? [];
-    for (const handout of handouts.slice(handouts.findLastIndex(({ isRenewed }) => isRenewed) + 1)) {
+    for (const handout of handouts.slice(handouts.findLastIndex(({ isRenewed, isExtended }) => isRenewed && !isExtended) + 1)) {
       handout.deadlineMs = Math.max(handout.deadlineMs ?? 0, deadlineMs);
       handout.isRenewed = true;
     }
+  }
+
+  /** Postpones the deadline of one message, if it has an earlier one. */
+  extend(position: Position, deadlineMs: number): void {
+    const old = this.#held.get(position);
+    if (old?.deadlineMs === undefined || old.deadlineMs >= deadlineMs) return;
+    this.remove(position);
+    this.add(position, Object.assign(this.open(old.holder, deadlineMs), { isRenewed: true, isExtended: true }));
   }
 
   /** None of the holder's messages times out before then. */

@@ -12,8 +12,9 @@ import { PositionMap } from '../base/position-map.js';
 import type { Dispatcher } from '../dispatchers/dispatcher.js';
 import type { ChunkGroup } from './chunk-groups.js';
 import { CutConnections } from './cut-connections.js';
+import { FailureReasons, ownReasons, wholeEntry } from './failure-reasons.js';
 import { indexesExcept, messageKey, SplitBatches, splitMessagesMax } from './split-batches.js';
-import { Unacked } from './unacked.js';
+import { type Rejection, Unacked } from './unacked.js';
 
 /** While consumers hold so many messages of split batches, a negative acknowledgement returns its whole batch. */
 const splitHeldMax = 100_000;
@@ -37,9 +38,12 @@ function indexesOf(part: BatchPart, known: Iterable<number>): readonly number[] 
  */
 export class Books {
   readonly #cursor: Cursor;
-  readonly #entries = new Unacked((position, holder) => {
-    holder.release(this.#batches.delete(position)?.outstandingCount ?? 1);
-    this.#dispatcher?.released?.(position);
+  readonly #entries = new Unacked({
+    released: (position, holder) => {
+      holder.release(this.#batches.delete(position)?.outstandingCount ?? 1);
+      this.#dispatcher?.released?.(position);
+    },
+    exhausted: (position, reason) => this.#noteReason(position, wholeEntry, reason),
   });
   readonly pending = this.#entries.pending;
   readonly redelivery = this.#entries.redelivery;
@@ -51,6 +55,8 @@ export class Books {
   #parked: PositionMap<true> | undefined;
   /** Created when the first batch is split. */
   #split: SplitBatches | undefined;
+  /** Created for the first message that has had its last attempt. */
+  #reasons: FailureReasons | undefined;
   /** The entries, and the messages of split batches. */
   readonly #levels: Unacked[] = [this.#entries];
   #dispatcher: Dispatcher | undefined;
@@ -197,10 +203,37 @@ export class Books {
     else this.redelivery.take(position);
   }
 
-  /** The message goes to a dead-letter topic, and is not delivered meanwhile. */
-  leave(ref: MessageRef): void {
+  /** The message goes to a dead-letter topic, and is not delivered meanwhile. `reason` replaces that of its last failure. */
+  leave(ref: MessageRef, reason?: string): void {
+    if (reason !== undefined) this.#noteReason(ref, ref.batch?.index ?? wholeEntry, reason);
     this.#leaving.set(ref, (this.#leaving.get(ref) ?? new Set<number>()).add(ref.batch?.index ?? -1));
     if (ref.batch !== undefined) this.#split?.messages.forget(messageKey(ref, ref.batch.index));
+  }
+
+  reasonOf(ref: MessageRef): string {
+    return this.#reasons?.get(ref, ref.batch?.index) ?? ownReasons.unknown;
+  }
+
+  #noteReason(position: Position, index: number, reason: string): void {
+    this.#reasons ??= new FailureReasons();
+    this.#reasons.set(position, index, reason);
+  }
+
+  /** The named messages that the consumer holds. A batch is split for this; one that cannot be appears as its whole entry. */
+  heldOf(id: MessageIds, consumer: Consumer): MessageRef[] {
+    const position: Position = { ledgerId: id.ledgerId, entryId: id.entryId };
+    this.#splitHeld(position);
+    const batch = this.#split?.batches.get(position);
+    if (batch === undefined) return this.pending.holderOf(position) === consumer ? [position] : [];
+    return [...(id.batchIndexes ?? batch.open)]
+      .filter((index) => batch.open.has(index) && this.#split?.messages.pending.holderOf(messageKey(position, index)) === consumer)
+      .map((index) => ({ ...position, batch: { index, size: batch.size } }));
+  }
+
+  /** A held message does not time out before then. */
+  extend(ref: MessageRef, deadlineMs: number): void {
+    if (ref.batch === undefined) this.pending.extend(ref, deadlineMs);
+    else this.#split?.messages.pending.extend(messageKey(ref, ref.batch.index), deadlineMs);
   }
 
   /** Parks a batch that is too large to split until its inherited dead letters have moved. False if it need not wait. */
@@ -222,9 +255,10 @@ export class Books {
     const position: Position = { ledgerId: id.ledgerId, entryId: id.entryId };
     if (id.batchIndexes !== undefined) this.#splitHeld(position);
     const open = this.#split?.batches.get(position)?.open;
-    if (open === undefined && (this.#parked?.delete(position) || this.pending.has(position))) this.#entries.returnNow(position);
+    if (open === undefined && (this.#parked?.delete(position) || this.pending.has(position))) this.#entries.returnNow(position, ownReasons.aborted);
     for (const index of id.batchIndexes ?? open ?? [])
-      if (open?.has(index) && !this.#leaving.get(position)?.has(index)) this.#split?.messages.returnNow(messageKey(position, index));
+      if (open?.has(index) && !this.#leaving.get(position)?.has(index))
+        this.#split?.messages.returnNow(messageKey(position, index), ownReasons.aborted);
   }
 
   /** True for a message whose whole entry is leaving, and for an entry of which any message is. */
@@ -251,6 +285,7 @@ export class Books {
     const known = this.#split?.batches.get(position)?.open ?? leaving ?? [];
     for (const index of indexesOf(part, known)) {
       this.#split?.forgetMessage(position, index);
+      this.#reasons?.forgetMessage(position, index);
       leaving?.delete(index);
     }
     if (leaving?.size !== 0) return;
@@ -259,18 +294,18 @@ export class Books {
   }
 
   /** A negative acknowledgement. Messages of a batch that it does not name stay with their consumer. */
-  giveBack(id: MessageIds, consumer: Consumer, nowMs: number, askedMs: number | undefined): void {
+  giveBack(id: MessageIds, consumer: Consumer, nowMs: number, rejection: Rejection): void {
     const position: Position = { ledgerId: id.ledgerId, entryId: id.entryId };
     if (id.batchIndexes !== undefined) this.#splitHeld(position);
     const open = this.#split?.batches.get(position)?.open;
-    if (open === undefined) this.#entries.giveBack(position, consumer, nowMs, askedMs);
+    if (open === undefined) this.#entries.giveBack(position, consumer, nowMs, rejection);
     else
       for (const index of id.batchIndexes ?? open)
-        if (open.has(index)) this.#split?.messages.giveBack(messageKey(position, index), consumer, nowMs, askedMs);
+        if (open.has(index)) this.#split?.messages.giveBack(messageKey(position, index), consumer, nowMs, rejection);
   }
 
-  giveBackAll(consumer: Consumer, nowMs: number, askedMs: number | undefined): void {
-    for (const level of this.#levels) for (const position of level.pending.heldBy(consumer)) level.giveBack(position, consumer, nowMs, askedMs);
+  giveBackAll(consumer: Consumer, nowMs: number, rejection: Rejection): void {
+    for (const level of this.#levels) for (const position of level.pending.heldBy(consumer)) level.giveBack(position, consumer, nowMs, rejection);
   }
 
   /** Everything that the consumer holds becomes ready. Only a failure raises the redelivery count. */
@@ -294,14 +329,14 @@ export class Books {
   }
 
   /** See `TopicConsumer.retry`. */
-  retry(id: MessageIds, consumer: Consumer, nowMs: number, askedMs: number | undefined): NextAttempt | undefined {
+  retry(id: MessageIds, consumer: Consumer, nowMs: number, rejection: Rejection): NextAttempt | undefined {
     const position: Position = { ledgerId: id.ledgerId, entryId: id.entryId };
     const index = id.batchIndexes?.[0];
     if (index !== undefined) this.#splitHeld(position);
     const isSplit = index !== undefined && this.#split?.batches.get(position)?.open.has(index);
     const retry = isSplit
-      ? this.#split?.messages.retry(messageKey(position, index), consumer, askedMs)
-      : this.#entries.retry(position, consumer, askedMs);
+      ? this.#split?.messages.retry(messageKey(position, index), consumer, rejection)
+      : this.#entries.retry(position, consumer, rejection);
     if (retry === undefined || consumer.ackTimeoutMs === 0) return retry;
     // Later messages of the key wait in the client, which is not their fault.
     consumer.retriesUntilMs = Math.max(consumer.retriesUntilMs, nowMs + retry.delayMs);
@@ -329,6 +364,7 @@ export class Books {
     this.#split?.forget(position);
     this.#parked?.delete(position);
     this.#leaving.delete(position);
+    this.#reasons?.forget(position);
     this.#entries.forget(position);
   }
 
@@ -357,7 +393,11 @@ export class Books {
 
   #splitBatches(): SplitBatches {
     if (this.#split === undefined) {
-      this.#split = new SplitBatches({ ready: (entry) => this.#makeReady(entry), released: (entry) => this.#dispatcher?.released?.(entry) });
+      this.#split = new SplitBatches({
+        ready: (entry) => this.#makeReady(entry),
+        released: (entry) => this.#dispatcher?.released?.(entry),
+        exhausted: (entry, index, reason) => this.#noteReason(entry, index, reason),
+      });
       this.#levels.push(this.#split.messages);
     }
     return this.#split;

@@ -82,6 +82,11 @@ export class ChunkGroups {
     return this.#complete.get(positionText(position))?.leading[0] ?? this.#incomplete.get(chunkedMessageKey(facts))?.values().next().value;
   }
 
+  /** The complete message that has this chunk. */
+  groupOf(position: Position): ChunkGroup | undefined {
+    return this.#complete.get(positionText(position));
+  }
+
   /** Adds the leading chunks to the ids of last chunks, once per delivery and purpose. */
   expand(ids: readonly MessageIds[], purpose: 'ack' | 'nack'): readonly MessageIds[] {
     if (this.#complete.size < evictionInterval) this.#evict();

@@ -36,6 +36,7 @@ export interface SplitBatchesOwner {
   ready(entry: Position): void;
   /** A consumer no longer holds one message of this entry. */
   released(entry: Position): void;
+  exhausted(entry: Position, index: number, reason: string): void;
 }
 
 /**
@@ -48,10 +49,16 @@ export class SplitBatches {
   readonly messages: Unacked;
 
   constructor(owner: SplitBatchesOwner) {
-    this.messages = new Unacked((key, holder) => {
-      holder.release(1);
-      owner.released(entryOf(key));
-    }, entryOf);
+    this.messages = new Unacked(
+      {
+        released(key, holder) {
+          holder.release(1);
+          owner.released(entryOf(key));
+        },
+        exhausted: (key, reason) => owner.exhausted(entryOf(key), key.entryId % batchMessagesMax, reason),
+      },
+      entryOf,
+    );
     this.messages.redelivery.serveFrom(new ReadyKeys(owner));
   }
 

@@ -1,6 +1,7 @@
 import { comparePositions, encodeSharedBatch } from '@daybook/proto';
 import t from 'tap';
 import type { SubscriptionType } from '../../../common/contract/topic.js';
+import { ownReasons, reasonsLengthMax } from '../books/failure-reasons.js';
 import { splitMessagesMax } from '../books/split-batches.js';
 import { names, type TestConsumer, TopicWorld, testCaller, testTopicName, textOf } from '../testing/topic-world.js';
 import { lettersAtOnceMax } from './message-mover.js';
@@ -17,6 +18,9 @@ async function letters(world: TopicWorld) {
   }
   return found.map((read) => ({ text: read.message!.payload.toString(), metadata: read.message!.metadata }));
 }
+
+const reasonsIn = async (world: TopicWorld) =>
+  (await letters(world)).map(({ metadata }) => metadata.properties.find(({ key }) => key === 'FAILURE_REASON')?.value);
 
 function nackAlways(c: TestConsumer): void {
   const nack = (texts: readonly string[]) => {
@@ -65,6 +69,35 @@ for (const type of ['Shared', 'Key_Shared', 'Exclusive', 'Failover'] as const) {
   });
 }
 
+t.test('an extended message outlasts its timeout, later ones do not, and a timeout replaces the earlier reason', async (t) => {
+  const world = await TopicWorld.open();
+  const c = await world.consumer({ ackTimeoutMs: 1000, deadLetters: { maxRedeliverCount: 1, topic: target } });
+  const [long] = await world.publishMessages({ text: 'long' });
+  await world.advance(10);
+  t.equal(c.consumer.extend?.(long!, 10_000), true);
+  const [late] = await world.publishMessages({ text: 'late' });
+  await world.advance(10);
+  c.consumer.negativeAcknowledge([late!], 0, { reason: 'busy' });
+  await world.advance(9000);
+  t.same([c.texts, await reasonsIn(world)], [['long', 'late', 'late'], [ownReasons.timeout]]);
+  t.equal(c.consumer.extend?.(late!, 10_000), false);
+  await world.advance(1200);
+  t.same(c.texts, ['long', 'late', 'late', 'long']);
+});
+
+t.test('many long reasons at once → those beyond the budget are cut short, until the letters have moved', async (t) => {
+  const world = await TopicWorld.open();
+  const c = await world.consumer({ deadLetters, flow: { kind: 'window', size: 2000 } });
+  const count = reasonsLengthMax / 1000;
+  const ids = await world.publishMessages(...Array.from({ length: count + 2 }, (_, index) => ({ text: `m${index}` })));
+  await world.advance(100);
+  for (const some of [ids.slice(1), ids.slice(0, 1)]) {
+    c.consumer.negativeAcknowledge(some, undefined, { reason: 'x'.repeat(1000), isFinal: true });
+    await world.advance(5000);
+  }
+  t.same((await reasonsIn(world)).slice(count - 1), ['x'.repeat(1000), `${'x'.repeat(99)}…`, 'x'.repeat(1000)]);
+});
+
 t.test('dead letters: its consumers keep vanishing → it goes there, too', async (t) => {
   const world = await TopicWorld.open();
   await world.publishMessages({ text: 'poison' });
@@ -72,7 +105,7 @@ t.test('dead letters: its consumers keep vanishing → it goes there, too', asyn
   const c = await world.consumer({ deadLetters });
   await world.advance(100);
   t.same(c.texts, []);
-  t.equal((await letters(world)).length, 1);
+  t.same(await reasonsIn(world), [ownReasons.cut]);
 });
 
 t.test('dead letters: the broker dies when they are stored there and not yet acknowledged here → none is moved twice', async (t) => {

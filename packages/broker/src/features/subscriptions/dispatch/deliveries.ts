@@ -1,7 +1,7 @@
-import { batchIn, comparePositions, type Position, parseTopicName } from '@daybook/proto';
+import { batchIn, comparePositions, type Position, parseTopicName, type TopicName } from '@daybook/proto';
 import { codecOf, isPlainBatch } from '../../../common/codecs/decompress.js';
 import type { MessageRef } from '../../../common/contract/dead-letters.js';
-import type { Delivery, MessageFacts } from '../../../common/contract/topic.js';
+import type { Delivery, MessageFacts, MessageIds } from '../../../common/contract/topic.js';
 import { isLeadingChunk } from '../../../common/payloads/chunks.js';
 import { idsOf } from '../../../common/payloads/letter-format.js';
 import { isSmall } from '../../../common/payloads/unpack.js';
@@ -176,15 +176,33 @@ export class Deliveries {
    * The same for all chunks of a message together. Only the last chunk's redelivery count is the message's: leading chunks also
    * return from deliveries that ended before the application saw anything.
    */
-  #divertChunks({ leading, last }: ChunkGroup, { deadLetters }: Consumer): boolean {
-    if (deadLetters === undefined || this.#books.redelivery.countOf(last) <= deadLetters.maxRedeliverCount) return false;
+  #divertChunks(group: ChunkGroup, { deadLetters }: Consumer): boolean {
+    if (deadLetters === undefined || this.#books.redelivery.countOf(group.last) <= deadLetters.maxRedeliverCount) return false;
+    this.#leaveTogether(group, deadLetters.topic, this.#books.reasonOf(group.last));
+    return true;
+  }
+
+  #leaveTogether({ leading, last }: ChunkGroup, target: TopicName, reason: string): void {
     for (const chunk of [...leading, last]) {
       if (this.#parts.cursor.isAcknowledged(chunk) || this.#books.isLeaving(chunk)) continue;
       this.#books.forget(chunk);
-      this.#books.leave(chunk);
-      this.#deadLetters().add({ position: chunk, target: deadLetters.topic, isLeadingChunk: chunk !== last });
+      this.#books.leave(chunk, reason);
+      this.#deadLetters().add({ position: chunk, target, isLeadingChunk: chunk !== last });
     }
-    return true;
+  }
+
+  /** Sends held messages to the dead-letter topic at once. Those that a transaction has reserved stay, as do those of a batch that cannot be split. */
+  divertNow(id: MessageIds, consumer: Consumer, reason: string): void {
+    const target = consumer.deadLetters?.topic;
+    if (target === undefined) return;
+    for (const ref of this.#books.heldOf(id, consumer)) {
+      if (this.#isReserved(ref, ref.batch?.index)) continue;
+      if (ref.batch !== undefined) {
+        this.#books.leave(ref, reason);
+        this.#deadLetters().add({ position: ref, target });
+      } else if (id.batchIndexes === undefined && (this.#books.batchSize(ref) ?? 0) <= splitMessagesMax)
+        this.#leaveTogether(this.chunks?.groupOf(ref) ?? { leading: [], last: ref }, target, reason);
+    }
   }
 
   #isReserved(position: Position, index?: number): boolean {
@@ -208,6 +226,7 @@ export class Deliveries {
       sender: { topicName: this.#parts.topicName, subscription: this.#parts.name },
       work: { clock: this.#parts.clock, owner: parseTopicName(this.#parts.topicName).tenant },
       isWanted: (position) => this.#books.isLeaving(position),
+      reasonOf: (position) => this.#books.reasonOf(position),
       moved: (positions) => {
         for (const position of positions) if (this.#books.isLeaving(position)) this.#settlement.settle(idsOf(position));
       },

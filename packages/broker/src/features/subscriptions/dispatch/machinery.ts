@@ -6,6 +6,7 @@ import { countersOf, explain, type Obstacle } from '../base/explain.js';
 import { Books } from '../books/books.js';
 import { ExclusiveDispatcher } from '../dispatchers/exclusive.js';
 import type { SubscriptionParts } from '../reading/subscription-parts.js';
+import { Attempts } from './attempts.js';
 import { Deliveries } from './deliveries.js';
 import { DispatchLoop, type LoopOwner } from './dispatch-loop.js';
 import type { FeedPlace, RestingReader } from './resting-reader.js';
@@ -29,6 +30,10 @@ export class Machinery {
     this.deliveries = new Deliveries(parts, this.books, this.settlement);
     this.loop = new DispatchLoop(parts, this.books, this.deliveries, this.settlement, owner);
     if (filter !== undefined) this.loop.filter = filter;
+  }
+
+  get attempts(): Attempts {
+    return new Attempts(this.#parts, this.books, this.deliveries, this.loop);
   }
 
   /** Continues where a reader has rested. Its cursor has to be up to date. */

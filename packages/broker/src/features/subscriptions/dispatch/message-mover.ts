@@ -2,7 +2,7 @@ import type { TopicName } from '@daybook/proto';
 import { comparePositions, decodeMessage, entryId, ledgerId, parseTopicName } from '@daybook/proto';
 import type { DeadLetterPublisher, Letter, MessageRef, Sender } from '../../../common/contract/dead-letters.js';
 import type { Work } from '../../../common/contract/work.js';
-import { bytesOf, lettersIn, refText } from '../../../common/payloads/letter-format.js';
+import { bytesOf, lettersIn, refText, withFailure } from '../../../common/payloads/letter-format.js';
 import type { Cursor, ManagedLedger } from '../../../storage/managed-ledger-api.js';
 import { positionText } from '../../../storage/managed-ledger-api.js';
 
@@ -32,6 +32,8 @@ export interface MessageMoverParts {
   readonly stop: AbortSignal;
   /** False for a message that was acknowledged, or whose subscription was reset, while it waited. */
   isWanted(position: MessageRef): boolean;
+  /** Why a dead letter has failed. Absent for a redrive. */
+  reasonOf?(position: MessageRef): string;
   /** Acknowledges messages that are in the target now. */
   moved(positions: readonly MessageRef[]): Promise<void> | void;
 }
@@ -144,7 +146,10 @@ export class MessageMover {
       }
       if (last === undefined || comparePositions(last.position, position) !== 0) {
         const ofEntry = moves.slice(done.length).filter((other) => comparePositions(other.position, position) === 0 && isDue(other));
-        last = { position, letters: await this.#lettersOf(position, ofEntry) };
+        const { sender, reasonOf } = this.#parts;
+        const read = await this.#lettersOf(position, ofEntry);
+        // A batch that turns out to be unreadable takes the reason of its first move.
+        last = { position, letters: read.map((one) => withFailure(one, sender, reasonOf?.(one.position.batch ? one.position : position))) };
       }
       const isWhole = last.letters[0]?.position.batch === undefined || position.batch === undefined;
       const next = last.letters.filter((letter) => !letters.has(letter) && (isWhole || letter.position.batch?.index === position.batch?.index));

@@ -1,4 +1,5 @@
 import type { Position } from '@daybook/proto';
+import type { Failure } from '../../../common/contract/dead-letters.js';
 import type { Delivery, Flow, MessageIds, NextAttempt, SeekTarget, UndeliverableReport } from '../../../common/contract/topic.js';
 import { Prefetch } from '../prefetch.js';
 import type { ConsumerListener, PartitionConsumer, Question } from '../topic-owner.js';
@@ -69,12 +70,16 @@ export class PeerConsumer implements PartitionConsumer {
     else for (const id of ids) this.#acknowledgements.add(toWireId(id));
   }
 
-  negativeAcknowledge(ids: readonly MessageIds[], delayMs?: number): void {
-    this.#inOrder().send('negativeAcknowledge', { ids: ids.map(toWireId), delayMs });
+  negativeAcknowledge(ids: readonly MessageIds[], delayMs?: number, failure?: Failure): void {
+    this.#inOrder().send('negativeAcknowledge', { ids: ids.map(toWireId), delayMs, failure });
   }
 
-  async retry(id: MessageIds, delayMs?: number): Promise<NextAttempt | undefined> {
-    return (await this.#inOrder().call('retry', { id: toWireId(id), delayMs })) ?? undefined;
+  async retry(id: MessageIds, delayMs?: number, failure?: Failure): Promise<NextAttempt | undefined> {
+    return (await this.#inOrder().call('retry', { id: toWireId(id), delayMs, failure })) ?? undefined;
+  }
+
+  extend(id: MessageIds, timeoutMs: number): Promise<boolean> {
+    return this.#inOrder().call('extend', { id: toWireId(id), timeoutMs });
   }
 
   reportUndeliverable(report: UndeliverableReport): void {

@@ -2,7 +2,7 @@ import type { EntryId, LedgerId, Position } from '@daybook/proto';
 import { DaybookError, type Retry } from '@daybook/runtime';
 import type { CallRequest } from '../../../common/contract/calls.js';
 import type { GroupCalls } from '../../../common/contract/consumer-groups.js';
-import type { MessageRef, Sender } from '../../../common/contract/dead-letters.js';
+import type { Failure, MessageRef, Sender } from '../../../common/contract/dead-letters.js';
 import type {
   Caller,
   Delivery,
@@ -55,9 +55,11 @@ export interface PeerMessages {
   consumed(bytes: number): void;
   acknowledge(ids: readonly WireId[]): void;
   acknowledgeUpTo(ids: readonly WireId[]): void;
-  negativeAcknowledge(body: { ids: readonly WireId[]; delayMs: number | undefined }): void;
+  negativeAcknowledge(body: { ids: readonly WireId[]; delayMs: number | undefined; failure?: Failure | undefined }): void;
   /** From feature level 6 on. */
-  retry(body: { id: WireId; delayMs: number | undefined }): NextAttempt | null;
+  retry(body: { id: WireId; delayMs: number | undefined; failure?: Failure | undefined }): NextAttempt | null;
+  /** From feature level 6 on. */
+  extend(body: { id: WireId; timeoutMs: number }): boolean;
   undeliverable(report: UndeliverableReport): void;
   seek(to: SeekTarget): Position | null;
   query(question: Question): boolean;
