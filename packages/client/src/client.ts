@@ -16,8 +16,10 @@ import type {
 } from './base/types.js';
 import { fullTopicName, topicPath } from './base/url.js';
 import { Consumer } from './consuming/consumer.js';
+import { type HistoryOptions, type HistoryPage, readHistory } from './consuming/history.js';
 import { Reader } from './consuming/reader.js';
 import { TableView } from './consuming/table-view.js';
+import { type InboxOptions, UserInbox } from './consuming/user-inbox.js';
 import { Producer } from './producing/producer.js';
 import { Brokers } from './sockets/brokers.js';
 import type { Transaction, TransactionOptions } from './transaction.js';
@@ -82,6 +84,16 @@ export class Client {
 
   reader<T = unknown>(topic: string, options: ReaderOptions<T> = {}): Awaitable<Reader<T>> {
     return awaitable(new Reader<T>(this.#brokers, topic, options));
+  }
+
+  /** Returns the newest messages, or those before a message or an earlier page. */
+  history<T = unknown>(topic: string, options: HistoryOptions<T> = {}): Promise<HistoryPage<T>> {
+    return readHistory(this.#brokers, topic, options);
+  }
+
+  /** Receives the last 50 notifications and all later ones, with read marks that the user's devices share. */
+  inbox<T = unknown>(topic: string, options: InboxOptions<T> = {}): Awaitable<UserInbox<T>> {
+    return awaitable(new UserInbox<T>(this.#brokers, topic, options));
   }
 
   /** The newest value of each key, in memory and kept up to date. Values are JSON; a message without a payload deletes its key. */

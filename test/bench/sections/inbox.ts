@@ -7,6 +7,7 @@ import { type Server, startDaybook } from '../servers.js';
 
 const sentAtOnce = 5000;
 const messagesPerUser = 100;
+const lastCount = 50;
 const quietCount = 20;
 const timeoutMs = 600_000;
 
@@ -46,6 +47,28 @@ async function readingMs(client: Client, key: string, startAfter: string, count 
   return tookMs;
 }
 
+/** From opening a reader, or asking for a page, until the last messages of a key or of the topic have arrived. */
+async function lastMs(client: Client, how: 'reader' | 'page', key?: string): Promise<number> {
+  const only = key === undefined ? {} : { filter: `key = '${key}'` };
+  const startMs = performance.now();
+  const reader = how === 'reader' ? client.reader('inbox', { ...only, last: lastCount }) : undefined;
+  let count = reader === undefined ? (await client.history('inbox', { ...only, count: lastCount })).messages.length : 0;
+  while (count < lastCount && (await reader?.receive()) !== undefined) count++;
+  const tookMs = performance.now() - startMs;
+  await reader?.close();
+  if (count !== lastCount) throw new Error(`${key ?? 'the topic'} lacks a message`);
+  return tookMs;
+}
+
+async function unreadMs(client: Client, key: string): Promise<number> {
+  const box = await client.inbox('inbox', { filter: `key = '${key}'`, last: 1 });
+  const startMs = performance.now();
+  if ((await box.unread()) !== 2) throw new Error(`${key} has another number of unread messages`);
+  const tookMs = performance.now() - startMs;
+  await box.close();
+  return tookMs;
+}
+
 async function connected(server: Server): Promise<Client> {
   const client = new Client({ url: server.httpUrl, timeoutMs });
   await client.reader('other').ready();
@@ -70,6 +93,13 @@ export async function inbox(run: Run): Promise<Report> {
     note('The first filter that the topic ever sees: it is indexed', await resume(0));
     note('A quiet user resumes before all other messages', ...(await each(resume)));
     note(`A user reads its ${messagesPerUser} messages`, ...(await each((user) => readingMs(client, `u${user}`, 'earliest', messagesPerUser))));
+    // Each measurement has a key that has not been read before.
+    for (const [round, how] of (['reader', 'page'] as const).entries()) {
+      const keyOf = (user: number): string => `u${(round + 1) * quietCount + user}`;
+      note(`The last ${lastCount} of the topic, as a ${how}`, ...(await each(() => lastMs(client, how))));
+      note(`The last ${lastCount} of one key, as a ${how}`, ...(await each((user) => lastMs(client, how, keyOf(user)))));
+    }
+    note("A quiet user's unread count", ...(await each((user) => unreadMs(client, `quiet${user}`))));
     await client.close();
     await server.process.kill9();
     await server.launch();

@@ -11,7 +11,7 @@ import type {
 } from './types.js';
 
 /** One of these words, a whole number from this one on, or what `typeof` says; texts are not empty. */
-type Kind = readonly string[] | number | 'string' | 'boolean' | 'function' | 'object' | 'schema' | 'text' | 'any';
+type Kind = readonly string[] | number | 'string' | 'boolean' | 'function' | 'object' | 'schema' | 'date' | 'text' | 'any';
 export type Kinds<Options> = Readonly<Record<keyof Options, Kind>>;
 
 const client: Kinds<ClientOptions> = {
@@ -48,7 +48,17 @@ const consumer: Kinds<ConsumerOptions> = {
   filter: 'text',
 };
 const deadLetters: Kinds<NonNullable<ConsumerOptions['deadLetters']>> = { maxRetries: 1, topic: 'string' };
-const reader: Kinds<ReaderOptions> = { schema: 'schema', startAfter: 'string', isCompacted: 'boolean', prefetchCount: 0, filter: 'text' };
+const reader: Kinds<ReaderOptions> = {
+  schema: 'schema',
+  startAfter: 'string',
+  last: 1,
+  startTime: 'date',
+  isCompacted: 'boolean',
+  prefetchCount: 0,
+  filter: 'text',
+};
+const history = { schema: 'schema', count: 1, before: 'string', filter: 'text', timeoutMs: 'any', signal: 'any' } as const;
+const inbox = { schema: 'schema', last: 1, filter: 'text' } as const;
 const tableView: Kinds<TableViewOptions> = { schema: 'schema' };
 const run: Kinds<RunOptions> = { concurrency: 1, onError: 'function' };
 const nack: Kinds<Omit<NackOptions, 'delayMs'>> = { reason: 'text', isFinal: 'boolean' };
@@ -65,7 +75,7 @@ const send: Kinds<SendOptions> = {
   signal: 'any',
 };
 
-const kindsOf = { client, producer, consumer, deadLetters, reader, tableView, run, nack, transaction: { timeoutMs: 1 } };
+const kindsOf = { client, producer, consumer, deadLetters, reader, history, inbox, tableView, run, nack, transaction: { timeoutMs: 1 } };
 
 /** For programs without types, where an option with a wrong name or value would be as if it was not there. */
 export function checkOptions(of: keyof typeof kindsOf, options: object): void {
@@ -93,6 +103,7 @@ function isOf(kind: Kind, value: unknown): boolean {
   if (typeof kind === 'number') return Number.isSafeInteger(value) && (value as number) >= kind;
   if (typeof kind !== 'string') return kind.includes(value as string);
   if (kind === 'schema') return typeof (value as { parse?: unknown } | null)?.parse === 'function';
+  if (kind === 'date') return Number.isFinite((value as Date | null)?.getTime?.());
   if (kind === 'text') return typeof value === 'string';
   return kind === 'any' || (typeof value === kind && value !== null && value !== '');
 }
@@ -101,6 +112,7 @@ function textOf(kind: Kind): string {
   if (typeof kind === 'number') return `a whole number of at least ${kind}`;
   if (typeof kind !== 'string') return `one of ${kind.join(', ')}`;
   if (kind === 'schema') return 'a zod schema or the result of recordSchema';
+  if (kind === 'date') return 'a valid Date';
   if (kind === 'text') return 'a string';
   return kind === 'string' ? 'a non-empty string' : `of type ${kind}`;
 }

@@ -246,10 +246,14 @@ export interface ReaderOptions<T = unknown> {
   /** Gives messages a typed `value`. */
   schema?: Schema<T>;
   /**
-   * `earliest`, `latest` (default), or a message id to start after. On a partitioned topic, use `earliest` or
-   * `latest`, optionally followed by one message id per partition: `earliest,ID,ID`.
+   * `earliest`, `latest` (default), a reader's `position`, or a message id to start after. An id positions only its own partition:
+   * the others are read from their beginning.
    */
   startAfter?: string;
+  /** Starts with the last so many messages that pass the filter, from 1 to 1,000. */
+  last?: number;
+  /** Starts with the first stored message that was published then or later. */
+  startTime?: Date;
   /** Receives only the messages that match, such as `key = 'alice'`. */
   filter?: string;
   /** Reads the compacted view of the topic: only the latest message of each key. */

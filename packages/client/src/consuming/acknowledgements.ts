@@ -1,6 +1,6 @@
 import { endOfTurn } from '../base/end-of-turn.js';
+import { partitionIn } from '../messages/message-ids.js';
 import type { Socket } from '../sockets/channel.js';
-import { partitionIn } from './reading-place.js';
 
 /** A command names no more. */
 const idsMax = 1_000;

@@ -1,11 +1,13 @@
+import { badArgument } from '../base/errors.js';
 import { checkOptions } from '../base/options.js';
 import type { CallOptions, Message, ReaderOptions } from '../base/types.js';
 import { fullTopicName, queryText, topicPath } from '../base/url.js';
 import { type MessageOwner, messagesIn, type ReceivedMessage, withoutSubscription } from '../messages/message.js';
+import { partitionIn } from '../messages/message-ids.js';
 import type { Brokers } from '../sockets/brokers.js';
 import { Connection } from '../sockets/connection.js';
 import { Inbox } from './inbox.js';
-import { partitionIn, ReadingPlace } from './reading-place.js';
+import { byOption, ReadingPlace } from './reading-place.js';
 
 /** How long the broker may count a message that the application has taken. */
 const ackDelayMs = 60_000;
@@ -29,12 +31,15 @@ export class Reader<T = unknown> implements AsyncIterable<Message<T>> {
   constructor(brokers: Brokers, topic: string, options: ReaderOptions) {
     const path = topicPath(topic);
     checkOptions('reader', options);
-    const { startAfter = 'latest', prefetchCount = 100, isCompacted, filter, schema } = options;
+    const { startAfter, last, startTime, prefetchCount = 100, isCompacted, filter, schema } = options;
+    if ([startAfter, last, startTime].filter((start) => start !== undefined).length > 1)
+      throw badArgument('a reader takes only one of startAfter, last and startTime');
+    const search = { last, startTime: startTime && Number(startTime) };
     this.topic = topic;
     this.#brokers = brokers;
     // The broker's window is at most 1,000.
     this.#acksMax = Math.min(prefetchCount, 1000) / 2;
-    this.#place = new ReadingPlace(startAfter);
+    this.#place = new ReadingPlace(startAfter ?? ((last ?? startTime) ? byOption : 'latest'));
     const owner: MessageOwner = { topic: fullTopicName(topic), schema, ...withoutSubscription };
     brokers.receiving.add(this);
     const parameters = {
@@ -49,7 +54,7 @@ export class Reader<T = unknown> implements AsyncIterable<Message<T>> {
     this.#connection = new Connection(brokers, {
       name: `reader of ${topic}`,
       topics: [topic],
-      path: () => `/ws/v2/reader/${path}${queryText({ ...parameters, tellStart: !this.#place.isFixed })}`,
+      path: () => `/ws/v2/reader/${path}${queryText({ ...parameters, ...(!this.#place.isKnown && search), tellStart: !this.#place.isFixed })}`,
       receiver: {
         position: () => `${this.#place}`,
         forgetIds: () => {
@@ -85,6 +90,11 @@ export class Reader<T = unknown> implements AsyncIterable<Message<T>> {
         this.#inbox.end(error);
       },
     });
+  }
+
+  /** A `startAfter` that continues after the messages received so far, in all partitions. It is valid once the reader is ready. */
+  get position(): string {
+    return `${this.#place}`;
   }
 
   /** Resolves once the reader is connected. A reader that starts at `latest` receives messages published later. */

@@ -1,3 +1,9 @@
+import { partitionIn } from '../messages/message-ids.js';
+
+const noPartition = -1;
+/** The start of a reader with `last` or `startTime`. A broker that would ignore those refuses it. */
+export const byOption = 'by-option';
+
 /** How far a topic was read, so that the next connection goes on there. */
 export class ReadingPlace {
   #start: string;
@@ -5,19 +11,19 @@ export class ReadingPlace {
   /** The last ids, by partition. */
   readonly #last = new Map<number, string>();
 
-  /** `start`: `earliest`, `latest` or an id. */
+  /** `start`: `earliest`, `latest`, ids, or {@link byOption}. */
   constructor(start: string) {
     this.#start = start;
   }
 
-  /** Where the end was when reading began only a broker can say. */
+  /** Only a broker can say where the end was when reading began, or what `last` and `startTime` meant. */
   get isKnown(): boolean {
-    return this.#start !== 'latest';
+    return this.#start !== 'latest' && this.#start !== byOption;
   }
 
-  /** False while it means the oldest stored message, which would hide that messages were deleted between two connections. */
+  /** False until a broker has resolved it. `earliest` would hide that messages were deleted between two connections. */
   get isFixed(): boolean {
-    return this.isKnown && (this.#wasTold || this.#start !== 'earliest');
+    return this.#wasTold;
   }
 
   /** What a broker says of it: a place for all, then an id for each partition that has another. */
@@ -36,24 +42,4 @@ export class ReadingPlace {
   toString(): string {
     return this.#last.get(noPartition) ?? [this.#start, ...this.#last.values()].join(',');
   }
-}
-
-const noPartition = -1;
-
-/** An id is Pulsar's `MessageIdData`: ledger and entry, each a byte and a varint, and then, if there is one, 0x18 and the partition. */
-export function partitionIn(id: string): number {
-  const bytes = atob(id);
-  let at = 0;
-  const varint = () => {
-    let value = 0;
-    let shift = 0;
-    for (at++; ; shift += 7) {
-      const byte = bytes.charCodeAt(at++);
-      value |= (byte & 0x7f) << shift;
-      if (!(byte >= 0x80)) return value;
-    }
-  };
-  varint();
-  varint();
-  return bytes.charCodeAt(at) === 0x18 ? varint() : noPartition;
 }

@@ -1,4 +1,4 @@
-import { partitionIn } from './reading-place.js';
+import { partitionIn } from '../messages/message-ids.js';
 
 /** The broker's notice of a seek or reset. `partition` is -1 for a plain topic. */
 export interface ResetNotice {

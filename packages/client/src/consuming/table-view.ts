@@ -3,11 +3,12 @@ import { checkOptions } from '../base/options.js';
 import type { CallOptions, TableChange, TableViewOptions } from '../base/types.js';
 import { fullTopicName, queryText } from '../base/url.js';
 import { type MessageOwner, messagesIn, type ReceivedMessage, withoutSubscription } from '../messages/message.js';
+import { partitionIn } from '../messages/message-ids.js';
 import type { Brokers } from '../sockets/brokers.js';
 import { Connection } from '../sockets/connection.js';
 import { claimsOf } from '../sockets/token-source.js';
 import { Acknowledgements } from './acknowledgements.js';
-import { partitionIn, ReadingPlace } from './reading-place.js';
+import { ReadingPlace } from './reading-place.js';
 import { Row, TableChanges } from './table-rows.js';
 
 /** Whether this reader has all that was there when it began. */

@@ -10,6 +10,8 @@ export interface CommandResponse {
   readonly cluster?: string;
   /** Set if a failed message stays with the consumer. */
   readonly retry?: { readonly delayMs: number };
+  /** From an inbox. */
+  readonly unread?: number;
   readonly status?: number;
   readonly errorMsg?: string;
 }

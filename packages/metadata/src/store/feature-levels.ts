@@ -19,6 +19,7 @@ export type Feature =
   | 'userRights'
   | 'extendedTimeouts'
   | 'topicCalls'
+  | 'history'
   | 'sharedDeliveries'
   | 'storedIndexes';
 

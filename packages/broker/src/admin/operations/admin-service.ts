@@ -9,6 +9,7 @@ import type { Cursor } from '../../storage/managed-ledger-api.js';
 import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
 import { namespaceMetrics, ownRows } from '../diagnosis/topic-rows.js';
 import { viewerOf } from '../diagnosis/viewer.js';
+import { tellInboxes } from '../scan/open-inboxes.js';
 import { applyAction, applyNamespaceStep, applyStep, checkAction } from './actions.js';
 import { type AdminParts, callerOf } from './admin-parts.js';
 import { deleteIfConsumed, prepareDeletion } from './consumed-deletion.js';
@@ -125,6 +126,7 @@ export class AdminService {
       namespaceMetrics: () => namespaceMetrics(topics.served(), clock),
       topicRows: (wanted) => ownRows(broker, clock, wanted),
       liveTopics: async ({ namespaceName }) => topics.live(namespaceName),
+      marksChanged: async (inbox) => tellInboxes(clock, inbox),
       refreshPolicies: ({ topic }) => partitionedTopics.refreshPolicies(parseTopicName(topic)),
       applyClusters: ({ namespaceName, topic }) => replication.applyLists(namespaceName, topic === undefined ? undefined : parseTopicName(topic)),
       usage: ({ tenant }) => quotas.brokerUsage(tenant),

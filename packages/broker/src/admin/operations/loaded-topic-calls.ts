@@ -5,8 +5,10 @@ import type { Caller, Topic } from '../../common/contract/topic.js';
 import type { TopicStats } from '../../common/contract/topic-stats.js';
 import { withReadMemory } from '../../common/memory/message-memory.js';
 import { causeForTenants } from '../../features/replication/replicator-status.js';
+import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
 import { explainLedger } from '../diagnosis/explain-ledger.js';
 import { internalInfoJson, internalStatsJson, ledgerRecords } from '../diagnosis/internal-stats.js';
+import { historyCalls } from '../scan/history-calls.js';
 import { LogScan } from '../scan/log-scan.js';
 import type { AdminParts } from './admin-parts.js';
 
@@ -19,6 +21,7 @@ export function loadedTopicCalls({ broker, clock }: AdminParts, topic: Topic, ca
   const { name } = topic;
   const subject = { topic: name.full, broker: broker.brokerId };
   return {
+    ...historyCalls({ clock, memory: broker.memory }, topic as PersistentTopic, caller),
     async stats(options) {
       await topic.lookAtAges(agesMaxMs, { ofAll: options.getEarliestTimeInBacklog === true });
       return withoutParts(topic.stats(), options);

@@ -1,6 +1,8 @@
 import { messageIdText, messagePayloadBytesMax } from '@daybook/proto';
 import { mapInSteps } from '@daybook/runtime/internal';
 import { isoTime } from '../../common/codecs/iso-time.js';
+import type { HistoryMatch } from '../../common/contract/history.js';
+import type { MessageIds } from '../../common/contract/topic.js';
 import { encodeMessageLine, versionNumber } from '../../common/payloads/message-line-format.js';
 import type { DecodedValue } from '../../common/schemas/value-decoder.js';
 import { bytesOf, type ScannedMessage } from '../../features/subscriptions/reading/scanned-messages.js';
@@ -20,26 +22,46 @@ function placeOf({ position, batchIndex }: ScannedMessage): string {
   return batchIndex < 0 ? positionText(position) : `${positionText(position)}:${batchIndex}`;
 }
 
+function membersOf(scanned: ScannedMessage, payload: Buffer, partition = -1): NonNullable<HistoryMatch['message']> & Record<string, unknown> {
+  const { position, batchIndex, batchSize, metadata } = scanned;
+  return {
+    messageId: messageIdText(position.ledgerId, position.entryId, partition, batchIndex, batchSize),
+    payload: payload.toString('base64'),
+    size: scanned.payload.length,
+    key: metadata.partitionKey,
+    properties: Object.fromEntries(metadata.properties.map(({ key, value }) => [key, value])),
+    publishTime: isoTime(metadata.publishTimeMs),
+    eventTime: metadata.eventTimeMs ? isoTime(metadata.eventTimeMs) : undefined,
+    schemaVersion: versionNumber(metadata.schemaVersion),
+  };
+}
+
+export function idOf({ position: { ledgerId, entryId }, batchIndex, batchSize }: ScannedMessage): MessageIds {
+  return batchIndex < 0 ? { ledgerId, entryId } : { ledgerId, entryId, batchIndexes: [batchIndex], batchSize };
+}
+
+/** A message of a history. It has its contents only if they take at most `bytesMax`. */
+export function matchOf(scanned: ScannedMessage, storedAtMs: number, partition: number | undefined, bytesMax = 0): HistoryMatch {
+  const bytes = overheadBytes + bytesOf(scanned);
+  const isUnreadable = scanned.fault !== undefined;
+  const firstChunk = scanned.stored.length > 1 ? scanned.stored[0]?.position : undefined;
+  const message = bytes <= bytesMax && !isUnreadable ? membersOf(scanned, scanned.payload, partition) : undefined;
+  return { id: idOf(scanned), firstChunk, storedAtMs, isUnreadable, bytes, message };
+}
+
 /** The fields of a peeked message, with its decoded value. */
 export function viewOf(scanned: ScannedMessage, decoded: DecodedValue | undefined, partition: number | undefined): Formatted {
-  const { position, batchIndex, batchSize, metadata, fault } = scanned;
+  const { metadata, fault } = scanned;
   let end = Math.min(scanned.payload.length, shownBytesMax);
   // Text must stay valid UTF-8, whose characters have up to three continuation bytes.
   while (end > shownBytesMax - 3 && ((scanned.payload[end] ?? 0) & 0xc0) === 0x80) end--;
   const payload = scanned.payload.subarray(0, end);
   const text = decoded !== undefined && 'text' in decoded ? decoded.text : '';
   const message = {
-    messageId: messageIdText(position.ledgerId, position.entryId, partition ?? -1, batchIndex, batchSize),
+    ...membersOf(scanned, payload, partition),
     position: placeOf(scanned),
     partition,
-    payload: payload.toString('base64'),
-    size: scanned.payload.length,
     isTruncated: payload.length < scanned.payload.length || text.length > shownBytesMax || undefined,
-    key: metadata.partitionKey,
-    properties: Object.fromEntries(metadata.properties.map(({ key, value }) => [key, value])),
-    publishTime: isoTime(metadata.publishTimeMs),
-    eventTime: metadata.eventTimeMs ? isoTime(metadata.eventTimeMs) : undefined,
-    schemaVersion: versionNumber(metadata.schemaVersion),
     decoded: fault !== undefined ? { error: fault } : text.length > shownBytesMax ? { text: text.slice(0, shownBytesMax) } : decoded,
   };
   return { message, bytes: overheadBytes + bytesOf({ metadata, payload }) + Math.min(text.length, shownBytesMax) };

@@ -4,6 +4,7 @@ import type { ConnectionList } from './connections.js';
 import type { MessageRef, RedriveRequest, RedriveStatus, Sender } from './dead-letters.js';
 import type { History, NamespaceMetrics, Survey, SurveyRequest, TopicRow } from './diagnosis.js';
 import type { Identity } from './gate.js';
+import type { HistoryCalls } from './history.js';
 import type { QuotaValues } from './quotas.js';
 import type { Resends, StoredSends } from './resends.js';
 import type { ScanRequest, ScanResult } from './scan.js';
@@ -77,7 +78,7 @@ export interface StatsOptions {
 }
 
 /** The calls that read or maintain a loaded topic. They need feature level 6. */
-export interface LoadedTopicCalls {
+export interface LoadedTopicCalls extends HistoryCalls {
   stats(body: StatsOptions): Promise<TopicStats>;
   /** The result is Pulsar's PersistentTopicInternalStats. */
   internalStats(body: { readonly withMetadata: boolean }): Promise<object>;
@@ -169,6 +170,8 @@ export interface ReportCalls {
 export interface BrokerCalls extends ClientCalls, ReportCalls {
   /** The non-persistent topics that it serves. */
   liveTopics(body: { readonly namespaceName: string }): Promise<string[]>;
+  /** Tells the open inboxes of a subscription. Needs the feature `history`. */
+  marksChanged(body: { readonly topic: string; readonly subscription: string }): Promise<void>;
   /** Rereads the policies of a partitioned topic. */
   refreshPolicies(body: { readonly topic: string }): Promise<void>;
   /** Applies the stored replication clusters. */

@@ -9,8 +9,10 @@ export interface Search {
   readonly after: Position;
   readonly upTo?: Position | undefined;
   readonly isBackward?: boolean | undefined;
-  /** The name of the user who is charged for it. */
+  /** Who is charged for it: see `userOf`. */
   readonly user?: string | undefined;
+  /** Such entries are passed without a read. */
+  readonly isSkipped?: ((position: Position) => boolean) | undefined;
 }
 
 export interface Found {

@@ -12,3 +12,8 @@ export interface Work {
 export function workOwner({ role, user }: Pick<Caller, 'role' | 'user'>, tenant: string): string {
   return user === undefined ? tenant : `role ${role}`;
 }
+
+/** Whose queue a read waits in; undefined for a caller that is no user. Tenants' users may have equal names. */
+export function userOf(caller: Pick<Caller, 'role' | 'user'> | undefined): string | undefined {
+  return caller?.user && workOwner(caller, '');
+}

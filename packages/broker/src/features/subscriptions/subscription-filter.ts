@@ -31,7 +31,7 @@ export function supersedes(topic: TopicName, { caller }: SubscribeOptions, conne
 }
 
 /** The filter of a consumer together with that of its token. `none` removes a filter, and undefined leaves it as it is. */
-export function wantedFilter(topic: TopicName, options: SubscribeOptions): MessageFilter | 'none' | undefined {
+export function wantedFilter(topic: TopicName, options: Pick<SubscribeOptions, 'caller' | 'filter'>): MessageFilter | 'none' | undefined {
   const { filter: asked, caller } = options;
   const imposed = imposedFilter(topic, options);
   const own = asked?.trim() ? parseFilter(asked) : undefined;

@@ -1,23 +1,24 @@
+import type { TopicName } from '@daybook/proto';
 import { messageIdForms, parseAnyMessageId } from '@daybook/proto/browser';
 import { type ScanCursor, type ScanMatch, type ScanRequest, type ScanResult, scanLimits } from '../../common/contract/scan.js';
 import { Refused } from '../shared/error-mapping.js';
+import { cursorText } from '../shared/message-id-text.js';
 
 /** One for each partition; undefined for the end at which the direction begins. */
 export type ScanCursors = readonly (ScanCursor | undefined)[];
 
-/** Reads a message id for each partition, separated by commas. */
-export function parseCursors(text: string | undefined, topicsCount: number): ScanCursors {
+/** Reads a message id for each partition, separated by commas. A cursor names its partition, and any other id is placed by its order. */
+export function parseCursors(text: string | undefined, topics: readonly TopicName[]): ScanCursors {
   const parts = text?.split(',') ?? [];
-  if (parts.length > topicsCount) throw new Refused(400, `The cursor names ${parts.length} partitions, and the topic has ${topicsCount}`);
-  return parts.map((part) => {
+  if (parts.length > topics.length) throw new Refused(400, `The cursor names ${parts.length} partitions, and the topic has ${topics.length}`);
+  const cursors: (ScanCursor | undefined)[] = [];
+  for (const [order, part] of parts.entries()) {
     const id = parseAnyMessageId(part);
     if (id === undefined) throw new Refused(400, `cursor must come from an earlier scan, or be ${messageIdForms}`);
-    return { ledgerId: id.ledgerId, entryId: id.entryId, index: Math.max(0, id.batchIndex) };
-  });
-}
-
-function cursorsText(cursors: ScanCursors): string {
-  return Array.from(cursors, (one) => (one === undefined ? '0:0:0' : `${one.ledgerId}:${one.entryId}:${one.index}`)).join(',');
+    const named = id.isGap ? topics.findIndex(({ partition }) => partition === id.partition) : -1;
+    cursors[named < 0 ? order : named] = { ledgerId: id.ledgerId, entryId: id.entryId, index: Math.max(0, id.batchIndex) };
+  }
+  return cursors;
 }
 
 interface Ranked extends ScanMatch {
@@ -29,27 +30,27 @@ interface Ranked extends ScanMatch {
 /** Merges the scans of a topic's partitions into one page. A match that does not fit moves its partition's cursor back. */
 export class MergedScan {
   readonly #request: Pick<ScanRequest, 'direction' | 'count'>;
-  readonly #cursors: (ScanCursor | undefined)[];
-  readonly #ends: (ScanCursor | undefined)[];
+  readonly #topics: readonly TopicName[];
+  readonly #cursors: ScanCursor[] = [];
+  readonly #ends: ScanCursor[] = [];
   readonly #stops = new Set<ScanResult['stoppedBy']>();
   readonly #heldBy: object[] = [];
   #matches: Ranked[] = [];
   #scannedCount = 0;
   #unreadableCount = 0;
 
-  constructor(request: Pick<ScanRequest, 'direction' | 'count'>, topicsCount: number) {
+  constructor(request: Pick<ScanRequest, 'direction' | 'count'>, topics: readonly TopicName[]) {
     this.#request = request;
-    this.#cursors = new Array(topicsCount);
-    this.#ends = new Array(topicsCount);
+    this.#topics = topics;
   }
 
-  add(partition: number, topic: string, result: ScanResult): void {
+  add(partition: number, result: ScanResult): void {
     this.#cursors[partition] = result.cursor;
     this.#ends[partition] = result.end;
     this.#stops.add(result.stoppedBy);
     this.#scannedCount += result.scannedCount;
     this.#unreadableCount += result.unreadableCount;
-    if (result.heldBy !== undefined) this.#heldBy.push({ topic, ...result.heldBy });
+    if (result.heldBy !== undefined) this.#heldBy.push({ topic: this.#topics[partition]?.full, ...result.heldBy });
     const sign = this.#request.direction === 'forward' ? 1 : -1;
     let rank = Number.NEGATIVE_INFINITY;
     for (const match of result.matches) {
@@ -64,12 +65,16 @@ export class MergedScan {
     return {
       messages: this.#matches.map(({ message }) => message),
       stoppedBy: (['count', 'scan-limit'] as const).find((stop) => this.#stops.has(stop)) ?? 'end',
-      cursor: cursorsText(this.#cursors),
-      end: cursorsText(this.#ends),
+      cursor: this.#textOf(this.#cursors),
+      end: this.#textOf(this.#ends),
       scannedCount: this.#scannedCount,
       unreadableCount: this.#unreadableCount,
       heldBy: this.#heldBy,
     };
+  }
+
+  #textOf(cursors: readonly ScanCursor[]): string {
+    return cursors.map((cursor, at) => cursorText(cursor, this.#topics[at]?.partition ?? -1)).join(',');
   }
 
   #trim(): void {

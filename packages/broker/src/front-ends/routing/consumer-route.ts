@@ -18,6 +18,8 @@ export interface RouteParent {
   readonly subscribe: SubscribeOptions;
   /** The same for one route, as a new object. */
   subscribeOptionsOf(route: ConsumerRoute): SubscribeOptions;
+  /** Its earlier deliveries wait for those of other routes. */
+  holdsBack(route: ConsumerRoute): boolean;
   started(): void;
   originTold(origin: string, isChanged: boolean): void;
   repositioned(start: InitialPosition): void;
@@ -109,7 +111,7 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
   }
 
   get isWritable(): boolean {
-    return this.#parent.isWritable;
+    return this.#parent.isWritable && !this.#parent.holdsBack(this);
   }
 
   deliver(entries: readonly Delivery[]): void {

@@ -15,6 +15,9 @@ import type { ClientOrigins } from './client-origins.js';
 import { ConsumedTopics } from './consumed-topics.js';
 import { ConsumerRoute, type RouteParent } from './consumer-route.js';
 import { DeliveryOrder } from './delivery-order.js';
+import { OpeningOrder } from './history/opening-order.js';
+import { acrossPartitions, findStart, type ReaderStart, type StartSearch } from './history/reader-start.js';
+import { StoredTopic } from './history/stored-topic.js';
 import { MessageSources } from './message-sources.js';
 import { PermitPool } from './permit-pool.js';
 import { type Opening, Routes, type RoutesOptions, type RoutesUser } from './routes.js';
@@ -32,11 +35,14 @@ const acknowledgementsPerProbe = 2000;
 const acknowledgementsPerProbeMin = 50;
 /** How long a closed consumer stays attached to finish an unsubscribe. */
 const unsubscribeWaitMaxMs = 5000;
+const noStarts: ReaderStart['partitionStarts'] = new Map();
 
 export interface RoutedConsumerOptions extends RoutesOptions {
   readonly subscribe: SubscribeOptions;
   /** For partitions that do not start at `subscribe.initial`. */
   readonly partitionStarts?: ReadonlyMap<number, InitialPosition> | undefined;
+  /** Adds to those when it opens. */
+  readonly search?: StartSearch | undefined;
   /** Set if the client tracks origins. */
   readonly origins?: ClientOrigins | undefined;
   readonly isReader?: boolean;
@@ -87,6 +93,9 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
   readonly #pool: PermitPool | undefined;
   /** For several topics. */
   readonly #rotation: WakeRotation | undefined;
+  /** Set if it differs from the options. */
+  #start: ReaderStart | undefined;
+  #opening: OpeningOrder | undefined;
   #isStarted = false;
   #isClosed = false;
   /** The unsubscribe in flight. Unlike `#isUnsubscribing`, this also covers the check for other consumers. */
@@ -105,6 +114,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
       this.#routes = new Routes(options, this);
       return;
     }
+    if (options.isReader) this.#start = acrossPartitions(this.#readerStart);
     const hasRoom = (): boolean => this.isWritable && (this.#pool?.available ?? 1) > 0;
     this.#sources = new MessageSources();
     this.#rotation = new WakeRotation(clock, () => this.#routes.all, hasRoom);
@@ -142,22 +152,39 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
     this.#client.ended(ending);
   }
 
+  get #readerStart(): ReaderStart {
+    const { subscribe, partitionStarts = noStarts, search } = this.#options;
+    return this.#start ?? { initial: subscribe.initial, partitionStarts, search };
+  }
+
+  async #findStart(search: StartSearch, { isOver }: Opening): Promise<void> {
+    const { broker, clock, topic, subscribe } = this.#options;
+    const { initial, partitionStarts } = this.#readerStart;
+    const { order = [], ...found } = await findStart({ broker, caller: subscribe.caller, isOver }, topic, search, subscribe.filter);
+    this.#start = { initial, partitionStarts: new Map([...found.partitionStarts, ...partitionStarts]) };
+    if (found.hasMissed) this.missed();
+    if (order.every(({ partition }) => partition === order[0]?.partition)) return;
+    const released = (): void => clock.endOfTurn(() => this.writable());
+    this.#opening = new OpeningOrder(clock, order, { deliver: (from, deliveries) => this.#client.deliver(from, deliveries), released });
+  }
+
   #startIn(topic: TopicName, isLate: boolean): InitialPosition {
-    const { subscribe, origins, partitionStarts } = this.#options;
+    const { subscribe, origins } = this.#options;
+    const { initial, partitionStarts } = this.#readerStart;
     const isFromStart = isLate || origins?.isNewPartition(topic) || this.#topics?.segmentsOf(topic)?.isFirstSubscription;
-    const start = partitionStarts?.get(topic.partition ?? -1) ?? (isFromStart ? 'earliest' : subscribe.initial);
+    const start = partitionStarts.get(topic.partition ?? -1) ?? (isFromStart ? 'earliest' : initial);
     // The partition is younger than the reader, which has therefore missed whatever was trimmed from it.
-    const isDueAll = start === 'earliest' && subscribe.hasGapNotices && !subscribe.isCompacted && (isLate || Boolean(partitionStarts?.size));
+    const isDueAll = start === 'earliest' && subscribe.hasGapNotices && !subscribe.isCompacted && (isLate || partitionStarts.size > 0);
     return isDueAll ? { position: beforeAll, isInclusive: false } : start;
   }
 
   #asSegmentConsumer(): SegmentConsumer {
-    const { subscribe, isReader = false, partitionStarts } = this.#options;
+    const { subscribe, isReader = false } = this.#options;
     const ask = async (route: ConsumerRoute, question: Question): Promise<boolean> => (await route.consumer?.query(question)) === true;
     return {
       ...subscribe,
       isReader,
-      startedIds: [...(partitionStarts?.keys() ?? [])],
+      startedIds: () => [...this.#readerStart.partitionStarts.keys()],
       missed: () => this.missed(),
       attached: () => this.#routes.all.map(({ topic }) => topic),
       confirms: ({ full }, question) => {
@@ -174,6 +201,8 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
   /** See {@link Routes.open}. */
   async open(how: Opening): Promise<string | undefined> {
     try {
+      const { search } = this.#readerStart;
+      if (search !== undefined) await this.#findStart(search, how);
       const elsewhere = await this.#routes.open(how);
       for (const segments of this.#topics?.scalable ?? []) await segments.spreadSubscription();
       return elsewhere;
@@ -298,6 +327,14 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
     clock.endOfTurn(() => this.permit(permitsCount));
   }
 
+  /** See {@link StoredTopic.completeIds}. */
+  async completeIds(ids: readonly ClientMessageId[]): Promise<ClientMessageId[]> {
+    const { broker, subscribe, topic } = this.#options;
+    const asker = { broker, caller: subscribe.caller, isOver: () => this.#isClosed };
+    const attached = this.#routes.all.map((route) => ({ name: route.topic }));
+    return (this.#topics?.isMultiTopic ? new StoredTopic(asker, attached) : await StoredTopic.of(asker, topic)).completeIds(ids);
+  }
+
   /** See {@link SubscriptionCommands.seek}. */
   seek(to: SeekTarget, topicName?: string): Promise<Position | undefined> {
     return this.#pending(this.#routes.all.length, this.#commands.seek(to, topicName));
@@ -347,6 +384,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
     this.#isClosed = true;
     this.#shares?.close();
     this.#endWatch?.stop();
+    this.#opening?.close();
     this.#pool?.cancelReservation();
     const closeRoutes = (): void => this.#routes.close(how?.isClean === true);
     // An unsubscribe has no response, so a client may close right after sending it.
@@ -357,6 +395,10 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
   /** @internal For the routes, as are the public members below. */
   get isWritable(): boolean {
     return !this.#isClosed && this.#client.isWritable;
+  }
+
+  holdsBack({ topic }: ConsumerRoute): boolean {
+    return this.#opening?.holds(topic) === true;
   }
 
   get joinsChunks(): boolean {
@@ -399,11 +441,12 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
     if (this.#sources !== undefined) this.#sources.delivered(route, deliveries);
     else this.#pool?.take(count);
     this.#order?.delivered(route.topic, deliveries);
-    this.#client.deliver(route.topic, deliveries);
+    (this.#opening ?? this.#client).deliver(route.topic, deliveries);
     this.#shares?.delivered(route, count);
   }
 
   discard(route: ConsumerRoute, isReset: boolean): void {
+    this.#opening?.end();
     const isAttaching = isReset && route.consumer === undefined;
     const waiting = (!isAttaching && this.#topics?.segmentsOf(route.topic)?.rewound(route.topic, { isSeek: isReset })) || [];
     for (const one of waiting.flatMap(({ full }) => this.#routeTo(full) ?? [])) this.#routes.suspend(one);
@@ -430,8 +473,11 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
   reachedEnd(): void {
     if (this.#isClosed || this.#routes.all.findLast(({ isAtEnd }) => !isAtEnd)) return;
     this.#endWatch?.stop();
-    if (this.#options.spread === undefined) this.#client.reachedEnd?.();
-    else this.#endWatch = whenAtEnd(this.#options, this.#routes, () => this.#client.reachedEnd?.());
+    if (this.#options.spread === undefined) return void this.#client.reachedEnd?.();
+    this.#endWatch = whenAtEnd(this.#options, this.#routes, () => {
+      this.#opening?.end();
+      this.#client.reachedEnd?.();
+    });
   }
 
   prefetchExpired(position: Position): void {

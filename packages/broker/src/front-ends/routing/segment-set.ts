@@ -13,7 +13,7 @@ export interface SegmentConsumer
   extends Pick<SubscribeOptions, 'subscription' | 'type' | 'isDurable' | 'initial' | 'isStartUnnamed' | 'isCompacted'> {
   readonly isReader: boolean;
   /** The segments in which a reader that reconnects has a position. */
-  readonly startedIds: readonly number[];
+  startedIds(): readonly number[];
   /** A segment that the reader may not have finished has been deleted. */
   missed(): void;
   /** The topics that it has routes to. */
@@ -223,7 +223,8 @@ export class SegmentSet {
 
   /** A reader has finished the ancestors of every segment that it has begun, and needs all of their descendants. */
   async #begin(layout: Layout, incarnation: string): Promise<void> {
-    const { subscription, isStartUnnamed, isDurable, startedIds } = this.#consumer;
+    const { subscription, isStartUnnamed, isDurable } = this.#consumer;
+    const startedIds = this.#consumer.startedIds();
     if (isStartUnnamed && isDurable) this.isFirstSubscription = await this.#parts.broker.scalableTopics.isFirstSubscription(this.name, subscription);
     this.#first = { layout, incarnation };
     if (this.#isLate) return;

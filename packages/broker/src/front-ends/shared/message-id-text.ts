@@ -1,5 +1,7 @@
 import { batchMessagesMax, decodeMessageIdText, messageIdText, type Position, positionOf, protoErrors, type TopicName } from '@daybook/proto';
+import { type AnyMessageId, messageIdForms, parseAnyMessageId } from '@daybook/proto/browser';
 import { scanMessageId } from '@daybook/proto/internal';
+import type { ScanCursor } from '../../common/contract/scan.js';
 import type { InitialPosition, MessageIds } from '../../common/contract/topic.js';
 import { base64Fault } from './strict-base64.js';
 
@@ -7,9 +9,11 @@ import { base64Fault } from './strict-base64.js';
 export interface ClientMessageId extends MessageIds {
   /** Absent for a plain topic. */
   readonly partition?: number;
+  /** Set for an id in numbers, which lacks the size of its batch and perhaps its partition. See `completeIds`. */
+  readonly written?: AnyMessageId;
 }
 
-/** A message id of a client (base64 of Pulsar's `MessageIdData`) narrowed to what can be stored here. */
+/** A message id of a client (usually base64 of Pulsar's `MessageIdData`) narrowed to what can be stored here. */
 export type ParsedMessageId =
   | { kind: 'position'; position: ClientMessageId }
   /** Before everything (-1, -1). */
@@ -19,6 +23,11 @@ export type ParsedMessageId =
 
 /** The place a message id names, or why it cannot be read. */
 export function parseMessageId(text: string): ParsedMessageId | { kind: 'malformed'; fault: string } {
+  if (text.includes(':')) {
+    const written = parseAnyMessageId(text);
+    if (written === undefined) return { kind: 'malformed', fault: `expected ${messageIdForms}` };
+    return { kind: 'position', position: { ...idOf(written, written.partition ?? -1, written.batchIndex), written } };
+  }
   const fault = base64Fault(text);
   if (fault !== undefined) return { kind: 'malformed', fault };
   try {
@@ -49,6 +58,13 @@ export function scanClientMessageId(frame: Buffer, from: number, to: number): Cl
 /** A reader's start, as its `messageId` parameter. */
 export function startText(start: InitialPosition, { partition = -1 }: TopicName): string {
   if (typeof start !== 'object') return start;
-  const { ledgerId, entryId, batchIndexes: [batchIndex = -1] = [], batchSize = 0 } = start.position;
+  return idText(start.position, partition);
+}
+
+export function idText({ ledgerId, entryId, batchIndexes: [batchIndex = -1] = [], batchSize = 0 }: MessageIds, partition: number): string {
   return messageIdText(ledgerId, entryId, partition, batchIndex, batchSize);
+}
+
+export function cursorText({ ledgerId, entryId, index }: ScanCursor, partition: number): string {
+  return `@${ledgerId}:${entryId}:${partition}:${index}`;
 }

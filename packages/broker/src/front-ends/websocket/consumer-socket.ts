@@ -27,6 +27,7 @@ import { type Command, scanAcknowledgements } from './command-frame.js';
 
 import { DeliveryQueue, isPacked } from './delivery-queue.js';
 import { DeliveryWriter } from './delivery-writer.js';
+import { hasWrittenIds, withCompleteIds } from './history/written-ids.js';
 import { holds } from './holds.js';
 import { Responder } from './responder.js';
 import { closeWith, type SessionParts } from './session-parts.js';
@@ -189,7 +190,18 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
     else if (!('ids' in command) || command.kind === 'extend') this.#obey(command);
   }
 
+  /** The session's next command waits, which keeps their order. */
+  async #completeAndObey(command: Command): Promise<void> {
+    this.#session.hold(holds.ids);
+    await withCompleteIds(command, this.#consumer).then(
+      (complete) => this.#obey(complete),
+      (error: unknown) => this.#commandFailed(command.kind, error),
+    );
+    this.#session.release(holds.ids);
+  }
+
   #obey(command: Command): void {
+    if (hasWrittenIds(command)) return void this.#completeAndObey(command);
     const consumer = this.#consumer;
     switch (command.kind) {
       case 'acknowledge':

@@ -16,5 +16,7 @@ export const holds = {
   seek: 64,
   /** The user changes its channels or tokens faster than it may. */
   pace: 128,
+  /** The message ids of a command are being looked up. */
+  ids: 256,
 } as const;
 export type Hold = (typeof holds)[keyof typeof holds];

@@ -24,11 +24,13 @@ import { layoutForClient, refuseOnScalable } from '../shared/scalable-for-client
 import { AbandonedHandshakes, type Departure } from './abandoned-handshakes.js';
 import { readCommand, readReaderCommand } from './command-frame.js';
 import { ConsumerSocket } from './consumer-socket.js';
+import { InboxSocket } from './history/inbox-socket.js';
+import { sendPage } from './history/page-socket.js';
 import type { WebSocketLimits } from './limits.js';
 import { ProducerSocket } from './producer-socket.js';
 import { ResumingSocket } from './resuming-socket.js';
 import type { SessionParts } from './session-parts.js';
-import { InvalidParameter, originsIn, parseSessionRequest, type SessionRequest } from './session-request.js';
+import { originsIn, parseSessionRequest, type SessionRequest } from './session-request.js';
 import { type SessionRule, sessionRules } from './session-rules.js';
 import type { ClientSession, SessionHandler } from './session-socket.js';
 import { TransactionSocket, transactionsPath } from './transaction-socket.js';
@@ -101,7 +103,7 @@ export class SessionOpener {
       const handler = new TransactionSocket({ ...this.#parts, session }, coordinatorsCount);
       return applicant.opened(session, { handler, rules: [], turn: undefined, uses: [], hasOrigins: false });
     }
-    const asked = parseSessionRequest(url);
+    const asked = parseSessionRequest(url, identity.user?.name ?? identity.role);
     const rules = await sessionRules(broker, asked, applicant);
     for (const [rule, target] of rules) await broker.gate.check(rule, identity, () => target);
     const { topic } = asked;
@@ -109,12 +111,14 @@ export class SessionOpener {
       throw new Refused(404, `${failedTo(asked.kind)}Topic ${topic.full} not found: there is no such partition`);
     if (topic.partition !== undefined && asked.kind === 'producer') await refuseOnScalable(broker, topic, 'Publishing to one segment');
     const turn = turnOf(asked.query.get('session'), identity.role);
-    const hasOrigins = asked.kind !== 'producer' && applicant.tracksOrigins;
+    const hasOrigins = asked.kind !== 'producer' && !('page' in asked || 'inbox' in asked) && applicant.tracksOrigins;
     const listSlots = typeof asked.several === 'object' ? users.occupyMany(identity, asked.several.length - 1) : undefined;
     const attach = async (): Promise<void> => {
       const session = applicant.sessionFor(topic.tenant);
       if (turn !== undefined && !earlier.end(turn)) throw new Refused(409, 'a newer connection of this client has replaced this one');
-      const handler = await this.#attach(session, applicant, { asked, turn, hasOrigins });
+      const handler = await ('page' in asked
+        ? sendPage({ ...this.#parts, session, topic }, asked.page, asked.parameters, () => applicant.hasLeft())
+        : this.#attach(session, applicant, { asked, turn, hasOrigins }));
       if (handler !== undefined) applicant.opened(session, { handler, rules, turn, uses: usesOf(asked), hasOrigins, listSlots });
     };
     try {
@@ -139,7 +143,7 @@ export class SessionOpener {
     if (status !== undefined) {
       const hasPrefix =
         !url?.startsWith(transactionsPath) && ![...Object.values(authErrors), topicErrors.FILTER_INVALID].some((row) => row.is(error));
-      const prefix = hasPrefix ? failedTo(url?.startsWith('/ws/v2/reader/') ? 'reader' : 'producer') : '';
+      const prefix = hasPrefix ? failedTo(/^\/ws\/v2\/(reader|history)\//.test(url ?? '') ? 'reader' : 'producer') : '';
       return new Refused(status, prefix + (error as Error).message, (error as DaybookError).code);
     }
     this.#parts.logger.error({ error, url: withoutQuery(url) }, 'a WebSocket handshake failed unexpectedly');
@@ -167,7 +171,7 @@ export class SessionOpener {
     const opening = { create: true, patienceMs: limits.handshakeMs, likelyOwner, isOver: () => applicant.hasLeft() };
     // A plain topic may need forwarding before the upgrade. It has no use for the positions of many partitions anyway.
     if (topics !== undefined && hasOrigins && asked.query.get('resume') === 'true') return this.#resuming(parts, applicant.url, opening);
-    const handler = this.#handlerOf(parts, attachment);
+    const handler = withInbox(this.#handlerOf(parts, attachment), parts, asked);
     try {
       const brokerId = await handler.open(opening);
       if (brokerId === undefined) return handler;
@@ -208,11 +212,6 @@ export class SessionOpener {
     const given = asked.parameters;
     const isReader = asked.kind === 'reader';
     const presented = hasOrigins ? originsIn(asked.query) : undefined;
-    if (isReader && parts.spread !== undefined && typeof given.initial === 'object' && !presented?.length) {
-      throw new InvalidParameter(
-        'The partitioned topic startMessageId is illegal: use earliest or latest, optionally followed by a message id per partition, or read one partition',
-      );
-    }
     // Literals, because V8 makes a large dictionary of what is merged from so many parts.
     const subscribe: SubscribeOptions = {
       subscription: isReader ? `reader-${this.#randomName()}` : asked.subscription,
@@ -242,7 +241,7 @@ export class SessionOpener {
       origin: undefined,
     };
     const { broker, clock, random, logger, limits, session, topic, ownerAt, spread } = parts;
-    const { isBinary, isTopicNamed, isStartTold, hasResetNotices, hasRedeliveryNotices, partitionStarts } = given;
+    const { isBinary, isTopicNamed, isStartTold, hasResetNotices, hasRedeliveryNotices, partitionStarts, search } = given;
     return new ConsumerSocket({
       broker,
       clock,
@@ -259,6 +258,7 @@ export class SessionOpener {
       hasResetNotices,
       hasRedeliveryNotices,
       partitionStarts,
+      search,
       readCommand: isReader ? readReaderCommand : readCommand,
       origins: presented && new ClientOrigins(presented),
       subscribe,
@@ -272,6 +272,11 @@ export class SessionOpener {
     const half = (): string => ((random.u32() >>> 12) | 0x10_0000).toString(16).slice(1);
     return half() + half();
   }
+}
+
+function withInbox(handler: ProducerSocket | ConsumerSocket, parts: SessionParts, asked: SessionRequest): typeof handler | InboxSocket {
+  if (!('inbox' in asked)) return handler;
+  return new InboxSocket({ ...parts, subscription: asked.subscription, filter: asked.inbox.filter, consumer: handler as ConsumerSocket });
 }
 
 function peerOwners(peers: Peers, turn: Turn | undefined): SessionParts['ownerAt'] {

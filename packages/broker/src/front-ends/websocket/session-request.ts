@@ -1,6 +1,5 @@
 import {
   checkNewTopicName,
-  decodeMessageIdText,
   type EncryptionKey,
   isAddressableFreeName,
   isValidFreeName,
@@ -15,10 +14,11 @@ import { schemaVersionBytes } from '../../common/contract/schemas.js';
 import type { AccessMode, Flow, InitialPosition, KeyRange, SubscribeOptions, SubscriptionType } from '../../common/contract/topic.js';
 import { parseFilter } from '../../common/filters/parse-filter.js';
 import { defaultDeadLetterTopic } from '../../common/payloads/letter-format.js';
+import { type PageRequest, parsePageRequest } from '../routing/history/history-page.js';
+import { parseReaderStart, type StartSearch } from '../routing/history/reader-start.js';
 import { isOrigin } from '../routing/topic-origin.js';
 import { readEncryptionKeys } from '../shared/encryption.js';
 import { Refused } from '../shared/error-mapping.js';
-import { parseMessageId } from '../shared/message-id-text.js';
 import { parseRequestTarget, type RequestTarget } from '../shared/request-target.js';
 import { parseTopicEpochs, type TopicEpochs } from './topic-epochs.js';
 
@@ -78,6 +78,7 @@ export interface ConsumerParameters {
   needsDeletions?: boolean;
   /** Where a reader begins in partitions that do not begin at `initial`. */
   partitionStarts?: ReadonlyMap<number, InitialPosition>;
+  search?: StartSearch | undefined;
   negativeAckDelayMaxMs?: number;
   negativeAckDelayMs: number;
   ackTimeoutMs: number;
@@ -92,7 +93,9 @@ export type SessionRequest = {
 } & (
   | { kind: 'producer'; topic: TopicName; parameters: ProducerParameters }
   | { kind: 'consumer'; topic: TopicName; subscription: string; parameters: ConsumerParameters }
+  | { kind: 'consumer'; topic: TopicName; subscription: string; parameters: ConsumerParameters; inbox: { filter?: string } }
   | { kind: 'reader'; topic: TopicName; parameters: ConsumerParameters }
+  | { kind: 'reader'; topic: TopicName; parameters: ConsumerParameters; page: PageRequest }
 );
 
 type Query = ReadonlyMap<string, string>;
@@ -102,19 +105,26 @@ const queueSizeMax = 1000;
 /** The sessions of a topic share its name, and whatever is derived from that. */
 const recentNames = recentValues<TopicName>(4 * 1024 * 1024);
 const nameOverheadBytes = 400;
-const noStarts: ReadonlyMap<number, InitialPosition> = new Map();
+/** The consumer behind an inbox. */
+const inboxQuery: Query = new Map(Object.entries({ subscriptionType: 'Shared', subscriptionInitialPosition: 'Earliest', pullMode: 'true' }));
 
 /**
  * `/ws/v2/producer/{domain}/{tenant}/{namespace}/{topic}`, the same with `reader`, and `/ws/v2/consumer/.../{topic}/{subscription}`. The path is split while
  * it is still encoded, so that a subscription may contain `%2F`; a topic may not contain a slash at all. Throws {@link Refused}.
+ * The subscription of an inbox has the client's own name.
  */
-export function parseSessionRequest(url: string): SessionRequest {
+export function parseSessionRequest(url: string, ownName = 'inbox'): SessionRequest {
   const target = parseRequestTarget(url);
   if (target === undefined) throw new Refused(400, 'Bad Message 400: the path has a broken escape');
   const { segments, query } = target;
   const [root, version, kind, ...rest] = segments;
   if (root === 'ws' && version === 'v3' && kind === 'consumer') return severalTopics(rest, target);
-  if (root !== 'ws' || version !== 'v2' || (kind !== 'producer' && kind !== 'consumer' && kind !== 'reader')) {
+  if (root === 'ws' && version === 'v2' && kind === 'inbox') {
+    const source = subscriptionOf([...rest, ownName], target);
+    if (source.topic.domain !== 'persistent') throw new InvalidParameter('an inbox requires a persistent topic');
+    return { kind: 'consumer', query, ...source, parameters: consumerParameters(inboxQuery, source), inbox: filterIn(query) };
+  }
+  if (root !== 'ws' || version !== 'v2' || (kind !== 'producer' && kind !== 'consumer' && kind !== 'reader' && kind !== 'history')) {
     throw new Refused(404, 'Not Found: WebSockets are at /ws/v2/{producer|consumer|reader}/persistent/{tenant}/{namespace}/{topic}');
   }
   if (kind === 'consumer') {
@@ -123,6 +133,7 @@ export function parseSessionRequest(url: string): SessionRequest {
   }
   const topic = topicOf(rest);
   if (rest.length > 4) throw new InvalidParameter('Invalid topic name format: a topic name must not contain a slash');
+  if (kind === 'history') return { kind: 'reader', query, topic, parameters: readerParameters(query), page: parsePageRequest(query) };
   return kind === 'producer'
     ? { kind, query, topic, parameters: producerParameters(query) }
     : { kind, query, topic, parameters: readerParameters(query) };
@@ -331,8 +342,13 @@ function deadLetters(query: Query, { topic, subscription }: Source): ConsumerPar
  */
 function readerParameters(query: Query): ConsumerParameters {
   const readerName = query.get('readerName')?.trim();
-  // A `+` that was not percent-encoded has become a blank.
-  const [start = '', ...ofPartitions] = (query.get('messageId') ?? '').trim().replaceAll(' ', '+').split(',');
+  const { initial, partitionStarts, search } = parseReaderStart({
+    messageId: query.get('messageId'),
+    last: query.get('last'),
+    startTime: query.get('startTime'),
+  });
+  if (query.has('last') && (bool(query, 'readCompacted') || query.has('keyRanges')))
+    throw new InvalidParameter('last cannot be combined with readCompacted or keyRanges');
   return {
     isBinary: bool(query, 'binary'),
     isTopicNamed: bool(query, 'topicNames'),
@@ -343,8 +359,9 @@ function readerParameters(query: Query): ConsumerParameters {
     negativeAckDelayMs: 60_000,
     ackTimeoutMs: 0,
     flow: { kind: 'window', size: queueSize(query) },
-    initial: startOf(start),
-    partitionStarts: ofPartitions.length === 0 ? noStarts : new Map(ofPartitions.map(partitionStart)),
+    initial,
+    partitionStarts,
+    search,
     keyRanges: keyRanges(query, 'Exclusive'),
     filter: filterIn(query).filter,
     isStartTold: bool(query, 'tellStart'),
@@ -354,22 +371,6 @@ function readerParameters(query: Query): ConsumerParameters {
     isCompacted: bool(query, 'readCompacted'),
     needsDeletions: bool(query, 'deletions'),
   };
-}
-
-/** Delivery starts after the given id. */
-export function startOf(text: string): InitialPosition {
-  if (text === '' || text === 'latest') return 'latest';
-  if (text === 'earliest') return 'earliest';
-  const id = parseMessageId(text);
-  switch (id.kind) {
-    case 'malformed':
-      throw new InvalidParameter(`messageId must be earliest, latest or a message id: ${id.fault}`);
-    case 'position':
-      return { position: id.position, isInclusive: false };
-    case 'earliest':
-    case 'latest':
-      return id.kind;
-  }
 }
 
 /** The origins that a client presents. */
@@ -416,9 +417,4 @@ function choice<T extends string>(query: Query, name: string, allowed: readonly 
   const found = allowed.find((value) => value === text);
   if (found === undefined) throw new InvalidParameter(`Invalid ${name} ${text.slice(0, 60)}: one of ${allowed.join(', ')}`);
   return found;
-}
-
-function partitionStart(id: string): [partition: number, start: InitialPosition] {
-  const start = startOf(id);
-  return [decodeMessageIdText(id).partition, start];
 }

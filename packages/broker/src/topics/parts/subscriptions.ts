@@ -13,6 +13,7 @@ import { topicErrors } from '../../common/contract/errors.js';
 import type { Caller, ConsumerSession, EndReason, InitialPosition, SeekTarget, SubscribeOptions } from '../../common/contract/topic.js';
 import type { TopicFeature } from '../../common/contract/topic-feature.js';
 import type { Inflow } from '../../common/contract/traffic.js';
+import { userOf } from '../../common/contract/work.js';
 import type { MessageFilter } from '../../common/filters/message-filter.js';
 import type { FairBudget } from '../../common/memory/fair-budget.js';
 import { attemptEach } from '../../common/rules/attempt-each.js';
@@ -281,9 +282,8 @@ export class Subscriptions implements SubscriptionHost {
 
   /** `TOPIC_SUBSCRIPTION_NOT_FOUND`. */
   get(name: string): Subscription {
-    const subscription = this.#byName.get(name);
-    if (subscription === undefined) throw topicErrors.SUBSCRIPTION_NOT_FOUND(name, this.#topic.full);
-    return subscription;
+    if (!this.#byName.has(name)) throw topicErrors.SUBSCRIPTION_NOT_FOUND(name, this.#topic.full);
+    return this.#byName.get(name) as Subscription;
   }
 
   async subscribe(options: SubscribeOptions, session: ConsumerSession): Promise<Consumer> {
@@ -498,7 +498,7 @@ export class Subscriptions implements SubscriptionHost {
       return this.#attach(subscription, options, session);
     }
     return this.#whileBusy(name, async () => {
-      const change = { filter, imposed: imposedFilter(this.#topic, options), user: options.caller?.user?.name };
+      const change = { filter, imposed: imposedFilter(this.#topic, options), user: userOf(options.caller) };
       const isImposed = filter?.text === change.imposed?.text;
       const mayDiscard = isImposed || cursor.properties.has(awaitsFilterKey);
       if (!mayDiscard && this.#topic.partition !== undefined) await this.#host.siblingFilters?.check(this.#topic, name, change);

@@ -10,12 +10,14 @@ import { readUnpacked, type Unpacked, type UnpackWork } from '../../../common/pa
 import { justBefore, type ManagedLedger, type StoredEntry } from '../../../storage/managed-ledger-api.js';
 import { isAbortedOrTrimmed } from '../../../storage/visibility.js';
 import { EntryDelivery } from '../base/consumer.js';
+import { storedAtMs } from './entry-times.js';
 
 const windowEntries = { first: 16, max: 500 };
 const windowBytesMax = 1024 * 1024;
 /** A step takes at most this much of a batch. */
 const stepMax = { messages: 500, bytes: 256 * 1024 };
 
+type Described = Pick<StoredMessage['metadata'], 'properties' | 'partitionKey'>;
 type Content = Pick<StoredMessage, 'metadata' | 'payload'>;
 
 /** A message as a consumer would get it: out of its batch, joined from its chunks and decompressed. */
@@ -34,6 +36,8 @@ export interface ScanStep {
   readonly messages: readonly ScannedMessage[];
   /** Where the scan continues after them. */
   readonly cursor: ScanCursor;
+  /** Set if there are messages. */
+  readonly storedAtMs?: number;
 }
 
 export interface ScanRange {
@@ -43,7 +47,11 @@ export interface ScanRange {
   readonly after: Position;
   readonly upTo: Position;
   /** Leaves out entries without a term from each of these lists. */
-  readonly only?: { readonly index: LogIndex } & Search['filter'];
+  readonly only?: { readonly index: LogIndex } & Search['filter'] & Pick<Search, 'user' | 'isSkipped'>;
+  /** Leaves out the other messages, by their keys and properties. */
+  readonly accepts?: ((metadata: Described) => boolean) | undefined;
+  /** How many entries the first search of the index looks for. */
+  readonly expectedCount?: number;
 }
 
 export function cursorAfter({ ledgerId, entryId }: Position): ScanCursor {
@@ -64,12 +72,10 @@ export class MessageReader {
     this.#work = work;
   }
 
-  async *steps({ direction, from, after, upTo, only }: ScanRange): AsyncGenerator<ScanStep> {
+  async *steps(range: ScanRange): AsyncGenerator<ScanStep> {
+    const { direction, from, accepts } = range;
     const isForward = direction === 'forward';
-    const last = from.index > 0 ? this.#log.previous(cursorAfter(from)) : this.#log.previous(from);
-    const range = isForward ? { after: justBefore(from), upTo } : { after, upTo: comparePositions(last, upTo) < 0 ? last : upTo };
-    const plain = isForward ? this.#forward(range.after, range.upTo) : this.#backward(range.after, range.upTo);
-    for await (const entry of only?.required.length ? this.#matching(only.index, { ...range, filter: only, isBackward: !isForward }) : plain) {
+    for await (const entry of this.#entries(range)) {
       if (!('payload' in entry)) {
         yield { messages: [], cursor: cursorAfter(entry) };
         continue;
@@ -78,10 +84,13 @@ export class MessageReader {
       const cursor = isForward ? cursorAfter(position) : { ...position, index: 0 };
       const message = (await this.#decode(entry))?.message;
       if (message === undefined || isLeadingChunk(message.metadata)) yield { messages: [], cursor };
-      else if (isPlainBatch(message)) yield* this.#batchSteps(position, message, { isForward, cursor, from });
+      else if (isPlainBatch(message)) yield* this.#batchSteps(entry, message, { isForward, cursor, from, accepts });
+      // An encrypted batch has the key of only one of its messages.
+      else if (accepts !== undefined && (message.metadata.messagesInBatch !== undefined || !accepts(message.metadata)))
+        yield { messages: [], cursor };
       // A cursor inside an entry that is no batch lies after its only message.
       else if (isForward && from.index > 0 && comparePositions(position, from) === 0) yield { messages: [], cursor };
-      else yield { messages: [await this.#single(entry, message)], cursor };
+      else yield { messages: [await this.#single(entry, message)], cursor, storedAtMs: storedAtMs(this.#log, entry) };
     }
   }
 
@@ -94,9 +103,22 @@ export class MessageReader {
     return undefined;
   }
 
+  #entries({ direction, from, after, upTo, only, expectedCount }: ScanRange): AsyncGenerator<StoredEntry | Position> {
+    const isBackward = direction === 'backward';
+    const last = from.index > 0 ? this.#log.previous(cursorAfter(from)) : this.#log.previous(from);
+    const range = isBackward ? { after, upTo: comparePositions(last, upTo) < 0 ? last : upTo } : { after: justBefore(from), upTo };
+    if (only === undefined || (only.required.length === 0 && (only.user ?? only.isSkipped) === undefined))
+      return isBackward ? this.#backward(range.after, range.upTo) : this.#forward(range.after, range.upTo);
+    return this.#matching(only.index, { ...range, filter: only, isBackward, user: only.user, isSkipped: only.isSkipped }, expectedCount);
+  }
+
   /** After each search, it yields the position next to which the following one begins. */
-  async *#matching(index: LogIndex, search: Search & { readonly upTo: Position }): AsyncGenerator<StoredEntry | Position> {
-    for (let left = search, size = windowEntries.first; this.#log.countBetween(left.after, left.upTo) > 0; ) {
+  async *#matching(
+    index: LogIndex,
+    search: Search & { readonly upTo: Position },
+    firstCount = windowEntries.first,
+  ): AsyncGenerator<StoredEntry | Position> {
+    for (let left = search, size = Math.min(firstCount, windowEntries.max); this.#log.countBetween(left.after, left.upTo) > 0; ) {
       const { entries, edge, indexedCount } = await index.search(left, { entriesMax: size, bytesMax: windowBytesMax });
       yield* entries;
       this.indexedCount += indexedCount;
@@ -197,7 +219,9 @@ export class MessageReader {
     }
   }
 
-  async *#batchSteps(position: Position, message: StoredMessage, { isForward, cursor, from }: BatchScan): AsyncGenerator<ScanStep> {
+  async *#batchSteps(entry: StoredEntry, message: StoredMessage, { isForward, cursor, from, accepts }: BatchScan): AsyncGenerator<ScanStep> {
+    const { position } = entry;
+    const time = { storedAtMs: storedAtMs(this.#log, entry) };
     const size = message.metadata.messagesInBatch ?? 0;
     let gap = comparePositions(position, from) === 0 ? Math.min(from.index, size) : isForward ? 0 : size;
     const isDone = (): boolean => gap === (isForward ? size : 0);
@@ -206,9 +230,11 @@ export class MessageReader {
       for (let count = 0, bytes = 0; batch !== undefined && !isDone() && count < stepMax.messages && bytes < stepMax.bytes; count++) {
         const batchIndex = isForward ? gap++ : --gap;
         const one = batch.at(batchIndex) as BatchedMessage;
-        const metadata = batchedMetadata(message.metadata, one.metadata, batchIndex);
-        if (!one.metadata.isCompactedOut) taken.push({ position, batchIndex, batchSize: size, stored: [], metadata, payload: one.payload });
-        bytes += bytesOf({ metadata, payload: one.payload });
+        if (!one.metadata.isCompactedOut && accepts?.(one.metadata) !== false) {
+          const metadata = batchedMetadata(message.metadata, one.metadata, batchIndex);
+          taken.push({ position, batchIndex, batchSize: size, stored: [], metadata, payload: one.payload });
+        }
+        bytes += bytesOf(one);
         if (count % 50 === 49) yield;
       }
       return batch && taken;
@@ -220,13 +246,14 @@ export class MessageReader {
       const before = gap;
       const messages = await readUnpacked(this.#work, message, take);
       this.cost.messages += Math.max(1, Math.abs(gap - before));
-      if (messages === undefined) return yield { messages: [unreadable({ position, batchIndex: -1, batchSize: 0 }, message, corrupt)], cursor };
-      yield { messages, cursor: isDone() ? cursor : { ...position, index: gap } };
+      if (messages === undefined)
+        return yield { ...time, messages: accepts ? [] : [unreadable({ position, batchIndex: -1, batchSize: 0 }, message, corrupt)], cursor };
+      yield { ...time, messages, cursor: isDone() ? cursor : { ...position, index: gap } };
     } while (!isDone());
   }
 }
 
-interface BatchScan {
+interface BatchScan extends Pick<ScanRange, 'accepts'> {
   readonly isForward: boolean;
   /** Where the scan continues after the whole batch. */
   readonly cursor: ScanCursor;
@@ -245,6 +272,12 @@ function unreadable(
 }
 
 /** The bytes of the payload, key and properties. */
-export function bytesOf({ metadata: { properties, partitionKey = '' }, payload }: Content): number {
+export function bytesOf({
+  metadata: { properties, partitionKey = '' },
+  payload,
+}: {
+  readonly metadata: Described;
+  readonly payload: Uint8Array;
+}): number {
   return properties.reduce((sum, { key, value }) => sum + key.length + value.length + 8, payload.length + partitionKey.length);
 }

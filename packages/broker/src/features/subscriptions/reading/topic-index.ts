@@ -16,11 +16,11 @@ import { inTurn } from './read-turns.js';
 const followDelayMs = 250;
 const loadWaitMaxMs = 2000;
 /** One search looks up about so many terms in blocks, and builds blocks until it has read so many entries for them. */
-const searchMax = { lookups: 256, indexed: 1000, builds: 4 };
+const searchMax = { lookups: 256, indexed: 1000, builds: 4, skipped: 20_000 };
 /** Reading this much costs less than a search, and waits for no turn. */
 const plainMax = { entries: 2, bytes: 16 * 1024 };
 const pagesAtOnceMax = 16;
-const cpuMs = { search: 0.02, lookup: 0.005, entry: 0.004 };
+const cpuMs = { search: 0.02, lookup: 0.005, entry: 0.004, skipped: 0.0002 };
 
 export interface TopicIndexParts extends Pick<IndexBlocksParts, 'work' | 'log' | 'unwrap'> {
   /** Without it, nothing is stored. */
@@ -144,7 +144,7 @@ export class TopicIndex implements LogIndex {
     if (!walk.hasMoved) walk.takeAll();
     const { entries, count } = await readPositions(log, walk.positions, limits);
     // This covers the caller's work on the entries too, and delays whatever the owner asks for next.
-    void takeTurn(this.#work.clock, this.#work.owner, lookupsCount * cpuMs.lookup + entries.length * cpuMs.entry);
+    void takeTurn(this.#work.clock, this.#work.owner, lookupsCount * cpuMs.lookup + walk.skippedCount * cpuMs.skipped + entries.length * cpuMs.entry);
     const edge = walk.edgeAfter(count);
     // The log names what it trims a moment before that is gone.
     const isTrimmed = !search.isBackward && precedesTrimmed(log, edge) && comparePositions(edge, log.beforeFirst) < 0;
@@ -200,6 +200,7 @@ export class TopicIndex implements LogIndex {
 class Walk {
   readonly positions: Position[] = [];
   hasMoved = false;
+  skippedCount = 0;
   readonly #log: ManagedLedger;
   readonly #search: Search;
   readonly #step: 1 | -1;
@@ -223,7 +224,7 @@ class Walk {
   get next(): Position | undefined {
     const log = this.#log;
     const { ledgerId, entryId } = this.#edge;
-    if (this.#leftCount === 0 || this.positions.length >= this.#countMax) return undefined;
+    if (this.#leftCount === 0 || this.positions.length >= this.#countMax || this.skippedCount >= searchMax.skipped) return undefined;
     return this.#step > 0 ? log.next(this.#edge) : log.previous({ ledgerId, entryId: (entryId + 1) as EntryId });
   }
 
@@ -232,13 +233,13 @@ class Walk {
     const step = this.#step;
     const from = (this.next as Position).entryId - block.first.entryId;
     const to = Math.max(0, Math.min(block.count - 1, from + step * (this.#leftCount - 1)));
-    for (const offset of offsetsWith(lists, block.pages, { from, to, step })) if (this.positions.push(block.at(offset)) === this.#countMax) break;
+    for (const offset of offsetsWith(lists, block.pages, { from, to, step })) if (this.#take(block.at(offset)) === this.#countMax) break;
     this.#pass(this.positions.length === this.#countMax ? (this.positions.at(-1) as Position) : block.at(to));
   }
 
   takeAll(): void {
     for (let { next } = this; next !== undefined; { next } = this) {
-      this.positions.push(next);
+      this.#take(next);
       this.#pass(next);
     }
   }
@@ -257,6 +258,13 @@ class Walk {
 
   get #leftCount(): number {
     return this.#step > 0 ? this.#log.countBetween(this.#edge, this.#upTo) : this.#log.countBetween(this.#search.after, this.#edge);
+  }
+
+  /** Returns how many positions it has then. */
+  #take(position: Position): number {
+    if (this.#search.isSkipped?.(position)) this.skippedCount++;
+    else this.positions.push(position);
+    return this.positions.length;
   }
 
   #pass(position: Position): void {

@@ -86,17 +86,23 @@ async function scanTopic(context: RouteContext, call: Call): Promise<Answer> {
   if (partitions > scanLimits.partitions)
     throw new Refused(405, `A scan covers at most ${scanLimits.partitions} partitions: scan one, such as ${topics[0]?.name.full}`);
   const cursors = await placedCursors(context, call, topics, cursor);
-  const merged = new MergedScan({ direction, count }, topics.length);
+  const merged = new MergedScan(
+    { direction, count },
+    topics.map(({ name }) => name),
+  );
   await forEachOf(topics.entries(), partitionsAtOnceMax, async ([index, topic]) => {
     const request = { direction, count, format, filter, partitions, cursor: cursors[index] };
-    merged.add(index, topic.name.full, await scanAtOwner(context, call, topic, request));
+    merged.add(index, await scanAtOwner(context, call, topic, request));
   });
   return inSlices(context.clock, name.tenant, slicedJsonAnswer(merged.page(), 2));
 }
 
 /** A single message id positions the partition that stores the message. */
 async function placedCursors(context: RouteContext, call: Call, topics: readonly TopicRef[], given: string | undefined): Promise<ScanCursors> {
-  let cursors = parseCursors(given, topics.length);
+  let cursors = parseCursors(
+    given,
+    topics.map(({ name }) => name),
+  );
   const [only] = cursors;
   if (only === undefined || cursors.length > 1 || topics.length === 1) return cursors;
   const cursor = { ...only, index: 0 };

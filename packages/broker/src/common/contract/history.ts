@@ -1,0 +1,82 @@
+import type { Position } from '@daybook/proto';
+import type { ScanCursor } from './scan.js';
+import type { MessageIds, SeekTarget } from './topic.js';
+
+/* History and inboxes: docs/internals/history.md. */
+
+/** The limits of one request, for all partitions together. docs/websocket-api.md states them. */
+export const historyLimits = {
+  messages: 1000,
+  /** A page ends with the message that reaches this. */
+  pageBytes: 2 * 1024 * 1024,
+  partitions: 1024,
+  scannedMessages: 200_000,
+  /** Each match raises that limit by the size of a large batch. */
+  scannedPerMatch: 5000,
+} as const;
+
+/** Chooses among the messages that the caller's token allows. */
+export interface Selection {
+  readonly filter?: string | undefined;
+  /** Only what this subscription has not acknowledged. */
+  readonly unreadIn?: string | undefined;
+}
+
+/** One step backward through a topic or partition. */
+export interface HistoryRequest extends Selection {
+  readonly cursor: ScanCursor;
+  readonly count: number;
+  /** Without it, the matches have no `message`. Neither has one that is larger than this. */
+  readonly bytesMax?: number | undefined;
+  /** How many partitions share the limits of a step. */
+  readonly partitions: number;
+}
+
+export interface HistoryMatch {
+  readonly id: MessageIds;
+  readonly firstChunk?: Position | undefined;
+  readonly storedAtMs: number;
+  /** It is encrypted, corrupt or too large. */
+  readonly isUnreadable: boolean;
+  readonly bytes: number;
+  /** As in a reader's text frame. */
+  readonly message?: { readonly payload: string; readonly size: number } | undefined;
+}
+
+export interface HistoryStep {
+  /** The newest is the first. */
+  readonly matches: readonly HistoryMatch[];
+  /** Where to continue; undefined if nothing older is stored. */
+  readonly cursor: ScanCursor | undefined;
+  /** After the last message that was readable when the step began. */
+  readonly end: ScanCursor;
+  readonly scannedCount: number;
+}
+
+/** The calls for history and inboxes at a topic's owner. They need the feature `history`. */
+export interface HistoryCalls {
+  history(body: HistoryRequest): Promise<HistoryStep>;
+  /** Completes the ids from this log's ledgers, and returns null for all others. */
+  locate(body: { readonly ids: readonly MessageIds[] }): Promise<(MessageIds | null)[]>;
+  /** Null if the entry is not stored. */
+  storedAtMs(body: Position): Promise<number | null>;
+  /** The gap before the first entry that was stored then or later. */
+  gapAt(body: { readonly storedAtMs: number }): Promise<ScanCursor>;
+  /** The id after which a reader starts, and whether entries follow it. */
+  startFor(body: { readonly to: Exclude<SeekTarget, string> }): Promise<{ readonly after: MessageIds; readonly hasLater: boolean }>;
+  /** Acknowledges one message, or else all that match. Durable when it resolves. */
+  markRead(body: { readonly subscription: string; readonly id?: MessageIds | undefined; readonly filter?: string | undefined }): Promise<void>;
+}
+
+export function gapBefore({ ledgerId, entryId, batchIndexes: [index = 0] = [] }: MessageIds): ScanCursor {
+  return { ledgerId, entryId, index };
+}
+
+export function gapAfter({ ledgerId, entryId, batchIndexes: [index] = [] }: MessageIds): ScanCursor {
+  return (index === undefined ? { ledgerId, entryId: entryId + 1, index: 0 } : { ledgerId, entryId, index: index + 1 }) as ScanCursor;
+}
+
+/** The id that directly precedes a gap, whether or not a message has it. */
+export function idBefore({ ledgerId, entryId, index }: ScanCursor, batchSize = 0): MessageIds {
+  return index > 0 ? { ledgerId, entryId, batchIndexes: [index - 1], batchSize } : ({ ledgerId, entryId: entryId - 1 } as Position);
+}

@@ -1,0 +1,90 @@
+import type { TopicName } from '@daybook/proto';
+import { messageIdForms } from '@daybook/proto/browser';
+import { gapBefore, type HistoryMatch } from '../../../common/contract/history.js';
+import type { ScanCursor } from '../../../common/contract/scan.js';
+import { ancestorsOf, descendantsOf } from '../../../common/rules/segment-layout.js';
+import { positionText } from '../../../storage/managed-ledger-api.js';
+import { Refused } from '../../shared/error-mapping.js';
+import { type ClientMessageId, cursorText, parseMessageId } from '../../shared/message-id-text.js';
+import { afterAll, type Cursors, HistoryWalk } from './history-walk.js';
+import { countIn, listIn } from './reader-start.js';
+import { type Asker, numberOf, StoredTopic } from './stored-topic.js';
+
+const defaultCount = 50;
+
+export interface PageRequest {
+  readonly count: number;
+  /** One message id, or the cursors of an earlier page. */
+  readonly before: readonly ClientMessageId[] | undefined;
+}
+
+export interface Page {
+  /** The oldest is the first. */
+  readonly matches: readonly HistoryMatch[];
+  /** Undefined if nothing older is stored. */
+  readonly before: string | undefined;
+}
+
+/** Throws {@link Refused}. */
+export function parsePageRequest(query: ReadonlyMap<string, string>): PageRequest {
+  const [count, text] = [query.get('count'), query.get('before')];
+  const refusal = (): Error => new Refused(400, `Invalid query params: before must come from an earlier page, or be ${messageIdForms}`);
+  const before = (text === undefined ? undefined : listIn(text))?.map((part) => {
+    const id = parseMessageId(part);
+    if (id.kind !== 'position') throw refusal();
+    return id.position;
+  });
+  if (before !== undefined && before.length > 1 && !before.every(isGap)) throw refusal();
+  return { count: count === undefined ? defaultCount : countIn('count', count), before };
+}
+
+/** The newest messages before a message or cursor. A missing topic has none. */
+export async function readPage(asker: Asker, name: TopicName, { count, before }: PageRequest, filter: string | undefined): Promise<Page> {
+  const topic = await StoredTopic.of(asker, name);
+  const [first] = before ?? [];
+  const gaps = before?.every(isGap) ? new Map(before.map((gap) => [partitionOfGap(topic, gap), gapBefore(gap)])) : undefined;
+  const from = gaps ?? (first && (await cursorsBefore(topic, first)));
+  const walk = new HistoryWalk(topic, { filter }, { withValues: true, from });
+  const matches = await walk.take(count);
+  return { matches, before: cursorsText(walk.cursors) || undefined };
+}
+
+export function cursorsText(cursors: Cursors): string {
+  return Array.from(cursors, ([partition, cursor]) => cursorText(cursor, partition)).join(',');
+}
+
+function isGap({ written }: ClientMessageId): boolean {
+  return written?.isGap === true;
+}
+
+/** A segment may have been pruned since. */
+function partitionOfGap({ parts, layout }: StoredTopic, { partition = -1 }: ClientMessageId): number {
+  const isKnown = partition >= 0 && partition < (layout?.nextSegmentId ?? 0);
+  if (isKnown || parts.length === 0 || parts.some((part) => numberOf(part) === partition)) return partition;
+  throw new Refused(409, 'before is from another topic or partition');
+}
+
+/** Divides all partitions at the message's place in the order of a {@link HistoryWalk}. */
+async function cursorsBefore(topic: StoredTopic, given: ClientMessageId): Promise<Cursors> {
+  const [id = given] = await topic.completeIds([given]);
+  const { layout, parts } = topic;
+  const own = topic.partOf(id);
+  if (parts.length === 0) return new Map();
+  if (own !== undefined && parts.length === 1) return new Map([[numberOf(own), gapBefore(id)]]);
+  const timeMs = own && (await topic.call(own, 'storedAtMs', id));
+  if (own === undefined || typeof timeMs !== 'number')
+    throw new Refused(
+      409,
+      `Message ${positionText(id)} is not stored in this topic, so its place among the partitions is unknown: use the before of a page`,
+    );
+  const partition = numberOf(own);
+  const [earlier, later] = [ancestorsOf, descendantsOf].map((relatives) => layout && relatives(layout, [partition]));
+  const cursors = new Map<number, ScanCursor>([[partition, gapBefore(id)]]);
+  await topic.each(parts, async (part) => {
+    const other = numberOf(part);
+    if (other === partition || later?.has(other)) return;
+    const cursor = earlier?.has(other) ? afterAll : await topic.call(part, 'gapAt', { storedAtMs: timeMs + Number(other < partition) });
+    if (cursor !== undefined) cursors.set(other, cursor);
+  });
+  return cursors;
+}

@@ -1,0 +1,110 @@
+import { encodeMessage, parseTopicName } from '@daybook/proto';
+import { until } from '@daybook/runtime/testing';
+import t from 'tap';
+import { historyLimits } from '../../../common/contract/history.js';
+import { scanLimits } from '../../../common/contract/scan.js';
+import { frontEndUnderTest, rest, TestClient } from '../../shared/testing/front-end-under-test.js';
+
+const namespace = 'persistent/public/default';
+const owner = await frontEndUnderTest(t);
+await rest(owner.base, 'PUT', `/admin/v2/${namespace}/parts/partitions`, '2');
+const other = await frontEndUnderTest(t, { cluster: owner.cluster });
+const { base } = other;
+
+const textsOf = (frames) => frames.map(({ payload }) => Buffer.from(payload, 'base64').toString());
+
+async function open(kind: string, rest: string): Promise<TestClient> {
+  const client = await TestClient.open(base, `${kind}/${namespace}/${rest}`);
+  t.teardown(() => client.socket.terminate());
+  return client;
+}
+
+async function publish(topic: string, texts: string[]): Promise<string[]> {
+  const body = JSON.stringify({ messages: texts.map((payload) => ({ payload })) });
+  const { json } = await rest(base, 'POST', `/topics/${namespace}/${topic}`, body);
+  return json.messagePublishResults.map(({ messageId }) => messageId);
+}
+
+/** Appends entries at the topic's owner, as a Pulsar client would send them. */
+async function append(topic: string, entries: { text: string; metadata?: object }[]): Promise<void> {
+  await rest(owner.base, 'PUT', `/admin/v2/${namespace}/${topic}`);
+  const name = parseTopicName(topic);
+  const broker = [owner.broker, other.broker].find(({ topics }) => topics.isLoaded(name));
+  const loaded = await broker.topics.load(name, { create: false });
+  const session = { published() {}, publishFailed: (_, error) => t.error(error), ended() {} };
+  const producer = await loaded.addProducer({ caller: { role: undefined, address: '' }, producerName: 'p' }, session);
+  for (const [at, { text, metadata }] of entries.entries()) {
+    const facts = { producerName: 'p', sequenceId: BigInt(at), publishTimeMs: 1, properties: [], encryptionKeys: [], replicateTo: [], ...metadata };
+    producer.publish(encodeMessage({ metadata: facts, payload: Buffer.from(text) }), facts);
+  }
+  await until(() => loaded.storage.log.entriesCount === entries.length);
+  producer.close();
+}
+
+t.test('a page in text frames, and a reader that starts after its cursor', async (t) => {
+  await publish('parts-partition-0', ['a', 'b']);
+  await publish('parts-partition-1', ['c', 'd']);
+  const frames = await (await open('history', 'parts?count=3')).take(4);
+  const { before } = frames.pop();
+  t.same(textsOf(frames), ['b', 'c', 'd']);
+  t.match(await (await open('history', `parts?before=${before}`)).take(2), [{ payload: btoa('a') }, { before: null }]);
+  t.same(textsOf(await (await open('reader', `parts?messageId=${before}`)).take(3)).sort(), ['b', 'c', 'd']);
+});
+
+t.test('acknowledgements in numbers', async (t) => {
+  await rest(base, 'PUT', `/admin/v2/${namespace}/acks/partitions`, '2');
+  const consumer = await open('consumer', 'acks/s');
+  const ids = await publish('acks-partition-1', ['a', 'b', 'c', 'd']);
+  const { end } = (await rest(base, 'POST', `/admin/v2/${namespace}/acks-partition-1/scan`, '{}')).json;
+  await publish('acks-partition-1', ['e']);
+  await consumer.take(5);
+  const backlog = async () => {
+    consumer.send({ type: 'isEndOfTopic' });
+    await consumer.take(1);
+    return (await rest(base, 'GET', `/admin/v2/${namespace}/acks/partitioned-stats`)).json.subscriptions.s.msgBacklog;
+  };
+  consumer.send({ messageIds: [ids[1], ids[2].replace(/:1$/, '')] });
+  t.equal(await backlog(), 3);
+  consumer.send({ type: 'acknowledgeCumulative', messageId: end });
+  t.equal(await backlog(), 1, 'a cursor does not cover the message after it');
+});
+
+t.test('chunks count as one message; redriven ones are left out, and an encrypted one is a gap', async (t) => {
+  const chunk = (text, chunkId) => ({ text, metadata: { uuid: 'u', chunkId, chunksCount: 2, totalChunkBytes: 2 } });
+  const encrypted = { text: '?', metadata: { encryptionKeys: [{ key: 'k', value: Buffer.alloc(1), metadata: [] }] } };
+  await append('odd', [encrypted, { text: 'a' }, chunk('b', 0), chunk('c', 1), { text: 'x', metadata: { onlyForSubscription: 's' } }, { text: 'd' }]);
+  t.same(textsOf(await (await open('reader', 'odd?last=2')).take(2)), ['bc', 'd']);
+  const [gap, ...frames] = await (await open('history', 'odd')).take(5);
+  t.same([gap, frames.pop(), textsOf(frames)], [{ gap: true }, { before: null }, ['a', 'bc', 'd']]);
+});
+
+t.test('a search without the index stops at its limit, and says so', async (t) => {
+  const usual = { history: { ...historyLimits }, scan: { ...scanLimits } };
+  Object.assign(historyLimits, { scannedMessages: 10, scannedPerMatch: 0 });
+  Object.assign(scanLimits, { scannedMessages: 5 });
+  t.teardown(() => {
+    Object.assign(historyLimits, usual.history);
+    Object.assign(scanLimits, usual.scan);
+  });
+  const keyed = (text) => ({ text, metadata: { partitionKey: text } });
+  await append('sparse', [keyed('old'), ...Array.from({ length: 12 }, () => ({ text: '' })), keyed('new')]);
+  const query = 'sparse?filter=key%20EXISTS';
+  t.match(await (await open('reader', `${query}&last=2&gapNotices=true`)).take(2), [{ gap: true }, { key: 'new' }]);
+  const [newest, { before }] = await (await open('history', query)).take(2);
+  t.match([newest, ...(await (await open('history', `${query}&before=${before}`)).take(2))], [{ key: 'new' }, { key: 'old' }, { before: null }]);
+});
+
+t.test('bad parameters → 400 with their names', async (t) => {
+  const queries = [
+    'last=0',
+    'last=x',
+    'last=1&startTime=5',
+    'last=1&messageId=earliest',
+    'last=1&readCompacted=true',
+    'startTime=today',
+    'messageId=7:',
+  ];
+  for (const query of queries) await t.rejects(open('reader', `parts?${query}`), { status: 400, body: new RegExp(query.split('=')[0]) }, query);
+  await t.rejects(open('history', 'parts?before=7:1,8:1'), { status: 400, body: /before/ });
+  await t.rejects(open('history', 'parts?before=@7:1:9:0'), { status: 409 });
+});

@@ -1,0 +1,73 @@
+import { comparePositions, type TopicName } from '@daybook/proto';
+import type { Clock, Timer } from '@daybook/runtime';
+import type { Delivery } from '../../../common/contract/topic.js';
+import type { FoundStart } from './reader-start.js';
+
+/** The order is given up if its next message takes longer: it may have been deleted, or the client's window may be full. */
+const stallMaxMs = 5000;
+
+export interface OrderedClient {
+  deliver(topic: TopicName, deliveries: readonly Delivery[]): void;
+  /** Partitions that were held back may deliver again. */
+  released(): void;
+}
+
+/** Delivers a reader's last messages from several partitions in the order of their history, so that a page can end at the first one. */
+export class OpeningOrder {
+  readonly #clock: Clock;
+  readonly #client: OrderedClient;
+  /** The next one is the last. A batch is listed once. */
+  #due: NonNullable<FoundStart['order']>[number][];
+  /** By partition, in the order of their first deliveries, which puts a segment before its children. */
+  readonly #held = new Map<number, { readonly topic: TopicName; readonly deliveries: Delivery[] }>();
+  #timer: Timer | undefined;
+
+  constructor(clock: Clock, order: NonNullable<FoundStart['order']>, client: OrderedClient) {
+    this.#clock = clock;
+    this.#client = client;
+    this.#due = order.filter(({ id }, at) => at === 0 || comparePositions(id, order[at - 1]?.id ?? id) !== 0).reverse();
+  }
+
+  /** Such a partition should deliver no more for now. */
+  holds({ partition = -1 }: TopicName): boolean {
+    return Boolean(this.#held.get(partition)?.deliveries.length);
+  }
+
+  deliver(topic: TopicName, deliveries: readonly Delivery[]): void {
+    if (this.#due.length === 0) return void this.#client.deliver(topic, deliveries);
+    const { partition = -1 } = topic;
+    if (this.#held.get(partition)?.deliveries.push(...deliveries) === undefined) this.#held.set(partition, { topic, deliveries: [...deliveries] });
+    const { length } = this.#due;
+    this.#release();
+    if (this.#due.length === 0) return void this.end();
+    if (this.#due.length === length && this.#timer !== undefined) return;
+    this.#timer?.cancel();
+    this.#timer = this.#clock.after(stallMaxMs, () => this.end());
+    this.#client.released();
+  }
+
+  /** Delivers what it holds, and all later messages as they come. */
+  end(): void {
+    const held = [...this.#held.values()];
+    this.close();
+    for (const { topic, deliveries } of held) if (deliveries.length > 0) this.#client.deliver(topic, deliveries);
+    if (held.length > 0) this.#client.released();
+  }
+
+  close(): void {
+    this.#timer?.cancel();
+    this.#due = [];
+    this.#held.clear();
+  }
+
+  #release(): void {
+    for (let next = this.#due.at(-1); next !== undefined; next = this.#due.at(-1)) {
+      const held = this.#held.get(next.partition);
+      const [first] = held?.deliveries ?? [];
+      if (held === undefined || first === undefined) return;
+      const lead = comparePositions(first.entry.position, next.id);
+      if (lead >= 0) this.#due.pop();
+      if (lead <= 0) this.#client.deliver(held.topic, held.deliveries.splice(0, 1));
+    }
+  }
+}

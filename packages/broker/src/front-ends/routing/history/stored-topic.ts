@@ -1,0 +1,89 @@
+import type { TopicName } from '@daybook/proto';
+import { forEachOf } from '@daybook/runtime';
+import type { BrokerApi } from '../../../common/contract/broker.js';
+import type { BodyOf, ResultOf, TopicRef } from '../../../common/contract/calls.js';
+import { topicErrors } from '../../../common/contract/errors.js';
+import { type HistoryCalls, historyLimits } from '../../../common/contract/history.js';
+import type { Layout } from '../../../common/contract/scalable-topics.js';
+import type { Caller } from '../../../common/contract/topic.js';
+import { partitionRefs } from '../../../common/contract/topic-groups.js';
+import { Refused } from '../../shared/error-mapping.js';
+import type { ClientMessageId } from '../../shared/message-id-text.js';
+import { findPartitioned } from '../../shared/scalable-for-client.js';
+
+const callsAtOnceMax = 16;
+/** How long a call waits for a topic that is changing owners. Clients try again. */
+const patienceMs = 3000;
+
+export interface Asker {
+  readonly broker: BrokerApi;
+  readonly caller: Caller;
+  /** The client has left. */
+  readonly isOver?: (() => boolean) | undefined;
+}
+
+/** -1 for a plain topic. */
+export function numberOf({ name }: TopicRef): number {
+  return name.partition ?? -1;
+}
+
+/** The logs of a topic as they are now, and the calls to their owners on behalf of one client. */
+export class StoredTopic {
+  /** Its partitions or segments in ascending order, or the topic itself. A non-persistent topic has none. */
+  readonly parts: readonly TopicRef[];
+  readonly layout: Layout | undefined;
+  readonly #asker: Asker;
+
+  static async of(asker: Asker, name: TopicName): Promise<StoredTopic> {
+    const found = name.partition === undefined ? await findPartitioned(asker.broker, name) : undefined;
+    return new StoredTopic(asker, found === undefined ? [{ name }] : partitionRefs(name, found), found?.layout);
+  }
+
+  constructor(asker: Asker, parts: readonly TopicRef[], layout?: Layout) {
+    const refusal = asker.broker.features.refusal('history');
+    if (refusal !== undefined) throw refusal;
+    if (parts.length > historyLimits.partitions)
+      throw new Refused(400, `This request covers at most ${historyLimits.partitions} partitions: name one, such as ${parts[0]?.name.full}`);
+    this.#asker = asker;
+    this.parts = parts.filter(({ name }) => name.domain === 'persistent');
+    this.layout = layout;
+  }
+
+  /** Undefined if the topic or partition does not exist. */
+  async call<N extends keyof HistoryCalls>(part: TopicRef, name: N, body: BodyOf<HistoryCalls[N]>): Promise<ResultOf<HistoryCalls[N]> | undefined> {
+    const { broker, caller, isOver } = this.#asker;
+    if (isOver?.()) throw new Refused(503, 'the client has left');
+    try {
+      return (await broker.cluster.at(part, { caller }, { patienceMs }).call('topic', name, body as never)) as ResultOf<HistoryCalls[N]>;
+    } catch (error) {
+      if (topicErrors.NOT_FOUND.is(error)) return undefined;
+      throw error;
+    }
+  }
+
+  each<T>(items: readonly T[], visit: (item: T) => Promise<unknown>): Promise<void> {
+    return forEachOf(items, Math.max(1, Math.min(items.length, callsAtOnceMax)), async (item) => void (await visit(item)));
+  }
+
+  /**
+   * Gives ids their partitions and batch sizes. Ledger ids are unique, so one log at most has each. An id that none has stays as it is,
+   * without `written`.
+   */
+  async completeIds(ids: readonly ClientMessageId[]): Promise<ClientMessageId[]> {
+    const asked = ids.map(({ written, ...id }) => id);
+    const completed: ClientMessageId[] = [...asked];
+    const mayHave = (part: TopicRef): boolean =>
+      this.parts.length === 1 || asked.some(({ partition }) => (partition ?? numberOf(part)) === numberOf(part));
+    await this.each(this.parts.filter(mayHave), async (part) => {
+      const { partition } = part.name;
+      for (const [at, id] of ((await this.call(part, 'locate', { ids: asked })) ?? []).entries())
+        if (id !== null) completed[at] = partition === undefined ? id : { ...id, partition };
+    });
+    return completed;
+  }
+
+  /** The part that a completed id is from. */
+  partOf({ partition }: ClientMessageId): TopicRef | undefined {
+    return this.parts.find(({ name }) => name.partition === undefined || name.partition === partition);
+  }
+}

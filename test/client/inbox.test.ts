@@ -1,0 +1,94 @@
+import { until } from '@daybook/runtime/testing';
+import t from 'tap';
+import { numbers, take, textsOf, topics } from './two-brokers.js';
+import { securedBrokers, statusOf, userToken } from './users.js';
+
+const ofShared = (topic) => [{ topic, actions: ['consume'], subscriptions: ['{role}'], filter: 'key = $role' }];
+const unreadIn = (inbox, messages) => textsOf(messages.filter((message) => !inbox.isRead(message))).sort();
+
+const { root, admin, clientOf, far } = await securedBrokers(t);
+const onFar = { url: `http://${far.base}` };
+
+const shapes = {
+  plain: async () => () => admin.put(`${topics}/plain/unload`),
+  partitioned: async () => {
+    await admin.put(`${topics}/partitioned/partitions`, 2);
+    return () => admin.post(`${topics}/partitioned/partitions`, 5);
+  },
+  scalable: async () => {
+    await root.producer('topic://public/default/scalable').ready();
+    return () => admin.post('scalable/public/default/scalable/split/0');
+  },
+};
+
+for (const [topic, create] of Object.entries(shapes)) {
+  t.test(`one ${topic} topic for all users, and devices on two brokers`, async (t) => {
+    const change = await create();
+    const producer = root.producer(topic);
+    const notify = (texts) => Promise.all(texts.flatMap((text) => ['ann', 'bob'].map((key) => producer.send(text, { key, properties: { text } }))));
+    await notify(['a', 'b', 'c']);
+    const [ann, bob] = await Promise.all(['ann', 'bob'].map((user) => userToken(user, ofShared(topic))));
+    const [phone, laptop, ofBob] = await Promise.all([clientOf(ann).inbox(topic), clientOf(ann, onFar).inbox(topic), clientOf(bob).inbox(topic)]);
+    await change();
+    await notify(['d', 'e']);
+    const [messages, onLaptop, forBob] = await Promise.all([take(5, phone), take(5, laptop), take(5, ofBob)]);
+    t.same(unreadIn(laptop, onLaptop), ['a', 'b', 'c', 'd', 'e']);
+    const named = (text) => messages.find((message) => message.text === text);
+
+    let changesCount = 0;
+    laptop.onChange(() => changesCount++);
+    await Promise.all([phone.markRead(named('b')), phone.markRead(named('e')), phone.markRead(forBob[0])]);
+    t.same(unreadIn(phone, messages), ['a', 'c', 'd']);
+    await until(() => changesCount > 0 && unreadIn(laptop, onLaptop).length === 3);
+    t.same(await Promise.all([phone.unread(), laptop.unread(), ofBob.unread()]), [3, 3, 5]);
+
+    const view = await clientOf(ann).inbox(topic, { filter: "properties.text IN ('a', 'b')" });
+    t.equal(await view.unread(), 1);
+    await view.markAllRead();
+    await admin.put(`${topics}/${topic}/unload`);
+    const tablet = clientOf(ann).inbox(topic);
+    const first = await tablet.receive();
+    t.ok(tablet.isRead(first), 'the marks precede the first message');
+    t.same(unreadIn(tablet, [first, ...(await take(4, tablet))]), ['c', 'd'], 'a view marks only its own messages');
+
+    await laptop.markAllRead();
+    await until(() => unreadIn(phone, messages).length === 0);
+    changesCount = 0;
+    await notify(['f']);
+    t.same(unreadIn(laptop, await take(1, laptop)), ['f']);
+    t.ok(changesCount > 0, 'a new notification is a change');
+    t.same(await Promise.all([phone.unread(), ofBob.unread()]), [1, 6]);
+    t.equal((await take(12, root.consumer(topic, 'audit', { start: 'earliest' }))).length, 12, 'others see no marks');
+  });
+}
+
+t.test('a topic per user; more unread messages than the cap', async (t) => {
+  const ann = clientOf(await userToken('ann', [{ topic: 'inbox-{role}', actions: ['consume'], subscriptions: ['{role}'] }]));
+  const inbox = await ann.inbox('inbox-ann', { last: 2 });
+  t.equal(await inbox.unread(), 0);
+  const producer = root.producer('inbox-ann');
+  const ids = await Promise.all(numbers(1002).map((text) => producer.send(text)));
+  t.equal(await inbox.unread(), 1000);
+  t.notOk(inbox.isRead({ id: ids[0] }));
+  await Promise.all(ids.slice(-3).map((id) => inbox.markRead({ id })));
+  t.equal(await inbox.unread(), 999);
+  await inbox.markAllRead();
+  t.same([await inbox.unread(), inbox.isRead({ id: ids[0] })], [0, true]);
+  t.equal(await statusOf(inbox.markRead({ id: 'nonsense!' })), 400);
+  t.equal(await statusOf(ann.inbox('inbox-bob')), 403);
+  const withoutRight = clientOf(await userToken('ann', [{ topic: 'inbox-ann', actions: ['consume'] }]));
+  t.equal(await statusOf(withoutRight.inbox('inbox-ann')), 403, 'it needs its subscription');
+  await t.rejects(withoutRight.inbox('inbox-ann').receive(), { status: 403 });
+});
+
+t.test("a confirmed mark survives its owner's crash", async (t) => {
+  const { root, far, clientOf } = await securedBrokers(t);
+  const producer = root.producer('inbox');
+  await Promise.all(['a', 'b', 'c'].map((text) => producer.send(text, { key: 'ann' })));
+  const inbox = await clientOf(await userToken('ann', ofShared('inbox'))).inbox('inbox');
+  const messages = await take(3, inbox);
+  await inbox.markRead(messages[1]);
+  await far.kill();
+  await inbox.markRead(messages[0]);
+  t.same([await inbox.unread(), unreadIn(inbox, messages)], [1, ['c']]);
+});
