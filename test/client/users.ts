@@ -5,8 +5,8 @@ import type { Test } from 'tap';
 export const userToken = (user: string, permissions: object[], limits?: object) => tokenOf(user, { daybook: { permissions, limits } });
 
 /** Two brokers with tokens. `far` serves public/default, and clients connect to `near`. */
-export async function securedBrokers(t: Test, config: object = {}) {
-  const options = { config: { ...withTokens, ...config }, binary: { port: 0 } };
+export async function securedBrokers(t: Test, config: object = {}, frontEnd: object = {}) {
+  const options = { config: { ...withTokens, ...config }, binary: { port: 0 }, ...frontEnd };
   const near = await frontEndUnderTest(t, options);
   const far = await frontEndUnderTest(t, { ...options, cluster: near.cluster });
   const clientOf = (token: string | (() => string), more: object = {}) => {

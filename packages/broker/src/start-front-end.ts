@@ -6,11 +6,13 @@ import type { BrokerApi } from './common/contract/broker.js';
 import type { BinaryOptions } from './front-ends/binary/binary-front-end.js';
 import { BinaryFrontEnd } from './front-ends/binary/binary-front-end.js';
 import { relayPath } from './front-ends/binary/relay.js';
+import { EventStreams } from './front-ends/events/event-streams.js';
 import { MessagePublisher } from './front-ends/http/message-publisher.js';
 import { lettersToPreviousRelease, previousReleaseHandlers } from './front-ends/http/previous-release.js';
 import { addRoutes } from './front-ends/http/routes/add-routes.js';
 import { clientCalls } from './front-ends/http/routes/cluster/connections.js';
 import { createHttpServer } from './front-ends/http/server.js';
+import { PresenceRooms } from './front-ends/presence/presence-rooms.js';
 import { peerPath } from './front-ends/routing/peers/peer-messages.js';
 import { PeerServer } from './front-ends/routing/peers/peer-server.js';
 import { Peers } from './front-ends/routing/peers/peers.js';
@@ -95,9 +97,11 @@ export async function startFrontEnd(options: FrontEndOptions): Promise<FrontEnd>
   const earlier = new EarlierSessions();
   const publisher = new MessagePublisher(parts);
   const peers = new Peers(parts, forwarder);
+  const presence = new PresenceRooms({ ...parts, peers });
   const peerServer = new PeerServer(parts, earlier, {
     ...publisher.service,
     admin: (request) => broker.cluster.serve(request),
+    presence: (update) => presence.received(update),
     ...previousReleaseHandlers(broker),
   });
   broker.usePeers({
@@ -110,16 +114,14 @@ export async function startFrontEnd(options: FrontEndOptions): Promise<FrontEnd>
       connections.destroyAll();
     },
   });
-  const webSockets = new WebSocketFrontEnd({ ...parts, peers, earlier, limits: webSocketLimits(limits.messageBytesMax) });
+  const webSockets = new WebSocketFrontEnd({ ...parts, peers, earlier, presence, limits: webSocketLimits(limits.messageBytesMax) });
+  const events = new EventStreams({ ...parts, ...webSockets.sessionParts, limits: webSockets.limits });
   const binary = new BinaryFrontEnd({ ...parts, messageBytesMax: limits.messageBytesMax }, connections);
-  const { consoleReadOnly: isConsoleReadOnly, shutDown } = options;
-  const routeContext = { ...parts, peers, publisher, messageBytesMax: limits.messageBytesMax, isConsoleReadOnly, shutDown };
+  const settings = { messageBytesMax: limits.messageBytesMax, isConsoleReadOnly: options.consoleReadOnly, shutDown: options.shutDown };
   const app = createHttpServer({
-    addRoutes: (routes) => addRoutes(routes, routeContext, options.metrics),
+    addRoutes: (routes) => addRoutes(routes, { ...parts, ...settings, peers, publisher, presence, events }, options.metrics),
     ...parts,
-    bodyBytesMax: limits.bodyBytesMax,
-    memory: broker.memory,
-    gate: broker.gate,
+    ...{ bodyBytesMax: limits.bodyBytesMax, memory: broker.memory, gate },
     upgrade(request, socket, head) {
       clients.remove(socket);
       const isRelay = request.url === relayPath && options.binary !== undefined;
@@ -133,6 +135,8 @@ export async function startFrontEnd(options: FrontEndOptions): Promise<FrontEnd>
   const { address, port } = app.server.address() as AddressInfo;
   let closing: Promise<void> | undefined;
   const close = async () => {
+    presence.close();
+    events.close();
     const binaryClosed = binary.close();
     const closed = Promise.all([app.close(), tls?.close(), binaryClosed, peerServer.close(closeGraceMs)]);
     // WebSocket and binary sessions call other brokers while they close.

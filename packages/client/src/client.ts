@@ -17,6 +17,7 @@ import type {
 import { fullTopicName, topicPath } from './base/url.js';
 import { Consumer } from './consuming/consumer.js';
 import { type HistoryOptions, type HistoryPage, readHistory } from './consuming/history.js';
+import { Presence, type PresenceOptions } from './consuming/presence.js';
 import { Reader } from './consuming/reader.js';
 import { TableView } from './consuming/table-view.js';
 import { type InboxOptions, UserInbox } from './consuming/user-inbox.js';
@@ -94,6 +95,11 @@ export class Client {
   /** Receives the last 50 notifications and all later ones, with read marks that the user's devices share. */
   inbox<T = unknown>(topic: string, options: InboxOptions<T> = {}): Awaitable<UserInbox<T>> {
     return awaitable(new UserInbox<T>(this.#brokers, topic, options));
+  }
+
+  /** Joins a topic as the token's user, and watches who else is there. */
+  presence<T = unknown>(topic: string, options: PresenceOptions<T> = {}): Awaitable<Presence<T>> {
+    return awaitable(new Presence<T>(this.#brokers, topic, options));
   }
 
   /** The newest value of each key, in memory and kept up to date. Values are JSON; a message without a payload deletes its key. */

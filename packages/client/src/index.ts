@@ -6,6 +6,7 @@ export { topicPath } from './base/url.js';
 export { Client } from './client.js';
 export { Consumer } from './consuming/consumer.js';
 export type { HistoryOptions, HistoryPage } from './consuming/history.js';
+export type { Presence, PresenceChange, PresenceOptions } from './consuming/presence.js';
 export { Reader } from './consuming/reader.js';
 export type { TableView } from './consuming/table-view.js';
 export type { InboxOptions, UserInbox as Inbox } from './consuming/user-inbox.js';

@@ -246,6 +246,8 @@ export interface AdminCalls {
     "namespaces/{tenant}/{namespace}/scanOffloadedLedgers": { query: never; body: undefined; answer: Record<string, unknown> };
     /** Counts a topic's unconsumed messages: the largest backlog, or the pending dead letters */
     "persistent/{tenant}/{namespace}/{topic}/unconsumed": { query: never; body: undefined; answer: { topic?: string; count: number } };
+    /** Counts the members of a topic's presence, and lists them by name */
+    "persistent/{tenant}/{namespace}/{topic}/presence": { query: "limit" | "after"; body: undefined; answer: { count: number; members: ({ user: string; state: unknown; tabsCount: number })[] } };
     /** Lists a namespace's partitioned topics */
     "persistent/{tenant}/{namespace}/partitioned": { query: never; body: undefined; answer: string[] };
     /** Returns a topic's number of partitions */
@@ -371,7 +373,7 @@ export interface AdminCalls {
     /** Returns the last hour of a topic's rates and backlog */
     "persistent/{tenant}/{namespace}/{topic}/history": { query: never; body: undefined; answer: Record<string, unknown> };
     /** Lists the client connections of all brokers; at most 500 */
-    "connections": { query: "filter" | "protocol"; body: undefined; answer: { total?: number; connections?: ({ id?: string; broker?: string; protocol?: string; address?: string; role?: string; clientVersion?: string; through?: string; sinceMs?: number; usesCount?: number; uses?: ({ kind?: "producer" | "consumer" | "reader"; topic?: string; subscription?: string; name?: string })[] })[]; silent?: string[] } };
+    "connections": { query: "filter" | "protocol"; body: undefined; answer: { total?: number; connections?: ({ id?: string; broker?: string; protocol?: string; address?: string; role?: string; clientVersion?: string; through?: string; sinceMs?: number; usesCount?: number; uses?: ({ kind?: "producer" | "consumer" | "reader" | "presence"; topic?: string; subscription?: string; name?: string })[] })[]; silent?: string[] } };
     /** Returns the OpenID Connect issuer, client id and scopes for signing in */
     "tokens/sign-in": { query: never; body: undefined; answer: { issuer: string; clientId: string; scopes: string[]; audiences: string[]; roleClaim: string } };
     /** Lists revoked token ids with their expiry, in Unix seconds */

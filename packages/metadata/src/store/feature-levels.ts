@@ -13,6 +13,7 @@ export const previousRelease: { readonly version: string; readonly featureLevel:
 export type Feature =
   | 'lossChecks'
   | 'idempotencyKeys'
+  | 'presence'
   | 'resendSearch'
   | 'unusedTimes'
   | 'orderedRetries'

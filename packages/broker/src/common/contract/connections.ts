@@ -1,6 +1,6 @@
 /** A producer, consumer or reader of a connection. */
 export interface ConnectionUse {
-  readonly kind: 'producer' | 'consumer' | 'reader';
+  readonly kind: 'producer' | 'consumer' | 'reader' | 'presence';
   /** Or the pattern of a consumer of several topics. */
   readonly topic: string;
   readonly subscription?: string | undefined;

@@ -12,12 +12,16 @@ const refusedWith401: ReadonlySet<Rule> = new Set(['superuser', 'topic admin', '
 
 /** Finds out who calls, and whether they may. Paths without a route tell strangers nothing. */
 export async function admit(request: FastifyRequest, gate: Pick<Gate, 'identify' | 'check'>): Promise<void> {
-  const { rule = 'known', isLookup, isClientUse } = request.routeOptions.config;
+  const { rule = 'known', isLookup, isClientUse, isReader } = request.routeOptions.config;
   if (rule === 'anybody') return;
   const identity = await gate.identify(credentialsOf(request.raw));
   request.identity = identity;
   try {
-    await gate.check(isLookup ? lookupRule(targetOf(request).topic as TopicName) : rule, identity, () => ({ ...targetOf(request), isClientUse }));
+    await gate.check(isLookup ? lookupRule(targetOf(request).topic as TopicName) : rule, identity, () => ({
+      ...targetOf(request),
+      isClientUse,
+      isReader,
+    }));
   } catch (error) {
     throw asPulsarRefuses(error, rule);
   }

@@ -3,6 +3,7 @@ import { stringifyJson } from '@daybook/proto';
 import type { AuditTarget } from '../../common/contract/audit.js';
 import { refusalBody, retryAfterS } from '../../common/sockets/hang-up.js';
 import { Refused } from '../shared/error-mapping.js';
+import type { BodyWriter } from '../shared/event-request.js';
 
 /** What a route answers. */
 export interface Answer {
@@ -10,6 +11,8 @@ export interface Answer {
   readonly headers: Readonly<Record<string, string>>;
   /** A stream comes from another broker (forward.ts). */
   readonly body: string | Buffer | IncomingMessage | undefined;
+  /** In place of a body: it has the response from now on, which is the last of its connection. */
+  readonly writeBody?: BodyWriter;
   /** Of an error, for the audit log. */
   readonly code?: string | undefined;
   readonly error?: Error;

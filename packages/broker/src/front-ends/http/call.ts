@@ -1,4 +1,5 @@
 import type { IncomingHttpHeaders } from 'node:http';
+import type { Socket } from 'node:net';
 import { type TopicName, topicNameOf } from '@daybook/proto';
 import type { FastifyRequest } from 'fastify';
 import { checkEntityName, checkSubscriptionName } from '../../cluster/policies/names.js';
@@ -43,6 +44,7 @@ export function domainOf(url: string): TopicName['domain'] {
 export class Call {
   readonly caller: Caller;
   readonly identity: Identity | null;
+  readonly socket: Socket;
   readonly method: string;
   /** Path and query as they came. */
   readonly url: string;
@@ -57,6 +59,7 @@ export class Call {
   constructor(request: FastifyRequest) {
     this.identity = request.identity;
     this.caller = callerOfRequest(request);
+    this.socket = request.socket;
     this.method = request.method;
     this.url = request.originalUrl;
     this.query = request.query as Record<string, string | undefined>;

@@ -10,6 +10,7 @@ declare module 'fastify' {
     rule?: Rule;
     isLookup?: boolean | undefined;
     isClientUse?: boolean | undefined;
+    isReader?: boolean | undefined;
     isRead?: boolean | undefined;
     bodyBytesMax?: number | undefined;
   }
@@ -49,6 +50,8 @@ export interface RouteSchema {
   readonly isLookup?: boolean;
   /** See `Target.isClientUse`, which lookups have anyway. */
   readonly isClientUse?: boolean;
+  /** See `Target.isReader`. */
+  readonly isReader?: boolean;
   /** A POST that changes nothing, so only its refusals are audited. */
   readonly isRead?: boolean;
   /** It can discard messages, so unknown parameters and bodies are refused. */
@@ -86,6 +89,7 @@ export function routesOf(app: FastifyInstance, send: (reply: FastifyReply, answe
           rule,
           isLookup: schema.isLookup,
           isClientUse: schema.isClientUse ?? schema.isLookup,
+          isReader: schema.isReader,
           isRead: schema.isRead,
           bodyBytesMax: schema.bodyBytesMax,
         },

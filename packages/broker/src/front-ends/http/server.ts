@@ -253,7 +253,12 @@ function clientFault(error: unknown): Answer | undefined {
 function send(reply: FastifyReply, answer: Answer, { access, memory, gate }: HttpServerOptions): FastifyReply {
   auditRequest(gate.audit, reply.request, answer);
   const { status, headers, body } = forUserAgent(answer, reply.request.headers['user-agent']);
-  for (const [name, value] of Object.entries({ ...headers, ...access.headers(reply.request.headers) })) {
+  const allHeaders = { ...headers, ...access.headers(reply.request.headers) };
+  if (answer.writeBody !== undefined) {
+    answer.writeBody(reply.hijack().raw.writeHead(status, { ...allHeaders, connection: 'close' }));
+    return reply;
+  }
+  for (const [name, value] of Object.entries(allHeaders)) {
     // Fastify writes names small, and Pulsar's Java library finds the properties of a message only under a name with capital letters.
     if (name.startsWith('X-')) reply.raw.setHeader(name, value);
     else reply.header(name, value);

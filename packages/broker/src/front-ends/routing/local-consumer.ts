@@ -177,11 +177,11 @@ export class LocalConsumer implements PartitionConsumer, ConsumerSession {
   }
 
   /**
-   * Returns whether a WebSocket reader starts at an id that is not this topic's, which would skip messages. Throws if the reader cannot be
+   * Returns whether a WebSocket or HTTP reader starts at an id that is not this topic's, which would skip messages. Throws if the reader cannot be
    * told. Pulsar's own clients make up ids, so the binary protocol accepts any.
    */
   #checkStart({ initial, isDurable, isAdmitted, hasGapNotices }: SubscribeOptions): boolean {
-    if (isDurable || isAdmitted || this.#caller.protocol !== 'websocket' || typeof initial !== 'object') return false;
+    if (isDurable || isAdmitted || (this.#caller.protocol ?? 'binary') === 'binary' || typeof initial !== 'object') return false;
     if (this.#topic.name.domain !== 'persistent' || !this.#topic.storage.isForeignId(initial.position)) return false;
     if (hasGapNotices) return true;
     throw topicErrors.FOREIGN_MESSAGE_ID(positionText(initial.position), this.#topic.name.full);

@@ -36,6 +36,7 @@ export class Channel implements ClientSession {
   readonly id: number;
   readonly caller: Caller;
   wasCut = false;
+  wasClosedByClient = false;
   isEnded = false;
   rights: SessionRights | undefined;
   uses: readonly ConnectionUse[] = [];
@@ -117,6 +118,7 @@ export class Channel implements ClientSession {
 
   /** The input's buffer is good until the call returns. */
   received(input: ChannelInput): void {
+    this.wasClosedByClient ||= input.kind === 'close';
     if (input.kind === 'close' && this.#handler === undefined) return void this.#closeNow(1000, '');
     if (this.#waiting === undefined && this.#isReady) return void this.#process(input);
     this.#waiting ??= new Queue();

@@ -111,6 +111,7 @@ export class MultiplexSocket implements SessionHandler, ChannelHost {
   closed(): void {
     for (const channel of [...this.#channels.values()]) {
       channel.wasCut = this.session.wasCut;
+      channel.wasClosedByClient ||= this.session.wasClosedByClient;
       channel.end();
     }
   }

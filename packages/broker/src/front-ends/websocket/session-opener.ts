@@ -10,6 +10,7 @@ import type { Identity } from '../../common/contract/gate.js';
 import { quotaErrors } from '../../common/contract/quotas.js';
 import type { SubscribeOptions } from '../../common/contract/topic.js';
 import { ownProducerName } from '../../common/contract/users.js';
+import type { PresenceRooms } from '../presence/presence-rooms.js';
 import { ClientOrigins } from '../routing/client-origins.js';
 import { PeerOwner } from '../routing/peers/peer-owner.js';
 import type { Peers } from '../routing/peers/peers.js';
@@ -27,6 +28,7 @@ import { ConsumerSocket } from './consumer-socket.js';
 import { InboxSocket } from './history/inbox-socket.js';
 import { sendPage } from './history/page-socket.js';
 import type { WebSocketLimits } from './limits.js';
+import { openPresence, presencePath } from './presence/presence-socket.js';
 import { ProducerSocket } from './producer-socket.js';
 import { ResumingSocket } from './resuming-socket.js';
 import type { SessionParts } from './session-parts.js';
@@ -45,6 +47,7 @@ export interface SessionOpenerParts {
   readonly peers: Peers;
   readonly earlier: EarlierSessions;
   readonly users: ConnectedUsers;
+  readonly presence: PresenceRooms;
 }
 
 /** An authenticated client that asks for a producer, consumer or reader: with a WebSocket of its own, or on a channel. */
@@ -103,6 +106,7 @@ export class SessionOpener {
       const handler = new TransactionSocket({ ...this.#parts, session }, coordinatorsCount);
       return applicant.opened(session, { handler, rules: [], turn: undefined, uses: [], hasOrigins: false });
     }
+    if (url.startsWith(presencePath)) return openPresence(this.#parts, applicant);
     const asked = parseSessionRequest(url, identity.user?.name ?? identity.role);
     const rules = await sessionRules(broker, asked, applicant);
     for (const [rule, target] of rules) await broker.gate.check(rule, identity, () => target);
@@ -142,7 +146,8 @@ export class SessionOpener {
     const status = topicErrors.TOO_MANY_TOPICS.is(error) || quotaErrors.QUOTA_REACHED.is(error) ? 409 : statusOf(error);
     if (status !== undefined) {
       const hasPrefix =
-        !url?.startsWith(transactionsPath) && ![...Object.values(authErrors), topicErrors.FILTER_INVALID].some((row) => row.is(error));
+        ![transactionsPath, presencePath].some((path) => url?.startsWith(path)) &&
+        ![...Object.values(authErrors), topicErrors.FILTER_INVALID].some((row) => row.is(error));
       const prefix = hasPrefix ? failedTo(/^\/ws\/v2\/(reader|history)\//.test(url ?? '') ? 'reader' : 'producer') : '';
       return new Refused(status, prefix + (error as Error).message, (error as DaybookError).code);
     }

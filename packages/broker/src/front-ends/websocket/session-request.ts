@@ -155,7 +155,7 @@ function subscriptionOf(parts: readonly string[], { endsWithSlash }: RequestTarg
   return { topic, subscription };
 }
 
-function topicOf([domain, tenant, namespace, local]: readonly string[]): TopicName {
+export function topicOf([domain, tenant, namespace, local]: readonly string[]): TopicName {
   if (domain === undefined || tenant === undefined || namespace === undefined || local === undefined) {
     throw new InvalidParameter('Invalid topic name format');
   }

@@ -47,6 +47,8 @@ export interface ClientSession {
   readonly memory: MemoryAccount;
   /** The client vanished without a close frame, perhaps because a message crashed it. */
   readonly wasCut: boolean;
+  /** The client has ended it on purpose. */
+  readonly wasClosedByClient?: boolean;
   /** False while too many bytes wait for the client; {@link SessionHandler.writable} tells when that is over. */
   readonly isWritable: boolean;
   /** Sends a text frame (octets, see answer-frames.ts) with this turn's write. */
@@ -79,6 +81,7 @@ export class SessionSocket implements ClientSession, FrameListener, Pinged, Held
   readonly caller: Caller;
   readonly memory: MemoryAccount;
   wasCut = false;
+  wasClosedByClient = false;
   usesTextPings = false;
   readonly #receiving: MemoryAccount;
   readonly #host: SessionHost;
@@ -337,6 +340,7 @@ export class SessionSocket implements ClientSession, FrameListener, Pinged, Held
   }
 
   closes(code: number | undefined, reason: string): void {
+    this.wasClosedByClient = !this.#isEnded;
     this.#close(closeFrame(code, reason), undefined);
   }
 

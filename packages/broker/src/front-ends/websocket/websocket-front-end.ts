@@ -89,6 +89,11 @@ export class WebSocketFrontEnd implements SessionHost {
     };
   }
 
+  /** For server-sent events, which share the readers and the users' limits. */
+  get sessionParts(): Pick<MultiplexParts, 'opener' | 'users'> {
+    return this.#multiplexParts;
+  }
+
   /** Open sockets. */
   get sessionsCount(): number {
     return this.#sessions.size;

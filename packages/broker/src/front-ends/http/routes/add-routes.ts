@@ -24,6 +24,7 @@ import { addBrokerStatsRoutes, addResourceGroupOfNamespace, addResourceRoutes } 
 import { addConsoleRoutes } from './console.js';
 import { addDiagnosisRoutes } from './diagnosis/diagnosis.js';
 import { addExplainRoutes } from './diagnosis/explain.js';
+import { addEventRoute } from './messages/events.js';
 import { addPeekRoutes } from './messages/peek.js';
 import { addPublishRoutes } from './messages/publish.js';
 import { addPolicyRoutes } from './policies/policies.js';
@@ -36,6 +37,7 @@ import { addNamespaceRoutes } from './tenants/namespaces.js';
 import { addTenantQuotaRoutes } from './tenants/tenant-quotas.js';
 import { addTenantRoutes } from './tenants/tenants.js';
 import { addPartitionedTopicRoutes } from './topics/partitioned-topics.js';
+import { addPresenceRoute } from './topics/presence.js';
 import { addScalableTopicRoutes } from './topics/scalable-topics.js';
 import { addScalingPolicyRoutes } from './topics/scaling-policies.js';
 import { addSchemaRoutes } from './topics/schemas.js';
@@ -68,6 +70,7 @@ export function addRoutes(server: Routes, context: RouteContext, metrics: Metric
   addDeadLetterRoutes(routes, context);
   addStorageRoutes(routes, context);
   addUnconsumedRoute(routes, context);
+  addPresenceRoute(routes, context);
   addPartitionedTopicRoutes(routes, context);
   addScalableTopicRoutes(routes, context);
   addScalingPolicyRoutes(routes, context);
@@ -84,6 +87,7 @@ export function addRoutes(server: Routes, context: RouteContext, metrics: Metric
   addConsoleRoutes(routes, context);
   addLookupRoutes(routes, context);
   addPublishRoutes(routes, context);
+  addEventRoute(routes, context);
   addTokenRoutes(routes, context);
   addIssuerRoutes(routes, context);
   addRevokedUserRoutes(routes, context);

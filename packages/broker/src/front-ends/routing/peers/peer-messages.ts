@@ -3,6 +3,7 @@ import { DaybookError, type Retry } from '@daybook/runtime';
 import type { CallRequest } from '../../../common/contract/calls.js';
 import type { GroupCalls } from '../../../common/contract/consumer-groups.js';
 import type { Failure, MessageRef, Sender } from '../../../common/contract/dead-letters.js';
+import type { PresenceReceipt, PresenceUpdate } from '../../../common/contract/presence.js';
 import type {
   Caller,
   Delivery,
@@ -39,6 +40,8 @@ export interface PeerMessages {
   /** With one partition's share of a REST request body. The result is the response body. */
   publishRest(body: { topic: string; caller: Caller }): unknown;
   admin(request: CallRequest): unknown;
+  /** From feature level 6 on. */
+  presence(update: PresenceUpdate): PresenceReceipt;
 
   // Release 0.5.0 has these in place of calls through `admin`: front-ends/http/previous-release.ts.
   findLetters(body: { topic: string; sender: Sender; wanted: readonly string[] }): unknown;

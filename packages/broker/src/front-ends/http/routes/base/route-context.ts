@@ -7,9 +7,11 @@ import { type BodyOf, type ResultOf, resultsOf, type TopicRef } from '../../../.
 import { isChangingHands, topicErrors } from '../../../../common/contract/errors.js';
 import type { Topic } from '../../../../common/contract/topic.js';
 import { partitionRefs } from '../../../../common/contract/topic-groups.js';
+import type { PresenceRooms } from '../../../presence/presence-rooms.js';
 import type { Peers } from '../../../routing/peers/peers.js';
 import type { ClientConnections } from '../../../shared/client-connections.js';
 import { Refused } from '../../../shared/error-mapping.js';
+import type { EventService } from '../../../shared/event-request.js';
 import { type Forwarder, onceMoreWithoutOwner } from '../../../shared/forward.js';
 import { atOwner } from '../../../shared/locate-topic.js';
 import { findPartitioned } from '../../../shared/scalable-for-client.js';
@@ -27,6 +29,8 @@ export interface RouteContext {
   forwarder: Forwarder;
   peers: Peers;
   publisher: MessagePublisher;
+  presence: PresenceRooms;
+  events: EventService;
   /** The broker's `maxMessageSize`. */
   messageBytesMax: number;
   /** The console shows and changes nothing. */

@@ -20,7 +20,7 @@ const nameLengthMax = 200;
 const count: JsonSchema = { type: 'integer' };
 const use: JsonSchema = {
   type: 'object',
-  properties: { kind: { enum: ['producer', 'consumer', 'reader'] }, topic: text, subscription: text, name: text },
+  properties: { kind: { enum: ['producer', 'consumer', 'reader', 'presence'] }, topic: text, subscription: text, name: text },
 };
 const row: JsonSchema = {
   type: 'object',

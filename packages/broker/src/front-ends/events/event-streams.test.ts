@@ -1,0 +1,39 @@
+import { DaybookError } from '@daybook/runtime';
+import { until } from '@daybook/runtime/testing';
+import t from 'tap';
+import { listen } from '../shared/testing/event-listener.js';
+import { fastClock, frontEndUnderTest, rest } from '../shared/testing/front-end-under-test.js';
+
+const topics = 'persistent/public/default';
+
+t.test('a quiet stream gets heartbeats, and a shutdown ends it', async (t) => {
+  const { base, frontEnd } = await frontEndUnderTest(t, { clock: fastClock(100) });
+  const stream = await listen(t, base, 't');
+  await until(() => stream.raw.includes('\n:\n\n'));
+  await frontEnd.close();
+  t.match(await stream.all(), [{ event: 'closed', data: { reason: /shutting down/ } }]);
+});
+
+t.test('bad requests and foreign pages → refused with the cause', async (t) => {
+  const { base } = await frontEndUnderTest(t, { allowedOrigins: ['https://app.example'] });
+  await rest(base, 'PUT', `/admin/v2/${topics}/wide/partitions`, '129');
+  const refusals: [string, Record<string, string>, number, RegExp][] = [
+    ['t?filter=key%20%3D', {}, 400, /filter/i],
+    ['t?startAfter=%21', {}, 400, /message id/],
+    ['t', { 'last-event-id': 'A'.repeat(9000) }, 400, /8192/],
+    ['wide', {}, 400, /128 partitions/],
+    ['t', { origin: 'https://other.example' }, 403, /allowedOrigins/],
+    ['t', { 'sec-fetch-mode': 'no-cors' }, 403, /EventSource/],
+  ];
+  for (const [path, headers, status, text] of refusals)
+    t.match(await rest(base, 'GET', `/topics/${topics}/${path}`, undefined, { headers }), { status, text });
+  const { response } = await listen(t, base, 't', { origin: 'https://app.example' });
+  t.equal(response.headers['access-control-allow-origin'], 'https://app.example');
+});
+
+t.test('the topic has no owner for now → an EventSource is told to retry, and others get 503', async (t) => {
+  const { base, broker } = await frontEndUnderTest(t);
+  broker.owner = () => Promise.reject(new DaybookError('TOPIC_UNAVAILABLE', 'never', 'it is moving'));
+  const [source, other] = await Promise.all([listen(t, base, 't', { accept: 'text/event-stream' }), listen(t, base, 't')]);
+  t.match([await source.all(), source.raw, source.status, other.status], [[{ event: 'closed' }], /^retry: /, 200, 503]);
+});

@@ -1,0 +1,54 @@
+import { Refused } from '../../../shared/error-mapping.js';
+import { closedEvent, endId, retryField } from '../../../shared/event-request.js';
+import { type Answer, noContent } from '../../answer.js';
+import type { Call } from '../../call.js';
+import { type JsonSchema, query, type RouteSchema, type Routes, text } from '../../route.js';
+import type { RouteContext } from '../base/route-context.js';
+
+const type = 'text/event-stream';
+/** The last header stops nginx from buffering. */
+const headers = { 'content-type': `${type}; charset=utf-8`, 'cache-control': 'no-store, no-transform', 'x-accel-buffering': 'no' };
+const idLengthMax = 8192;
+
+const described = (description: string): JsonSchema => ({ ...text, description });
+
+/** `token` is left out on purpose: the audit log shows the declared parameters. */
+const schema: RouteSchema = {
+  summary: 'Reads messages as server-sent events',
+  isClientUse: true,
+  isReader: true,
+  querystring: query({
+    startAfter: described("earliest, latest, a message id or an event's id"),
+    last: described('starts with so many of the latest messages'),
+    startTime: described('starts at this time'),
+    filter: text,
+  }),
+  response: { 200: { type: 'string', contentMediaType: type }, 204: { type: 'null', description: 'the client has seen the end of the topic' } },
+};
+
+/** Reading by plain HTTP: docs/server-sent-events.md. */
+export function addEventRoute(routes: Routes, context: RouteContext): void {
+  routes.add('GET', '/topics/:domain/:tenant/:namespace/:topic', 'consumer', schema, (call) =>
+    stream(context, call).catch((error: unknown) => {
+      // An EventSource gives up after any status but 200, also while a topic changes its owner.
+      if (!(error instanceof Refused) || error.status !== 503 || !call.headers.accept?.includes(type)) throw error;
+      return { status: 200, headers, body: retryField + closedEvent(error.message) };
+    }),
+  );
+}
+
+async function stream({ events }: RouteContext, call: Call): Promise<Answer> {
+  const { identity, caller, socket } = call;
+  // Such a request has no Origin, so any page could create topics with it.
+  if (call.headers['sec-fetch-mode'] === 'no-cors') throw new Refused(403, 'A page must read events with EventSource or fetch');
+  const { startAfter, last, startTime, filter } = call.query;
+  // An EventSource reconnects to the same URL.
+  const resumed = call.headers['last-event-id']?.toString() || undefined;
+  const messageId = resumed ?? startAfter;
+  if (messageId === endId) return noContent;
+  if (messageId !== undefined && messageId.length > idLengthMax) throw new Refused(400, `An event's id has at most ${idLengthMax} characters`);
+  if (call.method === 'HEAD' || identity === null) return { status: 200, headers, body: undefined };
+  const parameters = { messageId, filter, ...(resumed === undefined ? { last, startTime } : { last: undefined, startTime: undefined }) };
+  const writeBody = await events.open({ topic: call.topic(call.parameter('domain')), identity, caller, socket, parameters });
+  return { status: 200, headers, body: undefined, writeBody };
+}

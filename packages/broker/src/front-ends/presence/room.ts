@@ -1,0 +1,140 @@
+import type { TopicName } from '@daybook/proto';
+import type { Clock, Timer } from '@daybook/runtime';
+import { inSlices } from '@daybook/runtime/internal';
+import type { Tab } from '../../common/contract/presence.js';
+import { Refused } from '../shared/error-mapping.js';
+import { Audience, type Watcher } from './audience.js';
+import { presenceLimits } from './limits.js';
+
+/** The session of a tab that is connected to this broker. */
+export interface Guest extends Watcher {
+  /** A later connection of the tab has taken its place. It has to end, and to {@link Room.leave}. */
+  replaced(): void;
+}
+
+/** What the other brokers are told. */
+export interface RoomListener {
+  changed(room: Room, tab: Tab): void;
+  closed(room: Room): void;
+}
+
+/** A tab of this broker. It has a guest, or a timer for the end of its grace time. */
+interface Seat {
+  tab: Tab;
+  readonly guest: Guest;
+  timer?: Timer;
+}
+
+export const replacedReason = 'a newer connection of this client has replaced this one';
+
+export function keyOf({ user, id }: Pick<Tab, 'user' | 'id'>): string {
+  return `${id} ${user}`;
+}
+
+/** The presence of one topic on this broker. It exists for as long as it has a tab of its own, or is held. */
+export class Room {
+  readonly topic: TopicName;
+  readonly audience: Audience;
+  readonly #clock: Clock;
+  readonly #listener: RoomListener;
+  readonly #seats = new Map<string, Seat>();
+  readonly #openedAtMs: number;
+  /** Those that have sent tabs. */
+  readonly #sources = new Set<object>();
+  #holdsCount = 0;
+
+  constructor(topic: TopicName, clock: Clock, listener: RoomListener) {
+    this.topic = topic;
+    this.audience = new Audience({ clock, owner: topic.tenant });
+    this.#clock = clock;
+    this.#listener = listener;
+    this.#openedAtMs = clock.monoMs();
+  }
+
+  get ownTabs(): Tab[] {
+    return Array.from(this.#seats.values(), ({ tab }) => tab);
+  }
+
+  /** A new room knows nothing of a broker that has just failed. The tabs of that one may still return for so long. */
+  get settleMs(): number {
+    return Math.max(0, Math.ceil(this.#openedAtMs + presenceLimits.brokerGraceMs - this.#clock.monoMs()));
+  }
+
+  hold(): void {
+    this.#holdsCount++;
+  }
+
+  release(): void {
+    this.#holdsCount--;
+    this.#closeIfUnused();
+  }
+
+  /** Throws {@link Refused}. The guest is not yet part of the audience. */
+  join(tab: Tab, guest: Guest): void {
+    const { roster } = this.audience;
+    const { tabsCount, membersCount } = presenceLimits;
+    const [known, earlier, count] = [roster.tabOf(tab.user, tab.id), this.#seats.get(keyOf(tab)), roster.tabsCountOf(tab.user)];
+    if (Math.max(known?.number ?? 0, earlier?.tab.number ?? 0) > tab.number) throw new Refused(409, replacedReason);
+    if (known === undefined && count >= tabsCount) throw new Refused(429, `a user may have at most ${tabsCount} connections to a topic's presence`);
+    if (count === 0 && roster.count >= membersCount) throw new Refused(429, `a topic's presence may have at most ${membersCount} members`);
+    // A tab that returns must not overtake the user's other tabs.
+    const seat: Seat = { tab: known !== undefined && known.state === tab.state ? { ...tab, atMs: known.atMs } : tab, guest };
+    this.#seats.set(keyOf(tab), seat);
+    earlier?.timer?.cancel();
+    earlier?.guest.replaced();
+    this.#publish(seat.tab);
+  }
+
+  set(key: string, guest: Guest, state: string): void {
+    const seat = this.#seats.get(key);
+    if (seat?.guest !== guest) return;
+    seat.tab = { ...seat.tab, state, atMs: this.audience.roster.timeAfter(seat.tab.user, this.#clock.wallMs()) };
+    this.#publish(seat.tab);
+    this.audience.showOwn(guest);
+  }
+
+  /** Unless `isForGood`, the tab stays for the grace time. */
+  leave(key: string, guest: Guest, isForGood: boolean): void {
+    this.audience.remove(guest);
+    const seat = this.#seats.get(key);
+    if (seat?.guest !== guest) return;
+    const vacate = (): void => {
+      this.#seats.delete(key);
+      this.#publish({ ...seat.tab, state: undefined });
+      this.#closeIfUnused();
+    };
+    if (isForGood) vacate();
+    else seat.timer = this.#clock.after(presenceLimits.tabGraceMs, vacate);
+  }
+
+  /** From another broker. */
+  received(tab: Tab, source: object): void {
+    const seat = this.#seats.get(keyOf(tab));
+    this.#sources.add(source);
+    this.audience.roster.put(tab, source);
+    if (seat !== undefined && seat.tab.number <= tab.number) seat.guest.replaced();
+  }
+
+  /** Removes the tabs of a broker that has gone silent. */
+  drop(source: object): void {
+    if (this.#sources.delete(source)) void inSlices(this.#clock, this.topic.tenant, this.audience.roster.drop(source));
+  }
+
+  /** Tells nobody. */
+  close(): void {
+    for (const { timer } of this.#seats.values()) timer?.cancel();
+    this.#seats.clear();
+    this.audience.close();
+  }
+
+  #publish(tab: Tab): void {
+    this.audience.roster.put(tab, this);
+    this.#listener.changed(this, tab);
+  }
+
+  #closeIfUnused(): void {
+    if (this.#holdsCount > 0 || this.#seats.size > 0) return;
+    this.close();
+    this.#listener.closed(this);
+  }
+}

@@ -1,0 +1,34 @@
+import type { ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
+import type { TopicName } from '@daybook/proto';
+import type { Identity } from '../../common/contract/gate.js';
+import type { Caller } from '../../common/contract/topic.js';
+
+/** A request for server-sent events. */
+export interface EventRequest {
+  readonly topic: TopicName;
+  readonly identity: Identity;
+  readonly caller: Caller;
+  readonly socket: Socket;
+  /** As the query of a WebSocket reader has them. */
+  readonly parameters: Readonly<Record<'messageId' | 'last' | 'startTime' | 'filter', string | undefined>>;
+}
+
+/** Writes the body of a response whose head is complete. */
+export type BodyWriter = (response: ServerResponse) => void;
+
+export interface EventService {
+  /** Attaches a reader, or rejects with a `Refused`. */
+  open(request: EventRequest): Promise<BodyWriter>;
+}
+
+/** The id of the event that follows the last message of a terminated topic. */
+export const endId = 'end';
+
+/** How soon an `EventSource` reconnects. */
+export const retryField = 'retry: 1000\n';
+
+/** Says why the broker ends a stream. */
+export function closedEvent(reason: string): string {
+  return `event: closed\ndata: ${JSON.stringify({ reason })}\n\n`;
+}
