@@ -14,6 +14,7 @@ import { java, javaSystems, javaWorkloads, type Topology, topologies } from './s
 import { drain, tail } from './sections/latency.js';
 import { live, liveCluster } from './sections/live.js';
 import { neighbours } from './sections/neighbours.js';
+import { presence } from './sections/presence.js';
 import { replication } from './sections/replication.js';
 import { scalable } from './sections/scalable.js';
 import { shapes } from './sections/shapes.js';
@@ -59,6 +60,7 @@ const sections: Record<string, Section> = {
   live: { measure: live, systems: ['daybook'], flags: ['users'] },
   'live-cluster': { measure: liveCluster, systems: ['daybook'], flags: ['users'] },
   inbox: { measure: inbox, systems: ['daybook'], flags: ['scale'] },
+  presence: { measure: presence, systems: ['daybook'], flags: ['scale'] },
   'fan-out': { measure: fanOut, systems: ['daybook'], flags: ['rows', 'turns', 'scale'] },
   users: { measure: users, systems: ['daybook'], flags: ['rows', 'scale'] },
   neighbours: { measure: neighbours, systems: pair, flags: ['rows', 'turns', 'seconds', 'java-warm-up'] },
@@ -104,7 +106,7 @@ Sections: ${Object.keys(sections).join(', ')}
   --seconds 8          length of a throughput turn; in java, the default is ${javaSeconds}
   --warm-up 10         seconds of each workload of java before its turns; may be 0
   --java-warm-up 15    seconds of publishing and consuming on Pulsar before shapes, tail and neighbours
-  --scale 1            multiplies the sizes in transactions, startup, growth, topics, failover, fan-out, users, replication and scalable
+  --scale 1            multiplies the sizes in transactions, startup, growth, topics, failover, presence, fan-out, users, replication and scalable
   --users 4000         in live and live-cluster
   --burst-seconds 20   length of the burst before each turn of tail
   --tail-seconds 120   length of a turn of tail

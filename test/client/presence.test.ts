@@ -71,6 +71,19 @@ for (const isWatcherKilled of [false, true])
     t.same(changes.slice(1), [{ joined: [], left: ['user-0'], changed: [], count: 12 }]);
   });
 
+t.test("the topic's owner is killed → no change", async (t) => {
+  const { near, far, admin, root, clientOf } = await securedBrokers(t);
+  await root.producer('room').send('on the far broker');
+  const ann = await clientOf(await userToken('ann', reading())).presence('room');
+  const watcher = await root.presence('room');
+  const changes = record(watcher);
+  await far.kill();
+  await until(() => admin.get(`${topics}/room/stats`).catch(() => false));
+  await ann.set('still here');
+  await until(() => changes.length === 2);
+  t.same([changes[1], near.errors], [{ joined: [], left: [], changed: ['ann'], count: 2 }, []]);
+});
+
 t.test('a filter in the permission, or a private namespace → the member sees only itself', async (t) => {
   const { admin, root, clientOf } = await securedBrokers(t);
   const service = await root.presence('room');

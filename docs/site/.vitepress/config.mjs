@@ -61,8 +61,6 @@ export const tasks = {
     ['Configuration', 'docs/configuration.md'],
     ['Policies', 'docs/policies.md'],
     ['WebSocket API', 'docs/websocket-api.md'],
-    ['Server-sent events', 'docs/server-sent-events.md'],
-    ['Presence', 'docs/presence.md'],
     ['REST API', 'docs/rest-api.md'],
     ['REST routes', 'docs/routes.md'],
     ['Benchmarks', 'docs/benchmarks.md'],

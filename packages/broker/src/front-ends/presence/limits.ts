@@ -1,4 +1,4 @@
-/** docs/presence.md states these. */
+/** docs/websocket-api.md#presence states these. */
 export const presenceLimits = {
   /** As JSON in UTF-8. */
   stateBytes: 1024,

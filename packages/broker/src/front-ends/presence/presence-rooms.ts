@@ -19,9 +19,9 @@ export interface PresenceParts {
 
 interface OpenRoom {
   readonly room: Room;
-  /** Resolves when the first snapshot can be sent. */
-  readonly ready: Promise<unknown>;
-  /** The brokers whose tabs that snapshot waits for. */
+  /** Resolves when no broker is awaited. */
+  readonly completed: Promise<void>;
+  /** The brokers that have yet to send their tabs. */
   readonly awaited: Set<string>;
   complete(): void;
 }
@@ -69,9 +69,9 @@ export class PresenceRooms {
     this.#parts = parts;
   }
 
-  /** Calls `use` with the topic's room, once that has the members of the other brokers. The topic need not exist. */
-  async withRoom<T>(name: TopicName, use: (room: Room) => T): Promise<T> {
-    const { broker } = this.#parts;
+  /** Calls `use` with the topic's room, once that has the members of the other brokers or after `waitMaxMs`. The topic need not exist. */
+  async withRoom<T>(name: TopicName, use: (room: Room) => T, waitMaxMs = snapshotWaitMs): Promise<T> {
+    const { broker, clock } = this.#parts;
     const topic = partitionedTopicOf(name);
     if (!this.#rooms.has(topic.full)) {
       const refusal = broker.features.refusal('presence');
@@ -81,10 +81,10 @@ export class PresenceRooms {
       await this.#linked;
     }
     if (this.#isClosed) throw new Refused(503, 'the broker is shutting down');
-    const { room, ready } = this.#rooms.get(topic.full) ?? this.#open(topic);
+    const { room, awaited, completed } = this.#rooms.get(topic.full) ?? this.#open(topic);
     room.hold();
     try {
-      await ready;
+      if (awaited.size > 0) await within(clock, waitMaxMs, completed);
       return use(room);
     } finally {
       room.release();
@@ -139,7 +139,7 @@ export class PresenceRooms {
     const completed = new Promise<void>((resolve) => {
       complete = resolve;
     });
-    const open = { room, awaited, complete, ready: awaited.size === 0 ? Promise.resolve() : within(clock, snapshotWaitMs, completed) };
+    const open = { room, awaited, completed, complete };
     this.#rooms.set(topic.full, open);
     for (const link of this.#links.values()) link.share(room, true);
     return open;
