@@ -34,6 +34,7 @@ const cases: readonly (readonly [alert: string, situation: string, input: Series
   ['CopiesMissing', 'slow repair', { ...auditor, ...series(missing, '4x40 0x20') }, [35], [20, 45]],
   ['CopiesMissing', 'former auditor', { ...auditor, ...series('auditor_ELECTED', '0x60', second), ...series(missing, '4x60', second) }, [], [50]],
   ['LedgersGivenUp', 'until repaired', series('replication_worker_NUM_LEDGERS_GIVEN_UP', '2x100 0x20'), [1, 90], [105]],
+  ['ErasureOverdue', 'until a pass completes', series('daybook_bookie_erasure_overdue', '1x100 0x20'), [70], [30, 110]],
   ['NoAuditor', 'not elected', series('auditor_ELECTED', '0x20 1x20'), [10], [2, 30]],
   ['NoAuditor', 'dies beside a healthy cluster', { ...bookie, ...greenAuditor, ...series('auditor_ELECTED', '1x20 stale') }, [30, 500], [15]],
   ['NoAuditor', 'never started', bookie, [10], []],

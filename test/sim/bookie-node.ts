@@ -68,6 +68,7 @@ const collectingConfig = bookieConfigSchema.parse({
   entryLogRollIdleMs: 500,
   minorCompactionInterval: 2,
   majorCompactionInterval: 4,
+  erasureDeadlineMs: 12_000,
 });
 
 /** A recoverer or a replication worker that stood still for as long as the nemesis has it may still tell the metadata what it copied. */

@@ -40,6 +40,11 @@
   for: 1h
   labels: { severity: warning }
   annotations: { summary: "A bookie has been in limbo for an hour: its entries are not yet re-replicated" }
+- alert: DaybookErasureOverdue
+  expr: daybook_bookie_erasure_overdue == 1
+  for: 1h
+  labels: { severity: warning }
+  annotations: { summary: "A bookie has missed its deadline for erasing deleted messages: daybook admin erase shows why" }
 - alert: DaybookBookieLeavesSlowly
   # Any decrease restarts the six hours.
   expr: daybook_bookie_leaving_ledgers > 0 unless daybook_bookie_leaving_ledgers < daybook_bookie_leaving_ledgers offset 5m

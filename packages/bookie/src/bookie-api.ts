@@ -1,4 +1,5 @@
 import type { Departures, RegisteredBookie } from '@daybook/metadata';
+import type { ErasureRecords } from '@daybook/metadata/internal';
 import type { BookieId, BookieService, LedgerId } from '@daybook/proto';
 import type { Clock, Disk, Logger, Metrics, Random } from '@daybook/runtime';
 import type { BookieState } from './bookie-service.js';
@@ -33,6 +34,8 @@ export interface BookieMetadata {
   guardReplication?: (ledgerId: LedgerId, bookieId: BookieId) => Promise<ReplicationGuard | undefined>;
   /** Whether the cluster still wants this bookie; without them it always does. */
   departures?: Pick<Departures, 'read' | 'cancel' | 'watchOne'>;
+  /** Without them, it erases only on its own schedule. */
+  erasures?: ErasureRecords;
   register(bookie: RegisteredBookie): Promise<Registration>;
 }
 
@@ -83,6 +86,8 @@ export interface Bookie extends AsyncDisposable {
   makeRoom(): Promise<void>;
   /** Checks all entry logs and indexes now, at the bounded rate; resolves when it is through. */
   scrub(): Promise<ScrubReport>;
+  /** Removes every trace of the ledgers that were deleted before the call. Resolves with what has prevented that; empty if nothing has. */
+  erase(): Promise<readonly string[]>;
   /** Writes everything to entry logs now, and publishes a checkpoint. */
   flush(): Promise<void>;
   /** Stops taking requests, answers what is under way, flushes. May be called more than once. */

@@ -313,7 +313,8 @@ t.test('bookie: idle → only looks at its disks from time to time', async (t) =
   const sim = new SimBookie();
   await sim.start();
   await sim.append({ ledger: 1, first: 0, count: 1 });
-  await sim.queue.runFor(60_000);
+  // The first round of a new bookie also records when its time for erasure began.
+  await sim.queue.runFor(sim.config.gcWaitTime + 1000);
   const kinds = new Set<string>();
   sim.disk.beforeOperation = ({ kind }) => kinds.add(kind);
   const operations = sim.disk.operationsCount;

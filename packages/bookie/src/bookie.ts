@@ -8,6 +8,8 @@ import { BookieMetrics } from './bookie-metrics.js';
 import { bypassLimitsFor, createMonitor, createReadOnlyMode, journalOptions, openStorage, type Parts, type PartsContext } from './bookie-parts.js';
 import { type BookieState, StoredBookie } from './bookie-service.js';
 import type { Identity } from './cookie.js';
+import { Eraser } from './erasure/eraser.js';
+import { ErasureRequests } from './erasure/erasure-requests.js';
 import { bookieErrors } from './errors.js';
 import { Fences } from './fences.js';
 import { GarbageMetrics } from './garbage-metrics.js';
@@ -68,6 +70,8 @@ class RunningBookie implements Bookie {
   #state: BookieState = 'starting';
   #parts: Parts | undefined;
   #rollbackWatch: RollbackWatch | undefined;
+  #eraser: Eraser | undefined;
+  #erasureRequests: ErasureRequests | undefined;
   #service: StoredBookie | undefined;
   #closed: Promise<void> | undefined;
 
@@ -133,6 +137,7 @@ class RunningBookie implements Bookie {
     this.#rollbackWatch?.start();
     this.#parts.scrubber.start();
     this.#parts.limboExit?.start();
+    this.#startErasure(this.#parts);
     const { ledgers, entryLogs } = storage.stats();
     this.#logger.info({ ledgers, entryLogs, durationMs: Math.round(clock.monoMs() - startMs) }, 'bookie is ready');
     if (!config.journalSyncData) this.#logger.warn({}, 'journalSyncData is off: acknowledged entries are lost when the power fails');
@@ -173,6 +178,10 @@ class RunningBookie implements Bookie {
   scrub(): Promise<ScrubReport> {
     if (this.#parts === undefined || this.#state !== 'running') return Promise.reject(bookieErrors.CLOSED());
     return this.#parts.scrubber.scrub();
+  }
+
+  erase(): Promise<readonly string[]> {
+    return (this.#eraser as Eraser).erase();
   }
 
   ledgerIds(): Float64Array {
@@ -432,6 +441,18 @@ class RunningBookie implements Bookie {
     });
   }
 
+  #startErasure(parts: Parts): void {
+    const { disk, clock, config, metrics, metadata } = this.#options;
+    const shared = { clock, logger: this.#logger, onFatal: (error: unknown) => this.#fail(error) };
+    const timing = { deadlineMs: config.erasureDeadlineMs, waitMs: config.gcWaitTime, ledgerAgeMsMin: this.#limits.gcLedgerAgeMsMin };
+    const eraser = new Eraser({ ...parts, ...shared, ...timing, disk, metrics, ledgers: this.#opened.ledgers });
+    this.#eraser = eraser;
+    eraser.start();
+    this.#erasureRequests =
+      metadata?.erasures && new ErasureRequests({ ...shared, eraser, records: metadata.erasures, bookieId: this.identity.bookieId });
+    this.#erasureRequests?.start();
+  }
+
   #makeService({ storage, appends, fences, disks, readOnly, limbo }: Parts): StoredBookie {
     return new StoredBookie({
       bookieId: this.identity.bookieId as BookieId,
@@ -485,6 +506,8 @@ class RunningBookie implements Bookie {
     this.#parts?.bypass.journalAll();
     this.#parts?.journals.stop();
     this.#parts?.flushLoop.stop();
+    this.#erasureRequests?.stop();
+    void this.#eraser?.close();
     this.#parts?.garbageCollector.stop();
     void this.#parts?.limboExit?.close();
     void this.#rollbackWatch?.close();
@@ -502,7 +525,8 @@ class RunningBookie implements Bookie {
     if (parts !== undefined) {
       parts.appends.refuseHeld('UNAVAILABLE');
       parts.bypass.journalAll();
-      await parts.garbageCollector.close();
+      this.#erasureRequests?.stop();
+      await Promise.all([this.#eraser?.close(), parts.garbageCollector.close()]);
       await parts.limboExit?.close();
       await this.#rollbackWatch?.close();
       this.#lacs.wakeAll();

@@ -103,6 +103,13 @@ export const bookieConfigSchema = z
     majorCompactionThreshold: share(0.8, 'Major compaction rewrites entry logs whose fraction of live data is below this value; 0: never.'),
     majorCompactionInterval: z.int().min(0).default(86_400).describe('Seconds between major compactions; 0: on request only.'),
     majorCompactionMaxTimeMillis: durationMax('major'),
+    erasureDeadlineMs: z
+      .int()
+      .min(0)
+      .default(14 * 86_400_000)
+      .describe(
+        'Time within which deleted ledgers leave the disks. In every half of it, the bookie rewrites each entry log that contains any; 0: only for `daybook admin erase`.',
+      ),
     compactionRateByEntries: z.int().min(0).default(20_000).describe('Compaction rate limit, in entries per second; 0: no limit.'),
     compactionRateByBytes: z.int().min(0).default(10_000_000).describe('Compaction rate limit, in bytes per second; 0: no limit.'),
     diskUsageThreshold: z

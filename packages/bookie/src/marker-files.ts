@@ -5,8 +5,9 @@ import { readWholeFile, removeFile, replaceFile } from './storage/files/replace-
 /**
  * Modes that outlive a restart, as small files in every ledger directory; one of them is enough. `READONLY`: an operator wants the bookie to take nothing in.
  * `LIMBO`: its journal was repaired, so it may have lost entries and fences that it acknowledged, and must not say of anything that it is not there.
+ * `ERASED`: the time at which the last erasure began.
  */
-export const markerNames = { readOnly: 'READONLY', limbo: 'LIMBO' } as const;
+export const markerNames = { readOnly: 'READONLY', limbo: 'LIMBO', erased: 'ERASED' } as const;
 export type MarkerName = (typeof markerNames)[keyof typeof markerNames];
 
 /** The text of a marker, or undefined when there is none. */

@@ -8,6 +8,7 @@ import {
   readInstanceId,
   registerBookie,
 } from '@daybook/metadata';
+import { ErasureRecords } from '@daybook/metadata/internal';
 import type { Clock, Logger, Random } from '@daybook/runtime';
 import type { BookieMetadata } from './bookie-api.js';
 import { replicationGuard } from './replication-guard.js';
@@ -38,6 +39,7 @@ export function bookieMetadata(store: MetadataStore, options: BookieMetadataOpti
       },
     },
     departures: new Departures(store, options.clock),
+    erasures: new ErasureRecords(store),
     guardReplication: replicationGuard({ store, clock: options.clock }),
     register: (bookie) => registerBookie(store, bookie, registration),
   };

@@ -23,6 +23,7 @@ import { ClusterBookies } from './admin/bookies/bookie-operations.js';
 import { storageState } from './admin/bookies/storage-state.js';
 import { BrokerDiagnosis } from './admin/diagnosis/broker-diagnosis.js';
 import { ClusterAdmin } from './admin/operations/cluster-admin.js';
+import { ClusterErasure } from './admin/operations/erasure.js';
 import { type ReplicationParts, ReplicationService } from './admin/replication/replication-service.js';
 import { segmentAncestry } from './admin/scalable/ancestry.js';
 import { ClusterScalableTopics } from './admin/scalable/cluster-scalable-topics.js';
@@ -167,6 +168,7 @@ class RunningBroker implements Broker {
   readonly racks: BookieRackRecord;
   readonly rebalancing: RebalancingRecord;
   readonly bookieOperations: ClusterBookies;
+  readonly erasure: ClusterErasure;
   readonly memory: MessageMemory;
   readonly #parts: RunningParts;
   readonly #audit: AuditLog;
@@ -230,6 +232,7 @@ class RunningBroker implements Broker {
     this.replication = new ReplicationService(this.#parts, this, { ownership: this.#ownership, ledgers: this.#managedLedgers }, this.#stop.signal);
     const shared = { ...this.#parts, stop: this.#stop.signal, broker: this };
     this.admin = new ClusterAdmin(shared);
+    this.erasure = new ClusterErasure({ ...shared, logs: this.#managedLedgers });
     this.cluster = connectCluster(shared, () => this.#peers);
     this.transactions = new ClusterTransactions(shared);
     this.topics = new ServedTopics({
@@ -473,6 +476,7 @@ class RunningBroker implements Broker {
       directory,
       ledgers: this.#managedLedgers,
       admin: this.admin,
+      erasure: this.erasure,
       balance: newLoadBalance(this.#parts, this, this.#isolation),
       idle: new IdleTopics({
         ...this.#parts,

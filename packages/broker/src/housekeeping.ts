@@ -1,6 +1,7 @@
 import type { MetadataStore } from '@daybook/metadata';
 import type { Clock, Logger } from '@daybook/runtime';
 import type { ClusterAdmin } from './admin/operations/cluster-admin.js';
+import type { ClusterErasure } from './admin/operations/erasure.js';
 import { balanceTickMs, type LoadBalance } from './cluster/ownership/load-balance.js';
 import type { StoredDirectory } from './cluster/policies/directory.js';
 import { attemptEach } from './common/rules/attempt-each.js';
@@ -32,6 +33,7 @@ export interface HousekeepingParts {
   directory: StoredDirectory;
   ledgers: ManagedLedgers;
   admin: ClusterAdmin;
+  erasure: Pick<ClusterErasure, 'sweepIfDue'>;
   balance: LoadBalance;
   isLeader: () => boolean;
   liveBrokers: () => Promise<readonly string[]>;
@@ -73,8 +75,9 @@ export class Housekeeping {
     const space: Chore = { name: 'expiry of idle topics', isLeaders: false, everyRounds: 1, dueRound: 1, run: (stop) => idle.expire(stop) };
     const retention: Chore = { name: 'default retention', isLeaders: false, everyRounds: 1, dueRound: 1, run: (stop) => this.#checkRetention(stop) };
     const objects: Chore = { name: 'unlisted objects', isLeaders: true, everyRounds: 5, dueRound: 0, run: () => ledgers.removeUnlistedObjects() };
+    const erasure: Chore = { name: 'erasure', isLeaders: true, everyRounds: 60, dueRound: 10, run: () => parts.erasure.sweepIfDue() };
     const placement: Chore = { name: 'load balancing', isLeaders: false, everyRounds: 1, dueRound: 0, run: () => balance.tick(parts.isLeader()) };
-    const loops = [chores, [unfinished], [expiry], [space], [retention], [objects]].map((loop) => this.#run(loop, roundMs));
+    const loops = [chores, [unfinished], [expiry], [space], [retention], [objects], [erasure]].map((loop) => this.#run(loop, roundMs));
     this.#running = Promise.all([...loops, this.#run([placement], balanceTickMs)]).then(() => undefined);
   }
 

@@ -4,6 +4,7 @@ export { policyRows } from './cluster/policies/policy-table.js';
 export { type BrokerConfig, brokerConfigSchema } from './common/config/config.js';
 export type { BrokerApi } from './common/contract/broker.js';
 export type { RedriveStatus } from './common/contract/dead-letters.js';
+export type { ErasureStatus } from './common/contract/erasure.js';
 export { topicErrors } from './common/contract/errors.js';
 export type { CompactionStatus, ConsumerSession, Delivery, ProducerSession, Topic } from './common/contract/topic.js';
 export { isLoopback } from './front-ends/shared/access.js';

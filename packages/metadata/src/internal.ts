@@ -1,6 +1,7 @@
 // Shared with Daybook's other packages. Not public API: any release may change it.
 
 export { type BookieScaling, isScalingStale, readBookieScaling, writeBookieScaling } from './bookies/bookie-scaling.js';
+export { type ErasurePart, ErasureRecords, type ErasureReport, type ErasureRequest } from './bookies/erasures.js';
 export { checkNoOldMembers } from './bookies/old-members.js';
 export {
   keepZoneRecorded,

@@ -6,6 +6,8 @@ const spareSuffix = '.spare';
 /** Which files a journal directory holds: live ones by id, and used-up ones waiting to be written over. */
 export class JournalDirectory {
   readonly path: string;
+  /** False during an erasure: a recycled file keeps its old records until they are written over. */
+  isRecycling = true;
   readonly #disk: Disk;
   readonly #sparesMax: number;
   #spares: string[] = [];
@@ -41,15 +43,20 @@ export class JournalDirectory {
     return this.#spares.length;
   }
 
-  /** Gives the space of the files to recycle back: the disk is full. */
+  /** Gives the space of the files to recycle back. */
   async dropSpares(): Promise<void> {
-    for (let spare = this.takeSpare(); spare !== undefined; spare = this.takeSpare()) await this.#disk.remove(spare);
+    for (let name = this.#spares.pop(); name !== undefined; name = this.#spares.pop()) await this.#disk.remove(`${this.path}/${name}`);
   }
 
   /** A file to recycle, which then is the caller's. */
   takeSpare(): string | undefined {
-    const name = this.#spares.pop();
+    const name = this.isRecycling ? this.#spares.pop() : undefined;
     return name === undefined ? undefined : `${this.path}/${name}`;
+  }
+
+  /** The names of spares and of files below `fileId`, as the disk lists them. */
+  async namesBefore(fileId: number): Promise<string[]> {
+    return (await this.#disk.list(this.path)).filter((name) => name.endsWith(spareSuffix) || (journalFileId(name) ?? fileId) < fileId);
   }
 
   async removeFile(fileId: number): Promise<void> {
@@ -64,7 +71,7 @@ export class JournalDirectory {
   async releaseBelow(fileId: number): Promise<void> {
     for (const id of this.#fileIds.filter((candidate) => candidate < fileId)) {
       const spare = `${journalFileName(id)}${spareSuffix}`;
-      if (this.#spares.length < this.#sparesMax) {
+      if (this.isRecycling && this.#spares.length < this.#sparesMax) {
         await this.#disk.rename(this.pathOf(id), `${this.path}/${spare}`);
         this.#spares.push(spare);
       } else {

@@ -48,6 +48,8 @@ interface Queued extends Required<JournalRecordToWrite> {
   done: (outcome: JournalOutcome) => void;
 }
 
+const rollOverPauseMs = 10;
+
 /** The largest body that fits a file. */
 export function bodyBytesMax(fileBytesMax: number): number {
   return fileBytesMax - fileHeaderBytes - 2 * commitAlignmentBytes;
@@ -67,6 +69,8 @@ export class Journal {
   /** None while the disk was too full to make the next one. */
   #file: JournalFile | undefined;
   #fileSinceMs = 0;
+  /** The file takes no further commit. */
+  #isFileSpent = false;
   /** Where the file before ended. */
   #previous: JournalMark | undefined;
   /** Where the last durable commit begins; offset 0 while the file has none. */
@@ -166,6 +170,14 @@ export class Journal {
       });
     this.#running = renewed.then(() => undefined).finally(() => this.#ranOut());
     await this.#running;
+  }
+
+  /** Goes on in a file that is begun after this call, also under load. Resolves with its id; undefined if the disk is full or the journal has ended. */
+  async rollOver(): Promise<number | undefined> {
+    this.#isFileSpent = true;
+    while (this.#state === 'open' && (this.#isFileSpent || (this.#file === undefined && this.#running !== undefined)))
+      await (this.#running === undefined ? this.renew() : this.#options.clock.sleep(rollOverPauseMs));
+    return this.#state === 'open' ? this.#file?.fileId : undefined;
   }
 
   /** The bookie failed elsewhere: nothing is written or acknowledged any more. */
@@ -288,7 +300,7 @@ export class Journal {
 
   async #fileFor(bytes: number): Promise<JournalFile> {
     const file = this.#file;
-    if (file?.hasRoomFor(bytes) && !this.#isOld(file)) return file;
+    if (file?.hasRoomFor(bytes) && !this.#isOld(file) && !this.#isFileSpent) return file;
     await this.#endFile();
     return this.#startFile();
   }
@@ -313,6 +325,7 @@ export class Journal {
     const header = { fileId, previousFileId: previous?.fileId ?? 0, previousEnd: previous?.offset ?? 0 };
     const options = this.#fileOptions();
     this.#isOutOfRoom = false;
+    this.#isFileSpent = false;
     const file = await JournalFile.create(options, header, directory.takeSpare());
     directory.noteCreated(fileId);
     this.#file = file;

@@ -87,6 +87,30 @@ export class Journals {
     return hasEnded;
   }
 
+  /**
+   * Removes every record that was written before this call, including those in recycled files. As always, a file goes only once a
+   * checkpoint covers it. `checkpoint` publishes one, and resolves with false if no further one should be tried. Resolves with the paths that are left.
+   */
+  async erase(checkpoint: () => Promise<boolean>): Promise<string[]> {
+    const left: string[] = [];
+    for (const journal of this.#journals) {
+      const { directory } = journal;
+      directory.isRecycling = false;
+      try {
+        await directory.dropSpares();
+        const fileId = (await journal.rollOver()) ?? Number.POSITIVE_INFINITY;
+        let mayGoOn = Number.isFinite(fileId);
+        while (mayGoOn && (directory.fileIds[0] as number) < fileId) mayGoOn = await checkpoint();
+        // A checkpoint that was under way may have added one.
+        await directory.dropSpares();
+        for (const name of await directory.namesBefore(fileId)) left.push(`${directory.path}/${name}`);
+      } finally {
+        directory.isRecycling = true;
+      }
+    }
+    return left;
+  }
+
   /** Gives the files that wait to be written over back to their disks. */
   async dropSpares(): Promise<void> {
     for (const journal of this.#journals) await journal.directory.dropSpares();

@@ -3,7 +3,7 @@ import type { BookieId, LedgerId } from '@daybook/proto';
 import { below } from '@daybook/runtime';
 import { type EventQueue, SimRandom } from '@daybook/runtime/sim';
 import { BookieModel } from './bookie-model.js';
-import { checkFiles, checkSpace, NoReuse } from './life-checks.js';
+import { checkFiles, checkSpace, ledgersOnDisk, NoReuse } from './life-checks.js';
 import { SimBookie } from './sim-bookie.js';
 import { metadataOf, SimLedgers, unavailable } from './sim-ledgers.js';
 
@@ -25,9 +25,9 @@ export interface GarbageLifeReport {
 
 /**
  * The life of one bookie among others, seen from garbage collection: random work from several clients at once; ledgers deleted, moved away and copied back,
- * metadata that cannot be reached, compaction suspended and resumed, map files; with power cuts, kills, stalls, failed syncs, flipped bits, full disks. After
+ * metadata that cannot be reached, compaction suspended and resumed, erasures, map files; with power cuts, kills, stalls, failed syncs, flipped bits, full disks. After
  * each restart everything is compared with a model; in the end, when nothing fails any more, two rounds must have given back the space of everything that is
- * gone. Rejects when something is not as it must be, with the seed and the last events.
+ * gone, and an erasure must leave no byte of it. Rejects when something is not as it must be, with the seed and the last events.
  */
 export async function runGarbageLife(seed: number, { runsCount = 4, stepsCount = 60, onMade }: GarbageLifeOptions = {}): Promise<GarbageLifeReport> {
   const life = new Life(seed);
@@ -121,6 +121,12 @@ class Life {
       checkSpace(this.#bookie());
       await checkFiles(sim);
     }
+    const obstacles = await sim.queue.complete(sim.bookie?.erase() ?? Promise.resolve(['no bookie']));
+    await this.#model.verify(sim);
+    if (obstacles.length > 0) return assert.ok(this.#hasFlips, `the erasure has failed: ${obstacles}`);
+    const left = (await ledgersOnDisk(sim)).filter((ledger) => !this.#ledgers.has(ledger));
+    // A flipped bit can turn one ledger's payload into another's.
+    if (!this.#hasFlips) assert.deepEqual(left, [], 'deleted ledgers are on the disk after an erasure');
   }
 
   async #restart(): Promise<void> {
@@ -186,7 +192,7 @@ class Life {
 
   #step(): Promise<void> {
     const random = this.#random;
-    const kind = below(random, 26);
+    const kind = below(random, 27);
     if (kind >= 20) return this.#garbageStep(kind);
     const slot = below(random, slotsCount);
     const { ledger, next } = this.#slots[slot] as { ledger: number; next: number };
@@ -221,6 +227,8 @@ class Life {
         if (below(random, 2) === 0) this.#bookie().suspend(['minor', 'major']);
         else this.#bookie().resume(['minor', 'major']);
         return Promise.resolve();
+      case 25:
+        return this.sim.bookie?.erase().then(() => undefined) ?? Promise.resolve();
       default:
         return this.#bookie().force(below(random, 3) === 0 ? { major: true } : {});
     }
@@ -292,6 +300,7 @@ function garbageOf(random: SimRandom) {
     minorCompactionThreshold: 0.3,
     minorCompactionInterval: 1,
     majorCompactionInterval: 3,
+    erasureDeadlineMs: below(random, 3) * 4000,
     compactionRateByEntries: below(random, 2) * 400,
     compactionRateByBytes: below(random, 2) * 200_000,
   };

@@ -1,5 +1,6 @@
 import { strict as assert } from 'node:assert';
 import type { SimDisk } from '@daybook/runtime/sim';
+import { readWholeFile } from '../storage/files/replace-file.js';
 import type { GarbageCollector } from '../storage/garbage/gc.js';
 import type { SimBookie } from './sim-bookie.js';
 
@@ -45,4 +46,21 @@ export async function checkFiles(sim: SimBookie): Promise<void> {
       if (suffix === 'log' || suffix === 'idx') assert.ok(known.has(stem), `${path}/${name} belongs to no log`);
     }
   }
+}
+
+/** The ledgers of which any file has a payload, in whatever place. */
+export function ledgersOnDisk(sim: SimBookie): Promise<number[]> {
+  const { disk, config } = sim;
+  const search = async (): Promise<number[]> => {
+    const found = new Set<number>();
+    for (const directory of new Set([...config.journalDirectories, ...config.ledgerDirectories])) {
+      for (const name of await disk.list(directory)) {
+        // A running bookie may have removed it.
+        const bytes = await readWholeFile(disk, `${directory}/${name}`).catch(() => undefined);
+        for (const [, ledger] of bytes?.toString('latin1').matchAll(/\/0\.(\d+)\/\d+(?=\/0\.)/g) ?? []) found.add(Number(ledger));
+      }
+    }
+    return [...found].sort((a, b) => a - b);
+  };
+  return sim.queue.complete(search());
 }

@@ -116,13 +116,15 @@ export interface ManagedLedgers {
   /** Ends the deletion of a log if there was one. Nobody may make the log meanwhile. */
   finishDeletion(name: string, store?: MetadataStore): Promise<void>;
   /** Removes ledgers that a log made and nothing names, as something stopped its broker in between. To be called now and then, by one broker of a cluster. */
-  removeUnnamedLedgers(stop: AbortSignal): Promise<number>;
+  removeUnnamedLedgers(stop: AbortSignal, options?: OrphanOptions): Promise<number>;
   /** The logs that have objects in tiered storage; none without a driver. */
   offloadedLogs(): Promise<string[]>;
   /** Compares tiered storage with the metadata; empty without a driver. */
   scanOffloaded(request: ScanRequest): Promise<ScannedObject[]>;
   /** Removes the objects of trimmed ledgers and deleted logs that a crash or an outage has left. One broker calls it periodically. */
   removeUnlistedObjects(): Promise<void>;
+  /** The same, and resolves with what is left of them. Undefined if nothing is offloaded and no driver is configured. */
+  eraseUnlistedObjects(): Promise<string[] | undefined>;
   close(): Promise<void>;
 }
 
@@ -414,4 +416,9 @@ export interface Visibility {
   /** The first entry of the oldest open transaction. Nothing may be delivered from here on. */
   readonly heldFrom: Position | undefined;
   readonly aborted: { has(position: Position): boolean; after(position: Position): Iterable<Position> };
+}
+
+export interface OrphanOptions {
+  /** Also removes ledgers that were trimmed a moment ago, and rejects if any orphan that may hold messages stays. */
+  readonly isComplete?: boolean;
 }

@@ -12,8 +12,16 @@ import { CursorRecord, cursorsOf } from './cursors/cursor-record.js';
 import { backlogOf, backlogsOf, contentsOf, inspectLog, storedBytesOf } from './cursors/stored-backlogs.js';
 import { managedLedgerErrors } from './errors.js';
 import { type LogKeeper, OpenManagedLedger } from './managed-ledger.js';
-import type { CursorBacklog, LogDescription, ManagedLedger, ManagedLedgerOptions, ManagedLedgers, StoredLog } from './managed-ledger-api.js';
-import { discardAllUnlisted, hasTier, offloadedLogs } from './offload/discard.js';
+import type {
+  CursorBacklog,
+  LogDescription,
+  ManagedLedger,
+  ManagedLedgerOptions,
+  ManagedLedgers,
+  OrphanOptions,
+  StoredLog,
+} from './managed-ledger-api.js';
+import { discardAllUnlisted, eraseUnlisted, hasTier, offloadedLogs } from './offload/discard.js';
 import type { ScannedObject, ScanRequest } from './offload/offload-api.js';
 import { scanObjects } from './offload/scan-objects.js';
 import { BacklogPacer } from './read/backlog-pacer.js';
@@ -186,8 +194,8 @@ export class BrokerLogs implements ManagedLedgers, ManagedLedgersMetrics, LogKee
     if (!this.#logs.has(name)) await finishDeletion(this.#contextOf(store), name);
   }
 
-  removeUnnamedLedgers(stop: AbortSignal): Promise<number> {
-    return removeUnnamedLedgers({ ...this.#context, stop });
+  removeUnnamedLedgers(stop: AbortSignal, options?: OrphanOptions): Promise<number> {
+    return removeUnnamedLedgers({ ...this.#context, stop }, options);
   }
 
   async offloadedLogs(): Promise<string[]> {
@@ -200,6 +208,10 @@ export class BrokerLogs implements ManagedLedgers, ManagedLedgersMetrics, LogKee
 
   async removeUnlistedObjects(): Promise<void> {
     if (hasTier(this.#context)) await discardAllUnlisted(this.#context);
+  }
+
+  eraseUnlistedObjects(): Promise<string[] | undefined> {
+    return eraseUnlisted(this.#context);
   }
 
   async close(): Promise<void> {

@@ -4,7 +4,7 @@ import { errorCode, forEachOf } from '@daybook/runtime';
 import { LedgerList, logNames } from './chain/ledger-list.js';
 import { deleteLedgers, type LedgerOwner, metadataOf, ownerOfLedger, recoveredEnd } from './chain/next-ledger.js';
 import { cursorLedgerAt, cursorsOf } from './cursors/cursor-record.js';
-import { compactedLogNames, indexLogName, snapshotLogName, transactionLogName } from './managed-ledger-api.js';
+import { compactedLogNames, indexLogName, type OrphanOptions, snapshotLogName, transactionLogName } from './managed-ledger-api.js';
 import { discardUnlisted, hasTier } from './offload/discard.js';
 import type { LogContext } from './settings.js';
 
@@ -74,17 +74,26 @@ async function removeRest(context: LogContext, list: LedgerList): Promise<void> 
  * The proof takes no clock: the ledger is closed, and only then the records are read. Whoever names a ledger looks afterwards whether it is still open
  * (`checkNotSwept`), and does not write to it otherwise. So when both are at it at the same moment, at least one of them sees the other.
  */
-export async function removeUnnamedLedgers(context: LogContext): Promise<number> {
+export async function removeUnnamedLedgers(context: LogContext, { isComplete = false }: OrphanOptions = {}): Promise<number> {
   const block = blockOfLedgerId(await new LedgerIds(context.store).nextMin());
   const named = await namedLedgers(context);
   let removedCount = 0;
+  let failure: Error | undefined;
   for await (const ledgerId of context.ledgers.list()) {
     if (context.stop.aborted) break;
     // Older metadata was accepted since it was made: the record that names it may be what that does not know.
-    if (blockOfLedgerId(ledgerId) < block) continue;
-    if (!named.has(ledgerId) && (await removeUnnamed(context, ledgerId))) removedCount++;
+    const isKept = blockOfLedgerId(ledgerId) < block;
+    if (named.has(ledgerId) || (isKept && !isComplete)) continue;
+    try {
+      if (await removeUnnamed(context, ledgerId, { isKept, isComplete })) removedCount++;
+    } catch (error) {
+      if (metadataErrors.UNAVAILABLE.is(error) || context.store.session === 'lost') throw error;
+      context.logger.info({ ledgerId, code: errorCode(error), error }, 'an orphaned ledger cannot be removed yet');
+      failure ??= new Error(`the orphaned ledger ${ledgerId} is left: ${(error as Error).message}`);
+    }
   }
   if (removedCount > 0) context.logger.info({ ledgersCount: removedCount }, 'removed orphaned ledgers left by an interrupted broker');
+  if (isComplete && failure !== undefined) throw failure;
   return removedCount;
 }
 
@@ -113,24 +122,24 @@ async function addNamed(context: LogContext, log: string, named: Set<LedgerId>):
   if (!list.exists && !list.isAbsent) await noteDeletion(context, log);
 }
 
-async function removeUnnamed(context: LogContext, ledgerId: LedgerId): Promise<boolean> {
-  try {
-    const metadata = await metadataOf(context, ledgerId);
-    const owner = metadata && ownerOfLedger(metadata);
-    // Named logs and blobs have their own records.
-    if (metadata === undefined || owner === undefined) return false;
-    // Closing one that is just being named would do no harm, but disturb its log.
-    if (context.clock.wallMs() - (metadata.createdAtMs ?? 0) < context.settings.unnamedLedgerAgeMinMs) return false;
-    if (await isNamed(context, owner, ledgerId)) return false;
-    if (metadata.state !== 'CLOSED') await recoveredEnd(context, ledgerId);
-    if (await isNamed(context, owner, ledgerId)) return false;
-    await context.ledgers.delete(ledgerId);
-    return true;
-  } catch (error) {
-    if (metadataErrors.UNAVAILABLE.is(error) || context.store.session === 'lost') throw error;
-    context.logger.info({ ledgerId, code: errorCode(error), error }, 'an orphaned ledger cannot be removed yet');
-    return false;
-  }
+async function removeUnnamed(
+  context: LogContext,
+  ledgerId: LedgerId,
+  { isKept, isComplete }: { isKept: boolean; isComplete: boolean },
+): Promise<boolean> {
+  const metadata = await metadataOf(context, ledgerId);
+  const owner = metadata && ownerOfLedger(metadata);
+  // Named logs and blobs have their own records.
+  if (metadata === undefined || owner === undefined) return false;
+  // Closing one that is just being named would do no harm, but disturb its log.
+  const isYoung = context.clock.wallMs() - (metadata.createdAtMs ?? 0) < context.settings.unnamedLedgerAgeMinMs;
+  if (isYoung && !(isComplete && metadata.state === 'CLOSED')) return false;
+  if (await isNamed(context, owner, ledgerId)) return false;
+  if (isKept) throw new Error('it is older than a rollback of the metadata, so only `daybook shell deleteledger` removes it');
+  if (metadata.state !== 'CLOSED') await recoveredEnd(context, ledgerId);
+  if (await isNamed(context, owner, ledgerId)) return false;
+  await context.ledgers.delete(ledgerId);
+  return true;
 }
 
 async function isNamed(context: LogContext, { name, cursor }: LedgerOwner, ledgerId: LedgerId): Promise<boolean> {

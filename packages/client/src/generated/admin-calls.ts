@@ -326,6 +326,8 @@ export interface AdminCalls {
     "brokers/{cluster}/{broker}/ownedNamespaces": { query: never; body: undefined; answer: Record<string, unknown> };
     /** Returns each bookie's data, and the progress of decommissions, repair and rebalance */
     "bookies/storage": { query: never; body: undefined; answer: Record<string, unknown> };
+    /** Returns which brokers, bookies and stores have confirmed the latest erasure */
+    "bookies/erasure": { query: never; body: undefined; answer: Record<string, unknown> };
     /** Lists all bookies with their states */
     "bookies/members": { query: never; body: undefined; answer: (Record<string, unknown>)[] };
     /** Returns the progress of the bookie rebalance */
@@ -572,6 +574,8 @@ export interface AdminCalls {
     "brokers/configuration/{setting}/{value}": { query: never; body: undefined; answer: undefined };
     /** Shuts down the broker that gets the request, as SIGTERM does */
     "brokers/shutdown": { query: never; body: undefined; answer: undefined };
+    /** Starts erasing deleted, truncated and expired messages from all disks and the offload store */
+    "bookies/erasure": { query: never; body: undefined; answer: Record<string, unknown> };
     /** Sets a bookie's rack placement */
     "bookies/racks-info/{bookie}": { query: "group"; body: { rack?: unknown; hostname?: unknown } | null | undefined; answer: undefined };
     /** Sets the resource quota for a bundle (stored only, no effect) */

@@ -19,6 +19,7 @@ export type Feature =
   | 'orderedRetries'
   | 'userRights'
   | 'extendedTimeouts'
+  | 'erasure'
   | 'topicCalls'
   | 'history'
   | 'sharedDeliveries'

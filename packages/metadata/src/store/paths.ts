@@ -48,6 +48,10 @@ export const paths = {
   departures: '/daybook/departures',
   /** Old ledgers move to bookies that have less. */
   rebalancing: '/daybook/rebalancing',
+  /** The latest request of `daybook admin erase`, each bookie's report on it, and when the brokers last swept their topics unasked. */
+  erasureRequest: '/daybook/erasure/request',
+  erasureReport: (id: BookieId) => `/daybook/erasure/reports/${namePart(id)}`,
+  erasureSweep: '/daybook/erasure/sweep',
   /** Zones of bookies, crowded bookies and misplaced ledgers. */
   nearlyFullBookies: '/daybook/nearly-full-bookies',
   nearlyFullBookie: (id: BookieId) => `/daybook/nearly-full-bookies/${namePart(id)}`,

@@ -25,6 +25,8 @@ export interface CompactorOptions {
 export interface CompactionRun {
   /** Logs with a smaller live share are rewritten. */
   threshold: number;
+  /** Only this log is considered. */
+  logId?: number;
   stop: AbortSignal;
   /** Asked before each chunk: true ends the run, and what the log it is at has cost so far is lost. */
   isSuspended(): boolean;
@@ -99,7 +101,7 @@ export class Compactor {
     const { clock } = this.#options;
     const outcome: CompactionOutcome = { is: 'done', logs: 0, entries: 0, copiedBytes: 0, reclaimedBytes: 0 };
     const startMs = clock.monoMs();
-    for (const logId of this.#candidates(run.threshold)) {
+    for (const logId of this.#candidates(run)) {
       if (clock.monoMs() - startMs >= run.durationMsMax) return { ...outcome, is: 'out of time' };
       const step = await this.#try(logId, run, outcome);
       if (step !== 'next') return { ...outcome, is: step };
@@ -108,8 +110,9 @@ export class Compactor {
   }
 
   /** Emptiest first. */
-  #candidates(threshold: number): number[] {
+  #candidates({ threshold, logId: only }: CompactionRun): number[] {
     const { entryLogs: logs, usage } = this.#options.storage;
+    if (only !== undefined) return logs.isSealed(only) && !logs.hasHoles(only) ? [only] : [];
     const uses = logs.sealed().flatMap(({ logId }) => usage.known(logId) ?? []);
     return uses
       .filter((use) => liveShare(use) < threshold && !this.hasGivenUp(use.logId) && !logs.hasHoles(use.logId))

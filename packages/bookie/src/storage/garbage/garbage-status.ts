@@ -89,6 +89,10 @@ export class GarbageTally {
     this.#counted.reclaimedBytes.deletion += bytes;
   }
 
+  noteRewrite({ reclaimedBytes }: CompactionOutcome): void {
+    this.#counted.reclaimedBytes.compaction += reclaimedBytes;
+  }
+
   noteError(error: Error): void {
     this.#counted.lastError = error.message;
   }

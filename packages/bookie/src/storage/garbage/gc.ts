@@ -123,6 +123,33 @@ export class GarbageCollector {
     }
   }
 
+  /** A round that begins after this call. Resolves with the reason if it could not find out which ledgers are gone. */
+  async collect(): Promise<string | undefined> {
+    while (this.#round !== undefined) await this.#round;
+    await this.#begin('forced');
+    const { isLastRunComplete, lastError } = this.#tally.status();
+    return isLastRunComplete ? undefined : lastError;
+  }
+
+  /** Runs `task` while nothing is compacted. An expected failure is only logged, so the caller checks what has become of it. */
+  async betweenCompactions(task: (stop: AbortSignal) => Promise<void>): Promise<void> {
+    while (this.#compaction !== undefined) await this.#compaction;
+    await this.#compacting(task);
+  }
+
+  /** Compacts a sealed log, however little of it is dead. A compaction that is due goes first, because it frees more space. */
+  async rewrite(logId: number): Promise<CompactionOutcome['is']> {
+    const isSuspended = (): boolean => this.#isSuspended('major');
+    let outcome: CompactionOutcome | undefined;
+    await this.betweenCompactions(async (stop) => {
+      const due = this.#dueCompaction();
+      if (due !== undefined) await this.#compact(due, stop);
+      outcome = await this.#options.compactor.run({ logId, threshold: 1, durationMsMax: Number.POSITIVE_INFINITY, stop, isSuspended });
+      this.#tally.noteRewrite(outcome);
+    });
+    return outcome?.is ?? 'stopped';
+  }
+
   /** A round that begins after this call, in the background. */
   collectSoon(): void {
     this.#tasks.run('garbage collection', async () => {

@@ -32,6 +32,8 @@ export interface DeletionRules extends AgeLimits {
   readonly inactiveTopicMaxMs: number;
   /** A topic also counts as inactive when it has subscriptions without backlog or consumers. */
   readonly isCaughtUpInactive: boolean;
+  /** Everything is kept until the changed policies can be read. */
+  readonly isOutdated?: true;
 }
 
 const never = Number.POSITIVE_INFINITY;
@@ -49,7 +51,7 @@ const keepEverything: DeletionRules = {
 export function deletionRules(facts: DeletionFacts): DeletionRules {
   const { effective } = facts;
   if (effective === undefined) return keepEverything;
-  if (facts.isOutdated) return { ...keepEverything, backlog: backlogLimits(withoutInheritedExpiry(effective, {})) };
+  if (facts.isOutdated) return { ...keepEverything, isOutdated: true, backlog: backlogLimits(withoutInheritedExpiry(effective, {})) };
   const own = resolvedPolicies(facts.own);
   const policies = facts.isDeadLetterTopic ? withoutInheritedExpiry(effective, own) : effective;
   const { ttlMs, retention: wanted } = ageLimits(policies);

@@ -178,6 +178,8 @@ export interface BrokerCalls extends ClientCalls, ReportCalls {
   applyClusters(body: { readonly namespaceName: string; readonly topic: string | undefined }): Promise<void>;
   usage(body: { readonly tenant: string }): Promise<QuotaValues>;
   unload(body: NamespacePart): Promise<void>;
+  /** Deletes what its topics no longer keep. Resolves with the obstacles, or with null if it has to be asked again. Needs feature level 6. */
+  sweep(body: { readonly id: string }): Promise<readonly string[] | null>;
   /** Rejects if one of its topics would refuse the change. Needs feature level 6. */
   checkNamespace(body: NamespaceChange): Promise<NamespaceStep[]>;
 }

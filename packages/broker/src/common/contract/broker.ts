@@ -14,6 +14,7 @@ import type { CallRequest, Cluster, TopicRef } from './calls.js';
 import type { ClusterMigration } from './cluster-migration.js';
 import type { DeadLetterPublisher } from './dead-letters.js';
 import type { Diagnosis } from './diagnosis.js';
+import type { Erasure } from './erasure.js';
 import type { Gate } from './gate.js';
 import type { Quotas } from './quotas.js';
 import type { Replication } from './replication.js';
@@ -63,6 +64,7 @@ export interface BrokerApi {
   /** Old ledgers move to bookies that have less, when an operator wants that. */
   readonly rebalancing: RebalancingRecord;
   readonly bookieOperations: BookieOperations;
+  readonly erasure: Erasure;
   /** Where bookies stand, as the whole cluster sees it. */
   readonly racks: BookieRackRecord;
   /** The front end provides the calls to other brokers when it starts. */

@@ -125,6 +125,23 @@ export class Compaction implements TopicFeature {
       });
   }
 
+  /** Resolves once the view covers what is readable now, and no earlier view is left. Rejects if that fails. */
+  async catchUp(): Promise<void> {
+    const { log } = this.#parts;
+    while (this.#running !== undefined) await this.#running;
+    if (log.countBetween(this.last?.upTo ?? log.beforeFirst, lastStable(log)) === 0 && !this.#hasOldTombstones) return this.finishDeletions();
+    this.start();
+    await this.#running;
+    if (this.#lastError !== '') throw new Error(`it could not be compacted: ${this.#lastError}`);
+  }
+
+  /** Only a run drops tombstones, and with them the deleted keys. */
+  get #hasOldTombstones(): boolean {
+    const view = this.#view;
+    if (view === undefined || comparePositions(view.tombstonesAfter, view.upTo) >= 0) return false;
+    return this.#parts.clock.wallMs() - (view.record.grace?.sinceMs ?? 0) >= tombstoneGraceMs;
+  }
+
   /** Runs `task` on the current view, and again if a compaction replaces that meanwhile. Undefined without a view. */
   async withView<T>(task: (view: CompactedView) => Promise<T>): Promise<T | undefined> {
     for (let view = this.#view; view !== undefined; view = this.#view) {

@@ -76,3 +76,25 @@ export async function discardAllUnlisted(context: TierContext): Promise<void> {
   }
   if (failure !== undefined) throw failure;
 }
+
+/** Discards the objects of trimmed ledgers and deleted logs, and resolves with what is left of them. Undefined without a tier and records. */
+export async function eraseUnlisted(context: LogContext): Promise<string[] | undefined> {
+  const before = await unlistedIds(context);
+  if (!hasTier(context)) return before.length === 0 ? undefined : [`${before.length} objects are left, and this broker has no offload driver`];
+  await discardAllUnlisted(context);
+  const wanted = new Set(before);
+  const left = (await unlistedIds(context)).filter((id) => wanted.has(id));
+  const why = `an interrupted upload is purged again after ${abandonedKeptMs / 60_000} minutes`;
+  return left.length === 0 ? [] : [`${left.length} objects may be left, such as ${objectKeyOf(left[0] as string)}: ${why}`];
+}
+
+/** A record goes only after its object was seen to be gone. */
+async function unlistedIds(context: LogContext): Promise<string[]> {
+  const unlisted: string[] = [];
+  for (const log of await offloadedLogs(context)) {
+    const ids = await context.store.children(paths.offloadedLog(log));
+    const listed = await listedIn(context, log);
+    for (const id of ids) if (!listed.has(ledgerOf(id))) unlisted.push(id);
+  }
+  return unlisted;
+}

@@ -3,9 +3,11 @@ import { type Clock, forEachOf, type Logger } from '@daybook/runtime';
 import { eachInSteps, inSlices } from '@daybook/runtime/internal';
 import type { Ownership } from '../../cluster/ownership/ownership.js';
 import type { RevisedPolicies } from '../../cluster/policies/topic-policies.js';
+import { compactionKey } from '../../features/compaction/compaction.js';
 import { userMark } from '../../features/subscriptions/base/subscription-id.js';
 import { isFiltered } from '../../features/subscriptions/reading/backlog-size.js';
 import { publishTimeOf } from '../../features/subscriptions/reading/entry-times.js';
+import { indexKey } from '../../features/subscriptions/reading/index-store.js';
 import type { CursorBacklog, ManagedLedgers, StoredSpace } from '../../storage/managed-ledger-api.js';
 import { waitedUntilMs } from '../base/default-retention.js';
 import { policiesKey } from '../base/log-properties.js';
@@ -38,11 +40,13 @@ export interface IdleTopic {
   readonly space?: StoredSpace | undefined;
   /** The latest time at which a message of the oldest ledger is recorded as unconsumed. */
   readonly waitedUntilMs?: number | undefined;
+  /** It has a compacted view or a stored index. */
+  readonly hasSideLogs?: true;
   /** The last read failed, so this is an earlier state or none. */
   readonly isStale?: true;
 }
 
-/** By full name. Undefined stands for a topic without subscriptions and messages. */
+/** By full name. Undefined stands for a topic without subscriptions, messages and side logs. */
 type IdleTopics = Map<string, IdleTopic | undefined>;
 
 export function totalBacklog(subscriptions: readonly SubscriptionBacklog[]): number {
@@ -251,6 +255,7 @@ export class IdleBacklogs {
       const deadLetters = log.deadLetters?.backlog ? await measure(log.deadLetters, before?.deadLetters) : undefined;
       const policies = log.properties.has(policiesKey) ? storedIn(log.properties) : undefined;
       const { space } = log;
+      const hasSideLogs = log.properties.has(compactionKey) || log.properties.has(indexKey);
       const topic = {
         name,
         subscriptions,
@@ -258,8 +263,9 @@ export class IdleBacklogs {
         policies,
         space,
         waitedUntilMs: space && waitedUntilMs(log.properties, space.oldestLedgerId),
+        ...(hasSideLogs && { hasSideLogs }),
       };
-      counts.set(name.full, subscriptions.length > 0 || space !== undefined ? topic : undefined);
+      counts.set(name.full, subscriptions.length > 0 || space !== undefined || hasSideLogs ? topic : undefined);
     } catch (error) {
       this.#unknown.set(name.full, name);
       counts.set(name.full, { name, subscriptions: [], ...before, isStale: true });

@@ -14,6 +14,7 @@ import { addClusterCommands, addTenantClustersCommand } from './clusters.js';
 import { contextsCommand } from './contexts.js';
 import { deadLettersCommand } from './dead-letters.js';
 import { confirmDiscarding } from './discarding.js';
+import { eraseCommand } from './erase.js';
 import { argumentInput } from './json-argument.js';
 import { addOffloadCommands } from './offload.js';
 import { mergesPartitions, type PartitionOptions, withPartitionOptions } from './partition-options.js';
@@ -42,6 +43,7 @@ export function command(): Command {
     .addCommand(policiesCommand())
     .addCommand(schemasCommand())
     .addCommand(deadLettersCommand())
+    .addCommand(eraseCommand())
     .addCommand(transactionsCommand())
     .addCommand(contextsCommand())
     .addCommand(anyCall())

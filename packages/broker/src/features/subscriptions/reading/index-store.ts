@@ -94,6 +94,28 @@ export class IndexStore implements ManagedAppendListener {
     return undefined;
   }
 
+  /** Removes the pages of trimmed ledgers now. They share ledgers with other pages, which are written again. Rejects if that fails. */
+  dropTrimmed(): Promise<void> {
+    return this.#tasks.run('', async () => {
+      if (this.#isClosed || !this.#parts.log.properties.has(indexKey)) return;
+      const side = await this.#open();
+      const live = this.#live();
+      if (side.entriesCount <= live.reduce((sum, { pages }) => sum + pages.length, 0)) return;
+      const { ledgerId } = side.lastConfirmed;
+      await side.roll();
+      for (const block of live) {
+        const pages: Buffer[] = [];
+        for (let number = 0; number < block.pages.length; number++) {
+          const page = await this.page(block, number);
+          if (page !== undefined) pages.push(Buffer.concat([Buffer.from(this.#headerOf(block, number)), page.encode()]));
+        }
+        if (pages.length === block.pages.length) await this.#write(block, pages);
+      }
+      await side.trim();
+      if (side.ledger(ledgerId) !== undefined) throw new Error('its stored index is being written');
+    });
+  }
+
   /** Never rejects. */
   close(): Promise<void> {
     this.#isClosed = true;
@@ -144,7 +166,7 @@ export class IndexStore implements ManagedAppendListener {
 
   async #write(block: IndexBlock, pages: readonly Buffer[]): Promise<void> {
     const side = await this.#open();
-    if (this.#live().length >= blocksMax || this.#isClosed) return;
+    if ((this.#live().length >= blocksMax && block.storedAt === undefined) || this.#isClosed) return;
     const answers = await Promise.all(
       pages.map(
         (page) =>

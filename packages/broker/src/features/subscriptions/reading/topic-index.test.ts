@@ -215,6 +215,29 @@ t.test('a stored index that is lost or damaged costs a scan, and is stored again
   }
 });
 
+t.test('dropping the pages of trimmed ledgers keeps those of the others, which share their ledger', async (t) => {
+  const indexed = await new Indexed().open();
+  const { world, log } = indexed;
+  log.options = { ...log.options, entriesPerLedgerMax: 1e6 };
+  const ends = [];
+  for (const key of ['old', 'new']) {
+    await indexed.append([single(keyed(key), 100), ...range(1500).map(() => single(keyed('other'), 100))]);
+    ends.push(log.lastConfirmed);
+    await world.settle(log.roll());
+  }
+  await indexed.append([single(keyed('other'))]);
+  await indexed.costOf('new');
+  await world.runFor(1000);
+  const pagesCount = async () => (await world.settle(indexed.broker.logs.open(indexLogName(name), smallOptions))).entriesCount;
+  t.equal(await pagesCount(), 2);
+  await world.settle(indexed.trim(ends[0]));
+  await world.settle(indexed.index.dropTrimmed());
+  t.equal(await pagesCount(), 1);
+  await indexed.failOver();
+  t.ok((await indexed.costOf('new')) < 10);
+  await world.end();
+});
+
 t.test('the stored index goes with its ledgers, and with its topic', async (t) => {
   const trimmed = await inbox();
   await trimmed.world.settle(trimmed.trim(undefined));

@@ -103,6 +103,11 @@ export class TopicIndex implements LogIndex {
     this.#blocks.close();
   }
 
+  /** See {@link IndexStore.dropTrimmed}. */
+  async dropTrimmed(): Promise<void> {
+    await this.#store?.dropTrimmed();
+  }
+
   close(): Promise<void> | undefined {
     this.stop();
     return this.#store?.close();

@@ -2,6 +2,7 @@ import { type BookieRack, type BookieRacks, bookieRackOf, withBookieRack, withou
 import { rebalanceRateDefault } from '@daybook/metadata/internal';
 import { type BookieId, bookieId } from '@daybook/proto';
 import type { BookieOperations } from '../../../../common/contract/bookie-operations.js';
+import type { Erasure } from '../../../../common/contract/erasure.js';
 import { Refused } from '../../../shared/error-mapping.js';
 import { jsonAnswer, noContent } from '../../answer.js';
 import type { Call } from '../../call.js';
@@ -31,6 +32,7 @@ export function addBookieRoutes(routes: Routes, { broker }: RouteContext): void 
     return noContent;
   };
   addOperations(routes, broker.bookieOperations);
+  addErasure(routes, broker.erasure);
   routes
     .add(
       'GET',
@@ -92,6 +94,21 @@ function addOperations(routes: Routes, operations: BookieOperations): void {
       await operations.cancelDecommission(bookieOf(call));
       return noContent;
     });
+}
+
+function addErasure(routes: Routes, erasure: Erasure): void {
+  const path = `${root}/erasure`;
+  const status = object('state, startedAtMs, parts');
+  const answer = async () => jsonAnswer(await erasure.status());
+  routes
+    .add('GET', path, 'superuser', tells('Returns which brokers, bookies and stores have confirmed the latest erasure', status), answer)
+    .add(
+      'POST',
+      path,
+      'superuser',
+      tells('Starts erasing deleted, truncated and expired messages from all disks and the offload store', status),
+      () => erasure.start().then(answer),
+    );
 }
 
 function existing(racks: BookieRacks, id: BookieId): BookieRack {
