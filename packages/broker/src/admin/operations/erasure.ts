@@ -3,7 +3,7 @@ import { type ErasurePart, ErasureRecords, type ErasureRequest } from '@daybook/
 import { type BookieId, bookieId } from '@daybook/proto';
 import { uuid } from '@daybook/runtime';
 import { OneAtATime, within } from '@daybook/runtime/internal';
-import type { Erasure, ErasureStatus } from '../../common/contract/erasure.js';
+import type { Erasure, ErasureStatus } from '../../common/contract/bookie-operations.js';
 import type { ManagedLedgers } from '../../storage/managed-ledger-api.js';
 import type { AdminParts } from './admin-parts.js';
 import type { ClusterAdmin } from './cluster-admin.js';

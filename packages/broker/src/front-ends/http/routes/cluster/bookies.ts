@@ -1,8 +1,7 @@
 import { type BookieRack, type BookieRacks, bookieRackOf, withBookieRack, withoutBookieRack } from '@daybook/metadata';
 import { rebalanceRateDefault } from '@daybook/metadata/internal';
 import { type BookieId, bookieId } from '@daybook/proto';
-import type { BookieOperations } from '../../../../common/contract/bookie-operations.js';
-import type { Erasure } from '../../../../common/contract/erasure.js';
+import type { BookieOperations, Erasure } from '../../../../common/contract/bookie-operations.js';
 import { Refused } from '../../../shared/error-mapping.js';
 import { jsonAnswer, noContent } from '../../answer.js';
 import type { Call } from '../../call.js';
