@@ -49,7 +49,8 @@ for (const [shape, create] of Object.entries(shapes)) {
     const change = await create(shape);
     const producer = root.producer(shape);
     const sent = [];
-    const next = () => [`${sent.length}`, { key: keys[sent.push(`${sent.length}`) % keys.length] }];
+    // Neighbours with one key share a batch.
+    const next = () => [`${sent.length}`, { key: keys[Math.floor((sent.push(`${sent.length}`) - 1) / 4) % keys.length] }];
     let middle: Date;
     for (let round = 0; round < 4; round++) {
       if (round === 2) middle = await setTimeout(2, undefined).then(() => new Date());
@@ -62,6 +63,10 @@ for (const [shape, create] of Object.entries(shapes)) {
     const stored = await take(80, root.reader(shape, { startAfter: 'earliest' }));
     const all = await pages(root, shape, { count: 7 });
     t.equal(all.length, 80);
+    t.ok(
+      (await admin.post(`${topics}/${shape}/scan`, {})).messages.some(({ position }) => /:.*:/.test(position)),
+      'there are batches',
+    );
     for (const key of keys) t.same(ofKey(all, key), ofKey(stored, key), `the pages keep ${key} in order`);
     t.same(all.map(({ id }) => id).sort(), stored.map(({ id }) => id).sort(), 'with the ids of a reader');
 
@@ -81,13 +86,13 @@ for (const [shape, create] of Object.entries(shapes)) {
     t.same(textsOf(await pages(ann, shape, { count: 5, filter: "NOT key = 'bob'" })), ofKey(all, 'ann'), 'and its own');
     t.same(await ann.history(shape, { filter: "key = 'cid'" }), { messages: [], before: undefined });
 
-    const [reader, idle] = [await ann.reader(shape, { last: 12 }), await ann.reader(shape, { last: 3 })];
+    const [reader, idle] = [await ann.reader(shape, { last: 28, prefetchCount: 6 }), await ann.reader(shape, { last: 3 })];
     const first = [await reader.receive(), await reader.receive()];
     await producer.send('live', { key: 'bob' });
     cut();
     await admin.put(`${topics}/${shape}/unload`);
-    const [rest, ofIdle] = await Promise.all([take(11, reader), take(4, idle)]);
-    t.same(textsOf([...first, ...rest]).sort(), [...textsOf(allowed.slice(-12)), 'live'].sort(), 'it continues live');
+    const [rest, ofIdle] = await Promise.all([take(27, reader), take(4, idle)]);
+    t.same(textsOf([...first, ...rest]).sort(), [...textsOf(allowed.slice(-28)), 'live'].sort(), 'it continues live');
     t.same(textsOf(ofIdle).sort(), [...textsOf(allowed.slice(-3)), 'live'].sort());
 
     const half = root.reader(shape, { startAfter: 'earliest' });

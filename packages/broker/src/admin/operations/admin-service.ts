@@ -126,7 +126,7 @@ export class AdminService {
       namespaceMetrics: () => namespaceMetrics(topics.served(), clock),
       topicRows: (wanted) => ownRows(broker, clock, wanted),
       liveTopics: async ({ namespaceName }) => topics.live(namespaceName),
-      marksChanged: async (inbox) => tellInboxes(clock, inbox),
+      marksChanged: async (inbox) => tellInboxes(broker, inbox),
       refreshPolicies: ({ topic }) => partitionedTopics.refreshPolicies(parseTopicName(topic)),
       applyClusters: ({ namespaceName, topic }) => replication.applyLists(namespaceName, topic === undefined ? undefined : parseTopicName(topic)),
       usage: ({ tenant }) => quotas.brokerUsage(tenant),

@@ -16,6 +16,7 @@ import { userOf, workOwner } from '../../common/contract/work.js';
 import { Subject } from '../../common/filters/message-filter.js';
 import { type MessageMemory, withReadMemory } from '../../common/memory/message-memory.js';
 import type { UnpackWork } from '../../common/payloads/unpack.js';
+import { KeyedSlots } from '../../common/workers/keyed-slots.js';
 import { lastStoredBefore, storedAtMs } from '../../features/subscriptions/reading/entry-times.js';
 import { cursorAfter, MessageReader, type ScannedMessage, type ScanStep } from '../../features/subscriptions/reading/scanned-messages.js';
 import { wantedFilter } from '../../features/subscriptions/subscription-filter.js';
@@ -29,13 +30,27 @@ const cpuMs = { call: 0.05, id: 0.01 };
 /** Marks are stored after so many messages, so that an interrupted call has made progress. */
 const marksAtOnceMax = 1000;
 
+/** A read reserves memory that deliveries share. So few run at once, and one user's cannot fill the slots of a topic. */
+const slots = new WeakMap<MessageMemory, Record<'ofOwners' | 'ofTopics', KeyedSlots>>();
+
+function slotsOf(clock: Clock, memory: MessageMemory): Record<'ofOwners' | 'ofTopics', KeyedSlots> {
+  const own = slots.get(memory) ?? {
+    ofOwners: new KeyedSlots(clock, { slotsMax: 4, holdMaxMs: 5000 }),
+    ofTopics: new KeyedSlots(clock, { slotsMax: 8 }),
+  };
+  slots.set(memory, own);
+  return own;
+}
+
 /** Serves history and read marks at a topic's owner, under the filter of the caller's token and at its cost. */
 export function historyCalls({ clock, memory }: { clock: Clock; memory: MessageMemory }, topic: PersistentTopic, caller: Caller): HistoryCalls {
   const { log, name } = topic;
   const work = { clock, owner: workOwner(caller, name.tenant), memory: memory.delivering };
   const reading = async <T>(read: (history: PartitionHistory) => Promise<T>): Promise<T> => {
     await takeTurn(clock, work.owner, cpuMs.call);
-    return withReadMemory(memory, name.tenant, () => read(new PartitionHistory(topic, work, caller)));
+    const run = (): Promise<T> => withReadMemory(memory, name.tenant, () => read(new PartitionHistory(topic, work, caller)));
+    const { ofOwners, ofTopics } = slotsOf(clock, memory);
+    return ofOwners.run(work.owner, () => ofTopics.run(name.full, run));
   };
   return {
     history: (request) => reading((history) => history.step(request)),

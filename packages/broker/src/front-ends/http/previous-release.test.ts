@@ -3,7 +3,7 @@ import { decodeMessage, encodeMessage, MessageEncoder, parseTopicName } from '@d
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
 import { topicErrors } from '../../common/contract/errors.js';
-import { frontEndUnderTest, peersOf, rest } from '../shared/testing/front-end-under-test.js';
+import { frontEndUnderTest, peersOf, rest, TestClient } from '../shared/testing/front-end-under-test.js';
 
 const topics = '/admin/v2/persistent/public/default';
 const config = { defaultNumberOfNamespaceBundles: 1 };
@@ -46,4 +46,12 @@ t.test('dead letters and calls in the peer messages of release 0.5.0 → they ar
   t.same(await owner.call('topic', 'findLetters', { sender, wanted: ['7:3', '7:4'] }), ['7:3']);
   const heartbeat = { topic: sender.topicName, ofGroup: 'poll', body: {} };
   t.same(await peersOf(t, upgraded).call(old.broker.brokerId, 'segment', heartbeat), { is: 'lost' });
+});
+
+t.test('history and inboxes are refused until the upgrade is finished, and an ordinary reader is not', async (t) => {
+  const { upgraded } = await mixed(t, []);
+  const open = (kind, query = '') => TestClient.open(upgraded.base, `${kind}/persistent/public/default/parts${query}`);
+  for (const [kind, query] of [['reader', '?last=1'], ['reader', '?startTime=0'], ['history'], ['inbox']])
+    await t.rejects(open(kind, query), { status: 412, body: /Finish the rolling upgrade/ });
+  (await open('reader', '?messageId=earliest')).socket.terminate();
 });

@@ -227,14 +227,14 @@ export class MessageReader {
     const isDone = (): boolean => gap === (isForward ? size : 0);
     function* take({ batch }: Partial<Unpacked> = {}): Generator<void, ScannedMessage[] | undefined> {
       const taken: ScannedMessage[] = [];
-      for (let count = 0, bytes = 0; batch !== undefined && !isDone() && count < stepMax.messages && bytes < stepMax.bytes; count++) {
+      for (let count = 0, bytes = 0; batch !== undefined && !isDone() && taken.length < stepMax.messages && bytes < stepMax.bytes; count++) {
         const batchIndex = isForward ? gap++ : --gap;
         const one = batch.at(batchIndex) as BatchedMessage;
         if (!one.metadata.isCompactedOut && accepts?.(one.metadata) !== false) {
           const metadata = batchedMetadata(message.metadata, one.metadata, batchIndex);
           taken.push({ position, batchIndex, batchSize: size, stored: [], metadata, payload: one.payload });
+          bytes += bytesOf(one);
         }
-        bytes += bytesOf(one);
         if (count % 50 === 49) yield;
       }
       return batch && taken;

@@ -1,4 +1,4 @@
-import { encodeMessage, parseTopicName } from '@daybook/proto';
+import { encodeMessage, joinBatch, parseTopicName } from '@daybook/proto';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
 import { historyLimits } from '../../../common/contract/history.js';
@@ -26,7 +26,7 @@ async function publish(topic: string, texts: string[]): Promise<string[]> {
 }
 
 /** Appends entries at the topic's owner, as a Pulsar client would send them. */
-async function append(topic: string, entries: { text: string; metadata?: object }[]): Promise<void> {
+async function append(topic: string, entries: { text: string | Buffer; metadata?: object }[]): Promise<void> {
   await rest(owner.base, 'PUT', `/admin/v2/${namespace}/${topic}`);
   const name = parseTopicName(topic);
   const broker = [owner.broker, other.broker].find(({ topics }) => topics.isLoaded(name));
@@ -67,6 +67,9 @@ t.test('acknowledgements in numbers', async (t) => {
   t.equal(await backlog(), 3);
   consumer.send({ type: 'acknowledgeCumulative', messageId: end });
   t.equal(await backlog(), 1, 'a cursor does not cover the message after it');
+  await rest(base, 'POST', `/admin/v2/${namespace}/acks-partition-1/subscription/s/expireMessages`, JSON.stringify(end));
+  await rest(base, 'POST', `/admin/v2/${namespace}/acks-partition-1/subscription/s/skip/${end}`);
+  t.equal(await backlog(), 1, 'also over REST');
 });
 
 t.test('chunks count as one message; redriven ones are left out, and an encrypted one is a gap', async (t) => {
@@ -76,6 +79,27 @@ t.test('chunks count as one message; redriven ones are left out, and an encrypte
   t.same(textsOf(await (await open('reader', 'odd?last=2')).take(2)), ['bc', 'd']);
   const [gap, ...frames] = await (await open('history', 'odd')).take(5);
   t.same([gap, frames.pop(), textsOf(frames)], [{ gap: true }, { before: null }, ['a', 'bc', 'd']]);
+});
+
+t.test("a batch of several keys: pages, readers and marks see only the filter's messages", async (t) => {
+  const batch = (...texts) => ({
+    text: joinBatch(texts.map((text) => ({ metadata: { properties: [], partitionKey: text[0] }, payload: Buffer.from(text) }))),
+    metadata: { messagesInBatch: texts.length, partitionKey: texts[0][0] },
+  });
+  const opaque = { text: '?', metadata: { messagesInBatch: 2, partitionKey: 'a' } };
+  await append('mixed', [batch('a1', 'b1', 'a2', 'b2', 'a3'), opaque, batch('b3', 'a4', 'b4')]);
+  const query = "mixed?filter=key='a'";
+  const frames = await (await open('history', `${query}&count=2`)).take(3);
+  const older = await (await open('history', `${query}&before=${frames.pop().before}`)).take(3);
+  t.same([older.pop(), textsOf([...older, ...frames])], [{ before: null }, ['a1', 'a2', 'a3', 'a4']]);
+  t.same(textsOf(await (await open('reader', `${query}&last=3`)).take(3)), ['a2', 'a3', 'a4']);
+  const inbox = await open('inbox', query);
+  await inbox.take(1);
+  inbox.send({ type: 'markRead', messageId: frames[0].messageId });
+  t.same(
+    (await inbox.take(1))[0].marks.unread,
+    [...older, frames[1]].map(({ messageId }) => messageId),
+  );
 });
 
 t.test('a search without the index stops at its limit, and says so', async (t) => {
@@ -103,6 +127,7 @@ t.test('bad parameters → 400 with their names', async (t) => {
     'last=1&readCompacted=true',
     'startTime=today',
     'messageId=7:',
+    'messageId=earliest,latest',
   ];
   for (const query of queries) await t.rejects(open('reader', `parts?${query}`), { status: 400, body: new RegExp(query.split('=')[0]) }, query);
   await t.rejects(open('history', 'parts?before=7:1,8:1'), { status: 400, body: /before/ });

@@ -45,7 +45,6 @@ export function parseReaderStart({
   const [first = '', ...others] = listIn(messageId ?? '');
   const initial = startAfter(first);
   if (!messageId?.includes(':')) {
-    const partitionStart = (id: string): [number, InitialPosition] => [partitionIn(id), startAfter(id)];
     return { initial, partitionStarts: others.length === 0 ? noStarts : new Map(others.map(partitionStart)) };
   }
   const ids = [initial, ...others.map(startAfter)].flatMap((start) => (typeof start === 'object' ? start.position : []));
@@ -128,10 +127,10 @@ function startAfter(text: string): InitialPosition {
   return id.kind === 'position' ? { position: id.position, isInclusive: false } : id.kind;
 }
 
-function partitionIn(text: string): number {
-  const id = parseMessageId(text);
-  if (id.kind === 'malformed') throw invalid(`messageId must be earliest, latest or a message id: ${id.fault}`);
-  return decodeMessageIdText(text).partition;
+function partitionStart(text: string): [partition: number, start: InitialPosition] {
+  const start = startAfter(text);
+  if (['', 'earliest', 'latest'].includes(text)) throw invalid('messageId may have only message ids after its first comma');
+  return [decodeMessageIdText(text).partition, start];
 }
 
 function invalid(detail: string): Refused {

@@ -1,6 +1,7 @@
 import { entryId, ledgerId, type Position } from '@daybook/proto';
 import { messageIdForms, parseAnyMessageId } from '@daybook/proto/browser';
 import { topicErrors } from '../../../../common/contract/errors.js';
+import { idBefore } from '../../../../common/contract/history.js';
 import type { BacklogAnalysis, InitialPosition, MessageIds } from '../../../../common/contract/topic.js';
 import { Refused } from '../../../shared/error-mapping.js';
 import { type Answer, jsonAnswer, noContent, notSupported, Unreadable } from '../../answer.js';
@@ -107,7 +108,7 @@ function addPlaceRoutes(routes: Routes, context: RouteContext): void {
       'consumer',
       discards("Expires a subscription's messages up to a message id", { ...atOwner, body: startSchema }),
       async (call) => {
-        const to = requiredPosition(call.json());
+        const to = requiredPosition(call.json(), 'before');
         const topic = await singleTopic(context, call);
         if (to !== 'earliest') await topic.expire(call.subscription(), to === 'latest' ? topic.lastPosition : to.position, call.caller);
         return noContent;
@@ -216,10 +217,10 @@ function createSubscription(call: Call, context: RouteContext): Promise<Answer> 
 }
 
 /** Nothing, `"latest"`, `"earliest"`, or a message id; `excluded` begins after the message instead of with it. */
-function initialPosition(body: JsonValue | undefined): InitialPosition {
+function initialPosition(body: JsonValue | undefined, side?: Side): InitialPosition {
   if (body === undefined || body === null) return 'latest';
   if (body === 'latest' || body === 'earliest') return body;
-  const named = typeof body === 'string' ? messageNamed(body) : undefined;
+  const named = typeof body === 'string' ? messageNamed(body, side) : undefined;
   if (named !== undefined) return { position: named, isInclusive: true };
   if (!isJsonObject(body)) throw new Unreadable(String(startSchema.description));
   if (body.ledgerId === undefined && body.entryId === undefined) return 'latest';
@@ -236,10 +237,10 @@ function initialPosition(body: JsonValue | undefined): InitialPosition {
 const positionFields = ['ledgerId', 'entryId', 'partitionIndex', 'batchIndex', 'batchSize', 'excluded', 'properties'];
 
 /** For requests that skip messages, where a missing or mistyped id must not mean `"latest"`. */
-function requiredPosition(body: JsonValue | undefined): InitialPosition {
+function requiredPosition(body: JsonValue | undefined, side?: Side): InitialPosition {
   if (body === undefined || body === null)
     throw new Refused(400, 'The request entity cannot be empty: expected a message id {"ledgerId":...,"entryId":...}');
-  if (!isJsonObject(body)) return initialPosition(body);
+  if (!isJsonObject(body)) return initialPosition(body, side);
   if (body.ledgerId === undefined) throw new Unreadable(String(startSchema.description));
   const unknown = Object.keys(body).find((name) => !positionFields.includes(name));
   if (unknown !== undefined) throw new Unreadable(`a position has no field ${unknown.slice(0, 60)}: its fields are ${positionFields.join(', ')}`);
@@ -254,14 +255,18 @@ function expire(call: Call, context: RouteContext, subscription: string | undefi
 
 /** How many messages, or the id of one. */
 function skipped(text: string): MessageIds | number {
-  const what = /^\d{1,15}$/.test(text) ? Number(text) : messageNamed(text);
+  const what = /^\d{1,15}$/.test(text) ? Number(text) : messageNamed(text, 'before');
   if (what === undefined || what === 0)
     throw new Refused(400, `Specify the messages: skip/COUNT skips the oldest unacknowledged ones, and skip/ID takes ${messageIdForms}`);
   return what;
 }
 
-function messageNamed(text: string): MessageIds | undefined {
+/** Which message a cursor stands for. A request that discards takes the one before it. */
+type Side = 'before' | 'after';
+
+function messageNamed(text: string, side: Side = 'after'): MessageIds | undefined {
   const id = parseAnyMessageId(text);
+  if (id?.isGap && side === 'before') return idBefore({ ...id, index: id.batchIndex });
   return id && { ledgerId: id.ledgerId, entryId: id.entryId, ...(id.batchIndex >= 0 && { batchIndexes: [id.batchIndex] }) };
 }
 
