@@ -1,7 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import { decodeMessageIdText } from '@daybook/proto';
 import { endId } from '../shared/event-request.js';
-import { jsonText } from '../websocket/answer-frames.js';
+import { gapNotice, jsonText } from '../websocket/answer-frames.js';
 
 /** Each has a place in every event's id, and a reconnect brings that back in a header. */
 export const partitionsMax = 128;
@@ -31,6 +31,8 @@ export class EventTexts {
   }
 
   of(frame: string): string {
+    // At once: a client must not get an id behind the gap first.
+    if (frame === gapNotice) return 'event: gap\ndata: {}\n\n';
     if (frame.startsWith('{"start"')) return this.#began(JSON.parse(frame).start);
     if (this.#start === undefined) {
       this.#early.push(frame);
@@ -38,11 +40,11 @@ export class EventTexts {
     }
     const messageId = EventTexts.messageIdOf(frame);
     if (messageId !== undefined) return `id: ${this.#after(messageId)}\ndata: ${dataOf(frame, messageId)}\n\n`;
-    const { passed, gap, endOfTopic } = JSON.parse(frame) as { passed?: string; gap?: true; endOfTopic?: true };
+    const { passed, endOfTopic } = JSON.parse(frame) as { passed?: string; endOfTopic?: true };
     // Without data, a client only notes the id.
     if (passed !== undefined) return `id: ${this.#after(passed)}\n\n`;
     this.isAtEnd ||= endOfTopic === true;
-    return endOfTopic ? `event: end\nid: ${endId}\ndata: {}\n\n` : gap ? 'event: gap\ndata: {}\n\n' : '';
+    return endOfTopic ? `event: end\nid: ${endId}\ndata: {}\n\n` : '';
   }
 
   #began(place: string): string {
