@@ -27,6 +27,7 @@ for (const shape of shapes)
     const ann = await join('ann', { mood: 'ü"\n' });
     const changes = record(ann);
     const bob = await join('bob', 1, onFar);
+    await until(() => bob.count === 2);
     t.same([bob.user, bob.count, listOf(bob)], ['bob', 2, { ann: { mood: 'ü"\n' }, bob: 1 }]);
     await until(() => ann.count === 2);
     const tab = await join('bob');
@@ -61,8 +62,8 @@ for (const isWatcherKilled of [false, true])
     };
     const members = await Promise.all(Array.from({ length: 12 }, (_, index) => join(`user-${index}`, index, [far, near])));
     const watcher = await join('watcher', 0, isWatcherKilled ? [far, near] : [near]);
+    await until(() => watcher.count === 13);
     const changes = record(watcher);
-    t.equal(watcher.count, 13);
     await far.kill();
     // Each is back once it has the answer.
     await Promise.all([watcher.set(0), ...members.map((member, index) => member.set(index))]);
@@ -118,7 +119,8 @@ t.test('without authentication → each handle is a member, and nothing is writt
   const other = new Client(`http://${second.base}`);
   t.teardown(() => other.close());
   const [one, two] = [await client.presence('room'), await other.presence('room')];
-  t.match([one.user, two.count], [/^anonymous-/, 2]);
+  await until(() => one.count === 2 && two.count === 2);
+  t.match(one.user, /^anonymous-/);
   t.throws(() => client.presence('room', { state: 'ü'.repeat(512) }), { code: 'BAD_ARGUMENT' });
   await other.close();
   await until(() => one.count === 1, 'closing a client leaves', 5000);

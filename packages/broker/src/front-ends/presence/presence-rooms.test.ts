@@ -90,7 +90,9 @@ function cluster(seed = 1) {
 
 t.test('a connection breaks → its tab stays for 10 s, and a return to any broker changes nothing', async (t) => {
   const { join, pass } = cluster();
-  const [watcher, ann, bob] = [await join('a', 'w'), await join('b', 'ann'), await join('b', 'bob')];
+  const [watcher, ann] = [await join('a', 'w'), await join('b', 'ann')];
+  t.equal(ann.text, '2: ann=0 w=0', 'the first snapshot has the members of other brokers');
+  const bob = await join('b', 'bob');
   await pass(1);
   await join('b', 'ann', { id: 'other', state: 7 });
   await pass(200);
