@@ -86,6 +86,7 @@ for (const isLostFirst of [true, false]) {
   t.test(`the session is lost ${isLostFirst ? 'before' : 'while'} a cursor creates its ledger → no writer stays open`, async (t) => {
     const { world, former, topic } = await twoOwners();
     const consumer = await world.consumer(topic);
+    await world.complete(topic.log.cursors.get('s').setNotes(new Map()));
     await world.settle();
     const { ledgers, store } = former;
     const create = ledgers.create.bind(ledgers);

@@ -15,6 +15,7 @@ async function fill(world, { topics, schemas }) {
   const producer = await world.attachProducer(topic);
   for (const text of ['a', 'b']) producer.publish(text);
   await world.clock.sleep(100);
+  await topic.log.cursors.get('s').setNotes(new Map());
   consumer.ack('a');
   topic.compaction.start();
   await world.clock.sleep(1000);

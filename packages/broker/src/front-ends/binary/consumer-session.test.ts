@@ -71,7 +71,8 @@ t.test('a cumulative acknowledgement of the entry -1 → passes all earlier ledg
 });
 
 t.test('a receipt for an acknowledgement → comes only once the cursor is stored', async (t) => {
-  const { ids, subscribe, cluster } = await started(t, batchOf(1));
+  const { ids, subscribe, cluster, base } = await started(t, batchOf(1));
+  await rest(base, 'PUT', `${path}/subscription/s/properties`, '{"next":"to a ledger"}');
   const client = await subscribe();
   cluster.stall();
   const receipt = ack(client, ids[0]);
@@ -95,7 +96,8 @@ t.test('hash ranges → act on readers and Exclusive consumers of both protocols
 });
 
 t.test('a seek whose cursor is slow to store → closes the consumer only together with its response', async (t) => {
-  const { subscribe, cluster } = await started(t, batchOf(1));
+  const { subscribe, cluster, base } = await started(t, batchOf(1));
+  await rest(base, 'PUT', `${path}/subscription/s/properties`, '{"next":"to a ledger"}');
   const client = await subscribe();
   cluster.stall();
   const first = client.ask('SEEK', { consumerId: 1n, requestId: 2n, messageId: { ledgerId: -1, entryId: -1 } });
