@@ -15,7 +15,7 @@ const chaos = [/^test\/dist\/chaos\/(?!tcp-proxy|losses)/, /^test\/dist\/compati
 const long = [
   /^test\/dist\/chaos\/((broker|client|geo|ledger)-chaos|kill-bookie|lose-(bookie|cluster)|network-faults)\b/,
   /^test\/dist\/compatibility\/protect-cluster\./,
-  /^test\/dist\/(sim\/sim|bench\/(bare-pulsar|bench)|docs\/testing-page)\./,
+  /^test\/dist\/(sim\/sim|bench\/(bare-pulsar|bench)|docs\/test-runners)\./,
   broker('console-(operations|problems)', 'simulation'),
   /^packages\/cli\/dist\/older-metadata\./,
 ];
@@ -23,7 +23,7 @@ const long = [
 /** Tests that take more than about 10 seconds, except those of core features. */
 const slow = [
   ...chaos,
-  /^examples\/dist\/(chat|commands|jobs)\./,
+  /^examples\/dist\/(commands|jobs)\./,
   /^test\/dist\/(docs\/(shell-blocks|geo-replication-page|retention-page)|conformance\/(alerts|cluster)|compatibility\/stored-data)\./,
   /^test\/dist\/client\/(browser(-faults)?|slow-links|connections|first-messages|origins|other-runtimes|package|restored-copy|scalable-(replication|topics)|table-view|topic-shapes)\./,
   /^packages\/bookie\/dist\/(bookie-crash|garbage-crash|garbage-life|repair-journals|bookie-checkpoints|bookie-syncs)\./,

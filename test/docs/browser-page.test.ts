@@ -1,89 +1,122 @@
 import { execFile } from 'node:child_process';
-import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { chromiumPath, freePort, until, withoutChromium } from '@daybook/runtime/testing';
+import { Client } from '@daybook/client';
+import { chromiumPath, freePort, until, withoutChromium, withoutZooKeeper } from '@daybook/runtime/testing';
 import { chromium } from 'playwright-core';
 import t, { type Test } from 'tap';
 import { ChildProgram, temporaryFolder } from '../chaos/processes.js';
 import { codeBlocks } from './code-blocks.js';
 import { root } from './generated-docs.js';
 
-/** Follows the page, with free ports. */
-async function setUp(t: Test): Promise<{ page: string; broker: string }> {
+const blocksOf = (page: string) => codeBlocks().flatMap((block) => (block.page === page && block.runBy?.includes('browser-page') ? block.text : []));
+
+/** Follows the page, on a cluster with two brokers and free ports. */
+async function setUp(t: Test) {
   const { path, remove } = temporaryFolder();
-  const [brokerPort, pagePort] = [await freePort(), await freePort()];
-  const [broker, page] = [brokerPort, pagePort].map((port) => `http://127.0.0.1:${port}`);
-  const [start, administer, server, html] = codeBlocks()
-    .filter((block) => block.page === 'docs/browser.md')
-    .map(({ text }) => text.replace('8080', `${brokerPort}`).replace('8000', `${pagePort}`));
-  writeFileSync(join(path, 'server.mjs'), server);
-  writeFileSync(join(path, 'index.html'), html);
+  const [yaml, start, administer, server, html, revoke] = blocksOf('docs/browser.md');
+  writeFileSync(join(path, 'app.yaml'), yaml);
   mkdirSync(join(path, 'node_modules/@daybook'), { recursive: true });
   symlinkSync(join(root, 'packages/client'), join(path, 'node_modules/@daybook/client'));
-  const prelude = `set -e; cd '${path}'; export PATH='${join(root, 'packages/cli/bin')}':"$PATH" DAYBOOK_URL=${broker}\n`;
-  const programs: ChildProgram[] = [];
-  t.teardown(() => Promise.all(programs.map((program) => program.kill9())).then(remove));
-  const serve = async (script: string, url: string) => {
-    programs.push(new ChildProgram('sh', ['-c', prelude + script]));
-    await until(async () => (await fetch(url).catch(() => undefined)) !== undefined, url, 30_000);
-  };
-  await serve(`${start.trim().replace(/^daybook standalone/m, 'exec $&')} --port ${brokerPort} --set brokerServicePort=-1`, `${broker}/readyz`);
-  await promisify(execFile)('sh', ['-c', prelude + administer], { timeout: 60_000 });
-  await serve(`exec '${process.execPath}' server.mjs`, page);
-  return { page, broker };
+  const prelude = `set -e; cd '${path}'; export PATH='${join(root, 'packages/cli/bin')}':"$PATH"\n`;
+  const cluster = new ChildProgram('sh', [
+    '-c',
+    `${prelude}${start.trim().replace(/^daybook standalone/m, 'exec daybook cluster --port 0 --bookies 1')}`,
+  ]);
+  const programs = [cluster];
+  t.teardown(() => Promise.all(programs.map((program) => program.stop())).then(remove));
+  await until(() => cluster.output.includes('The cluster is ready'), 'the cluster', 120_000);
+  const brokers = JSON.parse(readFileSync(join(path, 'cluster/cluster.json'), 'utf8')).filter(({ role }) => role === 'broker');
+  const urls = brokers.map(({ address }) => `http://${address}`);
+  const shell = (script: string) =>
+    promisify(execFile)('sh', ['-c', `${prelude}export DAYBOOK_URL=${urls} DAYBOOK_TOKEN=file:daybook-keys/admin.token\n${script}`], {
+      timeout: 60_000,
+    });
+  await shell(administer);
+  const port = await freePort();
+  const placed = (text: string) => text.replace("['http://127.0.0.1:8080']", JSON.stringify(urls)).replace('8000', `${port}`);
+  writeFileSync(join(path, 'server.mjs'), placed(server));
+  writeFileSync(join(path, 'index.html'), placed(html));
+  programs.push(new ChildProgram('sh', ['-c', `${prelude}exec '${process.execPath}' server.mjs`]));
+  const site = `http://127.0.0.1:${port}`;
+  await until(async () => (await fetch(site).catch(() => undefined))?.status === 401, site, 30_000);
+  const token = readFileSync(join(path, 'daybook-keys/admin.token'), 'utf8').trim();
+  const admin = new Client({ url: urls, token });
+  t.teardown(() => admin.close({ timeoutMs: 100 }));
+  return { site, brokers, admin, token, shell, revoke };
 }
 
-t.test('docs/browser.md: a room, private inboxes and two tabs', { skip: withoutChromium }, async (t) => {
-  const urls = await setUp(t);
+t.setTimeout(300_000);
+t.test('docs/browser.md: two users, two tabs and a broker kill', { skip: withoutChromium || withoutZooKeeper }, async (t) => {
+  const { site, brokers, admin, token, shell, revoke } = await setUp(t);
   const browser = await chromium.launch({ executablePath: chromiumPath as string, args: ['--no-sandbox'] });
   t.teardown(() => browser.close());
-  const open = async (username: string) => {
+  const open = async (username: string, query = '') => {
     const page = await browser.newPage({ httpCredentials: { username, password: `${username}-password` } });
     const tab = {
       page,
-      socketsCount: 0,
+      errors: [] as string[],
       received: '',
-      texts: (list: string) => page.locator(`#${list} li`).allTextContents(),
-      async send(to: string, text: string) {
-        await page.fill('[name=to]', to);
-        await page.fill('[name=text]', text);
-        await page.click('button');
-        await until(async () => (await page.inputValue('[name=text]')) === '', 'the receipt', 20_000);
+      texts: (selector: string) => page.locator(selector).allTextContents(),
+      shows: (selector: string, ...wanted: string[]) =>
+        until(async () => (await tab.texts(selector)).join('|') === wanted.join('|'), `${username} sees ${wanted} in ${selector}`),
+      async send(text: string) {
+        await page.fill('input', text);
+        await page.click('form button');
+        await until(async () => (await page.inputValue('input')) === '', 'the receipt');
       },
     };
-    page.on('websocket', (socket) => {
-      tab.socketsCount++;
-      socket.on('framereceived', ({ payload }) => (tab.received += payload.toString()));
-    });
-    await page.goto(urls.page);
-    await until(() => tab.received.split('"opened"').length === 5, 'four channels', 20_000);
+    page.on('pageerror', ({ message }) => tab.errors.push(message));
+    page.on('websocket', (socket) => socket.on('framereceived', ({ payload }) => (tab.received += payload.toString())));
+    await page.goto(site + query);
     return tab;
   };
-  t.equal((await fetch(`${urls.page}/token`)).status, 401);
-  const tabs = [await open('alice'), await open('alice')];
-  const [alice] = tabs;
-  await alice.send('', '<b>hello</b>');
-  await alice.send('bob', 'secret while offline');
-  const bob = await open('bob');
-  await alice.send('bob', 'secret while online');
-  await bob.send('alice', 'reply');
-  const inboxOfAlice = async () => (await Promise.all(tabs.map((tab) => tab.texts('inbox')))).flat();
-  await until(async () => (await bob.texts('inbox')).length === 2 && (await inboxOfAlice()).length === 1, 'the private messages', 20_000);
-  t.same(await bob.texts('inbox'), ['alice: secret while offline', 'alice: secret while online']);
-  t.same(await inboxOfAlice(), ['bob: reply']);
-  for (const tab of [...tabs, bob]) t.same([await tab.texts('room'), tab.socketsCount], [['alice: <b>hello</b>'], 1]);
+  const old = Array.from({ length: 30 }, (_, index) => `${index}`);
+  await admin.producer('acme/chat/room-lobby').sendAll(old, { key: 'carol' });
+  const lines = old.map((text) => `carol: ${text}`);
+  const [laptop, phone, bob] = [await open('alice'), await open('alice'), await open('bob')];
+  const tabs = [laptop, phone, bob];
+  for (const tab of tabs) await Promise.all([tab.shows('#here', 'alice, bob'), tab.shows('#room li', ...lines.slice(10)), tab.shows('#unread', '0')]);
+  for (const { page } of tabs) await page.click('#older');
+  await bob.page.fill('input', 'Hm');
+  await laptop.shows('#here', 'alice, bob (typing)');
+  await bob.send('<b>hello</b>');
+  await laptop.send('Is it tea time?');
+  lines.push('bob: <b>hello</b>', 'alice: Is it tea time?');
+  for (const tab of tabs) await tab.shows('#room li', ...lines);
+  await Promise.all([phone.shows('#unread', '1'), laptop.shows('#unread', '1'), laptop.shows('#here', 'alice, bob')]);
 
-  const attempts = await alice.page.evaluate(`(async () => {
-    const { Client } = await import('@daybook/client');
-    const client = new Client({ url: '${urls.broker}', token: await (await fetch('/token')).text() });
-    await client.producer('acme/chat/room').send('forged', { properties: { 'daybook.sender': 'bob' } });
-    const reader = client.reader('acme/chat/inbox', { startAfter: 'earliest', filter: "key = 'bob' OR key EXISTS" });
-    const refused = [client.consumer('acme/chat/inbox', 'bob'), client.reader('acme/chat/other'), client.admin.get('persistent/acme/chat/inbox/stats')];
-    return [...(await Promise.allSettled(refused)).map(({ reason }) => reason?.status), (await reader.receive()).text];
-  })()`);
-  t.same(attempts, [403, 403, 401, 'reply']);
-  await until(async () => (await bob.texts('room')).length === 2, 'the forged message');
-  t.equal((await bob.texts('room'))[1], 'alice: forged');
-  for (const tab of tabs) t.notMatch(tab.received, /secret/);
+  const watcher = await admin.presence('acme/chat/room-lobby');
+  const left: string[] = [];
+  void (async () => {
+    for await (const change of watcher.changes()) left.push(...change.left);
+  })();
+  const { httpUrl } = (await admin.admin.call('GET', '/lookup/v2/topic/persistent/acme/chat/room-lobby')) as { httpUrl: string };
+  const survivor = brokers.find(({ address }) => !httpUrl.endsWith(address));
+  process.kill(brokers.find((broker) => broker !== survivor).pid, 'SIGKILL');
+  await bob.send('still here');
+  lines.push('bob: still here');
+  for (const tab of tabs) await tab.shows('#room li', ...lines);
+  await phone.page.click('#inbox button');
+  await Promise.all([phone.shows('#answer', 'You have asked: Is it tea time? '), laptop.shows('#unread', '0')]);
+  t.notMatch(bob.received, /answer-alice/);
+  await watcher.close();
+  t.same([left, ...tabs.map(({ errors }) => errors)], [[], [], [], []]);
+
+  await laptop.send(`${'long '.repeat(50)}?`);
+  const letter = await admin.reader('acme/chat/questions-bot-DLQ', { startAfter: 'earliest' }).receive();
+  t.equal(letter?.properties.FAILURE_REASON, 'the question is too long');
+  const [curl] = blocksOf('docs/recipes.md');
+  await admin.producer('answer-17').send('done');
+  await admin.admin.post('persistent/public/default/answer-17/terminate');
+  const { stdout } = await shell(`${curl.trim().replace('127.0.0.1:8080', survivor.address)} -H 'authorization: Bearer ${token}'`);
+  t.match(stdout, /"text":"done".*event: end/s);
+
+  const intruder = await open('bob', '?room=notes-of-alice');
+  await until(() => intruder.errors.some((text) => text.includes('no permission')), 'a refusal');
+  await shell(revoke);
+  await until(() => bob.errors.some((text) => text.includes('has been revoked')), 'the revocation');
+  await laptop.page.close();
+  await phone.shows('#here', 'alice');
 });

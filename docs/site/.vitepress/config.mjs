@@ -10,7 +10,6 @@ export const tasks = {
   'Get started': [
     ['Quick start', 'README.md'],
     ['Concepts', 'docs/concepts.md'],
-    ['Examples', 'docs/examples.md'],
     ['Command line', 'docs/cli.md'],
     ['Migrate from another broker', 'docs/moving.md'],
     ['Transactions', 'docs/transactions.md'],
@@ -23,10 +22,7 @@ export const tasks = {
     ['Recipes', 'docs/recipes.md'],
     ['Schemas', 'docs/schemas.md'],
     ['Tutorial: build a service', 'docs/service.md'],
-    ['Browser clients', 'docs/browser.md'],
-    ['User tokens', 'docs/user-tokens.md'],
-    ['Filters', 'docs/filters.md'],
-    ['Test with an embedded broker', 'docs/testing.md'],
+    ['Browser applications', 'docs/browser.md'],
   ],
   'Deploy and operate': [
     ['Deploy a cluster', 'docs/cluster.md'],
@@ -41,7 +37,6 @@ export const tasks = {
     ['Export and import', 'docs/export.md'],
     ['Geo-replication', 'docs/geo-replication.md'],
     ['Scalable topics', 'docs/scalable-topics.md'],
-    ['Dead letters', 'docs/dead-letters.md'],
     ['Find and fix problems', 'docs/doctor.md'],
     ['Monitoring and alerts', 'docs/monitoring.md'],
     ['Console', 'docs/console.md'],

@@ -15,7 +15,7 @@ export interface UserPermission {
   publishKeys?: readonly string[];
 }
 
-/** For the defaults, see docs/user-tokens.md. */
+/** For the defaults, see docs/browser.md#user-tokens. */
 export interface UserLimits {
   connections?: number;
   sessions?: number;

@@ -29,7 +29,7 @@ export interface UserLimits {
   readonly subscriptions: number;
 }
 
-/** An application's user, whose token carries all its rights: docs/user-tokens.md. Plain data, because brokers pass it on. */
+/** An application's user, whose token carries all its rights: docs/browser.md#user-tokens. Plain data, because brokers pass it on. */
 export interface User {
   /** As its issuer calls it. */
   readonly name: string;

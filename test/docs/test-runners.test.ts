@@ -3,7 +3,6 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
-import { codeBlocks } from './code-blocks.js';
 import { root } from './generated-docs.js';
 
 interface Ended {
@@ -11,12 +10,24 @@ interface Ended {
   output: string;
 }
 
-/** The part of the page that is about a runner holds a whole test file for it. */
-function exampleFor(runner: string): string {
-  const code = codeBlocks().find(({ page, title }) => page === 'docs/testing.md' && title === `With ${runner}`)?.text;
-  if (code === undefined) throw new Error(`docs/testing.md has no example for ${runner}`);
-  return code;
-}
+/** A test file for a runner whose `test` and `expect` come from this module. */
+const exampleFor = (module: string): string => `
+import { Client } from '@daybook/client';
+import { startDaybook } from 'daybook/testing';
+import { expect, test } from '${module}';
+
+test('a reminder comes a day later, also after a crash', async () => {
+  const daybook = await startDaybook();
+  const client = new Client(daybook.url);
+  await client.producer('reminders').send('feed the cat', { deliverAfterMs: 24 * 60 * 60 * 1000 });
+  await daybook.restart();
+  await daybook.advance('1 day');
+  const message = await client.consumer('reminders', 'mailer', { type: 'Shared', start: 'earliest' }).receive();
+  await client.close();
+  await daybook.close();
+  expect(message.text).toBe('feed the cat');
+}, 60_000);
+`;
 
 /** A project of its own: our packages, and the libraries that it asks the registry for. */
 async function projectWith(t: Test, example: string, ...libraries: string[]) {
@@ -38,33 +49,19 @@ async function projectWith(t: Test, example: string, ...libraries: string[]) {
   return { folder, run, installed };
 }
 
-t.test('docs/testing.md: the example for node:test passes', async (t) => {
-  const { run } = await projectWith(t, exampleFor('node:test'));
-  const { code, output } = await run(process.execPath, ['--test']);
-  t.equal(code, 0, output);
-  t.match(output, /pass 1/);
-});
-
-t.test('docs/testing.md: the example for tap passes', async (t) => {
-  const { run, folder } = await projectWith(t, exampleFor('tap'));
-  symlinkSync(join(root, 'node_modules/tap'), join(folder, 'node_modules/tap'));
-  const { code, output } = await run(process.execPath, ['example.test.js']);
-  t.equal(code, 0, output);
-  t.match(output, /pass: 2/);
-});
-
 const others = [
-  { name: 'Vitest', library: 'vitest@4', words: ['node_modules/vitest/vitest.mjs', 'run'], passed: /1 passed/ },
+  { name: 'Vitest', module: 'vitest', library: 'vitest@4', words: ['node_modules/vitest/vitest.mjs', 'run'], passed: /1 passed/ },
   {
     name: 'Jest',
+    module: '@jest/globals',
     library: 'jest@30',
     words: ['--experimental-vm-modules', 'node_modules/jest/bin/jest.js', '--transform', '{}'],
     passed: /1 passed/,
   },
 ];
-for (const { name, library, words, passed } of others) {
-  t.test(`docs/testing.md: the example for ${name} passes`, async (t) => {
-    const { run, installed } = await projectWith(t, exampleFor(name), library);
+for (const { name, module, library, words, passed } of others) {
+  t.test(`the embedded broker works under ${name}`, async (t) => {
+    const { run, installed } = await projectWith(t, exampleFor(module), library);
     if (/ENOTFOUND|ECONNREFUSED|EAI_AGAIN|ETIMEDOUT|ENOTCACHED/.test(installed.output)) {
       t.plan(0, `${library} cannot be installed: the package registry is not there`);
       return;
