@@ -24,7 +24,7 @@ const long = [
 const slow = [
   ...chaos,
   /^examples\/dist\/(commands|jobs)\./,
-  /^test\/dist\/(docs\/(shell-blocks|geo-replication-page|retention-page)|conformance\/(alerts|cluster)|compatibility\/stored-data)\./,
+  /^test\/dist\/(docs\/(browser-page|shell-blocks|geo-replication-page|retention-page)|conformance\/(alerts|cluster)|compatibility\/stored-data)\./,
   /^test\/dist\/client\/(browser(-faults)?|slow-links|connections|first-messages|origins|other-runtimes|package|restored-copy|scalable-(replication|topics)|table-view|topic-shapes)\./,
   /^packages\/bookie\/dist\/(bookie-crash|garbage-crash|garbage-life|repair-journals|bookie-checkpoints|bookie-syncs)\./,
   /^test\/dist\/(advisories|runner|version|object-storage\/folder-offload)\./,

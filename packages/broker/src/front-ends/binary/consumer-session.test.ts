@@ -32,6 +32,8 @@ async function started(t, ...entries) {
   const sender = await open();
   await sender.ask('PRODUCER', { topic: 't', producerId: 1n, requestId: 1n });
   await rest(under.base, 'PUT', `${path}/subscription/s`);
+  // The next change then waits for the bookies.
+  await rest(under.base, 'PUT', `${path}/subscription/s/properties`, '{"first":"change"}');
   const ids = [];
   for (const entry of entries) ids.push((await sender.ask('SEND', { producerId: 1n, sequenceId: 0n }, entry)).command.messageId);
   const subscribe = async (more = {}) => {
@@ -71,8 +73,7 @@ t.test('a cumulative acknowledgement of the entry -1 → passes all earlier ledg
 });
 
 t.test('a receipt for an acknowledgement → comes only once the cursor is stored', async (t) => {
-  const { ids, subscribe, cluster, base } = await started(t, batchOf(1));
-  await rest(base, 'PUT', `${path}/subscription/s/properties`, '{"next":"to a ledger"}');
+  const { ids, subscribe, cluster } = await started(t, batchOf(1));
   const client = await subscribe();
   cluster.stall();
   const receipt = ack(client, ids[0]);
@@ -96,8 +97,7 @@ t.test('hash ranges → act on readers and Exclusive consumers of both protocols
 });
 
 t.test('a seek whose cursor is slow to store → closes the consumer only together with its response', async (t) => {
-  const { subscribe, cluster, base } = await started(t, batchOf(1));
-  await rest(base, 'PUT', `${path}/subscription/s/properties`, '{"next":"to a ledger"}');
+  const { subscribe, cluster } = await started(t, batchOf(1));
   const client = await subscribe();
   cluster.stall();
   const first = client.ask('SEEK', { consumerId: 1n, requestId: 2n, messageId: { ledgerId: -1, entryId: -1 } });
@@ -107,12 +107,13 @@ t.test('a seek whose cursor is slow to store → closes the consumer only togeth
 });
 
 t.test('a consumer that still seeks on one topic → resubscribes to its others afterwards, and delays no other consumer', async (t) => {
-  const { subscribe, cluster } = await started(t, batchOf(1));
+  const { subscribe, cluster, base } = await started(t, batchOf(1));
   const messageId = { ledgerId: -1, entryId: -1 };
   const client = await subscribe({ consumerName: 'a' });
   await client.ask('SUBSCRIBE', { ...consumer, topic: 'slow', consumerName: 'a', consumerId: 2n });
   await client.ask('SEEK', { consumerId: 1n, requestId: 2n, messageId });
   await client.next();
+  await rest(base, 'PUT', `${path.replace(/t$/, 'slow')}/subscription/s/properties`, '{"next":"to a ledger"}');
   cluster.stall();
   client.send('SEEK', { consumerId: 2n, requestId: 3n, messageId });
   client.send('SUBSCRIBE', { ...consumer, consumerName: 'a', requestId: 4n });
