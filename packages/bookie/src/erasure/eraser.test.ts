@@ -1,5 +1,5 @@
-import { ErasureRecords } from '@daybook/metadata/internal';
 import { MemoryTree } from '@daybook/metadata';
+import { ErasureRecords } from '@daybook/metadata/internal';
 import type { BookieId } from '@daybook/proto';
 import { SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
@@ -105,6 +105,17 @@ t.test('whatever keeps a deleted ledger on the disk → is named, until it is ov
     set(parts, false);
     t.same([await parts.erase(), await ledgersOnDisk(parts.sim)], [[], [1]]);
   }
+});
+
+t.test('entries behind the end of a fully live log, as after a power cut → are erased too', async (t) => {
+  const { sim, model, erase } = await scene();
+  await erase();
+  for (const name of await sim.ledgerFiles('.log')) {
+    const file = await sim.queue.complete(sim.disk.open(`/data/ledgers/${name}`));
+    await sim.queue.complete(file.writeAt(await sim.queue.complete(file.bytes()), Buffer.from('2/0/0.2/0/0.2/0/0.')));
+  }
+  t.same([await ledgersOnDisk(sim), await erase(), await ledgersOnDisk(sim)], [[1, 2], [], [1]]);
+  await model.verify(sim);
 });
 
 t.test('a damaged live entry → its log stays, and is named', async (t) => {

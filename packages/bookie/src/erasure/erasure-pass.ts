@@ -4,7 +4,7 @@ import { bookieErrors } from '../errors.js';
 import type { LogUse } from '../storage/entry-logs/log-usage.js';
 import type { LedgerDirectories } from '../storage/files/ledger-directories.js';
 import { syncOrFail } from '../storage/files/sync-or-fail.js';
-import { logIdIn } from '../storage/log-index/entry-log-format.js';
+import { logHeaderBytes, logIdIn } from '../storage/log-index/entry-log-format.js';
 
 export interface PassParts extends Pick<Parts, 'storage' | 'journals' | 'flushLoop' | 'garbageCollector' | 'limbo'> {
   readonly disk: Disk;
@@ -109,7 +109,7 @@ export class ErasurePass {
       storage.publishLogs(async () => {
         const clean = new Set<number>();
         for (const log of [...logs.openLogs()]) {
-          if (isClean(usage.measureOpen(log))) clean.add(log.logId);
+          if (await this.#isClean(usage.measureOpen(log))) clean.add(log.logId);
           else if (log === logs.current || log === logs.compacted) await logs.seal(log.isCompacted);
         }
         survey = { nextLogId: logs.nextLogId, clean, sealed: logs.sealed().map(({ logId }) => logId) };
@@ -125,11 +125,28 @@ export class ErasurePass {
     for (const logId of sealed) {
       if (this.#options.isCancelled()) break;
       // One that cannot be measured counts as dirty, and its compaction names the cause.
-      const use = await usage.measure(logId).catch((error: unknown) => (error instanceof DaybookError ? undefined : Promise.reject(error)));
-      if (use !== undefined && isClean(use) && !logs.hasHoles(logId)) clean.add(logId);
+      const isClean = await usage
+        .measure(logId)
+        .then((use) => this.#isClean(use))
+        .catch(falseUnlessFatal);
+      if (isClean && !logs.hasHoles(logId)) clean.add(logId);
       else dirty.push(logId);
     }
     return dirty;
+  }
+
+  /** An abandoned write leaves entries behind the end of a log. Their truncation is not synced, so a power cut can undo it. */
+  async #isClean({ logId, bytes, liveBytes }: LogUse): Promise<boolean> {
+    const { disk, storage } = this.#parts;
+    if (liveBytes < bytes || !storage.isWritable(storage.files.directoryOf(logId))) return false;
+    const file = await disk.open(storage.files.logPath(logId), { mode: 'read' });
+    try {
+      if ((await file.bytes()) > logHeaderBytes + bytes) return false;
+      await syncOrFail(() => file.sync());
+      return true;
+    } finally {
+      await file.close();
+    }
   }
 
   /** Resolves with the reason if it has stopped early. */
@@ -185,6 +202,7 @@ export class ErasurePass {
   }
 }
 
-function isClean({ bytes, liveBytes }: LogUse): boolean {
-  return liveBytes >= bytes;
+function falseUnlessFatal(error: unknown): false {
+  if (!(error instanceof DaybookError) || bookieErrors.FAILED.is(error)) throw error;
+  return false;
 }

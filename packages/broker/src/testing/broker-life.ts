@@ -164,6 +164,7 @@ class Life implements Surroundings {
   async work(): Promise<void> {
     this.#faults = this.#goWrong();
     this.#run(this.#faults);
+    this.#run(this.#erase());
     await this.#runUntil(() => false, this.random.between(workingMs.from, workingMs.to));
   }
 
@@ -216,6 +217,18 @@ class Life implements Surroundings {
     this.note('nemesis', `starts ${brokerId}`);
     const broker = await this.#world.start(brokerId, { brokerDeduplicationEnabled: this.isDeduplicated });
     this.#tenures.set(broker, { brokerId });
+  }
+
+  /** In a quarter of the seeds. An erasure trims, loads and unloads topics and deletes orphans, and must lose nothing by that. */
+  async #erase(): Promise<void> {
+    const random = this.#world.queue.random.fork('erasure');
+    if (!random.chance(0.25)) return;
+    while (this.phase === 'working') {
+      const leader = pick(random, this.live());
+      this.note('nemesis', 'erases');
+      void leader?.broker.erasure.start().catch(expected);
+      await this.clock.sleep(random.between(500, 4_000));
+    }
   }
 
   async #goWrong(): Promise<void> {

@@ -137,14 +137,15 @@ export class GarbageCollector {
     await this.#compacting(task);
   }
 
-  /** Compacts a sealed log, however little of it is dead. A compaction that is due goes first, because it frees more space. */
+  /** Compacts a sealed log, whatever its live share. A compaction that is due goes first, because it frees more space. */
   async rewrite(logId: number): Promise<CompactionOutcome['is']> {
     const isSuspended = (): boolean => this.#isSuspended('major');
+    const unlimited = Number.POSITIVE_INFINITY;
     let outcome: CompactionOutcome | undefined;
     await this.betweenCompactions(async (stop) => {
       const due = this.#dueCompaction();
       if (due !== undefined) await this.#compact(due, stop);
-      outcome = await this.#options.compactor.run({ logId, threshold: 1, durationMsMax: Number.POSITIVE_INFINITY, stop, isSuspended });
+      outcome = await this.#options.compactor.run({ logId, threshold: unlimited, durationMsMax: unlimited, stop, isSuspended });
       this.#tally.noteRewrite(outcome);
     });
     return outcome?.is ?? 'stopped';

@@ -105,7 +105,7 @@ ${examples('journal inspect --data ./bookie-1', 'journal repair --data ./bookie-
   );
   journal.addCommand(
     withJson(withFolder(new Command('repair')))
-      .description('Discard unreadable records so that the bookie can start, in limbo. The old files are kept as *.damaged.')
+      .description('Discard unreadable records so that the bookie can start, in limbo. The old files are kept as *.damaged until the next erasure.')
       .option('-y, --yes', 'confirm; without it, only report what would be lost')
       .action(async (options: JournalOptions) => (await actions()).repairJournal(options)),
   );
@@ -135,7 +135,7 @@ ${examples('entrylog inspect --data ./bookie-1', 'entrylog giveup --data ./booki
   );
   entryLog.addCommand(
     withJson(withConfirmation(withFolder(new Command('giveup'))))
-      .description('Discard unreadable data so that it can be re-replicated. Dropped files are kept as *.damaged.')
+      .description('Discard unreadable data so that it can be re-replicated. Dropped files are kept as *.damaged until the next erasure.')
       .action(async (options: JournalOptions) => (await actions()).giveUpEntryLogs(options)),
   );
   return entryLog;

@@ -85,6 +85,18 @@ t.test('an extended message outlasts its timeout, later ones do not, and a timeo
   t.same(c.texts, ['long', 'late', 'late', 'long']);
 });
 
+t.test('a batch that times out as a whole → each of its unacknowledged messages has that reason', async (t) => {
+  const world = await TopicWorld.open();
+  const c = await world.consumer({ ackTimeoutMs: 1000, deadLetters: { maxRedeliverCount: 1, topic: target } });
+  const { producer, positions } = await world.producer('p');
+  const messages = ['a', 'b', 'c'].map((text, index) => ({ sequenceId: BigInt(index), publishTimeMs: 0, payload: Buffer.from(text) }));
+  producer.publish(encodeSharedBatch('p', messages), { producerName: 'p', sequenceId: 0n, publishTimeMs: 0, messagesInBatch: 3 });
+  await world.advance(100);
+  c.consumer.acknowledge([{ ...positions[0]!, batchIndexes: [1], batchSize: 3 }]);
+  await world.advance(3000);
+  t.same(await reasonsIn(world), [ownReasons.timeout, ownReasons.timeout]);
+});
+
 t.test('many long reasons at once → those beyond the budget are cut short, until the letters have moved', async (t) => {
   const world = await TopicWorld.open();
   const c = await world.consumer({ deadLetters, flow: { kind: 'window', size: 2000 } });
