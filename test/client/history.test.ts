@@ -179,3 +179,9 @@ t.test('history: typed values, large messages, missing topics and refusals', asy
   for (const options of [{ last: 0 }, { startTime: new Date('x') }, { last: 1, startAfter: 'latest' }])
     t.throws(() => root.reader('typed', options), { code: 'BAD_ARGUMENT' });
 });
+
+t.test("another topic's id or cursor → refused", async (t) => {
+  for (const topic of ['older', 'newer']) for (const text of numbers(3)) await root.producer(topic).send(text);
+  const { messages, before } = await root.history('newer', { count: 1 });
+  for (const foreign of [messages[0].id, before]) t.equal(await statusOf(root.history('older', { before: foreign })), 409);
+});

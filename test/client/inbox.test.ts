@@ -46,6 +46,15 @@ for (const [topic, create] of Object.entries(shapes)) {
     t.equal(await view.unread(), 1);
     await view.markAllRead();
     await admin.put(`${topics}/${topic}/unload`);
+    const page = clientOf(ann).inbox(topic);
+    const rows: unknown[] = [];
+    let paintedCount = 0;
+    page.onChange(() => (paintedCount = rows.length));
+    void (async () => {
+      for await (const message of page) rows.push(message);
+    })();
+    await until(() => paintedCount === messages.length, 'a change after the stored notifications');
+    await page.close();
     const tablet = clientOf(ann).inbox(topic);
     const first = await tablet.receive();
     t.ok(tablet.isRead(first), 'the marks precede the first message');

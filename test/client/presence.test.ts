@@ -110,7 +110,7 @@ t.test('no right to read the topic → refused, as is the list for a user', asyn
   const { clientOf, root } = await securedBrokers(t);
   const client = clientOf(await userToken('ann', [...reading(), { topic: 'out', actions: ['produce'] }]));
   const attempts = [client.presence('out'), client.presence('other'), client.admin.get(`${topics}/room/presence`), root.presence('no/such/topic')];
-  t.same(await Promise.all(attempts.map(statusOf)), [403, 403, 401, 404]);
+  t.same(await Promise.all(attempts.map(statusOf)), [403, 403, 403, 404]);
 });
 
 t.test('without authentication → each handle is a member, and nothing is written to the metadata', async (t) => {

@@ -95,7 +95,7 @@ t.test("a user's token in the query → its filter, rights and limits apply", as
   for (const key of ['bob', 'ann']) for (const kind of ['a', 'b']) await producer.send(key + kind, { key, properties: { kind } });
   t.same([shown(await all.take(2)), shown(await some.take(1))], [['anna', 'annb'], ['annb']]);
   const statusOf = async (path: string) => (await listen(t, near.base, path)).status;
-  t.same([await statusOf('t'), await statusOf(`other?token=${token}`), await statusOf(`t?token=${token}`)], [401, 401, 429]);
+  t.same([await statusOf('t'), await statusOf(`other?token=${token}`), await statusOf(`t?token=${token}`)], [401, 403, 429]);
   all.response.destroy();
   await until(async () => (await statusOf(`t?token=${token}`)) === 200);
   const narrow = await userToken('bob', permissions, { sessions: 1 });

@@ -1,5 +1,6 @@
 import { generateKeyPairSync } from 'node:crypto';
 import { rest, tokenOf } from '@daybook/broker/front-end/testing';
+import { recordSchema } from '@daybook/client';
 import { issueUserToken } from '@daybook/client/tokens';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
@@ -97,4 +98,23 @@ t.test("a tenant's admin revokes a user → its sockets close on every broker, a
   await own.delete(path);
   t.equal(await statusOf(open('acme', name)), 200);
   t.equal(await statusOf(own.put(`tenants/acme/revokedUsers/${'x'.repeat(257)}`)), 400);
+});
+
+t.test('a refused token, or a schema that a user may not register → errors that name the cause', async (t) => {
+  const { clientOf } = await securedBrokers(t);
+  const token = ({ topics: wanted }) =>
+    userToken(
+      'ann',
+      wanted.map((topic) => ({ topic, actions: both })),
+    );
+  const page = clientOf(token as never, { connectTimeoutMs: 0 });
+  await page.reader('room');
+  const pages = await Promise.allSettled(Array.from({ length: 101 }, (_, index) => page.history(`lot-${index}`)));
+  for (const { reason } of pages as PromiseRejectedResult[]) if (reason !== undefined) t.match(reason.message, /<=100 items/);
+  t.equal(pages[0]?.status, 'rejected');
+  const permissions = Array(101).fill({ topic: 'a', actions: both });
+  await t.rejects(issueUserToken('', { user: 'ann', permissions }), /100 permissions/);
+
+  const schema = recordSchema({ type: 'record', name: 'Bid', fields: [] });
+  await t.rejects(page.producer('room', { schema }).send({}), { status: 403, message: /only a tenant's admin may register it/ });
 });

@@ -92,12 +92,14 @@ t.test('docs/browser.md: two users, two tabs and a broker kill', { skip: without
   void (async () => {
     for await (const change of watcher.changes()) left.push(...change.left);
   })();
-  const { httpUrl } = (await admin.admin.call('GET', '/lookup/v2/topic/persistent/acme/chat/room-lobby')) as { httpUrl: string };
+  const { httpUrl } = (await admin.admin.call('GET', '/lookup/v2/topic/persistent/acme/chat/room-lobby-partition-0')) as { httpUrl: string };
   const survivor = brokers.find(({ address }) => !httpUrl.endsWith(address));
   process.kill(brokers.find((broker) => broker !== survivor).pid, 'SIGKILL');
   await bob.send('still here');
   lines.push('bob: still here');
   for (const tab of tabs) await tab.shows('#room li', ...lines);
+  await phone.page.reload();
+  await phone.shows('#inbox button[style*=bold]', 'Is it tea time?');
   await phone.page.click('#inbox button');
   await Promise.all([phone.shows('#answer', 'You have asked: Is it tea time? '), laptop.shows('#unread', '0')]);
   t.notMatch(bob.received, /answer-alice/);

@@ -39,6 +39,7 @@ const permissionKinds = { topic: 'string', actions: 'object', subscriptions: 'ob
 const limitKinds = { connections: 1, sessions: 1, messagesPerSecond: 1, bytesPerSecond: 1, topics: 0, subscriptions: 0 };
 /** Leaves room for a browser's other headers. */
 const signedLengthMax = 14_000;
+const permissionsMax = 100;
 const ecdsa = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
 const encoder = /* @__PURE__ */ new TextEncoder();
 
@@ -51,6 +52,10 @@ export async function issueUserToken(issuerKey: string, options: UserTokenOption
   checkAgainst(kinds, 'issueUserToken', options);
   const { user, permissions, limits, expiresInSeconds = 900 } = options;
   if (user === undefined || !Array.isArray(permissions)) throw badArgument('issueUserToken needs a user and a list of permissions');
+  if (permissions.length > permissionsMax)
+    throw badArgument(
+      `a token may have ${permissionsMax} permissions, and this one has ${permissions.length}: use patterns, or open fewer topics at once`,
+    );
   for (const permission of permissions) checkAgainst(permissionKinds, 'a permission', permission);
   checkAgainst(limitKinds, 'limits', limits ?? {});
   const { kid, key } = await importKey(issuerKey);

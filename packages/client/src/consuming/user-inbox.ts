@@ -1,3 +1,4 @@
+import { endOfTurn } from '../base/end-of-turn.js';
 import { badArgument, ClientError } from '../base/errors.js';
 import { checkOptions } from '../base/options.js';
 import type { CallOptions, Message, ReaderOptions } from '../base/types.js';
@@ -28,6 +29,7 @@ export class UserInbox<T = unknown> implements AsyncIterable<Message<T>> {
   readonly #commands: Commands;
   readonly #listeners = new Set<() => void>();
   #marks: Marks | undefined;
+  #isChangeDue = false;
   #failure: ClientError | undefined;
 
   /** @internal Made by `client.inbox()`. */
@@ -75,7 +77,7 @@ export class UserInbox<T = unknown> implements AsyncIterable<Message<T>> {
     const isKnown = this.#marks !== undefined || (await this.#connection.ready(options).then(() => true, isPassing));
     const message = isKnown ? await this.#reader.receive(options) : undefined;
     if (message === undefined && this.#failure !== undefined) throw this.#failure;
-    if (message !== undefined && !this.#isBefore('to', message.id)) this.#changed();
+    if (message !== undefined) this.#changed();
     return message;
   }
 
@@ -109,7 +111,7 @@ export class UserInbox<T = unknown> implements AsyncIterable<Message<T>> {
     return this.#ask({ type: 'unread' });
   }
 
-  /** Calls the listener when the marks may have changed on any device, and when a new notification is received. Returns a function that stops it. */
+  /** Calls the listener when the marks may have changed on any device, and after notifications have been received. Returns a function that stops it. */
   onChange(listener: () => void): () => void {
     if (typeof listener !== 'function') throw badArgument('onChange takes a function');
     this.#listeners.add(listener);
@@ -148,7 +150,13 @@ export class UserInbox<T = unknown> implements AsyncIterable<Message<T>> {
   }
 
   #changed(): void {
-    for (const listener of this.#listeners) queueMicrotask(listener);
+    if (this.#isChangeDue) return;
+    this.#isChangeDue = true;
+    // By then the program has handled the notifications of this turn.
+    endOfTurn(() => {
+      this.#isChangeDue = false;
+      for (const listener of this.#listeners) queueMicrotask(listener);
+    });
   }
 }
 

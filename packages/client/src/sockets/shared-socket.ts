@@ -112,8 +112,10 @@ export class SharedSocket implements ChannelHost {
     // This refusal has no code of its own.
     if (reason.includes('is authenticated as')) return void this.#retire(otherUser);
     if (isAccepted) this.#token = token;
-    else if (this.#wantedToken === token) this.#wantedToken = this.#token;
-    for (const channel of channels) {
+    // The token before it may not grant their topics.
+    const later = !isAccepted && this.#wantedToken === token ? this.#unopened.splice(0) : undefined;
+    if (later !== undefined) this.#wantedToken = this.#token;
+    for (const channel of [...channels, ...(later ?? [])]) {
       if (isAccepted) channel.begin(token);
       else channel.end({ status: 401, reason });
     }

@@ -22,6 +22,7 @@ import { cursorAfter, MessageReader, type ScannedMessage, type ScanStep } from '
 import { wantedFilter } from '../../features/subscriptions/subscription-filter.js';
 import type { Cursor } from '../../storage/managed-ledger-api.js';
 import { lastStable } from '../../storage/visibility.js';
+import { checkOwnId } from '../../topics/base/foreign-ids.js';
 import { withBatchSize } from '../../topics/base/start-position.js';
 import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
 import { idOf, matchOf } from './scan-formats.js';
@@ -102,6 +103,8 @@ class PartitionHistory {
   async step(request: HistoryRequest): Promise<HistoryStep> {
     const { log, name } = this.#topic;
     const { cursor: from, count, bytesMax, partitions } = request;
+    // A cursor at the start of a ledger may be that of an empty one which the log has dropped.
+    if (from.ledgerId !== Number.MAX_SAFE_INTEGER && (from.entryId > 0 || from.index > 0)) checkOwnId(log, name.full, from);
     const { cost } = this.#reader;
     const end = cursorAfter(lastStable(log));
     const matches: HistoryMatch[] = [];

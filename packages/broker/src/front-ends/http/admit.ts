@@ -23,7 +23,8 @@ export async function admit(request: FastifyRequest, gate: Pick<Gate, 'identify'
       isReader,
     }));
   } catch (error) {
-    throw asPulsarRefuses(error, rule);
+    // A user's client takes 401 for a token to replace.
+    throw identity.user === undefined ? asPulsarRefuses(error, rule) : error;
   }
 }
 
