@@ -89,7 +89,7 @@ t.test('a producer that may not add schemas → sends where its schema is there'
   t.teardown(() => Promise.all([root.close({ timeoutMs: 100 }), service.close({ timeoutMs: 100 })]));
   await root.admin.post('namespaces/public/default/permissions/service', ['produce']);
   const send = () => service.producer('orders', { schema: order }).send({ id: 1, items: [] });
-  await t.rejects(send(), { code: 'REFUSED', status: 401, message: /admins of the tenant/ });
+  await t.rejects(send(), { code: 'REFUSED', status: 403, message: /only a tenant's admin/ });
   await root.producer('orders', { schema: order }).ready();
   t.ok(await send());
 });

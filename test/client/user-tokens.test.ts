@@ -43,6 +43,8 @@ for (const isMultiplexed of [true, false])
 t.test('a user token with the name of a superuser → no REST route but those of a client', async (t) => {
   const { near, admin } = await securedBrokers(t, { authorizationEnabled: false });
   await admin.put(`${topics}/t/subscription/s`);
+  // Its event stream then ends.
+  await admin.post(`${topics}/t/terminate`);
   const headers = bearer(await userToken('root', [{ topic: '*', actions: both, subscriptions: ['*'] }]));
   const { paths } = (await admin.call('GET', '/admin/v2/openapi.json')) as { paths: Record<string, object> };
   const names = { tenant: 'public', namespace: 'default', topic: 't', subscription: 's', domain: 'persistent' };
@@ -61,6 +63,7 @@ t.test('a user token with the name of a superuser → no REST route but those of
     'get /admin/v2/schemas/T/schema',
     'get /admin/v2/schemas/T/schema/{version}',
     'get /lookup/v2/topic/{domain}/T',
+    'get /topics/{domain}/T',
     'post /admin/v2/schemas/T/version',
     'post /topics/{domain}/T',
     'post /topics/{domain}/T/partitions/{partition}',
