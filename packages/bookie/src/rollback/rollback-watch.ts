@@ -194,7 +194,7 @@ export class RollbackWatch {
   /** The metadata's progress; undefined during a rollback, which it declares if it is the first to notice. */
   async #check(): Promise<Progress | undefined> {
     const { store } = this.#options;
-    let [rollback, found] = [await readRollback(store), await this.#readProgress()];
+    let [rollback, found] = await Promise.all([readRollback(store), this.#readProgress()]);
     if (rollback === undefined && (await this.#whyOlder(found)) !== undefined) {
       // A leader without a quorum may have answered.
       await store.confirmQuorum?.();

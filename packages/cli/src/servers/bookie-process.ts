@@ -4,8 +4,8 @@ import { type Bookie, type BookieHttp, bookieConfigSchema, bookieMetadata, openB
 import { type BookieServer, startBookieServer } from '@daybook/bookie/grpc';
 import type { ConnectBookie } from '@daybook/ledger';
 import { RepairRequests } from '@daybook/ledger/repair';
-import { Departures, type MetadataStore, paths } from '@daybook/metadata';
-import { checkNoOldMembers, keepZoneRecorded } from '@daybook/metadata/internal';
+import { Departures, type MetadataStore } from '@daybook/metadata';
+import { checkNoOldMembers, keepZoneRecorded, watchLedgerMoves } from '@daybook/metadata/internal';
 import { ledgerId } from '@daybook/proto';
 import type { DeepReadonly, Lifecycle, Logger } from '@daybook/runtime';
 import type { z } from 'zod';
@@ -124,10 +124,8 @@ async function joinPlacement(
   bookie: Bookie,
   { store, lifecycle, logger, found }: { store: MetadataStore; lifecycle: Lifecycle; logger: Logger; found: PodZone | undefined },
 ): Promise<void> {
-  for (const path of [paths.rebalancing, paths.placementFacts]) {
-    const watch = store.watch(path, () => bookie.garbageCollector.expectMoves());
-    lifecycle.onClose(`watch on ${path}`, () => watch.stop());
-  }
+  const moves = watchLedgerMoves(store, () => bookie.garbageCollector.expectMoves());
+  lifecycle.onClose('watch on moving ledgers', () => moves.stop());
   if (found === undefined) return;
   const onFailure = (error: unknown): void => logger.warn({ error }, 'cannot check the recorded zone');
   const watch = await keepZoneRecorded(store, { bookieId: bookie.identity.bookieId, zone: found.zone, onFailure });

@@ -47,8 +47,10 @@ export class LedgerIds {
 
   /** The next id will be this or higher. Takes none. */
   async nextMin(): Promise<number> {
-    const block = await this.#block();
-    return block * blockIds + ((await this.#store.get(parentOf(prefixOf(block))))?.nextSequence ?? 0);
+    const counterOf = (block: number) => this.#store.get(parentOf(prefixOf(block)));
+    // Most clusters never leave the first block, and concurrent reads share a request.
+    const [block, first] = await Promise.all([this.#block(), counterOf(0)]);
+    return block * blockIds + ((block === 0 ? first : await counterOf(block))?.nextSequence ?? 0);
   }
 
   /** From now on ids are above this one, for everybody. */

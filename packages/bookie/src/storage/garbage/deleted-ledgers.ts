@@ -1,6 +1,6 @@
 import type { LedgerRecords, VersionedLedger } from '@daybook/metadata';
 import type { BookieId, LedgerId } from '@daybook/proto';
-import { type Clock, errorCode } from '@daybook/runtime';
+import { type Clock, errorCode, forEachOf } from '@daybook/runtime';
 import { RateLimit } from '@daybook/runtime/internal';
 import { bookieErrors } from '../../errors.js';
 import type { MetadataAge } from '../../metadata-age.js';
@@ -37,6 +37,8 @@ export interface DeletedLedgersOptions {
 
 /** Ids below one branch of the metadata tree, listed with one request. */
 const idsPerBranch = 10_000;
+/** Concurrent reads share their requests. */
+const readsAtOnceMax = 64;
 const urgentQuietMs = 60_000;
 
 /**
@@ -96,9 +98,12 @@ export class DeletedLedgers {
     const quietMs = isUrgent ? Math.min(urgentQuietMs, this.#options.recoveryQuietMs) : this.#options.recoveryQuietMs;
     const { storage, guardReplication } = this.#options;
     await this.#checkCluster();
-    for (const ledgerId of storage.states.ledgerIds()) {
+    const foreign: number[] = [];
+    await forEachOf(storage.states.ledgerIds(), readsAtOnceMax, async (ledgerId) => {
+      if (!stop.aborted && this.#isQuiet(ledgerId, quietMs, isFormer) && (await this.#isForeign(ledgerId, stop))) foreign.push(ledgerId);
+    });
+    for (const ledgerId of foreign) {
       if (stop.aborted) return;
-      if (!this.#isQuiet(ledgerId, quietMs, isFormer) || !(await this.#isForeign(ledgerId, stop))) continue;
       const guard = guardReplication === undefined ? noGuard : await guardReplication(ledgerId as LedgerId);
       if (guard === undefined) continue;
       try {
