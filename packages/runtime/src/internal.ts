@@ -23,6 +23,7 @@ export { onInput } from './real/socket-input.js';
 export { corkUntilNextTick, TextOutput } from './real/socket-output.js';
 export { callWithinCpu } from './real/worker-deadline.js';
 export { serveTasks, WorkerPool } from './real/worker-pool.js';
+export { inGroupsOf } from './tasks/each.js';
 export { OneAtATime } from './tasks/one-at-a-time.js';
 export { RateLimit } from './tasks/rate-limit.js';
 export { recentMonoMs, recentWallMs } from './tasks/recent-time.js';

@@ -67,7 +67,12 @@ export const autoRecoverySettings = {
     .min(-1)
     .default(-1)
     .describe('Re-replication rate limit per process, in entries per second; -1 or 0 means unlimited.'),
-  concurrentLedgerRepairs: z.int().min(1).max(64).default(4).describe('Number of ledgers that one process repairs concurrently.'),
+  concurrentLedgerRepairs: z
+    .int()
+    .min(1)
+    .max(64)
+    .default(4)
+    .describe('Number of ledgers that one process repairs concurrently. Sixteen ledgers of up to 256 KiB count as one.'),
 };
 
 const httpServerTlsEnable = z

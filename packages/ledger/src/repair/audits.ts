@@ -85,7 +85,7 @@ async function ledgersByLostBookie({ records, registry, logger, metrics }: Audit
   return { named, ledgersOfLost };
 }
 
-const concurrentMarks = 16;
+const concurrentMarks = 64;
 
 async function markAll(underReplication: UnderReplication, byLedger: ReadonlyMap<LedgerId, readonly BookieId[]>, stop: AbortSignal): Promise<void> {
   const queue = byLedger.entries();

@@ -23,7 +23,7 @@ export async function forEachLedger(
   options: EachLedgerOptions,
   visit: (ledgerId: LedgerId, stored: VersionedLedger) => Promise<void> | void,
 ): Promise<void> {
-  const { records, concurrentMax = 32, stop } = options;
+  const { records, concurrentMax = 64, stop } = options;
   const running = new Set<Promise<void>>();
   let failure: { error: unknown } | undefined;
   const begin = (ledgerId: LedgerId) => {

@@ -6,7 +6,7 @@ import { UnderReplication } from './under-replication.js';
 /** Trouble comes in numbers: what is found within this time is told once for each ledger. */
 const tellAfterMs = 1_000;
 /** A bookie that was away may have missed something of every topic there is, and others need the metadata, too. */
-const concurrentMarks = 8;
+const concurrentMarks = 32;
 
 interface Found {
   readonly bookies: Set<BookieId>;

@@ -1,9 +1,9 @@
 import type { LedgerId } from '@daybook/proto';
 import { DaybookError, TaskSet } from '@daybook/runtime';
 import { WakeUp } from '@daybook/runtime/internal';
+import { largeWeight, RepairQueue, type WeighedWork } from './repair-queue.js';
 import { RepairTask, type RepairTaskDependencies, toldOneByOneMax } from './repair-task.js';
 import { type TroubledLedger, TroubledLedgers } from './troubled-ledgers.js';
-import type { RepairWork } from './under-replication.js';
 
 export interface ReplicationWorkerOptions {
   /** How long an open ledger with a lost bookie is left to its writer before it is fenced and closed. Default 30,000. */
@@ -14,7 +14,7 @@ export interface ReplicationWorkerOptions {
   rwRereplicateBackoffMs: number;
   /** Failed repairs of one ledger after which it is given up: said loudly, and tried again only when bookies come or go, or after an hour. Default 10. */
   repairRoundsMax: number;
-  /** Ledgers repaired at a time. Default 4. */
+  /** Ledgers repaired at a time; 16 small ones count as one. Default 4. */
   concurrentLedgersMax: number;
 }
 
@@ -48,7 +48,8 @@ export class ReplicationWorker {
   readonly #watches: { stop(): void }[] = [];
   /** Ledgers that are repaired now, or waited for. */
   readonly #working = new Set<LedgerId>();
-  #repairingCount = 0;
+  readonly #queue: RepairQueue;
+  #repairingWeight = 0;
   #bookiesChange = new AbortController();
   #tellAgainAtMs = 0;
 
@@ -58,6 +59,7 @@ export class ReplicationWorker {
     this.#tasks = new TaskSet((error) => {
       throw error;
     });
+    this.#queue = new RepairQueue(dependencies.underReplication, dependencies.records);
     this.#wakeUp = new WakeUp(dependencies.clock, this.#tasks.stop);
     const { lockReleaseOfFailedLedgerGracePeriodMs, rwRereplicateBackoffMs, repairRoundsMax } = this.#options;
     this.#troubled = new TroubledLedgers({
@@ -117,18 +119,22 @@ export class ReplicationWorker {
     }
   }
 
+  get #room(): number {
+    return Math.min(this.#options.concurrentLedgersMax * largeWeight - this.#repairingWeight, workingLedgersMax - this.#working.size);
+  }
+
   /** Begins as many repairs as there is room for; returns how long to wait before looking again. */
   async #takeSome(stop: AbortSignal): Promise<number> {
     const { clock, underReplication } = this.#d;
-    while (!stop.aborted && this.#repairingCount < this.#options.concurrentLedgersMax && this.#working.size < workingLedgersMax) {
+    while (!stop.aborted && this.#room > 0) {
       const nowMs = clock.monoMs();
-      const work = await underReplication.take((id) => this.#working.has(id) || !this.#troubled.isDue(id, nowMs));
-      if (work === undefined) {
+      const works = await this.#queue.take(this.#room, (id) => this.#working.has(id) || !this.#troubled.isDue(id, nowMs));
+      if (works.length === 0) {
         await this.#forgetUnmarked(nowMs);
         break;
       }
-      const isBegun = this.#tasks.run(`ledger ${work.ledgerId}`, () => this.#serve(work));
-      if (!isBegun) await work.lock.release();
+      const refused = works.filter((work) => !this.#tasks.run(`ledger ${work.ledgerId}`, () => this.#serve(work)));
+      await Promise.all(refused.map(({ lock }) => lock.release()));
     }
     const dueMs = this.#troubled.nextDueMs() ?? Number.POSITIVE_INFINITY;
     this.#tellOfMany();
@@ -157,12 +163,12 @@ export class ReplicationWorker {
   }
 
   /** One ledger, from its lock to its release. */
-  async #serve(work: RepairWork): Promise<void> {
+  async #serve(work: WeighedWork): Promise<void> {
     this.#working.add(work.ledgerId);
-    this.#repairingCount++;
+    this.#repairingWeight += work.weight;
     let isRepairing = true;
     const rest = () => {
-      if (isRepairing) this.#repairingCount--;
+      if (isRepairing) this.#repairingWeight -= work.weight;
       isRepairing = false;
       this.#wakeUp.call();
     };

@@ -1,6 +1,7 @@
 import { metadataErrors, paths } from '@daybook/metadata';
 import type { BookieId, LedgerId } from '@daybook/proto';
 import t from 'tap';
+import { RepairQueue } from './repair-queue.js';
 import { RepairWorld } from './testing/repair-world.js';
 import { firstMarkedLedger, type RepairWork } from './under-replication.js';
 
@@ -13,6 +14,10 @@ async function listOf(ids: AsyncIterable<LedgerId>): Promise<number[]> {
   const out: number[] = [];
   for await (const id of ids) out.push(id);
   return out;
+}
+
+async function take(marks: UnderReplication, isSkipped?: (id: LedgerId) => boolean): Promise<RepairWork | undefined> {
+  return (await new RepairQueue(marks, { read: async () => undefined }).take(1, isSkipped))[0];
 }
 
 t.test('under-replication: prepared → the keys and texts of BookKeeper; another layout → refused', async (t) => {
@@ -80,13 +85,13 @@ t.test('under-replication: taken → locked, with what the mark says then; two w
   const world = new RepairWorld();
   const one = (await world.tools()).underReplication;
   const other = (await world.tools()).underReplication;
-  t.equal(await world.run(one.take()), undefined);
+  t.equal(await world.run(take(one)), undefined);
   for (const id of [1, 2, 3]) await world.run(one.mark(id as LedgerId, [b1]));
-  const works = [await world.run(one.take()), await world.run(other.take()), await world.run(one.take())] as RepairWork[];
+  const works = [await world.run(take(one)), await world.run(take(other)), await world.run(take(one))] as RepairWork[];
   t.same(works.map(({ ledgerId }) => ledgerId).sort(), [1, 2, 3]);
-  t.equal(await world.run(other.take()), undefined);
+  t.equal(await world.run(take(other)), undefined);
   await world.run((works[0] as RepairWork).lock.release());
-  t.equal((await world.run(other.take((id) => id !== works[0]?.ledgerId)))?.ledgerId, works[0]?.ledgerId);
+  t.equal((await world.run(take(other, (id) => id !== works[0]?.ledgerId)))?.ledgerId, works[0]?.ledgerId);
 });
 
 t.test('under-replication: in random order → workers do not all begin with the same ledger', async (t) => {
@@ -95,7 +100,7 @@ t.test('under-replication: in random order → workers do not all begin with the
   for (let id = 0; id < 20; id++) await world.run(underReplication.mark(id as LedgerId, [b1]));
   const firsts = new Set<number>();
   for (let i = 0; i < 12; i++) {
-    const work = (await world.run(underReplication.take())) as RepairWork;
+    const work = (await world.run(take(underReplication))) as RepairWork;
     firsts.add(work.ledgerId);
     await world.run(work.lock.release());
   }
@@ -108,7 +113,7 @@ t.test('under-replication: repaired by another between look and lock → not tak
   const node = world.addNode();
   const other = (await world.tools(node)).underReplication;
   await world.run(one.mark(ledger, [b1]));
-  const work = (await world.run(one.take())) as RepairWork;
+  const work = (await world.run(take(one))) as RepairWork;
   // The other one has just listed the locks (none), then this one finishes before it gets the lock.
   await world.run(work.lock.release());
   const realTryLock = other.locks.tryLock.bind(other.locks);
@@ -116,7 +121,7 @@ t.test('under-replication: repaired by another between look and lock → not tak
     await one.done(work);
     return realTryLock(id);
   };
-  t.equal(await world.run(other.take()), undefined);
+  t.equal(await world.run(take(other)), undefined);
   t.equal(await world.run(other.locks.holder(ledger)), undefined, 'and the lock is given back');
 });
 
@@ -125,7 +130,7 @@ t.test('under-replication: done → the mark and the empty keys above it are gon
   const { underReplication } = await world.tools();
   await world.run(underReplication.mark(ledger, [b1]));
   await world.run(underReplication.mark(124 as LedgerId, [b1]));
-  const work = (await world.run(underReplication.take((id) => id !== ledger))) as RepairWork;
+  const work = (await world.run(take(underReplication, (id) => id !== ledger))) as RepairWork;
   t.equal(await world.run(underReplication.done(work)), true);
   t.equal(await world.run(world.admin.session.get(path.slice(0, path.lastIndexOf('/')))), undefined);
   t.equal(await world.run(underReplication.count()), 1);
@@ -136,7 +141,7 @@ t.test('under-replication: marked again while it was repaired → the mark stays
   const world = new RepairWorld();
   const { underReplication } = await world.tools();
   await world.run(underReplication.mark(ledger, [b1]));
-  const work = (await world.run(underReplication.take())) as RepairWork;
+  const work = (await world.run(take(underReplication))) as RepairWork;
   await world.run(underReplication.mark(ledger, [b1]));
   t.equal(await world.run(underReplication.done(work)), false);
   t.ok(await world.run(underReplication.read(ledger)));
@@ -149,7 +154,7 @@ t.test('under-replication: gone and marked anew with the same version number, be
   const old = await world.run(underReplication.read(ledger));
   await world.run(underReplication.done(old as RepairWork));
   await world.run(underReplication.mark(ledger, [b2]));
-  t.match(await world.run(underReplication.take()), { version: 0, mark: { replicas: ['b2'] } });
+  t.match(await world.run(take(underReplication)), { version: 0, mark: { replicas: ['b2'] } });
 });
 
 t.test('settings: switch, delay, check times, draining bookies → written, read, forgotten', async (t) => {

@@ -1,7 +1,18 @@
-import { type MetadataStore, metadataErrors, paths, type RepairLock, type RepairLocks, type Versioned, type Watch } from '@daybook/metadata';
+import {
+  type Expected,
+  type MetadataStore,
+  metadataErrors,
+  type PutResult,
+  paths,
+  type RepairLock,
+  type RepairLocks,
+  type Versioned,
+  type Watch,
+} from '@daybook/metadata';
 import { updateKey } from '@daybook/metadata/internal';
 import { type BookieId, type LedgerId, ledgerId } from '@daybook/proto';
 import { type Clock, type Random, shuffled } from '@daybook/runtime';
+import { inGroupsOf } from '@daybook/runtime/internal';
 import { repairErrors } from './errors.js';
 import { decodeMark, encodeMark, repairLayout, type UnderReplicatedMark } from './repair-format.js';
 
@@ -69,7 +80,7 @@ export class UnderReplication {
     };
     for (let attempt = 1; ; attempt++) {
       try {
-        await updateKey(this.#store, paths.underreplicatedLedger(id), merge);
+        await updateKey({ get: (path) => this.#store.get(path), put: this.#putMark.bind(this) }, paths.underreplicatedLedger(id), merge);
         return;
       } catch (error) {
         // A mark that is made twice does no harm.
@@ -86,7 +97,13 @@ export class UnderReplication {
 
   /** Ids of all marked ledgers, ascending. Complete, or it throws. */
   async *list(): AsyncGenerator<LedgerId> {
-    for await (const { id, folder } of marksIn(this.#store)) if ((await this.#store.children(folder)).length > 0) yield id;
+    for await (const { ledgerId } of this.marks()) yield ledgerId;
+  }
+
+  /** Like {@link list}, with the marks. */
+  async *marks(): AsyncGenerator<MarkedLedger> {
+    for await (const group of inGroupsOf(marksIn(this.#store), readsAtOnceMax))
+      yield* (await Promise.all(group.map((id) => this.read(id)))).filter((marked) => marked !== undefined);
   }
 
   count(): Promise<number> {
@@ -97,16 +114,21 @@ export class UnderReplication {
     return (await this.#store.children(paths.underreplicatedLedgers)).length === 0;
   }
 
-  /** Some marked ledger, with its lock; undefined when there is none that is free. */
-  async take(isSkipped: (id: LedgerId) => boolean = () => false): Promise<RepairWork | undefined> {
-    const locked = await this.locks.lockedLedgers();
-    for await (const { id } of marksIn(this.#store, (names) => shuffled(this.#random, names))) {
-      if (isSkipped(id) || locked.has(BigInt(id))) continue;
-      const lock = await this.locks.tryLock(id);
-      const work = lock && (await this.#underLock(lock));
-      if (work !== undefined) return work;
-    }
-    return undefined;
+  /** Ids of the marked ledgers, in random order. It removes the empty branches that it finds. */
+  async *shuffled(): AsyncGenerator<LedgerId> {
+    const order = (names: string[]): string[] => shuffled(this.#random, names);
+    yield* marksIn(this.#store, order, (branch) => this.#prune(branch));
+  }
+
+  /** Whether a listing would still have this id. */
+  async isListed(id: LedgerId): Promise<boolean> {
+    return (await this.#store.get(folderOf(id))) !== undefined;
+  }
+
+  /** The ledger's mark with its lock; undefined if it is locked or has no mark. */
+  async take(id: LedgerId): Promise<RepairWork | undefined> {
+    const lock = await this.locks.tryLock(id);
+    return lock && this.#underLock(lock);
   }
 
   /**
@@ -119,7 +141,7 @@ export class UnderReplication {
       if (metadataErrors.BAD_VERSION.is(error)) return false;
       if (!metadataErrors.NOT_FOUND.is(error)) throw error;
     }
-    await this.#tidyUp(id);
+    await this.#removeEmpty(folderOf(id));
     return true;
   }
 
@@ -133,25 +155,36 @@ export class UnderReplication {
     let marked: MarkedLedger | undefined;
     try {
       marked = await this.read(lock.ledgerId);
-      if (marked === undefined) await this.#tidyUp(lock.ledgerId);
+      if (marked === undefined) await this.#removeEmpty(folderOf(lock.ledgerId));
     } finally {
       if (marked === undefined) await lock.release();
     }
     return marked && { ...marked, lock };
   }
 
-  /** Takes away the empty keys above a mark; whoever puts another mark there makes them again. */
-  async #tidyUp(id: LedgerId): Promise<void> {
-    let path = paths.underreplicatedLedger(id);
+  /** Removes an empty branch and the empty keys above it; whoever puts another mark there makes them again. */
+  async #prune(branch: string): Promise<void> {
+    for (let path = branch; path !== paths.underreplicatedLedgers && (await this.#removeEmpty(path)); ) path = parentOf(path);
+  }
+
+  async #removeEmpty(path: string): Promise<boolean> {
     try {
-      for (let level = 0; level < levels; level++) {
-        path = path.slice(0, path.lastIndexOf('/'));
-        await this.#store.delete(path, 'any');
-      }
+      await this.#store.delete(path, 'any');
+      return true;
     } catch (error) {
       const isExpected = [metadataErrors.NOT_EMPTY, metadataErrors.NOT_FOUND, metadataErrors.UNAVAILABLE].some((expected) => expected.is(error));
       if (!isExpected) throw error;
+      return false;
     }
+  }
+
+  /** Each mark has a parent of its own. A write that misses it would have its whole batch repeated one by one, so the two are created together. */
+  async #putMark(path: string, value: Uint8Array, expected: Expected): Promise<PutResult> {
+    if (expected !== 'absent') return this.#store.put(path, value, expected);
+    // If this fails, the mark's own write makes the parent or reports the cause.
+    const parent = this.#store.put(parentOf(path), noBytes, 'absent').catch(() => undefined);
+    const [, result] = await Promise.all([parent, this.#store.put(path, value, expected)]);
+    return result;
   }
 
   async #ensure(path: string, value: Buffer): Promise<void> {
@@ -163,10 +196,12 @@ export class UnderReplication {
   }
 }
 
-/** Hex groups of a ledger id between the list and a mark. */
-const levels = 4;
 const retryMs = 100;
+const readsAtOnceMax = 64;
 const marksReadMax = 256;
+
+const parentOf = (path: string): string => path.slice(0, path.lastIndexOf('/'));
+const folderOf = (id: LedgerId): string => parentOf(paths.underreplicatedLedger(id));
 
 /** How many ledgers wait for repair, about: a mark that is being removed may count. */
 export async function countMarkedLedgers(store: Pick<MetadataStore, 'children'>): Promise<number> {
@@ -178,7 +213,7 @@ export async function countMarkedLedgers(store: Pick<MetadataStore, 'children'>)
 /** The first marked ledger that lacks a replica, or else the first one. It reads a limited number of marks. */
 export async function firstMarkedLedger(store: Pick<MetadataStore, 'children' | 'get'>): Promise<MarkedLedger | undefined> {
   const misplaced: MarkedLedger[] = [];
-  for await (const { id } of marksIn(store)) {
+  for await (const id of marksIn(store)) {
     const found = await store.get(paths.underreplicatedLedger(id));
     if (found === undefined) continue;
     const marked = { ledgerId: id, mark: decodeMark(found.value), version: found.version };
@@ -192,16 +227,21 @@ export async function firstMarkedLedger(store: Pick<MetadataStore, 'children' | 
 async function* marksIn(
   store: Pick<MetadataStore, 'children'>,
   order: (names: string[]) => string[] = (names) => names,
-): AsyncGenerator<{ id: LedgerId; folder: string }> {
+  onEmpty?: (branch: string) => Promise<void>,
+): AsyncGenerator<LedgerId> {
   const root = paths.underreplicatedLedgers;
-  const below = async (path: string) => order((await store.children(path)).filter((name) => /^[0-9a-f]{4}$/.test(name)));
+  const below = async (path: string): Promise<string[]> => {
+    const names = await store.children(path);
+    if (names.length === 0) await onEmpty?.(path);
+    return order(names.filter((name) => /^[0-9a-f]{4}$/.test(name)));
+  };
   for (const first of await below(root)) {
     for (const second of await below(`${root}/${first}`)) {
       for (const third of await below(`${root}/${first}/${second}`)) {
         for (const fourth of await below(`${root}/${first}/${second}/${third}`)) {
           const id = BigInt(`0x${first}${second}${third}${fourth}`);
           // Daybook has no ledgers beyond 2^53.
-          if (id <= BigInt(Number.MAX_SAFE_INTEGER)) yield { id: ledgerId(id), folder: `${root}/${first}/${second}/${third}/${fourth}` };
+          if (id <= BigInt(Number.MAX_SAFE_INTEGER)) yield ledgerId(id);
         }
       }
     }

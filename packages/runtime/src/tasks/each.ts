@@ -14,3 +14,14 @@ export async function forEachOf<T>(items: Iterable<T>, atOnceMax: number, task: 
   await Promise.all(Array.from({ length: atOnceMax }, worker));
   if (failure !== undefined) throw failure.error;
 }
+
+/** Groups the items, so that the caller can work on each group concurrently. No group is empty. */
+export async function* inGroupsOf<T>(items: AsyncIterable<T>, countMax: number): AsyncGenerator<T[]> {
+  let group: T[] = [];
+  for await (const item of items) {
+    if (group.push(item) < countMax) continue;
+    yield group;
+    group = [];
+  }
+  if (group.length > 0) yield group;
+}

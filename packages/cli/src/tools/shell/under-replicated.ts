@@ -20,12 +20,10 @@ export async function* listMarked(
   { underReplication }: Pick<RepairTools, 'underReplication'>,
   { missing, excluding }: MarkFilter,
 ): AsyncGenerator<MarkedRow> {
-  for await (const id of underReplication.list()) {
-    const found = await underReplication.read(id);
-    if (found === undefined) continue;
-    const { replicas, markedAtMs, isDamaged } = found.mark;
+  for await (const { ledgerId, mark } of underReplication.marks()) {
+    const { replicas, markedAtMs, isDamaged } = mark;
     if (missing !== undefined && replicas !== undefined && !replicas.includes(missing)) continue;
     if (excluding !== undefined && replicas?.includes(excluding) === true) continue;
-    yield { ledgerId: id, missing: replicas, markedAt: markedAtMs === undefined ? undefined : new Date(markedAtMs).toISOString(), isDamaged };
+    yield { ledgerId, missing: replicas, markedAt: markedAtMs === undefined ? undefined : new Date(markedAtMs).toISOString(), isDamaged };
   }
 }
