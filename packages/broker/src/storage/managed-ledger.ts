@@ -32,6 +32,8 @@ import type { LogContext } from './settings.js';
 export interface LogKeeper extends Pick<ManagedLedgers, 'open' | 'delete'> {
   /** Called once, when the log can no longer be used here. */
   logEnded(log: OpenManagedLedger): void;
+  /** The log needs a tick in every sweep, until a tick returns false. */
+  logBusy(log: OpenManagedLedger): void;
 }
 
 import { StorageMeter } from './storage-meter.js';
@@ -57,6 +59,7 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
   #trimming: Promise<void> | undefined;
   #nextTrimMs: number;
   #spaceNotBeforeMs = 0;
+  #isBusy = false;
   #ending: Promise<void> | undefined;
 
   constructor(
@@ -191,10 +194,12 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
 
   onDrain(task: () => void): void {
     this.#appender.onDrain(task);
+    this.#noteBusy();
   }
 
   append(payload: Uint8Array, facts?: EntryFacts): void {
     this.#appender.append(payload, facts);
+    if (!this.#isBusy) this.#noteBusy();
   }
 
   async read(after: Position, limits: { entriesMax: number; bytesMax: number }): Promise<StoredEntry[]> {
@@ -312,9 +317,15 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
     await this.#ending;
   }
 
-  /** Now and then, from the broker's one timer. */
-  tick(nowMs: number): void {
-    if (this.#ending !== undefined) return;
+  #noteBusy(): void {
+    this.#isBusy = true;
+    this.#keeper.logBusy(this);
+  }
+
+  /** From the broker's one timer. Returns whether the next sweep has to come again. */
+  tick(nowMs: number): boolean {
+    if (this.#ending !== undefined) return false;
+    this.#isBusy = false;
     this.#appender.tick(nowMs);
     this.offload.tick(nowMs);
     if (nowMs >= this.#spaceNotBeforeMs && isOutOfSpace(this.options, this.#context.registry) && this.#isConsumed({})) {
@@ -324,6 +335,8 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
     if (nowMs >= this.#nextTrimMs && this.chain.length > 1 && this.#trimming === undefined) {
       this.#context.background(this.trim().catch((error: Error) => this.#trimFailed(error)));
     }
+    this.#isBusy ||= this.#appender.isBusy;
+    return this.#isBusy;
   }
 
   /** Somebody else owns the log. */

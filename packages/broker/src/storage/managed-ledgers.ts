@@ -11,6 +11,7 @@ import { isLowOnSpace, isOutOfSpace } from './chain/space.js';
 import { CursorRecord, cursorsOf } from './cursors/cursor-record.js';
 import { backlogOf, backlogsOf, contentsOf, inspectLog, storedBytesOf } from './cursors/stored-backlogs.js';
 import { managedLedgerErrors } from './errors.js';
+import { LogSweep } from './log-sweep.js';
 import { type LogKeeper, OpenManagedLedger } from './managed-ledger.js';
 import type {
   CursorBacklog,
@@ -68,6 +69,7 @@ export class BrokerLogs implements ManagedLedgers, ManagedLedgersMetrics, LogKee
   readonly #tasks: TaskSet;
   readonly #logs = new Map<string, Promise<OpenManagedLedger>>();
   readonly #serving = new Map<OpenManagedLedger, Promise<OpenManagedLedger>>();
+  readonly #sweep = new LogSweep<OpenManagedLedger>();
   #timer: Timer | undefined;
   #isClosed = false;
 
@@ -225,7 +227,12 @@ export class BrokerLogs implements ManagedLedgers, ManagedLedgersMetrics, LogKee
     this.#sessionWatch?.stop();
   }
 
+  logBusy(log: OpenManagedLedger): void {
+    this.#sweep.hurry(log);
+  }
+
   logEnded(log: OpenManagedLedger): void {
+    this.#sweep.delete(log);
     const opening = this.#serving.get(log);
     if (opening === undefined) return;
     this.#serving.delete(log);
@@ -243,8 +250,10 @@ export class BrokerLogs implements ManagedLedgers, ManagedLedgersMetrics, LogKee
     const { name } = request;
     const opening = openLog(context, request).then(
       (opened) => {
-        if (opened.ending === undefined) this.#serving.set(opened, opening);
-        else this.#forget(name, opening);
+        if (opened.ending === undefined) {
+          this.#serving.set(opened, opening);
+          this.#sweep.add(opened);
+        } else this.#forget(name, opening);
         this.#arm();
         return opened;
       },
@@ -270,8 +279,7 @@ export class BrokerLogs implements ManagedLedgers, ManagedLedgersMetrics, LogKee
     if (this.#timer !== undefined || this.#isClosed || this.#serving.size === 0) return;
     this.#timer = this.#context.clock.after(this.#context.settings.sweepIntervalMs, () => {
       this.#timer = undefined;
-      const nowMs = this.#context.clock.monoMs();
-      for (const log of this.#serving.keys()) log.tick(nowMs);
+      this.#sweep.run(this.#context.clock.monoMs());
       this.#context.cache.sweep();
       this.#context.readers.sweep();
       this.#context.readAhead.sweep();

@@ -1,6 +1,7 @@
 import { blockOfLedgerId, deleteKey, isOlderLedgersPart, LedgerIds, metadataErrors, paths } from '@daybook/metadata';
 import type { LedgerId } from '@daybook/proto';
 import { errorCode, forEachOf } from '@daybook/runtime';
+import { inGroupsOf } from '@daybook/runtime/internal';
 import { LedgerList, logNames } from './chain/ledger-list.js';
 import { deleteLedgers, type LedgerOwner, metadataOf, ownerOfLedger, recoveredEnd } from './chain/next-ledger.js';
 import { cursorLedgerAt, cursorsOf } from './cursors/cursor-record.js';
@@ -9,6 +10,7 @@ import { discardUnlisted, hasTier } from './offload/discard.js';
 import type { LogContext } from './settings.js';
 
 const cursorsAtOnceMax = 16;
+const logsAtOnceMax = 64;
 
 /**
  * Deletes a log, in steps of which any may be the last one of this process. So first it is written down what is to be done: a note where others look for
@@ -42,8 +44,9 @@ async function noteDeletion({ store }: LogContext, name: string, { isRepeated = 
 
 async function removeRest(context: LogContext, list: LedgerList): Promise<void> {
   if (!list.isAbsent) await context.onDeleting?.(list.name, context.store);
-  for (const name of [...compactedLogNames(list.name), transactionLogName(list.name), snapshotLogName(list.name), indexLogName(list.name)])
-    if (name !== undefined) await deleteLog(context, await LedgerList.read(context, name));
+  const sideLogs = [...compactedLogNames(list.name), transactionLogName(list.name), snapshotLogName(list.name), indexLogName(list.name)];
+  for (const side of await Promise.all(sideLogs.flatMap((name) => (name === undefined ? [] : LedgerList.read(context, name)))))
+    await deleteLog(context, side);
   const ledgers = await list.ledgers();
   await deleteLedgers(
     context,
@@ -100,7 +103,7 @@ export async function removeUnnamedLedgers(context: LogContext, { isComplete = f
 /** Notes on the way what is left of logs that are gone, for whoever owns their names. */
 async function namedLedgers(context: LogContext): Promise<ReadonlySet<LedgerId>> {
   const named = new Set<LedgerId>();
-  for await (const log of logNames(context)) {
+  const add = async (log: string): Promise<void> => {
     try {
       await addNamed(context, log, named);
     } catch (error) {
@@ -108,7 +111,8 @@ async function namedLedgers(context: LogContext): Promise<ReadonlySet<LedgerId>>
       // Its ledgers stay: for each of them the record would have to be read.
       context.logger.warn({ log, error }, 'the records of a log cannot be read');
     }
-  }
+  };
+  for await (const logs of inGroupsOf(logNames(context), logsAtOnceMax)) await forEachOf(logs, logsAtOnceMax, add);
   return named;
 }
 

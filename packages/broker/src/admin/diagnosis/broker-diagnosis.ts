@@ -36,6 +36,8 @@ export interface BrokerDiagnosisParts extends TopicSurveyParts {
 }
 
 const sampleMs = 10_000;
+/** A broker with more topics skips steps, so that sampling takes a bounded share of its time. */
+const topicsPerStepMax = 20_000;
 /** At 1,440 bytes for each topic, this is 14.4 MB. */
 const topicHistory = { stepMs: 30_000, ringsMax: 10_000 };
 const quotasMaxMs = 500;
@@ -53,6 +55,7 @@ export class BrokerDiagnosis implements Diagnosis {
   readonly #bookieChangesMs = new Map<string, number>();
   /** The last value of each message counter, by its owner. A topic that is loaded again has new counters. */
   readonly #counted = new WeakMap<object, number>();
+  #sampledCount = 0;
   #skews: ClusterFacts['skews'] = [];
 
   constructor(parts: BrokerDiagnosisParts) {
@@ -67,7 +70,7 @@ export class BrokerDiagnosis implements Diagnosis {
     topics.onEnded = (topic) => this.#count(topic);
     topics.onDeleted = ({ full }) => this.#ofTopics.forget(full);
     const bookies = this.#followBookies();
-    for (await clock.sleep(1000, stop); !stop.aborted; await clock.sleep(sampleMs - (clock.monoMs() % sampleMs), stop)) {
+    for (await clock.sleep(1000, stop); !stop.aborted; await clock.sleep(this.#untilSampleMs(), stop)) {
       await inSlices(clock, sliceOwner, this.#sample()).catch((error: unknown) => logger.error({ error }, 'cannot sample the topics'));
     }
     bookies.stop();
@@ -173,6 +176,10 @@ export class BrokerDiagnosis implements Diagnosis {
     });
   }
 
+  #untilSampleMs(): number {
+    return Math.ceil(this.#sampledCount / topicsPerStepMax || 1) * sampleMs - (this.#parts.clock.monoMs() % sampleMs);
+  }
+
   #observe(topic: PersistentTopic): void {
     this.#watch.conditions(topic);
     for (const subscription of topic.subscriptions.listDurable()) this.#watch.subscription(topic, subscription);
@@ -180,7 +187,9 @@ export class BrokerDiagnosis implements Diagnosis {
 
   *#sample(): Generator<void, void> {
     const { clock, topics } = this.#parts;
-    yield* eachInSteps(topics.loaded(), 100, (topic) => topic.state === 'open' && this.#observe(topic));
+    const loaded = topics.loaded();
+    this.#sampledCount = loaded.length;
+    yield* eachInSteps(loaded, 100, (topic) => topic.state === 'open' && this.#observe(topic));
     // Until the unloaded topics are read, the backlog would seem to have dropped.
     if (!topics.idleBacklogs.isComplete) return;
     const nowMs = clock.monoMs();

@@ -14,7 +14,8 @@ import { requireLossChecks } from './loss-checks.js';
 
 /** Connected clients can create topics while a namespace is being emptied. */
 const roundsMax = 3;
-const deletedAtOnceMax = 16;
+/** Concurrent deletions share their metadata requests. */
+const deletedAtOnceMax = 64;
 
 export async function deleteTopic(parts: AdminParts, name: TopicName, { force, tag, ifConsumed }: Deletion, requester: Requester): Promise<void> {
   if (ifConsumed) requireLossChecks(parts);

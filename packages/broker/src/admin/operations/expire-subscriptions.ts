@@ -11,7 +11,9 @@ const crashLossShare = 1 / 16;
 /** Deletes the inactive subscriptions of the loaded topics. One on several partitions or segments expires on all of them or none. */
 export async function expireSubscriptions({ broker, logger }: AdminParts, admin: Pick<Admin, 'apply'>): Promise<void> {
   const candidates = new Map<string, { readonly name: TopicName; readonly subscription: string }>();
-  await attemptEach(broker.topics.loaded(), async (topic) => {
+  // Most topics have no such policy, and their rules are costly to work out.
+  const expiring = broker.topics.loaded().filter(({ effectivePolicies }) => Number(effectivePolicies?.subscription_expiration_time_minutes) > 0);
+  await attemptEach(expiring, async (topic) => {
     const { subscriptions, deletionRules } = topic;
     subscriptions.storeUnusedTimes(deletionRules, crashLossShare);
     const name = partitionedTopicOf(topic.name);

@@ -56,7 +56,7 @@ export function deletionRules(facts: DeletionFacts): DeletionRules {
   const policies = facts.isDeadLetterTopic ? withoutInheritedExpiry(effective, own) : effective;
   const { ttlMs, retention: wanted } = ageLimits(policies);
   const retention = wanted.isDefault && facts.isInternal ? { ageMs: 0, bytes: 0 } : wanted;
-  const { deleteWhileInactive, inactiveTopicDeleteMode, maxInactiveDurationSeconds } = policies.inactive_topic_policies as Policies;
+  const { deleteWhileInactive, maxInactiveDurationSeconds } = policies.inactive_topic_policies as Policies;
   // A user who sets only this policy on a topic asks for its deletion.
   const hasOwnPolicies = Object.keys(own).some((field) => field !== 'inactive_topic_policies');
   const isKept = deleteWhileInactive !== true || facts.hasLastingState || facts.isHeld || facts.awaitsCompactionCursor || hasOwnPolicies;
@@ -68,8 +68,13 @@ export function deletionRules(facts: DeletionFacts): DeletionRules {
     backlog: backlogLimits(policies),
     unusedSubscriptionMaxMs: Math.max(0, Number(policies.subscription_expiration_time_minutes ?? 0)) * 60_000 || never,
     inactiveTopicMaxMs: isKept ? never : Math.max(Number(maxInactiveDurationSeconds) * 1000, retainingMs),
-    isCaughtUpInactive: inactiveTopicDeleteMode === 'delete_when_subscriptions_caught_up',
+    isCaughtUpInactive: deletesCaughtUp(policies),
   };
+}
+
+/** Whether a topic with subscriptions can count as inactive. */
+export function deletesCaughtUp(effective: Readonly<Policies>): boolean {
+  return (effective.inactive_topic_policies as Policies | undefined)?.inactiveTopicDeleteMode === 'delete_when_subscriptions_caught_up';
 }
 
 /** Dead letters expire only under a policy that is set on the dead-letter topic itself. */

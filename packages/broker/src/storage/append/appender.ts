@@ -116,6 +116,11 @@ export class Appender implements RoomWaiter {
     return { stop: () => this.#readers?.delete(reader) };
   }
 
+  /** Whether something waits for a {@link tick}. */
+  get isBusy(): boolean {
+    return this.#queue.bytes > 0 || this.#queue.unansweredCount > 0 || this.#drainTasks !== undefined || this.#next.wantsOtherBookies;
+  }
+
   /** Rolls for age, size or better bookies, and fails what has waited too long. */
   tick(nowMs: number): void {
     if (this.#state !== 'open' && this.#state !== 'rolling') return;

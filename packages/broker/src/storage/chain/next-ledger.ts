@@ -52,6 +52,10 @@ export class NextLedger {
     return this.#lastMakeFailureWallMs;
   }
 
+  get wantsOtherBookies(): boolean {
+    return this.#couldLieBetterSinceMs !== undefined;
+  }
+
   ledgerFailed(error: Error): void {
     this.#lastFailure = error;
   }

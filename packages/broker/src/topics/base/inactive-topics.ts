@@ -1,5 +1,6 @@
 import type { Clock, Logger } from '@daybook/runtime';
-import type { DeletionRules } from '../../cluster/policies/deletion-rules.js';
+import { type DeletionRules, deletesCaughtUp } from '../../cluster/policies/deletion-rules.js';
+import type { Policies } from '../../cluster/policies/namespace-policies.js';
 
 /** How a topic is used, as far as that decides whether it stays. */
 export interface Usage {
@@ -23,6 +24,9 @@ export function lifeWithoutUseMs(usage: Usage, { inactiveTopicMaxMs, isCaughtUpI
 export interface ObservedTopic {
   readonly name: { readonly full: string };
   readonly usage: Usage;
+  /** False if it has a durable subscription. */
+  readonly awaitsSubscription?: boolean;
+  readonly effectivePolicies?: Readonly<Policies> | undefined;
   readonly deletionRules: DeletionRules;
 }
 
@@ -76,6 +80,8 @@ export class InactiveTopics<T extends ObservedTopic> {
   }
 
   #lifeMs(topic: T): number | undefined {
+    // This spares most topics the work of finding their rules.
+    if (topic.awaitsSubscription === false && !deletesCaughtUp(topic.effectivePolicies ?? {})) return undefined;
     return lifeWithoutUseMs(topic.usage, topic.deletionRules);
   }
 

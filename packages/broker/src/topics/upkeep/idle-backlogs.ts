@@ -13,7 +13,7 @@ import { waitedUntilMs } from '../base/default-retention.js';
 import { policiesKey } from '../base/log-properties.js';
 import { storedIn } from '../base/own-policies.js';
 
-const readAtOnceMax = 4;
+const readAtOnceMax = 16;
 const namesPerStep = 2000;
 
 export interface SubscriptionBacklog {
@@ -140,7 +140,7 @@ export class IdleBacklogs {
     if (stop.aborted) return;
     for (const full of gone) this.forget(full);
     this.#unreadCount = unread.length;
-    await this.#readOwn(unread, counts, stop).finally(() => (this.#unreadCount = 0));
+    await this.#readOwn(unread, counts, stop, isLoaded).finally(() => (this.#unreadCount = 0));
   }
 
   async #ownNames(stop: AbortSignal): Promise<TopicName[]> {
@@ -165,7 +165,7 @@ export class IdleBacklogs {
     this.#next = counts;
     const own = (await this.#ownNames(stop)).filter((name) => !isLoaded(name));
     this.#unknown.clear();
-    await this.#readOwn(own, counts, stop);
+    await this.#readOwn(own, counts, stop, isLoaded);
     if (stop.aborted || this.#next !== counts) return;
     this.#counts = counts;
     this.#next = undefined;
@@ -211,12 +211,13 @@ export class IdleBacklogs {
     this.#readAtMs = Number.NEGATIVE_INFINITY;
   }
 
-  async #readOwn(names: readonly TopicName[], counts: IdleTopics, stop: AbortSignal): Promise<void> {
+  async #readOwn(names: readonly TopicName[], counts: IdleTopics, stop: AbortSignal, isLoaded?: (name: TopicName) => boolean): Promise<void> {
     let readCount = 0;
     await forEachOf(names, readAtOnceMax, async (name) => {
       // A store in this very process answers without a pause, and others want their turn.
       if (++readCount % 20 === 0) await this.#parts.clock.sleep(1, stop);
-      if (!stop.aborted) await this.#read(name, counts);
+      // After a takeover, clients load most topics before their turn comes.
+      if (!stop.aborted && !isLoaded?.(name)) await this.#read(name, counts);
     });
     if (this.#unknown.size > 0) {
       this.#parts.logger.info(
