@@ -112,7 +112,7 @@ async function withBroker(t: Test, use: (call: (method: string, path: string, bo
   const agent = new Agent({ keepAlive: true, maxSockets: 1 });
   t.teardown(() => agent.destroy());
   await use(async (method, path, body) => {
-    const { status, text } = await rest(base, method, path, /GET|HEAD|OPTIONS/.test(method) ? undefined : body, { agent });
+    const { status, text } = await rest(base, method, path, /GET|HEAD|OPTIONS/.test(method) ? undefined : body, { agent, cutsEvents: true });
     if (status >= 500) throw new Error(`${method} ${path.slice(0, 300)} ${body?.slice(0, 300)} → ${status} ${text}`);
   });
   t.equal((await rest(base, 'GET', '/admin/v2/brokers/health')).text, 'ok');

@@ -221,6 +221,8 @@ export interface RestAnswer {
 }
 
 export interface RestOptions {
+  /** Takes only the status of an event stream, which may never end. */
+  cutsEvents?: boolean;
   /** Besides the content type of a body, which is JSON unless given. Any header, also those that `fetch` keeps for itself. */
   headers?: Record<string, string>;
   agent?: Agent;
@@ -249,7 +251,8 @@ export async function rest(base: string, method: string, path: string, body?: st
   request.end(body);
   const [response] = (await once(request, 'response')) as [IncomingMessage];
   let text = '';
-  for await (const part of response.setEncoding('utf8')) text += part;
+  if (options.cutsEvents && response.headers['content-type']?.startsWith('text/event-stream')) response.destroy();
+  else for await (const part of response.setEncoding('utf8')) text += part;
   let json: unknown;
   try {
     json = JSON.parse(text);
