@@ -38,7 +38,7 @@ export async function finishDeletion(context: LogContext, name: string): Promise
 
 async function noteDeletion({ store }: LogContext, name: string, { isRepeated = false } = {}): Promise<void> {
   const put = (expected: 'absent' | 'any'): Promise<unknown> => store.put(paths.deletedLog(name), new Uint8Array(0), expected);
-  // A write that fails has its whole batch repeated one by one, so the likelier case comes first.
+  // A write that fails has its whole batch repeated, so the likelier case comes first.
   await (isRepeated ? put('any') : put('absent').catch((error: unknown) => (metadataErrors.EXISTS.is(error) ? put('any') : Promise.reject(error))));
 }
 

@@ -53,15 +53,14 @@ export class RepairQueue {
   }
 
   async #readAhead(pass: AsyncGenerator<LedgerId>, isSkipped: (id: LedgerId) => boolean): Promise<void> {
+    const locked = await this.#marks.locks.lockedLedgers();
     const ids: LedgerId[] = [];
     while (this.#pass !== undefined && ids.length < readAheadMax) {
       const next = await pass.next();
       if (next.done) this.#pass = undefined;
-      else if (!isSkipped(next.value)) ids.push(next.value);
+      else if (!isSkipped(next.value) && !locked.has(BigInt(next.value))) ids.push(next.value);
     }
-    if (ids.length === 0) return;
-    const [locked, found] = await Promise.all([this.#marks.locks.lockedLedgers(), Promise.all(ids.map((id) => this.#weigh(id)))]);
-    this.#candidates = found.flat().filter(({ ledgerId }) => !locked.has(BigInt(ledgerId)));
+    this.#candidates = (await Promise.all(ids.map((id) => this.#weigh(id)))).flat();
   }
 
   /** Empty if another worker has finished the ledger since the listing. */

@@ -178,7 +178,7 @@ export class UnderReplication {
     }
   }
 
-  /** Each mark has a parent of its own. A write that misses it would have its whole batch repeated one by one, so the two are created together. */
+  /** Each mark has a parent of its own. A write that misses it would have its whole batch repeated, so the two are created together. */
   async #putMark(path: string, value: Uint8Array, expected: Expected): Promise<PutResult> {
     if (expected !== 'absent') return this.#store.put(path, value, expected);
     // If this fails, the mark's own write makes the parent or reports the cause.

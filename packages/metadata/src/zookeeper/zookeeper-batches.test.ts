@@ -43,6 +43,26 @@ t.test('one write is refused -> each is repeated alone, in order and before the 
   t.same(results.flat(), [{ path: '/x' }, { errorCode: noNode }, { path: '/x' }]);
 });
 
+t.test('some of many writes are refused -> the others still share requests, and all take effect once and in order', async (t) => {
+  for (const [missing, requestsMax] of [
+    [[0], 3],
+    [[63], 3],
+    [[20, 21, 40], 10],
+    [[1, 3, 5, 7, 9, 11, 13], 70],
+  ]) {
+    const { batches, requests, outcomes } = start();
+    const paths = Array.from({ length: 64 }, (_, at) => (missing.includes(at) ? '/missing' : `/${at}`));
+    const results = await outcomes(...paths.map((path) => batches.write(remove(path))));
+    t.same(
+      results.flat(),
+      paths.map((path) => (path === '/missing' ? { errorCode: noNode } : { path })),
+    );
+    const decided = requests.filter((request) => !(request.includes('missing') && request.includes(',')));
+    t.equal(decided.join(), paths.map((path) => `delete ${path}`).join());
+    t.ok(requests.length <= requestsMax, `${requests.length} requests`);
+  }
+});
+
 t.test('the connection breaks during a transaction -> nothing is repeated, and nothing that waited is sent later', async (t) => {
   const world = start(() => {
     world.batches.lose();

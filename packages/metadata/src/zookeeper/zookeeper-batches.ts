@@ -33,6 +33,8 @@ const readsPerRequestMax = 64;
 const operationBytes = 64;
 const busyCallsMin = 4;
 const gatherMs = 3;
+const splitsMax = 4;
+const splitCallsMin = 10;
 
 /**
  * Puts concurrent calls into few requests. It works in rounds: the writes that have queued, in their order, and then the reads behind
@@ -134,17 +136,32 @@ function* batchesOf(writes: readonly Call[]): Generator<Call[]> {
   if (batch.length > 0) yield batch;
 }
 
-/** A transaction fails as a whole, so each write of a refused one is repeated alone to learn its own outcome. Never rejects. */
-async function sendWrites(send: SendRequest, batch: readonly Call[]): Promise<void> {
+/**
+ * A transaction fails as a whole, so the writes of a refused one are repeated, in their order. The one at fault goes alone to learn its
+ * own outcome. Each split costs round trips, so after a few all the rest go alone. Never rejects.
+ */
+async function sendWrites(send: SendRequest, batch: readonly Call[], splitsLeft: number = splitsMax): Promise<void> {
   const operations = batch.flatMap((call) => call.operations);
   const outcome = await send(operations, { asMulti: operations.length > 1 }).catch((error: Error) => error);
   const isRefused =
     outcome instanceof Error ? outcome instanceof ZooKeeperFailure && !outcome.isLoss : outcome.some(({ errorCode }) => errorCode !== undefined);
-  if (isRefused && batch.length > 1) return void (await Promise.all(batch.map((call) => sendWrites(send, [call]))));
+  if (isRefused && batch.length > 1) {
+    const at = outcome instanceof Error || splitsLeft === 0 || batch.length < splitCallsMin ? -1 : callAtFault(batch, outcome);
+    if (at < 0) return void (await Promise.all(batch.map((call) => sendWrites(send, [call]))));
+    // These may be refused and repeated too, so nothing is sent behind them yet.
+    if (at > 0) await sendWrites(send, batch.slice(0, at), 0);
+    const parts = [batch.slice(at, at + 1), batch.slice(at + 1)].filter(({ length }) => length > 0);
+    return void (await Promise.all(parts.map((part) => sendWrites(send, part, splitsLeft - 1))));
+  }
   for (const call of batch) {
     if (outcome instanceof Error) call.reject(outcome);
     else call.resolve(outcome.splice(0, call.operations.length));
   }
+}
+
+/** The index of the call with the first failed operation, or -1. */
+function callAtFault(batch: readonly Call[], results: readonly Result[]): number {
+  return batch.flatMap(({ operations }, at) => operations.map(() => at))[results.findIndex(({ errorCode }) => Boolean(errorCode))] ?? -1;
 }
 
 /** Throws the failure of the first operation that has one. */
