@@ -8,6 +8,7 @@ import type { IdleBacklogs } from '../upkeep/idle-backlogs.js';
 export interface HandoverParts {
   readonly ownership: Ownership;
   readonly idleBacklogs: IdleBacklogs;
+  isLoaded(name: TopicName): boolean;
   /** The loaded topics without clients. */
   unused(): TopicName[];
   /** The full names of the topics that are, or may turn out to be, in the bundle with this key. */
@@ -34,7 +35,10 @@ export class Handover {
     const isMeant = (name: TopicName): boolean => name.namespaceName === namespaceName && (range === undefined || ownership.bundleOf(name) === range);
     const unloaded = await this.#unloadUnused(this.#parts.unused().filter(isMeant), caller);
     await this.#release(namespaceName, range, caller, (name) => unloaded.push(name));
-    void forEachOf(unloaded, backlogsAtOnceMax, async (name) => (name.domain === 'persistent' ? idleBacklogs.read(name) : undefined));
+    void forEachOf(unloaded, backlogsAtOnceMax, async (name) => {
+      // Clients load many of them again before their turn comes.
+      if (name.domain === 'persistent' && !this.#parts.isLoaded(name)) await idleBacklogs.read(name);
+    });
   }
 
   /** Gives up all bundles, a few at a time, until `stop`. */

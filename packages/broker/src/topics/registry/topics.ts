@@ -138,6 +138,7 @@ export class ServedTopics implements Topics {
     this.idleBacklogs = new IdleBacklogs(parts);
     this.handover = new Handover({
       ...{ ownership: parts.ownership, idleBacklogs: this.idleBacklogs, unloadIf: this.#unloadIf.bind(this) },
+      isLoaded: (name) => this.isLoaded(name),
       unused: () => this.served().flatMap(({ name, connectionsCount }) => (connectionsCount === 0 ? name : [])),
       // A topic that is being opened may not know its bundle yet.
       namesIn: (path) => [...this.#entries].flatMap(([full, { bundle = path }]) => (bundle === path ? full : [])),
