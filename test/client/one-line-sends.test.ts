@@ -29,3 +29,16 @@ t.test('client.producer(topic).send() in a loop → one producer, in order, and 
   await client.close();
   await t.rejects(last.send('too late'), { code: 'CLOSED' });
 });
+
+t.test('a one-line send right after the topic was moved or recreated → as with a new producer', async (t) => {
+  const { client, admin, read, moveTo, first, second } = await twoBrokers(t);
+  for (const round of numbers(6)) {
+    await client.producer('t').send('before');
+    await moveTo(Number(round) % 2 === 0 ? second : first);
+    await client.transaction((tx) => tx.send(client.producer('t'), 'moved'));
+    await admin.delete(`${topics}/t?force=true`);
+    await admin.put(`${topics}/t`);
+    await client.producer('t').send(round);
+    t.same(textsOf(await read(1, 't')), [round]);
+  }
+});

@@ -6,6 +6,8 @@ import type { Brokers } from '../sockets/brokers.js';
 import { SendQueue } from './send-queue.js';
 import { type SharedQueue, sharedQueue } from './shared-queues.js';
 
+const topicDeleted = 4404;
+
 /**
  * Publishes to one topic. Connects and reconnects automatically, and resends unconfirmed messages in order.
  *
@@ -56,7 +58,14 @@ export class Producer<T = Payload> {
    */
   send(payload: T, options: SendOptions = {}): Promise<SendResult> {
     if (this.#isClosed) return Promise.reject(this.#closedError());
-    return this.#use(options?.sequenceId === undefined).send(payload, options as TaggedSendOptions);
+    const { sequenceId, txnId }: TaggedSendOptions = options ?? {};
+    // An earlier connection may be about to break, which a transactional send does not survive.
+    const sent = this.#use(sequenceId === undefined, txnId === undefined).send(payload, options);
+    if (!this.#isNew || this.#shared?.isUsedByOne !== false) return sent;
+    // A producer of its own would not have met the deletion that ends the earlier one.
+    return sent.catch((error: ClientError) =>
+      error.status === topicDeleted ? new Producer<T>(this.#brokers, this.topic, this.#options).send(payload, options) : Promise.reject(error),
+    );
   }
 
   /**
@@ -80,9 +89,9 @@ export class Producer<T = Payload> {
     await (shared === undefined || shared.isUsedByOne ? this.#queue.close(options) : this.#queue.drain(options));
   }
 
-  #use(mayShare: boolean): SendQueue<unknown> {
+  #use(mayShare: boolean, mayJoin = false): SendQueue<unknown> {
     const { name, accessMode = 'Shared' } = this.#options;
-    if (this.#isNew && !this.#isUsed && mayShare && name === undefined && accessMode === 'Shared' && this.#queue.isOpen) this.#share();
+    if (this.#isNew && !this.#isUsed && mayShare && name === undefined && accessMode === 'Shared' && this.#queue.isOpen) this.#share(mayJoin);
     this.#isUsed = true;
     if (this.#shared === undefined || this.#isNew || this.#isHolding || this.#isClosed) return this.#queue;
     if (this.#shared.hasLapsed && this.#closesCount === this.#brokers.closesCount) {
@@ -95,8 +104,8 @@ export class Producer<T = Payload> {
   }
 
   /** Its own queue has not begun to connect yet. */
-  #share(): void {
-    this.#shared = sharedQueue(this.#brokers, this.#queue, this.#options);
+  #share(mayJoin: boolean): void {
+    this.#shared = sharedQueue(this.#brokers, this.#queue, this.#options, mayJoin);
     if (this.#shared.queue !== this.#queue) void this.#queue.close();
     this.#queue = this.#shared.queue;
   }

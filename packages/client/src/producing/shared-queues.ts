@@ -22,12 +22,13 @@ export function sharedQueue(
   brokers: Brokers,
   own: SendQueue<unknown>,
   { schema, ...options }: ProducerOptions & { schema?: Schema<unknown> },
+  mayJoin: boolean,
 ): SharedQueue {
   const queues = ofClients.get(brokers) ?? new Map<string, SharedQueue>();
   ofClients.set(brokers, queues);
   const key = JSON.stringify([own.topic, options]);
   const earlier = queues.get(key);
-  if (earlier?.queue.isOpen && earlier.schema === schema) return Object.assign(earlier, { isUsedByOne: false });
+  if (mayJoin && earlier?.queue.isOpen && earlier.schema === schema) return Object.assign(earlier, { isUsedByOne: false });
   let holdersCount = 0;
   let timer: ReturnType<typeof setTimeout> | undefined;
   const linger = (): void => {
