@@ -215,16 +215,18 @@ export class BrokerGate implements Gate {
     const userWatch =
       issuer &&
       user &&
-      this.revokedUsers.watch(issuer.tenant, user.name, () => queueMicrotask(() => this.#guests.has(guest) && leave('the user has been revoked')));
+      this.revokedUsers.watch(issuer.tenant, user.name, () =>
+        queueMicrotask(() => this.#guests.has(guest) && leave('the user has been revoked', '')),
+      );
     const stop = () => {
       timer?.cancel();
       userWatch?.stop();
       issuerWatch?.stop();
       this.#guests.delete(guest);
     };
-    const leave = (why: string) => {
+    const leave = (why: string, advice = ': reconnect with a new token') => {
       stop();
-      ended(`${why}: reconnect with a new token`);
+      ended(why + advice);
     };
     const guest: Guest = { identity, leave };
     if (identity.tokenId !== undefined) this.#guests.add(guest);
