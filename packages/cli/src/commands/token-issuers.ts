@@ -1,4 +1,5 @@
 import { existsSync, writeFileSync } from 'node:fs';
+import { isIssuerName } from '@daybook/broker/internal';
 import { keyText } from '@daybook/runtime/text';
 import { Command } from 'commander';
 import { cliErrors } from '../common/errors.js';
@@ -55,7 +56,7 @@ async function add(tenant: string, name: string, options: ConnectionOptions & { 
   const { admin } = clientOf(options);
   const { output = `${tenant}-${name}.issuer.json` } = options;
   const kid = `daybook:${tenant}/${name}`;
-  if (!/^[\w-]{1,64}$/.test(name)) throw cliErrors.USAGE("an issuer's name has 1 to 64 letters, digits, - or _");
+  if (!isIssuerName(name)) throw cliErrors.USAGE("an issuer's name has 1 to 64 letters, digits, - or _");
   const registered = (await admin.call('GET', pathOf(tenant))) as object;
   if (!existsSync(output)) {
     if (Object.hasOwn(registered, name)) throw cliErrors.NOT_DONE(`the issuer ${name} exists: choose another name, or remove it first`);

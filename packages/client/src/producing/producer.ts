@@ -11,8 +11,8 @@ const topicDeleted = 4404;
 /**
  * Publishes to one topic. Connects and reconnects automatically, and resends unconfirmed messages in order.
  *
- * Programs write `client.producer(topic).send(...)` and never close that producer. So one that sends as soon as it is made shares its
- * connection with its like, and that connection ends when it is idle, unless one of them has been used again.
+ * Programs write `client.producer(topic).send(...)` and never close that producer. Producers that send in the turn of their creation therefore
+ * share one connection per topic and options. It closes when it is idle, unless the program has used one of them again.
  */
 export class Producer<T = Payload> {
   readonly topic: string;

@@ -1,6 +1,5 @@
 import type { Watch } from '@daybook/metadata';
 import type { TopicName } from '@daybook/proto';
-import { takeTurn } from '@daybook/runtime/internal';
 import { allOf } from '../../common/contract/watches.js';
 import { activeSegments } from '../../common/rules/segment-layout.js';
 import type { ClientConnections } from '../shared/client-connections.js';
@@ -10,7 +9,7 @@ import type { BodyWriter, EventRequest, EventService } from '../shared/event-req
 import { findPartitioned } from '../shared/scalable-for-client.js';
 import { clientHasLeft } from '../websocket/abandoned-handshakes.js';
 import { GuestPass } from '../websocket/guest-pass.js';
-import { handshakeCpuMs, handshakeOwner } from '../websocket/handshake.js';
+import { awaitHandshakeTurn } from '../websocket/handshake.js';
 import type { OpenedSession, SessionOpener, SessionOpenerParts } from '../websocket/session-opener.js';
 import { SessionRights } from '../websocket/session-rights.js';
 import { EventStream, type StreamHost } from './event-stream.js';
@@ -37,10 +36,10 @@ export class EventStreams implements EventService {
   }
 
   async open(request: EventRequest): Promise<BodyWriter> {
-    const { opener, users } = this.#parts;
+    const { opener, users, clock, limits } = this.#parts;
     const { topic, identity, caller, socket } = request;
     const url = readerUrlOf(request);
-    await this.#waitForTurn(request);
+    await awaitHandshakeTurn(users, clock, identity, limits.handshakeMs);
     if (socket.destroyed) throw clientHasLeft();
     const stream = new EventStream(this.#host, socket, caller, topic.tenant);
     const held: Watch[] = [];
@@ -70,14 +69,6 @@ export class EventStreams implements EventService {
   close(): void {
     this.#isClosed = true;
     for (const stream of [...this.#streams]) stream.close(closeCodes.goingAway, shuttingDown);
-  }
-
-  async #waitForTurn({ identity }: EventRequest): Promise<void> {
-    const { users, clock, limits } = this.#parts;
-    if (users.debtMs(identity) > limits.handshakeMs) throw new Refused(429, 'the user opens connections and channels too often');
-    const debtMs = users.charge(identity);
-    if (debtMs > 0) await clock.sleep(debtMs);
-    await takeTurn(clock, handshakeOwner(identity), handshakeCpuMs);
   }
 
   async #checkPartitions(topic: TopicName): Promise<void> {

@@ -2,11 +2,13 @@ import { createHash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Clock } from '@daybook/runtime';
+import { takeTurn } from '@daybook/runtime/internal';
 import type { Identity } from '../../common/contract/gate.js';
 import { hangUp, hangUpRefusing } from '../../common/sockets/hang-up.js';
 import { closeFrame } from '../shared/close-codes.js';
+import type { ConnectedUsers } from '../shared/connected-users.js';
 import { chosenProtocol, protocolsOf } from '../shared/credentials.js';
-import type { Refused } from '../shared/error-mapping.js';
+import { Refused } from '../shared/error-mapping.js';
 
 /** What every server appends to the client's key (RFC 6455 section 1.3). */
 const acceptSuffix = '258EAFA5-E914-47DA-95CA-C5AB0DC85B11';
@@ -20,6 +22,14 @@ export const handshakeCpuMs = 0.2;
 /** Whose share of the event loop a handshake takes. The users of an application have one together. */
 export function handshakeOwner({ role, user }: Identity): string {
   return user === undefined ? `role ${role}` : `users of ${user.tenant ?? 'the cluster'}`;
+}
+
+/** Charges a new connection to its user, and waits for its turn. Throws 429 if the user would have to wait for more than `waitMaxMs`. */
+export async function awaitHandshakeTurn(users: ConnectedUsers, clock: Clock, identity: Identity, waitMaxMs: number): Promise<void> {
+  if (users.debtMs(identity) > waitMaxMs) throw new Refused(429, 'the user opens connections and channels too often');
+  const debtMs = users.charge(identity);
+  if (debtMs > 0) await clock.sleep(debtMs);
+  await takeTurn(clock, handshakeOwner(identity), handshakeCpuMs);
 }
 
 /** Why a client's request cannot become a WebSocket, or undefined when it can. */

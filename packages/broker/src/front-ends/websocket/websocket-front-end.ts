@@ -1,7 +1,6 @@
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Clock } from '@daybook/runtime';
-import { takeTurn } from '@daybook/runtime/internal';
 import type { Audit } from '../../common/contract/audit.js';
 import type { ConnectionUse } from '../../common/contract/connections.js';
 import type { Identity } from '../../common/contract/gate.js';
@@ -19,7 +18,7 @@ import { clientOf, forwardedHeader } from '../shared/forward.js';
 import { merged } from '../shared/merged.js';
 import { clientHasLeft } from './abandoned-handshakes.js';
 import { GuestPass } from './guest-pass.js';
-import { acceptUpgrade, handshakeCpuMs, handshakeFault, handshakeOwner, originsProtocol, refuseUpgrade, tracksOrigins } from './handshake.js';
+import { acceptUpgrade, awaitHandshakeTurn, handshakeFault, originsProtocol, refuseUpgrade, tracksOrigins } from './handshake.js';
 import { KeepAlive } from './keep-alive.js';
 import type { WebSocketLimits } from './limits.js';
 import { type MultiplexParts, MultiplexSocket, multiplexPath } from './multiplex-socket.js';
@@ -111,10 +110,7 @@ export class WebSocketFrontEnd implements SessionHost {
     try {
       const identity = await this.#identify(request);
       caller = merged(caller, { role: identity.role, user: identity.user });
-      if (this.#users.debtMs(identity) > this.limits.handshakeMs) throw new Refused(429, 'the user opens connections and channels too often');
-      const debtMs = this.#users.charge(identity);
-      if (debtMs > 0) await this.clock.sleep(debtMs);
-      await takeTurn(this.clock, handshakeOwner(identity), handshakeCpuMs);
+      await awaitHandshakeTurn(this.#users, this.clock, identity, this.limits.handshakeMs);
       const upgrade = { request, socket, head, identity, caller };
       if (withoutQuery(request.url) === multiplexPath) this.#acceptChannels(upgrade);
       else await this.#acceptSession(upgrade);
