@@ -12,7 +12,7 @@ RUN npm ci --no-audit --no-fund && node scripts/build.mjs --product
 RUN mkdir -p /data /daybook/packages/cli && cd packages/cli && cp -r package.json LICENSE bin bundle /daybook/packages/cli
 
 FROM docker.io/library/node:24-bookworm-slim
-LABEL org.opencontainers.image.title="Daybook" org.opencontainers.image.version="0.6.0" org.opencontainers.image.licenses="Apache-2.0"
+LABEL org.opencontainers.image.title="Daybook" org.opencontainers.image.version="0.7.0" org.opencontainers.image.licenses="Apache-2.0"
 COPY --from=build /daybook /daybook
 COPY --from=build --chown=1000:1000 /data /data
 # Memory that large messages took goes back to the system.

@@ -8,7 +8,6 @@ import { BinaryFrontEnd } from './front-ends/binary/binary-front-end.js';
 import { relayPath } from './front-ends/binary/relay.js';
 import { EventStreams } from './front-ends/events/event-streams.js';
 import { MessagePublisher } from './front-ends/http/message-publisher.js';
-import { lettersToPreviousRelease, previousReleaseHandlers } from './front-ends/http/previous-release.js';
 import { addRoutes } from './front-ends/http/routes/add-routes.js';
 import { clientCalls } from './front-ends/http/routes/cluster/connections.js';
 import { createHttpServer } from './front-ends/http/server.js';
@@ -102,11 +101,9 @@ export async function startFrontEnd(options: FrontEndOptions): Promise<FrontEnd>
     ...publisher.service,
     admin: (request) => broker.cluster.serve(request),
     presence: (update) => presence.received(update),
-    ...previousReleaseHandlers(broker),
   });
   broker.usePeers({
-    call: (brokerId, request) =>
-      (lettersToPreviousRelease(broker, peers, brokerId, request) ?? peers.call(brokerId, 'admin', request)).catch(unlessOwnerDead),
+    call: (brokerId, request) => peers.call(brokerId, 'admin', request).catch(unlessOwnerDead),
     clientCalls: clientCalls(parts),
     probes: httpProbes(broker),
     disconnectClients(reason) {

@@ -18,10 +18,10 @@ t.test('a running member from before the previous release → refused by name, w
     );
   };
   for (const isBroker of [true, false]) {
-    t.match(await outcome(paths.availableBookie('b'), bookie(4), isBroker), /^bookie b runs a release before 0.5.0.* Stop all brokers and bookies/);
+    t.match(await outcome(paths.availableBookie('b'), bookie(5), isBroker), /^bookie b runs a release before 0.6.0.* Stop all brokers and bookies/);
     t.match(await outcome(paths.readOnlyBookie('b'), bookie(3), isBroker), /^bookie b runs/);
-    t.match(await outcome(paths.broker('a:1'), broker(4), isBroker), /^broker a:1 runs/);
-    for (const level of [5, 6, 7]) {
+    t.match(await outcome(paths.broker('a:1'), broker(5), isBroker), /^broker a:1 runs/);
+    for (const level of [6, 7, 8]) {
       t.equal(await outcome(paths.availableBookie('b'), bookie(level), isBroker), 'starts');
       t.equal(await outcome(paths.broker('a:1'), broker(level), isBroker), 'starts');
     }

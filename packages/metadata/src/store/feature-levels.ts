@@ -4,26 +4,13 @@
  */
 
 /** The level that brokers and bookies of this build advertise in their registrations. */
-export const ownFeatureLevel: number = 6;
+export const ownFeatureLevel: number = 7;
 
 /** The latest release: the oldest that may run beside this build. */
-export const previousRelease: { readonly version: string; readonly featureLevel: number } = { version: '0.5.0', featureLevel: 5 };
+export const previousRelease: { readonly version: string; readonly featureLevel: number } = { version: '0.6.0', featureLevel: 6 };
 
 /** The formats and calls that the previous release does not know. List each new format in docs/internals/stored-formats.md. */
-export type Feature =
-  | 'lossChecks'
-  | 'idempotencyKeys'
-  | 'presence'
-  | 'resendSearch'
-  | 'unusedTimes'
-  | 'orderedRetries'
-  | 'userRights'
-  | 'extendedTimeouts'
-  | 'erasure'
-  | 'topicCalls'
-  | 'history'
-  | 'sharedDeliveries'
-  | 'storedIndexes';
+export type Feature = never;
 
 /** Whether a rolling upgrade is complete. It is cheap enough to ask for each message. */
 export interface Features {

@@ -31,7 +31,7 @@ t.test('a remote is down → one problem for all its topics, and other roles see
   const report = `${problemsPath}?minAgeSeconds=0`;
   t.same((await get('stranger', report)).json.problems, []);
   t.match((await get('app', report)).json.problems, [{ summary: 'Replication of geo/shop/parts to cluster b has stopped: 4 entries wait' }]);
-  for (const path of [report, '/admin/v2/broker-stats/internal/survey', '/admin/v2/persistent/geo/shop/parts/explain']) {
+  for (const path of [report, '/admin/v2/persistent/geo/shop/parts/explain']) {
     const { text } = await get('app', path);
     t.match(text, 'cluster b cannot be reached');
     t.notMatch(text, new RegExp(`:${port}\\b|orders`));

@@ -3,7 +3,7 @@ import { directoryErrors } from '../../cluster/policies/errors.js';
 import type { Admin, Deletion, NewPartitionedTopic } from '../../common/contract/admin.js';
 import type { Action, NamespaceChange } from '../../common/contract/admin-calls.js';
 import type { PartitionedTopic } from '../../common/contract/broker.js';
-import { type Broadcast, type Requester, resultsOf } from '../../common/contract/calls.js';
+import { type Requester, resultsOf } from '../../common/contract/calls.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { LayoutChange } from '../../common/contract/scalable-topics.js';
 import { partitionRefs } from '../../common/contract/topic-groups.js';
@@ -27,7 +27,7 @@ export class ClusterAdmin implements Admin {
 
   async apply(name: TopicName, action: Action, requester: Requester = {}): Promise<(Position | null)[]> {
     const { cluster, partitionedTopics, quotas, topics } = this.#parts.broker;
-    checkRequest(this.#parts, action);
+    checkRequest(action);
     if (action.kind === 'unsubscribe' && action.tag !== undefined) requireTags(name);
     const plain = action.kind === 'subscribe' ? Promise.resolve({ name }) : topics.refTo(name);
     const [topic] = await Promise.all([name.partition === undefined ? partitionedTopics.find(name) : undefined, plain.catch(() => {})]);
@@ -84,8 +84,8 @@ export class ClusterAdmin implements Admin {
     return deletePartitioned(this.#parts, name, options, requester);
   }
 
-  changeNamespace(change: NamespaceChange, requester: Requester = {}, brokers?: Broadcast): Promise<void> {
-    return this.operations.namespaces.change(change, requester, brokers);
+  changeNamespace(change: NamespaceChange, requester: Requester = {}): Promise<void> {
+    return this.operations.namespaces.change(change, requester);
   }
 
   async deleteNamespace(name: string, { force, tag }: Deletion, requester: Requester = {}): Promise<void> {

@@ -8,7 +8,6 @@ import { topicErrors } from '../../common/contract/errors.js';
 import { partitionRefs } from '../../common/contract/topic-groups.js';
 import type { AdminParts } from './admin-parts.js';
 import { checkTag, requireTags } from './incarnation-tags.js';
-import { requireLossChecks } from './loss-checks.js';
 
 /* Each deletion reads the incarnation of its target once, so that no later step reaches a target that has been recreated. */
 
@@ -18,7 +17,6 @@ const roundsMax = 3;
 const deletedAtOnceMax = 64;
 
 export async function deleteTopic(parts: AdminParts, name: TopicName, { force, tag, ifConsumed }: Deletion, requester: Requester): Promise<void> {
-  if (ifConsumed) requireLossChecks(parts);
   if (tag !== undefined) requireTags(name);
   const topic = await parts.broker.topics.refTo(name);
   checkTag(tag, `Topic ${name.full}`, topic);
@@ -32,7 +30,6 @@ export async function deletePartitioned(
   requester: Requester,
 ): Promise<void> {
   const { cluster, partitionedTopics } = parts.broker;
-  if (ifConsumed) requireLossChecks(parts);
   if (tag !== undefined) requireTags(name);
   const topic = await partitionedTopics.find(name);
   if (topic === undefined) throw topicErrors.NOT_FOUND(name.full);

@@ -39,9 +39,7 @@ export class ClusterErasure implements Erasure {
   }
 
   async start(): Promise<void> {
-    const { broker, clock, random, logger } = this.#parts;
-    const refusal = broker.features.refusal('erasure');
-    if (refusal !== undefined) throw refusal;
+    const { clock, random, logger } = this.#parts;
     const nowMs = Math.floor(clock.wallMs());
     const request = { id: uuid(random), startedAtMs: nowMs, updatedAtMs: nowMs };
     await this.#records.begin(request);
@@ -72,8 +70,7 @@ export class ClusterErasure implements Erasure {
 
   /** For the leader. Only compacted views and key indexes need this, because trimming and bookies have their own schedules. */
   async sweepIfDue(): Promise<void> {
-    const { broker, store, clock, random, logger } = this.#parts;
-    if (!broker.features.supports('erasure')) return;
+    const { store, clock, random, logger } = this.#parts;
     const stored = await store.get(paths.erasureSweep);
     const nowMs = Math.floor(clock.wallMs());
     if (stored !== undefined && Math.abs(nowMs - Number(stored.value.toString())) < sweepIntervalMs) return;

@@ -5,23 +5,15 @@ import { filterIn, filterOf } from '../../features/subscriptions/subscription-fi
 import { checkProperties } from '../../storage/chain/ledger-list.js';
 import { checkOwnId } from '../../topics/base/foreign-ids.js';
 import { PersistentTopic } from '../../topics/topic/persistent-topic.js';
-import type { AdminParts } from './admin-parts.js';
 
 /** Refuses an action before it creates or changes anything. */
-export function checkRequest({ broker }: AdminParts, action: Action): void {
+export function checkRequest(action: Action): void {
   if ('properties' in action && action.properties !== undefined) filterIn(new Map(action.properties));
   if (action.kind === 'subscribe')
     checkProperties(
       Array.from(action.properties ?? [], ([key, value]) => ({ key, value })),
       [],
     );
-  if ((action.kind === 'seek' && action.isReplay) || (action.kind === 'unsubscribe' && action.ifConsumed)) requireLossChecks({ broker });
-}
-
-/** An older broker would ignore the condition, and discard the messages. */
-export function requireLossChecks({ broker }: Pick<AdminParts, 'broker'>): void {
-  const refusal = broker.features.refusal('lossChecks');
-  if (refusal !== undefined) throw refusal;
 }
 
 /** Rejects if an action would discard unconsumed messages of one topic or partition, although it does not ask for that. */

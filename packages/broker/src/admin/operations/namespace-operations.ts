@@ -4,7 +4,7 @@ import { forEachOf, uuid } from '@daybook/runtime';
 import { directoryErrors } from '../../cluster/policies/errors.js';
 import { createRecord } from '../../cluster/policies/records.js';
 import type { Action, NamespaceChange, NamespaceStep } from '../../common/contract/admin-calls.js';
-import { type Broadcast, type Requester, resultsOf } from '../../common/contract/calls.js';
+import { type Requester, resultsOf } from '../../common/contract/calls.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import { replicatorPrefix } from '../../common/contract/replication.js';
 import type { Caller } from '../../common/contract/topic.js';
@@ -37,8 +37,8 @@ export class NamespaceOperations {
     this.#parts = parts;
   }
 
-  async change(change: NamespaceChange, requester: Requester, brokers?: Broadcast): Promise<void> {
-    const steps = resultsOf(await this.#parts.broker.cluster.everywhere(requester, brokers).call('checkNamespace', change)).flat();
+  async change(change: NamespaceChange, requester: Requester): Promise<void> {
+    const steps = resultsOf(await this.#parts.broker.cluster.everywhere(requester).call('checkNamespace', change)).flat();
     const works: Work[] = [];
     for (let from = 0; from < steps.length; from += stepsPerPlanMax)
       works.push({ kind: change.kind, steps: steps.slice(from, from + stepsPerPlanMax) });
@@ -47,13 +47,12 @@ export class NamespaceOperations {
 
   /** The plans also go when the work fails, because the client then learns of that, and may decide against it. */
   async run(works: readonly Work[], requester: Requester): Promise<void> {
-    const { store, clock, random, broker } = this.#parts;
+    const { store, random, broker } = this.#parts;
+    const { brokerId } = broker;
     const plans = new Map(works.map((work) => [uuid(random), work]));
     for (const id of plans.keys()) this.#runningIds.add(id);
     try {
-      // Release 0.5.0 expects `topic` and `createdMs`, and then discards the plan as unused.
-      const common = { brokerId: broker.brokerId, topic: 'none', createdMs: clock.wallMs() };
-      await forEachOf(plans, stepsAtOnceMax, async ([id, work]) => void (await createRecord(store, paths.operation(id), { ...common, work })));
+      await forEachOf(plans, stepsAtOnceMax, async ([id, work]) => void (await createRecord(store, paths.operation(id), { brokerId, work })));
       for (const work of works) await this.#execute(work, requester, false);
     } finally {
       const removing = forEachOf(plans.keys(), stepsAtOnceMax, async (id) => void (await deleteKey(store, paths.operation(id))));

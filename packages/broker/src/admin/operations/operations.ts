@@ -22,8 +22,6 @@ interface Plan {
   readonly action: Action;
   /** Of the partitions that it changes, by index. */
   readonly marks: Readonly<Record<number, Mark>>;
-  /** Only release 0.5.0 reads this time. */
-  readonly createdMs: number;
 }
 
 type Results = (Position | null)[];
@@ -55,8 +53,7 @@ export class Operations {
   }
 
   async run(name: TopicName, topic: PartitionedTopic, action: Action, requester: Requester): Promise<Results> {
-    // Release 0.5.0 would resume a truncation without its mark.
-    const isBlocked = unfinishedIn(topic) !== undefined || !this.#parts.broker.features.supports('topicCalls');
+    const isBlocked = unfinishedIn(topic) !== undefined;
     if (name.domain !== 'persistent' || (freesSpace(action) && isBlocked)) return this.#runUnstored(name, topic, action, requester);
     const deadlineMs = this.#parts.clock.monoMs() + beginMaxMs;
     return this.#turns.run(name.full, async () => {
@@ -82,9 +79,9 @@ export class Operations {
 
   /** Runs a split, merge or conversion. Its steps are in the layout, so the plan only names the topic. */
   async changeLayout<T>(name: TopicName, change: () => Promise<T>): Promise<T> {
-    const { store, clock, random } = this.#parts;
+    const { store, random } = this.#parts;
     const path = paths.operation(uuid(random));
-    await createRecord(store, path, { topic: name.full, createdMs: clock.wallMs() });
+    await createRecord(store, path, { topic: name.full });
     const result = await change().catch(async (error: unknown) => {
       if (!isTransient(error)) await deleteKey(store, path);
       throw error;
@@ -116,7 +113,7 @@ export class Operations {
 
   /** Undefined if the topic has changed since the check. */
   async #attempt({ name, incarnation }: TopicRef, action: Action, requester: Requester): Promise<Results | undefined> {
-    const { store, clock, random, broker } = this.#parts;
+    const { store, random, broker } = this.#parts;
     const topic = await this.complete(name);
     if (topic === undefined || topic.incarnation !== incarnation) throw topicErrors.NOT_FOUND(name.full);
     const partitions = partitionRefs(name, topic);
@@ -128,7 +125,7 @@ export class Operations {
       checkTag(action.tag, `Subscription ${action.subscription}`, topic, checks);
     }
     const marks = Object.fromEntries(partitions.flatMap(({ name: { partition } }, at) => (checks[at] ? [[partition, checks[at]]] : [])));
-    const plan: Plan = { topic: name.full, action, marks, createdMs: clock.wallMs() };
+    const plan: Plan = { topic: name.full, action, marks };
     const id = uuid(random);
     await createRecord(store, paths.operation(id), plan);
     if (await broker.partitionedTopics.beginOperation(name, topic, id, action.kind === 'terminate'))

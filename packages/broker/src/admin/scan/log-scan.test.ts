@@ -186,7 +186,7 @@ t.test('a wrong request or role → refused with the cause; a scan is no change 
   const { call, changes, scan } = await setUp(t);
   await call('POST', `${shop}/orders/permissions/till`, ['produce']);
   const changesCount = changes.length;
-  for (const path of ['scan', 'internal/scan']) t.equal((await call('POST', `${shop}/orders/${path}`, {}, 'till')).status, 401);
+  t.equal((await call('POST', `${shop}/orders/scan`, {}, 'till')).status, 401);
   t.equal((await call('POST', `${shop}/missing/scan`, {})).status, 404);
   for (const [body, text] of [
     [{ filter: { keys: 'a' } }, /no members but key/],

@@ -150,8 +150,6 @@ export class BrokerGate implements Gate {
     const { user } = identity;
     if (user?.tenant !== undefined && (await this.revokedUsers.has(user.tenant, user.name)))
       throw refusalOfRole(authErrors.USER_REVOKED(user.name, user.tenant), identity.role);
-    const pending = user?.permissions.some(({ publishKeys }) => publishKeys) && this.#parts.features.refusal('userRights');
-    if (pending) throw pending;
     return identity;
   }
 

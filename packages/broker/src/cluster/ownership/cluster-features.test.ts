@@ -19,13 +19,13 @@ t.test('cluster features: members join and leave → the lowest level among them
   await queue.complete(features.start());
 
   t.equal(await join('newer:1', { featureLevel: ownFeatureLevel + 1 }), ownFeatureLevel);
-  t.equal(features.refusal('idempotencyKeys'), undefined);
+  t.equal(features.refusal('example'), undefined);
   t.equal(await join('older:1', { featureLevel: ownFeatureLevel - 1 }), ownFeatureLevel - 1);
-  t.notOk(features.supports('idempotencyKeys'));
-  t.match(features.refusal('idempotencyKeys'), { code: 'TOPIC_UPGRADE_PENDING', message: /broker older:1 has level/ });
+  t.notOk(features.supports('example'));
+  t.match(features.refusal('example'), { code: 'TOPIC_UPGRADE_PENDING', message: /broker older:1 has level/ });
   t.equal(await leave('older:1'), ownFeatureLevel);
   bookies.push({ bookieId: 'b1', featureLevel: ownFeatureLevel - 1 });
   await leave('newer:1');
-  t.match(features.refusal('idempotencyKeys'), { message: /bookie b1/ });
+  t.match(features.refusal('example'), { message: /bookie b1/ });
   features.close();
 });

@@ -47,10 +47,6 @@ export class ClusterFeatures implements Features {
     return this.#lowest.level;
   }
 
-  get previousReleaseBrokerId(): string | undefined {
-    return [...this.#brokerLevels].find(([, level]) => level < ownFeatureLevel)?.[0];
-  }
-
   supports(): boolean {
     return this.level >= ownFeatureLevel;
   }

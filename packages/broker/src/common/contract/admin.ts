@@ -1,6 +1,6 @@
 import type { Position, TopicName } from '@daybook/proto';
 import type { Action, NamespaceChange } from './admin-calls.js';
-import type { Broadcast, Requester } from './calls.js';
+import type { Requester } from './calls.js';
 import type { LayoutChange } from './scalable-topics.js';
 import type { Topic } from './topic.js';
 
@@ -44,7 +44,7 @@ export interface Admin {
   /** If forced, with all its topics. After a failure, the remaining topics are intact and the call can be repeated. */
   deleteNamespace(namespaceName: string, options: Deletion, requester?: Requester): Promise<void>;
   /** Every topic is checked first, so a refusal changes nothing. */
-  changeNamespace(change: NamespaceChange, requester?: Requester, brokers?: Broadcast): Promise<void>;
+  changeNamespace(change: NamespaceChange, requester?: Requester): Promise<void>;
   /** With all its namespaces. */
   deleteTenant(tenant: string, requester?: Requester): Promise<void>;
   /** Identifies the present incarnation of a topic, or of one of its subscriptions. */

@@ -35,7 +35,7 @@ export interface BrokerApi {
   readonly policies: Readonly<Record<string, unknown>>;
   readonly version: string;
   /** Ask before writing a format that an older member would misread. */
-  readonly features: Features & { readonly previousReleaseBrokerId: string | undefined };
+  readonly features: Features;
   readonly cluster: Cluster;
   readonly admin: Admin;
   readonly topics: Topics;

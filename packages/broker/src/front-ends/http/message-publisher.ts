@@ -71,13 +71,13 @@ export class MessagePublisher {
   }
 
   #encode(message: Publishable, producer: TopicProducer, caller: Caller): EncodedMessage | Error {
-    const { broker, clock } = this.#parts;
+    const { clock } = this.#parts;
     const { producerName } = producer;
     const sequenceId = producer.nextSequenceId(message.ownSequenceId);
     const facts = { producerName, sequenceId, publishTimeMs: clock.wallMs(), partitionKey: message.key, ...message };
     const entry = new MessageEncoder(producerName).encodeShared(facts);
     if (message.idempotencyKey === undefined) return { entry, facts };
-    const fault = idempotencyKeyFault(message.idempotencyKey) ?? broker.features.refusal('idempotencyKeys');
+    const fault = idempotencyKeyFault(message.idempotencyKey);
     if (fault !== undefined) return fault;
     const digest = idempotencyDigest(caller, message.idempotencyKey);
     return { entry: withIdempotencyDigest(entry, digest), facts: { idempotencyDigest: digest, ...facts } };

@@ -74,8 +74,6 @@ export class PresenceRooms {
     const { broker, clock } = this.#parts;
     const topic = partitionedTopicOf(name);
     if (!this.#rooms.has(topic.full)) {
-      const refusal = broker.features.refusal('presence');
-      if (refusal !== undefined) throw refusal;
       if ((await broker.directory.namespace(topic.namespaceName)) === undefined) throw topicErrors.NAMESPACE_NOT_FOUND();
       this.#linked ??= this.#beat();
       await this.#linked;

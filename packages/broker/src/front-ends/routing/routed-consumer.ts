@@ -293,9 +293,8 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
     this.#settle(ids, (route, own) => route.negativeAcknowledge(own, delayMs, failure));
   }
 
-  /** See `TopicConsumer.retry`. While an owner may not know it, it is a negative acknowledgement. */
+  /** See `TopicConsumer.retry`. */
   async retry(id: ClientMessageId, delayMs?: number, failure?: Failure): Promise<NextAttempt | undefined> {
-    if (!this.#options.broker.features.supports('orderedRetries')) return void this.negativeAcknowledge([id], delayMs, failure);
     const route = this.#sources === undefined ? this.#routes.all[0] : this.#sources.sourceOf(id);
     if (route === undefined) return void this.negativeAcknowledge([id], delayMs, failure);
     return route.call((consumer) => consumer.retry?.(id, delayMs, failure));
@@ -303,8 +302,6 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
 
   /** See `TopicConsumer.extend`. */
   async extend(id: ClientMessageId, timeoutMs: number): Promise<boolean> {
-    const refusal = this.#options.broker.features.refusal('extendedTimeouts');
-    if (refusal !== undefined) throw refusal;
     const route = this.#sources === undefined ? this.#routes.all[0] : this.#sources.sourceOf(id);
     return (await route?.call((consumer) => consumer.extend?.(id, timeoutMs))) === true;
   }

@@ -64,7 +64,7 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
     const isScalable = spread?.isScalable === true;
     this.#producer = isScalable ? new SegmentedProducer(options, request, this, parameters) : new RoutedProducer(options, request, this);
     this.#router = spread && !isScalable ? new PartitionRouter(parameters, random, spread.topics) : undefined;
-    if (parameters.resends !== undefined && options.topic.domain === 'persistent' && options.broker.features.supports('resendSearch')) {
+    if (parameters.resends !== undefined && options.topic.domain === 'persistent') {
       const { ageMs, ...sequenceIds } = parameters.resends;
       this.#resends = { ...sequenceIds, sinceMs: options.clock.wallMs() - ageMs };
     }
@@ -326,8 +326,7 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
   }
 
   #unsupported({ transaction, idempotencyKey }: PublishRequest): Error | undefined {
-    const { broker } = this.#options;
-    const keyFault = idempotencyKey === undefined ? undefined : (idempotencyKeyFault(idempotencyKey) ?? broker.features.refusal('idempotencyKeys'));
+    const keyFault = idempotencyKey === undefined ? undefined : idempotencyKeyFault(idempotencyKey);
     if (keyFault !== undefined) return keyFault;
     return transaction === undefined ? undefined : transactionIdFault(transaction);
   }

@@ -452,7 +452,7 @@ export class Subscriptions implements SubscriptionHost {
 
   /** Stores for how long each subscription has been unused, if the stored time lags by this share of the expiry time. */
   storeUnusedTimes({ unusedSubscriptionMaxMs: maxMs }: DeletionRules, share: number): void {
-    if (maxMs === Number.POSITIVE_INFINITY || !this.#log.mayWrite('unusedTimes')) return;
+    if (maxMs === Number.POSITIVE_INFINITY) return;
     for (const { cursor, unusedMs } of this.#durable.values()) if (unusedMs - storedUnusedMs(cursor) > share * maxMs) storeUnusedMs(cursor, unusedMs);
   }
 

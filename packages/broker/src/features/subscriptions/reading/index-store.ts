@@ -64,7 +64,7 @@ export class IndexStore implements ManagedAppendListener {
   /** Stores a finished block in the background, if that is worth it. The index never outgrows the entries. */
   save(block: IndexBlock): void {
     const isSmall = block.count < blockMin.entries && block.entryBytes < blockMin.bytes;
-    if (isSmall || this.#waitingCount >= waitingMax || !this.#parts.log.mayWrite('storedIndexes')) return;
+    if (isSmall || this.#waitingCount >= waitingMax) return;
     const pages = block.pages.map((page, number) => Buffer.concat([Buffer.from(this.#headerOf(block, number)), (page as Page).encode()]));
     if (pages.reduce((sum, { length }) => sum + length, 0) > block.entryBytes) return;
     this.#waitingCount++;

@@ -1,7 +1,6 @@
 import type { Metrics } from '@daybook/runtime';
 import { type DescribedRoute, noting } from '../api-document.js';
 import { withStrictRequests } from '../destructive-routes.js';
-import { withPreviousRelease } from '../previous-release.js';
 import type { Routes } from '../route.js';
 import { addIssuerRoutes } from './access/issuers.js';
 import { addPermissionRoutes } from './access/permissions.js';
@@ -51,7 +50,7 @@ import { addTransactionRoutes } from './transactions/transactions.js';
 export function addRoutes(server: Routes, context: RouteContext, metrics: Metrics | undefined): void {
   const shown: DescribedRoute[] = [];
   const guarded = guardingSubscriptions(withStrictRequests(server), context);
-  const routes = noting(forwardingToOwners(withPreviousRelease(guarded, context), context), shown);
+  const routes = noting(forwardingToOwners(guarded, context), shown);
   addClusterRoutes(routes, context);
   addClusterMigrationRoutes(routes, context);
   addTenantRoutes(routes, context);

@@ -40,8 +40,6 @@ export class StoredTopic {
   }
 
   constructor(asker: Asker, parts: readonly TopicRef[], layout?: Layout) {
-    const refusal = asker.broker.features.refusal('history');
-    if (refusal !== undefined) throw refusal;
     if (parts.length > historyLimits.partitions)
       throw new Refused(400, `This request covers at most ${historyLimits.partitions} partitions: name one, such as ${parts[0]?.name.full}`);
     this.#asker = asker;

@@ -1,8 +1,7 @@
 import type { EntryId, LedgerId, Position } from '@daybook/proto';
 import { DaybookError, type Retry } from '@daybook/runtime';
 import type { CallRequest } from '../../../common/contract/calls.js';
-import type { GroupCalls } from '../../../common/contract/consumer-groups.js';
-import type { Failure, MessageRef, Sender } from '../../../common/contract/dead-letters.js';
+import type { Failure } from '../../../common/contract/dead-letters.js';
 import type { PresenceReceipt, PresenceUpdate } from '../../../common/contract/presence.js';
 import type {
   Caller,
@@ -40,15 +39,7 @@ export interface PeerMessages {
   /** With one partition's share of a REST request body. The result is the response body. */
   publishRest(body: { topic: string; caller: Caller }): unknown;
   admin(request: CallRequest): unknown;
-  /** From feature level 6 on. */
   presence(update: PresenceUpdate): PresenceReceipt;
-
-  // Release 0.5.0 has these in place of calls through `admin`: front-ends/http/previous-release.ts.
-  findLetters(body: { topic: string; sender: Sender; wanted: readonly string[] }): unknown;
-  /** With one entry per position. */
-  storeLetters(body: { topic: string; sender: Sender; positions: readonly MessageRef[] }): unknown;
-  transaction(request: CallRequest<'transaction'>): unknown;
-  segment(request: CallRequest<'segment'> | { topic: string; ofGroup: keyof GroupCalls; body: object }): unknown;
 
   // To the owner of a producer's or consumer's topic.
   /** With the entries. */
@@ -59,9 +50,7 @@ export interface PeerMessages {
   acknowledge(ids: readonly WireId[]): void;
   acknowledgeUpTo(ids: readonly WireId[]): void;
   negativeAcknowledge(body: { ids: readonly WireId[]; delayMs: number | undefined; failure?: Failure | undefined }): void;
-  /** From feature level 6 on. */
   retry(body: { id: WireId; delayMs: number | undefined; failure?: Failure | undefined }): NextAttempt | null;
-  /** From feature level 6 on. */
   extend(body: { id: WireId; timeoutMs: number }): boolean;
   undeliverable(report: UndeliverableReport): void;
   seek(to: SeekTarget): Position | null;
@@ -80,13 +69,13 @@ export interface PeerMessages {
   consumerAttached(body: null): void;
   prefetchExpired(position: Position): void;
   missed(body: null): void;
-  /** Only if `openConsumer` had `hasPositionNotices`, which a broker of 0.5.0 never sets. */
+  /** Only if `openConsumer` had `hasPositionNotices`. */
   passed(position: Position): void;
   /** The same for `hasEndNotice`. */
   reachedEnd(body: null): void;
   /** With one entry per delivery. */
   deliver(deliveries: readonly WireDelivery[]): void;
-  /** To the service channel, with one entry for each of `added`. From feature level 6 on. */
+  /** To the service channel, with one entry for each of `added`. */
   deliverShared(frame: SharedFrame): void;
   discard(isReset: boolean): void;
   ended(ending: Ending): void;

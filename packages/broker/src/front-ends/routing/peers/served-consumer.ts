@@ -12,7 +12,6 @@ import type { ServedChannel, ServedSession } from './served-channel.js';
 /** Consumes a topic of this broker for a client of another one. */
 export class ServedConsumer implements ServedSession, ConsumerClient {
   readonly #channel: ServedChannel;
-  readonly #features: RoutesOptions['broker']['features'];
   readonly #consumer: RoutedConsumer;
   readonly #deliveries = new FrameBatch<Delivery>((batch) =>
     this.#channel.send(
@@ -44,7 +43,6 @@ export class ServedConsumer implements ServedSession, ConsumerClient {
 
   constructor(options: RoutesOptions, subscribe: SubscribeOptions, channel: ServedChannel) {
     this.#channel = channel;
-    this.#features = options.broker.features;
     const { broker, clock, logger, topic } = options;
     const origins = subscribe.origin === undefined ? undefined : new ClientOrigins([subscribe.origin].filter(isOrigin));
     this.#consumer = new RoutedConsumer({ broker, clock, logger, topic, subscribe, origins, isForPeer: true }, this);
@@ -75,7 +73,7 @@ export class ServedConsumer implements ServedSession, ConsumerClient {
   deliver(_topic: TopicName, deliveries: readonly Delivery[]): void {
     for (const { entry } of deliveries) this.#unconsumedBytes += entry.payload.length;
     const areShared = deliveries.every(({ encodings }) => encodings !== undefined);
-    if (areShared && this.#features.supports('sharedDeliveries')) return void this.#channel.deliverShared(deliveries);
+    if (areShared) return void this.#channel.deliverShared(deliveries);
     for (const delivery of deliveries) this.#deliveries.add(delivery, delivery.entry.payload.length);
     this.#deliveries.flush();
   }

@@ -50,8 +50,6 @@ export class InboxSocket implements SessionHandler {
 
   async open(how: Opening): Promise<string | undefined> {
     const { broker, consumer } = this.#parts;
-    const refusal = broker.features.refusal('history');
-    if (refusal !== undefined) throw refusal;
     const elsewhere = await consumer.open(how);
     if (elsewhere !== undefined) return elsewhere;
     this.#watch = watchInbox(broker, this.#name, () => this.#changed());

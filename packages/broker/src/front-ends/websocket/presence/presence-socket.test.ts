@@ -1,5 +1,4 @@
-import { ownFeatureLevel, paths } from '@daybook/metadata';
-import { freePort, until } from '@daybook/runtime/testing';
+import { until } from '@daybook/runtime/testing';
 import t from 'tap';
 import { fastClock, frontEndUnderTest, rest, TestClient } from '../../shared/testing/front-end-under-test.js';
 
@@ -43,12 +42,4 @@ t.test('a socket is closed, cut or silent → the closed one leaves at once, and
   cut.socket.terminate();
   silent.socket.pause();
   await until(async () => (await count()) === 0);
-});
-
-t.test('a broker of the previous release is in the cluster → refused with the cause', async (t) => {
-  const { base, broker, store } = await frontEndUnderTest(t);
-  const other = paths.broker(`127.0.0.1:${await freePort()}`);
-  await store.put(other, Buffer.from(JSON.stringify({ featureLevel: ownFeatureLevel - 1 })), 'absent');
-  await until(() => !broker.features.supports('presence'));
-  await t.rejects(TestClient.open(base, path), { status: 412, body: /rolling upgrade/ });
 });

@@ -20,8 +20,6 @@ export function addRevokedUserRoutes(routes: Routes, { broker }: RouteContext): 
     if (user.trim() === '' || user.length > nameLengthMax) throw new Refused(400, `A user's name has 1 to ${nameLengthMax} characters`);
     if (!(await hasIssuers(call)) && isRevoked)
       throw new Refused(412, "This tenant has no issuer, and only its issuers' users can be revoked: revoke the token instead");
-    const pending = broker.features.refusal('userRights');
-    if (pending !== undefined) throw pending;
     await gate.revokedUsers.set(call.tenant(), user, isRevoked);
     return noContent;
   };

@@ -18,7 +18,6 @@ import { findPartitioned } from '../../../shared/scalable-for-client.js';
 import { type Answer, jsonAnswer, noContent } from '../../answer.js';
 import type { Call } from '../../call.js';
 import type { MessagePublisher } from '../../message-publisher.js';
-import { isFromPreviousRelease, passOnDuringUpgrade } from '../../previous-release.js';
 import { type Routes, wrapping } from '../../route.js';
 
 /** What routes work with. */
@@ -83,7 +82,6 @@ async function dividedRefs(broker: BrokerApi, name: TopicName): Promise<TopicRef
 /** The partitions or segments of the call's topic, or the topic itself, in their present incarnation. */
 export async function targetsOf({ broker }: RouteContext, call: Call, name: TopicName = call.topic()): Promise<TopicRef[]> {
   const partitions = await dividedRefs(broker, name);
-  await passOnDuringUpgrade(broker, call, partitions.length > 0 ? undefined : name);
   if (partitions.length > 0) return partitions;
   // A topic that is loaded here is served at once, also without the metadata store. For a missing one, its owner names the cause.
   if (broker.topics.isLoaded(name)) return [{ name }];
@@ -132,7 +130,7 @@ export async function askBrokers<N extends keyof BrokerCalls>(
   name: N,
   body: BodyOf<BrokerCalls[N]>,
 ): Promise<{ results: Map<string, ResultOf<BrokerCalls[N]>>; silent: string[] }> {
-  const brokerIds = isFromPreviousRelease(call) ? [broker.brokerId] : await broker.liveBrokers();
+  const brokerIds = await broker.liveBrokers();
   const outcomes = await broker.cluster.everywhere(call, { brokerIds, timeoutMs: answerWaitMs }).call(name, body);
   resultsOf(outcomes.filter(({ brokerId }) => brokerId === broker.brokerId));
   const results = new Map(outcomes.flatMap((outcome) => ('result' in outcome ? [[outcome.brokerId, outcome.result] as const] : [])));

@@ -9,7 +9,6 @@ import { Refused } from '../../../shared/error-mapping.js';
 import { requireSuperuser } from '../../admit.js';
 import { type Answer, jsonAnswer, noContent } from '../../answer.js';
 import type { Call } from '../../call.js';
-import { changeNamespace } from '../../previous-release.js';
 import { discards, does, flag, object, query, type Routes, tells, text } from '../../route.js';
 import { type RouteContext, requireNamespace } from '../base/route-context.js';
 import { namesWhere } from '../base/topic-names.js';
@@ -31,7 +30,7 @@ export function addBundleRoutes(routes: Routes, context: RouteContext): void {
     const changing = (kind: NamespaceChange['kind']) => async (call: Call) => {
       const subscription = kind === 'skip' && call.parameter('subscription') === '' ? undefined : call.subscription();
       const bundle = await existing(context, call, bundleIn(call));
-      await changeNamespace(context.broker, call, { kind, namespaceName: call.namespaceName(), bundle, subscription });
+      await context.broker.admin.changeNamespace({ kind, namespaceName: call.namespaceName(), bundle, subscription }, call);
       return noContent;
     };
     routes

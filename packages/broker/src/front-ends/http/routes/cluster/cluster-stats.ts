@@ -2,7 +2,6 @@ import { columns, healthNamespace, isListed, mergePartitions } from '../../../..
 import { topicErrors } from '../../../../common/contract/errors.js';
 import { type Answer, jsonAnswer } from '../../answer.js';
 import type { Call } from '../../call.js';
-import { isFromPreviousRelease } from '../../previous-release.js';
 import { flag, object, type Routes, tells, text } from '../../route.js';
 import { answerWaitMs, askBrokers, type RouteContext } from '../base/route-context.js';
 
@@ -40,7 +39,6 @@ export function addClusterStatsRoutes(routes: Routes, context: RouteContext): vo
 async function topicRows(context: RouteContext, call: Call, tenant: string | undefined): Promise<Answer> {
   const wanted = { tenant, filter: call.query.filter ?? '' };
   const { results, silent } = await askBrokers(context, call, 'topicRows', wanted);
-  if (isFromPreviousRelease(call)) return jsonAnswer({ rows: [...results.values()].flat() });
   const byName = new Map([...results.values()].flat().map((row) => [row[0], row]));
   for (const name of await storedTopics(context, tenant)) if (!byName.has(name) && isListed(name, wanted)) byName.set(name, [name]);
   const all = [...byName.values()].sort(([a], [b]) => (a < b ? -1 : 1));

@@ -8,7 +8,6 @@ import type { ListedConnection } from '../../../shared/client-connections.js';
 import { Refused } from '../../../shared/error-mapping.js';
 import { type Answer, jsonAnswer, noContent } from '../../answer.js';
 import type { Call } from '../../call.js';
-import { isFromPreviousRelease, requireTopicCalls } from '../../previous-release.js';
 import { does, type JsonSchema, names, oneOf, query, type Routes, tells, text } from '../../route.js';
 import { askBrokers, type RouteContext, requireTopic } from '../base/route-context.js';
 
@@ -119,9 +118,7 @@ async function disconnect({ broker, clients, forwarder }: RouteContext, call: Ca
 async function disconnectConsumers({ broker }: RouteContext, call: Call): Promise<Answer> {
   const [name, subscription] = [call.topic(), call.subscription()];
   if (name.domain === 'persistent') await requireTopic(broker, name);
-  if (!isFromPreviousRelease(call)) requireTopicCalls(broker);
-  const brokers = broker.cluster.everywhere(call, isFromPreviousRelease(call) ? { brokerIds: [broker.brokerId] } : {});
-  resultsOf(await brokers.call('disconnectConsumers', { topic: name.full, subscription }));
+  resultsOf(await broker.cluster.everywhere(call).call('disconnectConsumers', { topic: name.full, subscription }));
   return noContent;
 }
 

@@ -5,7 +5,6 @@ import t, { type Test } from 'tap';
 import type { SubscriptionRow } from '../../../../admin/diagnosis/subscription-list.js';
 import { Troubles } from '../../../../admin/diagnosis/testing/troubles.js';
 import { type ProblemReport, problemsPath } from '../../../../common/contract/diagnosis.js';
-import { topicErrors } from '../../../../common/contract/errors.js';
 import { Refused } from '../../../shared/error-mapping.js';
 import { frontEndUnderTest, rest, TestCluster, type UnderTestOptions } from '../../../shared/testing/front-end-under-test.js';
 import { as, withTokens } from '../../../shared/testing/tokens.js';
@@ -191,27 +190,20 @@ t.test('with authorization → each role sees its own problems and subscriptions
   t.match(await rest(first.base, 'GET', problemsPath), { status: 401 });
 });
 
-t.test('a broker that fails, and one of an older release → both are reported, and neither counts as healthy', async (t) => {
+t.test('a broker that fails, and one of an older release → both are reported', async (t) => {
   const { cluster, base } = await frontEndUnderTest(t);
   const store = cluster.tree.openSession({ clock: new RealClock() });
   t.teardown(() => store.close());
-  const pretend = async (error: Error, featureLevel: number): Promise<string> => {
-    const { broker } = await frontEndUnderTest(t, { cluster });
-    broker.cluster.serve = () => Promise.reject(error);
-    await store.put(paths.broker(broker.brokerId), Buffer.from(JSON.stringify({ featureLevel })), 'any');
-    return broker.brokerId;
-  };
-  const failing = await pretend(new Refused(503, 'out of order'), ownFeatureLevel);
-  const older = await pretend(topicErrors.UNSUPPORTED('The call survey between brokers'), ownFeatureLevel - 1);
+  const { broker: failing } = await frontEndUnderTest(t, { cluster });
+  failing.cluster.serve = () => Promise.reject(new Refused(503, 'out of order'));
+  const { broker: older } = await frontEndUnderTest(t, { cluster });
+  await store.put(paths.broker(older.brokerId), Buffer.from(JSON.stringify({ featureLevel: ownFeatureLevel - 1 })), 'any');
   const report = await new Troubles(t, base).report();
   t.match(report.problems, [
-    { kind: 'broker-unavailable', subject: { broker: failing }, cause: 'out of order' },
-    { kind: 'mixed-versions', cause: `broker ${older}: feature level ${ownFeatureLevel - 1}` },
+    { kind: 'broker-unavailable', subject: { broker: failing.brokerId }, cause: 'out of order' },
+    { kind: 'mixed-versions', cause: `broker ${older.brokerId}: feature level ${ownFeatureLevel - 1}` },
   ]);
-  t.has(
-    new Set(report.incomplete),
-    new Set([`broker ${failing}: out of order`, `broker ${older}: it runs an older release, which cannot report its topics`]),
-  );
+  t.same(report.incomplete, [`broker ${failing.brokerId}: out of order`]);
 });
 
 t.test('a bookie that is down, a marked ledger, an old backup and a wrong clock → each is a problem of the cluster', async (t) => {

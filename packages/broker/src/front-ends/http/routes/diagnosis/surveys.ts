@@ -2,13 +2,11 @@ import { within } from '@daybook/runtime/internal';
 import { type Viewer, viewerOf } from '../../../../admin/diagnosis/viewer.js';
 import { resultsOf } from '../../../../common/contract/calls.js';
 import type { Survey, SurveyRequest } from '../../../../common/contract/diagnosis.js';
-import { topicErrors } from '../../../../common/contract/errors.js';
 import { Refused } from '../../../shared/error-mapping.js';
 import type { Call } from '../../call.js';
 import { answerWaitMs, type RouteContext } from '../base/route-context.js';
 
 const metadataWaitMs = 1500;
-const olderGap = 'it runs an older release, which cannot report its topics';
 
 export interface ClusterSurvey {
   readonly surveys: Survey[];
@@ -34,11 +32,10 @@ export async function surveyCluster({ broker, clock }: RouteContext, call: Call,
   const survey: ClusterSurvey = { surveys: [], incomplete: [], silent: [], isMetadataSilent: others === undefined };
   if (others === undefined) survey.incomplete.push('other brokers: the metadata store, which lists them, is not responding');
   for (const { brokerId, ...outcome } of [...own, ...(others ?? [])]) {
-    const isOlder = 'error' in outcome && topicErrors.UNSUPPORTED.is(outcome.error);
-    const gaps = 'result' in outcome ? outcome.result.gaps : [isOlder ? olderGap : (outcome.error as Error).message];
+    const gaps = 'result' in outcome ? outcome.result.gaps : [(outcome.error as Error).message];
     survey.incomplete.push(...gaps.map((gap) => `broker ${brokerId}: ${gap}`));
     if ('result' in outcome) survey.surveys.push(outcome.result);
-    else if (!isOlder) survey.silent.push({ brokerId, why: gaps.join() });
+    else survey.silent.push({ brokerId, why: gaps.join() });
   }
   return survey;
 }

@@ -6,7 +6,6 @@ import { isConverting } from '../../../../common/rules/segment-layout.js';
 import { SegmentRouter } from '../../../routing/segment-router.js';
 import { type GivenMessage, type GivenMessages, routingKeyOfGiven } from '../../given-messages.js';
 import type { PublishAnswer, PublishResult } from '../../message-publisher.js';
-import { terminatedByText } from '../../previous-release.js';
 import { patienceMs, type RouteContext } from '../base/route-context.js';
 
 interface Parts extends Pick<RouteContext, 'broker' | 'clock'> {
@@ -63,7 +62,7 @@ export async function publishToSegments(
       );
       if (answer === undefined) return;
       schemaVersion = answer.schemaVersion;
-      const sealed = new Set(answer.terminatedIndexes ?? terminatedByText(segment, answer));
+      const sealed = new Set(answer.terminatedIndexes);
       for (const [at, result] of answer.messagePublishResults.entries())
         if (!sealed.has(at)) results[(part[at] as (typeof part)[number]).place] = result;
     });

@@ -8,7 +8,6 @@ import { Refused } from '../../../shared/error-mapping.js';
 import type { Answer } from '../../answer.js';
 import type { Call } from '../../call.js';
 import { MergedScan, parseCursors, type ScanCursors } from '../../merged-scan.js';
-import { addPartitionScanRoute } from '../../previous-release.js';
 import { type JsonSchema, object, oneOf, type Routes, tells, text } from '../../route.js';
 import { slicedJsonAnswer } from '../../sliced-json.js';
 import { patienceMs, type RouteContext, targetsOf } from '../base/route-context.js';
@@ -63,19 +62,13 @@ const pageSchema: JsonSchema = {
   },
 };
 
-const place = whole('a part of a cursor', 0, Number.MAX_SAFE_INTEGER);
-const cursorSchema = closed('cursor', { ledgerId: place, entryId: place, index: place }, ['ledgerId', 'entryId', 'index']);
-
 type GivenScan = Partial<Omit<ScanRequest, 'cursor' | 'partitions'>> & { readonly cursor?: string; readonly from?: string };
 
 /** Searches a topic's stored messages. The broker of each partition reads and filters them. */
 export function addScanRoutes(routes: Routes, context: RouteContext): void {
   const summary = 'Returns the stored messages that match a filter, from a scan of about 20,000 at most; its cursor continues the scan';
   const body = closed('the body', { ...options, cursor: { type: 'string', description: 'cursor must be a string' }, from: words('from') });
-  const partitions = whole('partitions', 0, scanLimits.partitions);
-  const part = closed('the body', { ...options, cursor: cursorSchema, partitions }, [...Object.keys(options), 'partitions']);
   routes.add('POST', `${topicPath}/scan`, 'consumer', tells(summary, pageSchema, { body, isRead: true }), (call) => scanTopic(context, call));
-  addPartitionScanRoute(routes, context.broker, part);
 }
 
 async function scanTopic(context: RouteContext, call: Call): Promise<Answer> {

@@ -58,10 +58,10 @@ async function isOfOthers(context: RouteContext, call: Call, roles: readonly str
   return uses.includes(false) && !uses.includes(true);
 }
 
-/** The route itself reports a missing topic. A broker of release 0.5.0 records no roles. */
+/** The route itself reports a missing topic. */
 function useIn(outcome: Outcome<boolean | null>): boolean | null {
   if ('result' in outcome) return outcome.result;
-  if (topicErrors.NOT_FOUND.is(outcome.error) || topicErrors.UNSUPPORTED.is(outcome.error)) return null;
+  if (topicErrors.NOT_FOUND.is(outcome.error)) return null;
   throw outcome.error;
 }
 

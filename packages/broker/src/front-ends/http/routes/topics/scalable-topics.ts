@@ -11,7 +11,6 @@ import { activeSegments, bucketSplits, isConverting, segmentOf } from '../../../
 import { Refused } from '../../../shared/error-mapping.js';
 import { type Answer, jsonAnswer, noContent } from '../../answer.js';
 import type { Call } from '../../call.js';
-import { passOnDuringUpgrade } from '../../previous-release.js';
 import { atOwner, discards, does, flag, force, names, object, query, type Routes, tells, text } from '../../route.js';
 import { deletionQuery } from '../base/incarnations.js';
 import { applyTo, askPartitions, patienceMs, type RouteContext, requireNamespace } from '../base/route-context.js';
@@ -82,7 +81,6 @@ export function addScalableTopicRoutes(routes: Routes, context: RouteContext): v
       tells("Returns one segment's statistics", object('as for a topic, with producers and terminated')),
       async (call) => {
         const { segmentId: id, state } = segmentOf(await layoutOf(call), segmentId(call, 'id'));
-        await passOnDuringUpgrade(broker, call, undefined);
         const stats = await broker.cluster
           .at({ name: partitionOf(call.topic(), id) }, call, { patienceMs })
           .call('topic', 'stats', statsOptions(call));
