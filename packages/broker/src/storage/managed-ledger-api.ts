@@ -320,6 +320,10 @@ export interface Cursor {
   readonly properties: ReadonlyMap<string, bigint>;
   /** Durable like acknowledgements: soon, and all at once. */
   setProperties(properties: ReadonlyMap<string, bigint>): void;
+  /** Stores the properties and the mark in one write. Trimming keeps the entries after the old mark until that write is durable. */
+  checkpoint(properties: ReadonlyMap<string, bigint>, upTo: Position): Promise<void>;
+  /** Set if the properties are a snapshot. A trim that would stop at this cursor calls `release` first, and then ignores an advisory one. */
+  snapshots: { release(): Promise<void>; readonly isAdvisory: boolean } | undefined;
   /** Texts that users keep with a durable one. */
   readonly notes: ReadonlyMap<string, string>;
   /** Durable when it resolves. Rejects with `MANAGED_LEDGER_PROPERTIES_TOO_LARGE`. */

@@ -1,6 +1,7 @@
 import type { LedgerWriter } from '@daybook/ledger';
 import type { Feature } from '@daybook/metadata';
 import { comparePositions, type EntryId, type LedgerId, noEntry, type Position } from '@daybook/proto';
+import { within } from '@daybook/runtime/internal';
 import { Appender } from './append/appender.js';
 import { PayloadQueue } from './append/payload-queue.js';
 import { RestoredLedgers } from './append/restored-ledgers.js';
@@ -27,6 +28,7 @@ import { LogReads } from './read/log-reads.js';
 import { MessageCounts } from './read/message-counts.js';
 import { deleteLog } from './removal.js';
 import type { LogContext } from './settings.js';
+import { StorageMeter } from './storage-meter.js';
 
 /** Whoever holds the logs. */
 export interface LogKeeper extends Pick<ManagedLedgers, 'open' | 'delete'> {
@@ -36,7 +38,8 @@ export interface LogKeeper extends Pick<ManagedLedgers, 'open' | 'delete'> {
   logBusy(log: OpenManagedLedger): void;
 }
 
-import { StorageMeter } from './storage-meter.js';
+/** With full disks, a snapshot may itself be waiting for the trim. */
+const snapshotWaitMaxMs = 2000;
 
 /** A log that this broker holds open; see {@link ManagedLedger}. Puts together the parts: appends, reads, cursors; drops ledgers that nobody needs. */
 export class OpenManagedLedger implements ManagedLedger, OwnedLog {
@@ -379,7 +382,8 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
 
   async #trim(options: TrimOptions): Promise<void> {
     this.#nextTrimMs = this.#context.clock.monoMs() + this.#context.settings.trimDelayMs;
-    const count = this.chain.trimmableCount(this.#heldPositions(options));
+    let count = this.chain.trimmableCount(this.#heldPositions(options));
+    if (this.#cursors.withSnapshots.some((cursor) => this.#passedCount(cursor) < count)) count = await this.#countAfterSnapshots(count, options);
     if (count === 0 || this.#restorer !== undefined) return;
     const ledgers = this.chain.ledgers().map(({ ledgerId }) => ledgerId);
     const gone = ledgers.slice(0, count).map((ledgerId) => this.chain.storageId(ledgerId));
@@ -393,6 +397,19 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
     for (const ledgerId of gone) this.#context.readers.drop(ledgerId);
     this.#context.logger.info({ log: this.name, ledgersCount: count, first: this.chain.first.ledgerId }, 'trimmed unused ledgers');
     dropLedgers(this.#context, this.name, gone);
+  }
+
+  #passedCount({ heldAfter }: LogCursor): number {
+    return this.chain.trimmableCount([heldAfter]);
+  }
+
+  /** Asks for the snapshots that keep any of the first `count` ledgers, and returns how many of those can go afterwards. */
+  async #countAfterSnapshots(count: number, options: TrimOptions): Promise<number> {
+    const behind = this.#cursors.withSnapshots.filter((cursor) => this.#passedCount(cursor) < count);
+    await within(this.#context.clock, snapshotWaitMaxMs, Promise.all(behind.map(({ snapshots }) => snapshots?.release())));
+    if (this.#ending !== undefined) return 0;
+    const binding = this.#cursors.withSnapshots.filter(({ snapshots }) => !snapshots?.isAdvisory).map(({ heldAfter }) => heldAfter);
+    return Math.min(count, this.chain.trimmableCount([...this.#heldPositions(options), ...binding]));
   }
 
   /** Trimming keeps the entries after each of these. */

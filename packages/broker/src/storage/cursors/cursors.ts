@@ -5,7 +5,7 @@ import type { LedgerChain } from '../chain/ledger-chain.js';
 import { checkProperties } from '../chain/ledger-list.js';
 import type { OwnedLog } from '../chain/next-ledger.js';
 import { managedLedgerErrors } from '../errors.js';
-import type { Cursor, CursorStats } from '../managed-ledger-api.js';
+import { type Cursor, type CursorStats, snapshotCursors } from '../managed-ledger-api.js';
 import type { LogContext } from '../settings.js';
 import { AckSet } from './ack-set.js';
 import type { BatchPart } from './batch-acks.js';
@@ -37,9 +37,15 @@ export class Cursors {
     return this.#durable ?? noCursors;
   }
 
-  /** Trimming keeps the entries after each of these. */
+  /** Trimming keeps the entries after each of these. Cursors with {@link Cursor.snapshots} are left out. */
   heldPositions(): Position[] {
-    return [...Array.from(this.durable.values(), ({ heldAfter }) => heldAfter), ...(this.#pendingHolds ?? [])];
+    const held = [...(this.#pendingHolds ?? [])];
+    for (const { snapshots, heldAfter } of this.durable.values()) if (snapshots === undefined) held.push(heldAfter);
+    return held;
+  }
+
+  get withSnapshots(): LogCursor[] {
+    return snapshotCursors.flatMap((name) => this.durable.get(name) ?? []).filter(({ snapshots }) => snapshots !== undefined);
   }
 
   /** Brings back all that the metadata names. Rejects when one cannot be read now: opening the log has to be tried again. */
@@ -146,6 +152,9 @@ export class LogCursor implements Cursor {
   store: CursorStore | undefined;
   readonly properties: Map<string, bigint>;
   releasedUpTo: Position | undefined;
+  snapshots: Cursor['snapshots'];
+  /** The stored mark, while a checkpoint is being written. */
+  #durableMark: Position | undefined;
   readonly #log: OwnedLog;
   readonly #chain: LedgerChain;
   readonly #order: CursorOrder;
@@ -170,6 +179,7 @@ export class LogCursor implements Cursor {
 
   /** Trimming keeps the entries after this position. */
   get heldAfter(): Position {
+    if (this.#durableMark !== undefined) return this.#durableMark;
     const { releasedUpTo, markDelete } = this;
     return releasedUpTo !== undefined && comparePositions(releasedUpTo, markDelete) > 0 ? releasedUpTo : markDelete;
   }
@@ -245,6 +255,14 @@ export class LogCursor implements Cursor {
     this.properties.clear();
     for (const [name, value] of properties) this.properties.set(name, value);
     this.store?.changed();
+  }
+
+  async checkpoint(properties: ReadonlyMap<string, bigint>, upTo: Position): Promise<void> {
+    this.#durableMark ??= this.markDelete;
+    this.setProperties(properties);
+    this.acknowledgeUpTo(upTo);
+    await this.flush();
+    this.#durableMark = comparePositions(this.markDelete, upTo) > 0 ? upTo : undefined;
   }
 
   get notes(): ReadonlyMap<string, string> {

@@ -1,20 +1,14 @@
-import { comparePositions, type Position } from '@daybook/proto';
-import type { Clock, Logger } from '@daybook/runtime';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { MessageFacts } from '../../common/contract/topic.js';
 import type { TopicFeature } from '../../common/contract/topic-feature.js';
 import { EntryDelivery } from '../../features/subscriptions/base/consumer.js';
-import { DueTimer } from '../../features/subscriptions/base/due-timer.js';
-import { type Cursor, deduplicationCursor, type ManagedLedger } from '../../storage/managed-ledger-api.js';
+import { deduplicationCursor } from '../../storage/managed-ledger-api.js';
+import { SnapshotCursor, type SnapshotHost, type SnapshotState } from '../../storage/snapshot-cursor.js';
 import { Deduplication } from './deduplication.js';
 import { type ChunkFacts, IncompleteMessages } from './incomplete-messages.js';
 
-/** After so many messages a snapshot is due, but not more often than the log can write them with ease. */
-const snapshotEntries = 1000;
-const snapshotPauseMs = 1000;
 const snapshotIntervalDefaultMs = 120_000;
 const retryMs = 1000;
-const readLimits = { entriesMax: 1000, bytesMax: 5 * 1024 * 1024 };
 
 export interface DeduplicationSettings {
   readonly isEnabled: boolean;
@@ -38,11 +32,8 @@ export function deduplicationSettings(policies: Readonly<Record<string, unknown>
   };
 }
 
-export interface DeduplicationLogParts {
-  readonly clock: Clock;
-  readonly logger: Pick<Logger, 'info' | 'warn'>;
+export interface DeduplicationLogParts extends SnapshotHost {
   readonly topicName: string;
-  readonly log: ManagedLedger;
   /** A producer is forgotten when it was away for so long. */
   readonly inactiveMs: number;
   /** Appends that the log has not confirmed yet. */
@@ -50,29 +41,22 @@ export interface DeduplicationLogParts {
 }
 
 /**
- * Keeps what a topic knows of its producers as durable as its messages: a snapshot with a cursor of the log, from which the rest is read again after a crash. The cursor holds
- * back what is not in a durable snapshot, so nothing stored is ever forgotten.
+ * Keeps the sequence ids of a topic's producers as durable as its messages, while the deduplication policy is enabled.
  *
  * unknown (no policy yet) -> disabled <-> recovering -> enabled.
  */
 export class DeduplicationLog implements TopicFeature {
   readonly #parts: DeduplicationLogParts;
-  /** Made when there is something to write: most topics have no deduplication. */
-  #timer: DueTimer | undefined;
   #settings: DeduplicationSettings | undefined;
   /** Undefined unless enabled. */
   #known: Deduplication | undefined;
   #incomplete: IncompleteMessages | undefined;
-  #cursor: Cursor | undefined;
+  #snapshots: SnapshotCursor | undefined;
   #switching: Promise<void> | undefined;
   #settled: (() => void)[] = [];
   /** Of the last attempt to read what was published. */
   #failure: string | undefined;
   #isClosed = false;
-  /** Messages that are in no snapshot. */
-  #newCount = 0;
-  #lastSnapshotMs = Number.NEGATIVE_INFINITY;
-  #isWriting = false;
 
   constructor(parts: DeduplicationLogParts) {
     this.#parts = parts;
@@ -100,7 +84,6 @@ export class DeduplicationLog implements TopicFeature {
       if (!this.#isClosed && this.#settings?.isEnabled !== (this.#known !== undefined)) this.apply(this.#settings ?? settings);
       else this.#tellWaiting();
     });
-    this.#arm();
   }
 
   /** Resolves once it is known what was published: before that nobody may publish. `TOPIC_UNAVAILABLE` while that cannot be read. */
@@ -143,23 +126,18 @@ export class DeduplicationLog implements TopicFeature {
     if (this.#known === undefined) return;
     this.#known.stored(count);
     this.#incomplete?.confirm(count);
-    this.#newCount += count;
-    if (this.#newCount === count || this.#newCount >= snapshotEntries) this.#arm();
+    this.#snapshots?.stored(count);
   }
 
-  /** For an unload without failed appends. A last snapshot spares the next owner the replay of the log. */
+  /** For an unload without failed appends. */
   finish(): void {
-    if (this.#isClosed) return;
+    this.#snapshots?.finish(this.#snapshotProperties());
     this.stop();
-    if (this.#known === undefined || this.#cursor === undefined) return;
-    // Both go into one record when the log is closed.
-    this.#cursor.setProperties(this.#snapshotProperties());
-    this.#cursor.acknowledgeUpTo(this.#parts.log.lastConfirmed);
   }
 
   stop(): void {
     this.#isClosed = true;
-    this.#timer?.arm(undefined);
+    this.#snapshots?.stop();
     this.#tellWaiting();
   }
 
@@ -192,70 +170,54 @@ export class DeduplicationLog implements TopicFeature {
   }
 
   async #enable(): Promise<void> {
-    const { log, clock, inactiveMs, underWayCount } = this.#parts;
-    const cursor = log.cursors.get(deduplicationCursor) ?? (await log.openCursor(deduplicationCursor, log.lastConfirmed));
-    const found = new Deduplication(inactiveMs);
-    const incomplete = new IncompleteMessages();
-    for (const [name, value] of cursor.properties) if (!incomplete.restore(name, value)) found.found(name, value, clock.monoMs());
-    let at: Position = cursor.markDelete;
-    while (comparePositions(at, log.lastConfirmed) < 0 && !this.#isClosed) {
-      const entries = await log.read(at, readLimits);
-      for (const entry of entries) {
-        at = entry.position;
+    const idleMs = (): number => this.#settings?.snapshotIntervalMs ?? snapshotIntervalDefaultMs;
+    const pace = {
+      get idleMs() {
+        return idleMs();
+      },
+      busyMs: 1000,
+      busyEntries: 1000,
+    };
+    this.#snapshots ??= new SnapshotCursor(this.#parts, { name: deduplicationCursor, pace }, this.#snapshotState());
+    await this.#snapshots.ready();
+  }
+
+  #snapshotState(): SnapshotState {
+    const { clock, inactiveMs, underWayCount } = this.#parts;
+    let found: Deduplication;
+    let incomplete: IncompleteMessages;
+    return {
+      restore: (snapshot) => {
+        found = new Deduplication(inactiveMs);
+        incomplete = new IncompleteMessages();
+        for (const [name, value] of snapshot) if (!incomplete.restore(name, value)) found.found(name, value, clock.monoMs());
+      },
+      replay: (entry) => {
         const metadata = new EntryDelivery(entry).message?.metadata;
-        if (metadata === undefined) continue;
+        if (metadata === undefined) return;
         if (incomplete.submit(metadata)) found.found(metadata.producerName, highestOf(metadata), clock.monoMs());
         incomplete.confirm(1);
-      }
-      if (entries.length === 0) break;
-    }
-    found.begin(underWayCount());
-    incomplete.skip(underWayCount());
-    this.#cursor = cursor;
-    this.#incomplete = incomplete;
-    this.#known = found;
-    // The replayed entries count as new, so that a snapshot releases them even if the topic stays idle.
-    this.#newCount = cursor.backlog;
-    this.#arm();
+      },
+      recovered: () => {
+        found.begin(underWayCount());
+        incomplete.skip(underWayCount());
+        this.#incomplete = incomplete;
+        this.#known = found;
+      },
+      snapshot: () => this.#snapshotProperties(),
+    };
   }
 
   async #disable(): Promise<void> {
     this.#known = undefined;
     this.#incomplete = undefined;
-    this.#cursor = undefined;
-    this.#timer?.arm(undefined);
+    this.#snapshots?.stop();
+    this.#snapshots = undefined;
     await this.#parts.log.deleteCursor(deduplicationCursor);
   }
 
-  #arm(): void {
-    if (this.#known === undefined || this.#isWriting || this.#isClosed || this.#newCount === 0) return;
-    const pauseMs = this.#newCount >= snapshotEntries ? snapshotPauseMs : (this.#settings?.snapshotIntervalMs ?? 0);
-    this.#timer ??= new DueTimer(this.#parts.clock, () => void this.#snapshot());
-    this.#timer.arm(Math.max(this.#parts.clock.monoMs(), this.#lastSnapshotMs + pauseMs));
-  }
-
-  /** Takes a snapshot now, even if an older one is in flight, so that the log can be trimmed up to its end. */
-  release(): Promise<void> {
-    return this.#snapshot();
-  }
-
-  /** First the snapshot is durable, then the log may go: after a crash in between more is read than need be. */
-  async #snapshot(): Promise<void> {
-    const { log, clock, logger, topicName } = this.#parts;
-    const cursor = this.#cursor;
-    if (this.#known === undefined || cursor === undefined || this.#isClosed) return;
-    this.#isWriting = true;
-    this.#newCount = 0;
-    this.#lastSnapshotMs = clock.monoMs();
-    const upTo = log.lastConfirmed;
-    try {
-      cursor.setProperties(this.#snapshotProperties());
-      await cursor.flush();
-      if (!this.#isClosed) cursor.acknowledgeUpTo(upTo);
-    } catch (error) {
-      if (!this.#isClosed) logger.info({ topic: topicName, error }, 'could not store a deduplication snapshot: retrying with the next one');
-    }
-    this.#isWriting = false;
-    this.#arm();
+  /** Takes a snapshot now, so that the log can be trimmed up to its end. */
+  async release(): Promise<void> {
+    if (this.#known !== undefined) await this.#snapshots?.release();
   }
 }
