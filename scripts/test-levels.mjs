@@ -14,7 +14,7 @@ const chaos = [/^test\/dist\/chaos\/(?!tcp-proxy|losses)/, /^test\/dist\/compati
 /** Tests that take too long for every change: chaos runs, disaster recovery, older upgrades, tests of the test tools and the console's longest tours. */
 const long = [
   /^test\/dist\/chaos\/((broker|client|geo|ledger)-chaos|kill-bookie|lose-(bookie|cluster)|network-faults)\b/,
-  /^test\/dist\/compatibility\/protect-cluster\./,
+  /^test\/dist\/compatibility\/(protect|every-old)-cluster\./,
   /^test\/dist\/(sim\/sim|bench\/(bare-pulsar|bench)|docs\/test-runners)\./,
   broker('http/console', 'console-(messages|operations|outcomes|problems)', 'simulation'),
   /^packages\/cli\/dist\/older-metadata\./,
@@ -25,7 +25,7 @@ const long = [
 const slow = [
   ...chaos,
   /^examples\/dist\/(commands|jobs)\./,
-  /^test\/dist\/(docs\/(browser-page|shell-blocks|geo-replication-page|retention-page)|conformance\/(alerts|cluster)|compatibility\/stored-data)\./,
+  /^test\/dist\/(docs\/(browser-page|shell-blocks|geo-replication-page|retention-page)|conformance\/(alerts|cluster)|compatibility\/(stored-data|old-cluster))\./,
   /^test\/dist\/client\/(browser(-faults)?|slow-links|connections|first-messages|origins|other-runtimes|package|restored-copy|scalable-(replication|topics)|table-view|topic-shapes)\./,
   /^packages\/bookie\/dist\/(bookie-crash|garbage-crash|garbage-life|repair-journals|bookie-checkpoints|bookie-syncs)\./,
   /^test\/dist\/(advisories|runner|version|object-storage\/folder-offload)\./,

@@ -1,5 +1,6 @@
 import { type Client, topicPath } from '@daybook/client';
 import type { Test } from 'tap';
+import { type AppContents, readApp } from './sample-app.js';
 import { endedScalablePath, endedScalableTopic, scalablePath, scalableTopic } from './sample-data.js';
 
 /** What a release returned from its own data: REST responses by path, and the messages of each source. */
@@ -9,6 +10,8 @@ export interface Contents {
   readonly replicationBacklog?: unknown;
   /** The standalone fixtures before 0.5.0 lack them. */
   readonly backlogs?: Record<string, unknown>;
+  /** From 0.6.0 on. */
+  readonly app?: AppContents | undefined;
 }
 
 /** Without a subscription, the source is a reader of the compacted topic. */
@@ -97,6 +100,7 @@ export async function readContents(client: Client): Promise<Contents> {
   }
   return {
     responses,
+    app: (responses.tenants as string[]).includes('app') ? await readApp(client) : undefined,
     backlogs: await readBacklogs(client, sources),
     replicationBacklog: await replicationBacklog(client, responses),
     sources: await readSources(client, sources, 3_000),
@@ -107,11 +111,12 @@ export async function readContents(client: Client): Promise<Contents> {
 export async function checkContents(
   t: Test,
   client: Client,
-  { responses, sources, backlogs, replicationBacklog: toReplicate }: Contents,
+  { responses, sources, backlogs, app, replicationBacklog: toReplicate }: Contents,
 ): Promise<void> {
   for (const [path, response] of Object.entries(responses)) t.strictSame(await client.admin.get(path), response, path.slice(0, 80));
   t.equal(await replicationBacklog(client, responses), toReplicate, 'the replication backlog');
   if (backlogs !== undefined) t.strictSame(await readBacklogs(client, sources), backlogs, 'the backlogs');
+  if (app !== undefined) t.strictSame(await readApp(client), app, 'revoked users, the index and read marks');
   // A Shared subscription reads the segments of a scalable topic in any order.
   const ordered = (source: Source): string[] => (isScalable(source) ? [...source.messages].sort() : source.messages);
   for (const [index, source] of (await readSources(client, sources, 300)).entries())

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import type { ChildProgram } from '../chaos/processes.js';
 import { type Member, planCluster } from './mixed-cluster.js';
 import { isAtLeast, startStandalone } from './releases.js';
+import { lastingKeysSetting } from './sample-app.js';
 
 /** The processes that serve the data in one folder. */
 export interface Deployment {
@@ -12,11 +13,12 @@ export interface Deployment {
   kill(): Promise<void>;
 }
 
-function offloadSettings(folder: string, release: string): string[] {
+function brokerSettings(folder: string, release: string): string[] {
   if (!isAtLeast(release, '0.3.0')) return [];
   const target = join(folder, 'offloaded');
   mkdirSync(target, { recursive: true });
   const settings = ['managedLedgerOffloadDriver=filesystem', `fileSystemURI=${target}`, 'managedLedgerOffloadDeletionLagMs=0'];
+  if (isAtLeast(release, '0.6.0')) settings.push(lastingKeysSetting);
   return settings.flatMap((setting) => ['--set', setting]);
 }
 
@@ -25,7 +27,7 @@ export function standaloneIn(folder: string, release: string): Deployment {
   let running: ChildProgram | undefined;
   return {
     async start(root) {
-      const { url, program } = await startStandalone(root, folder, ...offloadSettings(folder, release));
+      const { url, program } = await startStandalone(root, folder, ...brokerSettings(folder, release));
       running = program;
       return url;
     },
@@ -41,7 +43,7 @@ export async function clusterIn(folder: string, release: string, metadata: strin
   return {
     async start(root) {
       await Promise.all(bookies.map((bookie) => bookie.restart(root)));
-      await broker.restart(root, ...offloadSettings(folder, release));
+      await broker.restart(root, ...brokerSettings(folder, release));
       return broker.url;
     },
     async stop() {

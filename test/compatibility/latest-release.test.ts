@@ -94,8 +94,6 @@ t.test('rolling upgrade from the latest release under load, with a rollback → 
   const brokerIds = brokers.map(({ url }) => new URL(url).host);
   await t.test('administration through the upgraded broker', (t) => administer(t, first.url, 'new', brokerIds));
   await t.test('administration through the old broker', (t) => administer(t, second.url, 'old', brokerIds));
-  // With this name, the upgraded broker owns the topic's name and the old one a partition.
-  await t.test('administration that the old broker forwards', (t) => administer(t, second.url, 'old10', brokerIds));
   await step('the second broker is upgraded', second.restart(currentRoot));
   await first.untilFeatureLevel(ownFeatureLevel);
   await t.test('administration after the upgrade', (t) => administer(t, first.url, 'upgraded', brokerIds));

@@ -3,7 +3,6 @@
 //   node test/dist/compatibility/record.js data VERSION         stores a standalone data folder that this release has written
 //   node test/dist/compatibility/record.js cluster VERSION      stores the metadata and the bookies' folders of a cluster
 //   node test/dist/compatibility/record.js backup VERSION       stores backups and an export
-import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { Client } from '@daybook/client';
@@ -11,7 +10,7 @@ import { ZooKeeperServer } from '@daybook/metadata/testing';
 import { readContents } from './contents.js';
 import { clusterIn, type Deployment, standaloneIn } from './deployment.js';
 import { dumpMetadata } from './metadata-dump.js';
-import { buildRelease, currentRoot, fixtures, pack, scratchFolder } from './releases.js';
+import { currentRoot, fixtures, installRelease, pack, scratchFolder } from './releases.js';
 import { recordBackup } from './sample-backup.js';
 import { writeSampleData } from './sample-data.js';
 import { formatSurface, parseSurface, surfaceOf, union } from './surface.js';
@@ -19,13 +18,6 @@ import { formatSurface, parseSurface, surfaceOf, union } from './surface.js';
 async function recordSurface(root: string): Promise<void> {
   const file = join(fixtures, 'surface.txt');
   writeFileSync(file, formatSurface(union([...parseSurface(readFileSync(file, 'utf8')), ...(await surfaceOf(root))])));
-}
-
-async function installRelease(release: string): Promise<string> {
-  const root = await buildRelease(release);
-  // A release may need packages that this checkout has dropped.
-  execFileSync('npm', ['install', '--omit=dev', '--ignore-scripts', '--no-audit', '--no-fund'], { cwd: root, timeout: 600_000 });
-  return root;
 }
 
 async function recordContents(name: string, root: string, deployment: Deployment): Promise<void> {

@@ -13,6 +13,7 @@ const commits: Readonly<Record<string, string>> = {
   '0.3.0': '6913115',
   '0.4.0': 'c7ed560',
   '0.5.0': 'dadb368',
+  '0.6.0': '3513e7f',
 };
 /** The released versions, oldest first. */
 export const releases: readonly string[] = Object.keys(commits);
@@ -60,7 +61,16 @@ export async function buildRelease(release: string): Promise<string> {
     const files = existsSync(outbase) ? readdirSync(outbase, { recursive: true, encoding: 'utf8' }) : [];
     const entryPoints = files.filter((file) => /(?<!\.test|\.d)\.ts$/.test(file)).map((file) => join(outbase, file));
     await build({ entryPoints, outbase, outdir: join(folder, 'dist'), platform: 'node', target: 'node20', logLevel: 'error' });
+    // From 0.6.0 on, the client exports a bundle, whose entry points have the names of their sources.
+    if (name === 'client') symlinkSync('dist', join(folder, 'bundle'));
   }
+  return root;
+}
+
+/** Like {@link buildRelease}, with the third-party packages that the release names. It needs a package registry. */
+export async function installRelease(release: string): Promise<string> {
+  const root = await buildRelease(release);
+  execFileSync('npm', ['install', '--omit=dev', '--ignore-scripts', '--no-audit', '--no-fund'], { cwd: root, timeout: 600_000 });
   return root;
 }
 

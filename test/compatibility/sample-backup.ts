@@ -4,6 +4,7 @@ import { Client } from '@daybook/client';
 import { until } from '@daybook/runtime/testing';
 import { readContents } from './contents.js';
 import { daybookOf, isAtLeast, pack, scratchFolder, startStandalone } from './releases.js';
+import { writeApp } from './sample-app.js';
 import { fill, importBatchesAndChunks, writeLevelFiveFormats, writeLevelFourFormats, writeLevelTwoFormats } from './sample-data.js';
 
 async function writeTransactions(client: Client): Promise<void> {
@@ -49,6 +50,7 @@ export async function recordBackup(release: string, root: string): Promise<void>
     await writeTrimmedTable(client);
     if (isAtLeast(release, '0.4.0')) await writeLevelFourFormats(client);
     if (isAtLeast(release, '0.5.0')) await writeLevelFiveFormats(client);
+    if (isAtLeast(release, '0.6.0')) await writeApp(client);
     await run('backup', join(folder, 'backups'));
     await run('export', 'shop/eu/orders', join(folder, 'orders.jsonl'));
     writeFileSync(join(folder, 'contents.json'), JSON.stringify(await readContents(client)));

@@ -7,6 +7,7 @@ import { joinBatch } from '@daybook/proto';
 import { pause, until } from '../chaos/processes.js';
 import type { Deployment } from './deployment.js';
 import { daybookOf, isAtLeast, scratchFolder } from './releases.js';
+import { sendWithKey, writeApp } from './sample-app.js';
 
 export const longName: string = 'n'.repeat(1_100);
 export const scalableTopic: string = 'topic://shop/eu/events';
@@ -160,11 +161,13 @@ export async function writeSampleData(release: string, root: string, deployment:
   }
   if (isAtLeast(release, '0.4.0')) await writeLevelFourFormats(client);
   if (isAtLeast(release, '0.5.0')) await writeLevelFiveFormats(client);
+  if (isAtLeast(release, '0.6.0')) await writeApp(client);
   await client.close();
   await deployment.stop();
   client = new Client(await deployment.start(root));
   await fill(client, 'shop/eu/ünï cödé');
   await client.producer('shop/eu/orders').send('only in the journal');
+  if (isAtLeast(release, '0.6.0')) await sendWithKey(client, 'only in the journal');
   await client.close();
   // Acknowledgements are durable within a second.
   await pause(1_000);

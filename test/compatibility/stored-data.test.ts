@@ -8,6 +8,7 @@ import { type Contents, checkContents } from './contents.js';
 import { clusterIn, type Deployment, standaloneIn } from './deployment.js';
 import { loadMetadata } from './metadata-dump.js';
 import { currentRoot, fixtures, releases, unpack } from './releases.js';
+import { checkKeys } from './sample-app.js';
 import { longName } from './sample-data.js';
 
 async function checkNewNames(t: Test, client: Client): Promise<void> {
@@ -44,6 +45,7 @@ async function checkFixture(t: Test, name: string, deployment: Deployment): Prom
   const client = new Client(url);
   t.teardown(() => client.close({ timeoutMs: 1 }));
   await checkContents(t, client, contents);
+  if (contents.app !== undefined) await checkKeys(t, client);
   await checkNewNames(t, client);
   // A segment takes messages only through its topic.
   const topics = new Set(contents.sources.map(({ topic }) => topic).filter((topic) => !topic.includes('events-partition-')));

@@ -97,8 +97,6 @@ check test "$(count ALLOW_ANONYMOUS) $(count --allow-anonymous)" = '2 1'
 check validate $newest --set=clusterAuth.mode=permissive,auth.existingSecret=mine
 check test "$(count ALLOW_ANONYMOUS) $(count 'key: metrics.token')" = '1 3'
 check not grep -F daybook-metrics "$rendered"
-check validate $newest --set=clusterAuth.mode=permissive,bookie.image.tag=0.5.0
-check test "$(count ALLOW_ANONYMOUS) $(count DAYBOOK_METRICS_TOKEN)" = '0 2'
 check refuses 'apply.tenants.acme.namespaces.shop has no value' '--set-json=apply.tenants={"acme":{"namespaces":{"shop":null}}}'
 # Egress follows the settings, and accepts more.
 check validate $newest "$production" --set=podMonitor.enabled=false,bookie.autoscaling.enabled=true \

@@ -44,7 +44,7 @@ auth:
   # An existing Secret with secret.key (at least 32 bytes) and admin.token (at least 24). It can also have
   # metrics.token (at least 24), which a PodMonitor needs there if the chart is rendered without cluster access.
   existingSecret: ""
-  # Accept every secret*.key of that Secret, to rotate the signing key: see docs/security.md. Brokers before 0.5.0 refuse it.
+  # Accept every secret*.key of that Secret, to rotate the signing key: see docs/security.md.
   rotateKeys: false
 
 # Credentials for bookies and ZooKeeper, generated in the Secret RELEASE-cluster. See docs/kubernetes.md.

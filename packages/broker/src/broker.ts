@@ -12,7 +12,7 @@ import {
   updateBookieRacks,
   type Watch,
 } from '@daybook/metadata';
-import { checkNoOldMembers, type Features } from '@daybook/metadata/internal';
+import type { Features } from '@daybook/metadata/internal';
 import type { LedgerId, LedgerMetadata, TopicName } from '@daybook/proto';
 import { topicNameOfManagedLedger } from '@daybook/proto';
 import type { Clock, DaybookError, Logger, Metrics, Random } from '@daybook/runtime';
@@ -446,7 +446,7 @@ class RunningBroker implements Broker {
 
   async start(): Promise<void> {
     const { store, config, logger } = this.#parts;
-    await Promise.all([checkMinimumLevel(store), checkNoOldMembers(store, { isBroker: true })]);
+    await checkMinimumLevel(store);
     await bootstrap(store, {
       random: this.#parts.random,
       clusterName: config.clusterName,

@@ -3,7 +3,7 @@
 export { type BookieScaling, isScalingStale, readBookieScaling, writeBookieScaling } from './bookies/bookie-scaling.js';
 export { type ErasurePart, ErasureRecords, type ErasureReport, type ErasureRequest } from './bookies/erasures.js';
 export { watchLedgerMoves } from './bookies/ledger-moves.js';
-export { checkNoOldMembers } from './bookies/old-members.js';
+export { outlastOldMembers } from './bookies/old-members.js';
 export {
   keepZoneRecorded,
   locationOfZone,

@@ -58,18 +58,15 @@ Apache BookKeeper's processes have neither credential, so storage that is shared
 {{- end -}}
 
 {{/*
-The variables that say who may reach a bookie or autorecovery. Call with (list . "bookie"). An image before 0.6.0, as in a
-staged upgrade, refuses them.
+The variables that say who may reach a bookie or autorecovery. Call with (list . "bookie").
 */}}
 {{- define "daybook.access" -}}
 {{- $root := index . 0 -}}{{- $role := index . 1 -}}
-{{- if not (regexMatch ":0\\.[0-5]\\.[^:/]*$" (include "daybook.image" (list $root (get $root.Values $role)))) }}
 {{- include "daybook.metricsToken" $root }}
 {{- $lacksSecret := and (eq $role "bookie") (not (include "daybook.isEnforced" $root)) }}
 {{- if or $lacksSecret (include "daybook.externalUri" $root) (eq (include "daybook.clusterAuth" $root) "disabled") }}
 - name: DAYBOOK_ALLOW_ANONYMOUS
   value: "true"
-{{- end }}
 {{- end }}
 {{- end -}}
 

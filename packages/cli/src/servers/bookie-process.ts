@@ -5,7 +5,7 @@ import { type BookieServer, startBookieServer } from '@daybook/bookie/grpc';
 import type { ConnectBookie } from '@daybook/ledger';
 import { RepairRequests } from '@daybook/ledger/repair';
 import { Departures, type MetadataStore } from '@daybook/metadata';
-import { checkNoOldMembers, keepZoneRecorded, watchLedgerMoves } from '@daybook/metadata/internal';
+import { keepZoneRecorded, watchLedgerMoves } from '@daybook/metadata/internal';
 import { ledgerId } from '@daybook/proto';
 import type { DeepReadonly, Lifecycle, Logger } from '@daybook/runtime';
 import type { z } from 'zod';
@@ -71,7 +71,7 @@ async function start(config: Config, parts: NodeParts, lifecycle: Lifecycle): Pr
     await servers.grpc?.close();
     await servers.http?.close();
   });
-  await checkNoOldMembers(store, { isBroker: false });
+  await room.outlastOldMembers(store, { isBroker: false });
   const metadata = bookieMetadata(store, { clock, random, logger, onFailure: onFatal });
   const own = folders(config);
   let opened: Bookie | undefined;

@@ -51,6 +51,7 @@ async function start(config: DeepReadonly<z.output<typeof brokerProcessConfigSch
   const found = podZone({ environment: process.env, clock, logger });
   const unguarded = await openBrokerMetadata(room, config, parts.random);
   await lifecycle.start({ name: 'metadata', close: () => unguarded.close() });
+  await room.outlastOldMembers(unguarded, { isBroker: true });
   await awaitCurrentMetadata(unguarded, { parts, room, needsCluster: true, reconciles: {} });
   const store = new RollbackGuard(unguarded, clock);
   const registry = await createBookieRegistry(store, { clock, logger });

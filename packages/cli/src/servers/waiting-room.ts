@@ -1,5 +1,6 @@
 import type { Server, ServerResponse } from 'node:http';
 import { clusterErrors, type MetadataStore, metadataErrors } from '@daybook/metadata';
+import { outlastOldMembers } from '@daybook/metadata/internal';
 import { openZooKeeperStore } from '@daybook/metadata/zookeeper';
 import { closeHttpServer } from '@daybook/runtime/internal';
 import { createHttpServer } from '@daybook/runtime/real';
@@ -19,6 +20,7 @@ export interface MetadataConfig {
 }
 
 const firstLookMs = 300;
+const probeTimeoutMs = 1_000;
 
 /**
  * Answers HTTP in place of a process that cannot serve yet: it lives, and says what it waits for. Without it a process whose metadata store comes up late looks
@@ -68,14 +70,18 @@ export class WaitingRoom {
     }
   }
 
+  /** Waits for the registrations of killed members of an old release to expire. Rejects with `CLUSTER_MEMBER_TOO_OLD` if one runs. */
+  async outlastOldMembers(store: MetadataStore, { isBroker }: { isBroker: boolean }): Promise<void> {
+    const onWaiting = (obstacle: Error): Promise<void> => this.#show(obstacle.message, 'warn');
+    await outlastOldMembers(store, { clock: this.#options.clock, isBroker, isReadyAt, onWaiting });
+    this.#reason = 'starting';
+  }
+
   /** Shows why the process cannot serve, and logs each new reason. */
   async waitFor(obstacle: Error): Promise<void> {
-    const { logger } = this.#options;
-    const mayBeNewCluster = clusterErrors.NO_CLUSTER.is(obstacle);
-    if (this.#reason !== obstacle.message) logger[mayBeNewCluster ? 'warn' : 'error']({}, `not ready: ${obstacle.message}`);
-    this.#reason = obstacle.message;
     if (clusterErrors.METADATA_OLDER.is(obstacle)) this.#rollbackReason = obstacle.message;
-    await this.#open();
+    const mayBeNewCluster = clusterErrors.NO_CLUSTER.is(obstacle);
+    await this.#show(obstacle.message, mayBeNewCluster ? 'warn' : 'error');
   }
 
   /** Before the process listens on its port itself, and when it does not come to that. */
@@ -85,6 +91,12 @@ export class WaitingRoom {
     if (!this.#isOpen) return;
     this.#isOpen = false;
     await closeHttpServer(this.#server);
+  }
+
+  async #show(reason: string, level: 'warn' | 'error'): Promise<void> {
+    if (this.#reason !== reason) this.#options.logger[level]({}, `not ready: ${reason}`);
+    this.#reason = reason;
+    await this.#open();
   }
 
   /** Tells `daybook doctor` and an open console the reason that every other path gives. */
@@ -108,6 +120,17 @@ export class WaitingRoom {
       });
     });
     return this.#opening;
+  }
+}
+
+/** A process that has taken over the address of a killed member is in its own waiting room, and so is not ready. */
+async function isReadyAt(httpAddress: string): Promise<boolean> {
+  try {
+    const response = await fetch(`http://${httpAddress}/readyz`, { redirect: 'error', signal: AbortSignal.timeout(probeTimeoutMs) });
+    await response.body?.cancel();
+    return response.ok;
+  } catch {
+    return false;
   }
 }
 
