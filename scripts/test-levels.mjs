@@ -42,7 +42,7 @@ const slow = [
     'session-socket',
   ),
   broker('interrupted-steps', 'lease', 'paused-broker', 'topics/base/admission', 'cursor-state-format', 'topic-replication'),
-  testsOf('metadata')('zookeeper-(ensemble|store)'),
+  testsOf('metadata')('zookeeper-(ensemble|store)|tree-access'),
 ];
 
 /** Tests that start processes, read global state or take several seconds. */

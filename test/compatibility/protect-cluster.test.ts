@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { Client } from '@daybook/client';
+import { until } from '@daybook/runtime/testing';
 import t from 'tap';
 import { Load } from './load.js';
 import { clusterTestOptions, startCluster } from './mixed-cluster.js';
@@ -34,7 +35,12 @@ t.test(
     const settings = ['--set', `clusterSecret=file:${secret}`, '--set', `metadataCredentials=file:${credentials}`];
     for (const member of [...brokers, ...bookies]) await member.restart(currentRoot, ...settings).then(() => load.progress());
     const withCredentials = { DAYBOOK_METADATA: metadata, DAYBOOK_METADATA_CREDENTIALS: `file:${credentials}` };
-    await daybook(['shell', 'protectmetadata'], withCredentials);
+    const isClosed = () =>
+      daybook(['shell', 'listledgers'], { DAYBOOK_METADATA: metadata }).then(
+        () => false,
+        () => true,
+      );
+    await until(isClosed);
     await client.admin.put('persistent/public/default/orders/unload');
     await load.progress();
     t.same(await load.finish(), []);

@@ -30,6 +30,7 @@ export {
   withdrawReport,
 } from './rollback/rollback.js';
 export { RollbackGuard } from './rollback/rollback-guard.js';
+export { type AccessState, readAccessState } from './store/access-state.js';
 export { deleteEmptyKey } from './store/delete-key.js';
 export type { Features } from './store/feature-levels.js';
 export { inOneSession, onOneConnection, sessionView, withWrites } from './store/one-connection.js';

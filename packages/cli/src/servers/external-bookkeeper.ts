@@ -19,7 +19,8 @@ export async function openBrokerMetadata(room: WaitingRoom, config: ExternalConf
   let ledgerStore: MetadataStore | undefined;
   try {
     // Credentials would hide new ledgers from Apache's bookies.
-    if (metadata !== config.metadata) ledgerStore = await room.awaitMetadata({ ...config, metadata, metadataCredentials: undefined });
+    if (metadata !== config.metadata)
+      ledgerStore = await room.awaitMetadata({ ...config, metadata, metadataCredentials: undefined }, { isOwnTree: false });
     return await withLedgerStore(own, ledgerStore, random);
   } catch (error) {
     await Promise.all([own.close(), ledgerStore?.close()]);

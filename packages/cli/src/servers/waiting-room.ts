@@ -1,7 +1,7 @@
 import type { Server, ServerResponse } from 'node:http';
 import { clusterErrors, type MetadataStore, metadataErrors } from '@daybook/metadata';
 import { outlastOldMembers } from '@daybook/metadata/internal';
-import { openZooKeeperStore } from '@daybook/metadata/zookeeper';
+import { openZooKeeperStore, TreeAccess } from '@daybook/metadata/zookeeper';
 import { closeHttpServer } from '@daybook/runtime/internal';
 import { createHttpServer } from '@daybook/runtime/real';
 import { readCredentials } from '../common/key-files.js';
@@ -44,7 +44,7 @@ export class WaitingRoom {
   }
 
   /** Connects, however late the store comes up: whole clusters are started in any order. Rejects with `METADATA_UNAVAILABLE` when the time is over. */
-  async awaitMetadata(config: MetadataConfig): Promise<MetadataStore> {
+  async awaitMetadata(config: MetadataConfig, { isOwnTree = true } = {}): Promise<MetadataStore> {
     const { clock, logger, metadataCertificates: certificates } = this.#options;
     const opening = clock.after(firstLookMs, () => void this.#open());
     const credentials = readCredentials(config.metadataCredentials);
@@ -56,8 +56,7 @@ export class WaitingRoom {
       for (;;) {
         try {
           const store = await openZooKeeperStore({ url, clock, credentials, certificates, metadataSessionTimeoutMs, onRefused });
-          if (credentials !== undefined && (await store.isOpen().catch(() => false)))
-            logger.warn({ url }, 'the metadata is open to any caller: once all processes have the credentials, run "daybook shell protectmetadata"');
+          if (isOwnTree) void new TreeAccess({ store, clock, logger, credentials }).run();
           return store;
         } catch (error) {
           if (!metadataErrors.UNAVAILABLE.is(error) || clock.monoMs() >= deadlineMs) throw error;

@@ -61,6 +61,9 @@ export const paths = {
   brokerKey: '/daybook/broker-key',
   /** The lowest feature level that a broker needs to start. */
   minimumFeatureLevel: '/daybook/minimum-feature-level',
+  /** Whether ZooKeeper's tree is closed, and why not. Children of `accessMembers`, ephemeral: the sessions of the cluster's members. */
+  accessState: '/daybook/access/state',
+  accessMembers: '/daybook/access/members',
   revokedTokens: '/daybook/revoked-tokens',
   /** Children: the tenants that have revoked a user. */
   allRevokedUsers: '/daybook/revoked-users',
@@ -226,6 +229,9 @@ export const paths = {
   /** Any other election, by a name of ours. */
   election: (name: string) => ({ leader: `/daybook/elections/${freePart(name)}/leader`, term: `/daybook/elections/${freePart(name)}/term` }),
 } as const;
+
+/** The first part of every key. */
+export const topLevelNames: readonly string[] = ['admin', 'bookies', 'daybook', 'ledgers', 'loadbalance', 'managed-ledgers', 'namespace', 'schemas'];
 
 /** Ids below this lie in the 2-4-4 tree. */
 const longIdsFrom = 2_147_483_647n;

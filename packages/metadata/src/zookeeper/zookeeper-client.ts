@@ -97,12 +97,16 @@ export class ZooKeeperClient {
     const { credentials, root } = this.#options;
     if (credentials === undefined) return false;
     try {
-      // A root that everyone may only read is protected, too.
-      return ((await this.#worldPermissions(root)) & library.Permission.CREATE) === 0;
+      return (await this.#isProtected(root)) || (root === '/' && (await this.exists(ownRoot)) && (await this.#isProtected(ownRoot)));
     } catch (error) {
       if (error instanceof ZooKeeperFailure && error.reason === 'NO_NODE') return true;
       throw error;
     }
+  }
+
+  /** A key that everyone may only read is protected, too. */
+  async #isProtected(path: string): Promise<boolean> {
+    return ((await this.#worldPermissions(path)) & library.Permission.CREATE) === 0;
   }
 
   /** Somebody may have given the tree to others. */
@@ -397,6 +401,9 @@ interface ZooKeeperClientOptions {
   readonly certificates: Pick<CertificateFiles, 'current'> | undefined;
   readonly onState: (state: ClientState) => void;
 }
+
+/** For a URL without a path, whose root may be shared: new keys are protected if this one is. */
+export const ownRoot = '/daybook';
 
 export type ClientState = 'connected' | 'disconnected' | 'expired';
 export type NodeKind = 'persistent' | 'ephemeral' | 'persistentSequential' | 'ephemeralSequential';

@@ -4,14 +4,16 @@ import type { CertificateFiles } from '@daybook/runtime/real';
 import { clusterErrors, metadataErrors } from '../store/errors.js';
 import { checkPath, checkWritablePath, underEphemeral } from '../store/metadata-path.js';
 import type { Expected, MetadataStore, PutOptions, PutResult, SessionState, Versioned, Watch, WriteOptions } from '../store/metadata-store.js';
-import { paths } from '../store/paths.js';
+import { paths, topLevelNames } from '../store/paths.js';
 import { checkPut } from '../store/put-checks.js';
 import { SessionListeners } from '../store/session-listeners.js';
 import { ZooKeeperFailure } from './zookeeper-batches.js';
-import { type ClientState, ZooKeeperClient } from './zookeeper-client.js';
+import { type ClientState, ownRoot, ZooKeeperClient } from './zookeeper-client.js';
 import { parseZooKeeperUrl } from './zookeeper-url.js';
 import { ZooKeeperWatches } from './zookeeper-watches.js';
 import { createNode, createPath, deleteNode, replaceAny, replaceVersion, unknownOutcome } from './zookeeper-writes.js';
+
+export { setTreeOpen, TreeAccess } from './tree-access.js';
 
 export interface ZooKeeperOptions {
   /** `zk://host:port[,host:port]/path`; the path is made when it is missing. */
@@ -155,16 +157,34 @@ export class ZooKeeperStore implements MetadataStore {
     await this.#client.close();
   }
 
-  /** Whether callers without credentials have any access to the root. */
+  /** Whether callers without credentials have any access to the key that decides on new keys. */
   isOpen(): Promise<boolean> {
-    return this.#perform('/', 0, (client) => client.isOpen(this.#full('/')));
+    return this.#perform('/', 0, (client) => absentAs(true, client.isOpen(this.#root || ownRoot)));
+  }
+
+  /** The ephemeral children of a key, each with the session that holds it. */
+  async ephemeralsBelow(parent: string): Promise<{ name: string; session: string; value: Buffer }[]> {
+    const read = async (name: string) => {
+      const data = await this.#perform(parent, 0, (client) => absentAs(undefined, client.getData(this.#full(`${parent}/${name}`))));
+      return data?.owner.some((byte) => byte !== 0) ? [{ name, session: data.owner.toString('hex'), value: data.value }] : [];
+    };
+    return (await Promise.all((await this.children(parent)).map(read))).flat();
+  }
+
+  /** Like {@link setOpen}, but a URL without a path may share its root with other applications, so that and their keys stay as they are. */
+  closeOwnKeys(): Promise<number> {
+    return this.#root === '' ? this.#setOpen(false, [ownRoot, ...topLevelNames.map((name) => `/${name}`)]) : this.setOpen(false);
   }
 
   /**
    * Gives all that is there to anybody, or to who has the credentials of this store alone; processes that have them go on, and make what is new likewise. Resolves to how
    * many keys were changed.
    */
-  async setOpen(isOpen: boolean): Promise<number> {
+  setOpen(isOpen: boolean): Promise<number> {
+    return this.#setOpen(isOpen, [this.#full('/'), ...(this.#root === '' ? [ownRoot] : [])]);
+  }
+
+  async #setOpen(isOpen: boolean, tops: readonly string[]): Promise<number> {
     let changedCount = 0;
     const change = async (path: string): Promise<void> => {
       const isChanged = await this.#perform(path, 0, async (client) => {
@@ -175,7 +195,7 @@ export class ZooKeeperStore implements MetadataStore {
       if (isChanged) changedCount++;
     };
     const changeAll = async (): Promise<void> => {
-      for (let level = [this.#full('/')]; level.length > 0; ) {
+      for (let level = [...new Set(tops)]; level.length > 0; ) {
         const below: string[] = [];
         await forEachOf(level, changesAtOnceMax, async (path) => {
           await change(path);
@@ -185,7 +205,7 @@ export class ZooKeeperStore implements MetadataStore {
         level = below.filter((path) => path !== serversOwn);
       }
     };
-    await change(this.#full('/'));
+    for (const top of tops) await change(top);
     await this.#tellOthers();
     let before: number;
     do {

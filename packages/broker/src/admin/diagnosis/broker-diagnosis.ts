@@ -7,7 +7,7 @@ import {
   paths,
   readBookieRacks,
 } from '@daybook/metadata';
-import { readBookieScaling, readPlacementFacts, readRollback } from '@daybook/metadata/internal';
+import { readAccessState, readBookieScaling, readPlacementFacts, readRollback } from '@daybook/metadata/internal';
 import type { TopicName } from '@daybook/proto';
 import type { Logger } from '@daybook/runtime';
 import { eachInSteps, inSlices } from '@daybook/runtime/internal';
@@ -104,16 +104,18 @@ export class BrokerDiagnosis implements Diagnosis {
 
   async clusterFacts(): Promise<ClusterFacts> {
     const { store, backups } = this.#parts;
-    const [rollback, lastBackup, releases, repair, zones, scaling] = await Promise.all([
+    const [rollback, lastBackup, releases, repair, zones, scaling, access] = await Promise.all([
       readRollback(store),
       backups.last(),
       this.#releases(),
       this.#repair(),
       this.#zones(),
       readBookieScaling(store),
+      readAccessState(store),
     ]);
     return {
       rollback: rollback?.why,
+      access,
       lastBackup,
       releases,
       repair,

@@ -139,7 +139,7 @@ function bookieFinding(member: Bookie, forMs: number | null): Finding | undefine
 }
 
 export function memberFindings(
-  { rollback, lastBackup, releases, skews }: ClusterFacts,
+  { rollback, access, lastBackup, releases, skews }: ClusterFacts,
   { brokerId, nowMs, metadataUrl }: { brokerId: string; nowMs: number; metadataUrl?: string | undefined },
 ): Finding[] {
   const findings = skews.map(({ peer, skewMs, sinceMs }) =>
@@ -151,6 +151,7 @@ export function memberFindings(
     }),
   );
   if (rollback !== undefined) findings.push(rolledBackMetadata(clusterErrors.METADATA_OLDER(rollback).message, metadataUrl));
+  findings.push(...openMetadata(access, metadataUrl));
   const backupAgeMs = nowMs - (lastBackup?.completedMs ?? nowMs);
   if (lastBackup !== undefined && backupAgeMs > thresholds.backupMs) {
     findings.push(
@@ -168,6 +169,19 @@ export function memberFindings(
     findings.push(finding('mixed-versions', 'info', null, { summary: 'The cluster runs mixed versions', cause: releasesText(releases), remedy }));
   }
   return findings;
+}
+
+function openMetadata({ obstacle, openedWith }: ClusterFacts['access'] = {}, metadataUrl: string | undefined): Finding[] {
+  if (obstacle === undefined && openedWith === undefined) return [];
+  const words =
+    obstacle === undefined
+      ? {
+          cause: 'it was opened with daybook shell protectmetadata --open',
+          remedy: 'give all members the new credentials, or close it again',
+          command: onMetadata('shell protectmetadata', metadataUrl),
+        }
+      : { cause: obstacle, remedy: 'start every member with the same metadataCredentials; the metadata then closes by itself' };
+  return [finding('open-metadata', 'warning', null, { summary: 'The metadata is open to any caller', ...words })];
 }
 
 function releasesText(releases: ClusterFacts['releases']): string {

@@ -1,4 +1,4 @@
-import type { BookieScaling, PlacementFacts } from '@daybook/metadata/internal';
+import type { AccessState, BookieScaling, PlacementFacts } from '@daybook/metadata/internal';
 import type { TopicName } from '@daybook/proto';
 import type { Excess, Reason } from './explanation.js';
 
@@ -27,6 +27,7 @@ export const problemKinds = [
   'blocked-scaling',
   'shared-zone',
   'failing-offload',
+  'open-metadata',
   'stale-backup',
   'clock-skew',
   'replication-lag',
@@ -170,6 +171,7 @@ export type TopicRow = readonly [topic: string, ...cells: (string | number | nul
 export interface ClusterFacts {
   /** The evidence of a metadata rollback. */
   readonly rollback: string | undefined;
+  readonly access?: AccessState;
   readonly lastBackup: { readonly id: string; readonly location: string; readonly completedMs: number } | undefined;
   readonly releases: readonly { readonly member: string; readonly version?: string | undefined; readonly featureLevel: number | undefined }[];
   readonly skews: readonly { readonly peer: string; readonly skewMs: number; readonly sinceMs: number }[];

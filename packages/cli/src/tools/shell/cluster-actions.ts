@@ -2,10 +2,12 @@ import { writeFileSync } from 'node:fs';
 import { listLocalLedgers } from '@daybook/bookie/shell';
 import { ledgerErrors } from '@daybook/ledger';
 import { metadataErrors, paths, readInstanceId } from '@daybook/metadata';
+import { setTreeOpen } from '@daybook/metadata/zookeeper';
 import { type BookieId, decodeLedgerMetadata, encodeLedgerMetadata, type LedgerId, type LedgerMetadata, ledgerId } from '@daybook/proto';
 import { privateFileMode } from '@daybook/runtime/internal';
 import { readInputFile } from '@daybook/runtime/text';
 import { cliErrors } from '../../common/errors.js';
+import { readCredentials } from '../../common/key-files.js';
 import { shellErrors } from '../../common/shell-errors.js';
 import { bytesText, factsText, type OutputOptions, printJson, printLine, printResult, tableText } from '../../terminal/output.js';
 import { bookieSpaces, clusterInfo, endpointFacts, listBookies, metadataFacts } from './cluster-facts.js';
@@ -184,10 +186,11 @@ export async function showCluster(options: PlainClusterOptions): Promise<void> {
 }
 
 export async function protectMetadata(options: ProtectMetadataOptions): Promise<void> {
-  if (process.env.DAYBOOK_METADATA_CREDENTIALS === undefined)
+  const credentials = readCredentials(process.env.DAYBOOK_METADATA_CREDENTIALS);
+  if (credentials === undefined)
     throw cliErrors.USAGE('set DAYBOOK_METADATA_CREDENTIALS to the credentials of the cluster, USER:PASSWORD or file:PATH');
   const isOpen = options.open === true;
-  const keysChanged = await inMetadata(options, (store) => store.setOpen(isOpen));
+  const keysChanged = await inMetadata(options, (store) => setTreeOpen(store, credentials, isOpen));
   const whose = isOpen ? 'Metadata access is unrestricted' : 'Metadata access now requires the credentials';
   printResult(options, { keysChanged }, () => `${whose} (${keysChanged} keys changed).`);
 }

@@ -104,8 +104,8 @@ function factCommands(): Command[] {
       .addHelpText('after', examples(`clusterinfo ${metadata}`))
       .action(async (options: PlainClusterOptions) => (await actions()).showCluster(options)),
     withJson(withCluster(new Command('protectmetadata')))
-      .description('Restrict all metadata to DAYBOOK_METADATA_CREDENTIALS. Configure the credentials on every member first.')
-      .option('--open', 'remove the restriction, for example to rotate the credentials')
+      .description('Restrict all metadata to DAYBOOK_METADATA_CREDENTIALS now. Members do this themselves once all have the credentials.')
+      .option('--open', 'remove the restriction until the members have other credentials')
       .addHelpText('after', examples(`protectmetadata ${metadata}`))
       .action(async (options: ProtectMetadataOptions) => (await actions()).protectMetadata(options)),
   ];
