@@ -77,7 +77,6 @@ t.test("a tenant's admin revokes a user → its sockets close on every broker, a
   for (const tenant of ['acme', 'other']) {
     await admin.put(`tenants/${tenant}`, { adminRoles: [`${tenant}-admin`], allowedClusters: await admin.get('clusters') });
     await admin.put(`namespaces/${tenant}/app`);
-    t.equal(await statusOf(admin.put(`tenants/${tenant}/revokedUsers/ann`)), 412);
     await admin.put(`tenants/${tenant}/issuers/web`, { publicKey: publicKey.export({ type: 'spki', format: 'pem' }) });
     const key = JSON.stringify({ kid: `daybook:${tenant}/web`, ...privateKey.export({ format: 'jwk' }) });
     tokens.set(tenant, (user) => issueUserToken(key, { user, permissions: [{ topic: `${tenant}/app/room`, actions: both }] }));

@@ -61,8 +61,8 @@ export function command(): Command {
     });
   withConnection(tokens.command('revoke-user'))
     .argument('<tenant>')
-    .argument('<user>', 'the name that an issuer of the tenant gives the user')
-    .description("Close a user's connections, and refuse all its tokens, also future ones.")
+    .argument('<user>', 'the name in its user tokens, whoever has signed them')
+    .description("Close a user's connections, and refuse all its tokens for the tenant's topics, also future ones.")
     .option('--undo', 'lift the revocation')
     .action(async (tenant: string, user: string, options: ConnectionOptions & { undo?: boolean }) => {
       if (/^\.{0,2}$/.test(user)) throw cliErrors.USAGE('the name of a user must not be empty, "." or ".."');

@@ -369,7 +369,7 @@ export interface AdminCalls {
     /** Returns the rates and backlogs of a tenant's topics */
     "tenants/{tenant}/topics": { query: "filter" | "mergePartitions" | "max"; body: undefined; answer: Record<string, unknown> };
     /** Lists the cluster's problems that the caller may see, worst first, with causes and remedies */
-    "broker-stats/cluster/problems": { query: "max" | "minAgeSeconds"; body: undefined; answer: { atMs: number; scope: "cluster" | "permitted"; problems: ({ kind: "metadata-rollback" | "metadata-unavailable" | "broker-unavailable" | "bookie-down" | "disk-full" | "failing-writes" | "replication-stopped" | "stuck-migration" | "tenant-quota" | "backlog-quota" | "blocking-transaction" | "stalled-subscription" | "under-replicated" | "blocked-decommission" | "blocked-scaling" | "shared-zone" | "failing-offload" | "stale-backup" | "clock-skew" | "replication-lag" | "unanswered-snapshots" | "dead-letters" | "growing-backlog" | "no-consumers" | "no-subscriptions" | "mixed-versions"; severity: "critical" | "warning" | "info"; subject: Record<string, unknown>; summary: string; cause: string; since: number | null; remedy: Record<string, unknown> })[]; omittedCount: number; incomplete: string[]; scaling?: Record<string, unknown> } };
+    "broker-stats/cluster/problems": { query: "max" | "minAgeSeconds"; body: undefined; answer: { atMs: number; scope: "cluster" | "permitted"; problems: ({ kind: "metadata-rollback" | "metadata-unavailable" | "broker-unavailable" | "bookie-down" | "disk-full" | "failing-writes" | "replication-stopped" | "stuck-migration" | "tenant-quota" | "backlog-quota" | "blocking-transaction" | "stalled-subscription" | "under-replicated" | "blocked-decommission" | "blocked-scaling" | "shared-zone" | "failing-offload" | "open-metadata" | "stale-backup" | "clock-skew" | "replication-lag" | "unanswered-snapshots" | "dead-letters" | "growing-backlog" | "no-consumers" | "no-subscriptions" | "mixed-versions"; severity: "critical" | "warning" | "info"; subject: Record<string, unknown>; summary: string; cause: string; since: number | null; remedy: Record<string, unknown> })[]; omittedCount: number; incomplete: string[]; scaling?: Record<string, unknown> } };
     /** Lists the subscriptions that the caller may see, with backlog, age and time to drain */
     "broker-stats/cluster/subscriptions": { query: "sort" | "reverse" | "filter" | "max"; body: undefined; answer: Record<string, unknown> };
     /** Returns the last hour of the cluster's rates and backlog */
@@ -450,7 +450,7 @@ export interface AdminCalls {
     "tokens/revoked/{id}": { query: "expires"; body: undefined; answer: undefined };
     /** Adds an issuer of user tokens to a tenant */
     "tenants/{tenant}/issuers/{issuer}": { query: never; body: { publicKey: string }; answer: undefined };
-    /** Disconnects a user of the tenant's issuers, and refuses all its tokens */
+    /** Disconnects a user, and refuses all its tokens for the tenant's topics */
     "tenants/{tenant}/revokedUsers/{user}": { query: never; body: undefined; answer: undefined };
   };
   POST: {

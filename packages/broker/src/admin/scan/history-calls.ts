@@ -17,6 +17,7 @@ import { Subject } from '../../common/filters/message-filter.js';
 import { type MessageMemory, withReadMemory } from '../../common/memory/message-memory.js';
 import type { UnpackWork } from '../../common/payloads/unpack.js';
 import { KeyedSlots } from '../../common/workers/keyed-slots.js';
+import { checkLetterAccess } from '../../features/dead-letters/letter-access.js';
 import { lastStoredBefore, storedAtMs } from '../../features/subscriptions/reading/entry-times.js';
 import { cursorAfter, MessageReader, type ScannedMessage, type ScanStep } from '../../features/subscriptions/reading/scanned-messages.js';
 import { wantedFilter } from '../../features/subscriptions/subscription-filter.js';
@@ -95,6 +96,7 @@ class PartitionHistory {
   readonly #reader: MessageReader;
 
   constructor(topic: PersistentTopic, work: UnpackWork, caller: Caller) {
+    checkLetterAccess(topic, caller, 'consume');
     this.#topic = topic;
     this.#caller = caller;
     this.#reader = new MessageReader(topic.log, work);

@@ -9,7 +9,7 @@ import { authConfigErrors, authErrors } from '../../common/contract/auth-errors.
 import type { Directory } from '../../common/contract/broker.js';
 import type { Credentials, Gate, Identity, Rule, SignInSettings, Target, TokenKeySettings } from '../../common/contract/gate.js';
 import { rolesOf, rules } from '../../common/contract/gate.js';
-import { patternText, permissionOf, type User } from '../../common/contract/users.js';
+import { hasLetterSuffix, patternText, permissionOf, type User } from '../../common/contract/users.js';
 import { allOf } from '../../common/contract/watches.js';
 import { Grants } from '../policies/grants.js';
 import { BrokerTokens } from './broker-tokens.js';
@@ -147,10 +147,7 @@ export class BrokerGate implements Gate {
     if (BrokerTokens.isOne(token)) return this.#brokerTokens.read(token);
     const identity = await readToken(token, await this.#optionsFor(token, options));
     if (this.#isRevoked(identity)) throw refusalOfRole(authErrors.REFUSED(revoked), identity.role);
-    const { user } = identity;
-    if (user?.tenant !== undefined && (await this.revokedUsers.has(user.tenant, user.name)))
-      throw refusalOfRole(authErrors.USER_REVOKED(user.name, user.tenant), identity.role);
-    return identity;
+    return this.revokedUsers.admitted(identity);
   }
 
   async check(rule: Rule, identity: Identity, target: () => Target): Promise<void> {
@@ -211,11 +208,7 @@ export class BrokerGate implements Gate {
         () => void this.#isRemoved(issuer).then((isRemoved) => isRemoved && this.#guests.has(guest) && leave(removed)),
       );
     const userWatch =
-      issuer &&
-      user &&
-      this.revokedUsers.watch(issuer.tenant, user.name, () =>
-        queueMicrotask(() => this.#guests.has(guest) && leave('the user has been revoked', '')),
-      );
+      user && this.revokedUsers.watch(user, () => queueMicrotask(() => this.#guests.has(guest) && leave('the user has been revoked', '')));
     const stop = () => {
       timer?.cancel();
       userWatch?.stop();
@@ -300,6 +293,7 @@ function usesOf(user: User, rule: Rule, { topic, isClientUse }: Target): string 
   if (!isClientUse || topic === undefined) return 'producing, consuming and reading on the topics that its token names';
   const action = rule === 'producer' ? 'produce' : rule === 'consumer' ? 'consume' : undefined;
   const permission = permissionOf(user, topic, action);
+  if (permission === undefined && hasLetterSuffix(topic.local)) return `what its token names, in which no pattern matches ${topic.full}`;
   if (permission === undefined) return `what its token names, which has no permission to ${action ?? 'produce or consume'} on ${topic.full}`;
   return `the subscriptions that its token names for ${topic.full}: ${permission.subscriptions.map(patternText).join(', ') || 'none, so use a reader'}`;
 }

@@ -2,7 +2,7 @@ import { parseTopicName, protoErrors } from '@daybook/proto';
 import { z } from 'zod';
 import { authErrors } from '../../common/contract/auth-errors.js';
 import { topicErrors } from '../../common/contract/errors.js';
-import type { NamePattern, Permission, User, UserLimits } from '../../common/contract/users.js';
+import { hasLetterSuffix, type NamePattern, type Permission, type User, type UserLimits } from '../../common/contract/users.js';
 import { parseFilter } from '../../common/filters/parse-filter.js';
 
 export const userClaim = 'daybook';
@@ -60,6 +60,9 @@ export function userOf(claim: unknown, userName: string, tenant?: string): User 
     throw refused(path.map((part) => (typeof part === 'number' ? `[${part}]` : `.${String(part)}`)).join(''), message.slice(0, 200));
   }
   if (userName.length > nameLengthMax) throw authErrors.REFUSED(`a user's name may have at most ${nameLengthMax} characters`);
+  // The name has to fit into the path of the request that revokes the user.
+  if (/^\.\.?$|\p{Surrogate}/u.test(userName) || userName.includes('\0'))
+    throw authErrors.REFUSED('a user\'s name must be valid Unicode without NUL, and neither "." nor ".."');
   let filtersLength = 0;
   const permissions = data.permissions.map((given, index) => {
     try {
@@ -95,6 +98,7 @@ function permissionOf(given: UserClaim['permissions'][number], role: string, ten
   return {
     // Joined, because a concatenation would keep its parts for as long as the user is connected.
     topic: { text: [parsed.full.slice(0, -1), local.text].join(''), isPrefix: local.isPrefix },
+    ...(topic.includes('{role}') && !hasLetterSuffix(topic) && { hasRole: true }),
     actions: actions.length === 1 && actions[0] === 'consume' ? onlyConsume : actions,
     subscriptions: subscriptions.length === 0 ? noPatterns : subscriptions.map((text) => patternOf(text, role)),
     ...(filter !== undefined && { filter: parseFilter(filter, { role }).text }),
@@ -109,5 +113,12 @@ function patternOf(text: string, role: string): NamePattern {
   const fixed = isPrefix ? text.slice(0, -1) : text;
   if (fixed.includes('*')) throw new RangeError('* can stand only at the end of a name');
   if (isPrefix && fixed.endsWith('{role}')) throw new RangeError('{role}* would match the names of other users: put a separator before the *');
+  for (const separator of fixed.split('{role}').slice(1)) checkSeparator(role, separator, text);
   return { text: fixed.replaceAll('{role}', () => role), isPrefix };
+}
+
+/** The name must end where the separator first occurs. Otherwise `answer-{role}.*` would give `ann` the topics of `ann.lee`. */
+function checkSeparator(role: string, separator: string, pattern: string): void {
+  if (separator === '' || (role + separator).indexOf(separator) === role.length) return;
+  throw new RangeError(`the user's name contains "${separator}", which follows {role} in ${pattern}: choose a separator that no name contains`);
 }

@@ -107,7 +107,7 @@ export interface RevokedTokenRecord {
   add(tokenId: string, expiresAtS: number): Promise<void>;
 }
 
-/** By tenant, the users whose tokens from its issuers are refused. */
+/** By tenant, the users whose tokens are refused for its topics. */
 export interface RevokedUserRecords {
   list(tenant: string): Promise<readonly string[]>;
   /** `AUTH_TOO_MANY_REVOKED_USERS`. */

@@ -10,6 +10,8 @@ export interface NamePattern {
 export interface Permission {
   /** Of full topic names. */
   readonly topic: NamePattern;
+  /** The user's name is a part of the topic's name, so the issuer has not named that topic itself. */
+  readonly hasRole?: true;
   readonly actions: readonly ('produce' | 'consume')[];
   readonly subscriptions: readonly NamePattern[];
   readonly filter?: string;
@@ -58,7 +60,29 @@ export function patternText({ text, isPrefix }: NamePattern): string {
 /** The first permission for this topic and action, or for any action. It alone applies. */
 export function permissionOf({ permissions }: User, topic: TopicName, action?: 'produce' | 'consume'): Permission | undefined {
   const { full } = partitionedTopicOf(topic);
-  return permissions.find((one) => matchesName(one.topic, full) && (action === undefined || one.actions.includes(action)));
+  const hasLetters = hasLetterSuffix(full);
+  return permissions.find(
+    (one) => matchesName(one.topic, full) && !(hasLetters && isPattern(one)) && (action === undefined || one.actions.includes(action)),
+  );
+}
+
+/** A pattern never covers a topic with dead letters, which hold other users' messages and the workers' errors. */
+export function isPattern({ topic, hasRole }: Permission): boolean {
+  return topic.isPrefix || hasRole === true;
+}
+
+/** True for the default names of dead-letter and retry topics. */
+export function hasLetterSuffix(name: string): boolean {
+  return name.endsWith('-DLQ') || name.endsWith('-RETRY');
+}
+
+export function tenantOfPermission({ topic }: Permission): string {
+  return topic.text.split('/', 3)[2] as string;
+}
+
+/** The tenants whose admins can revoke the user. */
+export function tenantsOf({ tenant, permissions }: User): string[] {
+  return tenant === undefined ? [...new Set(permissions.map(tenantOfPermission))] : [tenant];
 }
 
 /** The error for a user who asks for a feature that would reach beyond its token. */

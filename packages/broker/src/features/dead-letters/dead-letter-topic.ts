@@ -8,12 +8,15 @@ import { isSubscriptionCursor } from '../../storage/cursor-kinds.js';
 import { acknowledgeRange } from '../../storage/cursors/acknowledge-range.js';
 import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.js';
 import { deadLetterCursor } from '../../storage/managed-ledger-api.js';
+import { hasLettersKey } from './letter-access.js';
 import type { RedriveParts } from './redrive.js';
 import { Redrive } from './redrive.js';
 
 export interface DeadLetterTopicParts extends RedriveParts {
   /** {@link DeadLetterTopic.isExemptFromExpiry} may have changed, and with it the topic's deletion rules. */
   marked(): void;
+  /** Dead letters are about to be stored. */
+  expectsLetters(): void;
 }
 
 /**
@@ -69,11 +72,19 @@ export class DeadLetterTopic implements TopicDeadLetters, TopicFeature {
   async expectFromBroker({ hasRetention }: { hasRetention: boolean }): Promise<void> {
     if (this.#parts.log.entriesCount === 0) await this.#hold(inheritedExpiry.afterOrdinaryMessage);
     else if (!hasRetention) await this.#hold(inheritedExpiry.applies);
+    await this.#closeToPatterns();
   }
 
   /** Call when a client says that it publishes dead letters. An empty topic then keeps them as a subscription would. */
   async expectFromClient(): Promise<void> {
     if (this.#parts.log.entriesCount === 0) await this.#hold(inheritedExpiry.applies);
+    await this.#closeToPatterns();
+  }
+
+  async #closeToPatterns(): Promise<void> {
+    const { log } = this.#parts;
+    if (this.#cursor === undefined && !log.properties.has(hasLettersKey)) await log.setProperties((all) => all.set(hasLettersKey, ''));
+    this.#parts.expectsLetters();
   }
 
   /** Runs for every message that is not a dead letter. */

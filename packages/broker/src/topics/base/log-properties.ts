@@ -1,5 +1,6 @@
 import { withoutSecrets } from '../../cluster/policies/offload.js';
 import { compactionKey, compactionWantedKey } from '../../features/compaction/compaction.js';
+import { hasLettersKey } from '../../features/dead-letters/letter-access.js';
 import { deletedSubscriptionsKey } from '../../features/replication/deleted-subscriptions.js';
 import { indexKey } from '../../features/subscriptions/reading/index-store.js';
 import { coordinatorEpochKey } from '../../features/transactions/coordinator.js';
@@ -42,6 +43,7 @@ const internalKeys: readonly string[] = [
   loadedKey,
   deletedSubscriptionsKey,
   indexKey,
+  hasLettersKey,
 ];
 
 /** Removes the broker's internal keys from a topic's properties. */

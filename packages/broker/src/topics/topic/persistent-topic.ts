@@ -12,7 +12,7 @@ import { effectivePolicies } from '../../cluster/policies/policy-table.js';
 import { replicatorDispatchRate } from '../../cluster/policies/rates.js';
 import { type TopicLimits, topicLimits } from '../../cluster/policies/topic-limits.js';
 import { topicErrors } from '../../common/contract/errors.js';
-import type { Reason, SubscriptionExplanation, TopicExplanation } from '../../common/contract/explanation.js';
+import type { SubscriptionExplanation, TopicExplanation } from '../../common/contract/explanation.js';
 import type { Inheritance } from '../../common/contract/scalable-topics.js';
 import type {
   Caller,
@@ -39,11 +39,11 @@ import { isCoordinatorTopic } from '../../common/contract/transactions.js';
 import { activeSegments } from '../../common/rules/segment-layout.js';
 import { Compaction, compactionWantedKey } from '../../features/compaction/compaction.js';
 import { DeadLetterTopic } from '../../features/dead-letters/dead-letter-topic.js';
+import { dismissPatternUsers, joinWithoutLetters } from '../../features/dead-letters/letter-access.js';
 import { type ReplicationHost, remoteClustersOf } from '../../features/replication/replication-host.js';
 import { TopicReplication } from '../../features/replication/topic-replication.js';
 import { EntryDelivery } from '../../features/subscriptions/base/consumer.js';
 import type { CursorChoice } from '../../features/subscriptions/reading/backlog-size.js';
-import { reasonsOf } from '../../features/subscriptions/reasons.js';
 import type { Subscription } from '../../features/subscriptions/subscription.js';
 import type { RecoveredParticipant } from '../../features/transactions/participant-recovery.js';
 import { isReplicatorCursor } from '../../storage/cursor-kinds.js';
@@ -59,13 +59,13 @@ import { startOf, withBatchSize } from '../base/start-position.js';
 import type { TopicHost } from '../base/topic-host.js';
 import { subscribeForDeletions } from '../parts/subscribe-compacted.js';
 import { Subscriptions } from '../parts/subscriptions.js';
-import { explainOffload, offloadOwner } from '../parts/topic-offload.js';
+import { offloadOwner } from '../parts/topic-offload.js';
 import { TopicTransactions } from '../parts/topic-transactions.js';
-import { beingLoaded, explainPublishing, sealedSegment, segmentWithoutConsumers } from '../publish/explain-publishing.js';
 import type { TopicState } from '../publish/publishing.js';
 import { Publishing } from '../publish/publishing.js';
 import { Ageing } from '../upkeep/ageing.js';
 import { whenHoldsLapse } from '../upkeep/backup-holds.js';
+import { explainSubscription, explainTopic } from './explain-topic.js';
 import { persistentTopicInternalStats, persistentTopicStats } from './persistent-topic-stats.js';
 import { StoredMessages } from './stored-messages.js';
 import { followMigration } from './topic-migration.js';
@@ -141,7 +141,8 @@ export class PersistentTopic implements Topic {
       cursors: () => subscriptions.expiringCursors(),
       expire: (mark) => this.evict(mark),
     });
-    this.deadLetters = new DeadLetterTopic({ host, name, log, subscriptions, marked: () => this.#applyPolicies() });
+    const expectsLetters = (): void => dismissPatternUsers(this);
+    this.deadLetters = new DeadLetterTopic({ host, name, log, subscriptions, expectsLetters, marked: () => this.#applyPolicies() });
     this.transactions = new TopicTransactions(host, this, log, recovered);
     this.publishing = new Publishing(host, this, log, shared);
     this.features = [this.transactions, this.deadLetters, this.compaction, this.publishing.deduplication, subscriptions.indexFeature];
@@ -425,7 +426,7 @@ export class PersistentTopic implements Topic {
 
   async addProducer(options: ProducerOptions, session: ProducerSession): Promise<TopicProducer> {
     await this.#knownLimits({ isLoader: options.forwards === 'import' || options.forwards === 'restore' });
-    return this.publishing.addProducer(options, session);
+    return joinWithoutLetters(this, options.caller, 'produce', () => this.publishing.addProducer(options, session));
   }
 
   async subscribe(options: SubscribeOptions, session: ConsumerSession): Promise<TopicConsumer> {
@@ -438,7 +439,8 @@ export class PersistentTopic implements Topic {
       isCompacted && needsDeletions && typeof start === 'object'
         ? subscribeForDeletions(this, { options, start: start.position, session, clock: this.#host.clock })
         : this.subscriptions.subscribe(options, session);
-    return this.#host.accountOf(this.name.tenant)?.connect(session, options, join) ?? join();
+    const account = this.#host.accountOf(this.name.tenant);
+    return joinWithoutLetters(this, options.caller, 'consume', () => account?.connect(session, options, join) ?? join());
   }
 
   async read(position: Position): Promise<ReadEntry | undefined> {
@@ -518,23 +520,11 @@ export class PersistentTopic implements Topic {
   }
 
   explain(): TopicExplanation {
-    const subscriptions = this.subscriptions.names.map((name) => [name, this.explainSubscription(name)]);
-    return {
-      publishing: [
-        ...(this.isSealed ? [sealedSegment] : explainPublishing(this.#log, this.publishing.control, this.publishing.producers)),
-        ...explainOffload(this.#log),
-      ],
-      subscriptions: Object.fromEntries(subscriptions) as TopicExplanation['subscriptions'],
-      ...(this.replication?.replicators.size && { replication: this.replication.explain() }),
-    };
+    return explainTopic(this);
   }
 
   explainSubscription(name: string): SubscriptionExplanation {
-    const subscription = this.subscriptions.get(name);
-    const reasons = this.isLoading ? [beingLoaded(this.log)] : reasonsOf(subscription.explain());
-    const hasParents = this.#shared?.layout?.segments.some(({ segmentId, parentIds }) => segmentId === this.name.partition && parentIds.length > 0);
-    const ofSegment = (reason: Reason): Reason => (hasParents && reason.code === 'no-consumers' ? segmentWithoutConsumers : reason);
-    return { backlog: subscription.cursor.backlogMessages, reasons: reasons.map(ofSegment) };
+    return explainSubscription(this, name, this.#shared?.layout);
   }
 
   terminate(caller?: Caller): Promise<Position> {

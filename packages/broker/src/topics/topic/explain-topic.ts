@@ -1,0 +1,25 @@
+import type { Reason, SubscriptionExplanation, TopicExplanation } from '../../common/contract/explanation.js';
+import type { Layout } from '../../common/contract/scalable-topics.js';
+import { reasonsOf } from '../../features/subscriptions/reasons.js';
+import { explainOffload } from '../parts/topic-offload.js';
+import { beingLoaded, explainPublishing, sealedSegment, segmentWithoutConsumers } from '../publish/explain-publishing.js';
+import type { PersistentTopic } from './persistent-topic.js';
+
+export function explainTopic(topic: PersistentTopic): TopicExplanation {
+  const { log, publishing, replication } = topic;
+  const subscriptions = topic.subscriptions.names.map((name) => [name, topic.explainSubscription(name)]);
+  return {
+    publishing: [...(topic.isSealed ? [sealedSegment] : explainPublishing(log, publishing.control, publishing.producers)), ...explainOffload(log)],
+    subscriptions: Object.fromEntries(subscriptions) as TopicExplanation['subscriptions'],
+    ...(replication?.replicators.size && { replication: replication.explain() }),
+  };
+}
+
+/** `layout` is that of the scalable topic to which a segment belongs. */
+export function explainSubscription(topic: PersistentTopic, name: string, layout: Layout | undefined): SubscriptionExplanation {
+  const subscription = topic.subscriptions.get(name);
+  const reasons = topic.isLoading ? [beingLoaded(topic.log)] : reasonsOf(subscription.explain());
+  const hasParents = layout?.segments.some(({ segmentId, parentIds }) => segmentId === topic.name.partition && parentIds.length > 0);
+  const ofSegment = (reason: Reason): Reason => (hasParents && reason.code === 'no-consumers' ? segmentWithoutConsumers : reason);
+  return { backlog: subscription.cursor.backlogMessages, reasons: reasons.map(ofSegment) };
+}
