@@ -50,9 +50,13 @@ check guarded rollback helm 1 --force-conflicts
 check guarded rollback helm3 1
 check test "$(bookies)" = 7
 check helm3 --kube-context "$context" --namespace $namespace upgrade --reuse-values daybook $chart --set bookie.replicas=9
+with_nine=$(kube get statefulset/daybook-bookie --output=jsonpath='{.metadata.annotations.daybook/revision}')
 check guarded rollback helm3 1
 check kube scale statefulset/daybook-bookie --replicas=6
 check rollback helm3 1
+# The revision that the rollback has replaced is newer than the present manifest.
+for helm in helm helm3; do check guarded rollback $helm "$with_nine"; done
+check test "$(bookies)" = 6
 check sync --server-side=true --set bookie.replicas=6
 check sync --server-side=true --set bookie.replicas=4
 check test "$(bookies)" = 4

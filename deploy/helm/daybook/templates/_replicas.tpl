@@ -37,6 +37,7 @@ value at the last upgrade, and while the value is unchanged the live count stays
 {{- if $live -}}
   {{- $current := int $live.spec.replicas -}}
   {{- $_ := set $result "live" $current -}}
+  {{- $_ := set $result "generation" (printf "%s/%d" $live.metadata.uid (int $live.metadata.generation)) -}}
   {{- $isScaled := false -}}
   {{- range $live.metadata.managedFields -}}
     {{- if and (ne (toString .manager) "helm") (hasKey (dig "fieldsV1" "f:spec" dict .) "f:replicas") }}{{ $isScaled = true }}{{ end -}}

@@ -36,6 +36,7 @@ metadata:
     daybook/replicas-in-values: {{ $scale.inValues | quote }}
     {{- if include "daybook.guardsReplicas" . }}
     daybook/revision: {{ .Release.Revision | quote }}
+    daybook/rendered-for: {{ $scale.generation | default "" | quote }}
     {{- end }}
 spec:
   replicas: {{ $scale.wanted }}

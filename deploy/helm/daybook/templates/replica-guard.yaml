@@ -26,10 +26,14 @@ spec:
   variables:
     - name: isNewValue
       expression: "object.metadata.?annotations[?'daybook/replicas-in-values'] != oldObject.metadata.?annotations[?'daybook/replicas-in-values']"
-    - name: isRollback
-      expression: "int(object.metadata.?annotations[?'daybook/revision'].orValue('0')) < int(oldObject.metadata.?annotations[?'daybook/revision'].orValue('0'))"
+    # Each change of the count raises the generation, so no stored manifest was rendered for the present one.
+    - name: isFresh
+      expression: "object.metadata.?annotations[?'daybook/rendered-for'].orValue('') == oldObject.metadata.uid + '/' + string(oldObject.metadata.generation)"
+    # Without cluster access, every manifest has the revision 1.
+    - name: isSync
+      expression: "object.metadata.?annotations[?'daybook/revision'].orValue('') == '1' && oldObject.metadata.?annotations[?'daybook/revision'].orValue('1') == '1'"
   validations:
-    - expression: object.spec.replicas == oldObject.spec.replicas || variables.isNewValue && !variables.isRollback
+    - expression: object.spec.replicas == oldObject.spec.replicas || variables.isNewValue && (variables.isFresh || variables.isSync)
       messageExpression: >-
         'this would change the number of bookies from ' + string(oldObject.spec.replicas) + ' to ' + string(object.spec.replicas) +
         '. If you intend that, use kubectl scale first. Otherwise see "Replica counts" in docs/kubernetes.md'
