@@ -1,11 +1,23 @@
+import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { Client } from '@daybook/client';
 import { freePort } from '@daybook/runtime/testing';
 import type { Test } from 'tap';
+import { WebSocket } from 'ws';
 import { type ChildProgram, clusterMembers } from '../chaos/processes.js';
 import { drain } from './load.js';
 import { currentRoot, runDaybook, scratchFolder, untilStarted } from './releases.js';
+
+/** Releases before 0.5.0 lack the shared socket of this build's client. */
+async function publishPlainly(port: number, text: string): Promise<void> {
+  const socket = new WebSocket(`ws://127.0.0.1:${port}/ws/v2/producer/persistent/public/default/orders`);
+  const signal = AbortSignal.timeout(30_000);
+  await once(socket, 'open', { signal });
+  socket.send(JSON.stringify({ payload: Buffer.from(text).toString('base64') }));
+  await once(socket, 'message', { signal });
+  socket.close();
+}
 
 /** Runs `daybook cluster` of the release at `root`, ends all its processes, and starts this build on its folder at once. */
 export async function checkStartAfter(t: Test, root: string, ending: 'kill' | 'stop'): Promise<void> {
@@ -23,10 +35,8 @@ export async function checkStartAfter(t: Test, root: string, ending: 'kill' | 's
   };
 
   const old = await start(root);
-  await withClient(async (client) => {
-    await client.admin.put('persistent/public/default/orders/subscription/billing');
-    await client.producer('orders').send('before');
-  });
+  await withClient((client) => client.admin.put('persistent/public/default/orders/subscription/billing'));
+  await publishPlainly(port, 'before');
   if (ending === 'stop') await old.stop();
   else {
     // ZooKeeper is the first, so no session can end in an orderly way.
