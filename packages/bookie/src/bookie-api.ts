@@ -33,7 +33,7 @@ export interface BookieMetadata {
   /** Keeps repair away from a ledger that is about to be deleted here because it belongs to other bookies. */
   guardReplication?: (ledgerId: LedgerId, bookieId: BookieId) => Promise<ReplicationGuard | undefined>;
   /** Whether the cluster still wants this bookie; without them it always does. */
-  departures?: Pick<Departures, 'read' | 'cancel' | 'watchOne'>;
+  departures?: Pick<Departures, 'read' | 'end' | 'watchOne'>;
   /** Without them, it erases only on its own schedule. */
   erasures?: ErasureRecords;
   register(bookie: RegisteredBookie): Promise<Registration>;

@@ -38,7 +38,7 @@ t.test('presence: asked to leave and wanted again at once, and the first answer 
   let changed = () => {};
   const departures = {
     read: () => new Promise<Departure | undefined>((resolve) => answers.push(resolve)),
-    cancel: async () => undefined,
+    end: async () => undefined,
     watchOne: (_id: BookieId, listener: () => void) => {
       changed = listener;
       return { stop: () => undefined };

@@ -37,7 +37,7 @@ export class Presence {
     const found = await departures?.read(bookieId);
     const isBack = found?.reason === 'scale-down';
     if (isBack) {
-      await departures?.cancel(bookieId);
+      await departures?.end(found);
       this.#options.logger.info({ state: found.state }, 'decommissioning was cancelled: this bookie accepts entries again');
     }
     if (asked === this.#asked) this.#options.onDeparture(isBack ? undefined : found);

@@ -71,7 +71,8 @@ class Leaving {
       }
       if (answer.is !== 'wanted') continue;
       // If the cancellation fails, the bookie repeats it at startup. An operator's departure stays.
-      if ((await this.#look())?.reason === 'scale-down') await this.#ignoringTheStore(() => this.#o.departures.cancel(this.#o.bookieId));
+      const latest = await this.#look();
+      if (latest?.reason === 'scale-down') await this.#ignoringTheStore(() => this.#o.departures.end(latest));
       logger.info({}, 'scale-down was cancelled; shutting down to restart with the remaining data');
       return;
     }

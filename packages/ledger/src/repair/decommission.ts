@@ -65,7 +65,7 @@ export async function decommissionBookie(dependencies: DecommissionDependencies,
     if (departure.state === 'left') {
       if (deleteCookie) {
         await deleteCookieOf(dependencies, bookieId, stop);
-        await departures.cancel(bookieId);
+        await departures.end(departure);
       }
       onProgress?.({ phase: 'done', ledgersTotal, ledgersLeft: 0, elapsedMs, remainingMs: 0, heldUpBy: undefined });
       return { ledgersMoved: ledgersTotal, isCookieDeleted: deleteCookie, elapsedMs };

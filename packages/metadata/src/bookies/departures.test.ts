@@ -11,7 +11,7 @@ function world() {
   const queue = new EventQueue({ seed: 1 });
   const clock = new SimClock(queue);
   const store = new MemoryTree().openSession({ clock, random: queue.random });
-  return { store, departures: new Departures(store, clock), run: <T>(promise: Promise<T>) => queue.complete(promise) };
+  return { store, clock, departures: new Departures(store, clock), run: <T>(promise: Promise<T>) => queue.complete(promise) };
 }
 
 t.test('departures: asked twice, and by an operator after a scale-down → one wish, the operator’s holds', async (t) => {
@@ -57,4 +57,32 @@ t.test('departures: a draining mark of release 0.1.0 → an operator’s departu
   await mark();
   await run(departures.cancel(b1));
   t.same(await run(departures.list()), []);
+});
+
+t.test('departures: ended late, by a removal that was retried → a later departure of that id stays', async (t) => {
+  const { departures, clock, run } = world();
+  const leave = async () => {
+    await departures.begin(b1, 'operator');
+    await departures.update(await departures.read(b1), { state: 'left' });
+    return departures.read(b1);
+  };
+  const first = await run(leave());
+  await run(departures.end(first));
+  t.equal(await run(departures.read(b1)), undefined);
+  await run(clock.sleep(1000));
+  const second = await run(leave());
+  t.equal(second.version, first.version);
+  await run(departures.end(first));
+  t.same(await run(departures.read(b1)), second);
+});
+
+t.test('departures: a scale-down is taken back → its progress is no obstacle, but the wish of an operator is', async (t) => {
+  const { departures, run } = world();
+  for (const isTakenOver of [false, true]) {
+    await run(departures.begin(b1, 'scale-down'));
+    const seen = await run(departures.read(b1));
+    await run(isTakenOver ? departures.begin(b1, 'operator') : departures.update(seen, { state: 'leaving' }));
+    await run(departures.end(seen));
+    t.equal((await run(departures.read(b1)))?.reason, isTakenOver ? 'operator' : undefined);
+  }
 });

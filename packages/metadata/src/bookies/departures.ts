@@ -90,6 +90,14 @@ export class Departures {
     await deleteKey(this.#store, paths.departure(bookieId));
   }
 
+  /** Deletes the departure that the caller has read, unless another has replaced it, or an operator has taken it over. */
+  async end({ bookieId, sinceMs, reason }: Departure): Promise<void> {
+    // A version alone is not enough, because that of a later departure starts at 0 again.
+    const isSame = (now: Departure | undefined): now is Departure => now?.sinceMs === sinceMs && now.reason === reason;
+    for (let now = await this.read(bookieId); isSame(now); now = await this.read(bookieId))
+      await deleteKey(this.#store, paths.departure(bookieId), now.version);
+  }
+
   /** Writes state and progress, unless the wish was changed or taken back since `departure` was read: then false. */
   update(departure: Departure, change: Pick<Departure, 'state' | 'progress'>): Promise<boolean> {
     return this.#put(departure.bookieId, { ...departure, ...change }, departure.version);

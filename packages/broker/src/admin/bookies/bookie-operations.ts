@@ -102,15 +102,16 @@ export class ClusterBookies implements BookieOperations {
   async remove(bookieId: BookieId): Promise<void> {
     const { store, registry, stop } = this.#parts;
     // After an interrupted removal, the bookie is no member any more, but its departure record remains.
-    if (((await this.#departures.read(bookieId)) ?? (await this.#member(bookieId))).state !== 'left')
-      throw bookieOperationErrors.NOT_REMOVABLE(bookieId, 'decommission it, and wait until it has left');
+    const departure = await this.#departures.read(bookieId);
+    if (departure === undefined) await this.#member(bookieId);
+    if (departure?.state !== 'left') throw bookieOperationErrors.NOT_REMOVABLE(bookieId, 'decommission it, and wait until it has left');
     if (registry.get(bookieId) !== undefined) throw bookieOperationErrors.NOT_REMOVABLE(bookieId, 'it is still running, so stop it first');
     const { deleteCookieOf } = await repair();
     const parts = { records: createLedgerRecords(store), cookies: createCookieRecords(store), registry, logger: silentLogger };
     await deleteCookieOf(parts, bookieId, stop).catch((error: unknown) => {
       throw error instanceof DaybookError && error.code.startsWith('REPAIR_') ? bookieOperationErrors.NOT_REMOVABLE(bookieId, error.message) : error;
     });
-    await this.#departures.cancel(bookieId);
+    await this.#departures.end(departure);
   }
 
   async #zones(): Promise<(bookieId: BookieId) => string | undefined> {

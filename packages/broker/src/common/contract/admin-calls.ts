@@ -77,7 +77,7 @@ export interface StatsOptions {
   readonly getEarliestTimeInBacklog?: boolean;
 }
 
-/** The calls that read or maintain a loaded topic. They need feature level 6. */
+/** The calls that read or maintain a loaded topic. */
 export interface LoadedTopicCalls extends HistoryCalls {
   stats(body: StatsOptions): Promise<TopicStats>;
   /** The result is Pulsar's PersistentTopicInternalStats. */
@@ -118,19 +118,18 @@ export interface TopicCalls extends LoadedTopicCalls {
   recordUse(body: { readonly subscription: string; readonly role: string }): Promise<void>;
   /** By producer name, in decimal. */
   lastSequenceIds(body: object): Promise<Record<string, string>>;
-  /** The entries that hold any of these messages. Needs feature level 6. */
+  /** The entries that hold any of these messages. */
   storedSends(body: Resends): Promise<StoredSends[]>;
   /** Deletes a plain topic or one partition. */
   delete(body: { readonly force: boolean; readonly ifConsumed?: boolean | undefined }): Promise<void>;
   /** Called on the topic itself, whose owner then refuses automatic creation for a while. */
   deletePartitioned(body: { readonly force: boolean; readonly ifConsumed?: boolean | undefined }): Promise<void>;
-  /** Rejects if a partition has unconsumed messages, or could confirm one during this operation. Needs feature level 6. */
+  /** Rejects if a partition has unconsumed messages, or could confirm one during this operation. */
   prepareDeletion(body: { readonly operationId: string; readonly force: boolean }): Promise<void>;
-  /** Applies a step of a change to a namespace. It rejects if the subscription has another id by now. Needs feature level 6. */
+  /** Applies a step of a change to a namespace. It rejects if the subscription has another id by now. */
   applyMarked(body: { readonly action: Action; readonly mark: Mark }): Promise<void>;
-  /** Needs feature level 6. */
   unload(body: object): Promise<void>;
-  /** See `DeadLetterPublisher`. Both calls need feature level 6. Each entry is a message in its stored form, in base64. */
+  /** See `DeadLetterPublisher`. Each entry is a message in its stored form, in base64. */
   findLetters(body: { readonly sender: Sender; readonly wanted: readonly string[] }): Promise<readonly string[]>;
   storeLetters(body: { readonly sender: Sender; readonly positions: readonly MessageRef[]; readonly entries: readonly string[] }): Promise<void>;
 }
@@ -150,13 +149,13 @@ export interface NamespaceChange extends NamespacePart {
 /** One subscription's part of a {@link NamespaceChange}. Persisted in plans. */
 export type NamespaceStep = readonly [topic: string, incarnation: string, subscription: string, Mark];
 
-/** The calls about a broker's client connections. They need feature level 6. */
+/** The calls about a broker's client connections. */
 export interface ClientCalls {
   connections(body: { readonly filter: string; readonly protocol: string | undefined }): Promise<ConnectionList>;
   disconnectConsumers(body: { readonly topic: string; readonly subscription: string }): Promise<void>;
 }
 
-/** The calls that describe a broker's topics without loading any. They need feature level 6. */
+/** The calls that describe a broker's topics without loading any. */
 export interface ReportCalls {
   /** The survey covers what this identity may see. */
   survey(body: { readonly purpose: SurveyRequest['purpose']; readonly identity: Identity }): Promise<Survey>;
@@ -170,7 +169,7 @@ export interface ReportCalls {
 export interface BrokerCalls extends ClientCalls, ReportCalls {
   /** The non-persistent topics that it serves. */
   liveTopics(body: { readonly namespaceName: string }): Promise<string[]>;
-  /** Tells the open inboxes of a subscription. Needs the feature `history`. */
+  /** Tells the open inboxes of a subscription. */
   marksChanged(body: { readonly topic: string; readonly subscription: string }): Promise<void>;
   /** Rereads the policies of a partitioned topic. */
   refreshPolicies(body: { readonly topic: string }): Promise<void>;
@@ -178,8 +177,8 @@ export interface BrokerCalls extends ClientCalls, ReportCalls {
   applyClusters(body: { readonly namespaceName: string; readonly topic: string | undefined }): Promise<void>;
   usage(body: { readonly tenant: string }): Promise<QuotaValues>;
   unload(body: NamespacePart): Promise<void>;
-  /** Deletes what its topics no longer keep. Resolves with the obstacles, or with null if it has to be asked again. Needs feature level 6. */
+  /** Deletes what its topics no longer keep. Resolves with the obstacles, or with null if it has to be asked again. */
   sweep(body: { readonly id: string }): Promise<readonly string[] | null>;
-  /** Rejects if one of its topics would refuse the change. Needs feature level 6. */
+  /** Rejects if one of its topics would refuse the change. */
   checkNamespace(body: NamespaceChange): Promise<NamespaceStep[]>;
 }
