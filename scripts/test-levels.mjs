@@ -17,7 +17,7 @@ const long = [
   /^test\/dist\/compatibility\/(protect|every-old)-cluster\./,
   /^test\/dist\/(sim\/sim|bench\/(bare-pulsar|bench)|docs\/test-runners)\./,
   broker('http/console', 'console-(messages|operations|outcomes|problems)', 'simulation'),
-  /^packages\/cli\/dist\/older-metadata\./,
+  /^packages\/cli\/dist\/(older-metadata|deletion-hold)\./,
   cli('login/keycloak'),
 ];
 

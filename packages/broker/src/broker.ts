@@ -30,6 +30,7 @@ import { ClusterScalableTopics } from './admin/scalable/cluster-scalable-topics.
 import { addBrokerMetrics } from './broker-metrics.js';
 import { AuditLog } from './cluster/audit/audit-log.js';
 import { BrokerGate } from './cluster/auth/gate.js';
+import { RevocationCopies } from './cluster/auth/revocation-copies.js';
 import { watchClockSkew } from './cluster/ownership/clock-skew.js';
 import { ClusterFeatures } from './cluster/ownership/cluster-features.js';
 import { Isolation } from './cluster/ownership/isolation.js';
@@ -62,6 +63,7 @@ import type {
   ToBrokers,
 } from './common/contract/broker.js';
 import type { Cluster } from './common/contract/calls.js';
+import { holdIn } from './common/contract/deletion-hold.js';
 import { MessageMemory } from './common/memory/message-memory.js';
 import { connectCluster } from './connect-cluster.js';
 import { ClusterTransactions } from './features/transactions/cluster-transactions.js';
@@ -163,6 +165,7 @@ class RunningBroker implements Broker {
   readonly backups: ClusterBackups;
   readonly diagnosis: BrokerDiagnosis;
   readonly gate: BrokerGate;
+  #revocationCopies: RevocationCopies | undefined;
   readonly toBrokers: ToBrokers;
   readonly bookies: BookieRegistry;
   readonly racks: BookieRackRecord;
@@ -405,6 +408,14 @@ class RunningBroker implements Broker {
     return this.#parts.ledgers.metadata(ledgerId);
   }
 
+  get revocationCopies(): RevocationCopies {
+    this.#revocationCopies ??= new RevocationCopies({
+      ...this.#parts,
+      place: brokerLimits(this.#parts.config, this.#parts.usableMemoryBytes).ledgers,
+    });
+    return this.#revocationCopies;
+  }
+
   get policies(): Readonly<Policies> {
     return this.settings.policies;
   }
@@ -485,7 +496,9 @@ class RunningBroker implements Broker {
         ledgerOptions: brokerLimits(config, this.#parts.usableMemoryBytes).ledgers,
         ownership: this.#ownership,
       }),
+      revocationCopies: this.revocationCopies,
       isLeader,
+      isDeletionHeld: () => holdIn(this.policies) === 'held',
       liveBrokers: () => this.#liveBrokers.list(),
     });
     this.#inactiveTopics = new InactiveTopics({

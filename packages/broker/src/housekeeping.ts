@@ -2,6 +2,7 @@ import type { MetadataStore } from '@daybook/metadata';
 import type { Clock, Logger } from '@daybook/runtime';
 import type { ClusterAdmin } from './admin/operations/cluster-admin.js';
 import type { ClusterErasure } from './admin/operations/erasure.js';
+import type { RevocationCopies } from './cluster/auth/revocation-copies.js';
 import { balanceTickMs, type LoadBalance } from './cluster/ownership/load-balance.js';
 import type { StoredDirectory } from './cluster/policies/directory.js';
 import { attemptEach } from './common/rules/attempt-each.js';
@@ -18,6 +19,8 @@ interface Chore {
   readonly name: string;
   /** Done once in a cluster, by the leader. */
   readonly isLeaders: boolean;
+  /** It deletes by what the metadata says, so it waits for the release after a reconciliation. */
+  readonly deletes?: true;
   readonly everyRounds: number;
   /** The next time is in this round or later. */
   dueRound: number;
@@ -35,7 +38,9 @@ export interface HousekeepingParts {
   admin: ClusterAdmin;
   erasure: Pick<ClusterErasure, 'sweepIfDue'>;
   balance: LoadBalance;
+  revocationCopies: Pick<RevocationCopies, 'updateAll'>;
   isLeader: () => boolean;
+  isDeletionHeld: () => boolean;
   liveBrokers: () => Promise<readonly string[]>;
 }
 
@@ -52,16 +57,16 @@ export class Housekeeping {
     const healthChecks = new HealthCheckCleanup(parts);
     const chores: Chore[] = [
       { name: 'deletions of topics', isLeaders: false, everyRounds: 1, dueRound: 0, run: () => topics.finishDeletions() },
-      { name: 'deletions of namespaces', isLeaders: true, everyRounds: 10, dueRound: 0, run: () => directory.finishDeletions() },
+      { name: 'deletions of namespaces', isLeaders: true, deletes: true, everyRounds: 10, dueRound: 0, run: () => directory.finishDeletions() },
       { name: 'split bundles', isLeaders: false, everyRounds: 1, dueRound: 1, run: () => topics.unloadSplitBundles() },
-      { name: 'compaction', isLeaders: false, everyRounds: 1, dueRound: 1, run: async () => topics.compactDue() },
+      { name: 'compaction', isLeaders: false, deletes: true, everyRounds: 1, dueRound: 1, run: async () => topics.compactDue() },
       { name: 'space of idle topics', isLeaders: false, everyRounds: 1, dueRound: 0, run: (stop) => idle.trim(stop) },
       { name: 'redrives', isLeaders: false, everyRounds: 1, dueRound: 0, run: () => idle.resumeRedrives() },
       { name: 'offloaded topics', isLeaders: false, everyRounds: 1, dueRound: 0, run: (stop) => idle.loadOffloaded(stop) },
       { name: 'backlogs of idle topics', isLeaders: false, everyRounds: 1, dueRound: 0, run: (stop) => this.#readBacklogs(stop) },
       { name: 'health-check topics', isLeaders: true, everyRounds: 5, dueRound: 1, run: (stop) => healthChecks.run(stop) },
       // What this broker's last life left is old enough by then to be told from what is being made.
-      { name: 'unnamed ledgers', isLeaders: true, everyRounds: 60, dueRound: 2, run: (stop) => ledgers.removeUnnamedLedgers(stop) },
+      { name: 'unnamed ledgers', isLeaders: true, deletes: true, everyRounds: 60, dueRound: 2, run: (stop) => ledgers.removeUnnamedLedgers(stop) },
     ];
     // In loops of their own, so that a slow bucket or an unavailable partition delays no other task.
     const unfinished: Chore = {
@@ -74,10 +79,18 @@ export class Housekeeping {
     const expiry: Chore = { name: 'unused subscriptions', isLeaders: false, everyRounds: 1, dueRound: 1, run: () => admin.expireSubscriptions() };
     const space: Chore = { name: 'expiry of idle topics', isLeaders: false, everyRounds: 1, dueRound: 1, run: (stop) => idle.expire(stop) };
     const retention: Chore = { name: 'default retention', isLeaders: false, everyRounds: 1, dueRound: 1, run: (stop) => this.#checkRetention(stop) };
-    const objects: Chore = { name: 'unlisted objects', isLeaders: true, everyRounds: 5, dueRound: 0, run: () => ledgers.removeUnlistedObjects() };
-    const erasure: Chore = { name: 'erasure', isLeaders: true, everyRounds: 60, dueRound: 10, run: () => parts.erasure.sweepIfDue() };
+    const objects: Chore = {
+      name: 'unlisted objects',
+      isLeaders: true,
+      deletes: true,
+      everyRounds: 5,
+      dueRound: 0,
+      run: () => ledgers.removeUnlistedObjects(),
+    };
+    const erasure: Chore = { name: 'erasure', isLeaders: true, deletes: true, everyRounds: 60, dueRound: 10, run: () => parts.erasure.sweepIfDue() };
+    const copies: Chore = { name: 'revocations', isLeaders: true, everyRounds: 10, dueRound: 1, run: () => parts.revocationCopies.updateAll() };
     const placement: Chore = { name: 'load balancing', isLeaders: false, everyRounds: 1, dueRound: 0, run: () => balance.tick(parts.isLeader()) };
-    const loops = [chores, [unfinished], [expiry], [space], [retention], [objects], [erasure]].map((loop) => this.#run(loop, roundMs));
+    const loops = [chores, [unfinished], [expiry], [space], [retention], [objects], [erasure], [copies]].map((loop) => this.#run(loop, roundMs));
     this.#running = Promise.all([...loops, this.#run([placement], balanceTickMs)]).then(() => undefined);
   }
 
@@ -88,11 +101,11 @@ export class Housekeeping {
   }
 
   async #run(chores: readonly Chore[], pauseMs: number): Promise<void> {
-    const { clock, logger, isLeader } = this.#parts;
+    const { clock, logger, isLeader, isDeletionHeld } = this.#parts;
     const { signal } = this.#stop;
     for (let round = 0; !signal.aborted; round++) {
       for (const chore of chores) {
-        if (signal.aborted || round < chore.dueRound || (chore.isLeaders && !isLeader())) continue;
+        if (signal.aborted || round < chore.dueRound || (chore.isLeaders && !isLeader()) || (chore.deletes && isDeletionHeld())) continue;
         try {
           await chore.run(signal);
           chore.dueRound = round + chore.everyRounds;

@@ -2,6 +2,6 @@
 
 export { parseLocation } from './placement/rack-placement.js';
 export { forEachLedger } from './repair/for-each-ledger.js';
-export { type LedgerSurvey, surveyLedger } from './repair/ledger-survey.js';
+export { type LedgerSurvey, readFirstEntry, surveyLedger } from './repair/ledger-survey.js';
 export { bytesByBookie } from './repair/rebalance.js';
 export { firstMarkedLedger, isOnlyMisplaced } from './repair/under-replication.js';

@@ -326,6 +326,8 @@ export interface AdminCalls {
     "brokers/{cluster}": { query: never; body: undefined; answer: string[] };
     /** Lists the bundles that a broker owns */
     "brokers/{cluster}/{broker}/ownedNamespaces": { query: never; body: undefined; answer: Record<string, unknown> };
+    /** Returns whether automatic deletion is on hold after a reconciliation */
+    "brokers/deletionHold": { query: never; body: undefined; answer: Record<string, unknown> };
     /** Returns each bookie's data, and the progress of decommissions, repair and rebalance */
     "bookies/storage": { query: never; body: undefined; answer: Record<string, unknown> };
     /** Returns which brokers, bookies and stores have confirmed the latest erasure */
@@ -369,7 +371,7 @@ export interface AdminCalls {
     /** Returns the rates and backlogs of a tenant's topics */
     "tenants/{tenant}/topics": { query: "filter" | "mergePartitions" | "max"; body: undefined; answer: Record<string, unknown> };
     /** Lists the cluster's problems that the caller may see, worst first, with causes and remedies */
-    "broker-stats/cluster/problems": { query: "max" | "minAgeSeconds"; body: undefined; answer: { atMs: number; scope: "cluster" | "permitted"; problems: ({ kind: "metadata-rollback" | "metadata-unavailable" | "broker-unavailable" | "bookie-down" | "disk-full" | "failing-writes" | "replication-stopped" | "stuck-migration" | "tenant-quota" | "backlog-quota" | "blocking-transaction" | "stalled-subscription" | "under-replicated" | "blocked-decommission" | "blocked-scaling" | "shared-zone" | "failing-offload" | "open-metadata" | "stale-backup" | "clock-skew" | "replication-lag" | "unanswered-snapshots" | "dead-letters" | "growing-backlog" | "no-consumers" | "no-subscriptions" | "mixed-versions"; severity: "critical" | "warning" | "info"; subject: Record<string, unknown>; summary: string; cause: string; since: number | null; remedy: Record<string, unknown> })[]; omittedCount: number; incomplete: string[]; scaling?: Record<string, unknown> } };
+    "broker-stats/cluster/problems": { query: "max" | "minAgeSeconds"; body: undefined; answer: { atMs: number; scope: "cluster" | "permitted"; problems: ({ kind: "metadata-rollback" | "metadata-unavailable" | "broker-unavailable" | "bookie-down" | "deletion-hold" | "disk-full" | "failing-writes" | "replication-stopped" | "stuck-migration" | "tenant-quota" | "backlog-quota" | "blocking-transaction" | "stalled-subscription" | "under-replicated" | "blocked-decommission" | "blocked-scaling" | "shared-zone" | "failing-offload" | "open-metadata" | "stale-backup" | "clock-skew" | "replication-lag" | "unanswered-snapshots" | "dead-letters" | "growing-backlog" | "no-consumers" | "no-subscriptions" | "mixed-versions"; severity: "critical" | "warning" | "info"; subject: Record<string, unknown>; summary: string; cause: string; since: number | null; remedy: Record<string, unknown> })[]; omittedCount: number; incomplete: string[]; scaling?: Record<string, unknown> } };
     /** Lists the subscriptions that the caller may see, with backlog, age and time to drain */
     "broker-stats/cluster/subscriptions": { query: "sort" | "reverse" | "filter" | "max"; body: undefined; answer: Record<string, unknown> };
     /** Returns the last hour of the cluster's rates and backlog */
@@ -656,6 +658,8 @@ export interface AdminCalls {
     "schemas/{tenant}/{namespace}/{topic}/schema": { query: "force"; body: undefined; answer: { version: number } };
     /** Removes the override of a dynamic setting */
     "brokers/configuration/{setting}": { query: never; body: undefined; answer: undefined };
+    /** Resumes expiry, eviction and trimming after a reconciliation */
+    "brokers/deletionHold": { query: "final"; body: undefined; answer: Record<string, unknown> };
     /** Removes a stopped bookie that has left: deletes its cookie */
     "bookies/members/{bookie}": { query: never; body: undefined; answer: undefined };
     /** Cancels a bookie's decommission; replicas that have moved stay where they are */

@@ -30,6 +30,8 @@ export interface LedgerSurvey {
 const readRounds = 5;
 const beyondAllEntries = (2 ** 48) as EntryId;
 
+type Digested = Pick<LedgerMetadata, 'digestType' | 'password'>;
+
 interface Holder {
   readonly service: BookieService;
   readonly runs: readonly EntryRun[];
@@ -60,6 +62,12 @@ export async function surveyLedger(
   return { record: placed, heldCount, needsRepair: lacksReplicas(placed, holders), read };
 }
 
+/** The first entry of a ledger that has no record. Undefined if no bookie has it intact under this digest. */
+export async function readFirstEntry(bookies: readonly BookieService[], ledgerId: LedgerId, record: Digested): Promise<Entry | undefined> {
+  const holders = await Promise.all(bookies.map((service) => ask(service, ledgerId, undefined)));
+  return readFrom(holders, { ledgerId, record, entryId: 0 as EntryId });
+}
+
 async function ask(service: BookieService, ledgerId: LedgerId, key: Uint8Array | undefined): Promise<Holder> {
   // A bookie in limbo is fenced all the same, and what it has lost will not come back.
   const check = (code: string): void => {
@@ -72,10 +80,7 @@ async function ask(service: BookieService, ledgerId: LedgerId, key: Uint8Array |
   return { service, runs };
 }
 
-async function readFrom(
-  holders: readonly Holder[],
-  at: { ledgerId: LedgerId; record: LedgerMetadata; entryId: EntryId },
-): Promise<Entry | undefined> {
+async function readFrom(holders: readonly Holder[], at: { ledgerId: LedgerId; record: Digested; entryId: EntryId }): Promise<Entry | undefined> {
   const { ledgerId, record, entryId } = at;
   const replicas = holders.filter(({ runs }) => runsHave(runs, entryId));
   for (const { service } of Array.from({ length: readRounds }, () => replicas).flat()) {

@@ -68,6 +68,8 @@ export const paths = {
   /** Children: the tenants that have revoked a user. */
   allRevokedUsers: '/daybook/revoked-users',
   revokedUsers: (tenant: string) => `/daybook/revoked-users/${freePart(tenant)}`,
+  /** Children: the ledgers that hold a copy of the revoked tokens, or of a tenant's revocations. */
+  revocationCopies: '/daybook/revocation-copies',
   /** Release 0.1.0 marked leaving bookies here. `Departures` migrates the marks. */
   drainingBookies: '/daybook/draining-bookies',
   drainingBookie: (id: BookieId) => `/daybook/draining-bookies/${namePart(id)}`,
@@ -79,6 +81,8 @@ export const paths = {
     marker: '/daybook/rollback/marker',
     /** Ephemeral: held during a reconciliation. */
     lock: '/daybook/rollback/lock',
+    /** Left by a reconciliation: automatic deletion waits for an operator. */
+    hold: '/daybook/rollback/hold',
     /** Children: what an interrupted reconciliation had decided. */
     decisions: '/daybook/rollback/decisions',
     rollCall: '/daybook/rollback/roll-call',

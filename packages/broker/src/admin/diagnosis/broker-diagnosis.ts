@@ -13,6 +13,7 @@ import type { Logger } from '@daybook/runtime';
 import { eachInSteps, inSlices } from '@daybook/runtime/internal';
 import type { ClockSkew } from '../../cluster/ownership/clock-skew.js';
 import { isUsersTopic } from '../../cluster/ownership/lookup.js';
+import { readHold } from '../../cluster/policies/deletion-hold.js';
 import { readRecord } from '../../cluster/policies/records.js';
 import type { TenantAccount } from '../../cluster/quotas/tenant-account.js';
 import type { TenantQuotas } from '../../cluster/quotas/tenant-quotas.js';
@@ -104,7 +105,7 @@ export class BrokerDiagnosis implements Diagnosis {
 
   async clusterFacts(): Promise<ClusterFacts> {
     const { store, backups } = this.#parts;
-    const [rollback, lastBackup, releases, repair, zones, scaling, access] = await Promise.all([
+    const [rollback, lastBackup, releases, repair, zones, scaling, access, hold] = await Promise.all([
       readRollback(store),
       backups.last(),
       this.#releases(),
@@ -112,10 +113,12 @@ export class BrokerDiagnosis implements Diagnosis {
       this.#zones(),
       readBookieScaling(store),
       readAccessState(store),
+      readHold(store),
     ]);
     return {
       rollback: rollback?.why,
       access,
+      hold,
       lastBackup,
       releases,
       repair,

@@ -45,6 +45,7 @@ t.test('facts about the cluster → their problems', async (t) => {
     [{ lastBackup: backup(25) }, ''],
     [{ access: { obstacle: 'no bookie is running' } }, 'warning open-metadata'],
     [{ access: { openedWith: 'ab' } }, 'warning open-metadata'],
+    [{ hold: { reconciledAtMs: 0 } }, 'warning deletion-hold'],
     [{ lastBackup: backup(27) }, 'warning stale-backup'],
     [{ rollback: 'a bookie has newer ledgers' }, 'critical metadata-rollback'],
     [{ releases: [...quiet.releases, { member: 'broker c', version: '2', featureLevel: 4 }] }, 'info mixed-versions'],

@@ -1,7 +1,8 @@
 import { clusterErrors } from '@daybook/metadata';
 import { skewText } from '../../cluster/ownership/clock-skew.js';
 import type { StorageState } from '../../common/contract/broker.js';
-import type { ClusterFacts, Problem, ProblemKind, ProblemReport, Severity } from '../../common/contract/diagnosis.js';
+import { deletionHoldPath, holdReasons, holdStateOf, releaseCommand } from '../../common/contract/deletion-hold.js';
+import type { Action, ClusterFacts, Problem, ProblemKind, ProblemReport, Severity } from '../../common/contract/diagnosis.js';
 import { commandLine, counted, type Finding, problemOf } from './findings.js';
 import { thresholds } from './thresholds.js';
 
@@ -11,15 +12,16 @@ interface Words extends Pick<Problem, 'summary' | 'cause'> {
   readonly subject?: Problem['subject'];
   readonly remedy: string;
   readonly command?: string | undefined;
+  readonly actions?: readonly Action[];
 }
 
 export function finding(
   kind: ProblemKind,
   severity: Severity,
   forMs: number | null,
-  { subject = {}, summary, cause, remedy: text, command }: Words,
+  { subject = {}, summary, cause, remedy: text, command, actions = [] }: Words,
 ): Finding {
-  return { kind, severity, forMs, describe: () => ({ subject, summary, cause, remedy: { text, ...(command && { command }), actions: [] } }) };
+  return { kind, severity, forMs, describe: () => ({ subject, summary, cause, remedy: { text, ...(command && { command }), actions } }) };
 }
 
 export function unavailableBroker(broker: string | undefined, cause: string): Finding {
@@ -139,7 +141,7 @@ function bookieFinding(member: Bookie, forMs: number | null): Finding | undefine
 }
 
 export function memberFindings(
-  { rollback, access, lastBackup, releases, skews }: ClusterFacts,
+  { rollback, hold, access, lastBackup, releases, skews }: ClusterFacts,
   { brokerId, nowMs, metadataUrl }: { brokerId: string; nowMs: number; metadataUrl?: string | undefined },
 ): Finding[] {
   const findings = skews.map(({ peer, skewMs, sinceMs }) =>
@@ -151,7 +153,7 @@ export function memberFindings(
     }),
   );
   if (rollback !== undefined) findings.push(rolledBackMetadata(clusterErrors.METADATA_OLDER(rollback).message, metadataUrl));
-  findings.push(...openMetadata(access, metadataUrl));
+  findings.push(...heldDeletion(hold, nowMs), ...openMetadata(access, metadataUrl));
   const backupAgeMs = nowMs - (lastBackup?.completedMs ?? nowMs);
   if (lastBackup !== undefined && backupAgeMs > thresholds.backupMs) {
     findings.push(
@@ -169,6 +171,32 @@ export function memberFindings(
     findings.push(finding('mixed-versions', 'info', null, { summary: 'The cluster runs mixed versions', cause: releasesText(releases), remedy }));
   }
   return findings;
+}
+
+function heldDeletion(hold: ClusterFacts['hold'], nowMs: number): Finding[] {
+  const state = holdStateOf(hold, nowMs);
+  if (hold === undefined || state === undefined) return [];
+  const { text: cause, wayOut: remedy } = holdReasons[state];
+  const { severity, summary, option, ...action } = {
+    held: {
+      severity: 'warning' as const,
+      summary: 'Deletion is on hold after a reconciliation',
+      option: '',
+      label: 'Resume deletion',
+      path: deletionHoldPath,
+      effect: 'TTLs, eviction quotas, retention and the deletion of inactive topics and subscriptions apply at once, as the policies now stand.',
+    },
+    returning: {
+      severity: 'info' as const,
+      summary: 'The cluster waits for subscriptions that a reconciliation may have lost',
+      option: ' --final',
+      label: 'Stop waiting',
+      path: `${deletionHoldPath}?final=true`,
+      effect: 'A consumer whose subscription was lost, and that returns later, may miss its backlog.',
+    },
+  }[state];
+  const words = { summary, cause, remedy, command: releaseCommand + option, actions: [{ ...action, method: 'DELETE' as const, destructive: true }] };
+  return [finding('deletion-hold', severity, null, words)];
 }
 
 function openMetadata({ obstacle, openedWith }: ClusterFacts['access'] = {}, metadataUrl: string | undefined): Finding[] {

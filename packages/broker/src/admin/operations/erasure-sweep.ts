@@ -52,7 +52,7 @@ async function sweep(topic: PersistentTopic): Promise<void> {
   const { log, compaction } = topic;
   if (topic.isLoading) throw new Error('deletion is on hold until its restore or import has ended');
   await topic.policiesApplied();
-  if (topic.isHeld) throw new Error('deletion is on hold for a backup, an export, or a recent restore or reconciliation');
+  if (topic.isHeld) throw new Error('deletion is on hold for a backup, an export, or a recent restore');
   if (topic.deletionRules.isOutdated) throw new Error('deletion is on hold until its changed policies can be read');
   if (compaction.cursor !== undefined) {
     // Or later messages would keep superseded values in the current ledger.

@@ -4,6 +4,7 @@ import { type BookieId, bookieId } from '@daybook/proto';
 import { uuid } from '@daybook/runtime';
 import { OneAtATime, within } from '@daybook/runtime/internal';
 import type { Erasure, ErasureStatus } from '../../common/contract/bookie-operations.js';
+import { holdIn, holdReasons, releaseCommand } from '../../common/contract/deletion-hold.js';
 import type { ManagedLedgers } from '../../storage/managed-ledger-api.js';
 import type { AdminParts } from './admin-parts.js';
 import type { ClusterAdmin } from './cluster-admin.js';
@@ -91,6 +92,7 @@ export class ClusterErasure implements Erasure {
 
   async #deleteAll(id: string): Promise<ErasurePart[]> {
     const { broker, logs, stop } = this.#parts;
+    if (holdIn(broker.policies) === 'held') return [partOf('brokers', [`${holdReasons.held.text}: run \`${releaseCommand}\` first`])];
     const resume = async (): Promise<string[]> => {
       await broker.admin.operations.completeAll();
       await broker.directory.finishDeletions();

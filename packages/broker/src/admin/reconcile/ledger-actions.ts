@@ -30,6 +30,8 @@ export interface LedgerActions {
   unusedId(): Promise<LedgerId>;
   /** Undefined if the ledger cannot be checked. */
   survey(ledger: FoundLedger): Promise<LedgerSurvey | undefined>;
+  /** The first entry of a broker's ledger that has no record. */
+  readFirst(ledgerId: LedgerId): Promise<Uint8Array | undefined>;
   /** Stores the record that the survey arrived at. */
   keep(ledger: FoundLedger, survey: LedgerSurvey): Promise<void>;
   /** Removes the record. Bookies keep any remaining entries as an unknown ledger. */

@@ -15,7 +15,7 @@ import { replicatorPrefix } from '../../common/contract/replication.js';
 import type { Layout } from '../../common/contract/scalable-topics.js';
 import { withRecovered } from '../../common/rules/segment-layout.js';
 import { registerReplicatedTopic } from '../../features/replication/replicated-topics.js';
-import { isUnfinished, LedgerList, propertiesOf } from '../../storage/chain/ledger-list.js';
+import { isUnfinished, LedgerList } from '../../storage/chain/ledger-list.js';
 import { ownerOfLedger } from '../../storage/chain/next-ledger.js';
 import { incarnationKey } from '../../storage/cursor-kinds.js';
 import { cursorsOf, newCursorInfo } from '../../storage/cursors/cursor-record.js';
@@ -23,7 +23,6 @@ import { stampIn } from '../../storage/entry-stamp.js';
 import { beforeAll, compactionCursor, logOfCompacted, snapshotCursors } from '../../storage/managed-ledger-api.js';
 import { ledgerOf } from '../../storage/offload/offload-records.js';
 import { defaultSettings } from '../../storage/settings.js';
-import { graceMs, setHold } from '../../topics/upkeep/backup-holds.js';
 import type { FoundLedger, LedgerActions, SurveyedLedger } from './ledger-actions.js';
 import { reconcileOffloaded } from './reconcile-offload.js';
 
@@ -103,19 +102,6 @@ export async function reconcileLog(
   const cursorLedgers = all.filter(({ cursor }) => cursor !== undefined);
   if (!list.isAbsent || isCreated) await reconcileCursors(run, log, cursorLedgers);
   if (run.decisions.has(log, 'created')) await holdCreatedTopic(run, log);
-}
-
-/** The topic's retention may have been raised since the copy, so the older one must not delete anything before the operator can act. */
-export async function suspendTrimming(run: LedgerActions, log: string): Promise<void> {
-  if (run.result.isDryRun || topicNameOfManagedLedger(log) === undefined) return;
-  const list = await readList(run, log);
-  if (!list.exists) return;
-  await updateList(run, list, (info) => {
-    const all = propertiesOf(info);
-    setHold(all, 'reconciled', { nowMs: run.clock.wallMs(), durationMs: graceMs });
-    // The size limit of properties must not stop a reconciliation.
-    return { ...info, properties: Array.from(all, ([key, value]) => ({ key, value })) };
-  });
 }
 
 function reportUnattached(run: LedgerActions, list: LedgerList, later: readonly SurveyedLedger[], trimmed: ReadonlySet<LedgerId>): void {

@@ -7,13 +7,10 @@ import { silentLogger } from '@daybook/runtime';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
 import { readRecord } from '../../cluster/policies/records.js';
-import { LedgerList, propertiesOf } from '../../storage/chain/ledger-list.js';
 import { createManagedLedgers } from '../../storage/managed-ledgers.js';
 import { OffloadRecords } from '../../storage/offload/offload-records.js';
 import { entriesOf } from '../../storage/read/entries-of.js';
-import { defaultSettings } from '../../storage/settings.js';
 import { smallOptions } from '../../storage/testing/log-world.js';
-import { holdsKey } from '../../topics/base/log-properties.js';
 import { type ReconcileRequest, reconcile } from './reconcile.js';
 
 const orders = 'public/default/persistent/orders';
@@ -80,13 +77,12 @@ t.test('a newer ledger is reattached and a collected one is dropped, as the dry 
   t.equal(await world.read(), 'bcd');
 });
 
-t.test('a reconciled topic → is not trimmed for an hour', async (t) => {
+t.test('a reconciliation → holds deletion, also after an earlier hold was released', async (t) => {
   const world = await rolledBack();
+  await world.store.put(paths.rollback.hold, Buffer.from('{"reconciledAtMs":1,"releasedAtMs":2}'), 'absent');
   await world.reportAll();
   await world.run();
-  const { info } = await LedgerList.read({ ...world, settings: defaultSettings }, orders);
-  const [[, untilMs]] = JSON.parse(propertiesOf(info).get(holdsKey));
-  t.equal(Math.round((untilMs - world.clock.wallMs()) / 60_000), 60);
+  t.same(Object.keys((await readRecord(world.store, paths.rollback.hold))?.record ?? {}), ['reconciledAtMs']);
 });
 
 t.test('a ledger whose record survived without its place in the list is reattached', async (t) => {
@@ -117,7 +113,7 @@ for (const before of [undefined, 2, 9]) {
     const count = async () => (await readRecord(store, path))?.record.partitions;
     await reportAll();
     const planned = await run({ isDryRun: true });
-    t.strictSame([...planned.partitionCounts], before === 9 ? [] : [['persistent://public/default/orders', 4]]);
+    t.strictSame([...(await planned.partitionCounts)], before === 9 ? [] : [['persistent://public/default/orders', 4]]);
     t.equal(await count(), before);
     await run();
     t.equal(await count(), before === 9 ? 9 : 4);

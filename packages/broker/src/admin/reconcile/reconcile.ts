@@ -1,5 +1,5 @@
 import type { BookiePool } from '@daybook/ledger';
-import { type LedgerSurvey, surveyLedger } from '@daybook/ledger/internal';
+import { type LedgerSurvey, readFirstEntry, surveyLedger } from '@daybook/ledger/internal';
 import { UnderReplication } from '@daybook/ledger/repair';
 import {
   type BookieRegistry,
@@ -32,13 +32,15 @@ import {
   protoErrors,
 } from '@daybook/proto';
 import { type Clock, forEachOf, type Random } from '@daybook/runtime';
-import { isOwnLedger, ownerOfLedger } from '../../storage/chain/next-ledger.js';
+import { holdDeletion } from '../../cluster/policies/deletion-hold.js';
+import { isOwnLedger, noPassword, ownerOfLedger } from '../../storage/chain/next-ledger.js';
 import { logOfCompacted } from '../../storage/managed-ledger-api.js';
 import { Decisions } from './decisions.js';
 import { reconcileErrors } from './errors.js';
 import type { FoundLedger, LedgerActions } from './ledger-actions.js';
 import { reconcileCompaction } from './reconcile-compaction.js';
-import { reconcileLog, suspendTrimming } from './reconcile-log.js';
+import { reconcileLog } from './reconcile-log.js';
+import { reconcileRevocations, scopeOfCopy } from './reconcile-revocations.js';
 import { ledgersWithLostAborts, reconcileTransactions } from './reconcile-transactions.js';
 import type { Reconciliation } from './reconciliation.js';
 
@@ -86,6 +88,7 @@ async function lockAndReconcile(parts: ReconcileParts, request: ReconcileRequest
   await run.decisions.load();
   await run.reconcileLedgers();
   if (!(await run.beforeWrite())) return run.result;
+  await holdDeletion(parts);
   await resolveRollback(store, run.ledgerIdMax);
   // The next reconciliation removes any decisions that remain.
   await run.decisions.clear().catch(() => undefined);
@@ -165,18 +168,21 @@ class Run implements LedgerActions {
     this.firstNewId = rollback.nextLedgerId;
     this.firstPendingId = rollback.firstPendingId ?? this.firstNewId;
     const findings = { reattached: [], gone: [], unattached: [], unchecked: [], createdTopics: [], createdSubscriptions: [], missingNamespaces: [] };
-    this.result = { isDryRun, why: rollback.why, ...findings, partitionCounts: new Map() };
+    this.result = { isDryRun, why: rollback.why, ...findings, revocations: [], partitionCounts: new Map() };
   }
 
   async reconcileLedgers(): Promise<void> {
     const byLog = new Map<string, FoundLedger[]>();
     const others: FoundLedger[] = [];
+    const copies: FoundLedger[] = [];
     for (const ledger of await this.#findLedgers()) {
       const owner = isOwnLedger(this, ledger.record) ? ownerOfLedger(ledger.record) : undefined;
-      if (owner === undefined) others.push(ledger);
+      if (isOwnLedger(this, ledger.record) && scopeOfCopy(ledger) !== undefined) copies.push(ledger);
+      else if (owner === undefined) others.push(ledger);
       else if (byLog.get(owner.name)?.push({ ...ledger, cursor: owner.cursor }) === undefined)
         byLog.set(owner.name, [{ ...ledger, cursor: owner.cursor }]);
     }
+    await reconcileRevocations(this, copies);
     await forEachOf(others, concurrency, (ledger) => this.#reconcileOther(ledger));
     const compacted = new Set(
       [...byLog].flatMap(([log, ledgers]) => (ledgers.some(({ ledgerId }) => ledgerId >= this.firstNewId) ? (logOfCompacted(log) ?? []) : [])),
@@ -200,27 +206,33 @@ class Run implements LedgerActions {
     for (const log of new Set([...byLog.keys()].flatMap((name) => logOfCompacted(name) ?? [])))
       await reconcileCompaction(this, log, byLog).catch(skipUnreadable(log));
     await reconcileTransactions(this, [...byLog.keys()]);
-    await forEachOf([...byLog.keys()], concurrency, (log) => suspendTrimming(this, log));
     for (const [ledgerId, log] of this.#onApache) this.result.unchecked.push({ ledgerId, log, why: 'it is on Apache bookies' });
     for (const list of [this.result.reattached, this.result.gone, this.result.unattached, this.result.unchecked])
       list.sort((a, b) => a.ledgerId - b.ledgerId);
   }
 
   async survey({ ledgerId, record }: FoundLedger): Promise<LedgerSurvey | undefined> {
-    const { registry, bookies } = this.#parts;
+    const { registry } = this.#parts;
     if (bookiesOf(record).some((bookieId) => registry.get(bookieId)?.isApache)) {
       this.#onApache.set(ledgerId, ownerOfLedger(record)?.name);
       return undefined;
     }
-    const services = [...this.#reports.keys()].map((bookieId): BookieService => {
-      const service = bookies.get(bookieId)?.service;
+    // A fence would recreate a collected ledger. Its end is unknown, so what other bookies still hold may be a part.
+    const isGone = this.#collected.has(ledgerId) && record.state !== 'CLOSED';
+    const survey = await surveyLedger(this.#services(), { ledgerId, record, fences: !this.result.isDryRun && !isGone });
+    return isGone ? { ...survey, record: undefined } : survey;
+  }
+
+  async readFirst(ledgerId: LedgerId): Promise<Uint8Array | undefined> {
+    return (await readFirstEntry(this.#services(), ledgerId, { digestType: 'CRC32C', password: noPassword }))?.payload;
+  }
+
+  #services(): BookieService[] {
+    return [...this.#reports.keys()].map((bookieId) => {
+      const service = this.#parts.bookies.get(bookieId)?.service;
       if (service === undefined) throw reconcileErrors.BOOKIES_MISSING(bookieId);
       return service;
     });
-    // A fence would recreate a collected ledger. Its end is unknown, so what other bookies still hold may be a part.
-    const isGone = this.#collected.has(ledgerId) && record.state !== 'CLOSED';
-    const survey = await surveyLedger(services, { ledgerId, record, fences: !this.result.isDryRun && !isGone });
-    return isGone ? { ...survey, record: undefined } : survey;
   }
 
   async keep({ ledgerId, record: before, version }: FoundLedger, { record, needsRepair }: LedgerSurvey): Promise<void> {

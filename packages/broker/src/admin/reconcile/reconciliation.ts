@@ -1,3 +1,5 @@
+import { releaseCommand } from '../../common/contract/deletion-hold.js';
+
 /** What a reconciliation did, or would do. Logs are named as in the metadata: `TENANT/NAMESPACE/persistent/TOPIC`. */
 export interface Reconciliation {
   readonly isDryRun: boolean;
@@ -14,6 +16,8 @@ export interface Reconciliation {
   readonly createdTopics: string[];
   /** They start at the earliest message. */
   readonly createdSubscriptions: { log: string; name: string }[];
+  /** The tokens, users and issuers that were revoked since the copy was taken, and are revoked again. */
+  readonly revocations: string[];
   /** Partition counts that were raised to cover created topics. Further partitions without messages left no trace. */
   readonly partitionCounts: Map<string, number>;
   /** Namespaces of created topics that the operator has to create again. */
@@ -43,7 +47,9 @@ export function describeReconciliation(result: Reconciliation): string[] {
     ...missingNamespaces.map(
       (name) => `namespace missing: run \`daybook admin namespaces create ${name}\`, after creating its tenant if that is missing too`,
     ),
-    'Policies, permissions and token revocations are those of the copy. Apply later changes again within an hour: until then, no topic is trimmed.',
+    ...result.revocations.map((one) => `revoked again: ${one}`),
+    'Other subscriptions that the copy lacks return with their consumers, at the earliest message.',
+    `Policies and permissions are those of the copy. Nothing expires or is trimmed until you have applied later changes again and run \`${releaseCommand}\`.`,
     result.isDryRun ? `Dry run: ${counts}. Nothing was changed; run the command without --dry-run to apply this.` : `Reconciled: ${counts}.`,
   ];
 }

@@ -1,3 +1,4 @@
+import { holdIn } from '../../common/contract/deletion-hold.js';
 import type { AgeLimits } from './ageing.js';
 import { ageLimits } from './ageing.js';
 import type { BacklogLimits, StoredQuota } from './backlog-quota.js';
@@ -47,15 +48,17 @@ const keepEverything: DeletionRules = {
   isCaughtUpInactive: false,
 };
 
-/** The one decision behind every automatic deletion that docs/retention.md lists. Unknown or outdated policies keep everything. */
+/** The one decision behind every automatic deletion that docs/retention.md lists. Unknown, outdated or reconciled policies keep everything. */
 export function deletionRules(facts: DeletionFacts): DeletionRules {
   const { effective } = facts;
   if (effective === undefined) return keepEverything;
   if (facts.isOutdated) return { ...keepEverything, isOutdated: true, backlog: backlogLimits(withoutInheritedExpiry(effective, {})) };
+  const hold = facts.isInternal ? undefined : holdIn(effective);
+  if (hold === 'held') return { ...keepEverything, backlog: backlogLimits(withoutInheritedExpiry(effective, {})) };
   const own = resolvedPolicies(facts.own);
   const policies = facts.isDeadLetterTopic ? withoutInheritedExpiry(effective, own) : effective;
   const { ttlMs, retention: wanted } = ageLimits(policies);
-  const retention = wanted.isDefault && facts.isInternal ? { ageMs: 0, bytes: 0 } : wanted;
+  const retention = wanted.isDefault ? retentionByDefault(wanted, facts, hold === 'returning') : wanted;
   const { deleteWhileInactive, maxInactiveDurationSeconds } = policies.inactive_topic_policies as Policies;
   // A user who sets only this policy on a topic asks for its deletion.
   const hasOwnPolicies = Object.keys(own).some((field) => field !== 'inactive_topic_policies');
@@ -70,6 +73,12 @@ export function deletionRules(facts: DeletionFacts): DeletionRules {
     inactiveTopicMaxMs: isKept ? never : Math.max(Number(maxInactiveDurationSeconds) * 1000, retainingMs),
     isCaughtUpInactive: deletesCaughtUp(policies),
   };
+}
+
+/** What other subscriptions have consumed may be the backlog of one that a reconciliation has lost. */
+function retentionByDefault(usual: AgeLimits['retention'], { isInternal }: DeletionFacts, awaitsLost: boolean): AgeLimits['retention'] {
+  if (isInternal) return { ageMs: 0, bytes: 0 };
+  return awaitsLost ? { ageMs: never, bytes: never, isDefault: true } : usual;
 }
 
 /** Whether a topic with subscriptions can count as inactive. */

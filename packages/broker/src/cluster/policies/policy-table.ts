@@ -1,5 +1,6 @@
 import { unquotedScalar } from '@daybook/runtime/text';
 import type { BrokerConfig } from '../../common/config/config.js';
+import { holdKey } from '../../common/contract/deletion-hold.js';
 import { brokerRetention, checkedRetention, checkedTtl, type RetentionPolicies } from './ageing.js';
 import { checkedQuotas } from './backlog-quota.js';
 import { directoryErrors } from './errors.js';
@@ -503,7 +504,7 @@ export function effectivePolicies(levels: PolicyLevels): Readonly<Policies> {
 }
 
 function combined({ broker, namespace, topic }: PolicyLevels): Readonly<Policies> {
-  const effective: Policies = {};
+  const effective: Policies = holdKey in broker ? { [holdKey]: broker[holdKey] } : {};
   for (const policy of policyTable) {
     const { field } = policy;
     const ofNamespace = wordOfNamespace(policy, namespace);

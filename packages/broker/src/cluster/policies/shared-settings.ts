@@ -1,8 +1,11 @@
 import { type MetadataStore, metadataErrors, paths, type Watch } from '@daybook/metadata';
-import type { Clock, Logger } from '@daybook/runtime';
+import type { Clock, Logger, Timer } from '@daybook/runtime';
 import { type BrokerConfig, brokerConfigSchema } from '../../common/config/config.js';
 import type { SharedSettings } from '../../common/contract/broker.js';
 import { type ClusterMigration, clusterMigrationKey } from '../../common/contract/cluster-migration.js';
+import { type DeletionHold, type HoldRecord, type HoldState, holdKey, holdStateOf, returnPeriodMs } from '../../common/contract/deletion-hold.js';
+import { allOf } from '../../common/contract/watches.js';
+import { readHold, storedHold } from './deletion-hold.js';
 import { directoryErrors } from './errors.js';
 import type { Policies } from './namespace-policies.js';
 import { asOutdated, isOutdated } from './outdated.js';
@@ -31,9 +34,13 @@ export class StoredSettings implements SharedSettings {
     'maxNamespacesPerTenant',
   ].sort();
   readonly initial: Readonly<Record<string, string>>;
+  readonly deletionHold: DeletionHold;
   readonly #parts: SharedSettingsParts;
   readonly #watch: Watch;
   #policies: Readonly<Policies>;
+  #holdTimer: Timer | undefined;
+  #loadsCount = 0;
+  #appliedLoad = 0;
   #hasValues = false;
   #isReading = false;
   #isChanged = false;
@@ -44,20 +51,37 @@ export class StoredSettings implements SharedSettings {
     const given = this.names.filter((name) => parts.config[name as keyof BrokerConfig] !== undefined);
     this.initial = Object.fromEntries(given.map((name) => [name, String(parts.config[name as keyof BrokerConfig])]));
     this.#policies = brokerPolicies(parts.config);
-    this.#watch = parts.store.watch(paths.brokerSettings, () => this.#wake());
+    this.deletionHold = storedHold(parts, () => this.load());
+    this.#watch = allOf([paths.brokerSettings, paths.rollback.hold].map((path) => parts.store.watch(path, () => this.#wake())));
   }
 
   /** Reads the stored values. The broker awaits this before it serves topics, because the values may forbid deletions. */
   async load(): Promise<void> {
-    const { values, migration } = await this.#stored().catch((error: unknown) => {
+    const load = ++this.#loadsCount;
+    const [{ values, migration }, record] = await Promise.all([this.#stored(), readHold(this.#parts.store)]).catch((error: unknown) => {
       if (!isOutdated(this.#policies)) this.#apply(asOutdated(this.#policies));
       throw error;
     });
+    if (load < this.#appliedLoad) return;
+    this.#appliedLoad = load;
+    const hold = this.#followHold(record);
     const hadValues = this.#hasValues;
-    this.#hasValues = Object.keys(values).length > 0 || migration !== undefined;
+    this.#hasValues = Object.keys(values).length > 0 || migration !== undefined || hold !== undefined;
     if (!this.#hasValues && !hadValues && !isOutdated(this.#policies)) return;
     const known = Object.fromEntries(Object.entries(values).flatMap(([name, text]) => this.#known(name, text)));
-    this.#apply({ ...brokerPolicies({ ...this.#parts.config, ...known }), ...(migration && { [clusterMigrationKey]: migration }) });
+    const policies = brokerPolicies({ ...this.#parts.config, ...known });
+    this.#apply({ ...policies, ...(migration && { [clusterMigrationKey]: migration }), ...(hold && { [holdKey]: hold }) });
+  }
+
+  /** Loads again when a released hold ends. */
+  #followHold(record: HoldRecord | undefined): HoldState | undefined {
+    const { clock } = this.#parts;
+    const state = holdStateOf(record, clock.wallMs());
+    this.#holdTimer?.cancel();
+    if (state !== 'returning' || this.#isClosed) return state;
+    const leftMs = Number(record?.releasedAtMs) + returnPeriodMs - clock.wallMs();
+    this.#holdTimer = clock.after(Math.min(leftMs, returnPeriodMs), () => this.#wake());
+    return state;
   }
 
   #apply(policies: Readonly<Policies>): void {
@@ -119,6 +143,7 @@ export class StoredSettings implements SharedSettings {
   close(): void {
     this.#isClosed = true;
     this.#watch.stop();
+    this.#holdTimer?.cancel();
   }
 
   #check(name: string): void {

@@ -13,6 +13,7 @@ import type { BookieOperations, Erasure } from './bookie-operations.js';
 import type { CallRequest, Cluster, TopicRef } from './calls.js';
 import type { ClusterMigration } from './cluster-migration.js';
 import type { DeadLetterPublisher } from './dead-letters.js';
+import type { DeletionHold } from './deletion-hold.js';
 import type { Diagnosis } from './diagnosis.js';
 import type { Gate } from './gate.js';
 import type { Quotas } from './quotas.js';
@@ -64,6 +65,8 @@ export interface BrokerApi {
   readonly rebalancing: RebalancingRecord;
   readonly bookieOperations: BookieOperations;
   readonly erasure: Erasure;
+  /** Call after a revocation, with the tenant unless it was a token's. Never rejects. */
+  readonly revocationCopies: { update(tenant?: string): Promise<void> };
   /** Where bookies stand, as the whole cluster sees it. */
   readonly racks: BookieRackRecord;
   /** The front end provides the calls to other brokers when it starts. */
@@ -281,6 +284,7 @@ export interface SharedSettings {
   /** `DIRECTORY_INVALID` for one that cannot be changed so, and for what is no value of it. */
   set(name: string, value: string): Promise<void>;
   unset(name: string): Promise<void>;
+  readonly deletionHold: DeletionHold;
   migration(): Promise<ClusterMigration | undefined>;
   setMigration(migration: ClusterMigration | undefined): Promise<void>;
 }

@@ -1,5 +1,6 @@
 import type { AccessState, BookieScaling, PlacementFacts } from '@daybook/metadata/internal';
 import type { TopicName } from '@daybook/proto';
+import type { HoldRecord } from './deletion-hold.js';
 import type { Excess, Reason } from './explanation.js';
 
 export const problemsPath = '/admin/v2/broker-stats/cluster/problems';
@@ -14,6 +15,7 @@ export const problemKinds = [
   'metadata-unavailable',
   'broker-unavailable',
   'bookie-down',
+  'deletion-hold',
   'disk-full',
   'failing-writes',
   'replication-stopped',
@@ -172,6 +174,7 @@ export interface ClusterFacts {
   /** The evidence of a metadata rollback. */
   readonly rollback: string | undefined;
   readonly access?: AccessState;
+  readonly hold?: HoldRecord | undefined;
   readonly lastBackup: { readonly id: string; readonly location: string; readonly completedMs: number } | undefined;
   readonly releases: readonly { readonly member: string; readonly version?: string | undefined; readonly featureLevel: number | undefined }[];
   readonly skews: readonly { readonly peer: string; readonly skewMs: number; readonly sinceMs: number }[];

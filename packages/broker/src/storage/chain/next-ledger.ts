@@ -210,6 +210,18 @@ export function createLedger(context: Pick<LogContext, 'ledgers' | 'store'>, pla
   });
 }
 
+/** A new ledger of this cluster that belongs to no log. */
+export function createLabelledLedger(
+  context: Pick<LogContext, 'ledgers' | 'store'>,
+  place: LedgerPlace,
+  key: string,
+  value: string,
+): Promise<LedgerWriter> {
+  const options = placeOptions(place);
+  options.customMetadata.set(key, utf8.encode(value)).set(clusterKey, utf8.encode(clusterOf(context)));
+  return context.ledgers.create({ ...options, password: noPassword, shrinkToAvailable: true });
+}
+
 /** To be called for a new ledger that was just named, before anything is written to it. Rejects with `MANAGED_LEDGER_FENCED`: the log has to be opened anew. */
 export async function checkNotSwept(context: LogContext, ledger: { log: string; ledgerId: LedgerId }, stop: AbortSignal): Promise<void> {
   const { clock, random, settings } = context;

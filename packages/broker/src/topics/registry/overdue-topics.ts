@@ -5,6 +5,7 @@ import type { Policies } from '../../cluster/policies/namespace-policies.js';
 import { effectivePolicies } from '../../cluster/policies/policy-table.js';
 import { noPolicies, partitionPolicies, type RevisedPolicies } from '../../cluster/policies/topic-policies.js';
 import type { BrokerApi } from '../../common/contract/broker.js';
+import { holdIn } from '../../common/contract/deletion-hold.js';
 import type { StoredPartitions } from '../partitions/partitioned-topics.js';
 import type { IdleTopic } from '../upkeep/idle-backlogs.js';
 
@@ -14,6 +15,7 @@ export interface PolicySources extends Pick<BrokerApi, 'directory' | 'policies'>
 
 /** The unloaded topics whose policies seem to allow a deletion. That is only a reason to load them: a loaded topic decides by itself. */
 export async function overdueTopics(broker: PolicySources, topics: readonly IdleTopic[], nowMs: number): Promise<IdleTopic[]> {
+  if (holdIn(broker.policies) === 'held') return [];
   const namespaces = new Map<string, Readonly<Policies> | undefined>();
   const shared = new Map<string, RevisedPolicies>();
   const sharedPoliciesOf = async (name: TopicName): Promise<RevisedPolicies> => {

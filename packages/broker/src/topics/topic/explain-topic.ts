@@ -1,3 +1,4 @@
+import { holdIn, holdReasons } from '../../common/contract/deletion-hold.js';
 import type { Reason, SubscriptionExplanation, TopicExplanation } from '../../common/contract/explanation.js';
 import type { Layout } from '../../common/contract/scalable-topics.js';
 import { reasonsOf } from '../../features/subscriptions/reasons.js';
@@ -8,8 +9,13 @@ import type { PersistentTopic } from './persistent-topic.js';
 export function explainTopic(topic: PersistentTopic): TopicExplanation {
   const { log, publishing, replication } = topic;
   const subscriptions = topic.subscriptions.names.map((name) => [name, topic.explainSubscription(name)]);
+  const hold = holdIn(topic.effectivePolicies) === 'held' ? [holdReasons.held] : [];
   return {
-    publishing: [...(topic.isSealed ? [sealedSegment] : explainPublishing(log, publishing.control, publishing.producers)), ...explainOffload(log)],
+    publishing: [
+      ...(topic.isSealed ? [sealedSegment] : explainPublishing(log, publishing.control, publishing.producers)),
+      ...explainOffload(log),
+      ...hold,
+    ],
     subscriptions: Object.fromEntries(subscriptions) as TopicExplanation['subscriptions'],
     ...(replication?.replicators.size && { replication: replication.explain() }),
   };

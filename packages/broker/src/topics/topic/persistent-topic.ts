@@ -11,6 +11,7 @@ import { isOutdated } from '../../cluster/policies/outdated.js';
 import { effectivePolicies } from '../../cluster/policies/policy-table.js';
 import { replicatorDispatchRate } from '../../cluster/policies/rates.js';
 import { type TopicLimits, topicLimits } from '../../cluster/policies/topic-limits.js';
+import { startAfterReconciliation } from '../../common/contract/deletion-hold.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { SubscriptionExplanation, TopicExplanation } from '../../common/contract/explanation.js';
 import type { Inheritance } from '../../common/contract/scalable-topics.js';
@@ -435,10 +436,11 @@ export class PersistentTopic implements Topic {
     const isNew = options.isDurable && !this.subscriptions.names.includes(options.subscription);
     if (isNew && !isSubscriptionCreated(this.effectivePolicies ?? {})) throw topicErrors.SUBSCRIPTION_NOT_FOUND(options.subscription, this.name.full);
     const { isCompacted, needsDeletions, initial: start } = options;
+    const initial = isNew ? startAfterReconciliation(this.effectivePolicies, start) : start;
     const join = (): Promise<TopicConsumer> =>
       isCompacted && needsDeletions && typeof start === 'object'
         ? subscribeForDeletions(this, { options, start: start.position, session, clock: this.#host.clock })
-        : this.subscriptions.subscribe(options, session);
+        : this.subscriptions.subscribe(initial === start ? options : { ...options, initial }, session);
     const account = this.#host.accountOf(this.name.tenant);
     return joinWithoutLetters(this, options.caller, 'consume', () => account?.connect(session, options, join) ?? join());
   }
@@ -455,7 +457,7 @@ export class PersistentTopic implements Topic {
 
   async createSubscription(name: string, initial: InitialPosition): Promise<void> {
     await this.#knownLimits();
-    await this.subscriptions.create(name, initial);
+    await this.subscriptions.create(name, startAfterReconciliation(this.effectivePolicies, initial));
   }
 
   async deleteSubscription(name: string, force: boolean): Promise<void> {

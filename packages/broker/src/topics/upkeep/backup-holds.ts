@@ -2,7 +2,7 @@ import type { Clock, Timer } from '@daybook/runtime';
 import type { ManagedLedger } from '../../storage/managed-ledger-api.js';
 import { holdsKey } from '../base/log-properties.js';
 
-/** How long restored or reconciled messages are kept in any case: time to add a subscription or a retention policy. */
+/** How long restored messages are kept in any case: time to add a subscription or a retention policy. */
 export const graceMs: number = 60 * 60_000;
 
 function holdsIn(properties: ReadonlyMap<string, string>): [id: string, untilMs: number][] {

@@ -21,6 +21,7 @@ import { mergesPartitions, type PartitionOptions, withPartitionOptions } from '.
 import { permissionsCommand } from './permissions.js';
 import { policiesCommand } from './policies.js';
 import { rebalanceCommand } from './rebalance.js';
+import { resumeDeletionCommand } from './resume-deletion.js';
 import { schemasCommand } from './schemas.js';
 import { topCommand, topicsTableCommand } from './topic-rates.js';
 import { transactionsCommand } from './transactions.js';
@@ -44,6 +45,7 @@ export function command(): Command {
     .addCommand(schemasCommand())
     .addCommand(deadLettersCommand())
     .addCommand(eraseCommand())
+    .addCommand(resumeDeletionCommand())
     .addCommand(transactionsCommand())
     .addCommand(contextsCommand())
     .addCommand(anyCall())

@@ -18,6 +18,7 @@ import { addClusterMigrationRoutes } from './cluster/cluster-migration.js';
 import { addClusterStatsRoutes } from './cluster/cluster-stats.js';
 import { addClusterRoutes } from './cluster/clusters.js';
 import { addConnectionRoutes } from './cluster/connections.js';
+import { addDeletionHoldRoutes } from './cluster/deletion-hold.js';
 import { addLookupRoutes } from './cluster/lookup.js';
 import { addBrokerStatsRoutes, addResourceGroupOfNamespace, addResourceRoutes } from './cluster/resources.js';
 import { addConsoleRoutes } from './console.js';
@@ -77,6 +78,7 @@ export function addRoutes(server: Routes, context: RouteContext, metrics: Metric
   addIncarnationRoutes(routes, context);
   addSchemaRoutes(routes, context);
   addBrokerRoutes(routes, context);
+  addDeletionHoldRoutes(routes, context);
   addBookieRoutes(routes, context);
   addResourceRoutes(routes, context);
   addBrokerStatsRoutes(routes, context);

@@ -14,7 +14,7 @@ const keySchema: JsonSchema = {
 };
 
 /** The keys that sign user tokens for one tenant. */
-export function addIssuerRoutes(routes: Routes, { broker: { directory } }: RouteContext): void {
+export function addIssuerRoutes(routes: Routes, { broker: { directory, revocationCopies } }: RouteContext): void {
   const listing = tells("Returns the public keys of a tenant's token issuers, by name", { type: 'object', additionalProperties: text });
   routes
     .add('GET', root, 'tenant admin', listing, async (call) => {
@@ -40,6 +40,7 @@ export function addIssuerRoutes(routes: Routes, { broker: { directory } }: Route
         if (!Object.hasOwn(issuers, name)) throw new Refused(404, 'Issuer does not exist');
         return Object.fromEntries(Object.entries(issuers).filter(([other]) => other !== name));
       });
+      await revocationCopies.update(call.tenant());
       return noContent;
     });
 }

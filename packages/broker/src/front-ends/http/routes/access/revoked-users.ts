@@ -18,6 +18,7 @@ export function addRevokedUserRoutes(routes: Routes, { broker }: RouteContext): 
     if (user.trim() === '' || user.length > nameLengthMax) throw new Refused(400, `A user's name has 1 to ${nameLengthMax} characters`);
     await requireTenant(call);
     await gate.revokedUsers.set(call.tenant(), user, isRevoked);
+    await broker.revocationCopies.update(call.tenant());
     return noContent;
   };
   routes

@@ -16,7 +16,7 @@ const signInSchema: JsonSchema = {
 };
 
 /** Where to get a token, and which tokens are refused before they expire: on all brokers, and on connections that are open. */
-export function addTokenRoutes(routes: Routes, { broker: { gate } }: RouteContext): void {
+export function addTokenRoutes(routes: Routes, { broker: { gate, revocationCopies } }: RouteContext): void {
   routes
     .add(
       'GET',
@@ -44,6 +44,7 @@ export function addTokenRoutes(routes: Routes, { broker: { gate } }: RouteContex
         if (id === '' || id.length > idLengthMax) throw new Refused(400, `The id of a token has 1 to ${idLengthMax} characters`);
         if (!Number.isSafeInteger(expiresAtS) || expiresAtS < 0) throw new Refused(400, 'expires must be a whole number of seconds since 1970');
         await gate.revokedTokens.add(id, expiresAtS);
+        await revocationCopies.update();
         return noContent;
       },
     );

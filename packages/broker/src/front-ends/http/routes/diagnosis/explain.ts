@@ -6,6 +6,7 @@ import { explainMessage, isStored } from '../../../../admin/diagnosis/explain-me
 import { passes } from '../../../../cluster/auth/passes.js';
 import { ageLimits } from '../../../../cluster/policies/ageing.js';
 import { effectivePolicies } from '../../../../cluster/policies/policy-table.js';
+import { holdIn, holdReasons } from '../../../../common/contract/deletion-hold.js';
 import type { Reason } from '../../../../common/contract/explanation.js';
 import { Refused, statusOf } from '../../../shared/error-mapping.js';
 import { type Answer, jsonAnswer } from '../../answer.js';
@@ -73,7 +74,9 @@ async function explainKept(context: RouteContext, call: Call): Promise<Answer> {
   const position = { ledgerId: id.ledgerId, entryId: id.entryId };
   if (!isStored(storage.log, position)) throw new Refused(404, `${name.full} does not store the message ${id.ledgerId}:${id.entryId}`);
   const limits = ageLimits(effectivePolicies({ broker: broker.policies, namespace, topic: policies }));
-  return jsonAnswer({ topic: name.full, reasons: explainMessage(storage.log, position, limits) });
+  const hold = holdIn(broker.policies);
+  const held = hold === 'held' || (hold === 'returning' && limits.retention.isDefault) ? [holdReasons[hold]] : [];
+  return jsonAnswer({ topic: name.full, reasons: [...held, ...explainMessage(storage.log, position, limits)] });
 }
 
 /** The broker that serves the topic answers. When it does not, that is the reason. */

@@ -1,0 +1,129 @@
+import { createHash } from 'node:crypto';
+import type { LedgerClient } from '@daybook/ledger';
+import { type MetadataStore, nameOfPart, paths } from '@daybook/metadata';
+import type { LedgerId } from '@daybook/proto';
+import type { Clock, Logger } from '@daybook/runtime';
+import { OneAtATime, within } from '@daybook/runtime/internal';
+import type { Issuers } from '../../common/contract/broker.js';
+import { attemptEach } from '../../common/rules/attempt-each.js';
+import { createLabelledLedger } from '../../storage/chain/next-ledger.js';
+import type { LedgerPlace } from '../../storage/managed-ledger-api.js';
+import { changeRecord, createRecord, encodeRecord, readRecord } from '../policies/records.js';
+import { usersIn } from './revoked-users.js';
+
+/** The label of a copy's ledger. Its value is the scope: a tenant, or {@link tokensScope}. Persisted. */
+export const copyLabel = 'daybook/revocations';
+/** No tenant has this name. */
+export const tokensScope = '*';
+
+/** The only entry of a copy's ledger. Persisted as JSON. */
+export interface RevocationCopy {
+  /** The scope. It comes first, and identifies a copy whose ledger's record is lost. */
+  readonly revocationsOf: string;
+  readonly tokens?: Readonly<Record<string, number>>;
+  readonly users?: readonly string[];
+  /** Those that have not been removed. */
+  readonly issuers?: Issuers;
+}
+
+/** The ledgers of one scope. Persisted as JSON. */
+interface CopyRecord {
+  readonly ledgerIds?: readonly LedgerId[];
+  /** Of the newest copy, once that is complete. */
+  readonly digest?: string | undefined;
+}
+
+export interface RevocationCopiesParts {
+  readonly store: MetadataStore;
+  readonly ledgers: LedgerClient;
+  readonly place: LedgerPlace;
+  readonly clock: Clock;
+  readonly logger: Pick<Logger, 'warn'>;
+}
+
+/** A revocation is in force without its copy, so its request does not wait long for the bookies. */
+const waitMaxMs = 5000;
+
+export function copyRecordPath(scope: string): string {
+  return paths.record(paths.revocationCopies, scope);
+}
+
+/** Keeps the revocations on the bookies too, where a reconciliation finds those that older metadata lacks. */
+export class RevocationCopies {
+  readonly #parts: RevocationCopiesParts;
+  readonly #turns = new OneAtATime();
+
+  constructor(parts: RevocationCopiesParts) {
+    this.#parts = parts;
+  }
+
+  async update(scope: string = tokensScope): Promise<void> {
+    const { clock, logger } = this.#parts;
+    const copying = this.#inTurn(scope).catch((error: unknown) => logger.warn({ error }, 'cannot copy a revocation to the bookies: retrying later'));
+    await within(clock, waitMaxMs, copying);
+  }
+
+  /** Covers failed updates, restored backups and the revocations of earlier releases. */
+  async updateAll(): Promise<void> {
+    const { store } = this.#parts;
+    const parts = [...(await store.children(paths.revocationCopies)), ...(await store.children(paths.allRevokedUsers))];
+    const scopes = new Set(parts.flatMap((part) => nameOfPart(part) ?? []));
+    if ((await store.get(paths.revokedTokens)) !== undefined) scopes.add(tokensScope);
+    await attemptEach(scopes, (scope) => this.#inTurn(scope));
+  }
+
+  #inTurn(scope: string): Promise<void> {
+    return this.#turns.run(scope, () => this.#copy(scope));
+  }
+
+  async #copy(scope: string): Promise<void> {
+    const { store, ledgers, place } = this.#parts;
+    const path = copyRecordPath(scope);
+    const known = (await readRecord(store, path))?.record as CopyRecord | undefined;
+    if (known === undefined) await createRecord(store, path, {});
+    else if (known.digest === digestOf(await this.#read(scope)) && known.ledgerIds?.length === 1) return;
+    const change = (next: (record: CopyRecord) => CopyRecord) => changeRecord(store, path, (record) => ({ ...next(record) }), {});
+    const writer = await createLabelledLedger(this.#parts, place, copyLabel, scope);
+    const { ledgerId } = writer;
+    let entry: Buffer;
+    try {
+      await change(({ ledgerIds = [] }) => ({ ledgerIds: [...ledgerIds, ledgerId] }));
+      // It is read after the ledger got its id, so the copy with the highest id has every change that was copied at all.
+      entry = await this.#read(scope);
+      await writer.append(entry);
+    } catch (error) {
+      await writer.close().catch(() => undefined);
+      await ledgers.delete(ledgerId);
+      await change(({ ledgerIds = [] }) => ({ ledgerIds: ledgerIds.filter((id) => id !== ledgerId) }));
+      throw error;
+    }
+    await writer.close();
+    const listed = (await readRecord(store, path))?.record as CopyRecord | undefined;
+    const older = (listed?.ledgerIds ?? []).filter((id) => id < ledgerId);
+    for (const id of older) await ledgers.delete(id);
+    await change(({ ledgerIds = [], digest }) => ({
+      ledgerIds: ledgerIds.filter((id) => !older.includes(id)),
+      digest: ledgerIds.some((id) => id > ledgerId) ? digest : digestOf(entry),
+    }));
+  }
+
+  async #read(scope: string): Promise<Buffer> {
+    const recordAt = async (path: string) => (await readRecord(this.#parts.store, path))?.record;
+    if (scope === tokensScope) return encodeRecord({ revocationsOf: scope, tokens: (await recordAt(paths.revokedTokens)) ?? {} });
+    return encodeRecord({
+      revocationsOf: scope,
+      users: usersIn(await recordAt(paths.revokedUsers(scope))),
+      issuers: (await recordAt(paths.tenant(scope)))?.issuers ?? {},
+    });
+  }
+}
+
+function digestOf(entry: Buffer): string {
+  return createHash('sha256').update(entry).digest('base64');
+}
+
+/** Undefined for an entry of another kind. */
+export function decodeCopy(payload: Uint8Array): RevocationCopy | undefined {
+  const text = Buffer.from(payload).toString();
+  return text.startsWith('{"revocationsOf":') ? JSON.parse(text) : undefined;
+}

@@ -1,0 +1,27 @@
+import { type MetadataStore, paths } from '@daybook/metadata';
+import { deleteEmptyKey } from '@daybook/metadata/internal';
+import type { Clock } from '@daybook/runtime';
+import type { DeletionHold, HoldRecord } from '../../common/contract/deletion-hold.js';
+import { changeRecord, encodeRecord, readRecord } from './records.js';
+
+/** Replaces the hold of an earlier reconciliation, released or not. */
+export async function holdDeletion({ store, clock }: { store: MetadataStore; clock: Clock }): Promise<void> {
+  const record: HoldRecord = { reconciledAtMs: Math.floor(clock.wallMs()) };
+  await store.put(paths.rollback.hold, encodeRecord(record), 'any');
+}
+
+export async function readHold(store: MetadataStore): Promise<HoldRecord | undefined> {
+  return (await readRecord(store, paths.rollback.hold))?.record as HoldRecord | undefined;
+}
+
+/** `changed` resolves once this broker has applied the stored record. */
+export function storedHold({ store, clock }: { store: MetadataStore; clock: Clock }, changed: () => Promise<void>): DeletionHold {
+  return {
+    read: () => readHold(store),
+    async release({ isFinal }) {
+      if (isFinal) await deleteEmptyKey(store, paths.rollback.hold);
+      else await changeRecord(store, paths.rollback.hold, (record) => ({ releasedAtMs: Math.floor(clock.wallMs()), ...record }));
+      await changed();
+    },
+  };
+}

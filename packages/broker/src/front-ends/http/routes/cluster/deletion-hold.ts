@@ -1,0 +1,24 @@
+import { deletionHoldPath, holdStateOf, returnPeriodMs } from '../../../../common/contract/deletion-hold.js';
+import { type Answer, jsonAnswer } from '../../answer.js';
+import { flag, object, type Routes, tells } from '../../route.js';
+import type { RouteContext } from '../base/route-context.js';
+
+/** The hold on automatic deletion that a reconciliation leaves. */
+export function addDeletionHoldRoutes(routes: Routes, { broker, clock }: RouteContext): void {
+  const { deletionHold } = broker.settings;
+  const status = object('state, reconciledAtMs, untilMs');
+  const answer = async (): Promise<Answer> => {
+    const record = await deletionHold.read();
+    const state = holdStateOf(record, clock.wallMs());
+    if (record === undefined || state === undefined) return jsonAnswer({ state: 'none' });
+    const { reconciledAtMs, releasedAtMs } = record;
+    return jsonAnswer({ state, reconciledAtMs, ...(releasedAtMs !== undefined && { untilMs: releasedAtMs + returnPeriodMs }) });
+  };
+  const releases = tells('Resumes expiry, eviction and trimming after a reconciliation', status);
+  routes
+    .add('GET', deletionHoldPath, 'superuser', tells('Returns whether automatic deletion is on hold after a reconciliation', status), answer)
+    .add('DELETE', deletionHoldPath, 'superuser', { ...releases, querystring: { type: 'object', properties: { final: flag } } }, async (call) => {
+      await deletionHold.release({ isFinal: call.flag('final') });
+      return answer();
+    });
+}

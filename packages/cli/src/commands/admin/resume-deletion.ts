@@ -1,0 +1,29 @@
+import { Command } from 'commander';
+import { type ConnectionOptions, clientOf, withConnection } from '../../connection/connection.js';
+import { type OutputOptions, printResult } from '../../terminal/output.js';
+import { withJson } from '../../terminal/shell-options.js';
+
+interface Options extends ConnectionOptions, OutputOptions {
+  final?: true;
+}
+
+interface Status {
+  readonly untilMs?: number;
+}
+
+export function resumeDeletionCommand(): Command {
+  return withJson(withConnection(new Command('resume-deletion')))
+    .description('Resume expiry, eviction and trimming after a reconciliation.')
+    .option('--final', 'all consumers have returned: also stop waiting for the subscriptions that the older metadata lacked')
+    .addHelpText('after', '\nCheck the policies first: they are those of the older metadata, and take effect at once.')
+    .action(async (options: Options) => {
+      const status = (await clientOf(options).admin.call('DELETE', `/admin/v2/brokers/deletionHold?final=${options.final === true}`)) as Status;
+      printResult(options, status, statusText);
+    });
+}
+
+function statusText({ untilMs }: Status): string {
+  if (untilMs === undefined) return 'deletion is not on hold';
+  const until = `Until ${new Date(untilMs).toISOString()} or --final`;
+  return `deletion has resumed\n${until}, new subscriptions start at the earliest message, and the default retention deletes nothing.`;
+}
