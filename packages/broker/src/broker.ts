@@ -78,7 +78,7 @@ import { createManagedLedgers } from './storage/managed-ledgers.js';
 import type { ObjectStore } from './storage/offload/objects/object-store.js';
 import type { ScannedObject, ScanRequest } from './storage/offload/offload-api.js';
 import type { Tier } from './storage/offload/tier.js';
-import { InactiveTopics } from './topics/base/inactive-topics.js';
+import type { InactiveTopics } from './topics/base/inactive-topics.js';
 import { readOwnPolicies } from './topics/base/own-policies.js';
 import { Tombstones } from './topics/base/tombstones.js';
 import { StoredPartitions } from './topics/partitions/partitioned-topics.js';
@@ -501,20 +501,7 @@ class RunningBroker implements Broker {
       isDeletionHeld: () => holdIn(this.policies) === 'held',
       liveBrokers: () => this.#liveBrokers.list(),
     });
-    this.#inactiveTopics = new InactiveTopics({
-      clock: this.#parts.clock,
-      logger,
-      frequencyMs: config.brokerDeleteInactiveTopicsFrequencySeconds * 1000,
-      // A partition stays as long as its topic, and what brokers have for themselves is theirs.
-      topics: () => topics.served().filter(({ name }) => name.partition === undefined && heartbeatBroker(name) === undefined),
-      hasStoredState: async ({ name }) =>
-        (name.domain === 'persistent' && (await this.schemas.find(name)) !== undefined) || (await this.directory.hasTopicGrants(name)),
-      delete: async (topic) => {
-        if (!(await topics.deleteUnused(topic))) return;
-        const caller = { role: undefined, address: this.brokerId };
-        this.#audit.changed({ caller, action: 'delete-inactive-topic', target: { topic: topic.name.full } });
-      },
-    });
+    this.#inactiveTopics = this.admin.deleteInactiveTopics(config.brokerDeleteInactiveTopicsFrequencySeconds * 1000);
     void this.diagnosis.run();
     void this.replication.run(this.#stop.signal);
     logger.info({ broker: this.brokerId }, 'broker open');

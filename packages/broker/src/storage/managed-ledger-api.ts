@@ -45,6 +45,14 @@ export const idempotencyCursor = '__idempotency_keys';
 export const compactionCursor = '__compaction';
 /** The cursor of a dead-letter topic that holds each message until it has been consumed, redriven or deleted. */
 export const deadLetterCursor = '__dead_letters';
+/** The cursor whose backlog no subscription has been due yet. The topic's retention rule decides what it keeps, as for the next one. */
+export const waitingCursor = '__waiting';
+/** With the name of a user's subscription: the cursor of the messages that a narrower token withholds from it. */
+export const withheldPrefix = '__withheld-';
+
+export function isRetentionCursor(name: string): boolean {
+  return name === waitingCursor || name.startsWith(withheldPrefix);
+}
 
 /** The cursors that hold a snapshot, and keep the entries after it for a replay. */
 export const snapshotCursors: readonly string[] = [deduplicationCursor, sourcePositionsCursor, idempotencyCursor];
@@ -72,7 +80,7 @@ export function precedesTrimmed({ lastTrimmed }: Pick<ManagedLedger, 'lastTrimme
 }
 
 export function isBrokersCursor(name: string): boolean {
-  return snapshotCursors.includes(name) || name === compactionCursor || name === deadLetterCursor;
+  return snapshotCursors.includes(name) || name === compactionCursor || name === deadLetterCursor || isRetentionCursor(name);
 }
 
 export interface SideLogs {
@@ -312,7 +320,13 @@ export interface Cursor {
   acknowledgeUpTo(position: Position): void;
   /** The confirmed entries in (after, upTo], which no consumer has had. It takes time by the word of the bitmap, not by the entry. */
   acknowledgeUnread(after: Position, upTo: Position): void;
+  /** Adds the acknowledgements of another cursor of the same log: all, or those up to a position. */
+  acknowledgeLike(other: Cursor, upTo?: Position): void;
+  /** Puts an entry back into the backlog: these messages of a batch of `size`, or all of it. */
+  unacknowledge(position: Position, indexes: readonly number[] | undefined, size: number): void;
   isAcknowledged(position: Position): boolean;
+  /** The newest batch of which only some messages are acknowledged. */
+  readonly lastPartialBatch: Position | undefined;
   /** Moves the mark (back or forth) and forgets single acknowledgements: seek, skip all. Durable when it resolves. */
   reset(markDelete: Position): Promise<void>;
   /** Resolves once everything acknowledged so far is durable. */
@@ -375,6 +389,9 @@ export interface StoredLog {
   readonly properties: ReadonlyMap<string, string>;
   readonly subscriptions: CursorBacklog[];
   readonly deadLetters: CursorBacklog | undefined;
+  /** Those two kinds and the retention cursors, by name. */
+  readonly cursors: ReadonlyMap<string, CursorBacklog>;
+  readonly isTerminated: boolean;
   /** Undefined without entries. */
   readonly space: StoredSpace | undefined;
 }
@@ -389,7 +406,8 @@ export interface TrimOptions {
 
 export interface StoredSpace {
   readonly bytes: number;
-  readonly oldestLedgerId: number;
+  /** The last entry of the oldest ledger. */
+  readonly oldestLedgerEnd: Position;
   /** When the last entry of that ledger was stored; undefined while a subscription or a dead letter needs the ledger. */
   readonly acknowledgedStoredMs: number | undefined;
 }

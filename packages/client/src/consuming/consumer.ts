@@ -224,6 +224,8 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     const done = new Promise<void>((resolve, reject) => {
       this.#unsubscribe = { text: '{"type":"unsubscribe"}', resolve, reject };
     });
+    // The topic remembers what was consumed.
+    this.#acknowledgements.flush();
     this.#connection.socket?.send('{"type":"unsubscribe"}');
     await within(done, { timeoutMs: this.#brokers.timeoutMs, ...options }, () => `unsubscribe timed out: ${this.subscription} may still exist`);
     await this.close();

@@ -14,6 +14,10 @@ const updateExtensions = {
   /** The subscription has also passed the entries up to here, until the first that is at or after its origin's `unconsumed` position. */
   next: [102, clusterPosition],
   unconsumed: [103, clusterPosition, '*'],
+  /** The subscription's filter, which is empty if it has none. A copy that no consumer has used leaves it out. */
+  filter: [104, 'string'],
+  /** A user token has used the subscription. */
+  isOfUser: [105, 'bool'],
 } as const;
 
 /** The markers of replicated subscriptions that travel between clusters, from PulsarMarkers.proto. */

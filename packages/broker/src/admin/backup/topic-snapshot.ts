@@ -1,17 +1,26 @@
-import { type BatchDeletion, parseTopicName } from '@daybook/proto';
+import { parseTopicName } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
 import type { CursorState, TextPairs, TopicEnd, TopicStart } from '../../common/contract/backups.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import { coordinatorOf, type Transactions } from '../../common/contract/transactions.js';
 import { compactionWantedKey } from '../../features/compaction/compaction.js';
 import { deletedSubscriptionsKey } from '../../features/replication/deleted-subscriptions.js';
+import { userMark } from '../../features/subscriptions/base/subscription-id.js';
 import { baselineOf } from '../../features/subscriptions/reading/view-position.js';
 import { generationKey, replicatedMark } from '../../features/subscriptions/replication-role.js';
 import { incarnationKey, isReplicatorCursor } from '../../storage/cursor-kinds.js';
+import { pendingIndexes } from '../../storage/cursors/batch-acks.js';
 import type { LogCursor } from '../../storage/cursors/cursors.js';
-import { deadLetterCursor, deduplicationCursor, isBrokersCursor, keepsTrimmedKey, type ManagedLedger } from '../../storage/managed-ledger-api.js';
+import {
+  deadLetterCursor,
+  deduplicationCursor,
+  isBrokersCursor,
+  isRetentionCursor,
+  keepsTrimmedKey,
+  type ManagedLedger,
+} from '../../storage/managed-ledger-api.js';
 import { lastStable } from '../../storage/visibility.js';
-import { createdKey, epochKey, policiesKey } from '../../topics/base/log-properties.js';
+import { createdKey, epochKey, namedKey, policiesKey } from '../../topics/base/log-properties.js';
 import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
 import { portablePolicies } from './portable-policies.js';
 import { markOf } from './topic-load.js';
@@ -23,7 +32,7 @@ export function createdOf(log: ManagedLedger): string {
 }
 
 export function startOfTopic({ log, compaction, isLoading }: PersistentTopic): TopicStart {
-  const cursors = [...log.cursors.values()].filter(({ name }) => !isBrokersCursor(name) || name === deadLetterCursor);
+  const cursors = [...log.cursors.values()].filter(({ name }) => !isBrokersCursor(name) || name === deadLetterCursor || isRetentionCursor(name));
   const mark = markOf(log);
   return {
     created: createdOf(log),
@@ -49,16 +58,10 @@ function stateOf(cursor: LogCursor): CursorState {
     properties: isReplicatorCursor(cursor)
       ? [[incarnationKey, '0']]
       : asText(properties).filter(
-          ([key]) => key === replicatedMark || key === generationKey || (key === keepsTrimmedKey && baselineOf(cursor) !== undefined),
+          ([key]) => [replicatedMark, generationKey, userMark].includes(key) || (key === keepsTrimmedKey && baselineOf(cursor) !== undefined),
         ),
     notes: name === deadLetterCursor ? [] : [...notes],
   };
-}
-
-function pendingIndexes({ deleteSet }: BatchDeletion): number[] {
-  const indexes: number[] = [];
-  for (const [at, word] of deleteSet.entries()) for (let bit = 0; bit < 64; bit++) if ((word >> BigInt(bit)) & 1n) indexes.push(at * 64 + bit);
-  return indexes;
 }
 
 function asText(numbers: ReadonlyMap<string, bigint>): TextPairs {
@@ -70,7 +73,10 @@ export async function endOfTopic(topic: PersistentTopic, transactions: Transacti
   await awaitCommits(topic, transactions, clock);
   await publishing.deduplication.ready();
   topic.assertOpen();
-  const properties = new Map([...topic.properties, ...[...log.properties].filter(([key]) => key === epochKey || key === deletedSubscriptionsKey)]);
+  const properties = new Map([
+    ...topic.properties,
+    ...[...log.properties].filter(([key]) => [epochKey, deletedSubscriptionsKey, namedKey].includes(key)),
+  ]);
   properties.set(policiesKey, JSON.stringify(portablePolicies(topic.policies)));
   if (compaction.isWanted(0)) properties.set(compactionWantedKey, '');
   const suspended = topic.isLoading ? log.cursors.get(deduplicationCursor) : undefined;

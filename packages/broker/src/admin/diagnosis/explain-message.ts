@@ -2,25 +2,33 @@ import { comparePositions, type Position } from '@daybook/proto';
 import { bytesText, durationText } from '@daybook/runtime/internal';
 import type { AgeLimits } from '../../cluster/policies/ageing.js';
 import type { Reason } from '../../common/contract/explanation.js';
+import { withheldAfter } from '../../features/subscriptions/withheld-messages.js';
 import { isReplicatorCursor, isSubscriptionCursor } from '../../storage/cursor-kinds.js';
-import { type Cursor, compactionCursor, deadLetterCursor, type ManagedLedger, snapshotCursors } from '../../storage/managed-ledger-api.js';
+import {
+  type Cursor,
+  compactionCursor,
+  deadLetterCursor,
+  type ManagedLedger,
+  snapshotCursors,
+  withheldPrefix,
+} from '../../storage/managed-ledger-api.js';
+import { stateOf, waitingAfter } from '../../topics/base/retention-rule.js';
 import { counted } from './findings.js';
 
 const namedMax = 10;
 
 /** What keeps a stored entry. A ledger is trimmed as a whole, so a cursor that has passed the entry may still keep it. */
-export function explainMessage(log: ManagedLedger, position: Position, { retention }: AgeLimits): Reason[] {
+export function explainMessage(log: ManagedLedger, position: Position, { retention }: AgeLimits, nowMs: number): Reason[] {
   const cursors = [...log.cursors.values()].filter(({ isDurable }) => isDurable);
   const behind = cursors.filter((cursor) => !cursor.isAcknowledged(position));
   const reasons: Reason[] = [];
   const add = (applies: boolean, code: string, text: string, wayOut?: string): void => void (applies && reasons.push({ code, text, wayOut }));
-  const waiting = behind.filter(isSubscriptionCursor);
-  add(
-    waiting.length > 0,
-    'unacknowledged',
-    `it is in the backlog of ${namesOf(waiting)}`,
-    'consume it, clear the backlog or delete the subscription',
-  );
+  const state = stateOf(log, position, nowMs - retention.ageMs);
+  const owing = namesOf(behind.filter(isSubscriptionCursor));
+  add(state === 'owed', 'unacknowledged', `it is in the backlog of ${owing}`, 'consume it, clear the backlog or delete the subscription');
+  const withheld = behind.filter(withheldAfter).map(({ name }) => ({ name: name.slice(withheldPrefix.length) }));
+  const narrower = `a narrower token withholds this or an earlier message from ${namesOf(withheld)}`;
+  add(state === 'withheld', 'withheld', narrower, 'widen the token, clear the backlog or delete the subscription');
   const isLetter = behind.some(({ name }) => name === deadLetterCursor);
   add(isLetter, 'pending-dead-letter', 'it is a pending dead letter', 'move it back, consume it or truncate the topic');
   add(behind.some(isReplicatorCursor), 'replication', 'it has not reached every remote cluster');
@@ -29,14 +37,18 @@ export function explainMessage(log: ManagedLedger, position: Position, { retenti
   const awaitsSnapshot = behind.some(({ name }) => snapshotCursors.includes(name));
   add(awaitsSnapshot, 'deduplication', 'deduplication needs it until its next snapshot');
   if (reasons.length > 0) return reasons;
-  if (
-    retention.isDefault &&
-    !cursors.some((cursor) => isSubscriptionCursor(cursor) || isReplicatorCursor(cursor) || cursor.name === deadLetterCursor)
-  ) {
-    add(true, 'no-subscription', 'a topic without a subscription or a retention policy keeps every message', 'consume it, or set a retention');
+  if (retention.isDefault && state === 'waiting') {
+    add(true, 'no-subscription', 'it waits for a subscription that is due it', 'consume it, or set a retention or a TTL');
     return reasons;
   }
-  add(retention.ageMs > 0, 'retention', retentionText(retention), 'lower the retention policy, or truncate the topic');
+  const isPassed = retention.isDefault === true && state === 'passed-over';
+  const passed = 'it was passed over before anybody received it, and the default retention keeps such messages for seven days from then';
+  add(isPassed, 'passed-over', passed, 'replay the subscription to receive it, or truncate the topic');
+  add(!isPassed && retention.ageMs > 0, 'retention', retentionText(retention), 'lower the retention policy, or truncate the topic');
+  const waiting = retention.isDefault ? waitingAfter(log) : undefined;
+  const isBehindWaiting =
+    waiting !== undefined && log.countBetween(waiting, log.lastConfirmed) > 0 && log.next(waiting).ledgerId <= position.ledgerId;
+  add(isBehindWaiting, 'ledger', 'ledgers are deleted whole and in order, and this or an earlier one has messages that wait for a subscription');
   const isLast = log.lastConfirmed.ledgerId === position.ledgerId;
   const held = cursors
     .filter(isSubscriptionCursor)
@@ -58,7 +70,7 @@ export function isStored(log: ManagedLedger, position: Position): boolean {
   );
 }
 
-function namesOf(cursors: readonly Cursor[]): string {
+function namesOf(cursors: readonly Pick<Cursor, 'name'>[]): string {
   const names = cursors.slice(0, namedMax).map(({ name }) => name);
   return `${names.join(', ')}${cursors.length > namedMax ? ` and ${counted(cursors.length - namedMax, 'other')}` : ''}`;
 }

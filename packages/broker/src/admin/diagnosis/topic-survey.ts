@@ -76,7 +76,7 @@ export class TopicSurvey {
         this.#addIdle(topic, survey, request);
         if (topic.isStale) staleCount++;
         if (totalBacklog(topic.subscriptions) > 0) backlogged.push(topic);
-        else if (topic.subscriptions.length === 0 && topic.space !== undefined) unsubscribed.push(topic);
+        if (topic.waiting === 'known' && topic.deadLetters === undefined) unsubscribed.push(topic);
       }
     };
     await inSlices(clock, sliceOwner, eachInSteps([...topics.loaded(), ...topics.idleBacklogs.all()], 100, add));
@@ -143,8 +143,8 @@ export class TopicSurvey {
       if (request.purpose === 'problems' && surveyed.backlog === 0) continue;
       survey.subscriptions.push(surveyed.ageMs === undefined && agesMs.has(cursor) ? { ...surveyed, ageMs: agesMs.get(cursor) } : surveyed);
     }
-    if (topic.storageBytes > 0 && topic.awaitsSubscription && topic.effectivePolicies?.retention_policies === defaultRetention)
-      survey.unsubscribed.push({ topic: topic.name.full, bytes: topic.storageBytes });
+    for (const { backlog, markDelete } of topic.subscriptions.waiting.backlogs)
+      if (backlog > 0) survey.unsubscribed.push({ topic: topic.name.full, bytes: topic.log.bytesAfter(markDelete) });
     survey.conditions.push(
       ...this.#watch.conditions(topic),
       ...this.#watch.replicators(topic, request.isSuperuser === true),
@@ -202,7 +202,7 @@ export class TopicSurvey {
     });
   }
 
-  /** Of the largest unloaded topics without subscriptions, those that have no retention. */
+  /** Of the largest unloaded topics with waiting messages, those that have no retention. */
   async #idleUnsubscribed(topics: readonly IdleTopic[]): Promise<Survey['unsubscribed']> {
     const bytesOf = ({ space }: IdleTopic): number => space?.bytes ?? 0;
     const largest = await inSlices(

@@ -7,7 +7,7 @@ import { backlogBytesOf } from '../../features/subscriptions/reading/backlog-siz
 import { reasonsOf } from '../../features/subscriptions/reasons.js';
 import type { Subscription } from '../../features/subscriptions/subscription.js';
 import type { Cursor } from '../../storage/managed-ledger-api.js';
-import { deadLetterCursor } from '../../storage/managed-ledger-api.js';
+import { deadLetterCursor, isBrokersCursor } from '../../storage/managed-ledger-api.js';
 import { explainOffload } from '../../topics/parts/topic-offload.js';
 import { explainPublishing } from '../../topics/publish/explain-publishing.js';
 import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
@@ -111,7 +111,10 @@ export class TopicWatch {
       this.#heldForMs(onsets, key, value !== undefined),
     );
     if (excess !== undefined) {
-      const sizes = topic.backlogCursors().map((cursor) => ({ name: cursor.name, bytes: backlogBytesOf(log, cursor) }));
+      const sizes = topic
+        .backlogCursors()
+        .filter(({ name }) => !isBrokersCursor(name))
+        .map((cursor) => ({ name: cursor.name, bytes: backlogBytesOf(log, cursor) }));
       const slowest = slowestOf(sizes)?.name;
       const slowestRemote = [...(topic.replication?.replicators.values() ?? [])].find(({ cursor }) => cursor.name === slowest)?.remoteCluster;
       found.push({

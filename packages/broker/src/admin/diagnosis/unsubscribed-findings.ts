@@ -17,9 +17,9 @@ export function unsubscribedFindings(surveys: readonly Survey[], freeBytes: numb
   return largest.slice(0, findingsMax).map(([topic, bytes]) =>
     finding('no-subscriptions', 'warning', null, {
       subject: { topic },
-      summary: `${short(topic)} has no subscription, and has grown to ${bytesText(bytes)}`,
-      cause: 'a topic without a subscription or a retention keeps every message, and a full disk refuses all producers',
-      remedy: 'consume the topic, set a retention, or delete the topic',
+      summary: `${short(topic)} keeps ${bytesText(bytes)} for a subscription that does not exist yet`,
+      cause: 'without a retention, a topic keeps every message that no subscription has been due, and a full disk refuses all producers',
+      remedy: 'consume the topic, set a retention or a TTL, or delete the topic',
       command: commandLine('admin topics show', short(topic)),
     }),
   );

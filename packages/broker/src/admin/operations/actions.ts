@@ -94,10 +94,9 @@ export async function applyAction(topic: Topic, action: Action, caller: Caller, 
   };
   switch (action.kind) {
     case 'subscribe': {
-      const { subscription, isReplicated, properties } = action;
-      const initial = action.isStartUnnamed && topic.awaitsSubscription ? 'earliest' : action.initial;
+      const { subscription, initial, isStartUnnamed, isReplicated, properties } = action;
       const isLate = initial === 'latest' && position !== undefined && comparePositions(position, topic.lastPosition) < 0;
-      await topic.createSubscription(subscription, (isLate && afterMark) || initial, caller).catch(unlessDone);
+      await topic.createSubscription(subscription, (isLate && afterMark) || initial, caller, { isStartUnnamed }).catch(unlessDone);
       if (isReplicated || properties)
         await applyAction(
           topic,

@@ -10,6 +10,7 @@ import { partitionRefs } from '../../common/contract/topic-groups.js';
 import type { AdminParts } from './admin-parts.js';
 import { deletePartitioned, deleteTopic, liveTopics, partitionDeleter } from './deletions.js';
 import { expireSubscriptions } from './expire-subscriptions.js';
+import { deleteInactiveTopics } from './inactive-deletion.js';
 import { checkTag, namespaceTag, requireTags, topicTag } from './incarnation-tags.js';
 import { checkRequest } from './loss-checks.js';
 import { Operations } from './operations.js';
@@ -47,6 +48,10 @@ export class ClusterAdmin implements Admin {
 
   expireSubscriptions(): Promise<void> {
     return expireSubscriptions(this.#parts, this);
+  }
+
+  deleteInactiveTopics(frequencyMs: number): ReturnType<typeof deleteInactiveTopics> {
+    return deleteInactiveTopics(this.#parts, frequencyMs);
   }
 
   /** A partition of the topic is loaded here, and this is its current record. */

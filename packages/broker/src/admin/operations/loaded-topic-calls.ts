@@ -60,6 +60,7 @@ export function loadedTopicCalls({ broker, clock }: AdminParts, topic: Topic, ca
       return { properties: [...properties], isReplicated };
     },
     bytesFrom: async ({ from }) => topic.bytesFrom(from),
+    isFinished: () => (topic as PersistentTopic).policiesApplied().then(() => (topic as PersistentTopic).isFinished),
     unconsumedCount: async () => topic.storage.unconsumedCount(),
     scan(request) {
       const work = { clock, owner: name.tenant, memory: broker.memory.delivering };

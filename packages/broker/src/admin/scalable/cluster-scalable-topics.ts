@@ -28,7 +28,7 @@ export interface ScalableTopicsParts {
   readonly stop: AbortSignal;
   readonly config: BrokerConfig;
   readonly store: MetadataStore;
-  readonly broker: Pick<BrokerApi, 'directory' | 'owner'> & {
+  readonly broker: Pick<BrokerApi, 'directory' | 'owner' | 'features'> & {
     readonly partitionedTopics: StoredPartitions;
     readonly topics: Pick<ServedTopics, 'loadExisting' | 'admit' | 'delete'>;
   };
@@ -98,10 +98,12 @@ export class ClusterScalableTopics implements ScalableTopics {
     );
   }
 
-  async isFirstSubscription(name: TopicName, subscription: string): Promise<boolean> {
+  async isFirstSubscription(name: TopicName, subscription: string, isUsersFilter = false): Promise<boolean> {
     const { layout, incarnation } = await this.find({ name });
     const { segmentId } = activeSegments(layout)[0] as Layout['segments'][number];
-    const { subscriptions } = await this.call(partitionOf(name, segmentId), 'inspect', {}, incarnation);
+    const segment = partitionOf(name, segmentId);
+    if (this.#parts.broker.features.supports('retentionCursors')) return this.call(segment, 'isFirst', { subscription, isUsersFilter }, incarnation);
+    const { subscriptions } = await this.call(segment, 'inspect', {}, incarnation);
     return subscriptions.every((one) => one.name === subscription);
   }
 
@@ -110,7 +112,7 @@ export class ClusterScalableTopics implements ScalableTopics {
     name: TopicName,
     subscription: string,
     start: 'earliest' | 'active' | 'latest',
-    { asOf, isCompacted }: SpreadOptions = {},
+    { asOf, ...how }: SpreadOptions = {},
   ): Promise<void> {
     const done = new Set<number>();
     const { layout, incarnation } = await this.find({ name });
@@ -125,7 +127,7 @@ export class ClusterScalableTopics implements ScalableTopics {
         return this.call(
           partitionOf(name, segment.segmentId),
           'subscribe',
-          { subscription, initial: isPassed ? 'latest' : 'earliest', isCompacted },
+          { ...how, subscription, initial: isPassed ? 'latest' : 'earliest' },
           incarnation,
         );
       });

@@ -2,9 +2,11 @@ import { comparePositions } from '@daybook/proto';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { SegmentCalls, SegmentReport } from '../../common/contract/scalable-topics.js';
 import { clusterOfCursor } from '../../features/replication/replicator-cursor.js';
+import { userMark } from '../../features/subscriptions/base/subscription-id.js';
 import { publishTimeOf } from '../../features/subscriptions/reading/entry-times.js';
 import { awaitsView, baselineOf, withBaseline } from '../../features/subscriptions/reading/view-position.js';
 import type { Subscription } from '../../features/subscriptions/subscription.js';
+import { withheldCursorOf } from '../../features/subscriptions/withheld-messages.js';
 import { epochKey, loadedKey, loadingKey } from '../../topics/base/log-properties.js';
 import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
 
@@ -38,8 +40,8 @@ export function segmentService(topic: PersistentTopic): Omit<SegmentCalls, 'remo
       await topic.policiesApplied();
       await topic.inherit(inheritance);
       await Promise.all(
-        missing.map(async ({ name, notes }) => {
-          await topic.subscriptions.inherit(name).catch(unlessItExists);
+        missing.map(async ({ name, notes, isOfUser = false }) => {
+          await topic.subscriptions.inherit(name, isOfUser).catch(unlessItExists);
           if (notes.length > 0) await topic.storage.setNotes(name, { properties: new Map(notes) });
         }),
       );
@@ -49,8 +51,9 @@ export function segmentService(topic: PersistentTopic): Omit<SegmentCalls, 'remo
       const entry = await topic.log.readOne(position);
       return entry === undefined ? (comparePositions(position, topic.log.beforeFirst) <= 0 ? 0 : null) : (publishTimeOf(entry) ?? 0);
     },
-    async subscribe({ subscription, initial, isCompacted }) {
-      await topic.createSubscription(subscription, initial).catch(unlessItExists);
+    isFirst: ({ subscription, isUsersFilter }) => topic.subscriptions.starts.isFirst(subscription, isUsersFilter),
+    async subscribe({ subscription, initial, isCompacted, ...how }) {
+      await topic.createSubscription(subscription, initial, undefined, how).catch(unlessItExists);
       const { view } = topic.compaction;
       if (!isCompacted || view === undefined) return;
       const { cursor } = topic.subscriptions.get(subscription);
@@ -73,8 +76,18 @@ function reportOf({ subscriptions, compaction, log }: PersistentTopic, subscript
   const { cursor } = subscription;
   const { name, notes } = cursor;
   const backlog = cursor.backlog + Number(compaction.view !== undefined && awaitsView(log, cursor));
+  const hasWithheld = Boolean(withheldCursorOf(log, name)?.backlog);
   const hasPendingAcks = subscriptions.transactions?.reserved.has(name) === true;
-  return { name, notes: [...notes], backlog, hasConsumers: subscription.consumers.length > 0, isStalled: isStalled(subscription), hasPendingAcks };
+  return {
+    name,
+    notes: [...notes],
+    isOfUser: cursor.properties.has(userMark),
+    backlog,
+    hasWithheld,
+    hasConsumers: subscription.consumers.length > 0,
+    isStalled: isStalled(subscription),
+    hasPendingAcks,
+  };
 }
 
 function isStalled(subscription: Subscription): boolean {

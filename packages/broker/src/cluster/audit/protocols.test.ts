@@ -138,7 +138,7 @@ t.test('quotas and revoked tokens → entries name the values, the quota and the
 t.test('an inactive topic is deleted → an entry', async (t) => {
   const { call, entry } = await twoBrokers(t, { brokerDeleteInactiveTopicsFrequencySeconds: 1 });
   const policy = { inactiveTopicDeleteMode: 'delete_when_no_subscriptions', maxInactiveDurationSeconds: 0, deleteWhileInactive: true };
-  t.equal(await call('root', 'POST', '/admin/v2/namespaces/public/default/inactiveTopicPolicies', JSON.stringify(policy)), 204);
   await call('root', 'PUT', `/admin/v2/${topics}/t`);
+  t.equal(await call('root', 'POST', `/admin/v2/${topics}/t/inactiveTopicPolicies`, JSON.stringify(policy)), 204);
   t.match(await entry({ action: 'delete-inactive-topic' }), { outcome: 'changed', topic: 'persistent://public/default/t' });
 });

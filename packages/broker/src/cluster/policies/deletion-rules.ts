@@ -21,6 +21,8 @@ export interface DeletionFacts {
   readonly isHeld?: boolean;
   /** The topic has properties, grants, compacted data, pending dead letters, a replication backlog or a termination mark. */
   readonly hasLastingState: boolean;
+  /** A request has created the topic by name. */
+  readonly isNamed?: boolean;
   readonly hasMessages?: boolean;
   /** The topic holds a broker's health checks or a coordinator's log, which nobody reads later. */
   readonly isInternal?: boolean;
@@ -31,6 +33,8 @@ export interface DeletionRules extends AgeLimits {
   readonly backlog: BacklogLimits;
   readonly unusedSubscriptionMaxMs: number;
   readonly inactiveTopicMaxMs: number;
+  /** The same for a terminated topic that retains nothing, whatever else it has. */
+  readonly finishedTopicMaxMs: number;
   /** A topic also counts as inactive when it has subscriptions without backlog or consumers. */
   readonly isCaughtUpInactive: boolean;
   /** Everything is kept until the changed policies can be read. */
@@ -45,6 +49,7 @@ const keepEverything: DeletionRules = {
   backlog: backlogLimits({}),
   unusedSubscriptionMaxMs: never,
   inactiveTopicMaxMs: never,
+  finishedTopicMaxMs: never,
   isCaughtUpInactive: false,
 };
 
@@ -61,8 +66,10 @@ export function deletionRules(facts: DeletionFacts): DeletionRules {
   const retention = wanted.isDefault ? retentionByDefault(wanted, facts, hold === 'returning') : wanted;
   const { deleteWhileInactive, maxInactiveDurationSeconds } = policies.inactive_topic_policies as Policies;
   // A user who sets only this policy on a topic asks for its deletion.
-  const hasOwnPolicies = Object.keys(own).some((field) => field !== 'inactive_topic_policies');
-  const isKept = deleteWhileInactive !== true || facts.hasLastingState || facts.isHeld || facts.awaitsCompactionCursor || hasOwnPolicies;
+  const fields = Object.keys(own);
+  const isWanted = fields.length === 0 ? facts.isNamed : fields.some((field) => field !== 'inactive_topic_policies');
+  const idleMs = deleteWhileInactive === true && !facts.isHeld ? Number(maxInactiveDurationSeconds) * 1000 : never;
+  const isKept = facts.hasLastingState || facts.awaitsCompactionCursor || isWanted;
   // An explicit retention keeps no message after a whole retention period without publishes.
   const retainingMs = retention.isDefault ? (facts.hasMessages ? never : 0) : retention.ageMs;
   return {
@@ -70,7 +77,8 @@ export function deletionRules(facts: DeletionFacts): DeletionRules {
     retention: facts.isHeld || facts.awaitsCompactionCursor ? keepEverything.retention : retention,
     backlog: backlogLimits(policies),
     unusedSubscriptionMaxMs: Math.max(0, Number(policies.subscription_expiration_time_minutes ?? 0)) * 60_000 || never,
-    inactiveTopicMaxMs: isKept ? never : Math.max(Number(maxInactiveDurationSeconds) * 1000, retainingMs),
+    inactiveTopicMaxMs: isKept ? never : Math.max(idleMs, retainingMs),
+    finishedTopicMaxMs: idleMs,
     isCaughtUpInactive: deletesCaughtUp(policies),
   };
 }

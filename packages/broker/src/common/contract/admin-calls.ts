@@ -90,6 +90,8 @@ export interface LoadedTopicCalls extends HistoryCalls {
   subscriptions(body: object): Promise<readonly string[]>;
   notes(body: { readonly subscription: string }): Promise<{ readonly properties: Properties; readonly isReplicated: boolean }>;
   bytesFrom(body: { readonly from: InitialPosition }): Promise<number>;
+  /** Whether it is terminated, retains nothing, and may be deleted for that. */
+  isFinished(body: object): Promise<boolean>;
   unconsumedCount(body: object): Promise<number>;
   scan(body: ScanRequest): Promise<ScanResult>;
   /** With `isForChange`, a partition first rereads the policies of its topic. */

@@ -31,9 +31,13 @@ export function holdStateOf(record: HoldRecord | undefined, nowMs: number): Hold
   return nowMs < record.releasedAtMs + returnPeriodMs ? 'returning' : undefined;
 }
 
-/** Where a new durable subscription starts. */
-export function startAfterReconciliation<T>(policies: Readonly<Record<string, unknown>> | undefined, wanted: T): T | 'earliest' {
-  return wanted === 'latest' && holdIn(policies) !== undefined ? 'earliest' : wanted;
+/** Changes where a new durable subscription starts. */
+export function afterReconciliation<T extends { readonly initial: unknown; readonly isStartUnnamed?: boolean | undefined }>(
+  policies: Readonly<Record<string, unknown>> | undefined,
+  wanted: T,
+): T {
+  const isDefault = wanted.initial === 'latest' || wanted.isStartUnnamed;
+  return isDefault && holdIn(policies) !== undefined ? { ...wanted, initial: 'earliest', isStartUnnamed: false } : wanted;
 }
 
 export const holdReasons: Readonly<Record<HoldState, Reason & { readonly wayOut: string }>> = {

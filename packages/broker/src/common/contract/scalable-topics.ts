@@ -2,7 +2,7 @@ import type { Position, TopicName } from '@daybook/proto';
 import { defineErrors } from '@daybook/runtime';
 import type { ConsumerGroups } from './consumer-groups.js';
 import type { StoredKey } from './idempotency.js';
-import type { Caller } from './topic.js';
+import type { Caller, NewSubscription } from './topic.js';
 
 /*
  * Scalable topics: docs/internals/scalable-topics.md. A scalable topic is a partitioned topic with a layout, and segment N is
@@ -62,6 +62,8 @@ export type LayoutChange =
 export interface SubscriptionTemplate {
   readonly name: string;
   readonly notes: readonly (readonly [string, string])[];
+  /** A user token has used it. */
+  readonly isOfUser?: boolean;
 }
 
 /** What children take over from their parents, besides subscriptions. */
@@ -93,6 +95,8 @@ export interface SegmentReport extends Inheritance {
 export interface SubscriptionProgress {
   /** Includes what open transactions hold back. Unread entries that only the compacted view has count as one. */
   readonly backlog: number;
+  /** A wider token may bring messages back into the backlog. */
+  readonly hasWithheld?: boolean;
   readonly hasConsumers?: boolean;
   /** An Exclusive consumer has been sent the rest of this sealed segment, and has acknowledged nothing since it connected. */
   readonly isStalled?: boolean;
@@ -110,11 +114,9 @@ export interface SegmentCalls {
   /** 0 for a trimmed entry, and null for one that this segment has never had. */
   publishTimeOf(body: Position): Promise<number | null>;
   /** Creates a subscription unless it exists, within the topic's limits. */
-  subscribe(body: {
-    readonly subscription: string;
-    readonly initial: 'earliest' | 'latest';
-    readonly isCompacted?: boolean | undefined;
-  }): Promise<void>;
+  subscribe(body: Omit<SpreadOptions, 'asOf'> & { readonly subscription: string; readonly initial: 'earliest' | 'latest' }): Promise<void>;
+  /** Whether the topic's waiting messages are for this subscription. Needs feature level 7. */
+  isFirst(body: { readonly subscription: string; readonly isUsersFilter: boolean }): Promise<boolean>;
   /** Deletes the log of a segment that the layout lists as pruned. */
   remove(body: object): Promise<void>;
   /** Called on the topic itself, so it reaches the controller: splits, merges and prunes if that is due. */
@@ -139,8 +141,8 @@ export interface ScalableTopics {
    * segments. Segments that are newer than `asOf` start at their earliest message. The caller checks the tenant's quota.
    */
   createSubscription(name: TopicName, subscription: string, start: 'earliest' | 'active' | 'latest', how?: SpreadOptions): Promise<void>;
-  /** Whether the topic has no durable subscription other than this one. */
-  isFirstSubscription(name: TopicName, subscription: string): Promise<boolean>;
+  /** See {@link SegmentCalls.isFirst}. */
+  isFirstSubscription(name: TopicName, subscription: string, isUsersFilter?: boolean): Promise<boolean>;
   /** Resolves with the layout after the change. If it rejects after the change was stored, the change is completed later. */
   change(name: TopicName, change: LayoutChange, caller?: Caller): Promise<Layout>;
   call<N extends keyof SegmentCalls>(
@@ -170,7 +172,7 @@ export const scalableErrors = defineErrors('SCALABLE', {
   NOT_APPLICABLE: { retry: 'never', text: (what: string, topic: string) => `${what} is not possible on the scalable topic ${topic}` },
 });
 
-export interface SpreadOptions {
+export interface SpreadOptions extends NewSubscription {
   /** The layout to which `start` refers. */
   readonly asOf?: Layout | undefined;
   /** The consumer reads compacted, so expiry must not move the subscription in segments that it has not reached yet. */

@@ -43,13 +43,18 @@ export interface Topic extends TopicAdministration {
   subscribe(options: SubscribeOptions, session: ConsumerSession): Promise<TopicConsumer>;
 }
 
+export interface NewSubscription {
+  /** See {@link SubscribeOptions}. */
+  readonly isStartUnnamed?: boolean | undefined;
+  /** A user's consumer will give it a filter. */
+  readonly isUsersFilter?: boolean | undefined;
+}
+
 /** What operators do with a topic. None of it is on the path of a message. */
 export interface TopicAdministration {
   readonly subscriptionNames: readonly string[];
   /** `TOPIC_SUBSCRIPTION_EXISTS`. */
-  createSubscription(name: string, initial: InitialPosition, caller?: Caller): Promise<void>;
-  /** The topic stores messages, and has no durable subscription yet. */
-  readonly awaitsSubscription?: boolean;
+  createSubscription(name: string, initial: InitialPosition, caller?: Caller, how?: NewSubscription): Promise<void>;
   /** The position before the first stored message. */
   readonly beforeFirst?: Position;
   /** `TOPIC_SUBSCRIPTION_NOT_FOUND`; `TOPIC_SUBSCRIPTION_IN_USE` unless forced (then its sessions end with `subscription-deleted`). */

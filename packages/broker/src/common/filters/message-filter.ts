@@ -81,9 +81,37 @@ export class MessageFilter {
     return new MessageFilter({ kind: 'and', operands: [this.#condition, other.#condition] });
   }
 
+  /** Matches what any of them matches. The lists of one field become one, so thousands of users' filters cost one lookup. */
+  static anyOf(filters: readonly MessageFilter[]): MessageFilter {
+    const lists = new Map<Field, Set<string>>();
+    const others = new Map<string, Condition>();
+    for (const part of filters.flatMap((filter) => partsOf(filter.#condition, 'or'))) {
+      if (part.kind !== 'in') {
+        others.set(textOf(part), part);
+        continue;
+      }
+      const values = lists.get(part.field) ?? new Set<string>();
+      lists.set(part.field, values);
+      for (const value of part.values) values.add(value);
+    }
+    const operands = [...Array.from(lists, ([field, values]): Condition => ({ kind: 'in', field, values })), ...others.values()];
+    return new MessageFilter(operands.length === 1 ? (operands[0] as Condition) : { kind: 'or', operands });
+  }
+
+  /** True only if it certainly matches all that `other` matches. */
+  includes(other: MessageFilter): boolean {
+    const required = new Set(partsOf(other.#condition, 'and').map(textOf));
+    if (partsOf(this.#condition, 'and').every((part) => required.has(textOf(part)))) return true;
+    return MessageFilter.anyOf([this, other]).text === MessageFilter.anyOf([this]).text;
+  }
+
   negated(): MessageFilter {
     return new MessageFilter({ kind: 'not', operand: this.#condition });
   }
+}
+
+function partsOf(condition: Condition, kind: 'and' | 'or'): readonly Condition[] {
+  return 'operands' in condition && condition.kind === kind ? condition.operands.flatMap((operand) => partsOf(operand, kind)) : [condition];
 }
 
 function holds(condition: Condition, subject: Subject): boolean {

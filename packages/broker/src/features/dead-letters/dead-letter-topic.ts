@@ -5,9 +5,8 @@ import { topicErrors } from '../../common/contract/errors.js';
 import type { TopicFeature } from '../../common/contract/topic-feature.js';
 import { firstLetterIn, originTopicOf } from '../../common/payloads/letter-format.js';
 import { isSubscriptionCursor } from '../../storage/cursor-kinds.js';
-import { acknowledgeRange } from '../../storage/cursors/acknowledge-range.js';
 import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.js';
-import { deadLetterCursor } from '../../storage/managed-ledger-api.js';
+import { deadLetterCursor, waitingCursor } from '../../storage/managed-ledger-api.js';
 import { hasLettersKey } from './letter-access.js';
 import type { RedriveParts } from './redrive.js';
 import { Redrive } from './redrive.js';
@@ -26,13 +25,15 @@ export interface DeadLetterTopicParts extends RedriveParts {
 const inheritedExpiryKey = 'daybook.inheritedExpiry';
 const inheritedExpiry = { applies: 1n, afterOrdinaryMessage: 2n } as const;
 
-/** Opens the cursor that holds dead letters. A new one starts with the backlog of the slowest subscription, or with everything. */
+/** Opens the cursor that holds dead letters. A new one starts with the backlog of the slowest subscription, or with the waiting messages. */
 export async function holdDeadLetters(log: ManagedLedger): Promise<Cursor> {
   const known = log.cursors.get(deadLetterCursor);
   if (known !== undefined) return known;
-  const [slowest] = [...log.cursors.values()].filter(isSubscriptionCursor).sort((a, b) => comparePositions(a.markDelete, b.markDelete));
+  const [slowest = log.cursors.get(waitingCursor)] = [...log.cursors.values()]
+    .filter(isSubscriptionCursor)
+    .sort((a, b) => comparePositions(a.markDelete, b.markDelete));
   const cursor = await log.openCursor(deadLetterCursor, slowest?.markDelete ?? log.beforeFirst);
-  for (const range of slowest?.stats().individuallyDeletedRanges ?? []) acknowledgeRange(log, cursor, range);
+  if (slowest !== undefined) cursor.acknowledgeLike(slowest);
   return cursor;
 }
 

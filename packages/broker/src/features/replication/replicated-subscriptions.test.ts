@@ -280,3 +280,21 @@ t.test('messages from before replication began, or only for their own cluster â†
   await hasBacklog(a, 2);
   t.same((await consumerOn(a, 2)).texts, ['old', 'local']);
 });
+
+t.test('a filter â†’ reaches the other clusters, and follows the one that leads', async (t) => {
+  const { a, b } = await mesh(t, ['a', 'b']);
+  const properties = 'persistent/geo/shop/orders/subscription/s/properties';
+  const filterIn = async (cluster) => (await cluster.topic('orders')).subscriptions.find('s')?.filter?.text;
+  await a.admin('PUT', properties, { 'daybook.filter': "key = 'typo'" });
+  await publishStep(a, a, names('a', 5));
+  await until(async () => (await filterIn(b)) === "key = 'typo'");
+  await a.admin('PUT', properties, { 'daybook.filter': "NOT key = 'x'" });
+  await until(async () => (await filterIn(b)) === "NOT key = 'x'");
+  const second = await consumerOn(b, 5);
+  t.equal(await filterIn(b), "NOT key = 'x'", 'a consumer without a filter of its own');
+  second.ack(...second.texts);
+  await hasBacklog(a, 0);
+  second.consumer.close();
+  await b.admin('PUT', properties, {});
+  await until(async () => (await filterIn(a)) === undefined);
+});

@@ -5,8 +5,11 @@ import { checkSubscriptionName } from '../../cluster/policies/names.js';
 import type { Reason } from '../../common/contract/explanation.js';
 import type { Marker, MarkerListener } from '../../common/contract/replication.js';
 import { beforeAll } from '../../storage/managed-ledger-api.js';
+import { awaitsFilterKey, markAsUsers } from '../subscriptions/base/subscription-id.js';
+import { storeNotes } from '../subscriptions/filter-changes.js';
 import { isReplicated } from '../subscriptions/replication-role.js';
 import type { Subscription } from '../subscriptions/subscription.js';
+import { filterOf, notesWithFilter } from '../subscriptions/subscription-filter.js';
 import { RemoteProgress } from './remote-progress.js';
 import { unansweredSnapshots } from './replicator-status.js';
 import type { GapParts } from './snapshot-gap.js';
@@ -159,6 +162,7 @@ export class ReplicatedSubscriptions implements MarkerListener {
     const { replicationRole } = subscription;
     replicationRole.join(generation);
     this.wake();
+    await followFilter(subscription, update, own.position.ledgerId >= 0 || (start ?? next) !== undefined);
     // A subscription that is created again at the end must not skip what the same name has yet to consume here.
     const isIgnored = start !== undefined && !replicationRole.isCopyOf(generation);
     if (isIgnored || (own.position.ledgerId < 0 && (start ?? next) === undefined))
@@ -197,6 +201,15 @@ export class ReplicatedSubscriptions implements MarkerListener {
     this.#lastWarning = String(error);
     logger.warn({ log: log.name, error }, 'cannot exchange the position of a replicated subscription');
   }
+}
+
+/** A copy takes the filter of the cluster that leads, or of any other until a local consumer has chosen one. */
+async function followFilter(subscription: Subscription, { filter: text, isOfUser }: Update, isFromLeader: boolean): Promise<void> {
+  const { cursor, consumers, replicationRole } = subscription;
+  const follows = cursor.properties.has(awaitsFilterKey) || (isFromLeader && replicationRole.current === 'follows');
+  if (text === undefined || consumers.length > 0 || !follows) return;
+  if (isOfUser) markAsUsers(cursor);
+  if (text !== (subscription.filter?.text ?? '')) await storeNotes(subscription, notesWithFilter(cursor, filterOf(text)));
 }
 
 function positionOf({ position: { ledgerId, entryId } }: ClusterPosition): Position {

@@ -2,6 +2,7 @@ import type { Position } from '@daybook/proto';
 import { type ClusterPosition, encodeMarker } from '@daybook/proto/internal';
 import type { Replicator } from '../../common/contract/replication.js';
 import { beforeAll, precedesTrimmed } from '../../storage/managed-ledger-api.js';
+import { awaitsFilterKey, userMark } from '../subscriptions/base/subscription-id.js';
 import { generationOf } from '../subscriptions/replication-role.js';
 import type { Subscription } from '../subscriptions/subscription.js';
 import { type GapParts, SnapshotGap } from './snapshot-gap.js';
@@ -106,6 +107,8 @@ export class UpdateSender {
       ...positions,
       next: positionIn(next),
       unconsumed,
+      filter: cursor.properties.has(awaitsFilterKey) ? undefined : (this.#subscription.filter?.text ?? ''),
+      isOfUser: cursor.properties.has(userMark) || undefined,
     });
     if (this.#sent.get(cluster)?.isInFlight || this.#sent.get(cluster)?.payload.equals(marker.payload)) return;
     const update = { payload: marker.payload, hasPosition: (passed ?? next) !== undefined, isInFlight: true };

@@ -7,6 +7,7 @@ import { permissionOf } from '../../common/contract/users.js';
 import { filterProperty, type MessageFilter } from '../../common/filters/message-filter.js';
 import { parseFilter, storedFilterLimits } from '../../common/filters/parse-filter.js';
 import type { Cursor } from '../../storage/managed-ledger-api.js';
+import { latestOf } from '../../storage/position-order.js';
 
 /** The filter of a user token. */
 export function imposedFilter(topic: TopicName, { caller }: Pick<SubscribeOptions, 'caller'>): MessageFilter | undefined {
@@ -40,6 +41,11 @@ export function wantedFilter(topic: TopicName, options: Pick<SubscribeOptions, '
   return imposed ?? own ?? (asked === undefined && caller?.user === undefined ? undefined : 'none');
 }
 
+/** Whether a consumer has a user token, and gets a filter from it or asks for one. */
+export function wantsUsersFilter(topic: TopicName, options: Pick<SubscribeOptions, 'caller' | 'filter'>): boolean {
+  return options.caller?.user !== undefined && typeof wantedFilter(topic, options) === 'object';
+}
+
 /** Throws `TOPIC_FILTER_INVALID`. */
 export function filterIn(notes: ReadonlyMap<string, string>): MessageFilter | undefined {
   return filterOf(notes.get(filterProperty));
@@ -68,5 +74,5 @@ export function notesWithFilter({ notes }: Cursor, filter: MessageFilter | undef
 
 /** About where the previous owner had got to in applying the filter. */
 export function sweptUpTo(cursor: Cursor): Position {
-  return cursor.stats().individuallyDeletedRanges.at(-1)?.upTo ?? cursor.markDelete;
+  return latestOf(cursor.markDelete, cursor.stats().individuallyDeletedRanges.at(-1)?.upTo, cursor.lastPartialBatch);
 }

@@ -413,7 +413,7 @@ export class Subscription implements ConsumerOwner {
   async seek(to: SeekTarget, { isReplay = false } = {}): Promise<void> {
     this.#seekTargets ??= new SeekTargets(this.#parts);
     const number = this.#seekTargets.begin();
-    const { start, move } = await this.#parts.host.placeOf(to, this.cursor);
+    const { start, move } = await this.#parts.host.placeOf(to, this.cursor, isReplay);
     const { log } = this.#parts;
     while (this.cursor.isDurable && log.trimInFlight !== undefined) await log.trimInFlight;
     if (this.#isClosed) throw topicErrors.UNAVAILABLE(this.#parts.topicName, 'it is being closed');
@@ -427,7 +427,7 @@ export class Subscription implements ConsumerOwner {
     this.#unreadAcks?.clear();
     const from = this.cursor.markDelete;
     this.replicationRole.resign();
-    const isDurable = move(this.cursor, isReplay);
+    const isDurable = move(this.cursor);
     if (filterTrialStart(this.cursor) !== undefined) beginFilterTrial(this.cursor, sweptUpTo(this.cursor));
     this.replicationRole.rewound(from);
     this.#loop.rewind();

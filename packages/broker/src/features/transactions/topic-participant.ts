@@ -6,7 +6,7 @@ import type { MessageIds } from '../../common/contract/topic.js';
 import type { TransactionalAck, TransactionCallBody, TransactionId, TransactionOutcome, TransactionUse } from '../../common/contract/transactions.js';
 import { coordinatorOf, transactionErrors } from '../../common/contract/transactions.js';
 import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.js';
-import { deadLetterCursor, positionText } from '../../storage/managed-ledger-api.js';
+import { deadLetterCursor, positionText, waitingCursor } from '../../storage/managed-ledger-api.js';
 import { isAborted, isHeld } from '../../storage/visibility.js';
 import type { Subscription } from '../subscriptions/subscription.js';
 import type { RecoveredParticipant } from './participant-recovery.js';
@@ -206,7 +206,10 @@ export class TopicParticipant {
   }
 
   #undo(positions: readonly Position[], acks: readonly PendingAck[]): void {
-    const cursors = [...this.#topic.subscriptions.list().map(({ cursor }) => cursor), this.#log.cursors.get(deadLetterCursor)];
+    const cursors = [
+      ...this.#topic.subscriptions.list().map(({ cursor }) => cursor),
+      ...[deadLetterCursor, waitingCursor].map((name) => this.#log.cursors.get(name)),
+    ];
     for (const cursor of cursors) for (const position of positions) cursor?.acknowledge(position);
     for (const [subscription, own] of this.#bySubscription(acks))
       subscription.redeliver(own.flatMap(({ message, isCumulative }) => (isCumulative ? [] : [message])));

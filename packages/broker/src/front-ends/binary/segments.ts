@@ -66,7 +66,12 @@ async function segmentFor({ partitionedTopics }: BrokerApi, { text, name, as }: 
 export async function spreadSubscription(
   { parts: { broker } }: Peer,
   segment: TopicName,
-  { subscription, start, mayBeMissing }: { subscription: string; start: 'earliest' | 'latest'; mayBeMissing: boolean },
+  {
+    subscription,
+    start,
+    mayBeMissing,
+    isUsersFilter,
+  }: { subscription: string; start: 'earliest' | 'latest'; mayBeMissing: boolean; isUsersFilter: boolean },
 ): Promise<void> {
   const running = spreading.get(broker) ?? new Map<string, Promise<void>>();
   spreading.set(broker, running);
@@ -75,7 +80,7 @@ export async function spreadSubscription(
   if (mayBeMissing && !running.has(key))
     running.set(
       key,
-      broker.scalableTopics.createSubscription(parent, subscription, start).finally(() => running.delete(key)),
+      broker.scalableTopics.createSubscription(parent, subscription, start, { isUsersFilter }).finally(() => running.delete(key)),
     );
   await running.get(key)?.catch((error: unknown) => {
     throw topicErrors.NOT_FOUND.is(error) ? topicErrors.UNAVAILABLE(parent.full, 'a segment is being pruned') : error;

@@ -45,10 +45,11 @@ t.test('what the console reports is what two brokers have done', { skip: without
     await call('PUT', 'persistent/acme/brief/empty');
     const policy = { deleteWhileInactive: true, maxInactiveDurationSeconds: 1, inactiveTopicDeleteMode: 'delete_when_no_subscriptions' };
     await call('POST', 'namespaces/acme/brief/inactiveTopicPolicies', policy);
+    await call('POST', 'persistent/acme/brief/empty/inactiveTopicPolicies', policy);
     await until(async () => !(await read('persistent/acme/brief')).includes('persistent://acme/brief/empty'));
     await user.page.getByRole('tab', { name: 'Messages' }).click();
     await user.page.getByText('hello').click();
-    await user.see('keeps every message');
+    await user.see('waits for a subscription');
     t.same(await read('persistent/acme/brief'), ['persistent://acme/brief/first']);
   });
 
@@ -210,7 +211,7 @@ t.test('what the console reports is what two brokers have done', { skip: without
     await publish('sc', ['in a segment']);
     await user.go(`topic/${encodeURIComponent('topic://acme/shop/sc')}/messages`);
     await user.page.getByText('in a segment').click();
-    await user.see('keeps every message');
+    await user.see('waits for a subscription');
     t.same(await user.page.locator('.title .badge').allTextContents(), ['scalable', '1 segment']);
   });
 

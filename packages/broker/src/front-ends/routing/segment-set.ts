@@ -5,12 +5,13 @@ import { topicErrors } from '../../common/contract/errors.js';
 import type { Layout } from '../../common/contract/scalable-topics.js';
 import type { MessageIds, SubscribeOptions } from '../../common/contract/topic.js';
 import { ancestorsOf, descendantsOf, readableSegments } from '../../common/rules/segment-layout.js';
+import { wantsUsersFilter } from '../../features/subscriptions/subscription-filter.js';
 import type { RoutingParts } from './local-owner.js';
 import type { Question } from './topic-owner.js';
 
 /** Who reads the segments. */
 export interface SegmentConsumer
-  extends Pick<SubscribeOptions, 'subscription' | 'type' | 'isDurable' | 'initial' | 'isStartUnnamed' | 'isCompacted'> {
+  extends Pick<SubscribeOptions, 'subscription' | 'type' | 'isDurable' | 'initial' | 'isStartUnnamed' | 'isCompacted' | 'caller' | 'filter'> {
   readonly isReader: boolean;
   /** The segments in which a reader that reconnects has a position. */
   startedIds(): readonly number[];
@@ -92,10 +93,12 @@ export class SegmentSet {
 
   /** Call it once the consumer has been admitted to the first segments: the others must keep their messages for it too. */
   async spreadSubscription(): Promise<void> {
-    const { subscription, isDurable, isCompacted } = this.#consumer;
+    const { subscription, isDurable, isCompacted, isStartUnnamed } = this.#consumer;
     const start = this.#startsAtEnd ? 'latest' : 'earliest';
-    if (isDurable && !this.#isSpread)
-      await this.#parts.broker.scalableTopics.createSubscription(this.name, subscription, start, { asOf: this.#first?.layout, isCompacted });
+    if (isDurable && !this.#isSpread) {
+      const how = { asOf: this.#first?.layout, isCompacted, isStartUnnamed, isUsersFilter: wantsUsersFilter(this.name, this.#consumer) };
+      await this.#parts.broker.scalableTopics.createSubscription(this.name, subscription, start, how);
+    }
     this.#isSpread = true;
   }
 
@@ -225,7 +228,12 @@ export class SegmentSet {
   async #begin(layout: Layout, incarnation: string): Promise<void> {
     const { subscription, isStartUnnamed, isDurable } = this.#consumer;
     const startedIds = this.#consumer.startedIds();
-    if (isStartUnnamed && isDurable) this.isFirstSubscription = await this.#parts.broker.scalableTopics.isFirstSubscription(this.name, subscription);
+    if (isStartUnnamed && isDurable)
+      this.isFirstSubscription = await this.#parts.broker.scalableTopics.isFirstSubscription(
+        this.name,
+        subscription,
+        wantsUsersFilter(this.name, this.#consumer),
+      );
     this.#first = { layout, incarnation };
     if (this.#isLate) return;
     const following = descendantsOf(layout, startedIds);
@@ -258,9 +266,9 @@ export class SegmentSet {
     const report = await this.#parts.broker.scalableTopics
       .call(partitionOf(this.name, segmentId), 'inspect', {})
       .catch((error: unknown) => (topicErrors.NOT_FOUND.is(error) ? undefined : Promise.reject(error)));
-    const { backlog, hasConsumers } = report?.subscriptions.find(({ name }) => name === this.#consumer.subscription) ?? {};
+    const { backlog, hasConsumers, hasWithheld } = report?.subscriptions.find(({ name }) => name === this.#consumer.subscription) ?? {};
     const isPruned = report === undefined;
-    const isDrained = isPruned || (backlog === undefined ? this.#drained.has(segmentId) : backlog === 0 && report.isTerminated);
+    const isDrained = isPruned || (backlog === undefined ? this.#drained.has(segmentId) : backlog === 0 && !hasWithheld && report.isTerminated);
     // A newcomer must be admitted beside the consumers that have not moved on yet.
     if (isDrained) return hasConsumers && this.#layout === undefined ? 'passed' : 'drained';
     // A seek has brought it back.

@@ -80,6 +80,19 @@ export class AckSet {
     if (comparePositions({ ledgerId, entryId }, this.#order.next(this.#mark)) <= 0) this.settle();
   }
 
+  /** Moves the mark back, and keeps the single acknowledgements above the old one. */
+  rewind(mark: Position): void {
+    this.#mark = mark;
+  }
+
+  /** Forgets the acknowledgement of an entry above the mark, and of its parts. */
+  remove(position: Position): void {
+    const bits = this.#bits.get(position.ledgerId);
+    this.batches.forget(position);
+    if (bits?.delete(position.entryId)) this.#aboveCount--;
+    if (bits?.count === 0) this.#bits.delete(position.ledgerId);
+  }
+
   /** Back or forth, forgetting single acknowledgements. */
   reset(mark: Position): void {
     this.#mark = mark;

@@ -197,3 +197,10 @@ function wordsOf(left: Uint32Array): bigint[] {
   while (words.at(-1) === 0n) words.pop();
   return words;
 }
+
+/** The messages of a stored batch that are not acknowledged. */
+export function pendingIndexes({ deleteSet }: BatchDeletion): number[] {
+  const indexes: number[] = [];
+  for (const [at, word] of deleteSet.entries()) for (let bit = 0; bit < 64; bit++) if ((word >> BigInt(bit)) & 1n) indexes.push(at * 64 + bit);
+  return indexes;
+}

@@ -5,10 +5,11 @@ import type { LedgerChain } from '../chain/ledger-chain.js';
 import { checkProperties } from '../chain/ledger-list.js';
 import type { OwnedLog } from '../chain/next-ledger.js';
 import { managedLedgerErrors } from '../errors.js';
-import { type Cursor, type CursorStats, snapshotCursors } from '../managed-ledger-api.js';
+import { type Cursor, type CursorStats, isRetentionCursor, snapshotCursors } from '../managed-ledger-api.js';
+import { earliestOf, latestOf } from '../position-order.js';
 import type { LogContext } from '../settings.js';
 import { AckSet } from './ack-set.js';
-import type { BatchPart } from './batch-acks.js';
+import { type BatchPart, pendingIndexes } from './batch-acks.js';
 import { CursorOrder } from './cursor-order.js';
 import { CursorRecord, cursorsOf, newCursorInfo } from './cursor-record.js';
 import { recoverCursor } from './cursor-recovery.js';
@@ -37,10 +38,10 @@ export class Cursors {
     return this.#durable ?? noCursors;
   }
 
-  /** Trimming keeps the entries after each of these. Cursors with {@link Cursor.snapshots} are left out. */
+  /** Trimming keeps the entries after each of these. Retention cursors and those with {@link Cursor.snapshots} are left out. */
   heldPositions(): Position[] {
     const held = [...(this.#pendingHolds ?? [])];
-    for (const { snapshots, heldAfter } of this.durable.values()) if (snapshots === undefined) held.push(heldAfter);
+    for (const { name, snapshots, heldAfter } of this.durable.values()) if (snapshots === undefined && !isRetentionCursor(name)) held.push(heldAfter);
     return held;
   }
 
@@ -238,6 +239,39 @@ export class LogCursor implements Cursor {
       first = this.#chain.next(last);
     }
     this.store?.changed();
+  }
+
+  acknowledgeLike(other: Cursor, upTo: Position = this.#chain.lastConfirmed): void {
+    const { ranges, batches } = (other as LogCursor).acknowledgements();
+    this.acknowledgeUpTo(earliestOf(other.markDelete, upTo));
+    for (const { lower, upper } of ranges) if (comparePositions(lower, upTo) < 0) this.acknowledgeUnread(lower, earliestOf(upper, upTo));
+    for (const batch of batches.filter(({ position }) => comparePositions(position, upTo) <= 0)) {
+      // Indexes beyond the last pending one count as acknowledged, so the size of the batch is not needed.
+      const pending = new Set(pendingIndexes(batch));
+      const restFrom = ([...pending].at(-1) ?? 0) + 1;
+      const indexes = Array.from({ length: restFrom }, (_, index) => index).filter((index) => !pending.has(index));
+      this.acknowledgePart(batch.position, { indexes, restFrom }, restFrom + 1);
+    }
+  }
+
+  unacknowledge(position: Position, indexes: readonly number[] | undefined, size: number): void {
+    const { mark } = this.#current;
+    if (!this.#chain.has(position)) return;
+    const pending = new Set([...(indexes ?? []), ...this.unacknowledgedPart(position, size, { countMax: size })]);
+    if (comparePositions(position, mark) <= 0) {
+      this.#acks.rewind(this.#order.markAt(this.#chain.previous(position)));
+      this.acknowledgeUnread(position, mark);
+    }
+    this.#acks.remove(position);
+    const rest = Array.from({ length: indexes === undefined ? 0 : size }, (_, index) => index).filter((index) => !pending.has(index));
+    if (rest.length > 0) this.#acks.addPart(position, rest, size);
+    this.store?.changed();
+  }
+
+  get lastPartialBatch(): Position | undefined {
+    let last: Position | undefined;
+    for (const [position] of this.#current.batches.leftCounts(Number.POSITIVE_INFINITY)) last = latestOf(position, last);
+    return last;
   }
 
   isAcknowledged(position: Position): boolean {

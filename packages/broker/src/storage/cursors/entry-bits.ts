@@ -55,6 +55,19 @@ export class EntryBits {
     return true;
   }
 
+  /** False when it was not set. */
+  delete(entryId: number): boolean {
+    if (!this.has(entryId)) return false;
+    const index = Math.floor(entryId / bitsPerChunk);
+    if (this.#chunks.get(index) === fullChunk) this.#chunks.set(index, { words: fullChunk.words.slice(), count: bitsPerChunk });
+    const chunk = this.#chunk(index);
+    const bit = entryId % bitsPerChunk;
+    chunk.words[bit >>> 5] = (chunk.words[bit >>> 5] as number) & ~(1 << (bit & 31));
+    this.#count--;
+    if (--chunk.count === 0) this.#chunks.delete(index);
+    return true;
+  }
+
   /** Sets all of `first`..`last`. */
   addRange(first: number, last: number): void {
     for (let id = first; id <= last; ) {

@@ -6,7 +6,15 @@ import { chainLedger, LedgerList, propertiesOf } from '../chain/ledger-list.js';
 import { newestReadable, noPassword, stampAt } from '../chain/next-ledger.js';
 import { isReplicatorCursor } from '../cursor-kinds.js';
 import { unstamped } from '../entry-stamp.js';
-import { type CursorBacklog, deadLetterCursor, isBrokersCursor, type StoredEntry, type StoredLog, type StoredSpace } from '../managed-ledger-api.js';
+import {
+  type CursorBacklog,
+  deadLetterCursor,
+  isBrokersCursor,
+  isRetentionCursor,
+  type StoredEntry,
+  type StoredLog,
+  type StoredSpace,
+} from '../managed-ledger-api.js';
 import { MessageCounts } from '../read/message-counts.js';
 import type { LogContext } from '../settings.js';
 import { CursorRecord, cursorsOf } from './cursor-record.js';
@@ -28,11 +36,15 @@ export async function backlogsOf(context: LogContext, name: string): Promise<Cur
 export async function inspectLog(context: LogContext, name: string): Promise<StoredLog> {
   const list = await LedgerList.read(context, name);
   const chain = list.exists ? await chainOf(context, list) : undefined;
-  const cursors = await readCursors(context, name, list, (cursor) => cursor === deadLetterCursor || !isBrokersCursor(cursor), chain);
+  const isWanted = (cursor: string): boolean => cursor === deadLetterCursor || isRetentionCursor(cursor) || !isBrokersCursor(cursor);
+  const all = await readCursors(context, name, list, isWanted, chain);
+  const cursors = all.filter((cursor) => !isRetentionCursor(cursor.name));
   return {
     properties: list.exists ? propertiesOf(list.info) : new Map(),
     subscriptions: cursors.filter((cursor) => cursor.name !== deadLetterCursor),
     deadLetters: cursors.find((cursor) => cursor.name === deadLetterCursor),
+    cursors: new Map(all.map((cursor) => [cursor.name, cursor])),
+    isTerminated: list.exists && list.info.terminatedPosition !== undefined,
     space: chain && spaceOf(chain, cursors),
   };
 }
@@ -43,7 +55,7 @@ function spaceOf(chain: LedgerChain, cursors: readonly CursorBacklog[]): StoredS
   const last = { ledgerId: oldest.ledgerId, entryId: oldest.entries - 1 } as Position;
   const isAcknowledged = cursors.every(({ markDelete }) => comparePositions(markDelete, last) >= 0);
   const storedMs = oldest.lastStamp?.storedAtMs ?? oldest.closedAtMs ?? 0;
-  return { bytes: chain.totalBytes, oldestLedgerId: oldest.ledgerId, acknowledgedStoredMs: isAcknowledged ? storedMs : undefined };
+  return { bytes: chain.totalBytes, oldestLedgerEnd: last, acknowledgedStoredMs: isAcknowledged ? storedMs : undefined };
 }
 
 async function readCursors(

@@ -74,9 +74,8 @@ t.test('inactive topics: with state that a user gave them → kept, in either mo
       policy: (topic) => topic.setPolicy('max_producers_per_topic', 3, testCaller),
       property: (topic) => topic.setProperties((all) => all.set('owner', 'me'), testCaller),
       schema: ({ name }) => broker.schemas.add(name, { type: 'STRING', data: '', properties: {} }, 'FULL'),
-      terminated: (topic) => topic.terminate(testCaller),
     };
-    for (const [name, prepare] of Object.entries({ ...kept, plain: () => {} })) {
+    for (const [name, prepare] of Object.entries({ ...kept, plain: () => {}, terminated: (topic) => topic.terminate(testCaller) })) {
       const topic = await world.complete(broker.topics.load(topicName(name), { create: true }));
       const session = await world.producer(topic);
       await world.publish(session, 'm');

@@ -24,8 +24,9 @@ export function lifeWithoutUseMs(usage: Usage, { inactiveTopicMaxMs, isCaughtUpI
 export interface ObservedTopic {
   readonly name: { readonly full: string };
   readonly usage: Usage;
-  /** False if it has a durable subscription. */
-  readonly awaitsSubscription?: boolean;
+  readonly hasDurableSubscription?: boolean;
+  /** It is terminated, retains nothing, and may be deleted for that. */
+  readonly isFinished?: boolean;
   readonly effectivePolicies?: Readonly<Policies> | undefined;
   readonly deletionRules: DeletionRules;
 }
@@ -37,8 +38,8 @@ export interface InactiveTopicsParts<T extends ObservedTopic> {
   topics(): Iterable<T>;
   /** A schema or grants, which the topic itself does not know of. */
   hasStoredState(topic: T): Promise<boolean>;
-  /** Rejects when clients are connected. */
-  delete(topic: T): Promise<void>;
+  /** Rejects when clients are connected, and is false if the topic has to stay. */
+  delete(topic: T): Promise<boolean>;
 }
 
 /** Deletes topics of this broker that nobody has used for long enough. */
@@ -80,8 +81,9 @@ export class InactiveTopics<T extends ObservedTopic> {
   }
 
   #lifeMs(topic: T): number | undefined {
+    if (topic.isFinished) return topic.deletionRules.finishedTopicMaxMs;
     // This spares most topics the work of finding their rules.
-    if (topic.awaitsSubscription === false && !deletesCaughtUp(topic.effectivePolicies ?? {})) return undefined;
+    if (topic.hasDurableSubscription && !deletesCaughtUp(topic.effectivePolicies ?? {})) return undefined;
     return lifeWithoutUseMs(topic.usage, topic.deletionRules);
   }
 
@@ -91,8 +93,7 @@ export class InactiveTopics<T extends ObservedTopic> {
       const { publishedCount } = topic.usage;
       if (await this.#parts.hasStoredState(topic)) return;
       if (this.#lifeMs(topic) === undefined || topic.usage.publishedCount !== publishedCount) return;
-      await this.#parts.delete(topic);
-      logger.info({ topic: topic.name.full }, 'deleted an inactive topic');
+      if (await this.#parts.delete(topic)) logger.info({ topic: topic.name.full }, 'deleted an inactive topic');
     } catch (error) {
       logger.info({ topic: topic.name.full, error }, 'an inactive topic could not be deleted yet');
     }

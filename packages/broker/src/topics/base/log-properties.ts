@@ -22,6 +22,10 @@ export const incarnationKey = '#incarnation';
 export const holdsKey = '#holds';
 /** Until when old messages were unconsumed, as JSON. The default retention counts from then. */
 export const waitedKey = '#waited';
+/** The messages that nobody has received before they were released, as JSON. */
+export const passedKey = '#passed';
+/** Set on a topic that a request has created by name. Releases before 0.7.0 set none. */
+export const namedKey = '#named';
 /** Set while a restore or import writes to the topic. */
 export const loadingKey = '#loading';
 /** The id of the last finished restore or import. */
@@ -39,6 +43,8 @@ const internalKeys: readonly string[] = [
   coordinatorEpochKey,
   holdsKey,
   waitedKey,
+  passedKey,
+  namedKey,
   loadingKey,
   loadedKey,
   deletedSubscriptionsKey,

@@ -8,9 +8,18 @@ import type { DeletedKeys, Layout } from '../../common/contract/scalable-topics.
 import type { ManagedLedger, ManagedLedgers } from '../../storage/managed-ledger-api.js';
 import { policiesIn, policiesKey, policyRevisionsKey } from './log-properties.js';
 
+/** Says which subscription of a partitioned or scalable topic is its first. */
+export interface FirstSubscription {
+  /** Resolves with the first one's name. `name` is being created, and `existing` is one that the asking partition already has. */
+  decide(name: string, existing: string | undefined): Promise<string>;
+  /** Call it before a subscription is deleted. */
+  forget(name: string): Promise<void>;
+}
+
 /** The policies of a partition's topic. They are read before the partition opens, so it never acts without them. */
 export interface SharedPolicies {
   readonly initial: RevisedPolicies;
+  readonly firstSubscription?: FirstSubscription | undefined;
   /** The current one, if the topic is scalable. */
   readonly layout?: Layout | undefined;
   /** The operation that is checking whether the topic can be deleted. No producer is admitted meanwhile. */

@@ -45,10 +45,11 @@ export function begun(cursor: Cursor, initial: InitialPosition): Cursor {
 }
 
 /** Forgets the acknowledgements after `start`, which is at or beyond the cursor's mark. The mark stays, so no backlog is skipped. */
-export function replayFrom(cursor: Cursor, start: Position): Promise<void> {
-  const kept = cursor.stats().individuallyDeletedRanges.filter(({ after }) => comparePositions(after, start) < 0);
+export function replayFrom(log: ManagedLedger, cursor: Cursor, start: Position): Promise<void> {
+  const before = log.openTransientCursor(cursor.name, cursor.markDelete, cursor.properties);
+  before.acknowledgeLike(cursor);
   const isDurable = cursor.reset(cursor.markDelete);
-  for (const { after, upTo } of kept) cursor.acknowledgeUnread(after, comparePositions(upTo, start) < 0 ? upTo : start);
+  cursor.acknowledgeLike(before, start);
   return isDurable;
 }
 

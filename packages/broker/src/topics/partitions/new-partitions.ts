@@ -9,6 +9,8 @@ import type { Growth } from '../../common/contract/broker.js';
 import { replicatorPrefix } from '../../common/contract/replication.js';
 import { compactionKey, compactionWantedKey } from '../../features/compaction/compaction.js';
 import { deletedSubscriptionsKey } from '../../features/replication/deleted-subscriptions.js';
+import { userMark } from '../../features/subscriptions/base/subscription-id.js';
+import { isFiltered } from '../../features/subscriptions/reading/backlog-size.js';
 import { generationOf, isReplicated, replicatedProperties } from '../../features/subscriptions/replication-role.js';
 import { isSubscriptionCursor } from '../../storage/cursor-kinds.js';
 import type { Cursor, LogDescription, ManagedLedgerOptions, ManagedLedgers } from '../../storage/managed-ledger-api.js';
@@ -61,7 +63,7 @@ export async function preparePartitions(ledgers: ManagedLedgers, growth: NewPart
   const deleted = existing.map((log) => log?.properties.get(deletedSubscriptionsKey)).find((text) => text !== undefined);
   if (deleted !== undefined) properties.set(deletedSubscriptionsKey, deleted);
   const subscriptions = topicWideSubscriptions(existing);
-  const replicated = await replicatedSubscriptions(ledgers, name, existing);
+  const inherited = await inheritedProperties(ledgers, name, existing);
   const isTerminated = existing.every((log) => log?.isTerminated);
   const inherits = subscriptions.size > 0 || isTerminated || properties.size > 1;
   const prepareOne = async (index: number): Promise<void> => {
@@ -80,7 +82,7 @@ export async function preparePartitions(ledgers: ManagedLedgers, growth: NewPart
       for (const cursor of [...log.cursors.values()])
         if (isSubscriptionCursor(cursor) && !subscriptions.has(cursor.name)) await log.deleteCursor(cursor.name);
       for (const [subscription, notes] of subscriptions) {
-        const cursor = await log.openCursor(subscription, log.beforeFirst, replicated.get(subscription));
+        const cursor = await log.openCursor(subscription, log.beforeFirst, inherited.get(subscription));
         if (notes.size > 0) await cursor.setNotes(notes);
       }
       if (isTerminated) await log.terminate();
@@ -108,11 +110,17 @@ function topicWideSubscriptions(logs: Logs): LogDescription['cursors'] {
   return new Map(wide.map(([name, { notes }]) => [name, notes]));
 }
 
-/** Their cursor properties, by name. These are in the cursors' ledgers, so only the first partition with a replicator is read. */
-async function replicatedSubscriptions(ledgers: ManagedLedgers, name: TopicName, logs: Logs): Promise<ReadonlyMap<string, Cursor['properties']>> {
-  const index = logs.findIndex((log) => [...(log?.cursors.keys() ?? [])].some((cursor) => cursor.startsWith(replicatorPrefix)));
+/** The cursor properties that new partitions take over, by name. These are in the cursors' ledgers, so only one partition is read, and only if it may have any. */
+async function inheritedProperties(ledgers: ManagedLedgers, name: TopicName, logs: Logs): Promise<ReadonlyMap<string, Cursor['properties']>> {
+  const mayHaveAny = ([cursor, notes]: [string, Cursor['notes']]): boolean => cursor.startsWith(replicatorPrefix) || isFiltered({ notes });
+  const index = logs.findIndex((log) => [...(log?.cursors ?? [])].some(mayHaveAny));
   const cursors = index < 0 ? [] : await ledgers.backlogs(managedLedgerName(partitionOf(name, index)));
-  return new Map(cursors.filter(isReplicated).map((cursor) => [cursor.name, replicatedProperties(generationOf(cursor))]));
+  return new Map(
+    cursors.map((cursor) => {
+      const properties = isReplicated(cursor) ? replicatedProperties(generationOf(cursor)) : new Map<string, bigint>();
+      return [cursor.name, cursor.properties.has(userMark) ? properties.set(userMark, 1n) : properties];
+    }),
+  );
 }
 
 /** These bound the record of a partitioned topic to about 256 KiB. */

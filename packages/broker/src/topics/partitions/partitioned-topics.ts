@@ -29,6 +29,7 @@ import { isCoordinatorTopic, transactionErrors } from '../../common/contract/tra
 import { KeyedSlots } from '../../common/workers/keyed-slots.js';
 import type { SharedPolicies } from '../base/own-policies.js';
 import type { Tombstones } from '../base/tombstones.js';
+import { firstSubscriptionOf } from './first-subscription.js';
 import { copiedPolicies, describePartitions } from './new-partitions.js';
 import { type GrowthParts, PartitionGrowth } from './partition-growth.js';
 import { deletionPrefix, isUnchanged, topicOfRecord } from './partition-record.js';
@@ -219,6 +220,7 @@ export class StoredPartitions implements PartitionedTopics {
     let { layout, operationId, growthFence = 0 } = topicOfRecord(found.record);
     return {
       initial: policiesOfRecord(found.record),
+      firstSubscription: firstSubscriptionOf(this.#parts, name),
       get layout() {
         return layout;
       },

@@ -1,28 +1,40 @@
 import { comparePositions, type Position, type TopicName } from '@daybook/proto';
-import type { Clock, Logger, Random } from '@daybook/runtime';
+import type { Logger, Random } from '@daybook/runtime';
 import { LazyMap, OneAtATime } from '@daybook/runtime/internal';
 import type { DeletionRules } from '../../cluster/policies/deletion-rules.js';
-import { MessageRate, noRates, type RateLevel, type RateLimit } from '../../cluster/policies/message-rate.js';
+import { noRates } from '../../cluster/policies/message-rate.js';
 import type { Policies } from '../../cluster/policies/namespace-policies.js';
-import { subscriptionDispatchRate, topicDispatchRate } from '../../cluster/policies/rates.js';
 import { type TopicLimits, topicLimits } from '../../cluster/policies/topic-limits.js';
 import type { TenantAccount } from '../../cluster/quotas/tenant-account.js';
 import type { Audit } from '../../common/contract/audit.js';
 import type { DeadLetterPublisher } from '../../common/contract/dead-letters.js';
 import { topicErrors } from '../../common/contract/errors.js';
-import type { Caller, ConsumerSession, EndReason, InitialPosition, SeekTarget, SubscribeOptions } from '../../common/contract/topic.js';
+import type {
+  Caller,
+  ConsumerSession,
+  EndReason,
+  InitialPosition,
+  NewSubscription,
+  SeekTarget,
+  SubscribeOptions,
+} from '../../common/contract/topic.js';
 import type { TopicFeature } from '../../common/contract/topic-feature.js';
 import type { Inflow } from '../../common/contract/traffic.js';
 import { userOf } from '../../common/contract/work.js';
 import type { MessageFilter } from '../../common/filters/message-filter.js';
 import type { FairBudget } from '../../common/memory/fair-budget.js';
 import { attemptEach } from '../../common/rules/attempt-each.js';
-import type { Compaction } from '../../features/compaction/compaction.js';
 import { deletedGeneration, recordDeletion } from '../../features/replication/deleted-subscriptions.js';
 import { type Consumer, readsView } from '../../features/subscriptions/base/consumer.js';
-import { subscriptionIdOf, userMark, withNewSubscriptionId } from '../../features/subscriptions/base/subscription-id.js';
+import {
+  awaitsFilterKey,
+  markAsUsers,
+  subscriptionIdOf,
+  userMark,
+  withNewSubscriptionId,
+} from '../../features/subscriptions/base/subscription-id.js';
 import { recordRole, withRole } from '../../features/subscriptions/base/subscription-roles.js';
-import { awaitsFilterKey, checkFilterChange, type FilterChange, isRefused, storeNotes } from '../../features/subscriptions/filter-changes.js';
+import { checkFilterChange, type FilterChange, type FilterSearch } from '../../features/subscriptions/filter-changes.js';
 import { PositionNotices } from '../../features/subscriptions/position-notices.js';
 import type { CursorChoice } from '../../features/subscriptions/reading/backlog-size.js';
 import type { CompactedView } from '../../features/subscriptions/reading/compacted-view.js';
@@ -30,34 +42,30 @@ import { indexKey } from '../../features/subscriptions/reading/index-store.js';
 import type { DispatchLimits, OpenTransactions, SubscriptionHost } from '../../features/subscriptions/reading/subscription-parts.js';
 import { TailFeed } from '../../features/subscriptions/reading/tail-feed.js';
 import { type MatchingEntries, TopicIndex } from '../../features/subscriptions/reading/topic-index.js';
-import { baselineOf, migrateViewPosition, startingAt, withBaseline } from '../../features/subscriptions/reading/view-position.js';
+import { baselineOf, migrateViewPosition, withBaseline } from '../../features/subscriptions/reading/view-position.js';
 import { copyProperties, generationOf, isReplicated, replicatedMark } from '../../features/subscriptions/replication-role.js';
 import { Subscription } from '../../features/subscriptions/subscription.js';
-import {
-  imposedFilter,
-  notesWithFilter,
-  storedFilter,
-  supersedes,
-  sweptUpTo,
-  wantedFilter,
-} from '../../features/subscriptions/subscription-filter.js';
+import { storedFilter, supersedes, sweptUpTo, wantedFilter } from '../../features/subscriptions/subscription-filter.js';
 import { storedUnusedMs, storeUnusedMs } from '../../features/subscriptions/unused-time.js';
+import { withheldCursorOf } from '../../features/subscriptions/withheld-messages.js';
 import { ParticipantState } from '../../features/transactions/participant-state.js';
 import { isSubscriptionCursor } from '../../storage/cursor-kinds.js';
-import { type Cursor, deadLetterCursor, isBrokersCursor, type ManagedLedger } from '../../storage/managed-ledger-api.js';
+import { type Cursor, deadLetterCursor, isBrokersCursor, type ManagedLedger, withheldPrefix } from '../../storage/managed-ledger-api.js';
 import type { ReadLimits } from '../../storage/read/read-ahead-cache.js';
 import { skipAborted } from '../../storage/visibility.js';
 import { admitConsumer, admitSubscription, SubscribeRate } from '../base/admission.js';
-import { checkOwnId } from '../base/foreign-ids.js';
-import type { GroupRate } from '../base/group-rates.js';
+import { endsWaiting } from '../base/retention-rule.js';
 import type { SiblingFilters } from '../base/sibling-filters.js';
-import { begun, replayFrom, resolvedStart, startInTrimmed, startInView, startOf } from '../base/start-position.js';
+import { begun, resolvedStart, startInTrimmed } from '../base/start-position.js';
 import { Tombstones } from '../base/tombstones.js';
 import { admitUserSubscription } from '../base/user-limits.js';
+import type { WaitingMessages } from '../base/waiting-messages.js';
+import { changeFilter } from './consumer-filters.js';
+import { type DispatchRates, type DispatchRatesHost, dispatchRates } from './dispatch-rates.js';
+import { type NewCursor, type StartsParts, SubscriptionStarts } from './subscription-starts.js';
 
 /** What the subscriptions of all topics share. */
-export interface SubscriptionsHost {
-  readonly clock: Clock;
+export interface SubscriptionsHost extends DispatchRatesHost {
   readonly random: Random;
   readonly limits: DispatchLimits;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
@@ -67,17 +75,17 @@ export interface SubscriptionsHost {
   /** Undefined where topics run without a broker. */
   readonly siblingFilters?: SiblingFilters | undefined;
   readonly brokerPolicies: Readonly<Policies>;
-  readonly dispatchRate: MessageRate | undefined;
-  groupRate(name: unknown): GroupRate | undefined;
-  accountOf(tenant: string): TenantAccount | undefined;
 }
 
 /** With fewer subscriptions, sharing their reads gains nothing. */
 const fanOutMin = 4;
 
-interface CursorStart {
-  readonly mark: Position;
-  readonly properties: Cursor['properties'];
+/** What the subscriptions need of their topic. */
+export interface SubscriptionsParts extends StartsParts {
+  /** What is published. */
+  readonly inflow: Inflow;
+  /** Resolves when the messages that have outlived the TTL have left the backlogs. */
+  expire(): Promise<void>;
 }
 
 /** A closed one may have passed its name on, and the consumers of a replicated one may be connected to another cluster. */
@@ -88,15 +96,13 @@ export function hasExpired({ cursor, unusedMs, isClosed }: Subscription, { unuse
 /** The subscriptions of one topic, by name: those with a durable cursor from the start, transient ones while their consumers live. */
 export class Subscriptions implements SubscriptionHost {
   limits: TopicLimits;
-  #policies: Readonly<Policies> = {};
-  /** Those that hold for all of them together. */
-  #sharedRates = noRates;
+  readonly starts: SubscriptionStarts;
+  /** Undefined until the policies are known. */
+  #ratesOf: DispatchRates | undefined;
   readonly #host: SubscriptionsHost;
   readonly #topic: TopicName;
   readonly #log: ManagedLedger;
-  readonly #compaction: Compaction;
-  /** What is published. */
-  readonly #inflow: Inflow;
+  readonly #parts: SubscriptionsParts;
   readonly #byName = new Map<string, Subscription>();
   /** Periodic tasks concern only these, and must not visit thousands of readers. */
   readonly #durable = new LazyMap<string, Subscription>();
@@ -114,11 +120,12 @@ export class Subscriptions implements SubscriptionHost {
   #goneMessagesOut = 0;
   #goneBytesOut = 0;
 
-  constructor(host: SubscriptionsHost, topic: TopicName, log: ManagedLedger, inflow: Inflow, compaction: Compaction) {
-    this.#compaction = compaction;
-    this.#inflow = inflow;
+  constructor(host: SubscriptionsHost, parts: SubscriptionsParts) {
+    const { log } = parts;
+    this.#parts = parts;
+    this.starts = new SubscriptionStarts(parts);
     this.#host = host;
-    this.#topic = topic;
+    this.#topic = parts.name;
     this.#log = log;
     this.#tombstones = new Tombstones(host.clock);
     this.limits = topicLimits(host.brokerPolicies);
@@ -129,6 +136,10 @@ export class Subscriptions implements SubscriptionHost {
   get transactions(): OpenTransactions | undefined {
     const { visibility } = this.#log;
     return visibility instanceof ParticipantState ? visibility : undefined;
+  }
+
+  get waiting(): WaitingMessages {
+    return this.#parts.waiting;
   }
 
   get feed(): TailFeed {
@@ -181,7 +192,7 @@ export class Subscriptions implements SubscriptionHost {
   }
 
   get compactedView(): CompactedView | undefined {
-    return this.#compaction.view;
+    return this.#parts.compaction.view;
   }
 
   /** For each subscription that reads compacted, the position after which it needs tombstones. */
@@ -206,27 +217,12 @@ export class Subscriptions implements SubscriptionHost {
 
   /** Holds from now on, also for those who are connected: nobody is sent away. */
   limit(limits: TopicLimits, policies: Readonly<Policies>): void {
-    const { dispatchRate: ofBroker } = this.#host;
     this.limits = limits;
-    this.#policies = policies;
-    const own = this.#rate('Topic', topicDispatchRate(policies));
-    const ofGroup = this.#host.groupRate(policies.resource_group_name)?.dispatch;
-    const rates = [own, ofGroup, this.#account?.dispatch.rate, ofBroker].filter((rate) => rate !== undefined);
-    this.#sharedRates = rates.length === 0 ? noRates : rates;
+    this.#ratesOf = dispatchRates(this.#host, this.#topic.tenant, this.#parts.inflow, policies);
     for (const subscription of this.#byName.values()) {
       subscription.throttle.rates = this.#ratesOf(subscription.name);
       subscription.wake();
     }
-  }
-
-  #ratesOf(subscription: string): readonly MessageRate[] {
-    const own = this.#rate('Subscription', subscriptionDispatchRate(this.#policies, subscription));
-    return own === undefined ? this.#sharedRates : [own, ...this.#sharedRates];
-  }
-
-  #rate(level: RateLevel, limit: RateLimit | undefined): MessageRate | undefined {
-    const { clock } = this.#host;
-    return limit && new MessageRate(clock, level, limit, () => this.#inflow.rate(clock.monoMs()));
   }
 
   get hasDurable(): boolean {
@@ -239,14 +235,17 @@ export class Subscriptions implements SubscriptionHost {
 
   /** The cursors that expiry moves, those of replicators included. */
   expiringCursors(): Cursor[] {
-    return [...this.#log.cursors.values()].filter(({ name }) => name === deadLetterCursor || !isBrokersCursor(name));
+    const expires = ({ name }: Cursor): boolean => name === deadLetterCursor || name.startsWith(withheldPrefix) || !isBrokersCursor(name);
+    return [...[...this.#log.cursors.values()].filter(expires), ...this.waiting.backlogs];
   }
 
   /** Expires everything up to here, for durable subscriptions. */
   evict(upTo: Position, isChosen: CursorChoice): void {
     for (const subscription of this.#durable.values()) {
       const { cursor } = subscription;
-      if (comparePositions(cursor.markDelete, upTo) >= 0 || !isChosen(cursor)) continue;
+      if (!isChosen(cursor)) continue;
+      withheldCursorOf(this.#log, cursor.name)?.acknowledgeUpTo(upTo);
+      if (comparePositions(cursor.markDelete, upTo) >= 0) continue;
       if (subscription.isLoadingView) {
         cursor.releasedUpTo = upTo;
         continue;
@@ -329,18 +328,18 @@ export class Subscriptions implements SubscriptionHost {
 
   /** Creates a consumer's subscription, at once unless it is durable. */
   #createFor(options: SubscribeOptions, isFiltered: boolean): Promise<void> | undefined {
-    const { subscription: name, caller } = options;
-    const initial = options.isStartUnnamed && options.isDurable && !this.hasDurable ? 'earliest' : options.initial;
+    const { subscription: name, caller, initial, isStartUnnamed } = options;
     if (this.#tombstones.has(name)) throw topicErrors.RECENTLY_DELETED(`subscription ${name} of ${this.#topic.full}`);
     admitConsumer(this.#topic, this, options, undefined);
     admitUserSubscription(this.#topic, options.caller, name, () => new Set([...this.#byName.keys(), ...(this.#busy?.keys() ?? [])]));
-    const { mark, properties } = this.#startOf(initial, readsView(options));
     if (options.isDurable) {
-      const own = new Map(withRole(properties, caller?.role));
+      const own = new Map(withRole(new Map(), caller?.role));
       if (caller?.user !== undefined) own.set(userMark, 1n);
       if (isFiltered) own.set(awaitsFilterKey, 1n);
-      return this.#whileBusy(name, () => this.#open(name, initial, { mark, properties: own })).then(() => this.auditCreation(name, caller));
+      const wanted = { initial, isStartUnnamed, properties: own, readsView: readsView(options) };
+      return this.#whileBusy(name, () => this.#open(name, wanted)).then(() => this.auditCreation(name, caller));
     }
+    const { mark, properties } = this.starts.at(initial, readsView(options));
     const own = readsView(options) && typeof initial === 'object' && !options.hasSought ? withBaseline(properties, mark) : properties;
     this.#add(begun(this.#log.openTransientCursor(name, mark, own), initial), initial);
     return undefined;
@@ -353,9 +352,10 @@ export class Subscriptions implements SubscriptionHost {
   }
 
   /** `TOPIC_SUBSCRIPTION_EXISTS`. */
-  async create(name: string, start: InitialPosition): Promise<void> {
-    const initial = await resolvedStart(this.#log, start, this.#compaction);
-    await this.#withinQuota(name, () => this.#create(name, initial));
+  async create(name: string, start: InitialPosition, { isStartUnnamed, isUsersFilter }: NewSubscription = {}): Promise<void> {
+    const initial = await resolvedStart(this.#log, start, this.#parts.compaction);
+    const properties = new Map((isUsersFilter ? [userMark, awaitsFilterKey] : []).map((key) => [key, 1n]));
+    await this.#withinQuota(name, () => this.#create(name, { initial, isStartUnnamed, properties }));
   }
 
   /** Creates the copy of a remote cluster's replicated subscription, unless it exists, or this generation was deleted here. */
@@ -368,22 +368,22 @@ export class Subscriptions implements SubscriptionHost {
       if (!isWanted()) return;
       admitSubscription(this.#topic, this, name);
       const properties = new Map(copyProperties(generation)).set(awaitsFilterKey, 1n);
-      await this.#whileBusy(name, () => this.#open(name, 'earliest', this.#startOf('earliest', true, properties)));
+      await this.#whileBusy(name, () => this.#open(name, { initial: 'earliest', properties, isCopy: true }));
     });
   }
 
   /** Creates a subscription of a parent segment. No limit applies: a refusal would stop the split, and with it the producers. */
-  inherit(name: string): Promise<void> {
-    return this.#create(name, 'earliest', { isAdmitted: true });
+  inherit(name: string, isOfUser: boolean): Promise<void> {
+    return this.#create(name, { initial: 'earliest', properties: new Map(isOfUser ? [[userMark, 1n]] : []), isCopy: true });
   }
 
-  async #create(name: string, initial: InitialPosition, { isAdmitted = false } = {}): Promise<void> {
+  async #create(name: string, wanted: NewCursor): Promise<void> {
     while (this.#busy?.has(name)) await this.#busy.get(name);
     this.#assertOpen();
     if (this.#byName.has(name)) throw topicErrors.SUBSCRIPTION_EXISTS();
-    if (!isAdmitted) admitSubscription(this.#topic, this, name);
+    if (!wanted.isCopy) admitSubscription(this.#topic, this, name);
     this.#tombstones.lift(name);
-    await this.#whileBusy(name, () => this.#open(name, initial, this.#startOf(initial, true)));
+    await this.#whileBusy(name, () => this.#open(name, wanted));
   }
 
   /** If `id` is given, the subscription is deleted only if it still has that id. */
@@ -408,7 +408,9 @@ export class Subscriptions implements SubscriptionHost {
     if (!cursor.isDurable) return;
     await this.#whileBusy(name, async () => {
       try {
+        if (endsWaiting(cursor)) await Promise.all([this.waiting.leaving(cursor, this.durableCursors()), this.#parts.first?.forget(name)]);
         if (cursor.properties.has(replicatedMark)) await recordDeletion(this.#log, name, generationOf(cursor));
+        await this.#log.deleteCursor(withheldPrefix + name, { keepsOnFailure: true });
         await this.#log.deleteCursor(name, { keepsOnFailure: true });
       } catch (error) {
         // Not deleted as far as we know: it must not be gone from sight while it still holds data back.
@@ -420,20 +422,8 @@ export class Subscriptions implements SubscriptionHost {
     });
   }
 
-  async placeOf(to: SeekTarget, moved: Cursor): ReturnType<SubscriptionHost['placeOf']> {
-    if (typeof to === 'object' && 'position' in to) checkOwnId(this.#log, this.#topic.full, to.position, moved);
-    const start = await resolvedStart(this.#log, to, this.#compaction);
-    const move = async (cursor: Cursor, isReplay: boolean): Promise<void> => {
-      const { mark, properties } = this.#startOf(start, true, cursor.properties);
-      const isReplayAhead = isReplay && comparePositions(mark, cursor.markDelete) >= 0;
-      if (!isReplayAhead) cursor.setProperties(properties);
-      const isDurable = isReplayAhead ? replayFrom(cursor, mark) : cursor.reset(mark);
-      if (!isReplayAhead) begun(cursor, start);
-      skipAborted(this.#log, cursor);
-      await isDurable;
-      await cursor.flush();
-    };
-    return { start, move };
+  placeOf(to: SeekTarget, moved: Cursor, isReplay: boolean): ReturnType<SubscriptionHost['placeOf']> {
+    return this.starts.placeOf(to, moved, isReplay);
   }
 
   abandoned(name: string): void {
@@ -470,9 +460,8 @@ export class Subscriptions implements SubscriptionHost {
     this.#admit(subscription, options);
     this.#account?.joined(session);
     const { cursor } = subscription;
-    // A new partition or segment has inherited the subscription, or an administrator has created it.
-    if (options.caller?.user !== undefined && cursor.isDurable && !cursor.properties.has(userMark))
-      cursor.setProperties(new Map(cursor.properties).set(userMark, 1n));
+    // An administrator may have created the subscription.
+    if (options.caller?.user !== undefined) markAsUsers(cursor);
     recordRole(cursor, options.caller?.role);
     if (cursor.properties.has(awaitsFilterKey)) cursor.setProperties(new Map([...cursor.properties].filter(([key]) => key !== awaitsFilterKey)));
     storeUnusedMs(cursor, 0);
@@ -498,13 +487,8 @@ export class Subscriptions implements SubscriptionHost {
       return this.#attach(subscription, options, session);
     }
     return this.#whileBusy(name, async () => {
-      const change = { filter, imposed: imposedFilter(this.#topic, options), user: userOf(options.caller) };
-      const isImposed = filter?.text === change.imposed?.text;
-      const mayDiscard = isImposed || cursor.properties.has(awaitsFilterKey);
-      if (!mayDiscard && this.#topic.partition !== undefined) await this.#host.siblingFilters?.check(this.#topic, name, change);
-      if (!mayDiscard) await this.checkFilterChange(name, change);
-      const rejectsBacklog = change.imposed !== undefined && (await isRefused(this.checkFilterChange(name, { ...change, imposed: undefined })));
-      await storeNotes(subscription, notesWithFilter(cursor, filter), { rejectsBacklog });
+      const search = this.#search(userOf(options.caller));
+      await changeFilter({ topic: this.#topic, search, waiting: this.waiting, siblings: this.#host.siblingFilters }, subscription, filter, options);
       this.#assertOpen();
       if (subscription.isClosed || subscription.filter?.text !== filter?.text) throw conflict();
       return this.#attach(subscription, options, session);
@@ -513,7 +497,11 @@ export class Subscriptions implements SubscriptionHost {
 
   /** Rejects with `TOPIC_FILTER_DISCARDS`. */
   checkFilterChange(name: string, change: FilterChange): Promise<void> {
-    return checkFilterChange({ clock: this.#host.clock, owner: this.#topic.tenant }, this.#log, this.index, this.get(name), change);
+    return checkFilterChange(this.#search(undefined), this.get(name), change);
+  }
+
+  #search(user: string | undefined): FilterSearch {
+    return { work: { clock: this.#host.clock, owner: this.#topic.tenant }, log: this.#log, index: this.index, user };
   }
 
   #admit(subscription: Subscription, options: SubscribeOptions): void {
@@ -524,21 +512,20 @@ export class Subscriptions implements SubscriptionHost {
     }
   }
 
-  /** `mayReadView`: false if its first consumer is known not to read compacted. */
-  #startOf(initial: InitialPosition, mayReadView: boolean, properties?: Cursor['properties']): CursorStart {
-    const mark = mayReadView && this.compactedView !== undefined ? startInView(this.#log, initial) : startOf(this.#log, initial);
-    return { mark, properties: startingAt(this.#log, mark, properties) };
-  }
-
-  async #open(name: string, initial: InitialPosition, { mark, properties }: CursorStart): Promise<void> {
+  async #open(name: string, wanted: NewCursor): Promise<void> {
     this.#openingCount++;
     try {
-      const cursor = await this.#log.openCursor(name, mark, withNewSubscriptionId(properties, this.#host.random));
+      const { cursor, initial } = await this.starts.open(name, {
+        ...wanted,
+        properties: withNewSubscriptionId(wanted.properties, this.#host.random),
+      });
       this.#assertOpen();
-      this.#add(begun(cursor, initial), initial);
+      this.#add(cursor, initial);
     } finally {
       this.#openingCount--;
     }
+    // Expiry spares the compacted view only for a consumer that is known to read it.
+    if (wanted.readsView === false || this.compactedView === undefined) await this.#parts.expire();
   }
 
   /** `initial`: of one that is new. */
@@ -561,7 +548,7 @@ export class Subscriptions implements SubscriptionHost {
     migrateViewPosition(this.#log, cursor);
     skipAborted(this.#log, cursor);
     const subscription = new Subscription(parts);
-    subscription.throttle.rates = this.#ratesOf(cursor.name);
+    subscription.throttle.rates = this.#ratesOf?.(cursor.name) ?? noRates;
     const filter = cursor.isDurable ? storedFilter(cursor) : undefined;
     if (filter !== undefined) subscription.setFilter(filter, sweptUpTo(cursor));
     if (initial !== undefined) subscription.createdMs = clock.wallMs();

@@ -57,8 +57,8 @@ export class IdleTopics {
     this.#overdue = new Map();
     for (const { name, space } of topics) {
       const known = before.get(name.full);
-      const roundsCount = known !== undefined && known.ledgerId === space?.oldestLedgerId ? known.roundsCount + 1 : 1;
-      this.#overdue.set(name.full, { ledgerId: space?.oldestLedgerId, roundsCount });
+      const roundsCount = known !== undefined && known.ledgerId === space?.oldestLedgerEnd.ledgerId ? known.roundsCount + 1 : 1;
+      this.#overdue.set(name.full, { ledgerId: space?.oldestLedgerEnd.ledgerId, roundsCount });
       const isDue = roundsCount % pauseRoundsMax === 0 || Number.isInteger(Math.log2(roundsCount));
       if (isDue && !stop.aborted && !broker.topics.isLoaded(name)) await this.#visit(name, (topic) => topic.applyLimitsNow());
     }
@@ -69,7 +69,8 @@ export class IdleTopics {
     await this.#ifOwn(name, async () => {
       const topic = (await topics.load(name, { create: false })) as PersistentTopic;
       await work(topic);
-      if (topic.connectionsCount === 0) await topics.unload(name);
+      // The search for inactive topics sees only loaded ones.
+      if (topic.connectionsCount === 0 && (!topic.isFinished || topic.isSealed)) await topics.unload(name);
     });
   }
 

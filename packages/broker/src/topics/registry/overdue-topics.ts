@@ -27,7 +27,7 @@ export async function overdueTopics(broker: PolicySources, topics: readonly Idle
   const overdue: IdleTopic[] = [];
   for (const topic of topics) {
     const { name, space, policies: own = noPolicies } = topic;
-    if (space === undefined) continue;
+    if (space === undefined && !topic.isTerminated) continue;
     if (!namespaces.has(name.namespaceName)) namespaces.set(name.namespaceName, await broker.directory.namespace(name.namespaceName));
     const namespace = namespaces.get(name.namespaceName);
     const levels = namespace && { broker: broker.policies, namespace, topic: partitionPolicies(own, await sharedPoliciesOf(name)) };
@@ -36,15 +36,19 @@ export async function overdueTopics(broker: PolicySources, topics: readonly Idle
   return overdue;
 }
 
-function isOverdue({ subscriptions, deadLetters, space, waitedUntilMs = 0 }: IdleTopic, policies: Readonly<Policies>, nowMs: number): boolean {
+function isOverdue(topic: IdleTopic, policies: Readonly<Policies>, nowMs: number): boolean {
+  const { subscriptions, deadLetters, space, waiting, waitedUntilMs = 0 } = topic;
+  if (space === undefined) return (policies.inactive_topic_policies as Policies).deleteWhileInactive === true;
   const { ttlMs = Number.POSITIVE_INFINITY, retention } = ageLimits(policies);
   const { bytes: backlogBytesMax, bytesAction } = backlogLimits(policies);
   const backlogs = deadLetters === undefined ? subscriptions : [...subscriptions, deadLetters];
   if (backlogs.some(({ oldestMs }) => oldestMs !== undefined && oldestMs + ttlMs <= nowMs)) return true;
   if (bytesAction === 'consumer_backlog_eviction' && subscriptions.some(({ bytes }) => bytes > backlogBytesMax)) return true;
-  const { acknowledgedStoredMs, bytes = 0 } = space ?? {};
+  const { acknowledgedStoredMs, bytes } = space;
   if (acknowledgedStoredMs === undefined) return false;
   if (!retention.isDefault) return acknowledgedStoredMs + retention.ageMs < nowMs || bytes > retention.bytes;
+  const isEvicted = bytesAction === 'consumer_backlog_eviction' && bytes > backlogBytesMax;
+  if (waiting === 'known') return acknowledgedStoredMs + ttlMs <= nowMs || isEvicted;
   const consumedBytes = bytes - subscriptions.reduce((most, one) => Math.max(most, one.bytes), 0);
-  return subscriptions.length > 0 && (Math.max(acknowledgedStoredMs, waitedUntilMs) + retention.ageMs < nowMs || consumedBytes > retention.bytes);
+  return Math.max(acknowledgedStoredMs, waitedUntilMs) + retention.ageMs < nowMs || consumedBytes > retention.bytes;
 }

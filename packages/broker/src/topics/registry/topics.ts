@@ -25,7 +25,7 @@ import type { RecoveredParticipant } from '../../features/transactions/participa
 import { recoverParticipant, transactionsKey } from '../../features/transactions/participant-recovery.js';
 import type { ManagedLedger } from '../../storage/managed-ledger-api.js';
 import { GroupRates } from '../base/group-rates.js';
-import { userProperties } from '../base/log-properties.js';
+import { namedKey, userProperties } from '../base/log-properties.js';
 import type { SharedPolicies } from '../base/own-policies.js';
 import { SiblingFilters } from '../base/sibling-filters.js';
 import type { LosableTopic, TopicHost } from '../base/topic-host.js';
@@ -222,7 +222,7 @@ export class ServedTopics implements Topics {
     while (this.#underWay(name) !== undefined) await this.#underWay(name);
     if (this.#entries.has(name.full)) throw topicErrors.EXISTS();
     this.#parts.tombstones.lift(name.full);
-    await this.#open({ name, creation: 'explicit', properties: userProperties(properties) });
+    await this.#open({ name, creation: 'explicit', properties: new Map(userProperties(properties)).set(namedKey, '') });
   }
 
   async delete(name: TopicName, { force, incarnation, check }: TopicDeletion, caller?: Caller): Promise<void> {

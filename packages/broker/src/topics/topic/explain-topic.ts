@@ -1,12 +1,29 @@
+import type { TopicName } from '@daybook/proto';
+import type { Policies } from '../../cluster/policies/namespace-policies.js';
 import { holdIn, holdReasons } from '../../common/contract/deletion-hold.js';
 import type { Reason, SubscriptionExplanation, TopicExplanation } from '../../common/contract/explanation.js';
 import type { Layout } from '../../common/contract/scalable-topics.js';
+import type { TopicReplication } from '../../features/replication/topic-replication.js';
 import { reasonsOf } from '../../features/subscriptions/reasons.js';
+import type { ManagedLedger } from '../../storage/managed-ledger-api.js';
+import type { Subscriptions } from '../parts/subscriptions.js';
 import { explainOffload } from '../parts/topic-offload.js';
 import { beingLoaded, explainPublishing, sealedSegment, segmentWithoutConsumers } from '../publish/explain-publishing.js';
-import type { PersistentTopic } from './persistent-topic.js';
+import type { Publishing } from '../publish/publishing.js';
 
-export function explainTopic(topic: PersistentTopic): TopicExplanation {
+interface ExplainedTopic {
+  readonly name: TopicName;
+  readonly log: ManagedLedger;
+  readonly publishing: Publishing;
+  readonly subscriptions: Subscriptions;
+  readonly replication: TopicReplication | undefined;
+  readonly effectivePolicies: Readonly<Policies> | undefined;
+  readonly isSealed: boolean;
+  readonly isLoading: boolean;
+  explainSubscription(name: string): SubscriptionExplanation;
+}
+
+export function explainTopic(topic: ExplainedTopic): TopicExplanation {
   const { log, publishing, replication } = topic;
   const subscriptions = topic.subscriptions.names.map((name) => [name, topic.explainSubscription(name)]);
   const hold = holdIn(topic.effectivePolicies) === 'held' ? [holdReasons.held] : [];
@@ -22,7 +39,7 @@ export function explainTopic(topic: PersistentTopic): TopicExplanation {
 }
 
 /** `layout` is that of the scalable topic to which a segment belongs. */
-export function explainSubscription(topic: PersistentTopic, name: string, layout: Layout | undefined): SubscriptionExplanation {
+export function explainSubscription(topic: ExplainedTopic, name: string, layout: Layout | undefined): SubscriptionExplanation {
   const subscription = topic.subscriptions.get(name);
   const reasons = topic.isLoading ? [beingLoaded(topic.log)] : reasonsOf(subscription.explain());
   const hasParents = layout?.segments.some(({ segmentId, parentIds }) => segmentId === topic.name.partition && parentIds.length > 0);

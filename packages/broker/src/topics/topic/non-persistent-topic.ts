@@ -33,6 +33,7 @@ import { NonPersistentSubscription, nowhere } from '../../features/subscriptions
 import { wantedFilter } from '../../features/subscriptions/subscription-filter.js';
 import { admitConsumer, SubscribeRate } from '../base/admission.js';
 import type { Usage } from '../base/inactive-topics.js';
+import { namedKey, userProperties } from '../base/log-properties.js';
 import type { TopicHost } from '../base/topic-host.js';
 import { admitUserSubscription } from '../base/user-limits.js';
 import { rateReason } from '../publish/explain-publishing.js';
@@ -53,6 +54,7 @@ export class NonPersistentTopic implements Topic, ProducerOwner {
   readonly producers: Producers;
   readonly inflow = new Inflow();
   readonly properties: Map<string, string>;
+  readonly #isNamed: boolean;
   readonly policies = {};
   /** Undefined until the namespace's policies have loaded. No client is admitted before. */
   effectivePolicies: Readonly<Policies> | undefined;
@@ -76,7 +78,8 @@ export class NonPersistentTopic implements Topic, ProducerOwner {
   constructor(host: TopicHost, name: TopicName, properties: ReadonlyMap<string, string>) {
     this.#host = host;
     this.name = name;
-    this.properties = new Map(properties);
+    this.properties = new Map(userProperties(properties));
+    this.#isNamed = properties.has(namedKey);
     this.producers = new Producers(host, name);
     this.#policies = host.followPolicies(name.namespaceName, (policies) => this.#applyPolicies(policies));
   }
@@ -147,7 +150,7 @@ export class NonPersistentTopic implements Topic, ProducerOwner {
   }
 
   get deletionRules(): DeletionRules {
-    const hasLastingState = this.#hasGrants || this.properties.size > 0;
+    const hasLastingState = this.#isNamed || this.#hasGrants || this.properties.size > 0;
     return deletionRules({ effective: this.effectivePolicies, own: {}, isDeadLetterTopic: false, awaitsCompactionCursor: false, hasLastingState });
   }
 

@@ -2,6 +2,7 @@ import type { Position, TopicName } from '@daybook/proto';
 import { forEachOf, type Timer } from '@daybook/runtime';
 import { takeTurn, within } from '@daybook/runtime/internal';
 import { isUsersTopic } from '../../cluster/ownership/lookup.js';
+import { defaultRetention } from '../../cluster/policies/ageing.js';
 import { isSubscriptionCreated } from '../../cluster/policies/auto-creation.js';
 import type { DeletionRules } from '../../cluster/policies/deletion-rules.js';
 import { deletionRules } from '../../cluster/policies/deletion-rules.js';
@@ -11,7 +12,7 @@ import { isOutdated } from '../../cluster/policies/outdated.js';
 import { effectivePolicies } from '../../cluster/policies/policy-table.js';
 import { replicatorDispatchRate } from '../../cluster/policies/rates.js';
 import { type TopicLimits, topicLimits } from '../../cluster/policies/topic-limits.js';
-import { startAfterReconciliation } from '../../common/contract/deletion-hold.js';
+import { afterReconciliation } from '../../common/contract/deletion-hold.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { SubscriptionExplanation, TopicExplanation } from '../../common/contract/explanation.js';
 import type { Inheritance } from '../../common/contract/scalable-topics.js';
@@ -22,6 +23,7 @@ import type {
   EndReason,
   InitialPosition,
   MessageIds,
+  NewSubscription,
   ProducerOptions,
   ProducerSession,
   ReadEntry,
@@ -48,16 +50,16 @@ import type { CursorChoice } from '../../features/subscriptions/reading/backlog-
 import type { Subscription } from '../../features/subscriptions/subscription.js';
 import type { RecoveredParticipant } from '../../features/transactions/participant-recovery.js';
 import { isReplicatorCursor } from '../../storage/cursor-kinds.js';
-import { type Cursor, type ManagedLedger, snapshotCursors } from '../../storage/managed-ledger-api.js';
+import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.js';
 import type { StorageCounts } from '../../storage/storage-meter.js';
 import { isAborted, isHeld, lastReadable } from '../../storage/visibility.js';
-import { checkOwnId } from '../base/foreign-ids.js';
 import type { Usage } from '../base/inactive-topics.js';
-import { changeUserProperties, epochKey, isImporting, loadingKey, userProperties } from '../base/log-properties.js';
+import { changeUserProperties, epochKey, isImporting, loadingKey, namedKey, userProperties } from '../base/log-properties.js';
 import { OldestMessages } from '../base/oldest-messages.js';
 import { OwnPolicies, type SharedPolicies } from '../base/own-policies.js';
-import { startOf, withBatchSize } from '../base/start-position.js';
+import { startOf } from '../base/start-position.js';
 import type { TopicHost } from '../base/topic-host.js';
+import { WaitingMessages } from '../base/waiting-messages.js';
 import { subscribeForDeletions } from '../parts/subscribe-compacted.js';
 import { Subscriptions } from '../parts/subscriptions.js';
 import { offloadOwner } from '../parts/topic-offload.js';
@@ -67,6 +69,7 @@ import { Publishing } from '../publish/publishing.js';
 import { Ageing } from '../upkeep/ageing.js';
 import { whenHoldsLapse } from '../upkeep/backup-holds.js';
 import { explainSubscription, explainTopic } from './explain-topic.js';
+import { applyLimitsNow, freeForQuota } from './free-space.js';
 import { persistentTopicInternalStats, persistentTopicStats } from './persistent-topic-stats.js';
 import { StoredMessages } from './stored-messages.js';
 import { followMigration } from './topic-migration.js';
@@ -132,13 +135,18 @@ export class PersistentTopic implements Topic {
     const { clock, logger } = host;
     const tombstonesNeededAfter = (): Position[] => this.subscriptions.tombstonesNeededAfter();
     this.compaction = new Compaction({ clock, logger, topicName: name, log, tombstonesNeededAfter, olderValuesAmong: shared?.olderValuesAmong });
-    this.subscriptions = new Subscriptions(host, name, log, this.inflow, this.compaction);
+    const { inflow, compaction } = this;
+    const hasDefaultRetention = (): boolean => this.effectivePolicies?.retention_policies === defaultRetention && isUsersTopic(name);
+    const waiting = new WaitingMessages({ log, work: { clock, owner: name.tenant }, logger, hasDefaultRetention });
+    const expire = (): Promise<void> => this.#expireNow();
+    this.subscriptions = new Subscriptions(host, { name, log, inflow, compaction, waiting, first: shared?.firstSubscription, expire });
     const { subscriptions } = this;
     this.#ageing = new Ageing({
       clock,
       logger,
       topicName: name.full,
       log,
+      waiting,
       cursors: () => subscriptions.expiringCursors(),
       expire: (mark) => this.evict(mark),
     });
@@ -171,8 +179,8 @@ export class PersistentTopic implements Topic {
     return this.subscriptions.names;
   }
 
-  get awaitsSubscription(): boolean {
-    return !this.subscriptions.hasDurable;
+  get hasDurableSubscription(): boolean {
+    return this.subscriptions.hasDurable;
   }
 
   get beforeFirst(): Position {
@@ -216,9 +224,9 @@ export class PersistentTopic implements Topic {
     return this.subscriptions.list();
   }
 
-  /** The cursors of durable subscriptions and replicators, whose backlogs count towards quotas. */
+  /** The cursors of durable subscriptions, replicators and waiting messages, whose backlogs count towards quotas. */
   backlogCursors(): Cursor[] {
-    const cursors = this.subscriptions.durableCursors();
+    const cursors = [...this.subscriptions.durableCursors(), ...this.subscriptions.waiting.backlogs];
     for (const feature of this.features) if (feature.backlogCursors !== undefined) cursors.push(...feature.backlogCursors());
     return cursors;
   }
@@ -230,31 +238,17 @@ export class PersistentTopic implements Topic {
   /** Expires the chosen backlogs up to here. Features have no filters, so they follow the subscriptions without one. */
   evict(upTo: Position, isChosen: CursorChoice = () => true): void {
     this.subscriptions.evict(upTo, isChosen);
-    if (isChosen({ notes: new Map() })) for (const feature of this.features) feature.evict?.(upTo);
+    if (!isChosen({ notes: new Map() })) return;
+    this.subscriptions.waiting.evict(upTo);
+    for (const feature of this.features) feature.evict?.(upTo);
   }
 
-  /**
-   * Frees what the default retention keeps, because a quota is nearly reached. Once it is reached, this trims the current ledger too if every
-   * subscription has acknowledged it. Without a subscription, connected readers count instead.
-   */
-  async freeAcknowledged({ isReached }: { isReached: boolean }): Promise<void> {
-    if (this.isLoading) return;
-    await this.checkAges();
-    await this.#log.trim({ isSpaceShort: true });
-    const durable = this.backlogCursors();
-    const cursors = durable.length > 0 ? durable : this.subscriptions.list().map(({ cursor }) => cursor);
-    if (!isReached || cursors.some(({ backlog }) => backlog > 0)) return;
-    if (snapshotCursors.some((name) => this.#log.cursors.get(name)?.backlog)) await this.publishing.takeSnapshots();
-    await this.#log.trimIfConsumed({ isSpaceShort: true });
+  freeAcknowledged(quota: { isReached: boolean }): Promise<void> {
+    return freeForQuota(this, quota);
   }
 
-  /** For a topic that stays loaded only for this: does now what eviction, expiry and trimming would do within a while. */
-  async applyLimitsNow(): Promise<void> {
-    await this.checkAges();
-    await this.publishing.control?.quota?.firstCheck;
-    await this.publishing.takeSnapshots();
-    await Promise.all(this.subscriptions.durableCursors().map((cursor) => cursor.flush()));
-    await this.#log.trim();
+  applyLimitsNow(): Promise<void> {
+    return applyLimitsNow(this);
   }
 
   /** Connected producers and consumers. */
@@ -282,7 +276,6 @@ export class PersistentTopic implements Topic {
     const effective = this.effectivePolicies;
     const isCompacted = this.compaction.isWanted(Number(effective?.compaction_threshold ?? 0));
     const hasGrants = new Grants(this.#namespacePolicies ?? {}).hasAnyOnTopic(this.name.full);
-    const hasWork = this.#updatesCount > 0 || this.features.some(({ hasPendingWork }) => hasPendingWork);
     return deletionRules({
       effective,
       isOutdated: this.#ownPolicies.isOutdated || isOutdated(this.#namespacePolicies) || isOutdated(this.#host.brokerPolicies),
@@ -292,8 +285,19 @@ export class PersistentTopic implements Topic {
       isInternal: !isUsersTopic(this.name),
       isDeadLetterTopic: this.deadLetters.isExemptFromExpiry,
       awaitsCompactionCursor: isCompacted && this.compaction.cursor === undefined,
-      hasLastingState: isCompacted || hasGrants || this.properties.size > 0 || hasWork || this.#log.terminatedAt !== undefined,
+      hasLastingState: isCompacted || hasGrants || this.properties.size > 0 || this.#hasWork || this.#log.terminatedAt !== undefined,
+      isNamed: this.#log.properties.has(namedKey),
     });
+  }
+
+  get #hasWork(): boolean {
+    return this.#updatesCount > 0 || this.features.some(({ hasPendingWork }) => hasPendingWork);
+  }
+
+  /** It is terminated, retains nothing, and may be deleted for that. A topic that has moved to another cluster stays to say so. */
+  get isFinished(): boolean {
+    if (this.#log.terminatedAt === undefined || this.meteredBytes > 0 || this.connectionsCount > 0 || this.#hasWork) return false;
+    return this.publishing.producers.migration === undefined && Number.isFinite(this.deletionRules.finishedTopicMaxMs);
   }
 
   get storage(): StoredMessages {
@@ -414,6 +418,13 @@ export class PersistentTopic implements Topic {
     return this.policiesApplied();
   }
 
+  /** A check that is running may not have seen a new cursor. */
+  async #expireNow(): Promise<void> {
+    if (!this.#ageing.hasTtl) return;
+    await this.policiesApplied();
+    await this.checkAges();
+  }
+
   async #knownLimits({ isLoader = false } = {}): Promise<void> {
     this.assertOpen();
     if (this.isLoading && !isLoader) throw topicErrors.BEING_LOADED(this.name.full);
@@ -433,14 +444,13 @@ export class PersistentTopic implements Topic {
   async subscribe(options: SubscribeOptions, session: ConsumerSession): Promise<TopicConsumer> {
     if (!options.hasHadTurn) await takeTurn(this.#host.clock, this.name.tenant, subscribingCpuMs / (options.isDurable ? 1 : 5));
     await this.policiesApplied();
-    const isNew = options.isDurable && !this.subscriptions.names.includes(options.subscription);
+    const isNew = options.isDurable && this.subscriptions.find(options.subscription) === undefined;
     if (isNew && !isSubscriptionCreated(this.effectivePolicies ?? {})) throw topicErrors.SUBSCRIPTION_NOT_FOUND(options.subscription, this.name.full);
     const { isCompacted, needsDeletions, initial: start } = options;
-    const initial = isNew ? startAfterReconciliation(this.effectivePolicies, start) : start;
     const join = (): Promise<TopicConsumer> =>
       isCompacted && needsDeletions && typeof start === 'object'
         ? subscribeForDeletions(this, { options, start: start.position, session, clock: this.#host.clock })
-        : this.subscriptions.subscribe(initial === start ? options : { ...options, initial }, session);
+        : this.subscriptions.subscribe(isNew ? afterReconciliation(this.effectivePolicies, options) : options, session);
     const account = this.#host.accountOf(this.name.tenant);
     return joinWithoutLetters(this, options.caller, 'consume', () => account?.connect(session, options, join) ?? join());
   }
@@ -455,9 +465,10 @@ export class PersistentTopic implements Topic {
     return this.storage.peek(subscription, number);
   }
 
-  async createSubscription(name: string, initial: InitialPosition): Promise<void> {
+  async createSubscription(name: string, initial: InitialPosition, _caller?: Caller, how?: NewSubscription): Promise<void> {
     await this.#knownLimits();
-    await this.subscriptions.create(name, startAfterReconciliation(this.effectivePolicies, initial));
+    const wanted = afterReconciliation(this.effectivePolicies, { ...how, initial });
+    await this.subscriptions.create(name, wanted.initial, wanted);
   }
 
   async deleteSubscription(name: string, force: boolean): Promise<void> {
@@ -483,11 +494,7 @@ export class PersistentTopic implements Topic {
 
   async skip(subscription: string, what: SkipTarget, caller?: Caller): Promise<void> {
     this.assertOpen();
-    if (typeof what === 'object' && 'ledgerId' in what) checkOwnId(this.#log, this.name.full, what);
-    const target = typeof what === 'object' && 'batchIndexes' in what ? await withBatchSize(this.#log, what) : what;
-    const skippedCount = await this.backlogOf(subscription).skip(target);
-    const fields = { topic: this.name.full, subscription, skippedCount, caller: caller?.address };
-    this.#host.logger.info(fields, 'messages skipped on request');
+    await this.storage.skip(subscription, what, caller);
   }
 
   compact(caller?: Caller): void {

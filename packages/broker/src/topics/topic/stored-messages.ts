@@ -9,6 +9,7 @@ import type {
   MessageIds,
   ReadEntry,
   SeekTarget,
+  SkipTarget,
   SubscriptionNotes,
   TopicStorage,
 } from '../../common/contract/topic.js';
@@ -24,13 +25,13 @@ import { storeNotes } from '../../features/subscriptions/filter-changes.js';
 import { beforeFirstPublished, lastStoredBefore } from '../../features/subscriptions/reading/entry-times.js';
 import { isReplicated, replicatedMark } from '../../features/subscriptions/replication-role.js';
 import type { Subscription } from '../../features/subscriptions/subscription.js';
-import { messagesIn } from '../../storage/chain/ledger-chain.js';
 import { isSubscriptionCursor } from '../../storage/cursor-kinds.js';
 import type { ManagedLedger, StoredEntry } from '../../storage/managed-ledger-api.js';
-import { deadLetterCursor } from '../../storage/managed-ledger-api.js';
+import { deadLetterCursor, waitingCursor } from '../../storage/managed-ledger-api.js';
 import type { Offload, OffloadRequest } from '../../storage/offload/offload-api.js';
 import { isAborted, isPassed, lastReadable, lastStable } from '../../storage/visibility.js';
 import { checkOwnId, isOwnId } from '../base/foreign-ids.js';
+import { waitingAfter, waitingCursorOf } from '../base/retention-rule.js';
 import { resolvedStart, startOf, withBatchSize } from '../base/start-position.js';
 import type { TopicHost } from '../base/topic-host.js';
 import type { Subscriptions } from '../parts/subscriptions.js';
@@ -40,14 +41,14 @@ import type { DeduplicationLog } from '../publish/deduplication-log.js';
 interface StoredTopic {
   readonly isLoading: boolean;
   readonly name: TopicName;
-  readonly subscriptions: Pick<Subscriptions, 'get' | 'find' | 'list' | 'applyFilters' | 'index'>;
+  readonly subscriptions: Pick<Subscriptions, 'get' | 'find' | 'list' | 'applyFilters' | 'waiting' | 'index'>;
   readonly compaction: Compaction;
   readonly transactions: TopicTransactions;
   readonly publishing: { readonly deduplication: DeduplicationLog; takeSnapshots(): Promise<void> };
   readonly deadLetters: TopicDeadLetters;
   readonly features: readonly TopicFeature[];
   readonly replication: Pick<TopicReplication, 'subscriptions'> | undefined;
-  backlogOf(name: string): Pick<Subscription, 'cursor' | 'expire'>;
+  backlogOf(name: string): Pick<Subscription, 'cursor' | 'skip' | 'expire'>;
   policiesApplied(): Promise<void>;
   checkAges(): Promise<void>;
   read(position: Position): Promise<ReadEntry | undefined>;
@@ -82,8 +83,9 @@ export class StoredMessages implements TopicStorage {
 
   unconsumedCount(): number {
     this.#topic.subscriptions.applyFilters();
-    const cursors = [...this.#log.cursors.values()].filter((cursor) => isSubscriptionCursor(cursor) || cursor.name === deadLetterCursor);
-    if (cursors.length === 0) return this.#log.ledgers().reduce((sum, ledger) => sum + messagesIn(ledger), 0);
+    const log = this.#log;
+    const cursors = [...log.cursors.values()].filter((cursor) => isSubscriptionCursor(cursor) || cursor.name === deadLetterCursor);
+    if (waitingAfter(log) !== undefined) cursors.push(waitingCursorOf(log) ?? log.openTransientCursor(waitingCursor, log.beforeFirst));
     return cursors.reduce((max, { backlog, backlogMessages }) => Math.max(max, backlog, backlogMessages), 0);
   }
 
@@ -132,6 +134,19 @@ export class StoredMessages implements TopicStorage {
     const mark = 'publishTimeMs' in upTo ? await lastStoredBefore(this.#log, upTo.publishTimeMs + 1) : await withBatchSize(this.#log, upTo);
     const expiredCount = await subscription.expire(mark);
     this.#host.logger.info({ topic, subscription: name, expiredCount, caller: caller?.address }, 'messages expired on request');
+  }
+
+  async skip(name: string, what: SkipTarget, caller: Caller | undefined): Promise<void> {
+    const log = this.#log;
+    const topic = this.#topic.name.full;
+    if (typeof what === 'object' && 'ledgerId' in what) checkOwnId(log, topic, what);
+    const target = typeof what === 'object' && 'batchIndexes' in what ? await withBatchSize(log, what) : what;
+    const backlog = this.#topic.backlogOf(name);
+    const upTo = target === 'all' ? log.lastConfirmed : typeof target === 'object' && 'upTo' in target && target.upTo;
+    if (upTo && backlog.cursor.isDurable && isSubscriptionCursor(backlog.cursor))
+      await this.#topic.subscriptions.waiting.skipping(backlog.cursor, upTo);
+    const skippedCount = await backlog.skip(target);
+    this.#host.logger.info({ topic, subscription: name, skippedCount, caller: caller?.address }, 'messages skipped on request');
   }
 
   async positionAt(publishTimeMs: number): Promise<Position> {

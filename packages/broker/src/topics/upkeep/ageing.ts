@@ -4,8 +4,9 @@ import type { AgeLimits } from '../../cluster/policies/ageing.js';
 import { DueTimer } from '../../features/subscriptions/base/due-timer.js';
 import { lastLedgerStoredBefore, lastStoredBefore, storedAtMs } from '../../features/subscriptions/reading/entry-times.js';
 import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.js';
-import { keptByDefault, promptMs, recordWaiting } from '../base/default-retention.js';
-import { lastLedgerBeyond } from '../base/entry-sizes.js';
+import { promptMs, recordWaiting } from '../base/retention-records.js';
+import { keptAfter, releasedUpTo } from '../base/retention-rule.js';
+import type { WaitingMessages } from '../base/waiting-messages.js';
 
 /** Between two looks. */
 const pauseMinMs = 1000;
@@ -16,7 +17,8 @@ export interface AgeingParts {
   readonly logger: Pick<Logger, 'warn'>;
   readonly topicName: string;
   readonly log: ManagedLedger;
-  /** The durable cursors. */
+  readonly waiting: Pick<WaitingMessages, 'catchUp'>;
+  /** The cursors whose backlogs expire. */
   cursors(): readonly Cursor[];
   /** Acknowledges everything up to `mark` on all of them. */
   expire(mark: Position): void;
@@ -56,6 +58,10 @@ export class Ageing {
     return this.#limits?.retention.isDefault === true && this.#parts.clock.wallMs() - this.#recordedAtMs >= promptMs;
   }
 
+  get hasTtl(): boolean {
+    return this.#limits?.ttlMs !== undefined;
+  }
+
   /** The check in progress, if there is one. It never rejects. */
   get running(): Promise<void> | undefined {
     return this.#running;
@@ -80,7 +86,7 @@ export class Ageing {
       if (limits === undefined || this.#isClosed) break;
       try {
         const expiryMs = await this.#expire(limits);
-        const retentionMs = limits.retention.isDefault ? await this.#retainByDefault(limits) : this.#retain(limits);
+        const retentionMs = await this.#retain(limits);
         nextMs = Math.min(limits.ttlMs === undefined ? expiryMs : Math.min(expiryMs, pauseMaxMs), retentionMs);
         await this.#trimCurrentLedger(limits);
       } catch (error) {
@@ -119,26 +125,20 @@ export class Ageing {
     if (log.countBetween(lastLedgerStoredBefore(log, clock.wallMs() - ageMs), log.lastConfirmed) === 0) await log.trimIfConsumed();
   }
 
-  /** It needs no timer, because housekeeping calls {@link refresh}. Each trim finds the boundary anew, because subscriptions and free space change meanwhile. */
-  async #retainByDefault(limits: AgeLimits): Promise<number> {
-    const { clock, log } = this.#parts;
-    this.#recordedAtMs = clock.wallMs();
-    await recordWaiting(log, limits.retention, clock.wallMs());
-    if (limits === this.#limits) log.keepAfter = (isSpaceShort) => keptByDefault(log, limits.retention, clock.wallMs(), isSpaceShort);
-    return Number.POSITIVE_INFINITY;
-  }
-
-  /** Returns when to check again. */
-  #retain(limits: AgeLimits): number {
-    const { clock, log } = this.#parts;
-    const { ageMs, bytes } = limits.retention;
-    let keepAfter: Position | undefined;
-    if (ageMs !== 0 && bytes !== 0) {
-      const old = lastLedgerStoredBefore(log, clock.wallMs() - ageMs);
-      const surplus = lastLedgerBeyond(log, bytes);
-      keepAfter = comparePositions(old, surplus) > 0 ? old : surplus;
+  /**
+   * Returns when to check again. The default retention needs no timer, because housekeeping calls {@link refresh}. Each trim finds the
+   * boundary anew, because subscriptions and free space change meanwhile.
+   */
+  async #retain(limits: AgeLimits): Promise<number> {
+    const { clock, log, waiting } = this.#parts;
+    const { ageMs, bytes, isDefault } = limits.retention;
+    if (isDefault) {
+      this.#recordedAtMs = clock.wallMs();
+      await waiting.catchUp();
+      await recordWaiting(log, releasedUpTo(log), ageMs, clock.wallMs());
     }
-    if (limits === this.#limits) log.keepAfter = keepAfter;
-    return keepAfter === undefined || Math.min(ageMs, bytes) === Number.POSITIVE_INFINITY ? Number.POSITIVE_INFINITY : pauseMaxMs;
+    if (limits === this.#limits) log.keepAfter = (isSpaceShort) => keptAfter(log, limits.retention, clock.wallMs(), isSpaceShort);
+    const limit = Math.min(ageMs, bytes);
+    return isDefault || limit === 0 || limit === Number.POSITIVE_INFINITY ? Number.POSITIVE_INFINITY : pauseMaxMs;
   }
 }

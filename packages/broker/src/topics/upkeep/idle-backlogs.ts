@@ -1,4 +1,4 @@
-import { managedLedgerName, type TopicName, topicNameOfManagedLedger } from '@daybook/proto';
+import { comparePositions, managedLedgerName, type TopicName, topicNameOfManagedLedger } from '@daybook/proto';
 import { type Clock, forEachOf, type Logger } from '@daybook/runtime';
 import { eachInSteps, inSlices } from '@daybook/runtime/internal';
 import type { Ownership } from '../../cluster/ownership/ownership.js';
@@ -8,10 +8,11 @@ import { userMark } from '../../features/subscriptions/base/subscription-id.js';
 import { isFiltered } from '../../features/subscriptions/reading/backlog-size.js';
 import { publishTimeOf } from '../../features/subscriptions/reading/entry-times.js';
 import { indexKey } from '../../features/subscriptions/reading/index-store.js';
-import type { CursorBacklog, ManagedLedgers, StoredSpace } from '../../storage/managed-ledger-api.js';
-import { waitedUntilMs } from '../base/default-retention.js';
+import type { CursorBacklog, ManagedLedgers, StoredLog, StoredSpace } from '../../storage/managed-ledger-api.js';
 import { policiesKey } from '../base/log-properties.js';
 import { storedIn } from '../base/own-policies.js';
+import { waitedUntilMs } from '../base/retention-records.js';
+import { waitingAfter, waitingCursorOf } from '../base/retention-rule.js';
 
 const readAtOnceMax = 16;
 const namesPerStep = 2000;
@@ -40,6 +41,9 @@ export interface IdleTopic {
   readonly space?: StoredSpace | undefined;
   /** The latest time at which a message of the oldest ledger is recorded as unconsumed. */
   readonly waitedUntilMs?: number | undefined;
+  /** Its oldest ledger has waiting messages. They are `unchecked` if the filters of its users have never been applied to them. */
+  readonly waiting?: 'known' | 'unchecked' | undefined;
+  readonly isTerminated?: true;
   /** It has a compacted view or a stored index. */
   readonly hasSideLogs?: true;
   /** The last read failed, so this is an earlier state or none. */
@@ -255,7 +259,7 @@ export class IdleBacklogs {
       for (const cursor of log.subscriptions) subscriptions.push(await measure(cursor, known.get(cursor.name)));
       const deadLetters = log.deadLetters?.backlog ? await measure(log.deadLetters, before?.deadLetters) : undefined;
       const policies = log.properties.has(policiesKey) ? storedIn(log.properties) : undefined;
-      const { space } = log;
+      const { space, isTerminated } = log;
       const hasSideLogs = log.properties.has(compactionKey) || log.properties.has(indexKey);
       const topic = {
         name,
@@ -263,16 +267,24 @@ export class IdleBacklogs {
         deadLetters,
         policies,
         space,
-        waitedUntilMs: space && waitedUntilMs(log.properties, space.oldestLedgerId),
+        waitedUntilMs: space && waitedUntilMs(log.properties, space.oldestLedgerEnd.ledgerId),
+        waiting: waitingIn(log),
+        ...(isTerminated && { isTerminated }),
         ...(hasSideLogs && { hasSideLogs }),
       };
-      counts.set(name.full, subscriptions.length > 0 || space !== undefined || hasSideLogs ? topic : undefined);
+      counts.set(name.full, subscriptions.length > 0 || space !== undefined || hasSideLogs || isTerminated ? topic : undefined);
     } catch (error) {
       this.#unknown.set(name.full, name);
       counts.set(name.full, { name, subscriptions: [], ...before, isStale: true });
       this.#parts.logger.debug({ topic: name.full, error }, 'the backlog of a topic that is not loaded cannot be read now');
     }
   }
+}
+
+function waitingIn(log: StoredLog): IdleTopic['waiting'] {
+  const after = waitingAfter(log);
+  if (after === undefined || log.space === undefined || comparePositions(after, log.space.oldestLedgerEnd) >= 0) return undefined;
+  return log.subscriptions.length > 0 && waitingCursorOf(log) === undefined ? 'unchecked' : 'known';
 }
 
 function byNamespace(names: readonly TopicName[]): Iterable<TopicName[]> {

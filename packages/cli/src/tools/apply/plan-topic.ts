@@ -68,7 +68,7 @@ export async function planTopic(draft: Draft, name: TopicName, { line, value: to
   const effective = effectivePolicies({ broker: draft.cluster.brokerPolicies, namespace: around.policies.after, topic: own.after });
   for (const at of planSubscriptions(draft, owner, topic, Number(effective.max_subscriptions_per_topic))) around.take('maxSubscriptions', count, at);
   const hasLastingState = topic.shape.value.kind !== 'plain' || topic.schema !== undefined || entriesOf(topic.grants).size + grants.size > 0;
-  const rules = deletionRules({ effective, own: own.after, isDeadLetterTopic: false, awaitsCompactionCursor: false, hasLastingState });
+  const rules = deletionRules({ effective, own: own.after, isDeadLetterTopic: false, awaitsCompactionCursor: false, hasLastingState, isNamed: true });
   if (
     state === undefined &&
     rules.inactiveTopicMaxMs < Number.POSITIVE_INFINITY &&

@@ -1,4 +1,5 @@
 import type { Random } from '@daybook/runtime';
+import { filterProperty } from '../../../common/filters/message-filter.js';
 import type { Cursor } from '../../../storage/managed-ledger-api.js';
 
 /**
@@ -18,3 +19,16 @@ export function withNewSubscriptionId(properties: Cursor['properties'], random: 
 
 /** The cursor property of a subscription that a user token has used. Its user is often offline. Persisted. */
 export const userMark = 'daybook.user';
+
+export function markAsUsers(cursor: Cursor): void {
+  if (cursor.isDurable && !cursor.properties.has(userMark)) cursor.setProperties(new Map(cursor.properties).set(userMark, 1n));
+}
+
+/** The cursor property of a subscription whose first consumer may choose any filter: its creator, or the first one of a replicated copy. Persisted. */
+export const awaitsFilterKey = 'daybook.awaitsFilter';
+
+/** Whether it is a user's subscription that has a filter, or is about to get one. */
+export function hasUsersFilter(cursor: Pick<Cursor, 'properties' | 'notes'>): boolean {
+  const { properties } = cursor;
+  return properties.has(userMark) && (properties.has(awaitsFilterKey) || Boolean(cursor.notes.get(filterProperty)));
+}

@@ -7,6 +7,7 @@ import type { Cursor } from '../../../storage/managed-ledger-api.js';
 import { deadLetterCursor, justBefore, precedesTrimmed } from '../../../storage/managed-ledger-api.js';
 import { EntryDelivery } from '../base/consumer.js';
 import type { DecodedEntry } from '../base/decoded-entry.js';
+import { userMark } from '../base/subscription-id.js';
 import type { Books } from '../books/books.js';
 import type { SubscriptionParts } from '../reading/subscription-parts.js';
 import { endFilterTrial } from './filter-trial.js';
@@ -68,10 +69,13 @@ export class Settlement {
 
   /** Acknowledges what a filter rejects of an entry. No consumer has processed those messages, so no dead letter is released. */
   pass({ position, message }: Pick<DecodedEntry, 'position' | 'message'>, verdict: Verdict): void {
-    const { cursor } = this.#parts;
-    if (verdict === 'all' || verdict === 'unreadable') return;
+    const { cursor, host } = this.#parts;
+    const size = message?.metadata.messagesInBatch ?? 0;
+    if (verdict === 'unreadable') return;
+    if (verdict !== 'none' && cursor.properties.has(userMark)) host.waiting.matched(position, verdict, size);
+    if (verdict === 'all') return;
     if (verdict === 'none') cursor.acknowledge(position);
-    else cursor.acknowledgePart(position, verdict, message?.metadata.messagesInBatch ?? 0);
+    else cursor.acknowledgePart(position, verdict, size);
     if (!cursor.isAcknowledged(position)) return;
     this.#books.forget(position);
     this.#owner.settled();

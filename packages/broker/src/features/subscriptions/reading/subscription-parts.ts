@@ -33,11 +33,13 @@ export interface SubscriptionHost {
   /** Removes the subscription and its cursor; called with no consumer connected. */
   remove(name: string): Promise<void>;
   /** Resolves a seek target, or rejects with `TOPIC_FOREIGN_MESSAGE_ID`. `move` sets a cursor there, and resolves when that is durable. */
-  placeOf(to: SeekTarget, moved: Cursor): Promise<{ start: InitialPosition; move(cursor: Cursor, isReplay: boolean): Promise<void> }>;
+  placeOf(to: SeekTarget, moved: Cursor, isReplay: boolean): Promise<{ start: InitialPosition; move(cursor: Cursor): Promise<void> }>;
   /** Undefined until the topic has been compacted. */
   readonly compactedView?: CompactedView | undefined;
   /** Undefined until a transaction uses the topic. */
   readonly transactions?: OpenTransactions | undefined;
+  /** Is told what a user's filter has matched: a whole entry, or a batch of `size` without the messages at these indexes. */
+  readonly waiting: { matched(position: Position, verdict: 'all' | readonly number[], size: number): void };
   readonly feed: TailFeed;
   /** Reads the entries after `after` that may match, in order. No other entry in (after, upTo] matches, and `upTo` is after `after` unless the log ends there. */
   readMatching(filter: MessageFilter, after: Position, limits: ReadLimits): Promise<MatchingEntries>;

@@ -76,7 +76,7 @@ async function explainKept(context: RouteContext, call: Call): Promise<Answer> {
   const limits = ageLimits(effectivePolicies({ broker: broker.policies, namespace, topic: policies }));
   const hold = holdIn(broker.policies);
   const held = hold === 'held' || (hold === 'returning' && limits.retention.isDefault) ? [holdReasons[hold]] : [];
-  return jsonAnswer({ topic: name.full, reasons: [...held, ...explainMessage(storage.log, position, limits)] });
+  return jsonAnswer({ topic: name.full, reasons: [...held, ...explainMessage(storage.log, position, limits, context.clock.wallMs())] });
 }
 
 /** The broker that serves the topic answers. When it does not, that is the reason. */

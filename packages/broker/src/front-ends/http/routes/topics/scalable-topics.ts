@@ -151,7 +151,7 @@ function addSubscriptionRoutes(routes: Routes, context: RouteContext): void {
       const name = call.topic('topic');
       const partitions = activeSegments(await broker.scalableTopics.layoutOf(name)).map(({ segmentId: id }) => partitionOf(name, id));
       const start = (await broker.scalableTopics.isFirstSubscription(name, call.subscription())) ? 'earliest' : 'active';
-      const create = () => broker.scalableTopics.createSubscription(name, call.subscription(), start);
+      const create = () => broker.scalableTopics.createSubscription(name, call.subscription(), start, { isStartUnnamed: true });
       await broker.quotas.admitToPartitions({ name, partitions }, call.subscription(), create);
       return noContent;
     })

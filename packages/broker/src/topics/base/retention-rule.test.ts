@@ -2,7 +2,7 @@ import t from 'tap';
 import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster-world.js';
 import { ageLimits, brokerRetention } from '../../cluster/policies/ageing.js';
 import { names } from '../../features/subscriptions/testing/topic-world.js';
-import { keptByDefault } from './default-retention.js';
+import { keptAfter, stateOf } from './retention-rule.js';
 
 const name = topicName('t');
 const hourMs = 3_600_000;
@@ -31,11 +31,16 @@ async function setUp({ isSubscribed = true, config = {} } = {}) {
   const consume = async () => {
     const topic = await load();
     await world.complete(topic.policiesApplied());
-    await world.complete(topic.skip('s', 'all'));
+    await world.complete(topic.subscriptions.get('s').commit([{ message: topic.lastPosition, isCumulative: true }]));
+  };
+  /** How many messages a trim would keep now under a size limit. */
+  const keptCount = async (bytes, isSpaceShort = false) => {
+    const { log } = await load();
+    return log.countBetween(keptAfter(log, { ageMs: dayMs, bytes, isDefault: true }, world.clock.wallMs(), isSpaceShort), log.lastConfirmed);
   };
   if (isSubscribed) await world.complete((await load()).createSubscription('s', 'earliest'));
   await publish(...names('m', 5));
-  return { world, broker: () => broker, load, publish, later, storedCount, consume };
+  return { world, broker: () => broker, load, publish, later, storedCount, consume, keptCount };
 }
 
 t.test('default retention: no subscription → the topic and its messages stay, also on full disks', async (t) => {
@@ -70,9 +75,11 @@ t.test('default retention: consumed at once → kept for seven days, and freed w
 
 for (const how of ['skipped', 'passed by a first subscription', 'skipped while loaded']) {
   t.test(`default retention: old messages are ${how} → seven days count from then`, async (t) => {
-    const { world, load, later, storedCount, consume } = await setUp({ isSubscribed: how.startsWith('skipped') });
+    const { world, load, later, storedCount } = await setUp({ isSubscribed: how.startsWith('skipped') });
     await (how.endsWith('loaded') ? world.settle(8 * hourMs) : later(30 * dayMs));
-    await (how.startsWith('skipped') ? consume() : world.complete((await load()).createSubscription('s', 'latest')));
+    const topic = await load();
+    await world.complete(topic.policiesApplied());
+    await world.complete(how.startsWith('skipped') ? topic.skip('s', 'all') : topic.createSubscription('s', 'latest'));
     await world.settle(120_000);
     t.same([...(await load()).properties], []);
     await later(7 * dayMs - hourMs);
@@ -91,14 +98,76 @@ t.test('default retention: the last subscription is deleted → its backlog stay
 });
 
 t.test('default retention: the size limit → counts consumed messages only', async (t) => {
-  const { world, load, publish, consume } = await setUp();
+  const { load, publish, consume, keptCount } = await setUp();
   await publish(...names('n', 5));
   await consume();
   await publish(...names('o', 50));
   const { log } = await load();
   const [first, second] = log.ledgers();
-  const kept = (bytes) => log.countBetween(keptByDefault(log, { ageMs: dayMs, bytes }, world.clock.wallMs(), false), log.lastConfirmed);
-  t.same([kept(first.bytes + second.bytes), kept(second.bytes), kept(0)], [60, 55, 50]);
+  t.same([await keptCount(first.bytes + second.bytes), await keptCount(second.bytes), await keptCount(0)], [60, 55, 50]);
+});
+
+t.test('default retention: a first subscription starts at the end → its size limit spares what was passed over', async (t) => {
+  const { world, load, publish, later, consume, keptCount } = await setUp({ isSubscribed: false });
+  await world.complete((await load()).createSubscription('s', 'latest'));
+  await later(hourMs);
+  const { log } = await load();
+  t.equal(stateOf(log, log.next(log.beforeFirst), 0), 'passed-over');
+  t.same([await keptCount(0), await keptCount(0, true)], [5, 5]);
+  await publish(...names('n', 50));
+  await consume();
+  t.same([await keptCount(0), await keptCount(0, true)], [55, 0], 'on nearly full disks, they do not keep more consumed messages stored');
+});
+
+for (const how of ['skip', 'seek', 'deletion']) {
+  for (const other of ['earliest', 'latest']) {
+    t.test(`default retention: a ${how} discards a backlog, and another subscription began at the ${other} message`, async (t) => {
+      const { world, load, keptCount } = await setUp();
+      const topic = await load();
+      await world.complete(topic.createSubscription('other', other));
+      await world.complete(topic.subscriptions.get('other').commit([{ message: topic.lastPosition, isCumulative: true }]));
+      const discard = {
+        skip: () => topic.skip('s', 'all'),
+        seek: () => topic.seek('s', 'latest'),
+        deletion: () => topic.deleteSubscription('s', false),
+      };
+      await world.complete(discard[how]());
+      t.same([await keptCount(0), await keptCount(0, true)], [other === 'latest' ? 5 : 0, 0]);
+    });
+  }
+}
+
+t.test('default retention: two subscriptions are deleted → what either has consumed goes, in any order', async (t) => {
+  for (const order of [names('s', 2), names('s', 2).reverse()]) {
+    const { world, load, later, storedCount } = await setUp({ isSubscribed: false });
+    const topic = await load();
+    for (const one of order) await world.complete(topic.createSubscription(one, 'earliest'));
+    await world.complete(topic.subscriptions.get('s0').commit([{ message: topic.lastPosition, isCumulative: true }]));
+    for (const one of order) await world.complete(topic.deleteSubscription(one, false));
+    await later(8 * dayMs);
+    t.equal(await storedCount(), 0);
+  }
+});
+
+t.test('default retention: compaction covers the waiting messages → they leave after seven days, and the view stays', async (t) => {
+  const { world, load, later, storedCount } = await setUp({ isSubscribed: false });
+  await world.complete((await load()).compaction.catchUp());
+  await later(6 * dayMs);
+  t.equal(await storedCount(), 5);
+  await later(2 * dayMs);
+  t.equal(await storedCount(), 0);
+  t.ok((await load()).compaction.view);
+});
+
+t.test('default retention: an evicting quota → the first subscription gets only the newest waiting messages', async (t) => {
+  const config = { backlogQuotaDefaultLimitBytes: 2000, backlogQuotaDefaultRetentionPolicy: 'consumer_backlog_eviction' };
+  const { world, load, publish, later } = await setUp({ isSubscribed: false, config });
+  await publish(...names('n', 200));
+  await later(hourMs);
+  const topic = await load();
+  await world.complete(topic.createSubscription('s', 'latest', undefined, { isStartUnnamed: true }));
+  const bytes = topic.log.bytesAfter(topic.markDeleteOf('s'));
+  t.ok(bytes > 1000 && bytes <= 2000, `${bytes} bytes`);
 });
 
 for (const isLoaded of [true, false]) {

@@ -1,0 +1,162 @@
+import { comparePositions, type Position } from '@daybook/proto';
+import type { Logger } from '@daybook/runtime';
+import { defaultRetention } from '../../cluster/policies/ageing.js';
+import type { Work } from '../../common/contract/work.js';
+import { MessageFilter } from '../../common/filters/message-filter.js';
+import { positionIn, withPosition } from '../../features/subscriptions/base/position-property.js';
+import { indexesExcept } from '../../features/subscriptions/books/split-batches.js';
+import { screen, type Verdict } from '../../features/subscriptions/dispatch/screening.js';
+import { isFiltered } from '../../features/subscriptions/reading/backlog-size.js';
+import { storedFilter } from '../../features/subscriptions/subscription-filter.js';
+import { withheldCursorOf } from '../../features/subscriptions/withheld-messages.js';
+import { isSubscriptionCursor } from '../../storage/cursor-kinds.js';
+import { type Cursor, type ManagedLedger, storesAllBatchesKey, waitingCursor } from '../../storage/managed-ledger-api.js';
+import { earliestOf, latestOf } from '../../storage/position-order.js';
+import { isPassed, lastStable, skipAborted } from '../../storage/visibility.js';
+import { recordPass } from './retention-records.js';
+import { endsWaiting, waitingAfter, waitingCursorOf } from './retention-rule.js';
+
+export interface WaitingMessagesParts {
+  readonly log: ManagedLedger;
+  readonly work: Work;
+  readonly logger: Pick<Logger, 'info'>;
+  /** With another retention, that alone keeps the messages which no subscription holds. */
+  hasDefaultRetention(): boolean;
+}
+
+/** A position among a subscription's cursor properties: it has started there or skipped to there, and is due all later messages. Persisted. */
+export const dueAfterKey = 'daybook.dueAfter';
+
+const retentionMs = defaultRetention.retentionTimeInMinutes * 60_000;
+const readEntriesMax = 500;
+const readBytesMax = 1024 * 1024;
+
+/**
+ * Stores which messages have stopped waiting for a subscription, and why. Its cursor is created when the topic's subscriptions no longer
+ * tell that, so most topics have none.
+ */
+export class WaitingMessages {
+  readonly #parts: WaitingMessagesParts;
+  /** Stands for the stored cursor while that is missing, or behind the compacted view. */
+  #transient: Cursor | undefined;
+
+  constructor(parts: WaitingMessagesParts) {
+    this.#parts = parts;
+  }
+
+  /** The waiting messages as a backlog, for the TTL and the quotas. Pending dead letters have rules of their own. */
+  get backlogs(): Cursor[] {
+    const { log, hasDefaultRetention } = this.#parts;
+    const after = hasDefaultRetention() ? waitingAfter(log) : undefined;
+    const stored = waitingCursorOf(log);
+    if (after === undefined || (stored !== undefined && stored.name !== waitingCursor)) return [];
+    if (stored !== undefined && comparePositions(stored.markDelete, after) >= 0) return [stored];
+    this.#transient ??= log.openTransientCursor(waitingCursor, log.beforeFirst);
+    this.#transient.acknowledgeUpTo(after);
+    return [this.#transient];
+  }
+
+  /** Expires or evicts the waiting messages up to here. */
+  evict(upTo: Position): void {
+    if (this.backlogs.every(({ markDelete }) => comparePositions(markDelete, upTo) >= 0)) return;
+    this.#transient?.acknowledgeUpTo(upTo);
+    this.#release((cursor) => cursor.acknowledgeUpTo(upTo));
+  }
+
+  /** A user's subscription is due what its filter has matched of this entry. */
+  matched(position: Position, verdict: Verdict, size: number): void {
+    this.#release((cursor) => releaseMatches(cursor, position, verdict, size));
+  }
+
+  /** Call it before a subscription is created with this mark. Resolves with its cursor properties. */
+  async starting(mark: Position, properties: Cursor['properties']): Promise<Cursor['properties']> {
+    const { log } = this.#parts;
+    await this.passOver(mark);
+    return log.countBetween(log.beforeFirst, mark) === 0 ? properties : withPosition(properties, dueAfterKey, mark);
+  }
+
+  /** Call it before a subscription with this mark ends the waiting. */
+  async passOver(upTo: Position): Promise<void> {
+    const after = waitingAfter(this.#parts.log);
+    if (after !== undefined) await this.#record(after, upTo, false);
+  }
+
+  /** Call it before a request moves a subscription forward. Other subscriptions may be due those messages, or have received them. */
+  async skipping(cursor: Cursor, upTo: Position): Promise<void> {
+    const { log } = this.#parts;
+    withheldCursorOf(log, cursor.name)?.acknowledgeUpTo(upTo);
+    if (comparePositions(cursor.markDelete, upTo) >= 0) return;
+    let passedUpTo = upTo;
+    for (const other of log.cursors.values())
+      if (other !== cursor && endsWaiting(other) && !isFiltered(other))
+        passedUpTo = earliestOf(passedUpTo, positionIn(other.properties, dueAfterKey) ?? log.beforeFirst);
+    await this.#record(cursor.markDelete, passedUpTo, true);
+    cursor.setProperties(withPosition(cursor.properties, dueAfterKey, upTo));
+  }
+
+  /** Call it before a subscription stops deciding on all messages. What it has consumed stays consumed, and its backlog waits unless others remain. */
+  async leaving(cursor: Cursor, others: readonly Cursor[]): Promise<void> {
+    const { log } = this.#parts;
+    const deciding = others.filter(endsWaiting);
+    if (deciding.length > 0 && cursor.backlog > 0) await this.skipping(cursor, log.lastConfirmed);
+    const hasAcknowledged = cursor.backlog < log.entriesCount || cursor.lastPartialBatch !== undefined;
+    if (!hasAcknowledged || deciding.some(({ backlog }) => backlog === 0)) return;
+    const stored = await this.#open(cursor.markDelete);
+    stored?.acknowledgeLike(cursor);
+    await stored?.flush();
+  }
+
+  /**
+   * Releases the oldest waiting messages as far as users' subscriptions are due them. A filter reports its matches by itself, but not
+   * those that its user acknowledged before it came to them, or that an earlier release stored.
+   */
+  async catchUp(): Promise<void> {
+    const { log, work } = this.#parts;
+    const subscriptions = this.backlogs.some(({ backlog }) => backlog > 0) ? [...log.cursors.values()].filter(isSubscriptionCursor) : [];
+    const filters = subscriptions.flatMap((cursor) => storedFilter(cursor) ?? []);
+    const stored = filters.length === 0 ? undefined : await this.#open(log.beforeFirst);
+    if (stored === undefined) return;
+    const filter = MessageFilter.anyOf(filters);
+    for (let entriesMax = 1; log.countBetween(stored.markDelete, lastStable(log)) > 0; entriesMax = Math.min(2 * entriesMax, readEntriesMax)) {
+      const entries = await log.read(stored.markDelete, { entriesMax, bytesMax: readBytesMax });
+      const open = entries.filter(({ position }) => !isPassed(log, stored, position));
+      for (const { position, verdict, message } of await screen(work, filter, open, false)) {
+        releaseMatches(stored, position, verdict, message?.metadata.messagesInBatch ?? 0);
+        if (!stored.isAcknowledged(position)) return;
+      }
+    }
+  }
+
+  async #record(after: Position, upTo: Position, isRequested: boolean): Promise<void> {
+    const { log, work, hasDefaultRetention } = this.#parts;
+    if (hasDefaultRetention())
+      await recordPass(log, { after: latestOf(log.beforeFirst, after), upTo, isRequested }, retentionMs, work.clock.wallMs());
+  }
+
+  /** After a failure the messages go on waiting, until the next check of their age. */
+  #release(change: (cursor: Cursor) => void): void {
+    const { log, logger } = this.#parts;
+    const stored = log.cursors.get(waitingCursor);
+    if (stored !== undefined) return void change(stored);
+    this.#open(log.beforeFirst).then(
+      (cursor) => cursor && change(cursor),
+      (error: unknown) => logger.info({ log: log.name, error }, 'cannot store which messages have stopped waiting'),
+    );
+  }
+
+  /** Undefined where the dead-letter cursor has its role, and during an upgrade. */
+  async #open(mark: Position): Promise<Cursor | undefined> {
+    const { log } = this.#parts;
+    const known = waitingCursorOf(log);
+    if (known !== undefined) return known.name === waitingCursor ? known : undefined;
+    if (!log.mayWrite('retentionCursors')) return undefined;
+    const cursor = await log.openCursor(waitingCursor, mark, new Map([[storesAllBatchesKey, 1n]]));
+    skipAborted(log, cursor);
+    return cursor;
+  }
+}
+
+function releaseMatches(cursor: Cursor, position: Position, verdict: Verdict, size: number): void {
+  if (verdict === 'all') cursor.acknowledge(position);
+  else if (typeof verdict === 'object') cursor.acknowledgePart(position, indexesExcept(size, verdict), size);
+}

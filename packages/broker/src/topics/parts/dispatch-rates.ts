@@ -1,0 +1,32 @@
+import type { Clock } from '@daybook/runtime';
+import { MessageRate, noRates, type RateLevel, type RateLimit } from '../../cluster/policies/message-rate.js';
+import type { Policies } from '../../cluster/policies/namespace-policies.js';
+import { subscriptionDispatchRate, topicDispatchRate } from '../../cluster/policies/rates.js';
+import type { TenantAccount } from '../../cluster/quotas/tenant-account.js';
+import type { Inflow } from '../../common/contract/traffic.js';
+import type { GroupRate } from '../base/group-rates.js';
+
+export interface DispatchRatesHost {
+  readonly clock: Clock;
+  readonly dispatchRate: MessageRate | undefined;
+  groupRate(name: unknown): GroupRate | undefined;
+  accountOf(tenant: string): TenantAccount | undefined;
+}
+
+/** Gives a subscription its own rate, and those that it shares with the topic's others. */
+export type DispatchRates = (subscription: string) => readonly MessageRate[];
+
+/** `inflow` is what the topic's producers publish. */
+export function dispatchRates(host: DispatchRatesHost, tenant: string, inflow: Inflow, policies: Readonly<Policies>): DispatchRates {
+  const { clock } = host;
+  const rateOf = (level: RateLevel, limit: RateLimit | undefined): MessageRate | undefined =>
+    limit && new MessageRate(clock, level, limit, () => inflow.rate(clock.monoMs()));
+  const ofGroup = host.groupRate(policies.resource_group_name)?.dispatch;
+  const all = [rateOf('Topic', topicDispatchRate(policies)), ofGroup, host.accountOf(tenant)?.dispatch.rate, host.dispatchRate];
+  const rates = all.filter((rate) => rate !== undefined);
+  const shared = rates.length === 0 ? noRates : rates;
+  return (subscription) => {
+    const own = rateOf('Subscription', subscriptionDispatchRate(policies, subscription));
+    return own === undefined ? shared : [own, ...shared];
+  };
+}

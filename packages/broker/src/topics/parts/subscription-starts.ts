@@ -1,0 +1,102 @@
+import { comparePositions, type Position, type TopicName } from '@daybook/proto';
+import type { InitialPosition, SeekTarget } from '../../common/contract/topic.js';
+import type { Compaction } from '../../features/compaction/compaction.js';
+import { hasUsersFilter } from '../../features/subscriptions/base/subscription-id.js';
+import type { SubscriptionHost } from '../../features/subscriptions/reading/subscription-parts.js';
+import { startingAt } from '../../features/subscriptions/reading/view-position.js';
+import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.js';
+import { skipAborted } from '../../storage/visibility.js';
+import { checkOwnId } from '../base/foreign-ids.js';
+import type { FirstSubscription } from '../base/own-policies.js';
+import { endsWaiting, waitingCursorOf } from '../base/retention-rule.js';
+import { begun, replayFrom, resolvedStart, startInView, startOf } from '../base/start-position.js';
+import type { WaitingMessages } from '../base/waiting-messages.js';
+
+export interface StartsParts {
+  readonly name: TopicName;
+  readonly log: ManagedLedger;
+  readonly compaction: Compaction;
+  readonly waiting: WaitingMessages;
+  /** Undefined for a plain topic. */
+  readonly first: FirstSubscription | undefined;
+}
+
+export interface NewCursor {
+  readonly initial: InitialPosition;
+  readonly properties: Cursor['properties'];
+  /** See `SubscribeOptions`. */
+  readonly isStartUnnamed?: boolean | undefined;
+  /** Whether its first consumer reads compacted; undefined if that is not known. */
+  readonly readsView?: boolean;
+  /** It continues a subscription of a parent segment or of another cluster. */
+  readonly isCopy?: boolean;
+}
+
+interface CursorStart {
+  readonly mark: Position;
+  readonly properties: Cursor['properties'];
+}
+
+/** Decides where a topic's subscriptions start, and where a seek takes them. */
+export class SubscriptionStarts {
+  readonly #parts: StartsParts;
+
+  constructor(parts: StartsParts) {
+    this.#parts = parts;
+  }
+
+  /** Whether the waiting messages are for this subscription. Each user's filter is the first for its own. */
+  async isFirst(name: string, isUsersFilter: boolean): Promise<boolean> {
+    const { first } = this.#parts;
+    const other = this.#otherThan(name);
+    return first === undefined || isUsersFilter ? other === undefined : (await first.decide(name, other)) === name;
+  }
+
+  #otherThan(name: string): string | undefined {
+    for (const cursor of this.#parts.log.cursors.values()) if (cursor.name !== name && endsWaiting(cursor)) return cursor.name;
+    return undefined;
+  }
+
+  /** Creates the cursor of a durable subscription, and returns it with its start. */
+  async open(name: string, wanted: NewCursor): Promise<{ cursor: Cursor; initial: InitialPosition }> {
+    const { log, compaction, waiting } = this.#parts;
+    const { isStartUnnamed, isCopy, readsView } = wanted;
+    const isUsersFilter = hasUsersFilter({ properties: wanted.properties, notes: new Map() });
+    // One that names its start is the first too, and the other partitions must know.
+    const mayBeFirst = isStartUnnamed || (!isCopy && !isUsersFilter && this.#otherThan(name) === undefined);
+    const takesWaiting = mayBeFirst && (await this.isFirst(name, isUsersFilter)) && isStartUnnamed;
+    const stored = takesWaiting && !(readsView && compaction.view !== undefined) ? waitingCursorOf(log) : undefined;
+    const initial = takesWaiting ? 'earliest' : wanted.initial;
+    const start = stored === undefined ? initial : { position: stored.markDelete, isInclusive: false };
+    const { mark, properties } = this.at(start, readsView !== false, wanted.properties);
+    const cursor = begun(await log.openCursor(name, mark, await waiting.starting(mark, properties)), initial);
+    if (stored !== undefined) cursor.acknowledgeLike(stored);
+    return { cursor, initial };
+  }
+
+  /** `mayReadView`: false if its first consumer is known not to read compacted. */
+  at(initial: InitialPosition, mayReadView: boolean, properties?: Cursor['properties']): CursorStart {
+    const { log, compaction } = this.#parts;
+    const mark = mayReadView && compaction.view !== undefined ? startInView(log, initial) : startOf(log, initial);
+    return { mark, properties: startingAt(log, mark, properties) };
+  }
+
+  /** See `SubscriptionHost.placeOf`. */
+  async placeOf(to: SeekTarget, moved: Cursor, isReplay: boolean): ReturnType<SubscriptionHost['placeOf']> {
+    const { name, log, compaction, waiting } = this.#parts;
+    if (typeof to === 'object' && 'position' in to) checkOwnId(log, name.full, to.position, moved);
+    const start = await resolvedStart(log, to, compaction);
+    if (moved.isDurable && !isReplay) await waiting.skipping(moved, this.at(start, true).mark);
+    const move = async (cursor: Cursor): Promise<void> => {
+      const { mark, properties } = this.at(start, true, cursor.properties);
+      const isReplayAhead = isReplay && comparePositions(mark, cursor.markDelete) >= 0;
+      if (!isReplayAhead) cursor.setProperties(properties);
+      const isDurable = isReplayAhead ? replayFrom(log, cursor, mark) : cursor.reset(mark);
+      if (!isReplayAhead) begun(cursor, start);
+      skipAborted(log, cursor);
+      await isDurable;
+      await cursor.flush();
+    };
+    return { start, move };
+  }
+}

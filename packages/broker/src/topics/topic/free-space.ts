@@ -1,0 +1,38 @@
+import { type Cursor, type ManagedLedger, snapshotCursors } from '../../storage/managed-ledger-api.js';
+import type { Subscriptions } from '../parts/subscriptions.js';
+import type { Publishing } from '../publish/publishing.js';
+
+interface LoadedTopic {
+  readonly log: ManagedLedger;
+  readonly subscriptions: Subscriptions;
+  readonly publishing: Publishing;
+  readonly isLoading: boolean;
+  checkAges(): Promise<void>;
+  backlogCursors(): Cursor[];
+}
+
+/**
+ * Frees what the default retention keeps, because a quota is nearly reached. Once it is reached, this trims the current ledger too if every
+ * subscription has acknowledged it. Without a subscription or a waiting message, connected readers count instead.
+ */
+export async function freeForQuota(topic: LoadedTopic, { isReached }: { isReached: boolean }): Promise<void> {
+  const { log, subscriptions, publishing } = topic;
+  if (topic.isLoading) return;
+  await topic.checkAges();
+  await log.trim({ isSpaceShort: true });
+  const durable = topic.backlogCursors();
+  const cursors = durable.length > 0 ? durable : subscriptions.list().map(({ cursor }) => cursor);
+  if (!isReached || cursors.some(({ backlog }) => backlog > 0)) return;
+  if (snapshotCursors.some((name) => log.cursors.get(name)?.backlog)) await publishing.takeSnapshots();
+  await log.trimIfConsumed({ isSpaceShort: true });
+}
+
+/** For a topic that stays loaded only for this: does now what eviction, expiry and trimming would do within a while. */
+export async function applyLimitsNow(topic: LoadedTopic): Promise<void> {
+  const { log, subscriptions, publishing } = topic;
+  await topic.checkAges();
+  await publishing.control?.quota?.firstCheck;
+  await publishing.takeSnapshots();
+  await Promise.all(subscriptions.durableCursors().map((cursor) => cursor.flush()));
+  await log.trim();
+}
