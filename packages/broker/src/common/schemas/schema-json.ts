@@ -28,3 +28,9 @@ export function exactInteger({ text }: NumberText): bigint | undefined {
   if (shift >= 0) return digits * scale;
   return digits % scale === 0n ? digits / scale : undefined;
 }
+
+/** False if the number would be stored as an infinity or as 0, although it is neither. */
+export function fitsFloat(text: string, kind: 'float' | 'double'): boolean {
+  const stored = kind === 'float' ? Math.fround(Number(text)) : Number(text);
+  return (Number.isFinite(stored) && stored !== 0) || !/^[^eE]*[1-9]/.test(text);
+}

@@ -6,6 +6,7 @@ import { checkPlainJson } from './avro/plain-json.js';
 import { jsonSchemaIn, partsOf } from './compatibility.js';
 import { schemaErrors } from './errors.js';
 import { encodeInlinePair, isInline } from './inline-pair.js';
+import { fitsFloat } from './schema-json.js';
 
 /** Makes the bytes of a value that somebody wrote as text. `SCHEMA_VALUE_INVALID`. */
 export type ValueEncoder = (text: string) => Buffer;
@@ -111,8 +112,8 @@ const encoders: Readonly<Record<string, ValueEncoder>> = {
 
 function whole(bytes: number): ValueEncoder {
   return (text) => {
-    const value = BigInt(text);
-    if (text.trim() === '' || BigInt.asIntN(8 * bytes, value) !== value) throw new RangeError(`expected a whole number of ${8 * bytes} bits`);
+    const value = /^\s*([+-]?\d{1,40}|0[xob][\da-f]{1,64})\s*$/i.test(text) ? BigInt(text) : undefined;
+    if (value === undefined || BigInt.asIntN(8 * bytes, value) !== value) throw new RangeError(`expected a whole number of ${8 * bytes} bits`);
     const target = Buffer.alloc(8);
     target.writeBigInt64BE(value);
     return target.subarray(8 - bytes);
@@ -122,6 +123,8 @@ function whole(bytes: number): ValueEncoder {
 function fraction(text: string, bytes: 4 | 8): Buffer {
   const value = Number(text);
   if (text.trim() === '' || (Number.isNaN(value) && text !== 'NaN')) throw new RangeError('expected a number');
+  const kind = bytes === 4 ? 'float' : 'double';
+  if (!fitsFloat(text, kind)) throw new RangeError(`expected a number within the range of a ${kind}`);
   const target = Buffer.alloc(bytes);
   if (bytes === 4) target.writeFloatBE(value);
   else target.writeDoubleBE(value);

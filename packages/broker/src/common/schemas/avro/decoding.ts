@@ -1,4 +1,5 @@
 import { type AvroType, type AvroTypeOf, typeName } from './definition.js';
+import { logicalBytesOf } from './logical-types.js';
 
 const depthMax = 200;
 
@@ -54,7 +55,8 @@ class Decoder {
       const value = type.kind === 'float' ? shortestFloat(this.#take(4).readFloatLE()) : this.#take(8).readDoubleLE();
       return Number.isFinite(value) ? String(value) : `"${value}"`;
     }
-    return JSON.stringify(this.#take(type.kind === 'fixed' ? type.bytes : Number(this.#long())).toString('latin1'));
+    const bytes = this.#take(type.kind === 'fixed' ? type.bytes : Number(this.#long()));
+    return logicalBytesOf(type)?.decode(bytes) ?? JSON.stringify(bytes.toString('latin1'));
   }
 
   #record({ fields }: AvroTypeOf<'record'>, depth: number): void {

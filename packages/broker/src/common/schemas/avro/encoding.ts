@@ -1,6 +1,7 @@
 import { type LiteralJson, NumberText, parseLiteralJson } from '@daybook/proto';
-import { exactInteger } from '../schema-json.js';
+import { exactInteger, fitsFloat } from '../schema-json.js';
 import { type AvroField, type AvroType, type AvroTypeOf, typeName } from './definition.js';
+import { logicalBytesOf, unmetLogicalType } from './logical-types.js';
 
 /** Defaults can nest and recurse, so a short text can stand for a huge value. */
 const defaultValuesMax = 1_000_000;
@@ -43,20 +44,20 @@ class Encoder {
         break;
       case 'int':
       case 'long':
-        this.#long(integerOf(json, type.kind, path));
+        this.#long(this.#checked(type, integerOf(json, type.kind, path), path));
         break;
       case 'float':
       case 'double':
         this.#append(floatBytes(json, type.kind, path));
         break;
       case 'string':
-        this.#sized(Buffer.from(stringOf(json, path)));
+        this.#sized(Buffer.from(this.#checked(type, stringOf(json, path), path)));
         break;
       case 'bytes':
-        this.#sized(bytesOf(json, path));
+        this.#sized(this.#bytes(type, json, path));
         break;
       case 'fixed':
-        this.#append(bytesOf(json, path, type.bytes));
+        this.#append(this.#bytes(type, json, path));
         break;
       case 'enum':
         this.#long(symbolIndex(type, json, path));
@@ -92,6 +93,19 @@ class Encoder {
       this.#length = length;
       return false;
     }
+  }
+
+  /** A default is the schema's own choice, such as an empty string for a UUID. */
+  #checked<T extends string | bigint>(type: AvroType, value: T, path: string): T {
+    const expected = this.#defaultDepth === 0 ? unmetLogicalType(type, value) : undefined;
+    return expected === undefined ? value : mismatch(path, expected);
+  }
+
+  /** A default names raw bytes, whatever its logical type. */
+  #bytes(type: AvroType, json: LiteralJson, path: string): Buffer {
+    const logical = this.#defaultDepth === 0 ? logicalBytesOf(type) : undefined;
+    if (logical === undefined) return bytesOf(json, path, type.kind === 'fixed' ? type.bytes : undefined);
+    return logical.encode(json) ?? mismatch(path, logical.expected);
   }
 
   #collection({ kind, element }: AvroTypeOf<'array' | 'map'>, json: LiteralJson, path: string): void {
@@ -177,6 +191,7 @@ function integerOf(json: LiteralJson, kind: 'int' | 'long', path: string): bigin
 function floatBytes(json: LiteralJson, kind: 'float' | 'double', path: string): Buffer {
   const text = json instanceof NumberText ? json.text : json;
   if (typeof text !== 'string' || !/^(NaN|-?Infinity|-?\d+(\.\d+)?([eE][+-]?\d+)?)$/.test(text)) mismatch(path, 'a number');
+  if (!fitsFloat(text, kind)) mismatch(path, `within the range of a ${kind}`);
   const bytes = Buffer.alloc(kind === 'float' ? 4 : 8);
   if (kind === 'float') bytes.writeFloatLE(Number(text));
   else bytes.writeDoubleLE(Number(text));

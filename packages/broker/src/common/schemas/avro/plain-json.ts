@@ -1,6 +1,7 @@
 import { type LiteralJson, NumberText, parseLiteralJson } from '@daybook/proto';
-import { exactInteger } from '../schema-json.js';
+import { exactInteger, fitsFloat } from '../schema-json.js';
 import type { AvroType, AvroTypeOf } from './definition.js';
+import { unmetLogicalType } from './logical-types.js';
 
 /* A schema of the type `JSON` describes ordinary JSON by an Avro definition: a union value does not name its branch. */
 
@@ -24,6 +25,8 @@ class Checker {
 
   fault(type: AvroType, json: LiteralJson, path: string): string | undefined {
     if (--this.#visitsLeft < 0) throw new RangeError('the value is too ambiguous to check against the unions of the schema');
+    const unmet = typeof json === 'string' ? unmetLogicalType(type, json) : undefined;
+    if (unmet !== undefined) return `${path} must be ${unmet}`;
     // Each JSON library has its own forms for dates, decimals and other mapped types.
     if (json !== null && (type.members.has('logicalType') || type.members.has('java-class'))) return undefined;
     if (type.kind === 'record' && json instanceof Map) return this.#recordFault(type, json, path);
@@ -84,7 +87,7 @@ function isScalarOf(type: AvroType, json: LiteralJson): boolean {
     }
     case 'float':
     case 'double':
-      return json instanceof NumberText || json === 'NaN' || json === 'Infinity' || json === '-Infinity';
+      return (json instanceof NumberText && fitsFloat(json.text, type.kind)) || json === 'NaN' || json === 'Infinity' || json === '-Infinity';
     case 'enum':
       return typeof json === 'string' && type.symbols.includes(json);
     case 'string':
