@@ -102,16 +102,39 @@ t.test('a redrive → only the subscription that failed gets the message, and it
   t.same(textsOf(await read(1, 't')), ['order']);
 });
 
+for (const [partitions, options] of [
+  [0, { prefetchCount: 1 }],
+  [2, { type: 'Failover', ackTimeoutMs: 1000, deadLetters: { maxRetries: 1 } }],
+]) {
+  t.test(`${options.type ?? 'Exclusive'}: delayed messages → each waits for its time, and the consumer goes on`, async (t) => {
+    const { client, admin } = await setUp(t, partitions);
+    const producer = client.producer('t');
+    const deliverAt = new Date(Date.now() + 2500);
+    await producer.send('before', { key: 'k' });
+    await producer.send('in a year', { key: 'k', deliverAfterMs: 365 * 86_400_000 });
+    await producer.send('soon', { key: 'k', deliverAt });
+    await producer.send('after', { key: 'k' });
+    const consumer = client.consumer('t', 's', options);
+    (await consumer.receive()).ackUpToHere();
+    const texts = [];
+    while (texts.length < 2) {
+      const message = await consumer.receive();
+      if (message.text === 'soon') t.ok(Date.now() >= deliverAt.getTime() - 1, 'not early');
+      t.equal(message.redeliveryCount, 0);
+      t.throws(() => message.ackUpToHere(), { code: 'BAD_ARGUMENT', message: /delayed message/ });
+      message.ack();
+      texts.push(message.text);
+    }
+    t.same(texts.sort(), ['after', 'soon']);
+    await consumer.close();
+    const stats = () => admin.get(`${topics}/t/${partitions > 0 ? 'partitioned-stats' : 'stats'}`);
+    await until(async () => (await stats()).subscriptions.s.msgBacklog === 1, 'only the message for next year is left');
+  });
+}
+
 t.test('an option without effect → refused', async (t) => {
-  const { client, admin } = await setUp(t);
+  const { client } = await setUp(t);
   const producer = client.producer('t');
-  await producer.send('now');
-  await producer.send('later', { deliverAfterMs: 3_600_000 });
-  const consumer = client.consumer('t', 's');
-  (await consumer.receive()).ack();
-  await t.rejects(consumer.receive(), { code: 'BAD_ARGUMENT', message: /use the type Shared/ });
-  await until(async () => (await admin.get(`${topics}/t/stats`)).subscriptions.s.consumers.length === 0);
-  t.equal((await admin.get(`${topics}/t/stats`)).subscriptions.s.msgBacklog, 1);
   await t.rejects(producer.send('x', { delayMs: 5 }), { message: /no option "delayMs"/ });
   await t.rejects(producer.send('x', { deliverAfterMs: 5, deliverAt: new Date() }), { code: 'BAD_ARGUMENT' });
   const live = 'non-persistent://public/default/n';

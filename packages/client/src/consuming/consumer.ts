@@ -10,6 +10,7 @@ import { Commands } from '../sockets/commands.js';
 import { Connection } from '../sockets/connection.js';
 import { Acknowledgements } from './acknowledgements.js';
 import { BusyKeys } from './busy-keys.js';
+import { DelayedMessages } from './delayed-messages.js';
 import type { Claim } from './inbox.js';
 import { Inbox } from './inbox.js';
 import { Permits } from './permits.js';
@@ -49,6 +50,8 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
   readonly #topic: string;
   readonly #connection: Connection;
   readonly #inbox = new Inbox();
+  /** Undefined where the broker holds them. */
+  readonly #delayed: DelayedMessages | undefined;
   readonly #acknowledgements: Acknowledgements;
   readonly #permits: Permits;
   readonly #commands: Commands;
@@ -65,6 +68,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
   readonly #resets: Resets;
   /** Replaced at each reset and connection, so a message's owner knows which resets followed its arrival. */
   #owner: MessageOwner;
+  #isEnded = false;
   #originsCount = 0;
   #connectionsCount = 0;
 
@@ -83,6 +87,8 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     this.#brokers = brokers;
     this.#options = options;
     this.#permits = new Permits(options.prefetchCount ?? 1_000, options.ackTimeoutMs);
+    const isOrdered = options.type !== 'Shared' && options.type !== 'Key_Shared';
+    if (isOrdered && this.#hasOwnIds) this.#delayed = new DelayedMessages(options.ackTimeoutMs, (message) => this.#due(message));
     const isDurable = options.isDurable !== false;
     const parameters = {
       ...{ binary: true, pullMode: true, subscriptionType: options.type, consumerName: options.name, ackTimeoutMillis: options.ackTimeoutMs },
@@ -113,7 +119,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
       ended: (error) => {
         this.#unsubscribe?.reject(error);
         this.#seek?.reject(error);
-        this.#inbox.end(error);
+        this.#end(error);
       },
     });
     this.#commands = new Commands(this.#connection);
@@ -233,7 +239,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
 
   /** Stops delivery, waits for messages in progress, flushes acknowledgements and closes the connection. */
   async close({ timeoutMs = this.#brokers.timeoutMs }: Pick<CallOptions, 'timeoutMs'> = {}): Promise<void> {
-    this.#inbox.end('closed');
+    this.#end('closed');
     if (this.#inWork.size > 0) {
       const idle = new Promise<void>((resolve) => this.#idle.push(resolve));
       await within(idle, { timeoutMs }, () => 'they come again').catch(() => undefined);
@@ -243,22 +249,26 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     this.#brokers.receiving.delete(this);
   }
 
-  async #take(options?: CallOptions, claim?: Claim): Promise<ReceivedMessage | undefined> {
+  #take(options?: CallOptions, claim?: Claim): Promise<ReceivedMessage | undefined> {
     const taken = this.#inbox.take(options, claim);
     this.#ask();
-    const message = await taken;
-    if (message?.isEarly && ['Exclusive', 'Failover'].includes(this.#options.type ?? 'Exclusive')) throw this.#refuseDelayed(message);
-    return message;
+    return taken;
   }
 
-  /** The consumer ends, because holding the message back would stall the later ones, or expose it to `ackUpToHere`. */
-  #refuseDelayed({ id, topic }: ReceivedMessage): ClientError {
-    const error = badArgument(
-      `message ${id} of ${topic} has a delay, which Exclusive and Failover consumers cannot wait for: use the type Shared or Key_Shared`,
-    );
-    this.#inbox.end(error);
-    void this.close();
-    return error;
+  #end(reason: ClientError | 'closed'): void {
+    this.#isEnded = true;
+    this.#inbox.end(reason);
+    this.#discard(() => true);
+  }
+
+  #discard(matches: (message: ReceivedMessage) => boolean): void {
+    this.#inbox.discard(matches);
+    this.#delayed?.discard(matches);
+  }
+
+  #due(message: ReceivedMessage): void {
+    this.#inbox.put(message);
+    this.#ask();
   }
 
   #opened(socket: Socket): void {
@@ -303,7 +313,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
 
   /** The partition has moved, and delivers its unacknowledged messages again. */
   #dropPrefetched(notice: ResetNotice): void {
-    this.#inbox.discard((message) => this.#resets.isFrom(message, notice));
+    this.#discard((message) => this.#resets.isFrom(message, notice));
     this.#ask();
   }
 
@@ -311,7 +321,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
   #dropBefore(count: number): void {
     this.#owner = this.#newOwner();
     this.#acknowledgements.clear();
-    this.#inbox.discard((message) => this.#resets.affects(message, count));
+    this.#discard((message) => this.#resets.affects(message, count));
     for (const [key, message] of [...this.#inWork]) {
       if (!this.#resets.affects(message, count)) continue;
       // `close` still waits for it, but its id no longer suppresses the replay.
@@ -324,8 +334,8 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     for (const message of messages) {
       this.#permits.used(frameBytes / messages.length);
       const inWork = this.#inWork.get(this.#keyOf(message));
-      if (inWork === undefined) this.#inbox.put(message);
-      else this.#arrivedAgain.set(inWork, this.#connectionsCount);
+      if (inWork !== undefined) this.#arrivedAgain.set(inWork, this.#connectionsCount);
+      else if (!this.#isEnded && !this.#delayed?.holds(message)) this.#inbox.put(message);
     }
     this.#ask();
   }
@@ -342,14 +352,14 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
 
   #lost(error: ClientError): boolean {
     // They come again, to this consumer or to another one.
-    this.#inbox.clear();
+    this.#discard(() => true);
     this.#nextConnection();
     this.#acknowledgements.lost();
     this.#commands.lost(error);
     const asked = this.#unsubscribe ?? this.#seek;
     if (error.status === subscriptionDeleted && this.#unsubscribe !== undefined) {
       // As this program wanted: loops and `run` end without an error.
-      this.#inbox.end('closed');
+      this.#end('closed');
       this.#unsubscribe.resolve();
       return false;
     }
@@ -362,7 +372,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
 
   #ask(): void {
     const { socket } = this.#connection;
-    if (socket === undefined || this.#seek !== undefined) return;
+    if (socket === undefined || this.#seek !== undefined || this.#delayed?.isFull) return;
     const count = this.#permits.next({ waitingCount: this.#inbox.count, takersCount: this.#inbox.takersCount });
     if (count > 0) socket.send(`{"type":"permit","permitMessages":${count}}`);
   }
@@ -384,6 +394,8 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
         const { type = 'Exclusive' } = this.#options;
         if (type === 'Shared' || type === 'Key_Shared')
           throw badArgument(`ackUpToHere is not supported on ${type} subscriptions: other consumers may hold earlier messages`);
+        if (this.#delayed?.hasOvertaken(message))
+          throw badArgument('ackUpToHere would acknowledge a delayed message that this one has passed: use ack');
         if (isStale(message)) return void this.#done(message);
         this.#acknowledgements.addUpTo(message, connectionsCount === this.#connectionsCount);
         this.#settled(message);
@@ -430,7 +442,9 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
         return undefined;
       },
     );
-    this.#inbox.retry(message.again(this.#owner), confirmed);
+    const again = message.again(this.#owner);
+    this.#delayed?.retried(message, again);
+    this.#inbox.retry(again, confirmed);
   }
 
   #keyOf(message: ReceivedMessage): string | ReceivedMessage {

@@ -38,8 +38,8 @@ export interface Listed {
   eventTime?: string;
   redeliveryCount?: number;
   schemaVersion?: number;
-  /** Its delivery time has not come. */
-  isEarly?: boolean;
+  /** Set if its delivery time had not come when the broker sent it. */
+  dueInMs?: number;
 }
 
 const decoder = new TextDecoder();
@@ -139,8 +139,8 @@ export class ReceivedMessage implements ConsumerMessage {
   }
 
   /** @internal */
-  get isEarly(): boolean {
-    return this.#listed.isEarly === true;
+  get dueInMs(): number | undefined {
+    return this.#listed.dueInMs;
   }
 
   /** @internal The same message, for its next attempt. */

@@ -124,13 +124,14 @@ export class DeliveryWriter {
 
   #add(message: DeliveredMessage, payload: Buffer, { encodings, redeliveryCount }: Delivery, index: number): void {
     const { deliverAtMs } = message.metadata;
-    const isEarly = this.#isBinary && deliverAtMs !== undefined && deliverAtMs > this.#clock.wallMs();
+    const dueInMs = this.#isBinary && deliverAtMs !== undefined ? Math.ceil(deliverAtMs - this.#clock.wallMs()) : 0;
+    const isEarly = dueInMs > 0;
     const text = deliveryText(
       message,
-      `${this.#isBinary ? `"size":${payload.length}` : `"payload":"${payload.toString('base64')}"`}${this.#topicMember}${isEarly ? ',"isEarly":true' : ''}`,
+      `${this.#isBinary ? `"size":${payload.length}` : `"payload":"${payload.toString('base64')}"`}${this.#topicMember}${isEarly ? `,"isEarly":true,"dueInMs":${dueInMs}` : ''}`,
     );
     const octets = this.#isBinary ? payload.toString('latin1') : '';
-    if (encodings !== undefined && redeliveryCount === 0 && payload.length <= sharedBytesMax && index < frameMessages) {
+    if (encodings !== undefined && redeliveryCount === 0 && !isEarly && payload.length <= sharedBytesMax && index < frameMessages) {
       encodings[this.#slotOf(index)] = flattened(text);
       encodings[this.#slotOf(index) + 1] = octets;
     }
