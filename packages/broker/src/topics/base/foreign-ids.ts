@@ -10,6 +10,13 @@ export function isOwnId(log: ManagedLedger, id: Position): boolean {
   return entriesCount !== undefined && id.entryId <= entriesCount;
 }
 
+/** Like {@link checkOwnId}, for an id that must name a message. One before the first ledger passes only if the log has trimmed that far. */
+export function checkOwnMessageId(log: ManagedLedger, topic: string, id: Position): void {
+  const isTrimmed = log.lastTrimmed !== undefined && id.ledgerId <= log.lastTrimmed.ledgerId;
+  const isBeforeLog = id.ledgerId < log.beforeFirst.ledgerId;
+  if (isBeforeLog ? !isTrimmed : !isOwnId(log, id)) throw topicErrors.FOREIGN_MESSAGE_ID(positionText(id), topic);
+}
+
 /**
  * Throws `TOPIC_FOREIGN_MESSAGE_ID` for an id that the log cannot have issued. The start of an unknown ledger may be that of an empty
  * one which the log has dropped, so it passes if `cursor` is already beyond it.

@@ -30,7 +30,7 @@ import type { ManagedLedger, StoredEntry } from '../../storage/managed-ledger-ap
 import { deadLetterCursor, waitingCursor } from '../../storage/managed-ledger-api.js';
 import type { Offload, OffloadRequest } from '../../storage/offload/offload-api.js';
 import { isAborted, isPassed, lastReadable, lastStable } from '../../storage/visibility.js';
-import { checkOwnId, isOwnId } from '../base/foreign-ids.js';
+import { checkOwnId, checkOwnMessageId, isOwnId } from '../base/foreign-ids.js';
 import { waitingAfter, waitingCursorOf } from '../base/retention-rule.js';
 import { resolvedStart, startOf, withBatchSize } from '../base/start-position.js';
 import type { TopicHost } from '../base/topic-host.js';
@@ -96,6 +96,7 @@ export class StoredMessages implements TopicStorage {
   }
 
   async replay(subscription: string, to: SeekTarget, caller: Caller): Promise<void> {
+    if (typeof to === 'object' && 'position' in to) checkOwnMessageId(this.#log, this.#topic.name.full, to.position);
     await this.#topic.subscriptions.get(subscription).seek(to, { isReplay: true });
     this.#host.logger.info({ topic: this.#topic.name.full, subscription, to, caller: caller.address }, 'subscription replayed on request');
   }
