@@ -179,6 +179,8 @@ export interface ExplainedPolicy {
   broker?: unknown;
   /** Only if the topic has a global policy. */
   scopes?: { local?: unknown; global: unknown };
+  /** The topic holds dead letters, so it ignores what its namespace and broker say. */
+  isExempt?: boolean;
   settings: string[];
   accepts?: string;
   isObeyed: boolean;

@@ -39,6 +39,16 @@ t.test('bookie http: health, readiness, metrics; anything else is refused', asyn
   await t.rejects(startBookieHttp({ ...options, port: http.port }), { code: 'BOOKIE_HTTP_LISTEN' });
 });
 
+t.test('bookie http: a change with If-Match → refused, because no route checks it', async (t) => {
+  const routes = [{ path: '/api/v1/thing', PUT: () => t.fail('changed') }];
+  const probes = { isReady: () => true, isHealthy: () => true };
+  const http = await startBookieHttp({ host: '127.0.0.1', port: 0, metrics: new Metrics(), ...probes, routes, logger: silentLogger });
+  t.teardown(() => http.close());
+  const response = await fetch(`http://127.0.0.1:${http.port}/api/v1/thing`, { method: 'PUT', headers: { 'if-match': '"a"' } });
+  t.equal(response.status, 400);
+  t.match(await response.text(), /cannot check If-Match/);
+});
+
 t.test('bookie http: reached from another machine → it tells, and changes nothing', async (t) => {
   const outside = Object.values(networkInterfaces())
     .flatMap((addresses) => addresses ?? [])

@@ -133,6 +133,10 @@ async function answerRoute(
     respondError(request, response, 403, bookieHttpErrors.REFUSED(text));
     return;
   }
+  if (method !== 'GET' && request.headers['if-match'] !== undefined) {
+    respondError(request, response, 400, bookieHttpErrors.BAD_REQUEST('nothing was changed: this route cannot check If-Match'));
+    return;
+  }
   try {
     const body = method === 'PUT' ? parseBody(await readBody(request)) : undefined;
     respondJson(request, response, 200, await handler({ query, body }));

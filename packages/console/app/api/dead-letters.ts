@@ -1,4 +1,5 @@
 import type { Attempt } from '../../src/attempt.js';
+import { plural } from '../ui/format.js';
 import type { Message } from './messages.js';
 import { useLive } from './queries.js';
 import { adminPath, call } from './rest.js';
@@ -30,4 +31,12 @@ export async function redrive(topic: string, messageIds: string[] | undefined, a
     state = await call<RedriveStatus>(adminPath(topic, 'redrive'));
   }
   return state;
+}
+
+/** What to tell the user of a redrive. Throws unless every letter has moved or is still being moved. */
+export function redriveOutcome({ status, moved, skipped, lastError }: RedriveStatus): string {
+  if (status === 'RUNNING') return `The redrive continues in the broker. ${lastError}`;
+  if (skipped > 0) throw new Error(`${moved} moved, ${skipped} skipped. ${lastError}`);
+  if (status === 'CANCELLED') throw new Error(`The redrive was cancelled after ${plural(moved, 'message')}. ${lastError}`);
+  return moved === 0 ? 'Nothing was moved: already consumed or redriven.' : `Moved ${plural(moved, 'message')} back.`;
 }

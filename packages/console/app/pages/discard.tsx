@@ -22,9 +22,9 @@ interface SubscriptionProps {
 const orUnknown = <T,>(reading: Promise<T>): Promise<T | undefined> => reading.catch(() => undefined);
 const uncounted = <p className="note">Its messages cannot be counted now.</p>;
 
-function confirmGrowth(attempt: Attempt, shownCount: number | undefined, count: number | undefined): void {
+export function confirmGrowth(attempt: Attempt, shownCount: number | undefined, count: number | undefined, fate: string = 'discarded'): void {
   if (shownCount !== undefined && count !== undefined && count > shownCount)
-    attempt.confirm('There are more messages now than this dialog shows, and they are discarded too.');
+    attempt.confirm(`There are more messages now than this dialog shows, and they are ${fate} too.`);
 }
 
 async function publishingOf(topic: string): Promise<Reason[]> {

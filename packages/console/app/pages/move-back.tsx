@@ -1,10 +1,11 @@
 import type { ReactElement } from 'react';
-import { type RedriveStatus, redrive, useDeadLetters } from '../api/dead-letters.js';
+import { type RedriveStatus, redrive, redriveOutcome, useDeadLetters } from '../api/dead-letters.js';
 import type { Message } from '../api/messages.js';
 import { adminPath, call, partsOf } from '../api/rest.js';
 import { FormDialog } from '../ui/form-dialog.js';
 import { plural } from '../ui/format.js';
 import { useIsAdminOf, useMayChange } from '../ui/rights.js';
+import { confirmGrowth } from './discard.js';
 
 interface MoveBackDialogProps {
   topic: string;
@@ -16,6 +17,7 @@ interface MoveBackDialogProps {
 export function MoveBackDialog({ topic, letter }: MoveBackDialogProps): ReactElement | null {
   const isAdmin = useIsAdminOf(partsOf(topic).namespace);
   if (!useMayChange() || !isAdmin) return null;
+  const read = () => call<RedriveStatus>(adminPath(topic, 'redrive'));
   return (
     <FormDialog
       opener={letter === undefined ? 'Move all back' : 'Move back'}
@@ -24,19 +26,16 @@ export function MoveBackDialog({ topic, letter }: MoveBackDialogProps): ReactEle
       removes={
         letter === undefined
           ? {
-              read: () => call<RedriveStatus>(adminPath(topic, 'redrive')),
+              read,
               show: ({ pending }) => pending > 0 && <p>This moves {plural(pending, 'letter')}.</p>,
             }
           : undefined
       }
       submit="Move back"
       ifUnknown="The redrive may have started. Repeating it moves no letter twice."
-      act={async (_fields, attempt) => {
-        const { status, moved, skipped, lastError } = await redrive(topic, letter && [letter.position], attempt);
-        if (status === 'RUNNING') return `The redrive continues in the broker. ${lastError}`;
-        if (skipped > 0) throw new Error(`${moved} moved, ${skipped} skipped. ${lastError}`);
-        if (status === 'CANCELLED') throw new Error(`The redrive was cancelled after ${plural(moved, 'message')}. ${lastError}`);
-        return moved === 0 ? 'Nothing was moved: already consumed or redriven.' : `Moved ${plural(moved, 'message')} back.`;
+      act={async (_fields, attempt, shown) => {
+        if (letter === undefined) confirmGrowth(attempt, shown.pending, (await read()).pending, 'moved');
+        return redriveOutcome(await redrive(topic, letter && [letter.position], attempt));
       }}
     />
   );

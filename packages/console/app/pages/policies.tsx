@@ -74,8 +74,8 @@ export function PolicyTable({ path, readPath = path, level }: PolicyTableProps) 
   );
 }
 
-function Source({ policy: { from, settings, scopes }, level }: { policy: ExplainedPolicy; level: string }) {
-  if (from === undefined) return <span className="muted">default</span>;
+function Source({ policy: { from, settings, scopes, isExempt }, level }: { policy: ExplainedPolicy; level: string }) {
+  if (from === undefined) return <span className="muted">{isExempt ? 'dead letters do not inherit it' : 'default'}</span>;
   if (scopes !== undefined && scopes.local === undefined) return <Badge tone="accent">this topic, global</Badge>;
   if (from !== 'broker') return <Badge tone={from === level ? 'accent' : 'quiet'}>{from === level ? `this ${from}` : `its ${from}`}</Badge>;
   return (

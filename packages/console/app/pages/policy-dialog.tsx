@@ -22,7 +22,7 @@ function ownOf(policy: ExplainedPolicy | undefined, level: 'namespace' | 'topic'
 }
 
 export function PolicyDialog(props: PolicyDialogProps) {
-  const { readPath, policy, level } = props;
+  const { path, readPath, policy, level } = props;
   const { name, accepts = '' } = policy;
   const own = ownOf(policy, level);
   const begin = own ?? policy.value;
@@ -40,7 +40,7 @@ export function PolicyDialog(props: PolicyDialogProps) {
       title={name}
       description={<Levels policy={policy} level={level} />}
       submit="Save"
-      edits={{ shown: policy, read, version: level === 'namespace' ? () => versionAt(explainPath) : undefined }}
+      edits={{ shown: policy, read, version: path === readPath ? () => versionAt(explainPath) : undefined }}
       act={(fields, attempt) => {
         const unsets = { local: fields.has('unset'), global: fields.has('unsetGlobal') };
         return save({ ...props, unsets, read, value: unsets.local || unsets.global ? undefined : valueIn(fields) }, attempt);
@@ -83,7 +83,8 @@ interface Change extends PolicyDialogProps {
 async function save({ path, policy, level, value, unsets, read }: Change, attempt: Attempt): Promise<string> {
   const { name } = policy;
   const own = ownOf(policy, level);
-  const inherited = [policy.broker, level === 'topic' ? policy.namespace : undefined, unsets.global ? undefined : policy.scopes?.global];
+  const above = policy.isExempt ? [] : [policy.broker, level === 'topic' ? policy.namespace : undefined];
+  const inherited = [...above, unsets.global ? undefined : policy.scopes?.global];
   const levels = [...inherited, unsets.local ? undefined : (value ?? own)].filter((one) => one !== undefined);
   const after: unknown = mergedPolicies.includes(name) ? Object.assign({}, ...levels) : levels.at(-1);
   const warning = lossWarning({ name, before: policy.value, after, isDefault: policy.from === undefined });
@@ -145,6 +146,12 @@ function Levels({ policy, level }: Pick<PolicyDialogProps, 'policy' | 'level'>) 
           <dd>{value === undefined ? 'nothing' : <code>{JSON.stringify(value)}</code>}</dd>
         </div>
       ))}
+      {policy.isExempt && (
+        <div>
+          <dt>Dead letters</dt>
+          <dd>They expire only under a policy of this topic.</dd>
+        </div>
+      )}
       {policy.settings.length > 0 && (
         <div>
           <dt>Broker settings</dt>

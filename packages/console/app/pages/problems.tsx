@@ -1,5 +1,6 @@
 import { useState } from 'react';
 import type { Action, Problem, ProblemReport } from '../../src/diagnosis.js';
+import { redrive, redriveOutcome } from '../api/dead-letters.js';
 import { problemsPath, useProblems } from '../api/diagnosis.js';
 import { call } from '../api/rest.js';
 import { FormDialog } from '../ui/form-dialog.js';
@@ -7,7 +8,7 @@ import { count, duration, plural } from '../ui/format.js';
 import { Badge, Failure, sentence, type Tone } from '../ui/parts.js';
 import { useAccess, useMayChange } from '../ui/rights.js';
 import { linkTo, linkToTopic } from '../ui/route.js';
-import { ClearBacklog, DeleteSubscription, Unconsumed, unconsumedOf } from './discard.js';
+import { ClearBacklog, confirmGrowth, DeleteSubscription, Unconsumed, unconsumedOf } from './discard.js';
 import './problems.css';
 
 const tones: Readonly<Record<Problem['severity'], Tone>> = { critical: 'bad', warning: 'warn', info: 'accent' };
@@ -181,10 +182,13 @@ function ActionButton({ action: { label, method, path, destructive, effect }, pr
       removes={counts ? { read: () => unconsumedOf(topic), show: (count) => <Unconsumed count={count} /> } : undefined}
       submit={label}
       isDangerous={destructive}
-      act={async (_fields, attempt) => {
+      act={async (_fields, attempt, shownCount) => {
         // The body may replace settings that were read a while ago.
         const current = (await findAgain(problem))?.remedy.actions.find((one) => one.label === label && one.path === path);
         if (current === undefined) throw new Error('The problem has ended or changed, so nothing was done.');
+        const isRedrive = counts && path.endsWith('/redrive');
+        if (counts) confirmGrowth(attempt, shownCount, await unconsumedOf(topic), isRedrive ? 'moved' : 'discarded');
+        if (isRedrive) return redriveOutcome(await redrive(topic, undefined, attempt));
         await attempt.send(path, method, current.body);
         return `Done. ${current.effect}${(await findAgain(problem)) === undefined ? '' : ' The problem is still listed.'}`;
       }}

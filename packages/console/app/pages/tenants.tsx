@@ -105,7 +105,7 @@ function EditQuotas({ tenant, limits }: { tenant: string; limits: Limits }) {
       opener="Edit quotas"
       title={`Quotas of ${tenant}`}
       description={<p>An empty field sets no quota. A quota below the present usage deletes nothing, and refuses what would add to it.</p>}
-      edits={{ shown: limits, read: () => call(path) }}
+      edits={{ shown: limits, read: () => call(path), version: () => versionAt(path) }}
       submit="Save"
       act={async (fields, attempt) => {
         const given = quotas.filter(({ name }) => fields.get(name) !== '');

@@ -72,9 +72,10 @@ export function loadedTopicCalls({ broker, clock }: AdminParts, topic: Topic, ca
         await within(clock, refreshMaxMs, broker.partitionedTopics.refreshPolicies(name)).catch(() => {});
       return topic.policies;
     },
-    async setPolicy({ key, value }) {
-      if (value !== undefined || Object.keys(topic.policies).length > 0) await topic.setPolicy(key, value, caller);
+    async setPolicy({ key, value, expected }) {
+      if (value !== undefined || Object.keys({ ...topic.policies, ...expected }).length > 0) await topic.setPolicy(key, value, caller, expected);
     },
+    isExemptFromExpiry: async () => topic.storage.deadLetters.isExemptFromExpiry,
     compact: async () => topic.compact(caller),
     trim: () => topic.storage.trim(),
     offload: (request) => topic.storage.startOffload(request, caller),

@@ -4,6 +4,7 @@ import { ageLimits } from './ageing.js';
 import type { BacklogLimits, StoredQuota } from './backlog-quota.js';
 import { backlogLimits } from './backlog-quota.js';
 import type { Policies } from './namespace-policies.js';
+import { effectivePolicies, type PolicyLevels } from './policy-table.js';
 import { resolvedPolicies } from './topic-policies.js';
 
 /** The facts about a topic that decide what may be deleted automatically. */
@@ -92,6 +93,21 @@ function retentionByDefault(usual: AgeLimits['retention'], { isInternal }: Delet
 /** Whether a topic with subscriptions can count as inactive. */
 export function deletesCaughtUp(effective: Readonly<Policies>): boolean {
   return (effective.inactive_topic_policies as Policies | undefined)?.inactiveTopicDeleteMode === 'delete_when_subscriptions_caught_up';
+}
+
+/** The effective policies of a topic that holds dead letters. */
+export function deadLetterPolicies(levels: PolicyLevels): Policies {
+  return withoutInheritedExpiry(effectivePolicies(levels), resolvedPolicies(levels.topic));
+}
+
+/** Whether the broker or the namespace sets an expiry that dead letters would be exempt from. */
+export function inheritsExpiry(levels: PolicyLevels): boolean {
+  const inherited = effectivePolicies({ ...levels, topic: {} });
+  return ageLimits(inherited).ttlMs !== undefined || Number(inherited.subscription_expiration_time_minutes) > 0 || evicts(inherited);
+}
+
+function evicts({ backlog_quota_map: quotas = {} }: Readonly<Policies>): boolean {
+  return Object.values(quotas as Record<string, StoredQuota>).some(({ policy }) => policy === 'consumer_backlog_eviction');
 }
 
 /** Dead letters expire only under a policy that is set on the dead-letter topic itself. */

@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { defaultRetention } from './ageing.js';
+import { deadLetterPolicies } from './deletion-rules.js';
 import { effectivePolicies, type PolicyLevels, policyTable, settingNamesOf, wordOfNamespace } from './policy-table.js';
 import { policyScopes, resolvedPolicies } from './topic-policies.js';
 
@@ -17,6 +18,8 @@ export interface ExplainedPolicy {
   readonly broker: unknown;
   /** Only if the topic has a global policy, which its local one overrides. `topic` combines them. */
   readonly scopes?: { readonly local: unknown; readonly global: unknown };
+  /** The topic holds dead letters, so it ignores what its namespace and broker say. */
+  readonly isExempt?: true;
   /** Settings of the broker that hold when nobody else says anything. */
   readonly settings: readonly string[];
   /** What it may say, in words; undefined: it cannot be set yet. */
@@ -28,8 +31,10 @@ export interface ExplainedPolicy {
 }
 
 /** Every policy that a topic, or a namespace, has. */
-export function explainPolicies(levels: PolicyLevels, level: 'namespace' | 'topic'): ExplainedPolicy[] {
-  const effective = effectivePolicies(levels);
+export function explainPolicies(levels: PolicyLevels, level: 'namespace' | 'topic', hasDeadLetters: boolean = false): ExplainedPolicy[] {
+  const effective = hasDeadLetters ? deadLetterPolicies(levels) : effectivePolicies(levels);
+  const inherited = { ...levels, topic: {} };
+  const [offered, taken] = hasDeadLetters ? [effectivePolicies(inherited), deadLetterPolicies(inherited)] : [];
   const ofTopic = resolvedPolicies(levels.topic);
   const { local, global } = policyScopes(levels.topic);
   return policyTable.flatMap((policy) => {
@@ -43,11 +48,25 @@ export function explainPolicies(levels: PolicyLevels, level: 'namespace' | 'topi
       namespace: word(wordOfNamespace(policy, levels.namespace)),
       broker: levels.broker[policy.field] === defaultRetention ? undefined : levels.broker[policy.field],
     };
-    const from = (['topic', 'namespace', 'broker'] as const).find((each) => says[each] !== undefined);
+    const isExempt = !isDeepStrictEqual(unlessNothing(offered?.[policy.field] || undefined), unlessNothing(taken?.[policy.field] || undefined));
+    const from = (['topic', 'namespace', 'broker'] as const).find((each) => says[each] !== undefined && (each === 'topic' || !isExempt));
     const value = effective[policy.field] ?? policy.default;
     const { kind, isObeyed = false, isPlacement } = policy;
     const scopes = isNothing(global[policy.field]) ? {} : { scopes: { local: unlessNothing(local[policy.field]), global: global[policy.field] } };
-    return [{ name, value, from, ...says, ...scopes, settings: settingNamesOf(policy), accepts: kind?.text, isObeyed, isPlacement }];
+    return [
+      {
+        name,
+        value,
+        from,
+        ...says,
+        ...scopes,
+        ...(isExempt && { isExempt }),
+        settings: settingNamesOf(policy),
+        accepts: kind?.text,
+        isObeyed,
+        isPlacement,
+      },
+    ];
   });
 }
 

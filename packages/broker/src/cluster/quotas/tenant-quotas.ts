@@ -1,5 +1,6 @@
-import { deleteKey, type MetadataStore, nameOfPart, paths, type Watch } from '@daybook/metadata';
+import { type MetadataStore, metadataErrors, nameOfPart, paths, type Watch } from '@daybook/metadata';
 import { partitionOf, type TopicName } from '@daybook/proto';
+import { casLoop } from '@daybook/runtime';
 import { inOneSlice, OneAtATime } from '@daybook/runtime/internal';
 import type { BrokerApi } from '../../common/contract/broker.js';
 import type { Reason } from '../../common/contract/explanation.js';
@@ -98,15 +99,30 @@ export class TenantQuotas implements Quotas {
     return valuesIn((await this.#read(tenant)) ?? {});
   }
 
-  async set(tenant: string, quotas: QuotaValues): Promise<void> {
+  /** `check` sees the quotas that the write replaces, and may throw. */
+  async set(tenant: string, quotas: QuotaValues, check?: (before: QuotaValues) => void): Promise<void> {
     const { store, clock } = this.#parts;
+    const path = paths.tenantQuota(tenant);
+    const isRemoval = Object.keys(quotas).length === 0;
     await this.#requireTenant(tenant);
-    if (Object.keys(quotas).length === 0) await deleteKey(store, paths.tenantQuota(tenant));
-    else {
-      if (tenant === coordinatorsTopic.tenant) throw directoryErrors.INVALID(`The tenant ${tenant} holds the brokers' own topics: it has no quotas`);
-      const changedAtMs = Math.max(Math.floor(clock.wallMs()), ((await this.#read(tenant))?.changedAtMs ?? 0) + 1);
-      await store.put(paths.tenantQuota(tenant), encodeRecord({ ...valuesIn(quotas), changedAtMs }), 'any');
-    }
+    if (!isRemoval && tenant === coordinatorsTopic.tenant)
+      throw directoryErrors.INVALID(`The tenant ${tenant} holds the brokers' own topics: it has no quotas`);
+    await casLoop<QuotaRecord, number | 'absent'>({
+      target: {
+        name: path,
+        read: () => readRecord(store, path).then((found) => ({ value: found?.record ?? {}, version: found?.version ?? 'absent' })),
+        async write(record, version) {
+          if (!isRemoval) return (await store.put(path, encodeRecord(record), version)).version;
+          if (version !== 'absent') await store.delete(path, version);
+          return 'absent';
+        },
+        isConflict: (error) => [metadataErrors.BAD_VERSION, metadataErrors.EXISTS, metadataErrors.NOT_FOUND].some((kind) => kind.is(error)),
+      },
+      transform(before) {
+        check?.(valuesIn(before));
+        return { ...valuesIn(quotas), changedAtMs: Math.max(Math.floor(clock.wallMs()), (before.changedAtMs ?? 0) + 1) };
+      },
+    });
     await this.#refresh(tenant);
   }
 

@@ -96,8 +96,10 @@ export interface LoadedTopicCalls extends HistoryCalls {
   scan(body: ScanRequest): Promise<ScanResult>;
   /** With `isForChange`, a partition first rereads the policies of its topic. */
   policies(body: { readonly isForChange?: boolean }): Promise<Readonly<Record<string, unknown>>>;
-  /** Without a value, it removes the policy. */
-  setPolicy(body: { readonly key: string; readonly value?: unknown }): Promise<void>;
+  /** Without a value, it removes the policy. `expected` needs the feature `conditionalPolicies`. */
+  setPolicy(body: { readonly key: string; readonly value?: unknown; readonly expected?: Readonly<Record<string, unknown>> }): Promise<void>;
+  /** Whether it holds dead letters, which an inherited expiry does not reach. */
+  isExemptFromExpiry(body: object): Promise<boolean>;
   compact(body: object): Promise<void>;
   trim(body: object): Promise<void>;
   offload(body: OffloadRequest): Promise<void>;

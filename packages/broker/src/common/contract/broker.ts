@@ -213,7 +213,12 @@ export interface PartitionedTopics {
    * Changes a policy in the topic's record; `check` may refuse the result. Does nothing while the policies are stored only
    * on the partitions. Loaded partitions follow shortly, or on {@link refreshPolicies}.
    */
-  setPolicy(name: TopicName, key: string, value: unknown, check?: (after: Readonly<Record<string, unknown>>) => void): Promise<void>;
+  setPolicy(
+    name: TopicName,
+    key: string,
+    value: unknown,
+    check?: (after: Readonly<Record<string, unknown>>, before: Readonly<Record<string, unknown>>) => void,
+  ): Promise<void>;
   /**
    * The policies in the topic's record, after collecting those that an earlier release stored on its partitions.
    * Undefined if there is no such persistent topic, or the cluster's feature level is too low to collect them.

@@ -59,6 +59,7 @@ export interface RedriveStatus {
 
 /** A topic in its role as a dead-letter topic. */
 export interface TopicDeadLetters {
+  readonly isExemptFromExpiry: boolean;
   readonly status: RedriveStatus;
   /** Starts a redrive, durably. Repeating the request of a running one has no effect. `TOPIC_REDRIVE_RUNNING`, `TOPIC_NO_DEAD_LETTERS`. */
   redrive(request: RedriveRequest): Promise<void>;

@@ -39,6 +39,7 @@ export const topicErrors = defineErrors('TOPIC', {
     text: (detail: string) =>
       `Cannot create producer on topic with backlog quota exceeded: ${detail}. Consume or expire the backlog, or raise the policy backlogQuota`,
   },
+  POLICIES_CHANGED: { retry: 'never', text: () => "The topic's policies have been changed elsewhere, so nothing was saved: read them again" },
   UPGRADE_PENDING: {
     retry: 'later',
     text: (feature: string, needed: number, member: string, level: number) =>

@@ -62,7 +62,7 @@ export interface Quotas {
   /** `DIRECTORY_TENANT_NOT_FOUND`. */
   get(tenant: string): Promise<QuotaValues>;
   /** Replaces all quotas of a tenant. They apply on this broker when it resolves, and on the others shortly. */
-  set(tenant: string, quotas: QuotaValues): Promise<void>;
+  set(tenant: string, quotas: QuotaValues, check?: (before: QuotaValues) => void): Promise<void>;
   /** The usage that the metadata and the transaction coordinators know of. */
   storedUsage(tenant: string): Promise<QuotaValues>;
   /** The usage that only this broker knows of. A tenant's usage is the sum of all brokers' and {@link storedUsage}. */

@@ -71,7 +71,7 @@ export interface TopicAdministration {
   /** What is said for this topic alone, by field. */
   readonly policies: Readonly<Record<string, unknown>>;
   /** Durable when it resolves, and holds at once; undefined takes it back: then its namespace's word holds. */
-  setPolicy(field: string, value: unknown, caller: Caller): Promise<void>;
+  setPolicy(field: string, value: unknown, caller: Caller, expected?: Readonly<Record<string, unknown>>): Promise<void>;
   /** Takes no more messages, for good; resolves with the last one's position, each time. Publishing and new producers fail with `TOPIC_TERMINATED`. */
   terminate(caller: Caller): Promise<Position>;
   /** Begins to keep the last message of each key, for readers that want only those. `TOPIC_COMPACTION_RUNNING`. */

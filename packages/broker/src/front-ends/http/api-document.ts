@@ -72,6 +72,7 @@ function operation({ method, path, rule, schema }: DescribedRoute): Record<strin
     parameters: [
       ...inPath.map((name) => parameter('path', name, schema.params?.properties?.[name])),
       ...Object.entries(schema.querystring?.properties ?? {}).map(([name, value]) => parameter('query', name, value)),
+      ...(schema.isConditional ? [parameter('header', 'If-Match')] : []),
     ],
     ...(schema.body && { requestBody: { content: { 'application/json': { schema: schema.body } } } }),
     responses: {
@@ -81,7 +82,7 @@ function operation({ method, path, rule, schema }: DescribedRoute): Record<strin
   };
 }
 
-function parameter(place: 'path' | 'query', name: string, schema: JsonSchema = { type: 'string' }): Record<string, unknown> {
+function parameter(place: 'path' | 'query' | 'header', name: string, schema: JsonSchema = { type: 'string' }): Record<string, unknown> {
   return { name, in: place, required: place === 'path', schema };
 }
 

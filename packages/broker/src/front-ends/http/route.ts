@@ -56,6 +56,8 @@ export interface RouteSchema {
   readonly isRead?: boolean;
   /** It can discard messages, so unknown parameters and bodies are refused. */
   readonly isDestructive?: boolean;
+  /** The handler checks `If-Match` in the write that makes its change. Every other route that changes something refuses the header. */
+  readonly isConditional?: boolean;
   /** The request is forwarded unchanged to the owner of this topic, which runs the handler. */
   readonly ownerOf?: (call: Call) => TopicName;
   readonly params?: JsonSchema;
@@ -75,7 +77,14 @@ export interface Routes {
   add(method: string, path: string, rule: Rule, schema: RouteSchema, handler: Handler): this;
 }
 
-const everyMethod = ['GET', 'HEAD', 'PUT', 'POST', 'DELETE', 'PATCH', 'OPTIONS'];
+const readMethods = ['GET', 'HEAD', 'OPTIONS'];
+const everyMethod = [...readMethods, 'PUT', 'POST', 'DELETE', 'PATCH'];
+
+/** For a change that cannot check `If-Match`, and so must not be made as if it had. */
+export function refuseCondition({ headers }: Pick<Call, 'headers'>): void {
+  if (headers['if-match'] === undefined) return;
+  throw new Refused(400, 'Nothing was changed: this route cannot check If-Match. See "Conditional changes" in docs/rest-api.md');
+}
 
 /** Adds routes to a Fastify server; `send` writes their answers. */
 export function routesOf(app: FastifyInstance, send: (reply: FastifyReply, answer: Answer) => unknown): Routes {
@@ -92,6 +101,10 @@ export function routesOf(app: FastifyInstance, send: (reply: FastifyReply, answe
           isReader: schema.isReader,
           isRead: schema.isRead,
           bodyBytesMax: schema.bodyBytesMax,
+        },
+        preValidation(request, _reply, next) {
+          if (!schema.isConditional && !schema.isRead && !readMethods.includes(request.method)) refuseCondition(request);
+          next();
         },
         handler: async (request, reply) => send(reply, await handler(new Call(request))),
       });
@@ -134,6 +147,11 @@ export function tells(summary: string, what: JsonSchema, asked: Omit<RouteSchema
 /** For one that does something and has nothing to say then. */
 export function does(summary: string, asked: Omit<RouteSchema, 'summary' | 'response'> = {}): RouteSchema {
   return { summary, ...asked, response: { 204: done } };
+}
+
+/** For one that checks `If-Match`. */
+export function doesIfMatch(summary: string, asked: Omit<RouteSchema, 'summary' | 'response'> = {}): RouteSchema {
+  return does(summary, { ...asked, isConditional: true });
 }
 
 /** For one that can discard messages. */

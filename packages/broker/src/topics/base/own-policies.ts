@@ -1,8 +1,10 @@
+import { isDeepStrictEqual } from 'node:util';
 import type { Watch } from '@daybook/metadata';
 import { managedLedgerName, partitionedTopicOf, type TopicName } from '@daybook/proto';
 import type { Policies } from '../../cluster/policies/namespace-policies.js';
 import { noPolicies, partitionPolicies, type RevisedPolicies, withException } from '../../cluster/policies/topic-policies.js';
 import type { PartitionedTopics } from '../../common/contract/broker.js';
+import { topicErrors } from '../../common/contract/errors.js';
 import type { StoredKey } from '../../common/contract/idempotency.js';
 import type { DeletedKeys, Layout } from '../../common/contract/scalable-topics.js';
 import type { ManagedLedger, ManagedLedgers } from '../../storage/managed-ledger-api.js';
@@ -53,8 +55,11 @@ export class OwnPolicies {
     return partitionPolicies(storedIn(this.#log.properties), this.#shared);
   }
 
-  async set(key: string, value: unknown): Promise<void> {
+  /** Rejects with `TOPIC_POLICIES_CHANGED` if the write would replace other policies than `expected`. */
+  async set(key: string, value: unknown, expected?: Readonly<Policies>): Promise<void> {
     await this.#log.setProperties((all) => {
+      if (expected !== undefined && !isDeepStrictEqual(partitionPolicies(storedIn(all), this.#shared), expected))
+        throw topicErrors.POLICIES_CHANGED();
       const { policies, policyRevisions } = withException(storedIn(all), this.#shared, key, value);
       all.set(policiesKey, JSON.stringify(policies));
       if (Object.keys(policyRevisions).length === 0) all.delete(policyRevisionsKey);

@@ -179,11 +179,17 @@ export class StoredPartitions implements PartitionedTopics {
     });
   }
 
-  async setPolicy(name: TopicName, key: string, value: unknown, check?: (after: Readonly<Policies>) => void): Promise<void> {
+  async setPolicy(
+    name: TopicName,
+    key: string,
+    value: unknown,
+    check?: (after: Readonly<Policies>, before: Readonly<Policies>) => void,
+  ): Promise<void> {
     if ((await this.migratePolicies(name)) === undefined) return;
     const isChanged = await changeRecord(this.#parts.store, paths.partitionedTopic(name), (record) => {
-      const after = revised(policiesOfRecord(record), key, value);
-      check?.(after.policies);
+      const before = policiesOfRecord(record);
+      const after = revised(before, key, value);
+      check?.(after.policies, before.policies);
       return { ...record, ...after };
     });
     if (!isChanged) throw topicErrors.NOT_FOUND(name.full);

@@ -316,8 +316,8 @@ export class PersistentTopic implements Topic {
     return this.#ownPolicies.values;
   }
 
-  async setPolicy(key: string, value: unknown): Promise<void> {
-    await this.#update(() => this.#ownPolicies.set(key, value));
+  async setPolicy(key: string, value: unknown, _caller?: Caller, expected?: Readonly<Policies>): Promise<void> {
+    await this.#update(() => this.#ownPolicies.set(key, value, expected));
     this.#applyPolicies();
   }
 

@@ -3,10 +3,10 @@ import { forEachOf } from '@daybook/runtime';
 import { type Action, actions, Grants } from '../../../../cluster/policies/grants.js';
 import type { Identity } from '../../../../common/contract/gate.js';
 import { Refused } from '../../../shared/error-mapping.js';
-import { jsonAnswer, noContent, Unreadable } from '../../answer.js';
+import { noContent, Unreadable } from '../../answer.js';
 import { byRole } from '../../answer-schemas.js';
 import type { Call } from '../../call.js';
-import { does, type JsonSchema, names, type Routes, tells, text } from '../../route.js';
+import { does, doesIfMatch, type JsonSchema, names, type Routes, tells, text } from '../../route.js';
 import { type RouteContext, requireNamespace, requireTopic } from '../base/route-context.js';
 import { requireVersion, versionedAnswer } from '../base/versions.js';
 
@@ -18,48 +18,46 @@ const rolesSchema: JsonSchema = { ...names, description: 'roles must be an array
 
 /** Grants on namespaces, subscriptions and topics. */
 export function addPermissionRoutes(routes: Routes, { broker }: RouteContext): void {
-  const grantsOf = async (call: Call) => new Grants(await requireNamespace(broker, call.namespaceName()));
+  const stateOf = ({ inNamespace, ofSubscriptions }: Grants) => ({ inNamespace, ofSubscriptions });
+  const show = async (call: Call, part: 'inNamespace' | 'ofSubscriptions') => {
+    const state = stateOf(new Grants(await requireNamespace(broker, call.namespaceName())));
+    return versionedAnswer(state[part], state);
+  };
   const change = async (call: Call, how: (grants: Grants) => Readonly<Record<string, unknown>>, granted?: readonly Action[]) => {
     await broker.directory.updateNamespace(call.namespaceName(), (policies) => {
       const grants = new Grants(policies);
-      requireVersion(call, grants.inNamespace);
+      requireVersion(call, stateOf(grants));
       return { ...how(grants) };
     });
     return { ...noContent, audited: { permissions: granted?.join() } };
   };
   routes
-    .add('GET', namespace, 'tenant admin', tells('Returns the permissions on a namespace, by role', byRole), async (call) =>
-      versionedAnswer((await grantsOf(call)).inNamespace),
-    )
-    .add('POST', `${namespace}/:role`, 'tenant admin', does('Grants a role permissions on a namespace', { body: actionsSchema }), (call) => {
+    .add('GET', namespace, 'tenant admin', tells('Returns the permissions on a namespace, by role', byRole), (call) => show(call, 'inNamespace'))
+    .add('POST', `${namespace}/:role`, 'tenant admin', doesIfMatch('Grants a role permissions on a namespace', { body: actionsSchema }), (call) => {
       const granted = given<Action>(call, actionsSchema);
       return change(call, (grants) => grants.withInNamespace(call.parameter('role'), granted), granted);
     })
-    .add('DELETE', `${namespace}/:role`, 'tenant admin', does('Revokes the permissions of a role on a namespace'), (call) =>
+    .add('DELETE', `${namespace}/:role`, 'tenant admin', doesIfMatch('Revokes the permissions of a role on a namespace'), (call) =>
       change(call, (grants) => grants.withInNamespace(call.parameter('role'), undefined)),
     )
-    .add('DELETE', namespace, 'tenant admin', does('Revokes the namespace-level permissions of all roles'), (call) =>
+    .add('DELETE', namespace, 'tenant admin', doesIfMatch('Revokes the namespace-level permissions of all roles'), (call) =>
       change(call, (grants) => grants.withoutNamespaceRoles()),
     )
-    .add(
-      'GET',
-      `${namespace}/subscription`,
-      'tenant admin',
-      tells('Lists the subscriptions that are restricted to certain roles', byRole),
-      async (call) => jsonAnswer((await grantsOf(call)).ofSubscriptions),
+    .add('GET', `${namespace}/subscription`, 'tenant admin', tells('Lists the subscriptions that are restricted to certain roles', byRole), (call) =>
+      show(call, 'ofSubscriptions'),
     )
     .add(
       'POST',
       `${namespace}/subscription/:subscription`,
       'tenant admin',
-      does('Grants roles access to a subscription', { body: rolesSchema }),
+      doesIfMatch('Grants roles access to a subscription', { body: rolesSchema }),
       (call) => {
         const roles = given<string>(call, rolesSchema);
         return change(call, (grants) => grants.withSubscription(call.subscription(), roles));
       },
     )
     // Pulsar's own path, unlike that of POST.
-    .add('DELETE', `${namespace}/:subscription/:role`, 'tenant admin', does("Revokes a role's access to a subscription"), (call) => {
+    .add('DELETE', `${namespace}/:subscription/:role`, 'tenant admin', doesIfMatch("Revokes a role's access to a subscription"), (call) => {
       const role = call.parameter('role');
       return change(call, (grants) =>
         grants.withSubscription(
@@ -88,14 +86,14 @@ function addTopicRoutes(routes: Routes, broker: RouteContext['broker']): void {
         const policies = await broker.directory.withTopicGrants(namespaceName, await requireNamespace(broker, namespaceName), full);
         return versionedAnswer(new Grants(policies).forTopic(full));
       })
-      .add('POST', `${topic}/:role`, 'tenant admin', does('Grants a role permissions on a topic', { body: actionsSchema }), (call) => {
+      .add('POST', `${topic}/:role`, 'tenant admin', doesIfMatch('Grants a role permissions on a topic', { body: actionsSchema }), (call) => {
         const granted = given<Action>(call, actionsSchema);
         return changeTopic(call, (grants, full) => grants.withOnTopic(full, call.parameter('role'), granted), granted);
       })
-      .add('DELETE', topic, 'tenant admin', does('Revokes the topic-level permissions of all roles'), (call) =>
+      .add('DELETE', topic, 'tenant admin', doesIfMatch('Revokes the topic-level permissions of all roles'), (call) =>
         changeTopic(call, (grants, full) => grants.withoutTopicRoles(full)),
       )
-      .add('DELETE', `${topic}/:role`, 'tenant admin', does('Revokes the permissions of a role on a topic'), (call) =>
+      .add('DELETE', `${topic}/:role`, 'tenant admin', doesIfMatch('Revokes the permissions of a role on a topic'), (call) =>
         changeTopic(call, (grants, full) => grants.withOnTopic(full, call.parameter('role'), undefined)),
       );
 }

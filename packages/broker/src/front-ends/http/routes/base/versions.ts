@@ -14,7 +14,7 @@ export function versionedAnswer(shown: unknown, state: unknown = shown): Answer 
   return { ...answer, headers: { ...answer.headers, etag: versionOf(state) } };
 }
 
-/** Call it inside the compare-and-set of a change, with the state that the change replaces. */
+/** Call it inside the compare-and-set of a change, with the state that the change replaces. The route must be `isConditional`. */
 export function requireVersion({ headers }: Call, state: unknown): void {
   const wanted = headers['if-match']?.trim();
   if (wanted === undefined || wanted === '*') return;

@@ -1,16 +1,17 @@
 import { Refused } from '../../../shared/error-mapping.js';
 import { jsonAnswer, noContent } from '../../answer.js';
 import type { Call } from '../../call.js';
-import { does, type JsonSchema, names, type Routes, tells, text } from '../../route.js';
+import { doesIfMatch, type JsonSchema, names, type Routes, tells, text } from '../../route.js';
 import type { RouteContext } from '../base/route-context.js';
+import { changeNamespacePolicies } from '../policies/policy-sources.js';
 
 const one = '/admin/v2/namespaces/:tenant/:namespace/antiAffinity';
 const field = 'antiAffinityGroup';
 const bareName: JsonSchema = { description: 'the name of the group, with or without quotes', contentMediaType: 'text/plain' };
 
 /** Namespaces that should not share a broker. Pulsar's tools send a group's name without quotes, though they call it JSON, and want it back as it was. */
-export function addAntiAffinity(routes: Routes, { broker }: RouteContext): void {
-  const { directory } = broker;
+export function addAntiAffinity(routes: Routes, context: RouteContext): void {
+  const { directory } = context.broker;
   const members = async (call: Call) => {
     const tenant = call.query.tenant ?? call.query.property;
     if ((await directory.cluster(call.parameter('cluster'))) === undefined) {
@@ -26,11 +27,11 @@ export function addAntiAffinity(routes: Routes, { broker }: RouteContext): void 
       'POST',
       one,
       'superuser',
-      does("Sets a namespace's anti-affinity group, whose members should not share a broker", { body: bareName }),
+      doesIfMatch("Sets a namespace's anti-affinity group, whose members should not share a broker", { body: bareName }),
       async (call) => {
         const name = call.json<string>() ?? undefined;
         if (name === undefined) throw new Refused(412, "antiAffinityGroup can't be empty");
-        await directory.updateNamespace(call.namespaceName(), (before) => ({ ...before, [field]: name }));
+        await changeNamespacePolicies(context, call, (before) => ({ ...before, [field]: name }));
         return noContent;
       },
     )

@@ -3,8 +3,9 @@ import type { TopicStats } from '../../../../common/contract/topic-stats.js';
 import { Refused } from '../../../shared/error-mapping.js';
 import { jsonAnswer, noContent } from '../../answer.js';
 import type { Call } from '../../call.js';
-import { does, type JsonSchema, names, object, type Routes, tells } from '../../route.js';
+import { does, doesIfMatch, type JsonSchema, names, object, type Routes, tells } from '../../route.js';
 import { type RouteContext, requireNamespace } from '../base/route-context.js';
+import { changeNamespacePolicies } from '../policies/policy-sources.js';
 
 const number: JsonSchema = { type: 'number' };
 const quotaSchema: JsonSchema = {
@@ -72,19 +73,20 @@ export function addResourceRoutes(routes: Routes, { broker }: RouteContext): voi
 }
 
 /** Puts a namespace into a group that exists. */
-export function addResourceGroupOfNamespace(routes: Routes, { broker }: RouteContext): void {
+export function addResourceGroupOfNamespace(routes: Routes, context: RouteContext): void {
+  const { broker } = context;
   const path = '/admin/v2/namespaces/:tenant/:namespace/resourcegroup';
   const change = (call: Call, group: string | undefined) =>
-    broker.directory.updateNamespace(call.namespaceName(), (before) => ({ ...before, resource_group_name: group }));
+    changeNamespacePolicies(context, call, (before) => ({ ...before, resource_group_name: group }));
   routes
-    .add('POST', `${path}/:group`, 'superuser', does('Assigns a namespace to a resource group'), async (call) => {
+    .add('POST', `${path}/:group`, 'superuser', doesIfMatch('Assigns a namespace to a resource group'), async (call) => {
       await requireNamespace(broker, call.namespaceName());
       const group = call.parameter('group');
       if ((await broker.directory.resourceGroups.get(group)) === undefined) throw new Refused(412, 'ResourceGroup does not exist');
       await change(call, group);
       return noContent;
     })
-    .add('DELETE', path, 'superuser', does('Removes a namespace from its resource group'), async (call) => {
+    .add('DELETE', path, 'superuser', doesIfMatch('Removes a namespace from its resource group'), async (call) => {
       await change(call, undefined);
       return noContent;
     });

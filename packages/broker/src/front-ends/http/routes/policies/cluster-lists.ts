@@ -3,9 +3,10 @@ import { Refused } from '../../../shared/error-mapping.js';
 import { refuseOnScalable } from '../../../shared/scalable-for-client.js';
 import { type Answer, emptyAnswer } from '../../answer.js';
 import type { Call } from '../../call.js';
-import { does, done, type JsonSchema, names, type Routes, tells } from '../../route.js';
+import { doesIfMatch, done, type JsonSchema, names, type Routes, tells } from '../../route.js';
 import { type RouteContext, requireNamespace } from '../base/route-context.js';
 import { applyClusterLists } from './apply-cluster-lists.js';
+import { changeNamespacePolicies } from './policy-sources.js';
 import { changeTopicPolicy, globalFlag } from './topic-policy-changes.js';
 
 const namespace = '/admin/v2/namespaces/:tenant/:namespace';
@@ -15,9 +16,9 @@ const body: JsonSchema = { ...names, description: 'the clusters must be an array
 /** The clusters of a namespace or topic: docs/geo-replication.md. */
 export function addClusterListRoutes(routes: Routes, context: RouteContext): void {
   const { broker } = context;
-  const { directory, clusterName } = broker;
+  const { clusterName } = broker;
   const set = async (call: Call, field: string, value: unknown): Promise<void> =>
-    directory.updateNamespace(call.namespaceName(), (before) => {
+    changeNamespacePolicies(context, call, (before) => {
       const after = { ...before, [field]: value };
       checkAllowedClusters(after, after.replication_clusters);
       return after;
@@ -40,17 +41,23 @@ export function addClusterListRoutes(routes: Routes, context: RouteContext): voi
     return answer;
   };
   routes
-    .add('POST', `${namespace}/replication`, 'tenant admin', tells(setsClusters('namespace'), done, { body }), async (call) => {
+    .add('POST', `${namespace}/replication`, 'tenant admin', tells(setsClusters('namespace'), done, { body, isConditional: true }), async (call) => {
       await set(call, 'replication_clusters', await replicationClusters(call));
       await applyClusterLists(context, call);
       return emptyAnswer;
     })
-    .add('POST', `${topic}/replication`, 'tenant admin', does(setsClusters('topic'), { body, querystring: globalFlag }), setOnTopic)
-    .add('PUT', `${topic}/replication`, 'tenant admin', does(setsClusters('topic'), { body, querystring: globalFlag }), setOnTopic)
-    .add('POST', `${namespace}/allowedClusters`, 'tenant admin', tells("Sets a namespace's allowed clusters", done, { body }), async (call) => {
-      await set(call, 'allowed_clusters', await givenClusters(context, call));
-      return emptyAnswer;
-    });
+    .add('POST', `${topic}/replication`, 'tenant admin', doesIfMatch(setsClusters('topic'), { body, querystring: globalFlag }), setOnTopic)
+    .add('PUT', `${topic}/replication`, 'tenant admin', doesIfMatch(setsClusters('topic'), { body, querystring: globalFlag }), setOnTopic)
+    .add(
+      'POST',
+      `${namespace}/allowedClusters`,
+      'tenant admin',
+      tells("Sets a namespace's allowed clusters", done, { body, isConditional: true }),
+      async (call) => {
+        await set(call, 'allowed_clusters', await givenClusters(context, call));
+        return emptyAnswer;
+      },
+    );
 }
 
 /** The clusters in the body, which must exist and be allowed for the tenant. */

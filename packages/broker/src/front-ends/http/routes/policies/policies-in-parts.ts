@@ -6,10 +6,9 @@ import { entryKey } from '../../../../cluster/policies/topic-policies.js';
 import { Refused } from '../../../shared/error-mapping.js';
 import { emptyAnswer, jsonAnswer, noContent } from '../../answer.js';
 import type { Call } from '../../call.js';
-import { does, flag, type JsonSchema, query, type Routes, tells, text } from '../../route.js';
+import { doesIfMatch, flag, type JsonSchema, query, type Routes, tells, text } from '../../route.js';
 import { askPartitions, mergedAnswer, type RouteContext, requireNamespace } from '../base/route-context.js';
-import { requireVersion } from '../base/versions.js';
-import { policyState } from './policy-sources.js';
+import { changeNamespacePolicies } from './policy-sources.js';
 import { askedPolicies, changeTopicPolicy, globalFlag, scopeFlags } from './topic-policy-changes.js';
 
 const namespacePath = '/admin/v2/namespaces/:tenant/:namespace';
@@ -19,7 +18,6 @@ const quotaField = 'backlog_quota_map';
 
 /** The one policy that is set in parts: by size, and by age. */
 export function addBacklogQuota(routes: Routes, context: RouteContext): void {
-  const { directory } = context.broker;
   const changed = (policies: Readonly<Record<string, unknown>>, type: QuotaType, value: unknown) => {
     const { [type]: _, ...others } = (policies[quotaField] ?? {}) as Record<string, unknown>;
     return value === undefined ? others : { ...others, [type]: value };
@@ -27,8 +25,7 @@ export function addBacklogQuota(routes: Routes, context: RouteContext): void {
   const ofNamespace = (of: (call: Call) => unknown) => async (call: Call) => {
     const type = quotaType(call);
     const value = of(call);
-    await directory.updateNamespace(call.namespaceName(), (before) => {
-      requireVersion(call, policyState(before));
+    await changeNamespacePolicies(context, call, (before) => {
       const after = { ...before, [quotaField]: changed(before, type, value) };
       if (value !== undefined) checkQuotaBelowRetention(after, quotaField, 'namespace');
       return after;
@@ -44,8 +41,8 @@ export function addBacklogQuota(routes: Routes, context: RouteContext): void {
   const given = (where: (call: Call) => string) => (call: Call) => checkedQuota(call.json(), where(call), quotaType(call));
   const none = () => undefined;
   const sets = (querystring: JsonSchema) =>
-    does('Sets a backlog quota and the action when it is exceeded', { querystring, body: { description: '{limitSize, limitTime, policy}' } });
-  const unsets = (querystring: JsonSchema) => does('Removes a backlog quota', { querystring });
+    doesIfMatch('Sets a backlog quota and the action when it is exceeded', { querystring, body: { description: '{limitSize, limitTime, policy}' } });
+  const unsets = (querystring: JsonSchema) => doesIfMatch('Removes a backlog quota', { querystring });
   const [forNamespace, forTopic] = [query({ backlogQuotaType: text }), query({ backlogQuotaType: text, ...scopeFlags })];
   routes
     .add(
@@ -68,15 +65,12 @@ function quotaType(call: Call): QuotaType {
 }
 
 /** Which groups of bookies hold the messages of a namespace. Its name has a slash, so it has a route of its own. */
-export function addBookieAffinity(routes: Routes, { broker: { directory } }: RouteContext): void {
+export function addBookieAffinity(routes: Routes, context: RouteContext): void {
   const path = 'persistence/bookieAffinity';
   const { kind, field } = policyTable.find(({ namespace }) => namespace === path) as Policy;
   const change = async (call: Call, groups: unknown) => {
     const value = groups === undefined || groups === null ? undefined : kind?.check(groups, 'bookieAffinity');
-    await directory.updateNamespace(call.namespaceName(), (before) => {
-      requireVersion(call, policyState(before));
-      return { ...before, [field]: value };
-    });
+    await changeNamespacePolicies(context, call, (before) => ({ ...before, [field]: value }));
     return noContent;
   };
   routes
@@ -89,14 +83,16 @@ export function addBookieAffinity(routes: Routes, { broker: { directory } }: Rou
         response: { 200: { type: 'object', description: 'the configured groups' }, 204: { type: 'null', description: 'not set' } },
       },
       async (call) => {
-        const { [field]: found } = await requireNamespace({ directory }, call.namespaceName());
+        const { [field]: found } = await requireNamespace(context.broker, call.namespaceName());
         return found === undefined ? noContent : jsonAnswer(found);
       },
     )
-    .add('POST', `${namespacePath}/${path}`, 'superuser', does("Sets a namespace's bookie affinity groups", { body: affinity }), (call) =>
+    .add('POST', `${namespacePath}/${path}`, 'superuser', doesIfMatch("Sets a namespace's bookie affinity groups", { body: affinity }), (call) =>
       change(call, call.json()),
     )
-    .add('DELETE', `${namespacePath}/${path}`, 'superuser', does("Removes a namespace's bookie affinity groups"), (call) => change(call, undefined));
+    .add('DELETE', `${namespacePath}/${path}`, 'superuser', doesIfMatch("Removes a namespace's bookie affinity groups"), (call) =>
+      change(call, undefined),
+    );
 }
 
 const affinity: JsonSchema = {
@@ -138,10 +134,13 @@ export function addSubscriptionRates(routes: Routes, context: RouteContext): voi
       'POST',
       one,
       'tenant admin',
-      does("Sets a subscription's dispatch rate limit", { querystring: globalFlag, body: { description: "same format as a topic's dispatchRate" } }),
+      doesIfMatch("Sets a subscription's dispatch rate limit", {
+        querystring: globalFlag,
+        body: { description: "same format as a topic's dispatchRate" },
+      }),
       (call) => change(call, kind?.check(call.json(), 'dispatchRate')),
     )
-    .add('DELETE', one, 'tenant admin', does("Removes a subscription's dispatch rate limit", { querystring: globalFlag }), (call) =>
+    .add('DELETE', one, 'tenant admin', doesIfMatch("Removes a subscription's dispatch rate limit", { querystring: globalFlag }), (call) =>
       change(call, undefined),
     );
 }

@@ -1,4 +1,5 @@
 import { checkQuotaBelowRetention } from '../../../../cluster/policies/backlog-quota.js';
+import { deadLetterPolicies } from '../../../../cluster/policies/deletion-rules.js';
 import { defaultPolicies, type Policies } from '../../../../cluster/policies/namespace-policies.js';
 import { effectivePolicies, type Policy, type PolicyLevels, policyTable, wordOfNamespace } from '../../../../cluster/policies/policy-table.js';
 import { schemaStrategy } from '../../../../cluster/policies/schema-strategy.js';
@@ -8,12 +9,11 @@ import { requireSuperuser } from '../../admit.js';
 import { type Answer, emptyAnswer, jsonAnswer, noContent, notSupported, textAnswer } from '../../answer.js';
 import type { Call } from '../../call.js';
 import { isJsonObject, type JsonValue } from '../../json-body.js';
-import { does, done, flag, query, type Routes, tells, text } from '../../route.js';
+import { doesIfMatch, done, flag, query, type Routes, refuseCondition, tells, text } from '../../route.js';
 import { askPartitions, mergedAnswer, type RouteContext, requireNamespace, requireTopic } from '../base/route-context.js';
-import { requireVersion } from '../base/versions.js';
 import { deleteBundle } from '../cluster/bundles.js';
 import { addBacklogQuota, addBookieAffinity, addSubscriptionRates } from './policies-in-parts.js';
-import { policyState } from './policy-sources.js';
+import { changeNamespacePolicies, isExemptFromExpiry } from './policy-sources.js';
 import { askedPolicies, changeTopicPolicy, scopeFlags } from './topic-policy-changes.js';
 
 const namespacePath = '/admin/v2/namespaces/:tenant/:namespace';
@@ -25,7 +25,6 @@ type Act = (call: Call, policy: Policy) => Promise<Answer>;
 /** Policies of namespaces and topics, as the table in `cluster/policies/policy-table.ts` has them. They hold at once, on every broker. */
 export function addPolicyRoutes(routes: Routes, context: RouteContext): void {
   const { broker } = context;
-  const { directory } = broker;
   addBacklogQuota(routes, context);
   addSubscriptionRates(routes, context);
   addBookieAffinity(routes, context);
@@ -37,8 +36,7 @@ export function addPolicyRoutes(routes: Routes, context: RouteContext): void {
     set: async (call, policy) => {
       if (policy.isPlacement) await requireSuperuser(broker.gate, call.identity);
       const value = given(call, policy);
-      await directory.updateNamespace(call.namespaceName(), (before) => {
-        requireVersion(call, policyState(before));
+      await changeNamespacePolicies(context, call, (before) => {
         const after = { ...before, [policy.field]: forNamespace(policy, value, broker.clusterName) };
         if (policy.field === 'retention_policies') checkQuotaBelowRetention(after, policy.field, 'namespace');
         return after;
@@ -47,10 +45,7 @@ export function addPolicyRoutes(routes: Routes, context: RouteContext): void {
     },
     unset: async (call, policy) => {
       if (policy.isPlacement) await requireSuperuser(broker.gate, call.identity);
-      await directory.updateNamespace(call.namespaceName(), (before) => {
-        requireVersion(call, policyState(before));
-        return { ...before, [policy.field]: forNamespace(policy, undefined, broker.clusterName) };
-      });
+      await changeNamespacePolicies(context, call, (before) => ({ ...before, [policy.field]: forNamespace(policy, undefined, broker.clusterName) }));
       return noContent;
     },
     other: (call) => deleteBundle(call, context),
@@ -60,11 +55,13 @@ export function addPolicyRoutes(routes: Routes, context: RouteContext): void {
     get: async (call, policy) => {
       const all = await askPartitions(context, call, 'policies', {});
       const namespace = call.flag('applied') ? await requireNamespace(broker, call.topic().namespaceName) : undefined;
+      const inherited = namespace && { broker: broker.policies, namespace, topic: {} };
+      const isExempt = inherited !== undefined && (await isExemptFromExpiry(context, call, inherited));
       // Only lists and maps are shown empty; other values that nobody set are nothing.
       const unset = Array.isArray(policy.default) || policy.isMerged || policy.kind === undefined ? policy.default : undefined;
       const shown = (policies: Readonly<Policies>): unknown => {
         const topic = askedPolicies(call, policies);
-        return namespace === undefined ? (topic[policy.field] ?? unset) : holding(policy, { broker: broker.policies, namespace, topic });
+        return inherited === undefined ? (topic[policy.field] ?? unset) : holding(policy, { ...inherited, topic }, isExempt);
       };
       return mergedAnswer(all, shown, (value) => answerOf(policy, 'topic', value));
     },
@@ -92,7 +89,7 @@ interface LevelActs {
 
 /** Takes back all that a topic says. */
 function addTopicPoliciesDeletion(routes: Routes, context: RouteContext): void {
-  routes.add('DELETE', `${topicPath}/policies`, 'tenant admin', does('Removes all policies of a topic'), (call) => {
+  routes.add('DELETE', `${topicPath}/policies`, 'tenant admin', doesIfMatch('Removes all policies of a topic'), (call) => {
     if (call.flag('isGlobal')) throw new Refused(400, 'This call removes local and global policies: omit isGlobal, or remove each global policy');
     return changeTopicPolicy(context, call, { key: allPoliciesKey, value: undefined });
   });
@@ -107,6 +104,7 @@ function addLevel(routes: Routes, level: Level, path: string, { require, get, se
     if (policy !== undefined && (policy.kind !== undefined || act === get)) return act(call, policy);
     if (policy !== undefined && act === set) throw notSupported(`Setting the ${level} policy ${name}`);
     await require(call);
+    if (act === unset) refuseCondition(call);
     // Nobody can have set it.
     if (policy !== undefined) return noContent;
     if (act === unset && other !== undefined) return other(call);
@@ -123,6 +121,7 @@ function addLevel(routes: Routes, level: Level, path: string, { require, get, se
     params,
     querystring: query({ messageTTL: text, ...scope }),
     body: value,
+    isConditional: true,
     response: { 200: done, 204: done },
   };
   const one = `${path}/:policy`;
@@ -136,13 +135,13 @@ function addLevel(routes: Routes, level: Level, path: string, { require, get, se
     )
     .add('PUT', one, 'tenant admin', sets, withPolicy(set))
     .add('POST', one, 'tenant admin', sets, withPolicy(set))
-    .add('DELETE', one, 'tenant admin', does('Removes a policy', { params, querystring: query(scope) }), withPolicy(unset));
+    .add('DELETE', one, 'tenant admin', doesIfMatch('Removes a policy', { params, querystring: query(scope) }), withPolicy(unset));
 }
 
 /** What nobody said is left to the broker, or to the default of a rate or strategy. */
-function holding(policy: Policy, levels: PolicyLevels): unknown {
+function holding(policy: Policy, levels: PolicyLevels, isExempt: boolean): unknown {
   if (policy.field === 'schema_compatibility_strategy') return schemaStrategy(levels.topic, levels.namespace);
-  const value = effectivePolicies(levels)[policy.field];
+  const value = (isExempt ? deadLetterPolicies(levels) : effectivePolicies(levels))[policy.field];
   return policy.isPerCluster ? policy.kind?.check(value ?? {}, policy.field) : (value ?? policy.default);
 }
 

@@ -1,15 +1,37 @@
+import { inheritsExpiry } from '../../../../cluster/policies/deletion-rules.js';
 import { explainPolicies } from '../../../../cluster/policies/explain-policies.js';
-import { shownPolicies } from '../../../../cluster/policies/namespace-policies.js';
-import { policyTable } from '../../../../cluster/policies/policy-table.js';
-import { jsonAnswer } from '../../answer.js';
+import { type Policies, shownPolicies } from '../../../../cluster/policies/namespace-policies.js';
+import { type PolicyLevels, policyTable } from '../../../../cluster/policies/policy-table.js';
+import { topicErrors } from '../../../../common/contract/errors.js';
+import type { Call } from '../../call.js';
 import { atOwner, object, type Routes, tells } from '../../route.js';
-import { type RouteContext, requireNamespace, singleTopic } from '../base/route-context.js';
-import { versionedAnswer } from '../base/versions.js';
+import { askPartitions, type RouteContext, requireNamespace, singleTopic } from '../base/route-context.js';
+import { requireVersion, versionedAnswer } from '../base/versions.js';
 
 /** What the version of a namespace's policies covers. */
-export function policyState(namespace: Record<string, unknown>): unknown {
+function policyState(namespace: Record<string, unknown>): unknown {
   const shown = shownPolicies(namespace);
   return policyTable.map(({ field }) => shown[field] ?? null);
+}
+
+/** Changes a namespace's policies, unless `If-Match` names another version of them. */
+export function changeNamespacePolicies({ broker }: RouteContext, call: Call, change: (before: Readonly<Policies>) => Policies): Promise<void> {
+  return broker.directory.updateNamespace(call.namespaceName(), (before) => {
+    requireVersion(call, policyState(before));
+    return change(before);
+  });
+}
+
+/** Whether the call's topic holds dead letters, and so ignores an expiry that it would inherit from these levels. */
+export async function isExemptFromExpiry(context: RouteContext, call: Call, levels: PolicyLevels): Promise<boolean> {
+  if (call.domain !== 'persistent' || !inheritsExpiry(levels)) return false;
+  try {
+    return (await askPartitions(context, call, 'isExemptFromExpiry', {})).some(({ result }) => result);
+  } catch (error) {
+    // A broker of release 0.6.0 lacks the call.
+    if (topicErrors.UNSUPPORTED.is(error)) return false;
+    throw error;
+  }
 }
 
 /** All policies at once, each with the level it comes from. */
@@ -35,9 +57,8 @@ export function addPolicySourceRoutes(routes: Routes, context: RouteContext): vo
       async (call) => {
         const name = call.topic();
         const topic = (await broker.partitionedTopics.migratePolicies(name)) ?? (await singleTopic(context, call)).policies;
-        return jsonAnswer(
-          explainPolicies({ broker: broker.policies, namespace: await requireNamespace(broker, name.namespaceName), topic }, 'topic'),
-        );
+        const levels = { broker: broker.policies, namespace: await requireNamespace(broker, name.namespaceName), topic };
+        return versionedAnswer(explainPolicies(levels, 'topic', await isExemptFromExpiry(context, call, levels)), topic);
       },
     );
 }

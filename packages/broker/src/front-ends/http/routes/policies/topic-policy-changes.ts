@@ -5,7 +5,8 @@ import { Refused } from '../../../shared/error-mapping.js';
 import { type Answer, noContent } from '../../answer.js';
 import type { Call } from '../../call.js';
 import { flag, type JsonSchema, query } from '../../route.js';
-import { askPartitions, partitionsOf, type RouteContext } from '../base/route-context.js';
+import { askPartitions, type PartitionResult, partitionsOf, type RouteContext } from '../base/route-context.js';
+import { requireVersion } from '../base/versions.js';
 import { applyClusterLists } from './apply-cluster-lists.js';
 
 /** A broker that does not confirm a change within this time learns of it from its metadata watch. */
@@ -50,10 +51,18 @@ async function storeTopicPolicy(context: RouteContext, call: Call, change: Polic
   const key = isGlobal ? globalKey(change.key) : change.key;
   const check = (after: Readonly<Policies>): void => change.check?.(policyScopes(after)[isGlobal ? 'global' : 'local']);
   if (name.domain === 'persistent' && (await partitionsOf(context, name)).length > 0) {
-    await broker.partitionedTopics.setPolicy(name, key, value, check);
+    await broker.partitionedTopics.setPolicy(name, key, value, (after, before) => {
+      requireVersion(call, before);
+      check(after);
+    });
     await within(clock, confirmationWaitMaxMs, broker.cluster.everywhere(call).call('refreshPolicies', { topic: name.full })).catch(() => {});
     return;
   }
-  for (const { result } of await askPartitions(context, call, 'policies', { isForChange: true })) check(withPolicy(result, key, value));
-  await askPartitions(context, call, 'setPolicy', { key, value });
+  const [{ result: before }] = (await askPartitions(context, call, 'policies', { isForChange: true })) as [PartitionResult<Policies>];
+  requireVersion(call, before);
+  check(withPolicy(before, key, value));
+  const isConditional = (call.headers['if-match']?.trim() ?? '*') !== '*';
+  const refusal = isConditional ? broker.features.refusal('conditionalPolicies') : undefined;
+  if (refusal !== undefined) throw refusal;
+  await askPartitions(context, call, 'setPolicy', { key, value, ...(isConditional && { expected: before }) });
 }

@@ -3,8 +3,9 @@ import { type QuotaValues, quotaNames, quotaUnits, sumOfUsage } from '../../../.
 import { Refused } from '../../../shared/error-mapping.js';
 import { jsonAnswer, noContent } from '../../answer.js';
 import type { Call } from '../../call.js';
-import { does, type JsonSchema, type Routes, tells } from '../../route.js';
+import { doesIfMatch, type JsonSchema, type Routes, tells } from '../../route.js';
 import type { RouteContext } from '../base/route-context.js';
+import { requireVersion, versionedAnswer } from '../base/versions.js';
 
 const tenantPath = '/admin/v2/tenants/:tenant';
 const valueText = `a whole number from 0 to ${Number.MAX_SAFE_INTEGER}`;
@@ -24,14 +25,16 @@ export function addTenantQuotaRoutes(routes: Routes, context: RouteContext): voi
   const { quotas } = context.broker;
   const path = `${tenantPath}/quotas`;
   routes
-    .add('GET', path, 'tenant admin', tells("Returns a tenant's quotas", quotasSchema), async (call) => jsonAnswer(await quotas.get(call.tenant())))
-    .add('PUT', path, 'superuser', does("Replaces a tenant's quotas", { body: quotasSchema }), async (call) => {
+    .add('GET', path, 'tenant admin', tells("Returns a tenant's quotas", quotasSchema), async (call) =>
+      versionedAnswer(await quotas.get(call.tenant())),
+    )
+    .add('PUT', path, 'superuser', doesIfMatch("Replaces a tenant's quotas", { body: quotasSchema }), async (call) => {
       const given = givenQuotas(call);
-      await quotas.set(call.tenant(), given);
+      await quotas.set(call.tenant(), given, (before) => requireVersion(call, before));
       return { ...noContent, audited: given };
     })
-    .add('DELETE', path, 'superuser', does("Removes a tenant's quotas"), async (call) => {
-      await quotas.set(call.tenant(), {});
+    .add('DELETE', path, 'superuser', doesIfMatch("Removes a tenant's quotas"), async (call) => {
+      await quotas.set(call.tenant(), {}, (before) => requireVersion(call, before));
       return noContent;
     })
     .add('GET', `${tenantPath}/usage`, 'tenant admin', tells("Returns a tenant's usage and limit for each quota", usageSchema), async (call) =>

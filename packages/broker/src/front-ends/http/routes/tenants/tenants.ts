@@ -3,7 +3,7 @@ import type { TenantInfo } from '../../../../common/contract/broker.js';
 import { Refused } from '../../../shared/error-mapping.js';
 import { jsonAnswer, noContent } from '../../answer.js';
 import type { Call } from '../../call.js';
-import { discards, does, force, type JsonSchema, names, type Routes, tells } from '../../route.js';
+import { discards, does, doesIfMatch, force, type JsonSchema, names, type Routes, tells } from '../../route.js';
 import { checkForceAllowed, type RouteContext } from '../base/route-context.js';
 import { requireVersion, versionedAnswer } from '../base/versions.js';
 
@@ -43,7 +43,7 @@ export function addTenantRoutes(routes: Routes, context: RouteContext): void {
       await directory.createTenant(name, await infoOf(call));
       return noContent;
     })
-    .add('POST', '/admin/v2/tenants/:tenant', 'superuser', does('Updates a tenant', { body: tenantSchema }), async (call) => {
+    .add('POST', '/admin/v2/tenants/:tenant', 'superuser', doesIfMatch('Updates a tenant', { body: tenantSchema }), async (call) => {
       await directory.updateTenant(call.tenant(), await infoOf(call), (before) => requireVersion(call, shown(before)));
       return noContent;
     })
