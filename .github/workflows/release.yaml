@@ -13,7 +13,7 @@ jobs:
       - uses: actions/checkout@v4
         with: { persist-credentials: false }
       - uses: actions/setup-node@v4
-        with: { node-version: 24 }
+        with: { node-version: 26 }
       - uses: azure/setup-helm@v4
         with: { version: v4.1.4 }
       - run: npm run release -- --tag "$GITHUB_REF_NAME"

@@ -1,4 +1,4 @@
-# Every stage of .ci/run as a job of its own, on Node.js 20.20, and `npm test` also on the image's Node.js 24.
+# Every stage of .ci/run as a job of its own, on the image's Node.js 26, and `npm test` also on 20.20, the oldest that is supported.
 name: test
 on:
   push: { branches: [main] }
@@ -21,9 +21,9 @@ jobs:
       fail-fast: false
       matrix:
         stage: ${{ fromJSON(needs.list.outputs.stages) }}
-        node: ["20.20"]
+        node: ["26"]
         include:
-          - { stage: test, node: "24" }
+          - { stage: test, node: "20.20" }
     steps:
       # The compatibility tests build earlier releases from the history.
       - uses: actions/checkout@v4
@@ -31,7 +31,7 @@ jobs:
       - uses: actions/setup-node@v4
         with: { node-version: "${{ matrix.node }}", cache: npm }
       - uses: actions/setup-java@v4
-        with: { distribution: temurin, java-version: "17" }
+        with: { distribution: temurin, java-version: "25" }
       - uses: mamba-org/setup-micromamba@v2
         with: { init-shell: none }
       # Tests mount file systems and create network namespaces, which needs root.

@@ -2,7 +2,7 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSy
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { API, type Checker, SymbolFlags, type Symbol as TypeSymbol } from 'typescript/unstable/sync';
+import { API, type Checker, SymbolFlags, type Symbol as TypeSymbol } from 'typescript/sync';
 import { shownNames } from './shown-names.js';
 
 interface EntryPoint {
@@ -74,7 +74,7 @@ async function allExports(root: string): Promise<Export[]> {
   writeFileSync(config, JSON.stringify({ compilerOptions, files: entries.map(({ types }) => types) }));
   const api = new API({ cwd: folder });
   try {
-    const project = api.updateSnapshot({ openProjects: [config] }).getProject(config);
+    const project = api.createSnapshot({ openProjects: [config] }).getConfiguredProject(config);
     const found: Export[] = [];
     for (const { specifier, types, code } of entries) {
       const file = project?.program.getSourceFile(types);
