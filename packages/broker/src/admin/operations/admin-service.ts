@@ -131,7 +131,7 @@ export class AdminService {
       applyClusters: ({ namespaceName, topic }) => replication.applyLists(namespaceName, topic === undefined ? undefined : parseTopicName(topic)),
       usage: ({ tenant }) => quotas.brokerUsage(tenant),
       unload: ({ namespaceName, bundle }) => topics.unloadAll(namespaceName, bundle, caller),
-      sweep: ({ id }) => broker.erasure.sweep(id),
+      sweep: (request) => broker.erasure.sweep(request),
       checkNamespace: (change) => checkNamespace(this.#parts, change, caller),
     };
   }

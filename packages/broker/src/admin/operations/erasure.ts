@@ -3,7 +3,7 @@ import { type ErasurePart, ErasureRecords, type ErasureRequest } from '@daybook/
 import { type BookieId, bookieId } from '@daybook/proto';
 import { uuid } from '@daybook/runtime';
 import { OneAtATime, within } from '@daybook/runtime/internal';
-import type { Erasure, ErasureStatus } from '../../common/contract/bookie-operations.js';
+import type { Erasure, ErasureStatus, SweepRequest } from '../../common/contract/bookie-operations.js';
 import { holdIn, holdReasons, releaseCommand } from '../../common/contract/deletion-hold.js';
 import type { ManagedLedgers } from '../../storage/managed-ledger-api.js';
 import type { AdminParts } from './admin-parts.js';
@@ -61,8 +61,9 @@ export class ClusterErasure implements Erasure {
     return { state, startedAtMs: request.startedAtMs, parts };
   }
 
-  async sweep(id: string): Promise<readonly string[] | null> {
-    const run = (): Promise<string[]> => (this.#sweeps.has(id) ? sweepOwnTopics(this.#parts) : Promise.resolve(['later requests have replaced it']));
+  async sweep({ id, isPeriodic = false }: SweepRequest): Promise<readonly string[] | null> {
+    const run = (): Promise<string[]> =>
+      this.#sweeps.has(id) ? sweepOwnTopics(this.#parts, isPeriodic) : Promise.resolve(['later requests have replaced it']);
     const sweep = this.#sweeps.get(id) ?? Promise.resolve().then(() => this.#turns.run('sweep', run).catch((error: Error) => [error.message]));
     this.#sweeps.set(id, sweep);
     for (const oldest of [...this.#sweeps.keys()].slice(0, -keptSweepsMax)) this.#sweeps.delete(oldest);
@@ -75,7 +76,8 @@ export class ClusterErasure implements Erasure {
     const stored = await store.get(paths.erasureSweep);
     const nowMs = Math.floor(clock.wallMs());
     if (stored !== undefined && Math.abs(nowMs - Number(stored.value.toString())) < sweepIntervalMs) return;
-    const failed = stored === undefined ? [] : (await this.#sweepEverywhere(uuid(random))).filter(({ state }) => state === 'failed');
+    const failed =
+      stored === undefined ? [] : (await this.#sweepEverywhere({ id: uuid(random), isPeriodic: true })).filter(({ state }) => state === 'failed');
     if (failed.length > 0) logger.warn({ failed }, 'some topics cannot delete what they no longer keep: retrying in a day');
     await store.put(paths.erasureSweep, Buffer.from(String(failed.length === 0 ? nowMs : nowMs - sweepIntervalMs + dayMs)), 'any');
   }
@@ -104,7 +106,7 @@ export class ClusterErasure implements Erasure {
       return [];
     };
     const begun = await resume().catch(noting);
-    const brokers = await this.#sweepEverywhere(id).catch((error: Error) => [partOf('brokers', [error.message])]);
+    const brokers = await this.#sweepEverywhere({ id }).catch((error: Error) => [partOf('brokers', [error.message])]);
     const unfinished = (await logs.deletions().catch(noting)).filter((log) => begun.includes(log));
     if (unfinished.length > 0) failures.push(`${unfinished.length} deletions are unfinished, such as that of ${unfinished[0]}`);
     await logs.removeUnnamedLedgers(stop, { isComplete: true }).catch(noting);
@@ -114,11 +116,11 @@ export class ClusterErasure implements Erasure {
     return objects === undefined ? parts : [...parts, partOf('offload store', objects)];
   }
 
-  async #sweepEverywhere(id: string): Promise<ErasurePart[]> {
+  async #sweepEverywhere(request: SweepRequest): Promise<ErasurePart[]> {
     const { broker, stop } = this.#parts;
     for (;;) {
       stop.throwIfAborted();
-      const outcomes = await broker.cluster.everywhere().call('sweep', { id });
+      const outcomes = await broker.cluster.everywhere().call('sweep', request);
       if (outcomes.some((one) => 'result' in one && one.result === null)) continue;
       return outcomes.map((one) => partOf(`broker ${one.brokerId}`, 'error' in one ? [(one.error as Error).message] : (one.result ?? [])));
     }

@@ -34,7 +34,8 @@ export async function olderValuesAmong(
   }
 }
 
-function olderLogs({ layout, partitions, hasGrown }: PartitionedTopic, own: number): { index: number; isAncestor: boolean }[] {
+/** The other logs that may have had a key before this one. */
+export function olderLogs({ layout, partitions, hasGrown }: PartitionedTopic, own: number): { index: number; isAncestor: boolean }[] {
   const former = layout?.segments.flatMap(({ segmentId, isLegacy }) => (isLegacy ? segmentId : [])) ?? [...new Array(partitions).keys()];
   if (layout !== undefined && !former.includes(own)) return Array.from(ancestorsOf(layout, [own]), (index) => ({ index, isAncestor: true }));
   return hasGrown ? former.flatMap((index) => (index === own ? [] : { index, isAncestor: false })) : [];

@@ -47,6 +47,7 @@ export function segmentService(topic: PersistentTopic): Omit<SegmentCalls, 'remo
       );
     },
     keysWithValues: ({ keys }) => topic.compaction.keysWithValues(keys),
+    storedKeys: ({ from }) => topic.compaction.storedKeys(from),
     async publishTimeOf(position) {
       const entry = await topic.log.readOne(position);
       return entry === undefined ? (comparePositions(position, topic.log.beforeFirst) <= 0 ? 0 : null) : (publishTimeOf(entry) ?? 0);

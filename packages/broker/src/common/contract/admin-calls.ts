@@ -1,5 +1,6 @@
 import type { EntryId, LedgerId, Position } from '@daybook/proto';
 import type { OffloadRequest, OffloadStatus } from '../../storage/offload/offload-api.js';
+import type { SweepRequest } from './bookie-operations.js';
 import type { ConnectionList } from './connections.js';
 import type { MessageRef, RedriveRequest, RedriveStatus, Sender } from './dead-letters.js';
 import type { History, NamespaceMetrics, Survey, SurveyRequest, TopicRow } from './diagnosis.js';
@@ -182,7 +183,7 @@ export interface BrokerCalls extends ClientCalls, ReportCalls {
   usage(body: { readonly tenant: string }): Promise<QuotaValues>;
   unload(body: NamespacePart): Promise<void>;
   /** Deletes what its topics no longer keep. Resolves with the obstacles, or with null if it has to be asked again. */
-  sweep(body: { readonly id: string }): Promise<readonly string[] | null>;
+  sweep(body: SweepRequest): Promise<readonly string[] | null>;
   /** Rejects if one of its topics would refuse the change. */
   checkNamespace(body: NamespaceChange): Promise<NamespaceStep[]>;
 }

@@ -68,5 +68,11 @@ export interface Erasure {
   /** Of the latest request. */
   status(): Promise<ErasureStatus>;
   /** See `BrokerCalls.sweep`. */
-  sweep(id: string): Promise<readonly string[] | null>;
+  sweep(request: SweepRequest): Promise<readonly string[] | null>;
+}
+
+export interface SweepRequest {
+  readonly id: string;
+  /** Nobody waits for a confirmation, so a deleted value that a rule keeps is no failure. */
+  readonly isPeriodic?: boolean;
 }

@@ -78,6 +78,21 @@ export interface Inheritance {
 /** Keys, each with the time when a broker stored its tombstone. */
 export type DeletedKeys = readonly (readonly [key: string, storedAtMs: number])[];
 
+/** Where a listing of a log's keys continues: in the compacted view that ended at this time, or in the log after it. */
+export interface KeyCursor {
+  readonly viewEndedMs: number;
+  readonly isInView: boolean;
+  readonly after: Position;
+}
+
+export type StoredMessageKey = readonly [key: string, storedAtMs: number, isTombstone: boolean];
+
+export interface KeyPage {
+  readonly keys: readonly StoredMessageKey[];
+  /** Absent on the last page. */
+  readonly next?: KeyCursor;
+}
+
 export interface SegmentReport extends Inheritance {
   readonly isTerminated: boolean;
   /** A restore has filled it recently, and may not have reached the other segments yet. */
@@ -111,6 +126,8 @@ export interface SegmentCalls {
   prepare(body: Inheritance & { readonly subscriptions: readonly SubscriptionTemplate[] }): Promise<void>;
   /** Those of the keys whose last message here is a value of that time or earlier. Also for a partition. */
   keysWithValues(body: { readonly keys: DeletedKeys }): Promise<string[]>;
+  /** The keys of the messages that a compacted reader may get, one page at a time. A key may come again. Also for a partition. */
+  storedKeys(body: { readonly from?: KeyCursor | undefined }): Promise<KeyPage>;
   /** 0 for a trimmed entry, and null for one that this segment has never had. */
   publishTimeOf(body: Position): Promise<number | null>;
   /** Creates a subscription unless it exists, within the topic's limits. */

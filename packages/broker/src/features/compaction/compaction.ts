@@ -1,19 +1,17 @@
 import { comparePositions, type Position, type TopicName } from '@daybook/proto';
 import type { Clock, Logger } from '@daybook/runtime';
 import { topicErrors } from '../../common/contract/errors.js';
-import type { DeletedKeys } from '../../common/contract/scalable-topics.js';
+import type { DeletedKeys, KeyCursor, KeyPage } from '../../common/contract/scalable-topics.js';
 import type { CompactionStatus } from '../../common/contract/topic.js';
 import type { TopicFeature } from '../../common/contract/topic-feature.js';
 import { beforeAll, type Cursor, compactedLogNames, compactionCursor, type ManagedLedger } from '../../storage/managed-ledger-api.js';
-import { entriesOf } from '../../storage/read/entries-of.js';
-import { isAbortedOrTrimmed, lastStable } from '../../storage/visibility.js';
-import { type CompactedEntry, decodeCompactedEntry } from '../subscriptions/reading/compacted-entry.js';
+import { lastStable } from '../../storage/visibility.js';
+import type { CompactedEntry } from '../subscriptions/reading/compacted-entry.js';
 import { CompactedView, type ViewRecord } from '../subscriptions/reading/compacted-view.js';
-import { keysWithValues, LastOfKeys } from './last-of-keys.js';
+import { keysWithValues, LastOfKeys, type ReplacedKeys } from './last-of-keys.js';
+import { entriesOfLog, entriesOfView, keyBytesMax, keyPage } from './stored-keys.js';
 import { ViewWriter } from './view-writer.js';
 
-/** A topic with more has to be divided. */
-const keyBytesMax = 128 * 1024 * 1024;
 /** A reader that reconnects within this time learns of the keys that were deleted meanwhile. */
 const tombstoneGraceMs = 24 * 60 * 60 * 1000;
 
@@ -110,11 +108,11 @@ export class Compaction implements TopicFeature {
   }
 
   /** `TOPIC_COMPACTION_RUNNING`. */
-  start(): void {
+  start(replaced?: ReplacedKeys): void {
     if (this.#running !== undefined) throw topicErrors.COMPACTION_RUNNING();
     this.#lastError = '';
     this.#hasRun = true;
-    this.#running = this.#run()
+    this.#running = this.#run(replaced)
       .catch((error: Error) => {
         this.#lastError = error.message;
         this.failedMs = this.#parts.clock.wallMs();
@@ -125,12 +123,13 @@ export class Compaction implements TopicFeature {
       });
   }
 
-  /** Resolves once the view covers what is readable now, and no earlier view is left. Rejects if that fails. */
-  async catchUp(): Promise<void> {
+  /** Resolves once the view covers what is readable now, without the `replaced` values, and no earlier view is left. Rejects if that fails. */
+  async catchUp(replaced?: ReplacedKeys): Promise<void> {
     const { log } = this.#parts;
     while (this.#running !== undefined) await this.#running;
-    if (log.countBetween(this.last?.upTo ?? log.beforeFirst, lastStable(log)) === 0 && !this.#hasOldTombstones) return this.finishDeletions();
-    this.start();
+    const isCurrent = log.countBetween(this.last?.upTo ?? log.beforeFirst, lastStable(log)) === 0 && !this.#hasOldTombstones;
+    if (isCurrent && replaced === undefined) return this.finishDeletions();
+    this.start(replaced);
     await this.#running;
     if (this.#lastError !== '') throw new Error(`it could not be compacted: ${this.#lastError}`);
   }
@@ -157,12 +156,26 @@ export class Compaction implements TopicFeature {
   /** Those of the keys whose last message is a value that was published by the given time. */
   async keysWithValues(keys: DeletedKeys): Promise<string[]> {
     const { clock, topicName, log } = this.#parts;
+    // A reader may have got a value just before it was dropped, and still needs its tombstone.
+    const { replacedAtMs = Number.NEGATIVE_INFINITY } = this.last ?? {};
+    if (clock.wallMs() - replacedAtMs < tombstoneGraceMs) return keys.map(([key]) => key);
     const search = (view: CompactedView | undefined): Promise<string[]> =>
       keysWithValues({ clock, owner: topicName.tenant }, this.#entries(view, log.lastConfirmed), keys);
     const view = this.#view;
     // An open transaction's tombstone may be aborted. After a compaction, entries may have been trimmed before the search reached them.
     const found = log.countBetween(lastStable(log), log.lastConfirmed) > 0 ? undefined : await search(view);
     return (view === this.#view && found) || keys.map(([key]) => key);
+  }
+
+  async storedKeys(from: KeyCursor | undefined): Promise<KeyPage> {
+    const { clock, topicName, log } = this.#parts;
+    for (;;) {
+      this.#assertOpen();
+      const view = this.#view;
+      const [outcome] = await Promise.allSettled([keyPage({ clock, owner: topicName.tenant }, log, view, from)]);
+      // After a compaction, entries may have been trimmed before the listing reached them.
+      if (view === this.#view) return outcome.status === 'fulfilled' ? outcome.value : Promise.reject(outcome.reason);
+    }
   }
 
   async close(): Promise<void> {
@@ -251,7 +264,7 @@ export class Compaction implements TopicFeature {
     await before?.close();
   }
 
-  async #run(): Promise<void> {
+  async #run(replaced: ReplacedKeys | undefined): Promise<void> {
     const { log, clock, logger, topicName } = this.#parts;
     const startMs = clock.monoMs();
     const before = this.#view;
@@ -259,9 +272,10 @@ export class Compaction implements TopicFeature {
     const cursor = this.cursor ?? (await log.openCursor(compactionCursor, before?.upTo ?? log.beforeFirst));
     const slot = before?.record.slot === 0 ? 1 : 0;
     const tombstones = this.#tombstonesKept(upTo);
-    const written = await this.#buildView(slot, upTo, tombstones.tombstonesAfter ?? upTo);
+    const written = await this.#buildView(slot, upTo, tombstones.tombstonesAfter ?? upTo, replaced);
     const tookMs = Math.round(clock.monoMs() - startMs);
-    const record: ViewRecord = { slot, upTo, ...tombstones, ...written, endedMs: clock.wallMs(), tookMs };
+    const replacedAtMs = replaced === undefined ? before?.record.replacedAtMs : clock.wallMs();
+    const record: ViewRecord = { slot, upTo, ...tombstones, ...written, replacedAtMs, endedMs: clock.wallMs(), tookMs };
     await log.setProperties((properties) => properties.set(compactionKey, JSON.stringify(record)));
     await this.#replaceView(record);
     cursor.acknowledgeUpTo(upTo);
@@ -270,11 +284,17 @@ export class Compaction implements TopicFeature {
   }
 
   /** Starts over if entries vanish between the two passes: the cursor stops neither a truncation nor a trim that began before it existed. */
-  async #buildView(slot: 0 | 1, upTo: Position, tombstonesAfter: Position): Promise<Pick<ViewRecord, 'lastLiveNumber' | 'bytes' | 'removedCount'>> {
+  async #buildView(
+    slot: 0 | 1,
+    upTo: Position,
+    tombstonesAfter: Position,
+    replaced: ReplacedKeys | undefined,
+  ): Promise<Pick<ViewRecord, 'lastLiveNumber' | 'bytes' | 'removedCount'>> {
     const { clock, topicName } = this.#parts;
     for (;;) {
       await this.#deleteLog(slot);
       const last = new LastOfKeys({ clock, owner: topicName.tenant }, keyBytesMax, tombstonesAfter);
+      last.replaced = replaced;
       for await (const entry of this.#entries(this.#view, upTo)) await last.note(entry);
       if (last.deleted.size > 0) last.keysWithOlderValues = await this.#parts.olderValuesAmong?.([...last.deleted]);
       const written = await this.#write(slot, this.#entries(this.#view, upTo), last);
@@ -296,18 +316,11 @@ export class Compaction implements TopicFeature {
   /** The previous view, then the entries that were published since. */
   async *#entries(view: CompactedView | undefined, upTo: Position): AsyncGenerator<CompactedEntry> {
     const { log } = this.#parts;
-    const compacted = await view?.log();
-    if (compacted !== undefined) {
-      for await (const { payload, stamp } of entriesOf(compacted, compacted.beforeFirst, compacted.lastConfirmed)) {
+    for (const entries of [view === undefined ? [] : entriesOfView(view), entriesOfLog(log, view?.upTo ?? log.beforeFirst, upTo)])
+      for await (const entry of entries) {
         this.#assertOpen();
-        const kept = decodeCompactedEntry(payload);
-        yield stamp === undefined ? kept : { ...kept, entry: { ...kept.entry, stamp } };
+        yield entry;
       }
-    }
-    for await (const entry of entriesOf(log, view?.upTo ?? log.beforeFirst, upTo)) {
-      this.#assertOpen();
-      if (!isAbortedOrTrimmed(log, entry.position)) yield { entry, droppedIndexes: [], tombstoneIndexes: [] };
-    }
   }
 
   #assertOpen(): void {

@@ -29,6 +29,12 @@ export interface KeptEntry extends CompactedEntry {
   readonly publishTimeMs: number;
 }
 
+/** Keys whose values up to a position were replaced by messages in other logs of the topic. */
+export interface ReplacedKeys {
+  readonly keys: ReadonlySet<string>;
+  readonly upTo: Position;
+}
+
 /** Finds the last message of each key in entries that are shown twice, in the same order: first to {@link note}, then to {@link keep}. */
 export class LastOfKeys {
   removedCount = 0;
@@ -36,6 +42,7 @@ export class LastOfKeys {
   readonly deleted = new Map<string, number>();
   /** Their tombstones stay for every reader. */
   keysWithOlderValues: ReadonlySet<string> | undefined;
+  replaced: ReplacedKeys | undefined;
   readonly #work: Work;
   readonly #keyBytesMax: number;
   readonly #tombstonesAfter: Position;
@@ -77,11 +84,12 @@ export class LastOfKeys {
     const { position, payload } = compacted.entry;
     const isOld = maskOf(compacted.tombstoneIndexes);
     const isRecent = comparePositions(position, this.#tombstonesAfter) > 0;
+    const replaced = this.replaced !== undefined && comparePositions(position, this.replaced.upTo) <= 0 ? this.replaced.keys : undefined;
     const kept: number[] = [];
     const tombstoneIndexes: number[] = [];
     let visitedCount = 0;
     const { message, isReadable } = await this.#keeping.visit(this.#work, compacted, (one) => {
-      const isLast = this.#isLast(one);
+      const isLast = this.#isLast(one) && (one.isTombstone || !replaced?.has(one.key as string));
       visitedCount++;
       if (isLast && (!one.isTombstone || this.#hasUnknownKeys || this.keysWithOlderValues?.has(one.key as string))) return void kept.push(one.index);
       if (!isOld[one.index]) this.removedCount++;
@@ -124,7 +132,7 @@ export async function keysWithValues(work: Work, entries: AsyncIterable<Compacte
 }
 
 /** Numbers the messages of one pass. A uuid alone does not identify a chunked message: a restarted producer reuses it. */
-class Numbering {
+export class Numbering {
   entriesCount = 0;
   #count = 0;
   /** The chunked messages whose last chunk has not been seen, by uuid. */

@@ -85,7 +85,21 @@ export async function eraseUnlisted(context: LogContext): Promise<string[] | und
   const wanted = new Set(before);
   const left = (await unlistedIds(context)).filter((id) => wanted.has(id));
   const why = `an interrupted upload is purged again after ${abandonedKeptMs / 60_000} minutes`;
-  return left.length === 0 ? [] : [`${left.length} objects may be left, such as ${objectKeyOf(left[0] as string)}: ${why}`];
+  const obstacles = left.length === 0 ? [] : [`${left.length} objects may be left, such as ${objectKeyOf(left[0] as string)}: ${why}`];
+  return obstacles.concat((await eraseVersions(context)) ?? []);
+}
+
+/** Also covers what was deleted long ago. An object that a log still has keeps its versions, which can undo a deletion by mistake. */
+async function eraseVersions(context: TierContext): Promise<string | undefined> {
+  const { store, tier } = context;
+  // A cluster that has never used the bucket has nothing there.
+  if (tier.store.eraseVersions === undefined || (await store.get(paths.offloadTarget)) === undefined) return undefined;
+  await proveTarget(context);
+  const recorded = new Set<string>();
+  for (const log of await offloadedLogs(context)) for (const id of await store.children(paths.offloadedLog(log))) recorded.add(objectKeyOf(id));
+  const prefix = objectKeyOf('');
+  const isUnwanted = (key: string): boolean => Number.isInteger(ledgerOf(key.slice(prefix.length))) && !recorded.has(key);
+  return tier.store.eraseVersions(prefix, isUnwanted, tier.stop);
 }
 
 /** A record goes only after its object was seen to be gone. */

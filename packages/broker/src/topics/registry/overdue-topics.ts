@@ -16,6 +16,15 @@ export interface PolicySources extends Pick<BrokerApi, 'directory' | 'policies'>
 /** The unloaded topics whose policies seem to allow a deletion. That is only a reason to load them: a loaded topic decides by itself. */
 export async function overdueTopics(broker: PolicySources, topics: readonly IdleTopic[], nowMs: number): Promise<IdleTopic[]> {
   if (holdIn(broker.policies) === 'held') return [];
+  return topicsWhose(broker, topics, (topic, policies) => isOverdue(topic, policies, nowMs));
+}
+
+/** The unloaded topics that have messages, and that pass a test with their effective policies. */
+export async function topicsWhose(
+  broker: PolicySources,
+  topics: readonly IdleTopic[],
+  passes: (topic: IdleTopic, policies: Readonly<Policies>) => boolean,
+): Promise<IdleTopic[]> {
   const namespaces = new Map<string, Readonly<Policies> | undefined>();
   const shared = new Map<string, RevisedPolicies>();
   const sharedPoliciesOf = async (name: TopicName): Promise<RevisedPolicies> => {
@@ -24,16 +33,16 @@ export async function overdueTopics(broker: PolicySources, topics: readonly Idle
     if (!shared.has(full)) shared.set(full, (await broker.partitionedTopics.sharedPoliciesOf(name).catch(() => undefined))?.initial ?? noPolicies);
     return shared.get(full) as RevisedPolicies;
   };
-  const overdue: IdleTopic[] = [];
+  const found: IdleTopic[] = [];
   for (const topic of topics) {
     const { name, space, policies: own = noPolicies } = topic;
     if (space === undefined && !topic.isTerminated) continue;
     if (!namespaces.has(name.namespaceName)) namespaces.set(name.namespaceName, await broker.directory.namespace(name.namespaceName));
     const namespace = namespaces.get(name.namespaceName);
     const levels = namespace && { broker: broker.policies, namespace, topic: partitionPolicies(own, await sharedPoliciesOf(name)) };
-    if (levels !== undefined && isOverdue(topic, effectivePolicies(levels), nowMs)) overdue.push(topic);
+    if (levels !== undefined && passes(topic, effectivePolicies(levels))) found.push(topic);
   }
-  return overdue;
+  return found;
 }
 
 function isOverdue(topic: IdleTopic, policies: Readonly<Policies>, nowMs: number): boolean {

@@ -21,7 +21,7 @@ export function eraseCommand(): Command {
     .option('--status', 'follow the latest erasure instead of starting one')
     .addHelpText(
       'after',
-      '\nIt deletes no message that a subscription or a retention keeps. It exits with 0 only if every part has confirmed.\nThe cluster continues if this command is interrupted.',
+      '\nIt deletes no message that a subscription or a retention keeps. It exits with 0 only if every part has confirmed,\nand no compacted topic keeps a value that a tombstone has deleted.\nThe cluster continues if this command is interrupted.',
     )
     .action(erase);
 }

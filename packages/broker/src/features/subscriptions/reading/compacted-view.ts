@@ -25,6 +25,8 @@ export interface ViewRecord {
   readonly lastLiveNumber?: number | undefined;
   /** The size of its log. Absent if an older release wrote it. */
   readonly bytes?: number | undefined;
+  /** When a run last dropped values that another log of the topic had replaced. */
+  readonly replacedAtMs?: number | undefined;
   readonly removedCount: number;
   readonly endedMs: number;
   readonly tookMs: number;

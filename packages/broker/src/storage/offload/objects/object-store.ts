@@ -49,6 +49,11 @@ export interface ObjectStore {
   list(prefix: string, stop?: AbortSignal): AsyncIterable<ListedObject>;
   /** A missing object is not an error. */
   delete(key: string, stop?: AbortSignal): Promise<void>;
+  /**
+   * For a store that can keep versions: deletes those of the deleted objects whose keys start with `prefix` and pass `isUnwanted`.
+   * Resolves with the reason if any stays, or may stay.
+   */
+  eraseVersions?(prefix: string, isUnwanted: (key: string) => boolean, stop?: AbortSignal): Promise<string | undefined>;
   /** Running or interrupted uploads. MinIO finds them only if `prefix` is the whole key, so record a key before uploading to it. */
   unfinishedUploads(prefix: string, stop?: AbortSignal): AsyncIterable<UnfinishedUpload>;
   /** Frees the upload's data and makes its `put` fail. A missing upload is not an error. */

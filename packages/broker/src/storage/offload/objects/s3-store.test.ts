@@ -126,3 +126,47 @@ t.test('the region with an endpoint → from the option, the environment, the pr
   t.equal(await regionWith({ AWS_REGION: 'eu-west-2' }), 'eu-west-2');
   t.equal(await regionWith({}, 'ap-south-1'), 'ap-south-1');
 });
+
+/** A bucket whose object `ledgers/1` is deleted, and whose `ledgers/2` is not. Its listing has one version on each page. */
+function versioned(fault: string) {
+  const versions = [
+    { Key: 'ledgers/1', VersionId: 'marker', IsLatest: true },
+    { Key: 'ledgers/1', VersionId: 'secret', IsLatest: false },
+    { Key: 'ledgers/2', VersionId: 'live', IsLatest: true },
+  ];
+  const left = new Set(versions.map(({ VersionId }) => VersionId));
+  const reply: Reply = (request, response) => {
+    const query = new URL(request.url as string, 'http://s3').searchParams;
+    const id = query.get('versionId');
+    if (query.has('versions')) {
+      if (fault === 'unlisted' || fault === 'unversioned') return failure(response, 403, 'AccessDenied');
+      const after = versions.findIndex(({ VersionId }) => VersionId === query.get('version-id-marker'));
+      const next = versions.slice(after + 1).find(({ VersionId }) => left.has(VersionId));
+      if (next === undefined) return response.end('<Result></Result>');
+      const tag = next.VersionId === 'marker' ? 'DeleteMarker' : 'Version';
+      const fields = Object.entries(next).map(([name, value]) => `<${name}>${value}</${name}>`);
+      const more = `<IsTruncated>true</IsTruncated><NextKeyMarker>${next.Key}</NextKeyMarker><NextVersionIdMarker>${next.VersionId}</NextVersionIdMarker>`;
+      return response.end(`<Result><${tag}>${fields.join('')}</${tag}>${more}</Result>`);
+    }
+    if (id !== null && fault === 'locked') return failure(response, 403, 'AccessDenied');
+    if (id !== null && fault !== 'ignored') left.delete(id);
+    return response.writeHead(204, fault === 'unversioned' ? {} : { 'x-amz-delete-marker': 'true' }).end();
+  };
+  return { reply, left };
+}
+
+for (const [fault, reason, left] of [
+  ['none', undefined, ['live']],
+  ['unversioned', undefined, undefined],
+  ['unlisted', /refuses to list them \(AccessDenied\)/, undefined],
+  ['locked', /refuses to delete a version of ledgers\/1 \(AccessDenied\)/, ['marker', 'secret', 'live']],
+  ['ignored', /keeps a version of ledgers\/1/, undefined],
+] as const)
+  t.test(`erasing versions, with the fault "${fault}" → it says whether one stays`, async (t) => {
+    const bucket = versioned(fault);
+    const store = await storeWith(t, bucket.reply);
+    const found = await store.eraseVersions('ledgers/', () => true);
+    if (reason === undefined) t.equal(found, undefined);
+    else t.match(found, reason);
+    if (left !== undefined) t.same([...bucket.left], left);
+  });

@@ -9,7 +9,6 @@ import {
   GetObjectCommand,
   ListMultipartUploadsCommand,
   ListObjectsV2Command,
-  ListObjectVersionsCommand,
   PutObjectCommand,
   S3Client,
   UploadPartCommand,
@@ -18,6 +17,7 @@ import { Backoff } from '@daybook/runtime';
 import { RealClock, RealRandom } from '@daybook/runtime/real';
 import { loadConfig, NODE_REGION_CONFIG_FILE_OPTIONS, NODE_REGION_CONFIG_OPTIONS } from '@smithy/core/config';
 import { type ByteRange, type Chunks, checkKey, type ListedObject, type ObjectStore, objectErrors, type UnfinishedUpload } from './object-store.js';
+import { type Bucket, deleteVersions, keptVersion, VersionRefusal } from './s3-versions.js';
 
 export interface S3Options {
   readonly bucket: string;
@@ -47,8 +47,6 @@ const abortTimeoutMs = 2_000;
 /** Amazon S3 may need several minutes to join the parts. */
 const completionTimeoutFactor = 15;
 const transientCodes = ['SlowDown', 'InternalError', 'ServiceUnavailable', 'RequestTimeout', 'ECONNRESET', 'EPIPE', 'ETIMEDOUT'];
-/** How services refuse to list or delete versions: for lack of permission, because of Object Lock, or as unsupported. */
-const refusalStatuses = [400, 403, 405, 501];
 const clock = new RealClock();
 const random = new RealRandom();
 
@@ -65,6 +63,7 @@ export class S3Store implements ObjectStore {
   readonly #onRetry: S3Options['onRetry'];
   /** Until then, silence more likely means a wrong address than an outage. */
   #hasResponded = false;
+  #isVersioned = false;
 
   constructor(options: S3Options) {
     const { bucket, endpoint, credentials, region, pageSize, skipsPartHashes, requestTimeoutMs = 60_000, retryForMs = 600_000 } = options;
@@ -143,10 +142,33 @@ export class S3Store implements ObjectStore {
   }
 
   async delete(key: string, stop?: AbortSignal): Promise<void> {
+    if (!(await this.#hide(key, stop))) return;
+    // What the service refuses to delete is left to the bucket's lifecycle rules, and to `eraseVersions`.
+    await deleteVersions(this.#versioned(stop), key, (other) => other === key).catch((error: unknown) => {
+      if (!(error instanceof VersionRefusal)) throw error;
+    });
+  }
+
+  async eraseVersions(prefix: string, isUnwanted: (key: string) => boolean, stop?: AbortSignal): Promise<string | undefined> {
+    const bucket = this.#versioned(stop);
+    try {
+      const obstacle = await deleteVersions(bucket, prefix, isUnwanted);
+      const kept = obstacle === undefined ? await keptVersion(bucket, prefix, isUnwanted) : undefined;
+      return kept === undefined ? obstacle : `the bucket keeps a version of ${kept}, although it has accepted its deletion`;
+    } catch (error) {
+      if (!(error instanceof VersionRefusal)) throw error;
+      // A bucket without versions needs no permission for them. One with versions marks even the deletion of a missing object.
+      if (!this.#isVersioned && !(await this.#hide(`${prefix}version-probe`, stop))) return undefined;
+      return `the bucket keeps versions of deleted objects, and refuses to list them (${error.message}): grant s3:ListBucketVersions and s3:DeleteObjectVersion`;
+    }
+  }
+
+  /** Deletes an object. True if the bucket is versioned, so that this has only hidden it. */
+  async #hide(key: string, stop: AbortSignal | undefined): Promise<boolean> {
     const command = new DeleteObjectCommand(this.#target(key));
     const deleted = await this.#request(`delete ${key}`, stop, (options) => this.#client.send(command, options).catch(ignoring('NoSuchKey')));
-    // In a versioned bucket, that has only hidden the object.
-    if (deleted?.DeleteMarker) await this.#request(`delete the versions of ${key}`, stop, (options) => this.#deleteVersions(key, options));
+    this.#isVersioned ||= deleted?.DeleteMarker === true;
+    return deleted?.DeleteMarker === true;
   }
 
   async *unfinishedUploads(prefix: string, stop?: AbortSignal): AsyncGenerator<UnfinishedUpload> {
@@ -183,17 +205,8 @@ export class S3Store implements ObjectStore {
     if (!stored?.equals(lastPart)) throw objectErrors.STORE_FAILED(`write ${key}`, 'the upload was aborted');
   }
 
-  /** What the service refuses to delete is left to the bucket's lifecycle rules. The markers go last, so that no version reappears. */
-  async #deleteVersions(key: string, options: { abortSignal: AbortSignal }): Promise<void> {
-    try {
-      const page = await this.#client.send(new ListObjectVersionsCommand({ Bucket: this.#bucket, Prefix: key }), options);
-      const versions = [...(page.Versions ?? []), ...(page.IsTruncated ? [] : (page.DeleteMarkers ?? []))];
-      for (const { Key, VersionId } of versions)
-        if (Key === key)
-          await this.#client.send(new DeleteObjectCommand({ ...this.#target(key), VersionId }), options).catch(ignoring('NoSuchVersion'));
-    } catch (error) {
-      if (!refusalStatuses.includes((error as SdkError).$metadata?.httpStatusCode ?? 0)) throw error;
-    }
+  #versioned(stop: AbortSignal | undefined): Bucket {
+    return { name: this.#bucket, client: this.#client, request: (action, send) => this.#request(action, stop, send) };
   }
 
   /** Within each attempt, the SDK makes up to three quick ones of its own. */

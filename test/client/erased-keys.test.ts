@@ -1,0 +1,88 @@
+import { until } from '@daybook/runtime/testing';
+import t, { type Test } from 'tap';
+import { namespace, topics, twoBrokers } from './two-brokers.js';
+
+const scalable = 'scalable/public/default/profiles';
+const users = Array.from({ length: 12 }, (_, index) => `user${index}`);
+const [erased, kept] = [users.slice(0, 8), users.slice(8)];
+const noRetention = { retentionTimeInMinutes: 0, retentionSizeInMB: 0 };
+
+/** Each shape's first request creates the topic. The others move keys away from their values. */
+const shapes: Record<string, [method: string, path: string, body?: unknown][]> = {
+  plain: [['PUT', `${topics}/profiles`]],
+  grown: [
+    ['PUT', `${topics}/profiles/partitions`, 2],
+    ['POST', `${topics}/profiles/partitions`, 5],
+  ],
+  'split and merged': [
+    ['PUT', scalable],
+    ['POST', `${scalable}/split/0`],
+    ['POST', `${scalable}/merge/1/2`],
+  ],
+  'grown and converted': [
+    ['PUT', `${topics}/profiles/partitions`, 2],
+    ['POST', `${topics}/profiles/partitions`, 3],
+    ['POST', `${scalable}/migrate?force=true`],
+  ],
+};
+
+async function setUp(t: Test, shape: string) {
+  const { first, client, admin } = await twoBrokers(t);
+  const [creation, ...changes] = shapes[shape].map(
+    ([method, path, body]) =>
+      () =>
+        admin[method.toLowerCase()](path, body),
+  );
+  const send = async (keys: string[], textOf: (key: string) => string) => {
+    const producer = client.producer('profiles');
+    for (const key of keys) await producer.send(textOf(key), { key });
+    await producer.close();
+  };
+  /** What the brokers object to. The test's bookies never report. */
+  const erase = async () => {
+    await admin.post('bookies/erasure');
+    let parts: { name: string; detail?: string }[] = [];
+    await until(async () => {
+      ({ parts } = (await admin.get('bookies/erasure')) as never);
+      return parts.some(({ name }) => name === 'ledger metadata');
+    });
+    return parts.flatMap(({ name, detail }) => (name.startsWith('broker') ? (detail ?? []) : [])).join();
+  };
+  /** The values in the ledgers that still have a record. */
+  const stored = async () => {
+    const { bookies } = first.cluster;
+    const ledgers = bookies.connect().client;
+    const entryIds = Array.from({ length: 50 }, (_, index) => index);
+    let text = '';
+    for await (const ledgerId of ledgers.list())
+      for (const bookie of bookies.bookies.values())
+        for (const id of entryIds) text += Buffer.concat(bookie.read({ ledgerId, entryIds: [id], bytesMax: 1e6 } as never).entries).toString();
+    await ledgers.close();
+    return [...new Set(text.match(/user\d+ (old|new)/g))].sort();
+  };
+  const table = async () => {
+    const view = client.tableView('profiles');
+    await view.ready();
+    return [...view.keys()].sort();
+  };
+  await admin.post(`${namespace}/compactionThreshold`, 10_000_000);
+  await creation();
+  await send(users, (key) => `${key} old`);
+  for (const change of changes) await change();
+  await send(erased, () => '');
+  await send(erased.slice(0, 2), (key) => `${key} new`);
+  return { admin, erase, stored, table };
+}
+
+for (const shape of Object.keys(shapes))
+  t.test(`tombstones in a ${shape} topic → an erasure fails while a retention keeps their values, and then removes them`, async (t) => {
+    const { admin, erase, stored, table } = await setUp(t, shape);
+    await admin.post(`${namespace}/retention`, { retentionTimeInMinutes: 60, retentionSizeInMB: -1 });
+    await admin.put(`${namespace}/unload`);
+    t.match(await erase(), /profiles.*keeps the deleted value/);
+    await admin.post(`${namespace}/retention`, noRetention);
+    await admin.put(`${namespace}/unload`);
+    t.equal(await erase(), '');
+    t.same(await stored(), [...erased.slice(0, 2).map((key) => `${key} new`), ...kept.map((key) => `${key} old`)].sort());
+    t.same(await table(), [...erased.slice(0, 2), ...kept].sort());
+  });
