@@ -111,7 +111,7 @@ const edges: readonly (readonly [library: RegExp, allowed: RegExp])[] = [
   [/^pino$/, /^packages\/runtime\/src\/telemetry\/log[^/]*\.ts$/],
   [/^yaml$/, /^packages\/cli\/src\/tools\/apply\/yaml-format\.ts$/],
   [/^commander$/, /^packages\/cli\//],
-  [/^@(aws-sdk|smithy)\//, /\/objects\/s3-store\.ts$/],
+  [/^@(aws-sdk|smithy)\//, /\/objects\/s3-(store|versions)\.ts$/],
   [/^jose$/, /^packages\/broker\/src\/cluster\/auth\//],
   [/^openid-client$/, /^packages\/console\/src\/open-id\.ts$/],
   [/^lru-cache$/, /^packages\/(bookie|broker|runtime)\//],

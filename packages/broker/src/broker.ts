@@ -63,8 +63,8 @@ import type {
   ToBrokers,
 } from './common/contract/broker.js';
 import type { Cluster } from './common/contract/calls.js';
-import { holdIn } from './common/contract/deletion-hold.js';
 import { MessageMemory } from './common/memory/message-memory.js';
+import { holdIn } from './common/rules/deletion-hold.js';
 import { connectCluster } from './connect-cluster.js';
 import { ClusterTransactions } from './features/transactions/cluster-transactions.js';
 import { encryptedToBrokers } from './front-ends/shared/broker-connections.js';

@@ -19,6 +19,7 @@ export {
   acceptRollback,
   type BookieReport,
   declareRollback,
+  type HoldRecord,
   leaveBlockOf,
   publishReport,
   type ReportedLedger,

@@ -19,6 +19,12 @@ export interface Rollback {
   readonly isAccepted: boolean;
 }
 
+/** What a reconciliation leaves in the metadata. Persisted as JSON. */
+export interface HoldRecord {
+  readonly reconciledAtMs: number;
+  readonly releasedAtMs?: number;
+}
+
 /** A ledger of which a bookie knows more than the metadata. */
 export interface ReportedLedger {
   readonly ledgerId: LedgerId;

@@ -4,11 +4,19 @@ import { type Clock, DaybookError, type Logger } from '@daybook/runtime';
 import { readAccessState, writeAccessState } from '../store/access-state.js';
 import { deleteKey } from '../store/delete-key.js';
 import { metadataErrors } from '../store/errors.js';
+import type { MetadataStore } from '../store/metadata-store.js';
 import { paths } from '../store/paths.js';
-import type { ZooKeeperStore } from './zookeeper-store.js';
+
+/** ZooKeeper's store. */
+interface StoreWithAcls extends MetadataStore {
+  isOpen(): Promise<boolean>;
+  setOpen(isOpen: boolean): Promise<number>;
+  closeOwnKeys(): Promise<number>;
+  ephemeralsBelow(parent: string): Promise<{ name: string; session: string; value: Buffer }[]>;
+}
 
 export interface TreeAccessParts {
-  readonly store: ZooKeeperStore;
+  readonly store: StoreWithAcls;
   readonly clock: Clock;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
   readonly credentials: string | undefined;
@@ -31,7 +39,7 @@ async function fingerprintOf(credentials: string): Promise<string> {
 }
 
 /** An operator's decision. An opened tree stays open until the members have other credentials, or one has started without any. */
-export async function setTreeOpen(store: ZooKeeperStore, credentials: string, isOpen: boolean): Promise<number> {
+export async function setTreeOpen(store: StoreWithAcls, credentials: string, isOpen: boolean): Promise<number> {
   if (isOpen) await writeAccessState(store, { openedWith: await fingerprintOf(credentials) });
   else await deleteKey(store, paths.accessState);
   const changedCount = await store.setOpen(isOpen);

@@ -1,8 +1,8 @@
 import { clusterErrors } from '@daybook/metadata';
 import { skewText } from '../../cluster/ownership/clock-skew.js';
 import type { StorageState } from '../../common/contract/broker.js';
-import { deletionHoldPath, holdReasons, holdStateOf, releaseCommand } from '../../common/contract/deletion-hold.js';
 import type { Action, ClusterFacts, Problem, ProblemKind, ProblemReport, Severity } from '../../common/contract/diagnosis.js';
+import { deletionHoldPath, holdReasons, holdStateOf, releaseCommand } from '../../common/rules/deletion-hold.js';
 import { commandLine, counted, type Finding, problemOf } from './findings.js';
 import { thresholds } from './thresholds.js';
 

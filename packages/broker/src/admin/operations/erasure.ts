@@ -4,7 +4,7 @@ import { type BookieId, bookieId } from '@daybook/proto';
 import { uuid } from '@daybook/runtime';
 import { OneAtATime, within } from '@daybook/runtime/internal';
 import type { Erasure, ErasureStatus, SweepRequest } from '../../common/contract/bookie-operations.js';
-import { holdIn, holdReasons, releaseCommand } from '../../common/contract/deletion-hold.js';
+import { holdIn, holdReasons, releaseCommand } from '../../common/rules/deletion-hold.js';
 import type { ManagedLedgers } from '../../storage/managed-ledger-api.js';
 import type { AdminParts } from './admin-parts.js';
 import type { ClusterAdmin } from './cluster-admin.js';

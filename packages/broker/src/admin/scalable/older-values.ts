@@ -11,12 +11,14 @@ const keyBytesPerQuestion = 1024 * 1024;
 export async function olderValuesAmong(
   { partitionedTopics, scalableTopics }: Pick<BrokerApi, 'partitionedTopics' | 'scalableTopics'>,
   partition: TopicName,
-  keys: DeletedKeys,
+  deleted: DeletedKeys,
 ): Promise<ReadonlySet<string>> {
   const name = partitionedTopicOf(partition);
   const topic = await partitionedTopics.find(name);
   const others = topic === undefined ? [] : olderLogs(topic, partition.partition as number);
   if (others.length === 0) return new Set();
+  // A new value replaces an ancestor's by itself. In another partition, only the tombstone does.
+  const keys = others.some(({ isAncestor }) => isAncestor) ? deleted.filter(([, , hasNewValue]) => !hasNewValue) : deleted;
   const all = new Set(keys.map(([key]) => key));
   const pages = pagesOf(keys);
   if (others.length * pages.length > questionsMax) return all;

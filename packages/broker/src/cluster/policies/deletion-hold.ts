@@ -1,7 +1,7 @@
 import { type MetadataStore, paths } from '@daybook/metadata';
-import { deleteEmptyKey } from '@daybook/metadata/internal';
+import { deleteEmptyKey, type HoldRecord } from '@daybook/metadata/internal';
 import type { Clock } from '@daybook/runtime';
-import type { DeletionHold, HoldRecord } from '../../common/contract/deletion-hold.js';
+import type { DeletionHold } from '../../common/contract/broker.js';
 import { changeRecord, encodeRecord, readRecord } from './records.js';
 
 /** Replaces the hold of an earlier reconciliation, released or not. */

@@ -1,4 +1,4 @@
-import { holdIn } from '../../common/contract/deletion-hold.js';
+import { holdIn } from '../../common/rules/deletion-hold.js';
 import type { AgeLimits } from './ageing.js';
 import { ageLimits } from './ageing.js';
 import type { BacklogLimits, StoredQuota } from './backlog-quota.js';

@@ -1,6 +1,6 @@
 import { unquotedScalar } from '@daybook/runtime/text';
 import type { BrokerConfig } from '../../common/config/config.js';
-import { holdKey } from '../../common/contract/deletion-hold.js';
+import { holdKey } from '../../common/rules/deletion-hold.js';
 import { brokerRetention, checkedRetention, checkedTtl, type RetentionPolicies } from './ageing.js';
 import { checkedQuotas } from './backlog-quota.js';
 import { directoryErrors } from './errors.js';

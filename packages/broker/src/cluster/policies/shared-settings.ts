@@ -1,10 +1,11 @@
 import { type MetadataStore, metadataErrors, paths, type Watch } from '@daybook/metadata';
+import type { HoldRecord } from '@daybook/metadata/internal';
 import type { Clock, Logger, Timer } from '@daybook/runtime';
 import { type BrokerConfig, brokerConfigSchema } from '../../common/config/config.js';
-import type { SharedSettings } from '../../common/contract/broker.js';
+import type { DeletionHold, SharedSettings } from '../../common/contract/broker.js';
 import { type ClusterMigration, clusterMigrationKey } from '../../common/contract/cluster-migration.js';
-import { type DeletionHold, type HoldRecord, type HoldState, holdKey, holdStateOf, returnPeriodMs } from '../../common/contract/deletion-hold.js';
 import { allOf } from '../../common/contract/watches.js';
+import { type HoldState, holdKey, holdStateOf, returnPeriodMs } from '../../common/rules/deletion-hold.js';
 import { readHold, storedHold } from './deletion-hold.js';
 import { directoryErrors } from './errors.js';
 import type { Policies } from './namespace-policies.js';

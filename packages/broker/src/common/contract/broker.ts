@@ -1,7 +1,7 @@
 import type { RequestOptions } from 'node:http';
 import type { DiskSpace } from '@daybook/ledger';
 import type { BookieMember, BookieRacks, BookieRegistry, RebalancingRecord, Watch } from '@daybook/metadata';
-import type { Features } from '@daybook/metadata/internal';
+import type { Features, HoldRecord } from '@daybook/metadata/internal';
 import type { LedgerId, LedgerMetadata, TopicName } from '@daybook/proto';
 import type { DaybookError } from '@daybook/runtime';
 import type { ScannedObject, ScanRequest } from '../../storage/offload/offload-api.js';
@@ -13,7 +13,6 @@ import type { BookieOperations, Erasure } from './bookie-operations.js';
 import type { CallRequest, Cluster, TopicRef } from './calls.js';
 import type { ClusterMigration } from './cluster-migration.js';
 import type { DeadLetterPublisher } from './dead-letters.js';
-import type { DeletionHold } from './deletion-hold.js';
 import type { Diagnosis } from './diagnosis.js';
 import type { Gate } from './gate.js';
 import type { Quotas } from './quotas.js';
@@ -373,4 +372,10 @@ export interface ToBrokers {
   /** An agent would open connections by itself. */
   readonly agent?: undefined;
   readonly createConnection?: NonNullable<RequestOptions['createConnection']>;
+}
+
+export interface DeletionHold {
+  read(): Promise<HoldRecord | undefined>;
+  /** Does nothing without a hold. `isFinal` also ends the period in which lost subscriptions can return. */
+  release(options: { readonly isFinal: boolean }): Promise<void>;
 }

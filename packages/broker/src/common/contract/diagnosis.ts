@@ -1,6 +1,5 @@
-import type { AccessState, BookieScaling, PlacementFacts } from '@daybook/metadata/internal';
+import type { AccessState, BookieScaling, HoldRecord, PlacementFacts } from '@daybook/metadata/internal';
 import type { TopicName } from '@daybook/proto';
-import type { HoldRecord } from './deletion-hold.js';
 import type { Excess, Reason } from './explanation.js';
 
 export const problemsPath = '/admin/v2/broker-stats/cluster/problems';

@@ -75,8 +75,8 @@ export interface Inheritance {
   readonly exclusiveProducer?: string | undefined;
 }
 
-/** Keys, each with the time when a broker stored its tombstone. */
-export type DeletedKeys = readonly (readonly [key: string, storedAtMs: number])[];
+/** Keys, each with the time when a broker stored its tombstone, and whether a new value has followed that. */
+export type DeletedKeys = readonly (readonly [key: string, storedAtMs: number, hasNewValue?: boolean])[];
 
 /** Where a listing of a log's keys continues: in the compacted view that ended at this time, or in the log after it. */
 export interface KeyCursor {

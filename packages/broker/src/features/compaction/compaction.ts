@@ -296,7 +296,8 @@ export class Compaction implements TopicFeature {
       const last = new LastOfKeys({ clock, owner: topicName.tenant }, keyBytesMax, tombstonesAfter);
       last.replaced = replaced;
       for await (const entry of this.#entries(this.#view, upTo)) await last.note(entry);
-      if (last.deleted.size > 0) last.keysWithOlderValues = await this.#parts.olderValuesAmong?.([...last.deleted]);
+      const { deleted } = last;
+      if (deleted.length > 0) last.keysWithOlderValues = await this.#parts.olderValuesAmong?.(deleted);
       const written = await this.#write(slot, this.#entries(this.#view, upTo), last);
       if (last.passesMatch) return { ...written, removedCount: last.removedCount };
     }

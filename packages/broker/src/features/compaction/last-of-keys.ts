@@ -38,9 +38,7 @@ export interface ReplacedKeys {
 /** Finds the last message of each key in entries that are shown twice, in the same order: first to {@link note}, then to {@link keep}. */
 export class LastOfKeys {
   removedCount = 0;
-  /** After the first pass: the keys whose last message is a tombstone that readers still get, with the time when it was stored. */
-  readonly deleted = new Map<string, number>();
-  /** Their tombstones stay for every reader. */
+  /** Those of the {@link deleted} keys whose last tombstones stay for every reader. */
   keysWithOlderValues: ReadonlySet<string> | undefined;
   replaced: ReplacedKeys | undefined;
   readonly #work: Work;
@@ -48,6 +46,8 @@ export class LastOfKeys {
   readonly #tombstonesAfter: Position;
   /** The number of each key's last message. */
   readonly #last = new Map<string, number>();
+  /** Each key's last tombstone that readers still get. */
+  readonly #tombstones = new Map<string, { readonly number: number; readonly storedAtMs: number }>();
   #keyBytes = 0;
   readonly #noting = new Numbering();
   readonly #keeping = new Numbering();
@@ -59,6 +59,11 @@ export class LastOfKeys {
     this.#work = work;
     this.#keyBytesMax = keyBytesMax;
     this.#tombstonesAfter = tombstonesAfter;
+  }
+
+  /** After the first pass. */
+  get deleted(): DeletedKeys {
+    return Array.from(this.#tombstones, ([key, { number, storedAtMs }]) => [key, storedAtMs, this.#last.get(key) !== number]);
   }
 
   /** False if the passes saw different entries. Their message numbers then disagree, and the result is invalid. */
@@ -74,8 +79,7 @@ export class LastOfKeys {
       if (!this.#last.has(key)) this.#keyBytes += 2 * key.length + 64;
       if (this.#keyBytes > this.#keyBytesMax) throw new Error(`its keys take more than ${this.#keyBytesMax} bytes of memory`);
       this.#last.set(key, number);
-      if (isTombstone) this.deleted.set(key, entry.entry.stamp?.storedAtMs ?? Number.MAX_SAFE_INTEGER);
-      else this.deleted.delete(key);
+      if (isTombstone) this.#tombstones.set(key, { number, storedAtMs: entry.entry.stamp?.storedAtMs ?? Number.MAX_SAFE_INTEGER });
     });
   }
 
@@ -91,7 +95,7 @@ export class LastOfKeys {
     const { message, isReadable } = await this.#keeping.visit(this.#work, compacted, (one) => {
       const isLast = this.#isLast(one) && (one.isTombstone || !replaced?.has(one.key as string));
       visitedCount++;
-      if (isLast && (!one.isTombstone || this.#hasUnknownKeys || this.keysWithOlderValues?.has(one.key as string))) return void kept.push(one.index);
+      if ((isLast && (!one.isTombstone || this.#hasUnknownKeys)) || this.#deletesOlderValue(one)) return void kept.push(one.index);
       if (!isOld[one.index]) this.removedCount++;
       if (isLast && isRecent) tombstoneIndexes.push(one.index);
     });
@@ -109,6 +113,10 @@ export class LastOfKeys {
     return { entry: { ...compacted.entry, payload: rewritten ?? payload }, droppedIndexes, tombstoneIndexes, isLive, publishTimeMs };
   }
 
+  #deletesOlderValue({ key = '', number, isTombstone }: KeyedMessage): boolean {
+    return isTombstone && this.keysWithOlderValues?.has(key) === true && this.#tombstones.get(key)?.number === number;
+  }
+
   #isLast({ key, number, isLeadingChunk }: KeyedMessage): boolean {
     if (key === undefined) return false;
     // Its last chunk may still come.
@@ -119,7 +127,7 @@ export class LastOfKeys {
 
 /** Those of the keys whose last message among the entries is a value stored at their time or earlier. An unreadable batch may have any key. */
 export async function keysWithValues(work: Work, entries: AsyncIterable<CompactedEntry>, keys: DeletedKeys): Promise<string[]> {
-  const [deletedMs, found, numbering] = [new Map(keys), new Set<string>(), new Numbering()];
+  const [deletedMs, found, numbering] = [new Map(keys.map(([key, storedAtMs]) => [key, storedAtMs])), new Set<string>(), new Numbering()];
   for await (const entry of entries) {
     const { message, isReadable } = await numbering.visit(work, entry, ({ key, isTombstone }) => {
       if (key === undefined || !deletedMs.has(key)) return;

@@ -5,7 +5,7 @@ import type { Policies } from '../../cluster/policies/namespace-policies.js';
 import { effectivePolicies } from '../../cluster/policies/policy-table.js';
 import { noPolicies, partitionPolicies, type RevisedPolicies } from '../../cluster/policies/topic-policies.js';
 import type { BrokerApi } from '../../common/contract/broker.js';
-import { holdIn } from '../../common/contract/deletion-hold.js';
+import { holdIn } from '../../common/rules/deletion-hold.js';
 import type { StoredPartitions } from '../partitions/partitioned-topics.js';
 import type { IdleTopic } from '../upkeep/idle-backlogs.js';
 

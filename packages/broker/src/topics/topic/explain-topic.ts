@@ -1,8 +1,8 @@
 import type { TopicName } from '@daybook/proto';
 import type { Policies } from '../../cluster/policies/namespace-policies.js';
-import { holdIn, holdReasons } from '../../common/contract/deletion-hold.js';
 import type { Reason, SubscriptionExplanation, TopicExplanation } from '../../common/contract/explanation.js';
 import type { Layout } from '../../common/contract/scalable-topics.js';
+import { holdIn, holdReasons } from '../../common/rules/deletion-hold.js';
 import type { TopicReplication } from '../../features/replication/topic-replication.js';
 import { reasonsOf } from '../../features/subscriptions/reasons.js';
 import type { ManagedLedger } from '../../storage/managed-ledger-api.js';

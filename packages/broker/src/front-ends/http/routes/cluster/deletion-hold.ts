@@ -1,4 +1,4 @@
-import { deletionHoldPath, holdStateOf, returnPeriodMs } from '../../../../common/contract/deletion-hold.js';
+import { deletionHoldPath, holdStateOf, returnPeriodMs } from '../../../../common/rules/deletion-hold.js';
 import { type Answer, jsonAnswer } from '../../answer.js';
 import { flag, object, type Routes, tells } from '../../route.js';
 import type { RouteContext } from '../base/route-context.js';

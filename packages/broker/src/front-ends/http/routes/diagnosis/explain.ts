@@ -6,8 +6,8 @@ import { explainMessage, isStored } from '../../../../admin/diagnosis/explain-me
 import { passes } from '../../../../cluster/auth/passes.js';
 import { ageLimits } from '../../../../cluster/policies/ageing.js';
 import { effectivePolicies } from '../../../../cluster/policies/policy-table.js';
-import { holdIn, holdReasons } from '../../../../common/contract/deletion-hold.js';
 import type { Reason } from '../../../../common/contract/explanation.js';
+import { holdIn, holdReasons } from '../../../../common/rules/deletion-hold.js';
 import { Refused, statusOf } from '../../../shared/error-mapping.js';
 import { type Answer, jsonAnswer } from '../../answer.js';
 import { subscriptionReasons } from '../../answer-schemas.js';

@@ -1,16 +1,11 @@
-import type { Reason } from './explanation.js';
+import type { HoldRecord } from '@daybook/metadata/internal';
+import type { Reason } from '../contract/explanation.js';
 
 export const deletionHoldPath = '/admin/v2/brokers/deletionHold';
 export const releaseCommand = 'daybook admin resume-deletion';
 
 /** After the release, lost subscriptions have this long to return. */
 export const returnPeriodMs: number = 7 * 24 * 3_600_000;
-
-/** What a reconciliation leaves in the metadata. Persisted as JSON. */
-export interface HoldRecord {
-  readonly reconciledAtMs: number;
-  readonly releasedAtMs?: number;
-}
 
 /**
  * `held`: nothing is deleted automatically. `returning`: deletion is released, except by the default retention. In both states a
@@ -52,9 +47,3 @@ export const holdReasons: Readonly<Record<HoldState, Reason & { readonly wayOut:
     wayOut: `this ends seven days after the release; once all consumers have returned, run ${releaseCommand} --final`,
   },
 };
-
-export interface DeletionHold {
-  read(): Promise<HoldRecord | undefined>;
-  /** Does nothing without a hold. `isFinal` also ends the period in which lost subscriptions can return. */
-  release(options: { readonly isFinal: boolean }): Promise<void>;
-}
