@@ -1,8 +1,11 @@
 import { createHash } from 'node:crypto';
 import { stringifyJson } from '@daybook/proto';
+import { type Policies, shownPolicies } from '../../../../cluster/policies/namespace-policies.js';
+import { policyTable } from '../../../../cluster/policies/policy-table.js';
 import { Refused } from '../../../shared/error-mapping.js';
 import { type Answer, jsonAnswer } from '../../answer.js';
 import type { Call } from '../../call.js';
+import type { RouteContext } from './route-context.js';
 
 function versionOf(state: unknown): string {
   return `"${createHash('sha256').update(stringifyJson(state)).digest('base64url').slice(0, 22)}"`;
@@ -22,4 +25,18 @@ export function requireVersion({ headers }: Call, state: unknown): void {
   // A proxy that compresses the answer marks its tag as weak.
   if (!wanted.split(',').some((one) => one.trim().replace(/^W\//, '') === version))
     throw new Refused(412, 'This has been changed elsewhere, so nothing was saved: read it again');
+}
+
+/** What the version of a namespace's policies covers. */
+export function policyState(namespace: Record<string, unknown>): unknown {
+  const shown = shownPolicies(namespace);
+  return policyTable.map(({ field }) => shown[field] ?? null);
+}
+
+/** Changes a namespace's policies, unless `If-Match` names another version of them. */
+export function changeNamespacePolicies({ broker }: RouteContext, call: Call, change: (before: Readonly<Policies>) => Policies): Promise<void> {
+  return broker.directory.updateNamespace(call.namespaceName(), (before) => {
+    requireVersion(call, policyState(before));
+    return change(before);
+  });
 }

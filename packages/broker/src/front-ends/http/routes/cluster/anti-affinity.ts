@@ -3,7 +3,7 @@ import { jsonAnswer, noContent } from '../../answer.js';
 import type { Call } from '../../call.js';
 import { doesIfMatch, type JsonSchema, names, type Routes, tells, text } from '../../route.js';
 import type { RouteContext } from '../base/route-context.js';
-import { changeNamespacePolicies } from '../policies/policy-sources.js';
+import { changeNamespacePolicies } from '../base/versions.js';
 
 const one = '/admin/v2/namespaces/:tenant/:namespace/antiAffinity';
 const field = 'antiAffinityGroup';

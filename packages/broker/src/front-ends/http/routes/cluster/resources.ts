@@ -5,7 +5,7 @@ import { jsonAnswer, noContent } from '../../answer.js';
 import type { Call } from '../../call.js';
 import { does, doesIfMatch, type JsonSchema, names, object, type Routes, tells } from '../../route.js';
 import { type RouteContext, requireNamespace } from '../base/route-context.js';
-import { changeNamespacePolicies } from '../policies/policy-sources.js';
+import { changeNamespacePolicies } from '../base/versions.js';
 
 const number: JsonSchema = { type: 'number' };
 const quotaSchema: JsonSchema = {

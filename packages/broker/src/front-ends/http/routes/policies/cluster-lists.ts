@@ -5,8 +5,8 @@ import { type Answer, emptyAnswer } from '../../answer.js';
 import type { Call } from '../../call.js';
 import { doesIfMatch, done, type JsonSchema, names, type Routes, tells } from '../../route.js';
 import { type RouteContext, requireNamespace } from '../base/route-context.js';
+import { changeNamespacePolicies } from '../base/versions.js';
 import { applyClusterLists } from './apply-cluster-lists.js';
-import { changeNamespacePolicies } from './policy-sources.js';
 import { changeTopicPolicy, globalFlag } from './topic-policy-changes.js';
 
 const namespace = '/admin/v2/namespaces/:tenant/:namespace';

@@ -8,7 +8,7 @@ import { emptyAnswer, jsonAnswer, noContent } from '../../answer.js';
 import type { Call } from '../../call.js';
 import { doesIfMatch, flag, type JsonSchema, query, type Routes, tells, text } from '../../route.js';
 import { askPartitions, mergedAnswer, type RouteContext, requireNamespace } from '../base/route-context.js';
-import { changeNamespacePolicies } from './policy-sources.js';
+import { changeNamespacePolicies } from '../base/versions.js';
 import { askedPolicies, changeTopicPolicy, globalFlag, scopeFlags } from './topic-policy-changes.js';
 
 const namespacePath = '/admin/v2/namespaces/:tenant/:namespace';

@@ -11,9 +11,10 @@ import type { Call } from '../../call.js';
 import { isJsonObject, type JsonValue } from '../../json-body.js';
 import { doesIfMatch, done, flag, query, type Routes, refuseCondition, tells, text } from '../../route.js';
 import { askPartitions, mergedAnswer, type RouteContext, requireNamespace, requireTopic } from '../base/route-context.js';
+import { changeNamespacePolicies } from '../base/versions.js';
 import { deleteBundle } from '../cluster/bundles.js';
 import { addBacklogQuota, addBookieAffinity, addSubscriptionRates } from './policies-in-parts.js';
-import { changeNamespacePolicies, isExemptFromExpiry } from './policy-sources.js';
+import { isExemptFromExpiry } from './policy-sources.js';
 import { askedPolicies, changeTopicPolicy, scopeFlags } from './topic-policy-changes.js';
 
 const namespacePath = '/admin/v2/namespaces/:tenant/:namespace';

@@ -1,26 +1,11 @@
 import { inheritsExpiry } from '../../../../cluster/policies/deletion-rules.js';
 import { explainPolicies } from '../../../../cluster/policies/explain-policies.js';
-import { type Policies, shownPolicies } from '../../../../cluster/policies/namespace-policies.js';
-import { type PolicyLevels, policyTable } from '../../../../cluster/policies/policy-table.js';
+import type { PolicyLevels } from '../../../../cluster/policies/policy-table.js';
 import { topicErrors } from '../../../../common/contract/errors.js';
 import type { Call } from '../../call.js';
 import { atOwner, object, type Routes, tells } from '../../route.js';
 import { askPartitions, type RouteContext, requireNamespace, singleTopic } from '../base/route-context.js';
-import { requireVersion, versionedAnswer } from '../base/versions.js';
-
-/** What the version of a namespace's policies covers. */
-function policyState(namespace: Record<string, unknown>): unknown {
-  const shown = shownPolicies(namespace);
-  return policyTable.map(({ field }) => shown[field] ?? null);
-}
-
-/** Changes a namespace's policies, unless `If-Match` names another version of them. */
-export function changeNamespacePolicies({ broker }: RouteContext, call: Call, change: (before: Readonly<Policies>) => Policies): Promise<void> {
-  return broker.directory.updateNamespace(call.namespaceName(), (before) => {
-    requireVersion(call, policyState(before));
-    return change(before);
-  });
-}
+import { policyState, versionedAnswer } from '../base/versions.js';
 
 /** Whether the call's topic holds dead letters, and so ignores an expiry that it would inherit from these levels. */
 export async function isExemptFromExpiry(context: RouteContext, call: Call, levels: PolicyLevels): Promise<boolean> {
