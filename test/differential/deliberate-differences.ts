@@ -355,6 +355,18 @@ export const deliberateDifferences: readonly DeliberateDifference[] = [
     reason: 'A message must not be deleted before anyone could read it.',
   },
   {
+    situation: 'A WebSocket consumer or a REST call creates the first subscription, and names no position',
+    pulsar: 'Starts it at the end',
+    daybook: 'Gives it the [waiting messages](retention.md), which also count towards backlog quotas',
+    reason: 'A producer may start before its consumer.',
+  },
+  {
+    situation: 'A topic that was created by name is not used',
+    pulsar: 'Deletes it as inactive',
+    daybook: 'Keeps it',
+    reason: 'Somebody has asked for the topic.',
+  },
+  {
     situation: 'A seek, or the start of a WebSocket reader, names an id that the topic cannot have issued',
     pulsar: 'Goes to the nearest position',
     daybook: 'Refuses',

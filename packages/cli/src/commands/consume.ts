@@ -21,7 +21,10 @@ export function command(): Command {
     .requiredOption('-s, --subscription <name>', 'subscription name; created if it does not exist')
     .addOption(new Option('-t, --type <type>', 'subscription type').choices(['Exclusive', 'Failover', 'Shared', 'Key_Shared']).default('Exclusive'))
     .addOption(
-      new Option('-p, --position <position>', "initial position of a new subscription (default: Earliest for a topic's first, otherwise Latest)")
+      new Option(
+        '-p, --position <position>',
+        "initial position of a new subscription (default: the waiting messages for a topic's first, otherwise Latest)",
+      )
         .choices(['Latest', 'Earliest'])
         .argParser(position),
     )

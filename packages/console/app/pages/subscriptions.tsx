@@ -24,7 +24,7 @@ export function SubscriptionsTab({ topic, stats }: { topic: string; stats: Topic
         <p className="empty">
           {hasLetters
             ? 'No subscriptions. Dead letters need none: they wait to be consumed or moved back.'
-            : 'No subscriptions: the retention policy determines how long messages are kept.'}
+            : 'No subscriptions. Messages wait for the first one, unless a retention or a TTL limits them.'}
         </p>
       )}
       {subscriptions.map(([name, subscription]) => (

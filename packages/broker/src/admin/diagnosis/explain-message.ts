@@ -42,7 +42,7 @@ export function explainMessage(log: ManagedLedger, position: Position, { retenti
     return reasons;
   }
   const isPassed = retention.isDefault === true && state === 'passed-over';
-  const passed = 'it was passed over before anybody received it, and the default retention keeps such messages for seven days from then';
+  const passed = 'it lies in a range that a subscription has passed over, which the default retention keeps for seven days whatever its size';
   add(isPassed, 'passed-over', passed, 'replay the subscription to receive it, or truncate the topic');
   add(!isPassed && retention.ageMs > 0, 'retention', retentionText(retention), 'lower the retention policy, or truncate the topic');
   const waiting = retention.isDefault ? waitingAfter(log) : undefined;

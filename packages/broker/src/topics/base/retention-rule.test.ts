@@ -159,6 +159,20 @@ t.test('default retention: compaction covers the waiting messages → they leave
   t.ok((await load()).compaction.view);
 });
 
+t.test('a TTL → a new subscription gets no expired message, wherever it starts', async (t) => {
+  const { world, load, publish } = await setUp({ isSubscribed: false, config: { ttlDurationDefaultInSeconds: 600 } });
+  await world.settle(601_000);
+  await publish('fresh');
+  for (const options of [
+    { subscription: 'first', initial: 'latest', isStartUnnamed: true },
+    { subscription: 'second', initial: 'earliest' },
+  ]) {
+    const session = await world.consumer(await load(), options);
+    await world.settle();
+    t.same(session.texts, ['fresh']);
+  }
+});
+
 t.test('default retention: an evicting quota → the first subscription gets only the newest waiting messages', async (t) => {
   const config = { backlogQuotaDefaultLimitBytes: 2000, backlogQuotaDefaultRetentionPolicy: 'consumer_backlog_eviction' };
   const { world, load, publish, later } = await setUp({ isSubscribed: false, config });

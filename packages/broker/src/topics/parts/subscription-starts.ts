@@ -19,6 +19,8 @@ export interface StartsParts {
   readonly waiting: WaitingMessages;
   /** Undefined for a plain topic. */
   readonly first: FirstSubscription | undefined;
+  /** The last message after a mark that has outlived the TTL. */
+  expiredAfter(mark: Position): Promise<Position | undefined> | undefined;
 }
 
 export interface NewCursor {
@@ -59,7 +61,7 @@ export class SubscriptionStarts {
 
   /** Creates the cursor of a durable subscription, and returns it with its start. */
   async open(name: string, wanted: NewCursor): Promise<{ cursor: Cursor; initial: InitialPosition }> {
-    const { log, compaction, waiting } = this.#parts;
+    const { log, compaction, waiting, expiredAfter } = this.#parts;
     const { isStartUnnamed, isCopy, readsView } = wanted;
     const isUsersFilter = hasUsersFilter({ properties: wanted.properties, notes: new Map() });
     // One that names its start is the first too, and the other partitions must know.
@@ -71,6 +73,9 @@ export class SubscriptionStarts {
     const { mark, properties } = this.at(start, readsView !== false, wanted.properties);
     const cursor = begun(await log.openCursor(name, mark, await waiting.starting(mark, properties)), initial);
     if (stored !== undefined) cursor.acknowledgeLike(stored);
+    // Expiry spares the compacted view, which it may be about to read.
+    const expired = readsView === false || compaction.view === undefined ? await expiredAfter(cursor.markDelete) : undefined;
+    if (expired !== undefined) cursor.acknowledgeUpTo(expired);
     return { cursor, initial };
   }
 

@@ -84,8 +84,6 @@ const fanOutMin = 4;
 export interface SubscriptionsParts extends StartsParts {
   /** What is published. */
   readonly inflow: Inflow;
-  /** Resolves when the messages that have outlived the TTL have left the backlogs. */
-  expire(): Promise<void>;
 }
 
 /** A closed one may have passed its name on, and the consumers of a replicated one may be connected to another cluster. */
@@ -409,6 +407,7 @@ export class Subscriptions implements SubscriptionHost {
     await this.#whileBusy(name, async () => {
       try {
         if (endsWaiting(cursor)) await Promise.all([this.waiting.leaving(cursor, this.durableCursors()), this.#parts.first?.forget(name)]);
+        else if (cursor.backlog > 0) await this.waiting.skipping(cursor, this.#log.lastConfirmed);
         if (cursor.properties.has(replicatedMark)) await recordDeletion(this.#log, name, generationOf(cursor));
         await this.#log.deleteCursor(withheldPrefix + name, { keepsOnFailure: true });
         await this.#log.deleteCursor(name, { keepsOnFailure: true });
@@ -524,8 +523,6 @@ export class Subscriptions implements SubscriptionHost {
     } finally {
       this.#openingCount--;
     }
-    // Expiry spares the compacted view only for a consumer that is known to read it.
-    if (wanted.readsView === false || this.compactedView === undefined) await this.#parts.expire();
   }
 
   /** `initial`: of one that is new. */

@@ -138,8 +138,8 @@ export class PersistentTopic implements Topic {
     const { inflow, compaction } = this;
     const hasDefaultRetention = (): boolean => this.effectivePolicies?.retention_policies === defaultRetention && isUsersTopic(name);
     const waiting = new WaitingMessages({ log, work: { clock, owner: name.tenant }, logger, hasDefaultRetention });
-    const expire = (): Promise<void> => this.#expireNow();
-    this.subscriptions = new Subscriptions(host, { name, log, inflow, compaction, waiting, first: shared?.firstSubscription, expire });
+    const expiredAfter = this.#expiredAfter.bind(this);
+    this.subscriptions = new Subscriptions(host, { name, log, inflow, compaction, waiting, first: shared?.firstSubscription, expiredAfter });
     const { subscriptions } = this;
     this.#ageing = new Ageing({
       clock,
@@ -418,11 +418,10 @@ export class PersistentTopic implements Topic {
     return this.policiesApplied();
   }
 
-  /** A check that is running may not have seen a new cursor. */
-  async #expireNow(): Promise<void> {
-    if (!this.#ageing.hasTtl) return;
-    await this.policiesApplied();
-    await this.checkAges();
+  /** If the messages cannot be read in time, the next check expires them. */
+  #expiredAfter(mark: Position): Promise<Position | undefined> | undefined {
+    if (!this.#ageing.hasTtl) return undefined;
+    return within(this.#host.clock, expiryWaitMaxMs, this.#ageing.expiredAfter(mark)).catch(() => undefined);
   }
 
   async #knownLimits({ isLoader = false } = {}): Promise<void> {

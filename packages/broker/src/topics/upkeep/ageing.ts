@@ -32,6 +32,7 @@ export class Ageing {
   #running: Promise<void> | undefined;
   #isClosed = false;
   #recordedAtMs = 0;
+  #catchUpAtMs = 0;
 
   constructor(parts: AgeingParts) {
     this.#parts = parts;
@@ -60,6 +61,14 @@ export class Ageing {
 
   get hasTtl(): boolean {
     return this.#limits?.ttlMs !== undefined;
+  }
+
+  /** The last message of a new backlog that has outlived the TTL; undefined if none has. */
+  async expiredAfter(mark: Position): Promise<Position | undefined> {
+    const limits = this.#limits;
+    if (limits?.ttlMs === undefined || this.#parts.log.countBetween(mark, this.#parts.log.lastConfirmed) === 0) return undefined;
+    const { upTo } = await this.#expiryAfter(mark, limits.ttlMs);
+    return limits === this.#limits ? upTo : undefined;
   }
 
   /** The check in progress, if there is one. It never rejects. */
@@ -104,17 +113,30 @@ export class Ageing {
   async #expire(limits: AgeLimits): Promise<number> {
     const { ttlMs } = limits;
     if (ttlMs === undefined) return Number.POSITIVE_INFINITY;
-    const { clock, log, cursors, expire } = this.#parts;
+    const { cursors, expire } = this.#parts;
     const [slowest] = cursors()
       .flatMap(({ backlog, markDelete }) => (backlog > 0 ? [markDelete] : []))
       .sort(comparePositions);
     if (slowest === undefined) return ttlMs;
-    const oldest = await log.readOne(log.next(slowest));
+    const { upTo, leftMs } = await this.#expiryAfter(slowest, ttlMs);
+    if (upTo !== undefined && !this.#isClosed && limits === this.#limits) expire(upTo);
+    return leftMs;
+  }
+
+  /** How far the messages after a mark have expired, or else after how long the first one may. */
+  async #expiryAfter(mark: Position, ttlMs: number): Promise<{ upTo?: Position; leftMs: number }> {
+    const { clock, log } = this.#parts;
+    const oldest = await log.readOne(log.next(mark));
     const leftMs = oldest === undefined ? 0 : Math.min(storedAtMs(log, oldest) - clock.wallMs(), pauseMaxMs) + ttlMs;
-    if (leftMs > 0) return leftMs;
-    const mark = await lastStoredBefore(log, clock.wallMs() - ttlMs + 1);
-    if (!this.#isClosed && limits === this.#limits) expire(mark);
-    return 0;
+    return leftMs > 0 ? { leftMs } : { upTo: await lastStoredBefore(log, clock.wallMs() - ttlMs + 1), leftMs: 0 };
+  }
+
+  /** It visits every subscription, so a short TTL does not repeat it each second. */
+  async #catchUp(): Promise<void> {
+    const { clock, waiting } = this.#parts;
+    if (clock.monoMs() < this.#catchUpAtMs) return;
+    this.#catchUpAtMs = clock.monoMs() + pauseMaxMs;
+    await waiting.catchUp();
   }
 
   /** A quiet topic does not wait for its next rollover. Closing a ledger has a cost, so a short TTL counts as a minute. */
@@ -130,11 +152,11 @@ export class Ageing {
    * boundary anew, because subscriptions and free space change meanwhile.
    */
   async #retain(limits: AgeLimits): Promise<number> {
-    const { clock, log, waiting } = this.#parts;
+    const { clock, log } = this.#parts;
     const { ageMs, bytes, isDefault } = limits.retention;
     if (isDefault) {
       this.#recordedAtMs = clock.wallMs();
-      await waiting.catchUp();
+      await this.#catchUp();
       await recordWaiting(log, releasedUpTo(log), ageMs, clock.wallMs());
     }
     if (limits === this.#limits) log.keepAfter = (isSpaceShort) => keptAfter(log, limits.retention, clock.wallMs(), isSpaceShort);

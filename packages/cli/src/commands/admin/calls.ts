@@ -260,7 +260,7 @@ export const groups: Readonly<Record<string, { description: string; calls: reado
         name: 'create',
         arguments: ['<topic>', '<subscription>', '[position]'],
         description:
-          "create a subscription at `latest`, `earliest` or a message id; by default at `latest`, or at `earliest` if it is the topic's first",
+          "create a subscription at `latest`, `earliest` or a message id; by default at `latest`, or with the waiting messages if it is the topic's first",
         method: 'PUT',
         path: (t, s) => `${topic(t ?? '')}/subscription/${encode(s ?? '')}`,
         body: (_t, _s, position) => (position !== undefined && /^(earliest|latest)$/i.test(position) ? position.toLowerCase() : position),
