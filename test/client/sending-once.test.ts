@@ -1,5 +1,6 @@
 import { rest, TestClient, tokenOf } from '@daybook/broker/front-end/testing';
 import { Client } from '@daybook/client';
+import { decodeMessageIdText } from '@daybook/proto';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
 import { TcpProxy } from '../chaos/tcp-proxy.js';
@@ -67,6 +68,20 @@ for (const [name, shape] of Object.entries(shapes)) {
     });
   }
 
+  t.test(`${name}: a receipt is lost, its message is deleted, and the brokers die → the resend is not stored`, async (t) => {
+    const { admin, proxy, proxied, read, killBoth, client } = await start(t, shape);
+    const producer = await proxied.producer('t');
+    proxy.set('to-client');
+    const sent = producer.send('pay');
+    const [{ id }] = await read(1);
+    proxy.set('reset');
+    await admin.delete(`${topics}/t/truncate`);
+    await killBoth();
+    proxy.set('none');
+    t.equal(await sent, id);
+    t.same((await client.history('t')).messages, []);
+  });
+
   t.test(`${name}: an idempotency key holds across producers, REST, unloads and failovers, until its window ends`, async (t) => {
     const { cluster, client, admin, read, killBoth, post } = await start(t, shape);
     const sendAll = async () => {
@@ -92,10 +107,79 @@ for (const [name, shape] of Object.entries(shapes)) {
   });
 }
 
+for (const [name, shape] of Object.entries(shapes))
+  t.test(`${name}: a repeat has another route, front end or broker → it has the id of its original`, async (t) => {
+    const { cluster, client, admin, read, killBoth, post } = await start(t, shape);
+    const other = new Client(cluster.urls[1]);
+    t.teardown(() => other.close({ timeoutMs: 100 }));
+    // Enough for the keys to leave memory.
+    const rows = numbers(400);
+    const sendAll = async (sender, route) => {
+      const producer = sender.producer('t');
+      const results = await Promise.all(rows.map((row) => producer.send(row, { key: `${route}${row}`, idempotencyKey: row })));
+      await producer.close();
+      return results;
+    };
+    const [one, rival] = await Promise.all([sendAll(client, 'a'), sendAll(other, 'b')]);
+    const stored = (await read(400)).sort((a, b) => Number(a.text) - Number(b.text));
+    const ids = stored.map(({ id }) => id);
+    t.same([one.map(String), rival.map(String)], [ids, ids]);
+    t.ok(rows.every((_, at) => one[at].duplicate !== rival[at].duplicate));
+    await admin.put(`${namespace}/unload`);
+    await shape.change(admin);
+    await killBoth();
+    t.same((await sendAll(client, 'c')).map(String), ids);
+
+    const { ledgerId, entryId, partition = -1 } = decodeMessageIdText(ids[7]);
+    const byProperty = { key: 'd', properties: { 'daybook.idempotencyKey': '7' } };
+    t.match(await post({ payload: 'x', ...byProperty }), [{ messageId: `${ledgerId}:${entryId}:${partition}`, duplicate: true }]);
+    for (const { base } of cluster.brokers) {
+      const socket = await TestClient.open(base, `producer/${topics}/t`);
+      socket.send({ payload: 'eA==', ...byProperty });
+      t.match(await socket.take(1), [{ messageId: ids[7], duplicate: true }]);
+      socket.socket.close();
+      await until(() => socket.closed !== undefined);
+    }
+    t.equal((await admin.get(`${topics}/t/unconsumed`)).count, 400);
+  });
+
+t.test('a topic is made scalable, merged, and then recreated → its keys hold until it is deleted', async (t) => {
+  const { client, admin } = await start(t, shapes.partitioned);
+  const repeatsCount = async () => {
+    const producer = client.producer('t');
+    const results = await Promise.all(numbers(400).map((row) => producer.send(row, { idempotencyKey: row })));
+    await producer.close();
+    return results.filter(({ duplicate }) => duplicate).length;
+  };
+  await repeatsCount();
+  await admin.post(`${scalable}/migrate`);
+  t.equal(await repeatsCount(), 400);
+  await admin.post(`${scalable}/merge/3/4`);
+  t.equal(await repeatsCount(), 400);
+  await admin.delete(`${scalable}?force=true`);
+  await shapes.partitioned.create(admin);
+  t.equal(await repeatsCount(), 0);
+});
+
+t.test('a backlog quota holds a message with a key and its repeat → one is stored', async (t) => {
+  const { client, admin, read } = await start(t);
+  const producer = await client.producer('t');
+  await admin.post(`${topics}/t/backlogQuota`, { limitSize: 1, policy: 'producer_request_hold' });
+  await producer.send('full');
+  const sends = ['a', 'a', 'b'].map((text) => producer.send(text, { idempotencyKey: text }));
+  await admin.post(`${topics}/t/subscription/keep/skip_all`);
+  await admin.delete(`${topics}/t/backlogQuota`);
+  t.same(
+    (await Promise.all(sends)).map(({ duplicate }) => duplicate),
+    [undefined, true, undefined],
+  );
+  t.same(textsOf(await read(3)), ['full', 'a', 'b']);
+});
+
 t.test('keys outlive their messages, and leave no cursor after their window', async (t) => {
-  const { cluster, client, admin, killBoth, post } = await start(t);
+  const { cluster, admin, killBoth, post } = await start(t);
   const cursorNames = async () => Object.keys((await admin.get(`${topics}/t/internalStats`)).cursors);
-  await client.producer('t').send('plain');
+  await post({ payload: 'plain' });
   t.same(await cursorNames(), ['keep']);
   await post({ payload: 'x', idempotencyKey: 'k' });
   await admin.delete(`${topics}/t/truncate`);

@@ -25,8 +25,8 @@ import { BrokerDiagnosis } from './admin/diagnosis/broker-diagnosis.js';
 import { ClusterAdmin } from './admin/operations/cluster-admin.js';
 import { ClusterErasure } from './admin/operations/erasure.js';
 import { type ReplicationParts, ReplicationService } from './admin/replication/replication-service.js';
-import { segmentAncestry } from './admin/scalable/ancestry.js';
 import { ClusterScalableTopics } from './admin/scalable/cluster-scalable-topics.js';
+import { siblingQuestions } from './admin/scalable/siblings.js';
 import { addBrokerMetrics } from './broker-metrics.js';
 import { AuditLog } from './cluster/audit/audit-log.js';
 import { BrokerGate } from './cluster/auth/gate.js';
@@ -229,7 +229,7 @@ class RunningBroker implements Broker {
       ...{ store, clock, random, forget, ledgers: this.#managedLedgers, ledgerOptions, policies, tombstones, logger },
       admit: (...creation) => this.topics.admit(...creation),
       accountOf: (tenant) => this.quotas.account(tenant),
-      ...segmentAncestry(this),
+      ...siblingQuestions(this, clock, limits.deduplication.idempotencyWindowMs),
       saw: (name, topic) => this.admin.notice(name, topic),
     });
     this.replication = new ReplicationService(this.#parts, this, { ownership: this.#ownership, ledgers: this.#managedLedgers }, this.#stop.signal);

@@ -35,12 +35,30 @@ export function indexLogName(log: string): string | undefined {
   return topicsLog.test(log) ? log.replace(topicsLog, '$1/index/$2') : undefined;
 }
 
+/** The log beside a topic's own that holds its older idempotency keys; undefined if `log` is not a topic's. */
+export function keysLogName(log: string): string | undefined {
+  return topicsLog.test(log) ? log.replace(topicsLog, '$1/keys/$2') : undefined;
+}
+
+/** The log beside a topic's own that holds the older records of {@link sendsCursor}; undefined if `log` is not a topic's. */
+export function sendsLogName(log: string): string | undefined {
+  return topicsLog.test(log) ? log.replace(topicsLog, '$1/sends/$2') : undefined;
+}
+
+/** The names of all logs that a topic's log may have beside it. They are deleted with it. */
+export function sideLogNames(log: string): string[] {
+  const names = [transactionLogName, snapshotLogName, indexLogName, keysLogName, sendsLogName].flatMap((nameOf) => nameOf(log) ?? []);
+  return [...compactedLogNames(log), ...names];
+}
+
 /** A cursor of the broker itself, for deduplication: its mark says up to where the log is in the snapshot that its properties are. No subscription has this name. */
 export const deduplicationCursor = 'pulsar.dedup';
 /** The same for deduplicating the entries of remote replicators. */
 export const sourcePositionsCursor = '__source_positions';
 /** The same for idempotency keys. */
 export const idempotencyCursor = '__idempotency_keys';
+/** The same for the entries of named WebSocket producers, by which their resends are recognised. */
+export const sendsCursor = '__sends';
 /** Another one, for compaction: what comes after its mark is still to be compacted. */
 export const compactionCursor = '__compaction';
 /** The cursor of a dead-letter topic that holds each message until it has been consumed, redriven or deleted. */
@@ -55,7 +73,7 @@ export function isRetentionCursor(name: string): boolean {
 }
 
 /** The cursors that hold a snapshot, and keep the entries after it for a replay. */
-export const snapshotCursors: readonly string[] = [deduplicationCursor, sourcePositionsCursor, idempotencyCursor];
+export const snapshotCursors: readonly string[] = [deduplicationCursor, sourcePositionsCursor, idempotencyCursor, sendsCursor];
 
 /** A cursor with this property stores all of its partly acknowledged batches, however many there are. Persisted. */
 export const storesAllBatchesKey = 'daybook.storesAllBatches';

@@ -5,7 +5,7 @@ import { inGroupsOf } from '@daybook/runtime/internal';
 import { LedgerList, logNames } from './chain/ledger-list.js';
 import { deleteLedgers, type LedgerOwner, metadataOf, ownerOfLedger, recoveredEnd } from './chain/next-ledger.js';
 import { cursorLedgerAt, cursorsOf } from './cursors/cursor-record.js';
-import { compactedLogNames, indexLogName, type OrphanOptions, snapshotLogName, transactionLogName } from './managed-ledger-api.js';
+import { type OrphanOptions, sideLogNames } from './managed-ledger-api.js';
 import { discardUnlisted, hasTier } from './offload/discard.js';
 import type { LogContext } from './settings.js';
 
@@ -44,9 +44,7 @@ async function noteDeletion({ store }: LogContext, name: string, { isRepeated = 
 
 async function removeRest(context: LogContext, list: LedgerList): Promise<void> {
   if (!list.isAbsent) await context.onDeleting?.(list.name, context.store);
-  const sideLogs = [...compactedLogNames(list.name), transactionLogName(list.name), snapshotLogName(list.name), indexLogName(list.name)];
-  for (const side of await Promise.all(sideLogs.flatMap((name) => (name === undefined ? [] : LedgerList.read(context, name)))))
-    await deleteLog(context, side);
+  for (const side of await Promise.all(sideLogNames(list.name).map((name) => LedgerList.read(context, name)))) await deleteLog(context, side);
   const ledgers = await list.ledgers();
   await deleteLedgers(
     context,

@@ -71,6 +71,8 @@ export class SnapshotCursor {
   #newCount = 0;
   #bytesAtSnapshot = 0;
   #isBusy = false;
+  /** The state may have changed since the last snapshot. The backlog does not tell, because an advisory cursor loses it in a trim. */
+  #hasChanged = false;
   #isReady = false;
   #isStopped = false;
 
@@ -102,7 +104,9 @@ export class SnapshotCursor {
 
   /** The log has confirmed so many entries. */
   stored(count: number): void {
-    if (this.#isBusy || count === 0 || (this.#cursor === undefined && !this.#isReady)) return;
+    if (count === 0) return;
+    this.#hasChanged = true;
+    if (this.#isBusy || (this.#cursor === undefined && !this.#isReady)) return;
     const { pace } = this.#options;
     const { totalBytes } = this.#host.log;
     const isFirst = this.#newCount === 0;
@@ -132,7 +136,7 @@ export class SnapshotCursor {
   finish(snapshot: Snapshot | undefined): void {
     const cursor = this.#isReady && !this.#isStopped ? this.#cursor : undefined;
     this.stop();
-    if (snapshot !== undefined && cursor !== undefined && cursor.backlog > 0)
+    if (snapshot !== undefined && cursor !== undefined && (this.#hasChanged || this.#writing !== undefined))
       cursor.checkpoint(snapshot, this.#host.log.lastConfirmed).catch(() => {});
   }
 
@@ -185,6 +189,7 @@ export class SnapshotCursor {
       this.#armExpiry();
       this.#removeIfUnused();
     } catch (error) {
+      this.#hasChanged = true;
       if (this.#isStopped) return;
       logger.info({ log: log.name, cursor: this.#options.name, error }, 'could not store a snapshot for deduplication: retrying');
       this.#arm(retryMs);
@@ -192,12 +197,13 @@ export class SnapshotCursor {
   }
 
   get #isOutdated(): boolean {
-    return this.#cursor?.backlog !== 0 || (this.#state.expiresAtMs ?? Number.POSITIVE_INFINITY) <= this.#host.clock.wallMs();
+    return this.#hasChanged || (this.#state.expiresAtMs ?? Number.POSITIVE_INFINITY) <= this.#host.clock.wallMs();
   }
 
   async #checkpoint(): Promise<void> {
     if (this.#cursor === undefined) await this.#create();
     const upTo = this.#host.log.lastConfirmed;
+    this.#hasChanged = false;
     const snapshot = await this.#state.snapshot();
     this.#assertRunning();
     await this.#cursor?.checkpoint(snapshot, upTo);

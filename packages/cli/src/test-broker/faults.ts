@@ -51,9 +51,9 @@ export class Faults {
 
   #answering(topic: Topic, session: ProducerSession): ProducerSession {
     return withOwn(session, {
-      published: (first, count) => {
+      published: (first, count, original) => {
         if (this.#takes('broker', topic)) this.#die();
-        else session.published(first, count);
+        else session.published(first, count, original);
       },
     });
   }

@@ -183,7 +183,7 @@ export interface SendOptions extends CallOptions {
   deliverAt?: Date;
   /**
    * Identifies the message in 1 to 256 characters. The broker drops a message whose key it has stored for the same role within its
-   * window, one hour by default. The result then has `duplicate`.
+   * window, one hour by default. The result is then the original's id, with `duplicate`.
    */
   idempotencyKey?: string;
   /**
@@ -195,7 +195,7 @@ export interface SendOptions extends CallOptions {
 
 /**
  * The id of the stored message. If the broker has dropped the message for its `idempotencyKey` or `sequenceId`, the result is a `String`
- * object with `duplicate: true`, and identifies no message.
+ * object with `duplicate: true`. For an `idempotencyKey`, `String(result)` is the id of the original; for a `sequenceId`, it identifies no message.
  */
 export type SendResult = string & { readonly duplicate?: true };
 

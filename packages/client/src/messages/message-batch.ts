@@ -12,6 +12,8 @@ const idempotencyKeyLengthMax = 256;
 export interface Answer {
   result: string;
   messageId?: string;
+  /** Of the first message with the same idempotency key. */
+  originalId?: string;
   errorMsg?: string;
   /** Set if the receipt covers a whole batch. `messageId` is then that of the first message. */
   count?: number;

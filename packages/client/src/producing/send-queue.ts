@@ -316,7 +316,10 @@ export class SendQueue<T = Payload> {
     }
   }
 
-  /** Names the messages without a receipt, which the broker then looks for in the topic. A program's own ids are left to the deduplication policy. */
+  /**
+   * Names the messages without a receipt, which the broker then looks up. Only release 0.6.0 uses the age. A program's own ids are left
+   * to the deduplication policy.
+   */
   #resends(): string | undefined {
     const sent = this.#frames.filter(({ sentCount, senders }) => sentCount > 0 && senders.length > 0);
     const [first, last] = [sent[0], sent.at(-1)];
@@ -352,7 +355,7 @@ export class SendQueue<T = Payload> {
         const sender = frame.senders[place++] as Sender;
         if (failure !== undefined) rejectSender(sender, failure);
         else if (typeof sender === 'function' && !isDuplicate) sender(id);
-        else this.#confirm(sender, id, frame, isDuplicate);
+        else this.#confirm(sender, answer.originalId ?? id, frame, isDuplicate);
       }
     }
     this.#settled(frame);

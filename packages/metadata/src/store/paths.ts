@@ -155,7 +155,7 @@ export const paths = {
   /** Keys that are there for what lies below them alone, the lowest first: they go with the namespace. */
   parentsOfNamespace: (namespaceName: string): string[] => {
     const part = namespacePart(namespaceName);
-    const sideLogs = ['compacted', 'transactions', 'snapshots', 'index'].map((kind) => `/managed-ledgers/${part}/${kind}`);
+    const sideLogs = ['compacted', 'transactions', 'snapshots', 'index', 'keys', 'sends'].map((kind) => `/managed-ledgers/${part}/${kind}`);
     const domains = ['/admin/partitioned-topics', '/managed-ledgers'].flatMap((root) => [
       `${root}/${part}/persistent`,
       `${root}/${part}/non-persistent`,

@@ -4,14 +4,7 @@ import type { AgeLimits } from '../../cluster/policies/ageing.js';
 import type { Reason } from '../../common/contract/explanation.js';
 import { withheldAfter } from '../../features/subscriptions/withheld-messages.js';
 import { isReplicatorCursor, isSubscriptionCursor } from '../../storage/cursor-kinds.js';
-import {
-  type Cursor,
-  compactionCursor,
-  deadLetterCursor,
-  type ManagedLedger,
-  snapshotCursors,
-  withheldPrefix,
-} from '../../storage/managed-ledger-api.js';
+import { type Cursor, compactionCursor, deadLetterCursor, type ManagedLedger, withheldPrefix } from '../../storage/managed-ledger-api.js';
 import { stateOf, waitingAfter } from '../../topics/base/retention-rule.js';
 import { counted } from './findings.js';
 
@@ -34,7 +27,7 @@ export function explainMessage(log: ManagedLedger, position: Position, { retenti
   add(behind.some(isReplicatorCursor), 'replication', 'it has not reached every remote cluster');
   const isUncompacted = behind.some(({ name }) => name === compactionCursor);
   add(isUncompacted, 'compaction', 'it has not been compacted yet');
-  const awaitsSnapshot = behind.some(({ name }) => snapshotCursors.includes(name));
+  const awaitsSnapshot = behind.some(({ snapshots }) => snapshots?.isAdvisory === false);
   add(awaitsSnapshot, 'deduplication', 'deduplication needs it until its next snapshot');
   if (reasons.length > 0) return reasons;
   if (retention.isDefault && state === 'waiting') {

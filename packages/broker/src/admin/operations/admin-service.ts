@@ -41,7 +41,7 @@ export class AdminService {
   }
 
   #topicCalls(ref: TopicRef, requester: Requester): Omit<TopicCalls, keyof LoadedTopicCalls> {
-    const { topics } = this.#parts.broker;
+    const { topics, partitionedTopics } = this.#parts.broker;
     const caller = callerOf(requester);
     const cursorOf = async (name: string): Promise<Cursor | undefined> =>
       ((await topics.loadExisting(ref)) as PersistentTopic).subscriptions.find(name)?.cursor;
@@ -78,6 +78,13 @@ export class AdminService {
         return topics.delete(ref.name, { force, incarnation: ref.incarnation, check: ifConsumed ? checkConsumed : undefined }, caller);
       },
       storedSends: async (resends) => ((await topics.loadExisting(ref)) as PersistentTopic).publishing.storedSends(resends),
+      findKeys: async ({ digests, partitions }) => {
+        const { publishing } = (await topics.loadExisting(ref)) as PersistentTopic;
+        // From now on, this partition has to ask the new one too.
+        const known = await partitionedTopics.recent(partitionedTopicOf(ref.name));
+        if (known !== undefined && known.partitions < partitions) await partitionedTopics.refreshPolicies(ref.name);
+        return publishing.repeats.findKeys(digests);
+      },
       applyMarked: async ({ action, mark }) => applyNamespaceStep((await topics.loadExisting(ref)) as PersistentTopic, action, mark, caller),
       unload: () => topics.unload(ref.name, caller),
       findLetters: async ({ sender, wanted }) => [...(await topics.letterbox.arrived(ref.name, sender, new Set(wanted)))],

@@ -61,7 +61,7 @@ export function segmentService(topic: PersistentTopic): Omit<SegmentCalls, 'remo
       if (baselineOf(cursor) === undefined) cursor.setProperties(withBaseline(cursor.properties, view.upTo));
     },
     lastSequenceId: async ({ producerName }) => (await topic.storage.lastSequenceIds()).get(producerName)?.toString() ?? null,
-    idempotencyKeys: () => topic.publishing.idempotencyKeys(),
+    idempotencyKeys: () => topic.publishing.repeats.listKeys(),
     async seal() {
       // An import that has just begun could never end.
       if (topic.log.properties.has(loadingKey)) throw topicErrors.BEING_LOADED(topic.name.full);
@@ -104,7 +104,7 @@ function isEmptyAndUnused({ log, deadLetters, compaction, isHeld }: PersistentTo
 
 /** A repeated message is recognised by the producers and keys that its sealed segment remembers. */
 async function recognisesRepeats({ storage, publishing }: PersistentTopic): Promise<boolean> {
-  return (await storage.lastSequenceIds()).size > 0 || (await publishing.idempotencyKeys()).length > 0;
+  return (await storage.lastSequenceIds()).size > 0 || (await publishing.repeats.hasKeys());
 }
 
 function unlessItExists(error: unknown): void {

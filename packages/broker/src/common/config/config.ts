@@ -224,7 +224,7 @@ export const brokerConfigSchema = z.strictObject({
   brokerDeduplicationProducerInactivityTimeoutMinutes: count()
     .default(360)
     .describe('Time after which the deduplication state of a disconnected producer is dropped. Messages resent later are stored again.'),
-  idempotencyWindowMinutes: count().default(60).describe('How long a partition remembers an `idempotencyKey`. It keeps up to 50,000 keys.'),
+  idempotencyWindowMinutes: count().default(60).describe('How long a topic remembers an `idempotencyKey`.'),
   dispatcherMaxReadBatchSize: count(10_000).default(100).describe('Entries in a first read for a subscription; a backlog raises it tenfold.'),
   dispatcherMaxReadSizeBytes: count(64 * 1024 * 1024)
     .default(1024 * 1024)

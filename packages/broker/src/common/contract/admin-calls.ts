@@ -6,6 +6,7 @@ import type { MessageRef, RedriveRequest, RedriveStatus, Sender } from './dead-l
 import type { History, NamespaceMetrics, Survey, SurveyRequest, TopicRow } from './diagnosis.js';
 import type { Identity } from './gate.js';
 import type { HistoryCalls } from './history.js';
+import type { FoundKeys } from './idempotency.js';
 import type { QuotaValues } from './quotas.js';
 import type { Resends, StoredSends } from './resends.js';
 import type { ScanRequest, ScanResult } from './scan.js';
@@ -125,6 +126,8 @@ export interface TopicCalls extends LoadedTopicCalls {
   lastSequenceIds(body: object): Promise<Record<string, string>>;
   /** The entries that hold any of these messages. */
   storedSends(body: Resends): Promise<StoredSends[]>;
+  /** Looks up idempotency keys for another partition, which knows of so many `partitions`. Needs feature level 7. */
+  findKeys(body: { readonly digests: readonly string[]; readonly partitions: number }): Promise<FoundKeys>;
   /** Deletes a plain topic or one partition. */
   delete(body: { readonly force: boolean; readonly ifConsumed?: boolean | undefined }): Promise<void>;
   /** Called on the topic itself, whose owner then refuses automatic creation for a while. */

@@ -5,7 +5,7 @@ export interface Resends {
   readonly producerName: string;
   readonly firstSequenceId: number;
   readonly lastSequenceId: number;
-  /** When the first of them was sent. */
+  /** When the first of them was sent. Only a broker on the previous release uses it. */
   readonly sinceMs: number;
 }
 

@@ -140,7 +140,7 @@ export interface SegmentCalls {
   evaluate(body: object): Promise<void>;
   /** The highest sequence id that deduplication knows of a producer, in decimal; null if it knows none. */
   lastSequenceId(body: { readonly producerName: string }): Promise<string | null>;
-  /** The keys in the window. Needs feature level 6. */
+  /** The keys in the window. It is used only during an upgrade from the previous release. */
   idempotencyKeys(body: object): Promise<StoredKey[]>;
   /** Terminates the segment, after the receipts of everything that it has stored. */
   seal(body: object): Promise<SegmentReport>;

@@ -4,6 +4,7 @@ import type { Offload, OffloadRequest } from '../../storage/offload/offload-api.
 import type { MigrationTarget } from './cluster-migration.js';
 import type { Failure, TopicDeadLetters } from './dead-letters.js';
 import type { SubscriptionExplanation, TopicExplanation } from './explanation.js';
+import type { StoredId } from './idempotency.js';
 import type { LogIndex } from './log-index.js';
 import type { TopicStats } from './topic-stats.js';
 import type { User } from './users.js';
@@ -260,13 +261,15 @@ export interface MessageFacts {
   readonly transactionLeastBits?: bigint | undefined;
   /** The cluster it came from. */
   readonly replicatedFrom?: string | undefined;
-  /** Read only with {@link replicatedFrom}, and then the list of the decoded metadata. */
+  /** Read only with {@link replicatedFrom} or from a binary client, and then the list of the decoded metadata. */
   readonly properties?: unknown;
   /** Not empty if the payload is encrypted. */
   readonly encryptionKeys?: readonly unknown[] | undefined;
   /** Set for a control message of geo-replication, which is confirmed with -1:-1 and never stored. */
   readonly markerType?: number | undefined;
-  /** Set if the message has an idempotency key. */
+  /** The messages of a batch, if the front end has them at hand. */
+  readonly batched?: readonly { readonly sequenceId: bigint }[] | undefined;
+  /** Set if a message has an idempotency key. See `joinDigests`. */
   readonly idempotencyDigest?: string | undefined;
   /** The topic refuses the message unless deduplication is enabled. */
   readonly needsDeduplication?: boolean | undefined;
@@ -276,9 +279,9 @@ export interface MessageFacts {
 export interface ProducerSession {
   /**
    * The oldest `count` unanswered publishes of this producer are stored as consecutive entries of one ledger beginning at `first`. One that was stored before, as its
-   * sequence id says, is answered in its turn like any other, with -1:-1.
+   * sequence id says, is answered in its turn like any other, with -1:-1. So is one that repeats an idempotency key, alone and with the id of its `original`.
    */
-  published(first: Position, count: number): void;
+  published(first: Position, count: number, original?: StoredId): void;
   /** The oldest `count` unanswered publishes failed. */
   publishFailed(count: number, error: Error): void;
   /** The topic no longer serves this producer; what is unanswered was failed before. See {@link EndReason}. */

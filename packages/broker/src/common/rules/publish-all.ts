@@ -2,10 +2,11 @@ import type { EntryId, Position } from '@daybook/proto';
 import { type Clock, DaybookError } from '@daybook/runtime';
 import { takeTurn } from '@daybook/runtime/internal';
 import { topicErrors } from '../contract/errors.js';
+import type { StoredId } from '../contract/idempotency.js';
 import type { MessageFacts, ProducerOptions, ProducerSession, Topic, TopicProducer } from '../contract/topic.js';
 
 /** Where a message is stored, or why it is not known to be. */
-export type Published = Position | Error;
+export type Published = (Position & { readonly original?: StoredId }) | Error;
 
 export interface EncodedMessage {
   readonly entry: Uint8Array;
@@ -113,8 +114,9 @@ class Receipts implements ProducerSession {
     this.#wake();
   }
 
-  published({ ledgerId, entryId }: Position, count: number): void {
-    for (let i = 0; i < count; i++) this.#answer({ ledgerId, entryId: entryId < 0 ? entryId : ((entryId + i) as EntryId) });
+  published({ ledgerId, entryId }: Position, count: number, original?: StoredId): void {
+    if (original !== undefined) this.#answer({ ledgerId, entryId, original });
+    else for (let i = 0; i < count; i++) this.#answer({ ledgerId, entryId: entryId < 0 ? entryId : ((entryId + i) as EntryId) });
   }
 
   publishFailed(count: number, cause: Error): void {

@@ -1,11 +1,14 @@
 import { Queue } from '@daybook/runtime/internal';
-import type { ProducerSession } from '../../common/contract/topic.js';
+import type { MessageFacts, ProducerSession } from '../../common/contract/topic.js';
+import { factsIn } from '../../common/payloads/message-facts.js';
 
 /** The producer is paused when so much waits. */
 const bytesMax = 1024 * 1024;
 
 interface Waiting {
   entry: Uint8Array;
+  /** Decoded when it is first needed. */
+  facts: MessageFacts | undefined;
   readonly bytes: number;
   state: 'asking' | 'admitted' | Error;
 }
@@ -15,7 +18,9 @@ export interface QueuedProducer {
   readonly inFlightCount: number;
   readonly session: ProducerSession;
   readonly isClosed: boolean;
-  append(entry: Uint8Array): void;
+  /** Undefined if the entry may be appended in this turn, as far as its idempotency keys are concerned. */
+  keysAdmission(facts: MessageFacts): Promise<void> | undefined;
+  append(entry: Uint8Array, facts: MessageFacts): void;
 }
 
 /** A producer's publishes that wait for their transaction, an inspection or idempotency keys, and all later ones. Keeps entries and responses in order. */
@@ -43,27 +48,26 @@ export class AdmissionQueue {
 
   /** The entry is copied. `replacement` is stored in its place. */
   add(entry: Uint8Array, admission: Promise<void> | undefined, replacement?: Promise<Uint8Array>): void {
-    const isAdmitted = admission === undefined && replacement === undefined;
-    const waiting: Waiting = { entry: Buffer.from(entry), bytes: entry.length, state: isAdmitted ? 'admitted' : 'asking' };
+    const waiting: Waiting = { entry: Buffer.from(entry), facts: undefined, bytes: entry.length, state: 'admitted' };
     this.#waiting.push(waiting);
     this.#bytes += entry.length;
-    const settle = (state: Waiting['state']): void => {
-      waiting.state = state;
-      this.advance();
-    };
     const replaced = replacement?.then((other) => {
       waiting.entry = other;
     });
-    const ready = replaced === undefined ? admission : Promise.all([admission, replaced]);
-    ready?.then(() => settle('admitted'), settle);
+    this.#wait(waiting, replaced === undefined ? admission : Promise.all([admission, replaced]));
   }
 
   /** Passes on what it can. A refusal waits until all earlier publishes have their responses. */
   advance(): void {
     const producer = this.#producer;
     for (let first = this.#waiting.first; first !== undefined && first.state !== 'asking' && !producer.isClosed; first = this.#waiting.first) {
+      if (first.state === 'admitted' && this.#asksForKeys(first)) {
+        // The admissions of the others have lapsed too, and one lookup serves them all.
+        for (const waiting of this.#waiting.toArray()) if (waiting.state === 'admitted') this.#asksForKeys(waiting);
+        break;
+      }
       try {
-        if (first.state === 'admitted') producer.append(first.entry);
+        if (first.state === 'admitted') producer.append(first.entry, first.facts as MessageFacts);
       } catch (error) {
         first.state = error as Error;
       }
@@ -73,5 +77,26 @@ export class AdmissionQueue {
       if (first.state !== 'admitted') producer.session.publishFailed(1, first.state);
     }
     if (!this.isFull) for (const task of this.#whenDrained.splice(0)) task();
+  }
+
+  /** An admission of keys holds for one turn only, so it is checked again right before the append. */
+  #asksForKeys(waiting: Waiting): boolean {
+    try {
+      waiting.facts ??= factsIn(waiting.entry);
+      this.#wait(waiting, this.#producer.keysAdmission(waiting.facts));
+    } catch (error) {
+      waiting.state = error as Error;
+    }
+    return waiting.state === 'asking';
+  }
+
+  #wait(waiting: Waiting, ready: Promise<unknown> | undefined): void {
+    if (ready === undefined) return;
+    const settle = (state: Waiting['state']): void => {
+      waiting.state = state;
+      this.advance();
+    };
+    waiting.state = 'asking';
+    ready.then(() => settle('admitted'), settle);
   }
 }

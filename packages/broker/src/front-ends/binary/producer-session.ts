@@ -9,6 +9,7 @@ import type { MigrationTarget } from '../../common/contract/cluster-migration.js
 import type { ConnectionUse } from '../../common/contract/connections.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { Target } from '../../common/contract/gate.js';
+import type { StoredId } from '../../common/contract/idempotency.js';
 import { quotaErrors } from '../../common/contract/quotas.js';
 import { markersOnlyKey } from '../../common/contract/replication.js';
 import type { ProducerOptions, ProducerSession, Topic, TopicProducer } from '../../common/contract/topic.js';
@@ -183,16 +184,17 @@ export class BinaryProducer implements ProducerSession {
     if (this.#followsLayout) await this.#peer.caughtUp();
   }
 
-  published(first: Position, count: number): void {
-    this.#respond(first, count);
+  published(first: Position, count: number, original?: StoredId): void {
+    this.#respond(original === undefined ? first : { ledgerId: original[0], entryId: original[1] }, count);
   }
 
-  /** A refused transaction fails only its own send. After any other failure the client reconnects and resends, which keeps the order. */
+  /** A refused message fails only its own send. After any other failure the client reconnects and resends, which keeps the order. */
   publishFailed(_count: number, error: Error): void {
     const isSealed = this.#isSealedBy(error);
     if (!isSealed) auditRefusal(this.#peer, 'send', error, { topic: this.#topic });
     const oldest = this.#pending.first;
-    if (oldest === undefined || this.#isNamedReplicator || !(isSealed || isTransactionRefusal(error))) return void this.ended();
+    if (oldest === undefined || this.#isNamedReplicator || !(isSealed || isTransactionRefusal(error) || topicErrors.MESSAGE_INVALID.is(error)))
+      return void this.ended();
     oldest.failure = this.#sendFailure(error);
     // The sends behind a refused transaction have not reached the topic yet.
     if (this.#defers(oldest.failure)) this.ended();
@@ -281,7 +283,7 @@ export class BinaryProducer implements ProducerSession {
         else this.#sealed.sends.refuse(response);
       } else if (first === undefined || storedCount === count) break;
       else {
-        // Duplicates all have the id -1:-1.
+        // Duplicates by their sequence ids all have the id -1:-1.
         receipts.add(command, first.ledgerId, first.ledgerId < 0 ? -1 : first.entryId + storedCount);
         storedCount++;
       }

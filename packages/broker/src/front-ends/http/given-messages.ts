@@ -3,7 +3,7 @@ import { DaybookError } from '@daybook/runtime';
 import { inSlices, mapInSteps } from '@daybook/runtime/internal';
 import { parseOffsetTime } from '../../common/codecs/iso-time.js';
 import type { BrokerApi } from '../../common/contract/broker.js';
-import { idempotencyDigest, routingKeyOf } from '../../common/contract/idempotency.js';
+import { idempotencyDigest, idempotencyProperty, routingKeyOf } from '../../common/contract/idempotency.js';
 import { type Schema, type StoredSchema, schemaVersionBytes } from '../../common/contract/schemas.js';
 import type { Caller, Topic } from '../../common/contract/topic.js';
 import type { Work } from '../../common/contract/work.js';
@@ -93,8 +93,19 @@ export interface GivenMessages {
   readonly messages: readonly GivenMessage[];
 }
 
+export function idempotencyKeyOf({ idempotencyKey, properties }: GivenMessage): string | undefined {
+  return idempotencyKey ?? properties?.[idempotencyProperty]?.toString();
+}
+
+function storedProperties({ properties }: GivenMessage): Readonly<Record<string, string>> | undefined {
+  if (properties?.[idempotencyProperty] === undefined) return properties ?? undefined;
+  return Object.fromEntries(Object.entries(properties).filter(([name]) => name !== idempotencyProperty));
+}
+
 /** The text that chooses a message's partition or segment, if it has one. */
-export function routingKeyOfGiven({ key, idempotencyKey }: GivenMessage, caller: Caller): string | undefined {
+export function routingKeyOfGiven(given: GivenMessage, caller: Caller): string | undefined {
+  const { key } = given;
+  const idempotencyKey = idempotencyKeyOf(given);
   return routingKeyOf({ partitionKey: key?.toString(), idempotencyDigest: idempotencyKey ? idempotencyDigest(caller, idempotencyKey) : undefined });
 }
 
@@ -191,12 +202,12 @@ export async function readMessages(
         payload: one.payload,
         key: one.base64Key ?? given.key ?? undefined,
         isKeyBase64: one.base64Key === undefined ? undefined : true,
-        properties: given.properties ?? undefined,
+        properties: storedProperties(given),
         eventTimeMs: timeOf(given.eventTime),
         deliverAtMs: deliverAtOf(given, work.clock.wallMs()),
         replicateTo: given.disableReplication ? ['__local__'] : (given.replicationClusters ?? undefined),
         ownSequenceId: wholeNumber(given.sequenceId),
-        idempotencyKey: given.idempotencyKey ?? undefined,
+        idempotencyKey: idempotencyKeyOf(given),
         schemaVersion,
       };
     } catch (error) {

@@ -1,10 +1,10 @@
-import { MessageEncoder, type Position, parseJson, parseTopicName, type TopicName } from '@daybook/proto';
+import { MessageEncoder, parseJson, parseTopicName, type TopicName } from '@daybook/proto';
 import { withIdempotencyDigest } from '@daybook/proto/internal';
 import { DaybookError } from '@daybook/runtime';
 import { topicErrors } from '../../common/contract/errors.js';
 import { idempotencyDigest, idempotencyKeyFault } from '../../common/contract/idempotency.js';
 import type { Caller, Topic, TopicProducer } from '../../common/contract/topic.js';
-import { type EncodedMessage, publishAll } from '../../common/rules/publish-all.js';
+import { type EncodedMessage, type Published, publishAll } from '../../common/rules/publish-all.js';
 import type { RoutingParts } from '../routing/local-owner.js';
 import type { Handlers } from '../routing/peers/peer-messages.js';
 import { type GivenMessages, type Publishable, readMessages, schemaFor } from './given-messages.js';
@@ -99,10 +99,10 @@ export class MessagePublisher {
   }
 }
 
-function resultOf(published: Position | Error, { partition = -1 }: TopicName, schemaVersion: number): PublishResult {
+function resultOf(published: Published, { partition = -1 }: TopicName, schemaVersion: number): PublishResult {
   if (!(published instanceof Error)) {
-    const { ledgerId, entryId } = published;
-    const messageId = `${ledgerId}:${entryId}:${partition}`;
+    const { ledgerId, entryId, original } = published;
+    const messageId = (original?.slice(0, original[3] < 0 ? 3 : 4) ?? [ledgerId, entryId, partition]).join(':');
     return entryId < 0 ? { messageId, duplicate: true, errorCode: 0, schemaVersion } : { messageId, errorCode: 0, schemaVersion };
   }
   const isLater = !(published instanceof DaybookError) || published.retry === 'later';

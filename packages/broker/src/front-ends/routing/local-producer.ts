@@ -1,5 +1,6 @@
 import type { EntryId, Position } from '@daybook/proto';
 import { type Clock, DaybookError, type Logger, type Timer } from '@daybook/runtime';
+import type { StoredId } from '../../common/contract/idempotency.js';
 import type { EndReason, MessageFacts, ProducerSession, Topic, TopicProducer } from '../../common/contract/topic.js';
 import { isTransactionRefusal } from '../../common/contract/transactions.js';
 import { Refused } from '../shared/error-mapping.js';
@@ -81,9 +82,9 @@ export class LocalProducer<Tag> implements PartitionProducer<Tag>, ProducerSessi
     this.#producer.close();
   }
 
-  published({ ledgerId, entryId }: Position, count: number): void {
+  published({ ledgerId, entryId }: Position, count: number, original?: StoredId): void {
     for (let i = this.#skipExpired(count); i < count && this.#inFlight.count > 0; i++)
-      this.#listener.stored(this.#inFlight.shift() as Tag, ledgerId, entryId < 0 ? entryId : ((entryId + i) as EntryId));
+      this.#listener.stored(this.#inFlight.shift() as Tag, ledgerId, entryId < 0 ? entryId : ((entryId + i) as EntryId), original);
     this.#answered();
   }
 
@@ -92,7 +93,7 @@ export class LocalProducer<Tag> implements PartitionProducer<Tag>, ProducerSessi
     if (error !== cause) this.#logger.error({ error: cause, topic: this.#topic.name.full }, 'publishing failed unexpectedly');
     if (this.#listener.needsOrder && !isTransactionRefusal(error)) {
       this.close();
-      this.#listener.ended({ kind: 'serviceRestart', reason: `Reconnect and resend unconfirmed messages: ${error.message}` });
+      this.#askForResend(error);
       return;
     }
     this.#fail(count - this.#skipExpired(count), error);
@@ -103,9 +104,18 @@ export class LocalProducer<Tag> implements PartitionProducer<Tag>, ProducerSessi
     const { name } = this.#topic;
     this.#isEnded = true;
     this.#disarmTimeout();
-    this.#fail(this.#inFlight.count, new Refused(503, 'the topic was closed before the message was confirmed'));
+    const error = new Refused(503, 'the topic was closed before the message was confirmed');
+    if (reason === 'unloaded' && this.#listener.needsOrder && this.#inFlight.count > 0) {
+      this.#askForResend(error);
+      return;
+    }
+    this.#fail(this.#inFlight.count, error);
     if (reason === 'fenced') this.#listener.ended({ kind: reason, reason: `Another producer has taken exclusive access to topic ${name.full}` });
     else this.#listener.ended(reason === 'unloaded' ? ownerLost : topicDeleted(name));
+  }
+
+  #askForResend({ message }: Error): void {
+    this.#listener.ended({ kind: 'serviceRestart', reason: `Reconnect and resend unconfirmed messages: ${message}` });
   }
 
   #fail(count: number, error: Error): void {

@@ -1,4 +1,5 @@
 import type { EntryId, LedgerId } from '@daybook/proto';
+import type { StoredId } from '../../common/contract/idempotency.js';
 import type { MessageFacts } from '../../common/contract/topic.js';
 import type { Ending, PartitionProducer, ProducerListener } from './topic-owner.js';
 import { publishOverheadBytes } from './unanswered.js';
@@ -80,8 +81,8 @@ export class RemoteProducer<Tag> implements PartitionProducer<Tag> {
   }
 
   /** @internal For the transport, as are the methods below. */
-  stored(serial: number, ledgerId: LedgerId, entryId: EntryId): void {
-    this.#listener.stored(this.#take(serial), ledgerId, entryId);
+  stored(serial: number, ledgerId: LedgerId, entryId: EntryId, original?: StoredId): void {
+    this.#listener.stored(this.#take(serial), ledgerId, entryId, original);
   }
 
   failed(serial: number, error: Error): void {

@@ -1,12 +1,13 @@
 import { type EntryId, type LedgerId, MessageEncoder, type TopicName } from '@daybook/proto';
 import { topicErrors } from '../../common/contract/errors.js';
+import type { StoredId } from '../../common/contract/idempotency.js';
 import { Refused } from '../shared/error-mapping.js';
 import { type Opening, type Route, Routes, type RoutesOptions } from './routes.js';
 import type { Ending, PartitionProducer, ProducerListener, ProducerRequest, TopicOwner } from './topic-owner.js';
 
 export interface ProducerClient<Tag> extends Pick<ProducerListener<Tag>, 'needsOrder' | 'failed' | 'ended'> {
   /** `partition` is -1 for a plain topic. */
-  stored(tag: Tag, ledgerId: LedgerId, entryId: EntryId, partition: number): void;
+  stored(tag: Tag, ledgerId: LedgerId, entryId: EntryId, partition: number, original?: StoredId): void;
   /** {@link RoutedProducer.isReady} may have turned true. */
   resume(): void;
   /** The epoch that an exclusive producer had on a partition before it reconnected. */
@@ -175,8 +176,8 @@ class ProducerRoute<Tag> implements Route, Partition<Tag>, ProducerListener<Tag>
     return this.#shared.client.needsOrder;
   }
 
-  stored(tag: Tag, ledgerId: LedgerId, entryId: EntryId): void {
-    this.#shared.client.stored(tag, ledgerId, entryId, this.topic.partition ?? -1);
+  stored(tag: Tag, ledgerId: LedgerId, entryId: EntryId, original?: StoredId): void {
+    this.#shared.client.stored(tag, ledgerId, entryId, this.topic.partition ?? -1, original);
   }
 
   failed(tag: Tag, error: Error): void {

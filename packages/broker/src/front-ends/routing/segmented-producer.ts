@@ -60,6 +60,8 @@ export class SegmentedProducer<Tag> implements Partition<Tag> {
   #epoch: number | undefined;
   #isAdmitted = false;
   #isTerminated = false;
+  /** An entry may wait for its idempotency key or transaction, and later ones then wait behind it. */
+  #mayWaitForAdmission = false;
   /** Higher sequence ids are new in every segment. */
   #knownSequenceIdMax = -1n;
   #isRefreshing = true;
@@ -155,7 +157,8 @@ export class SegmentedProducer<Tag> implements Partition<Tag> {
     const member = this.#members.get(segmentId) as Member<Tag>;
     const { producer } = member.producer.partition(0);
     // A segment of this broker refuses during the call, so the common case needs no copy.
-    const isAnsweredLate = !(producer instanceof LocalProducer) || facts.transactionMostBits !== undefined || hasIdempotencyKey;
+    this.#mayWaitForAdmission ||= hasIdempotencyKey || facts.transactionMostBits !== undefined;
+    const isAnsweredLate = !(producer instanceof LocalProducer) || this.#mayWaitForAdmission;
     publish.entry = isAnsweredLate ? Buffer.from(entry) : entry;
     member.inFlightCount++;
     producer.publish(entry, facts, publish, publish.bytes);
@@ -311,8 +314,8 @@ export class SegmentedProducer<Tag> implements Partition<Tag> {
       get needsOrder() {
         return client.needsOrder;
       },
-      stored({ tag }, ledgerId, entryId: EntryId, segmentId) {
-        client.stored(tag, ledgerId, entryId, segmentId);
+      stored({ tag }, ledgerId, entryId: EntryId, segmentId, original) {
+        client.stored(tag, ledgerId, entryId, segmentId, original);
         answered();
       },
       failed: (publish, error) => {

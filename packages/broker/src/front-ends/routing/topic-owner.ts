@@ -1,5 +1,6 @@
 import type { EntryId, LedgerId, Position, TopicName } from '@daybook/proto';
 import type { Failure } from '../../common/contract/dead-letters.js';
+import type { StoredId } from '../../common/contract/idempotency.js';
 import type {
   Delivery,
   InitialPosition,
@@ -66,8 +67,8 @@ export interface ProducerListener<Tag> {
   /** If true, a storage failure ends the producer, so that no later entry overtakes the failed one. */
   readonly needsOrder: boolean;
   attached(producer: PartitionProducer<Tag>): void;
-  /** A duplicate has the position -1:-1. */
-  stored(tag: Tag, ledgerId: LedgerId, entryId: EntryId): void;
+  /** A duplicate has the position -1:-1. One by its idempotency key also has its `original`. */
+  stored(tag: Tag, ledgerId: LedgerId, entryId: EntryId, original?: StoredId): void;
   failed(tag: Tag, error: Error): void;
   ended(ending: Ending): void;
 }

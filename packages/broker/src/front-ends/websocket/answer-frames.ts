@@ -40,6 +40,15 @@ export function storedAnswer(ledgerId: LedgerId, entryId: EntryId, partition: nu
   return `{"result":"ok","messageId":"${id}","context":${jsonContext(context)}${end}`;
 }
 
+/** The answer to a message that repeats an idempotency key. */
+export function repeatedAnswer(originalId: string, context: string | undefined): string {
+  return listedStoredAnswer(originalId, context, true).slice(0, -1) + constantMembers;
+}
+
+export function withOriginalId(answer: string, originalId: string): string {
+  return `${answer.slice(0, -1)},"originalId":"${originalId}"}`;
+}
+
 export function errorAnswer(refusal: PublishRefusal): string {
   return listedErrorAnswer(refusal).slice(0, -1) + constantMembers;
 }

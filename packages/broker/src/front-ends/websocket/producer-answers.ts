@@ -1,5 +1,14 @@
-import { type EntryId, type LedgerId, messageIdText, type Position } from '@daybook/proto';
-import { batchStoredAnswer, errorAnswer, listedErrorAnswer, listedStoredAnswer, storedAnswer } from './answer-frames.js';
+import { type EntryId, type LedgerId, messageIdText, noEntry, type Position } from '@daybook/proto';
+import type { StoredId } from '../../common/contract/idempotency.js';
+import {
+  batchStoredAnswer,
+  errorAnswer,
+  listedErrorAnswer,
+  listedStoredAnswer,
+  repeatedAnswer,
+  storedAnswer,
+  withOriginalId,
+} from './answer-frames.js';
 import type { PublishRefusal } from './producer-frame.js';
 
 /** Which messages of a list an entry holds, by their places. */
@@ -11,15 +20,21 @@ interface ListPart {
 /** What the answer to an entry needs: the context of a single message, or its place in a list. */
 export type Echo = string | undefined | ListPart;
 
+function duplicateIdIn(partition: number): string {
+  return messageIdText(-1 as LedgerId, noEntry, partition, -1, 0);
+}
+
 /** What a list of messages is answered with: one frame, as soon as each of them has its answer. */
 export class ListAnswer {
   readonly #contexts: readonly (string | undefined)[];
   readonly #answers: string[];
   readonly #hasBatchReceipts: boolean;
+  readonly #asksForBatchReceipts: boolean;
   #missingCount: number;
 
   constructor(contexts: readonly (string | undefined)[], hasBatchReceipts = false) {
     this.#hasBatchReceipts = hasBatchReceipts && contexts.every((context) => context === undefined);
+    this.#asksForBatchReceipts = hasBatchReceipts;
     this.#contexts = contexts;
     this.#answers = new Array(contexts.length).fill('');
     this.#missingCount = contexts.length;
@@ -47,6 +62,13 @@ export class ListAnswer {
       const id = messageIdText(ledgerId, entryId, partition, isBatch ? index : -1, isBatch ? places.length : 0);
       this.#answer(place, listedStoredAnswer(id, this.#contexts[place], entryId < 0));
     }
+  }
+
+  /** Programs that ask for batch receipts know a duplicate by the id -1:-1, so they get the original's id beside that. */
+  repeated(place: number, original: StoredId): void {
+    const id = messageIdText(...original);
+    if (!this.#asksForBatchReceipts) this.#answer(place, listedStoredAnswer(id, this.#contexts[place], true));
+    else this.#answer(place, withOriginalId(listedStoredAnswer(duplicateIdIn(original[2]), this.#contexts[place], true), id));
   }
 
   /** The message was stored from an earlier connection, which lost its receipt. */
@@ -82,6 +104,16 @@ export class ProducerAnswers {
       return;
     }
     echo.list.stored(echo.places, { ledgerId, entryId }, partition);
+    this.#sendLists();
+  }
+
+  /** The message repeats an idempotency key. Such a message has an entry of its own. */
+  repeated(echo: Echo, original: StoredId): void {
+    if (typeof echo !== 'object') {
+      this.#send(repeatedAnswer(messageIdText(...original), echo));
+      return;
+    }
+    echo.list.repeated(echo.places[0] as number, original);
     this.#sendLists();
   }
 

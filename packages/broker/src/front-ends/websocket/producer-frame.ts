@@ -1,5 +1,6 @@
 import { JsonSyntaxError, type LiteralJson, messageMetadataBytesMax, NumberText, parseLiteralJson, unescapedText } from '@daybook/proto';
 import { parseOffsetTime } from '../../common/codecs/iso-time.js';
+import { idempotencyProperty } from '../../common/contract/idempotency.js';
 import { schemaVersionBytes } from '../../common/contract/schemas.js';
 import { smallMessageBytes } from '../../common/memory/message-memory.js';
 import { PublishRequest } from '../shared/entry-codec.js';
@@ -194,7 +195,8 @@ function fill(members: Map<string, LiteralJson>, payload: LiteralJson | Buffer |
   const record = Object.create(null) as Record<string, string>;
   for (const [name, value] of properties) {
     if (value === null) throw new Refused(7, `The property ${JSON.stringify(name)} has no value: null is not allowed`, context);
-    record[name] = value;
+    if (name === idempotencyProperty) request.idempotencyKey ??= value;
+    else record[name] = value;
   }
   request.properties = record;
   if (eventTime !== undefined) {

@@ -1,7 +1,7 @@
 import { type EntryId, encodeSharedBatch, encodeSharedPlainBatch, inTransaction, type LedgerId, plainBatchBytesMax } from '@daybook/proto';
 import { needingDeduplication, withIdempotencyDigest } from '@daybook/proto/internal';
 import { topicErrors } from '../../common/contract/errors.js';
-import { idempotencyDigest, idempotencyKeyFault, routingKeyOf } from '../../common/contract/idempotency.js';
+import { idempotencyDigest, idempotencyKeyFault, routingKeyOf, type StoredId } from '../../common/contract/idempotency.js';
 import type { Resends } from '../../common/contract/resends.js';
 import { transactionIdFault, transactionIdParts } from '../../common/contract/transactions.js';
 import { factsIn } from '../../common/payloads/message-facts.js';
@@ -50,7 +50,7 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
   #isAtListsLimit = false;
   /** Set until the stored ones among the client's resends are known. No frame is read before. */
   #resends: Omit<Resends, 'producerName'> | undefined;
-  #isSearching = false;
+  #isAsking = false;
   /** The message ids of those stored ones, by sequence id, until the client has resent them. */
   #resent: { readonly ids: ReadonlyMap<number, string>; readonly lastSequenceId: number } | undefined;
 
@@ -81,17 +81,17 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
     this.#isAtListsLimit = this.#answers.listsCount >= listsMax;
     if (!this.#isAtListsLimit && this.#producer.isReady) {
       if (this.#resends === undefined) return true;
-      if (!this.#isSearching) void this.#search(this.#resends);
+      if (!this.#isAsking) void this.#askForStored(this.#resends);
     }
     this.#session.hold(holds.topic);
     return false;
   }
 
   /** The producer is attached, so its earlier connection has ended at every owner. */
-  async #search(resends: Omit<Resends, 'producerName'>): Promise<void> {
+  async #askForStored(resends: Omit<Resends, 'producerName'>): Promise<void> {
     const { broker, topic } = this.#options;
     const { producerName } = this.#producer.partition(0).producer;
-    this.#isSearching = true;
+    this.#isAsking = true;
     try {
       const ids = await findResent(broker, topic, { ...resends, producerName });
       if (ids.size > 0) this.#resent = { ids, lastSequenceId: resends.lastSequenceId };
@@ -137,8 +137,9 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
     return this.#answers.listsCount > 0;
   }
 
-  stored(echo: Echo, ledgerId: LedgerId, entryId: EntryId, partition: number): void {
-    this.#answers.stored(echo, ledgerId, entryId, partition);
+  stored(echo: Echo, ledgerId: LedgerId, entryId: EntryId, partition: number, original?: StoredId): void {
+    if (original === undefined) this.#answers.stored(echo, ledgerId, entryId, partition);
+    else this.#answers.repeated(echo, original);
     this.#answered();
   }
 
@@ -278,6 +279,7 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
           schemaVersion,
           needsDeduplication,
           messagesInBatch: messages.length,
+          batched: messages,
         }
       : first;
     partition.producer.publish(

@@ -45,7 +45,7 @@ export interface ProducerParameters {
   hasBatchReceipts?: boolean;
   /** The client is told the cluster's identity. */
   isClusterTold?: boolean;
-  /** The messages that the client has sent before, and how long ago it sent the first. */
+  /** The messages that the client has sent before, and how long ago it sent the first. Only a broker on the previous release uses that. */
   resends?: { readonly firstSequenceId: number; readonly lastSequenceId: number; readonly ageMs: number };
   /** How a message's key chooses its partition. */
   hashingScheme: 'JavaStringHash' | 'Murmur3_32Hash';
@@ -242,9 +242,9 @@ function producerParameters(query: Query): ProducerParameters {
 const resendsMax = 100_000;
 
 function resendsIn(text: string, producerName: string | undefined): NonNullable<ProducerParameters['resends']> {
-  const [firstSequenceId = -1, last = -1, ageMs = -1] = /^\d+\.\d+\.\d+$/.test(text) ? text.split('.').map(Number) : [];
-  if (!producerName || ageMs < 0 || last < firstSequenceId || !Number.isSafeInteger(last) || !Number.isSafeInteger(ageMs))
-    throw new InvalidParameter('resends must be FIRST.LAST.AGE (two ascending sequence ids and milliseconds), and requires a producerName');
+  const [firstSequenceId = -1, last = -1, ageMs = 0] = /^\d+\.\d+(\.\d+)?$/.test(text) ? text.split('.').map(Number) : [];
+  if (!producerName || firstSequenceId < 0 || last < firstSequenceId || !Number.isSafeInteger(last) || !Number.isSafeInteger(ageMs))
+    throw new InvalidParameter('resends must be FIRST.LAST (two ascending sequence ids), and requires a producerName');
   return { firstSequenceId, lastSequenceId: Math.min(last, firstSequenceId + resendsMax - 1), ageMs };
 }
 

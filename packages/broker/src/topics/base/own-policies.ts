@@ -5,7 +5,7 @@ import type { Policies } from '../../cluster/policies/namespace-policies.js';
 import { noPolicies, partitionPolicies, type RevisedPolicies, withException } from '../../cluster/policies/topic-policies.js';
 import type { PartitionedTopics } from '../../common/contract/broker.js';
 import { topicErrors } from '../../common/contract/errors.js';
-import type { StoredKey } from '../../common/contract/idempotency.js';
+import type { KeySiblings } from '../../common/contract/idempotency.js';
 import type { DeletedKeys, Layout } from '../../common/contract/scalable-topics.js';
 import type { ManagedLedger, ManagedLedgers } from '../../storage/managed-ledger-api.js';
 import { policiesIn, policiesKey, policyRevisionsKey } from './log-properties.js';
@@ -28,8 +28,7 @@ export interface SharedPolicies {
   readonly pendingDeletionId?: string | undefined;
   /** Those of the keys that have an older value in an ancestor or a former partition. */
   olderValuesAmong?(keys: DeletedKeys): Promise<ReadonlySet<string>>;
-  /** The idempotency keys of a segment's ancestors. */
-  readonly inheritedKeys?: (() => AsyncIterable<readonly StoredKey[]>) | undefined;
+  readonly keySiblings?: KeySiblings | undefined;
   follow(listener: (shared: RevisedPolicies, isOutdated?: boolean) => void): Watch;
 }
 

@@ -11,6 +11,7 @@ import type { ReplicationHost } from '../../features/replication/replication-hos
 import type { DispatchLimits } from '../../features/subscriptions/reading/subscription-parts.js';
 import type { TransactionHost } from '../../features/transactions/transaction-host.js';
 import type { ManagedLedgerOptions } from '../../storage/managed-ledger-api.js';
+import type { RecordCache } from '../../storage/records/record-log.js';
 import type { GroupRate } from './group-rates.js';
 import type { SiblingFilters } from './sibling-filters.js';
 
@@ -53,6 +54,7 @@ export interface TopicHost {
   readonly producerInactiveMs: number;
   /** How long an idempotency key is remembered. */
   readonly idempotencyWindowMs: number;
+  readonly recordCache: RecordCache;
   /** Calls the listener with the policies of a namespace, soon, and after each change. */
   followPolicies(namespaceName: string, listener: (policies: Policies) => void): { stop(): void };
   /** Whether what a role publishes to a topic named `...-DLQ` can be dead letters. */

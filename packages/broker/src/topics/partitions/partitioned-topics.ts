@@ -20,7 +20,7 @@ import { noPolicies, type RevisedPolicies, revised } from '../../cluster/policie
 import type { DeletePartition, LastSequenceIds, PartitionedTopic, PartitionedTopics } from '../../common/contract/broker.js';
 import type { TopicRef } from '../../common/contract/calls.js';
 import { topicErrors } from '../../common/contract/errors.js';
-import type { StoredKey } from '../../common/contract/idempotency.js';
+import type { KeySiblings } from '../../common/contract/idempotency.js';
 import { quotaErrors } from '../../common/contract/quotas.js';
 import { type DeletedKeys, type Layout, scalableErrors } from '../../common/contract/scalable-topics.js';
 import type { Caller } from '../../common/contract/topic.js';
@@ -40,7 +40,7 @@ export interface StoredPartitionsParts extends GrowthParts {
   /** Names that clients may not create by connecting, for a while. */
   readonly tombstones: Tombstones;
   olderValuesAmong?(partition: TopicName, keys: DeletedKeys): Promise<ReadonlySet<string>>;
-  inheritedKeys?(segment: TopicName): AsyncIterable<readonly StoredKey[]>;
+  readonly siblingKeys?: { of(partition: TopicName): KeySiblings };
   /** A partition of this topic was loaded, or the record has changed while one is. */
   saw?(name: TopicName, topic: PartitionedTopic): void;
 }
@@ -234,7 +234,7 @@ export class StoredPartitions implements PartitionedTopics {
         return operationId?.startsWith(deletionPrefix) ? operationId : undefined;
       },
       olderValuesAmong: async (keys) => (await this.#parts.olderValuesAmong?.(partition, keys)) ?? new Set(),
-      inheritedKeys: this.#parts.inheritedKeys?.bind(undefined, partition),
+      keySiblings: this.#parts.siblingKeys?.of(partition),
       follow: (listener) =>
         this.#followed.follow(name.full, (record) => {
           layout = (record.layout as Layout | undefined) ?? layout;

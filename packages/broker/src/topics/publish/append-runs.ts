@@ -1,10 +1,13 @@
 import { invariant } from '@daybook/runtime';
 import { Queue } from '@daybook/runtime/internal';
+import type { Original } from '../../common/contract/idempotency.js';
 
 interface Run<Owner> {
   readonly owner: Owner;
   /** Duplicates are not appended again. Their receipts wait for those of earlier publishes. */
   readonly areDuplicates: boolean;
+  /** Set for a duplicate by its idempotency key, which is a run of its own. */
+  readonly original: Original | undefined;
   count: number;
 }
 
@@ -32,15 +35,16 @@ export class AppendRuns<Owner> {
     this.#add(owner, false);
   }
 
-  pushDuplicate(owner: Owner): void {
-    this.#add(owner, true);
+  pushDuplicate(owner: Owner, original?: Original): void {
+    if (original === undefined) this.#add(owner, true);
+    else this.#runs.push({ owner, areDuplicates: true, original, count: 1 });
   }
 
   /**
    * Removes the oldest `count` appends, and all duplicates up to the next one. `each` gets them run by run, with the run's offset in
    * these appends, or undefined for duplicates.
    */
-  shift(count: number, each: (owner: Owner, count: number, offset: number | undefined) => void): void {
+  shift(count: number, each: (owner: Owner, count: number, offset: number | undefined, original?: Original) => void): void {
     invariant(count <= this.#total, 'the log answers only what was appended');
     this.#shiftedCount += count;
     while (this.#waiters?.first !== undefined && this.#waiters.first.shiftedCount <= this.#shiftedCount) this.#waiters.shift()?.resolve();
@@ -50,7 +54,7 @@ export class AppendRuns<Owner> {
       if (taken === 0) return;
       run.count -= taken;
       if (run.count === 0) this.#runs.shift();
-      if (run.areDuplicates) each(run.owner, taken, undefined);
+      if (run.areDuplicates) each(run.owner, taken, undefined, run.original);
       else {
         this.#total -= taken;
         offset += taken;
@@ -61,7 +65,7 @@ export class AppendRuns<Owner> {
 
   #add(owner: Owner, areDuplicates: boolean): void {
     const { last } = this.#runs;
-    if (last !== undefined && last.owner === owner && last.areDuplicates === areDuplicates) last.count++;
-    else this.#runs.push({ owner, areDuplicates, count: 1 });
+    if (last !== undefined && last.owner === owner && last.areDuplicates === areDuplicates && last.original === undefined) last.count++;
+    else this.#runs.push({ owner, areDuplicates, original: undefined, count: 1 });
   }
 }

@@ -1,183 +1,293 @@
-import { comparePositions } from '@daybook/proto';
-import type { Clock, Logger } from '@daybook/runtime';
-import { Queue } from '@daybook/runtime/internal';
+import type { EntryId, LedgerId, Position } from '@daybook/proto';
+import { noEntry } from '@daybook/proto';
+import { backoffMs, Queue } from '@daybook/runtime/internal';
 import { topicErrors } from '../../common/contract/errors.js';
-import { ownerOfDigest, type StoredKey } from '../../common/contract/idempotency.js';
-import type { TopicFeature } from '../../common/contract/topic-feature.js';
+import { digestsIn, type FoundKeys, type KeySiblings, type Original, type StoredId, type StoredKey } from '../../common/contract/idempotency.js';
 import { EntryDelivery } from '../../features/subscriptions/base/consumer.js';
-import { DueTimer } from '../../features/subscriptions/base/due-timer.js';
-import { type Cursor, idempotencyCursor, type ManagedLedger } from '../../storage/managed-ledger-api.js';
-import { evictFairly } from './fair-eviction.js';
+import { idempotencyCursor, keysLogName, type StoredEntry } from '../../storage/managed-ledger-api.js';
+import { RecordStore, type RecordStoreParts } from '../../storage/records/record-store.js';
+import { type Snapshot, SnapshotCursor, type SnapshotState } from '../../storage/snapshot-cursor.js';
 
-/** The keys of one partition. A snapshot of so many takes about 3 MB. */
-export const keysMax = 50_000;
-/** Evicting many keys at once keeps the cost per message constant. */
-const evictionSlack = 5_000;
-/** A crash replays the entries of about this long. */
-const snapshotIntervalMs = 20_000;
-const readLimits = { entriesMax: 1000, bytesMax: 5 * 1024 * 1024 };
+const pace = { idleMs: 20_000, busyMs: 1000, busyEntries: 10_000 };
+/** Messages with keys wait while so many bytes of keys are only in memory. */
+const recentBytesMax = 8 * 1024 * 1024;
+/** During an upgrade, all keys are in the snapshot, as the previous release has them. This is about 50,000. */
+const upgradeBytesMax = 3 * 1024 * 1024;
+const digestsPerLookupMax = 5000;
+/** How long a lookup waits for another partition to store or give up the same key. */
+const contentionMaxMs = 30_000;
 
-export interface IdempotencyKeysParts {
-  readonly clock: Clock;
-  readonly logger: Pick<Logger, 'info'>;
+export interface IdempotencyKeysParts extends RecordStoreParts {
   readonly topicName: string;
-  readonly log: ManagedLedger;
+  /** -1 for a plain topic. */
+  readonly partition: number;
   readonly windowMs: number;
-  /** The keys of a segment's ancestors. */
-  readonly inherited: (() => AsyncIterable<readonly StoredKey[]>) | undefined;
+  /** Undefined for a plain topic. */
+  readonly siblings: KeySiblings | undefined;
+}
+
+interface Lookup {
+  readonly digests: Set<string>;
+  readonly done: Promise<void>;
+  resolve(): void;
+  reject(error: unknown): void;
 }
 
 /**
- * The idempotency keys of a topic's recent messages. They are as durable as the messages: a cursor holds a snapshot, and the
- * entries after its mark are replayed. The cursor exists from a topic's first key until it is loaded without any.
+ * The idempotency keys that one partition has stored, and the decision whether a key is new in the whole topic.
+ *
+ * A key that is not in memory needs a lookup, in the stored runs and in the other partitions. The partition claims its keys before it
+ * asks, and until the messages are stored. So of two partitions with the same key, at least one sees the other.
  */
-export class IdempotencyKeys implements TopicFeature {
+export class IdempotencyKeys implements SnapshotState {
   readonly #parts: IdempotencyKeysParts;
-  readonly #timer: DueTimer;
-  /** When each digest's message was stored, oldest first. */
-  readonly #stored = new Map<string, number>();
-  readonly #inFlight = new Set<string>();
-  /** The same digests, each with the value of `#confirmedCount` at which its append is confirmed. */
-  readonly #appends = new Queue<{ readonly digest: string; readonly serial: number }>();
+  readonly #store: RecordStore;
+  readonly #cursor: SnapshotCursor;
+  readonly #inFlight = new Map<string, Original>();
+  /** The entries in flight that have keys, each with the value of `#confirmedCount` at which it is confirmed. */
+  readonly #appends = new Queue<{ readonly digests: readonly string[]; readonly isBatch: boolean; readonly serial: number }>();
   #confirmedCount = 0;
-  /** Set once the keys are known. */
-  #cursor: Cursor | undefined;
-  #opening: Promise<void> | undefined;
-  #isWanted = false;
-  #isClosed = false;
+  readonly #lookups = new Queue<Lookup>();
+  #running: Promise<void> | undefined;
+  /** The keys of the running lookup. */
+  #claimed: ReadonlySet<string> | undefined;
+  /** The originals that the lookup has found. Set for the one turn in which its messages are published. */
+  #found: ReadonlyMap<string, Original> | undefined;
+  #isStopped = false;
 
   constructor(parts: IdempotencyKeysParts) {
+    const { log, windowMs } = parts;
     this.#parts = parts;
-    this.#timer = new DueTimer(parts.clock, () => void this.release());
-    // Frees the entries that a crash has left behind the cursor. After a failure, the next caller tries again.
-    if (parts.log.cursors.has(idempotencyCursor)) this.#load().catch(() => {});
+    this.#store = new RecordStore(parts, { logName: keysLogName(log.name) ?? `${log.name}-keys`, lifetimeMs: windowMs });
+    this.#cursor = new SnapshotCursor(parts, { name: idempotencyCursor, pace }, this);
+    // After a failure, the next caller tries again.
+    if (this.#cursor.exists) this.#cursor.ready().catch(() => {});
   }
 
   get hasAppendsInFlight(): boolean {
     return this.#inFlight.size > 0;
   }
 
-  /** Resolves when messages with keys can be published; undefined if they can already. */
-  admit(): Promise<void> | undefined {
-    this.#isWanted = true;
-    return this.#cursor === undefined ? this.#load().then(() => this.admit()) : undefined;
+  /** Undefined if {@link originalOf} knows these keys in this turn. Otherwise, call it again when the promise resolves. */
+  admit(digests: readonly string[]): Promise<void> | undefined {
+    if (this.#cursor.isReady && !this.#isFull && digests.every((digest) => this.#isDecided(digest))) return undefined;
+    let lookup = this.#lookups.last;
+    if (lookup === undefined || lookup.digests.size >= digestsPerLookupMax) {
+      lookup = newLookup();
+      this.#lookups.push(lookup);
+    }
+    for (const digest of digests) lookup.digests.add(digest);
+    this.#running ??= this.#runLookups();
+    return lookup.done;
   }
 
-  isDuplicate(digest: string): boolean {
-    return this.#inFlight.has(digest) || (this.#stored.get(digest) ?? Number.NEGATIVE_INFINITY) > this.#expiredMs;
+  /** Undefined for a new key. Only in a turn in which {@link admit} has admitted it. */
+  originalOf(digest: string): Original | undefined {
+    return this.#inMemory(digest) ?? this.#found?.get(digest);
   }
 
-  /** `appendsCount` appends are in flight, and this one is the last. */
-  published(digest: string, appendsCount: number): void {
-    this.#inFlight.add(digest);
-    this.#appends.push({ digest, serial: this.#confirmedCount + appendsCount });
+  /** An entry has these keys, in the order of its messages. `appendsCount` appends are in flight, and this one is the last. */
+  published(digests: readonly string[], isBatch: boolean, appendsCount: number): void {
+    for (const digest of digests) if (digest !== '') this.#inFlight.set(digest, { id: undefined });
+    this.#appends.push({ digests, isBatch, serial: this.#confirmedCount + appendsCount });
   }
 
   /** The log has confirmed the oldest `count` appends, with or without keys. */
-  stored(count: number): void {
-    const { clock } = this.#parts;
+  stored(ledgerId: LedgerId, first: EntryId, count: number): void {
+    const before = this.#confirmedCount;
     this.#confirmedCount += count;
-    for (let first = this.#appends.first; first !== undefined && first.serial <= this.#confirmedCount; first = this.#appends.first) {
+    for (let append = this.#appends.first; append !== undefined && append.serial <= this.#confirmedCount; append = this.#appends.first) {
       this.#appends.shift();
-      this.#inFlight.delete(first.digest);
-      this.#add(first.digest, clock.wallMs());
+      const position = { ledgerId, entryId: (first + append.serial - before - 1) as EntryId };
+      this.#add(append.digests, append.isBatch, position, this.#parts.clock.wallMs());
     }
-    this.#armSnapshot();
+    this.#cursor.stored(count);
   }
 
-  /** The keys in the window, for the children of a segment. */
+  /** Answers another partition. */
+  async find(digests: readonly string[]): Promise<FoundKeys> {
+    await this.#recovered();
+    const claimed = digests.filter((digest) => this.#inFlight.has(digest) || this.#claimed?.has(digest));
+    const found = await this.#store.find(digests);
+    return { stored: Array.from(found, ([digest, values]) => [digest, this.#idOf(values)]), claimed };
+  }
+
+  async hasAny(): Promise<boolean> {
+    await this.#recovered();
+    if ((this.#store.expiresAtMs ?? Number.POSITIVE_INFINITY) <= this.#parts.clock.wallMs()) await this.#cursor.release();
+    return !this.#store.isEmpty;
+  }
+
+  /** For a child segment on the previous release. No run is written during an upgrade, so all keys are in memory. */
   async list(): Promise<StoredKey[]> {
-    if (this.#cursor === undefined && this.#parts.log.cursors.has(idempotencyCursor)) await this.#load();
-    return this.#current();
+    await this.#recovered();
+    return Array.from(this.#store.recentRecords(), ({ key, storedAtMs }) => [key, storedAtMs]);
   }
 
   /** Stores a snapshot, so that the log can be trimmed up to its end. */
-  async release(): Promise<void> {
-    const { log, logger, topicName } = this.#parts;
-    try {
-      if (this.#cursor === undefined && log.cursors.has(idempotencyCursor)) await this.#load();
-      this.#snapshot();
-      await this.#cursor?.flush();
-    } catch (error) {
-      if (!this.#isClosed) logger.info({ topic: topicName, error }, 'could not store a snapshot of idempotency keys: retrying with the next one');
-    }
+  release(): Promise<void> {
+    return this.#cursor.release();
   }
 
-  /** Before an unload. A last snapshot spares the next owner the replay. */
+  /** Resolves when no message waits for a lookup. */
+  get lookups(): Promise<void> | undefined {
+    return this.#running;
+  }
+
+  /** Before an unload: writes what a last snapshot cannot hold. */
+  drain(): Promise<void> | undefined {
+    return this.#store.needsRun && this.#mayWriteRecords ? this.#cursor.release() : undefined;
+  }
+
   finish(): void {
-    this.#snapshot();
+    this.#cursor.finish(this.#mayWriteRecords ? this.#store.smallSnapshot() : this.#upgradeSnapshot());
     this.stop();
   }
 
   stop(): void {
-    this.#isClosed = true;
-    this.#timer.arm(undefined);
+    this.#isStopped = true;
+    this.#cursor.stop();
   }
 
-  get #expiredMs(): number {
-    return this.#parts.clock.wallMs() - this.#parts.windowMs;
+  close(): Promise<void> {
+    return this.#store.close();
   }
 
-  #current(): StoredKey[] {
-    const expiredMs = this.#expiredMs;
-    for (const [digest, storedAtMs] of this.#stored) if (storedAtMs <= expiredMs) this.#stored.delete(digest);
-    return [...this.#stored];
+  /** @internal For the cursor, as are the members below. */
+  restore(snapshot: Snapshot): void {
+    this.#store.restore(snapshot);
   }
 
-  #add(digest: string, storedAtMs: number): void {
-    if (storedAtMs < (this.#stored.get(digest) ?? storedAtMs)) return;
-    this.#stored.delete(digest);
-    this.#stored.set(digest, storedAtMs);
-    if (this.#stored.size <= keysMax + evictionSlack) return;
-    const holdings = this.#current().map(([name]) => ({ name, owner: ownerOfDigest(name), weight: 1 }));
-    for (const name of evictFairly(holdings, keysMax)) this.#stored.delete(name);
+  replay(entry: StoredEntry): void {
+    const metadata = new EntryDelivery(entry).message?.metadata;
+    if (metadata?.idempotencyDigest === undefined || metadata.replicatedFrom !== undefined) return;
+    const storedAtMs = entry.stamp?.storedAtMs ?? metadata.publishTimeMs;
+    this.#add(digestsIn(metadata.idempotencyDigest), metadata.messagesInBatch !== undefined, entry.position, storedAtMs);
   }
 
-  #armSnapshot(): void {
-    if (this.#cursor !== undefined && !this.#isClosed) this.#timer.arm(this.#parts.clock.monoMs() + snapshotIntervalMs);
+  snapshot(): Snapshot | Promise<Snapshot> {
+    return this.#mayWriteRecords ? this.#store.snapshot() : this.#upgradeSnapshot();
   }
 
-  /** The properties and the mark change in one turn, so they are stored together. */
-  #snapshot(): void {
-    if (this.#cursor === undefined || this.#cursor.backlog === 0 || this.#isClosed) return;
-    this.#cursor.setProperties(new Map(this.#current().map(([digest, storedAtMs]) => [digest, BigInt(Math.ceil(storedAtMs))])));
-    this.#cursor.acknowledgeUpTo(this.#parts.log.lastConfirmed);
+  snapshotStored(): Promise<void> {
+    return this.#store.snapshotStored();
   }
 
-  #load(): Promise<void> {
-    this.#opening ??= this.#open().finally(() => {
-      this.#opening = undefined;
-    });
-    return this.#opening;
+  get expiresAtMs(): number | undefined {
+    return this.#store.expiresAtMs;
   }
 
-  async #open(): Promise<void> {
-    const { log, topicName, inherited } = this.#parts;
-    if (this.#isClosed) throw topicErrors.UNAVAILABLE(topicName, 'it is being closed');
-    const cursor = log.cursors.get(idempotencyCursor) ?? (await log.openCursor(idempotencyCursor, log.lastConfirmed));
-    // A sealed segment takes no messages, and its children ask each ancestor themselves.
-    if (inherited !== undefined && log.terminatedAt === undefined)
-      for await (const keys of inherited()) for (const [digest, storedAtMs] of keys) this.#add(digest, storedAtMs);
-    for (const [digest, storedAtMs] of cursor.properties) this.#add(digest, Number(storedAtMs));
-    await this.#replay(cursor);
-    if (this.#isClosed) return;
-    if (!this.#isWanted && this.#current().length === 0) return log.deleteCursor(idempotencyCursor, { keepsOnFailure: true });
-    this.#cursor = cursor;
-    if (cursor.backlog > 0) this.#armSnapshot();
+  get isUnused(): boolean {
+    return this.#store.isEmpty && this.#inFlight.size === 0 && this.#running === undefined;
   }
 
-  /** No message with a key is published meanwhile, so later entries do not matter. */
-  async #replay({ markDelete }: Cursor): Promise<void> {
-    const { log } = this.#parts;
-    const end = log.lastConfirmed;
-    for (let after = markDelete; comparePositions(after, end) < 0 && !this.#isClosed; ) {
-      const entries = await log.read(after, readLimits);
-      for (const entry of entries) {
-        const metadata = new EntryDelivery(entry).message?.metadata;
-        if (metadata?.idempotencyDigest !== undefined && metadata.replicatedFrom === undefined)
-          this.#add(metadata.idempotencyDigest, entry.stamp?.storedAtMs ?? metadata.publishTimeMs);
-      }
-      after = entries.at(-1)?.position ?? end;
+  discard(): Promise<void> {
+    return this.#store.discard();
+  }
+
+  get #mayWriteRecords(): boolean {
+    return this.#store.hasRuns || this.#parts.log.mayWrite('deduplicationRecords');
+  }
+
+  get #isFull(): boolean {
+    return this.#store.recentBytes > recentBytesMax;
+  }
+
+  #upgradeSnapshot(): Snapshot {
+    this.#store.forgetOldest(upgradeBytesMax);
+    const snapshot = new Map(Array.from(this.#store.recentRecords(), ({ key, storedAtMs }) => [key, BigInt(storedAtMs)]));
+    if (snapshot.size === 0) this.#store.forgetOldest(0);
+    return snapshot;
+  }
+
+  async #recovered(): Promise<void> {
+    if (this.#cursor.exists) await this.#cursor.ready();
+  }
+
+  /** A record's value is `LEDGER:ENTRY`, followed in a batch by `:INDEX:SIZE`. It is empty if release 0.6.0 has stored the key. Persisted. */
+  #add(digests: readonly string[], isBatch: boolean, { ledgerId, entryId }: Position, storedAtMs: number): void {
+    for (const [index, key] of digests.entries()) {
+      if (key === '') continue;
+      const value = isBatch ? `${ledgerId}:${entryId}:${index}:${digests.length}` : `${ledgerId}:${entryId}`;
+      this.#store.add({ key, storedAtMs, value });
+      const original = this.#inFlight.get(key);
+      if (original !== undefined) original.id = [ledgerId, entryId, this.#parts.partition, isBatch ? index : -1, isBatch ? digests.length : 0];
+      this.#inFlight.delete(key);
     }
   }
+
+  #idOf(values: readonly string[]): StoredId {
+    const [ledgerId = -1, entryId = noEntry, index = -1, size = 0] = values.find(Boolean)?.split(':').map(Number) ?? [];
+    return [ledgerId as LedgerId, entryId as EntryId, this.#parts.partition, index, size];
+  }
+
+  #inMemory(digest: string): Original | undefined {
+    const values = this.#store.recentValues(digest);
+    return values.length > 0 ? { id: this.#idOf(values) } : this.#inFlight.get(digest);
+  }
+
+  #isDecided(digest: string): boolean {
+    if (digest === '' || (this.#found !== undefined && this.#claimed?.has(digest))) return true;
+    const hasAllInMemory = !this.#store.hasRuns && this.#parts.siblings === undefined && this.#running === undefined;
+    return hasAllInMemory || this.#inMemory(digest) !== undefined;
+  }
+
+  /** One lookup runs at a time, so a claimed key never waits behind one that another partition has claimed. */
+  async #runLookups(): Promise<void> {
+    const endOfTurn = (): Promise<void> => new Promise((resolve) => this.#parts.clock.endOfTurn(resolve));
+    await endOfTurn();
+    for (let lookup = this.#lookups.shift(); lookup !== undefined; lookup = this.#lookups.shift()) {
+      try {
+        lookup.digests.delete('');
+        await this.#prepare();
+        this.#found = await this.#lookUp(lookup.digests);
+        lookup.resolve();
+      } catch (error) {
+        lookup.reject(topicErrors.UNAVAILABLE(this.#parts.topicName, `its idempotency keys cannot be read: ${(error as Error).message}`));
+      }
+      await endOfTurn();
+      this.#found = undefined;
+      this.#claimed = undefined;
+    }
+    this.#running = undefined;
+  }
+
+  async #prepare(): Promise<void> {
+    await this.#cursor.ready();
+    if (this.#isFull) await this.#cursor.release();
+    if (this.#isFull) throw new Error('the earlier ones cannot be stored');
+  }
+
+  /** If two partitions claim a key, the one with the higher number gives up its claims for a while. */
+  async #lookUp(digests: ReadonlySet<string>): Promise<Map<string, Original>> {
+    const { clock, siblings, partition } = this.#parts;
+    const deadlineMs = clock.monoMs() + contentionMaxMs;
+    for (let attempt = 0; !this.#isStopped && clock.monoMs() < deadlineMs; attempt++) {
+      this.#claimed = digests;
+      const found = new Map<string, Original>();
+      const unknown: string[] = [];
+      for (const digest of digests) {
+        const original = this.#inMemory(digest);
+        if (original === undefined) unknown.push(digest);
+        else found.set(digest, original);
+      }
+      for (const [digest, values] of await this.#store.find(unknown)) found.set(digest, { id: this.#idOf(values) });
+      const asked = unknown.filter((digest) => !found.has(digest));
+      const answer = asked.length === 0 ? undefined : await siblings?.ask(asked);
+      for (const [digest, id] of answer?.stored ?? []) found.set(digest, { id });
+      if (answer?.rival === undefined) return found;
+      const yields = answer.rival < partition;
+      if (yields) this.#claimed = undefined;
+      await clock.sleep(yields ? backoffMs(attempt, 10, 1000) : backoffMs(attempt, 1, 50));
+    }
+    throw new Error(this.#isStopped ? 'it is being closed' : 'another partition is still storing the same key');
+  }
+}
+
+function newLookup(): Lookup {
+  let settle!: Pick<Lookup, 'resolve' | 'reject'>;
+  const done = new Promise<void>((resolve, reject) => {
+    settle = { resolve, reject };
+  });
+  return { digests: new Set(), done, ...settle };
 }

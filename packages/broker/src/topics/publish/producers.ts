@@ -7,6 +7,7 @@ import type { StorageQuota } from '../../cluster/quotas/storage-quota.js';
 import type { MigrationTarget } from '../../common/contract/cluster-migration.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { Reason } from '../../common/contract/explanation.js';
+import { idempotencyProperty } from '../../common/contract/idempotency.js';
 import type { AccessMode, Caller, EndReason, MessageFacts, ProducerOptions, ProducerSession, TopicProducer } from '../../common/contract/topic.js';
 import { Inflow } from '../../common/contract/traffic.js';
 import type { TransactionUse } from '../../common/contract/transactions.js';
@@ -22,19 +23,25 @@ import type { TopicHost } from '../base/topic-host.js';
 import { publishRateOf } from '../base/user-limits.js';
 import { withoutClaimedSender } from './claimed-sender.js';
 import type { DeduplicationLog } from './deduplication-log.js';
+import { keyInTransaction, withKeyDigests } from './keyed-entries.js';
 import { keyRefusal } from './publish-keys.js';
 import { prepareStamping, stamped, stampedBatchBytesMax, unstampable } from './sender-stamp.js';
+import type { SentEntries } from './sent-entries.js';
 
 /** A producer remembers this many of its latest refused chunked messages. */
 const refusedMessagesMax = 32;
+/** On a topic without idempotency keys, compressed batches are searched for keys among so many first entries of a producer. */
+const decompressedEntriesMax = 100;
 
 /** What a producer asks of the topic it belongs to. */
 export interface ProducerOwner {
   readonly deduplication: Pick<DeduplicationLog, 'joined' | 'isDuplicate' | 'status'>;
   /** Resolves when the topic may store entries of this transaction; undefined if it may already. */
   admit(use: TransactionUse): Promise<void> | undefined;
-  /** The same for entries with idempotency keys. */
-  admitKeys(): Promise<void> | undefined;
+  /** Undefined if an entry with these idempotency keys may be appended in this turn. Otherwise, ask again when it resolves. */
+  admitKeys(producer: Producer, digests: string): Promise<void> | undefined;
+  /** The topic has had idempotency keys lately. */
+  readonly hasKeys?: boolean;
   append(producer: Producer, entry: Uint8Array, facts: MessageFacts): void;
   isFullFor(producer: Producer): boolean;
   onDrain(task: () => void, producer: Producer): void;
@@ -74,6 +81,11 @@ export class Producer implements TopicProducer {
   inFlightCount = 0;
   /** Whether its messages can be dead letters. Known only on a topic that is named like a dead-letter topic. */
   mayBeDeadLetters: boolean | undefined;
+  /** Set if the topic records its entries, for its resends. */
+  sent: SentEntries | undefined;
+  /** It is a client that gives idempotency keys as properties. */
+  readonly #hasKeyProperties: boolean;
+  #publishedCount = 0;
   #admissions: AdmissionQueue | undefined;
   /** By message, because concurrent sends interleave their chunks. */
   #refusedChunks: RecentValues<{ readonly chunkId: number; readonly error: Error }> | undefined;
@@ -107,6 +119,7 @@ export class Producer implements TopicProducer {
     const { isEncrypted = false, hasSchema = false, forwards, limitsEachMessage = false, replicatesFrom } = parts.options;
     this.claims = { isEncrypted, hasSchema, forwards, limitsEachMessage, replicatesFrom };
     this.#mayClaimSender = this.caller.role !== undefined && forwards === undefined && replicatesFrom === undefined;
+    this.#hasKeyProperties = this.caller.protocol === 'binary' && this.isOrigin;
     const lastSequenceId = replicatesFrom !== undefined ? undefined : parts.owner.deduplication.joined(parts.producerName);
     this.#nextSequenceId = (parts.options.initialSequenceId ?? lastSequenceId ?? -1n) + 1n;
   }
@@ -140,25 +153,36 @@ export class Producer implements TopicProducer {
   }
 
   /** False for a producer that passes on messages which another topic or cluster has accepted. */
-  get #isOrigin(): boolean {
+  get isOrigin(): boolean {
     return this.claims.forwards === undefined && !this.isReplicator;
   }
 
   #deduplicationRefusal(facts: MessageFacts): Error | undefined {
-    if (!this.#isOrigin) return undefined;
+    if (!this.isOrigin) return undefined;
     if (facts.needsDeduplication && this.#owner.deduplication.status === 'Disabled')
       return topicErrors.MESSAGE_INVALID('sequenceId has no effect without the deduplication policy. Enable that, or use idempotencyKey');
     if (facts.idempotencyDigest === undefined) return undefined;
     // These clients write the metadata themselves, and could name another role's key.
-    if (this.caller.protocol === 'binary') return topicErrors.MESSAGE_INVALID('the binary protocol has no idempotency keys');
-    if (transactionOf(facts) === undefined) return undefined;
-    return topicErrors.MESSAGE_INVALID('a transaction cannot use idempotencyKey, because the retry of an aborted send would be dropped');
+    if (this.caller.protocol === 'binary')
+      return topicErrors.MESSAGE_INVALID(`a binary client gives its idempotency key as the property ${idempotencyProperty}`);
+    return transactionOf(facts) === undefined ? undefined : keyInTransaction();
   }
 
   #admission(facts: MessageFacts): Promise<void> | undefined {
     const id = facts.markerType === undefined ? transactionOf(facts) : undefined;
     if (id !== undefined) return this.#owner.admit({ id, role: this.caller.role });
-    return facts.idempotencyDigest !== undefined && this.#isOrigin ? this.#owner.admitKeys() : undefined;
+    return this.keysAdmission(facts);
+  }
+
+  keysAdmission({ idempotencyDigest }: MessageFacts): Promise<void> | undefined {
+    return idempotencyDigest !== undefined && this.isOrigin ? this.#owner.admitKeys(this, idempotencyDigest) : undefined;
+  }
+
+  /** Decompressing every batch would cost more than storing it. */
+  #withKeyDigests(entry: Uint8Array, facts: MessageFacts): Uint8Array | Promise<Uint8Array> {
+    const isNew = this.#publishedCount < decompressedEntriesMax;
+    if (isNew) this.#publishedCount++;
+    return withKeyDigests(entry, facts, this.caller, isNew || this.#owner.hasKeys === true);
   }
 
   publish(entry: Uint8Array, facts: MessageFacts = factsIn(entry)): void {
@@ -167,7 +191,12 @@ export class Producer implements TopicProducer {
     if (refusal !== undefined) throw refusal;
     this.#userRate?.take(facts.messagesInBatch ?? 1, entry.length);
     if (this.#userRate !== undefined || this.#producers.limits.stampsSender) ({ entry, facts } = this.#stamped(entry, facts));
-    const checked = this.#mayClaimSender && !this.#stampsSender ? withoutClaimedSender(this.#producers.work, entry, facts) : entry;
+    let checked = this.#mayClaimSender && !this.#stampsSender ? withoutClaimedSender(this.#producers.work, entry, facts) : entry;
+    if (this.#hasKeyProperties) {
+      if (checked instanceof Promise) checked = checked.then((cleaned) => this.#withKeyDigests(cleaned, factsIn(cleaned)));
+      else checked = this.#withKeyDigests(checked, checked === entry ? facts : factsIn(checked));
+      if (checked !== entry && !(checked instanceof Promise)) facts = factsIn(checked);
+    }
     const pending = checked instanceof Promise ? checked : undefined;
     if (!(checked instanceof Promise)) entry = checked;
     const admission = this.#admission(facts);

@@ -50,6 +50,8 @@ export class PublishControl {
   #replicatorQuota: BacklogQuota | undefined;
   #held: HeldPublish[] = [];
   #heldBytes = 0;
+  #released: Promise<void> | undefined;
+  #tellReleased: (() => void) | undefined;
   #waiters: { readonly task: () => void; readonly isReplicator: boolean }[] = [];
 
   constructor(parts: PublishControlParts) {
@@ -103,6 +105,22 @@ export class PublishControl {
     return false;
   }
 
+  /** Undefined unless {@link admit} would keep a message of this producer. Resolves when that may have changed. */
+  untilReleased(producer: Producer): Promise<void> | undefined {
+    const excess = this.excessFor(false);
+    const wouldHold = excess === undefined ? this.#held.length > 0 : excess.action !== 'producer_exception' && !producer.failsOverQuota;
+    if (!wouldHold) return undefined;
+    this.#released ??= new Promise((resolve) => {
+      this.#tellReleased = resolve;
+    });
+    return this.#released;
+  }
+
+  #endWaits(): void {
+    this.#tellReleased?.();
+    this.#released = undefined;
+  }
+
   /** So much went to the log. */
   published(messagesCount: number, bytes: number): void {
     this.quota?.stored(bytes);
@@ -130,6 +148,7 @@ export class PublishControl {
       this.#heldBytes -= held.entry.length;
       this.#parts.publish(held);
     }
+    this.#endWaits();
     this.#wake();
   }
 
@@ -137,6 +156,7 @@ export class PublishControl {
   flush(): void {
     this.#heldBytes = 0;
     for (const held of this.#held.splice(0)) this.#parts.publish(held);
+    this.#endWaits();
     this.#arm();
   }
 
@@ -145,6 +165,7 @@ export class PublishControl {
     this.quota?.close();
     this.#replicatorQuota?.close();
     this.#timer.arm(undefined);
+    this.#endWaits();
     // Deferred, or a woken producer would overtake its own held messages.
     for (const { task } of this.#waiters.splice(0)) this.#parts.clock.endOfTurn(task);
     return this.#held.splice(0);

@@ -9,7 +9,7 @@ import type { BacklogLimits } from '../../cluster/policies/backlog-quota.js';
 import type { Policies } from '../../cluster/policies/namespace-policies.js';
 import type { TopicLimits } from '../../cluster/policies/topic-limits.js';
 import { topicErrors } from '../../common/contract/errors.js';
-import type { StoredKey } from '../../common/contract/idempotency.js';
+import { digestsIn, type Original } from '../../common/contract/idempotency.js';
 import type { MarkerListener } from '../../common/contract/replication.js';
 import type { Resends, StoredSends } from '../../common/contract/resends.js';
 import type { Caller, MessageFacts, ProducerOptions, ProducerSession, TopicProducer } from '../../common/contract/topic.js';
@@ -25,13 +25,7 @@ import { SourcePositions } from '../../features/replication/inbound/source-posit
 import type { CursorChoice } from '../../features/subscriptions/reading/backlog-size.js';
 import { fingerprintOf } from '../../features/transactions/participant-state.js';
 import type { TopicParticipant } from '../../features/transactions/topic-participant.js';
-import {
-  type Cursor,
-  idempotencyCursor,
-  type ManagedAppendListener,
-  type ManagedLedger,
-  sourcePositionsCursor,
-} from '../../storage/managed-ledger-api.js';
+import { type Cursor, type ManagedAppendListener, type ManagedLedger, sourcePositionsCursor } from '../../storage/managed-ledger-api.js';
 import { admitProducer } from '../base/admission.js';
 import { epochKey } from '../base/log-properties.js';
 import type { OldestMessages } from '../base/oldest-messages.js';
@@ -42,12 +36,12 @@ import type { TopicTransactions } from '../parts/topic-transactions.js';
 import { AppendRuns } from './append-runs.js';
 import { DeduplicationLog } from './deduplication-log.js';
 import { ExclusiveAccess } from './exclusive-access.js';
-import { IdempotencyKeys } from './idempotency-keys.js';
+import { withoutRepeats } from './keyed-entries.js';
 import type { ProducerOwner } from './producers.js';
 import { type Producer, Producers } from './producers.js';
 import type { HeldPublish } from './publish-control.js';
 import { type PublishControl, type PublishPolicies, publishControl, publishRates, sharedPublishRates } from './publish-control.js';
-import { ResendSearch } from './resend-search.js';
+import { Repeats } from './repeats.js';
 
 /** The position in the receipt of a duplicate, as in Pulsar, and of a dropped marker. */
 const storedBefore: Position = { ledgerId: -1 as LedgerId, entryId: noEntry };
@@ -82,6 +76,7 @@ export interface PublishedTopic {
 export class Publishing implements ProducerOwner, ManagedAppendListener {
   readonly producers: Producers;
   readonly deduplication: DeduplicationLog;
+  readonly repeats: Repeats;
   readonly access: ExclusiveAccess;
   markerListener: MarkerListener | undefined;
   readonly #host: TopicHost;
@@ -90,11 +85,9 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
   readonly #runs = new AppendRuns<Producer>();
   /** Undefined unless the topic has had a remote replicator. */
   #sources: SourcePositions | undefined;
-  /** Undefined unless the topic has had an idempotency key. */
-  #keys: IdempotencyKeys | undefined;
   readonly #shared: SharedPolicies | undefined;
-  #resendSearch: ResendSearch | undefined;
   #control: PublishControl | undefined;
+  #preparingSends: Promise<void> | undefined;
   #terminating: Promise<Position> | undefined;
   #whenAnswered: (() => void)[] | undefined;
 
@@ -123,35 +116,29 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
     // Frees the entries that a crash has left behind the cursor.
     if (log.cursors.get(sourcePositionsCursor)?.backlog) void this.#openSources().release();
     else if (log.cursors.has(sourcePositionsCursor)) this.#openSources();
-    if (log.cursors.has(idempotencyCursor)) this.#openKeys();
+    this.repeats = new Repeats(host, topic.name, log, shared?.keySiblings);
   }
 
-  #openKeys(): IdempotencyKeys {
-    const { clock, logger, idempotencyWindowMs: windowMs } = this.#host;
-    const inherited = this.#shared?.inheritedKeys;
-    this.#keys ??= new IdempotencyKeys({ clock, logger, topicName: this.#topic.name.full, log: this.#log, windowMs, inherited });
-    return this.#keys;
+  get features(): TopicFeature[] {
+    return [this.deduplication, this.repeats];
   }
 
-  admitKeys(): Promise<void> | undefined {
-    return this.#openKeys().admit();
+  get hasKeys(): boolean {
+    return this.repeats.keys !== undefined;
   }
 
-  async idempotencyKeys(): Promise<StoredKey[]> {
-    return (await this.#keys?.list()) ?? [];
+  admitKeys(producer: Producer, digests: string): Promise<void> | undefined {
+    // The append is refused.
+    if (this.#log.terminatedAt !== undefined) return undefined;
+    // An admission of keys holds for one turn, so a message cannot wait for the backlog quota after it.
+    return this.#control?.untilReleased(producer) ?? this.repeats.openKeys().admit(digestsIn(digests));
   }
 
   /** Call once the producer has reconnected, so that its earlier connection can publish nothing more. */
   async storedSends(resends: Resends): Promise<StoredSends[]> {
-    const { clock, producerInactiveMs } = this.#host;
-    const { name } = this.#topic;
-    const log = this.#log;
     await this.#runs.settled();
     this.#topic.assertOpen();
-    if (log.hasAppendsInDoubt) throw topicErrors.UNAVAILABLE(name.full, 'messages that timed out may still be stored');
-    const isWanted = (producerName: string): boolean => log.terminatedAt !== undefined || this.producers.has(producerName);
-    this.#resendSearch ??= new ResendSearch({ clock, log, topicName: name.full, tenant: name.tenant, isWanted });
-    return this.#resendSearch.find({ ...resends, sinceMs: Math.max(resends.sinceMs, clock.wallMs() - producerInactiveMs) });
+    return this.repeats.openSends().find(resends);
   }
 
   #openSources(): SourcePositions {
@@ -169,7 +156,7 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
 
   /** Stores the deduplication state, so that the log can be trimmed up to its end. */
   async takeSnapshots(): Promise<void> {
-    await Promise.all([this.deduplication.release(), this.#sources?.release(), this.#keys?.release()]);
+    await Promise.all([this.deduplication.release(), this.#sources?.release(), this.repeats.release()]);
   }
 
   get pendingDeletionId(): string | undefined {
@@ -225,6 +212,10 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
     // A producer that is refused must not create a cursor or fence another producer.
     this.#admitProducer(options);
     if (options.replicatesFrom !== undefined) await this.#openSources().ready();
+    const mayResend = options.caller?.protocol === 'websocket' && options.producerName !== undefined && options.forwards === undefined;
+    if (mayResend) this.#preparingSends ??= this.#prepareSends();
+    // The others wait too, or one that waits for exclusive access would overtake the holder after a move.
+    if (this.#preparingSends !== undefined) await this.#preparingSends;
     if (options.initialSubscription !== undefined) await this.#createSubscription(options.initialSubscription, options.caller);
     if (options.forwards === 'dead-letters') await this.#topic.deadLetters.expectFromBroker({ hasRetention: this.#hasRetention });
     else if (options.publishesDeadLetters) await this.#topic.deadLetters.expectFromClient();
@@ -236,6 +227,7 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
       this.#assertAdmitting();
       const producer = this.producers.add(this, options, session, topicEpoch, this.#topic.isSegment);
       if (isChecked) producer.mayBeDeadLetters = mayBeDeadLetters;
+      if (mayResend) producer.sent = this.repeats.openSends().join(producer.producerName);
       return producer;
     };
     if (options.replicatesFrom !== undefined) {
@@ -246,6 +238,18 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
     if ((options.accessMode ?? 'Shared') !== 'Shared') return this.access.take(options, join);
     this.access.checkShared();
     return join(undefined);
+  }
+
+  #prepareSends(): Promise<void> | undefined {
+    return this.repeats
+      .openSends()
+      .prepare()
+      ?.catch((error: Error) => {
+        throw topicErrors.UNAVAILABLE(this.#topic.name.full, `its record of sends cannot be created: ${error.message}`);
+      })
+      .finally(() => {
+        this.#preparingSends = undefined;
+      });
   }
 
   #assertAdmitting(): void {
@@ -282,6 +286,7 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
   left(producer: Producer): void {
     if (producer.isReplicator) return;
     this.deduplication.left(producer.producerName);
+    if (producer.sent !== undefined) this.repeats.sends?.left();
     this.access.left(producer);
   }
 
@@ -311,7 +316,7 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
   appended(ledgerId: LedgerId, first: EntryId, count: number): void {
     if (this.#topic.state !== 'closed') {
       this.deduplication.stored(count);
-      this.#keys?.stored(count);
+      this.repeats.stored(ledgerId, first, count);
       this.#topic.transactions.participant?.stored(ledgerId, first, count);
     }
     this.#answer(count, { ledgerId, entryId: first });
@@ -319,7 +324,7 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
 
   failed(count: number, error: Error): void {
     if (this.#topic.state === 'closed') return;
-    const isTracked = this.deduplication.isEnabled || this.#sources !== undefined || this.#keys?.hasAppendsInFlight;
+    const isTracked = this.deduplication.isEnabled || this.#sources !== undefined || this.repeats.keys?.hasAppendsInFlight;
     if (isTracked || this.#topic.transactions.participant?.hasAppendsInFlight) {
       // They may be stored all the same, and only who opens the log again can tell.
       this.#topic.lose(error);
@@ -343,9 +348,14 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
   /** Before an unload: waits briefly for the receipts of publishes in flight. */
   async drain(): Promise<void> {
     for (const held of this.#control?.close() ?? []) this.#publishHeld(held);
-    if (this.#runs.count > 0) await this.#drain();
+    const { clock } = this.#host;
+    const lookups = this.repeats.keys?.lookups;
+    if (lookups !== undefined) await within(clock, drainMaxMs, lookups);
+    if (this.#runs.count > 0) await within(clock, drainMaxMs, this.#allAnswered());
+    const writes = this.repeats.drain();
+    if (writes !== undefined) await within(clock, drainMaxMs, writes);
     this.deduplication.finish();
-    this.#keys?.finish();
+    this.repeats.finish();
     this.#sources?.close({ isClean: this.#runs.count === 0 });
   }
 
@@ -353,7 +363,6 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
   failAll(error: Error): void {
     for (const { producer } of this.#control?.close() ?? []) if (!producer.isClosed) producer.session.publishFailed(1, error);
     this.#sources?.close({ isClean: false });
-    this.#keys?.stop();
     this.access.close(error);
     this.#failRuns(this.#runs.count, error);
     this.#checkDrained();
@@ -390,39 +399,58 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
 
   #publish(producer: Producer, entry: Uint8Array, facts: MessageFacts): void {
     const { messagesInBatch = 1 } = facts;
-    const isMarker = facts.markerType !== undefined;
-    const sources = isReplicated(facts) ? this.#sources : undefined;
-    // After an interruption, a forwarder looks for its entries in the log, so none may be dropped.
-    const isForwarded = producer.claims.forwards !== undefined;
-    const digest = isForwarded || producer.isReplicator ? undefined : facts.idempotencyDigest;
-    if (isMarker) this.#passOnMarker(producer, entry, facts.markerType as number);
-    if (
-      isMarker ||
-      (sources === undefined ? !isForwarded && this.#isDuplicate(facts, digest) : sources.isDuplicate(entry, facts)) ||
-      !this.#storeOnce(producer, entry, facts)
-    ) {
-      this.#runs.pushDuplicate(producer);
-      // Behind what is under way, and never from inside `publish`.
-      if (this.#runs.count === 0) this.#host.clock.endOfTurn(() => this.#answer(0));
-    } else {
-      this.#control?.published(messagesInBatch, entry.length);
-      if (producer.mayBeDeadLetters !== undefined)
-        this.#topic.deadLetters.publishingUnderName({ mayBeDeadLetter: producer.mayBeDeadLetters, isAppending: this.#runs.count > 0 });
-      this.#runs.push(producer);
-      this.deduplication.published(facts);
-      if (digest !== undefined) this.#keys?.published(digest, this.#runs.count);
-      sources?.published(entry, facts);
-      if (producer.claims.forwards !== 'dead-letters') this.#topic.deadLetters.ordinaryMessagePublished();
+    if (facts.markerType !== undefined) {
+      this.#passOnMarker(producer, entry, facts.markerType);
+      this.#drop(producer);
+      return;
     }
-    if (isMarker) return;
+    if (facts.idempotencyDigest !== undefined && producer.isOrigin) this.#publishWithKeys(producer, entry, facts);
+    else this.#publishWithoutKeys(producer, entry, facts);
     const monoMs = recentMonoMs(this.#host.clock);
     this.#topic.inflow.add(monoMs, messagesInBatch, entry.length);
     producer.inflow.add(monoMs, messagesInBatch, entry.length);
   }
 
-  /** An idempotency key alone decides, whatever the sequence id is. */
-  #isDuplicate(facts: MessageFacts, digest: string | undefined): boolean {
-    return digest === undefined ? this.deduplication.isDuplicate(facts) : this.#openKeys().isDuplicate(digest);
+  #publishWithoutKeys(producer: Producer, entry: Uint8Array, facts: MessageFacts): void {
+    const sources = isReplicated(facts) ? this.#sources : undefined;
+    // After an interruption, a forwarder looks for its entries in the log, so none may be dropped.
+    const isForwarded = producer.claims.forwards !== undefined;
+    const isDuplicate = sources === undefined ? !isForwarded && this.deduplication.isDuplicate(facts) : sources.isDuplicate(entry, facts);
+    if (isDuplicate || !this.#storeOnce(producer, entry, facts)) this.#drop(producer);
+    else {
+      this.#noteAppend(producer, entry, facts);
+      sources?.published(entry, facts);
+    }
+  }
+
+  /** An idempotency key alone decides, whatever the sequence id is. That counts only for a batch that also has messages without a key. */
+  #publishWithKeys(producer: Producer, entry: Uint8Array, facts: MessageFacts): void {
+    const keys = this.repeats.openKeys();
+    const isMixed = facts.messagesInBatch !== undefined && digestsIn(facts.idempotencyDigest as string).includes('');
+    const rest = withoutRepeats({ entry, facts }, (digest) => keys.originalOf(digest));
+    if ('original' in rest) this.#drop(producer, rest.original);
+    else if (isMixed && this.deduplication.isDuplicate(facts)) this.#drop(producer);
+    else {
+      this.#store(producer, rest.entry, rest.facts);
+      this.#noteAppend(producer, rest.entry, rest.facts);
+      keys.published(digestsIn(rest.facts.idempotencyDigest as string), rest.facts.messagesInBatch !== undefined, this.#runs.count);
+    }
+  }
+
+  #noteAppend(producer: Producer, entry: Uint8Array, facts: MessageFacts): void {
+    this.#control?.published(facts.messagesInBatch ?? 1, entry.length);
+    if (producer.mayBeDeadLetters !== undefined)
+      this.#topic.deadLetters.publishingUnderName({ mayBeDeadLetter: producer.mayBeDeadLetters, isAppending: this.#runs.count > 0 });
+    this.#runs.push(producer);
+    this.deduplication.published(facts);
+    producer.sent?.published(entry, facts);
+    if (producer.claims.forwards !== 'dead-letters') this.#topic.deadLetters.ordinaryMessagePublished();
+  }
+
+  /** The receipt comes behind those of the appends in flight, and never from inside `publish`. */
+  #drop(producer: Producer, original?: Original): void {
+    this.#runs.pushDuplicate(producer, original);
+    if (this.#runs.count === 0) this.#host.clock.endOfTurn(() => this.#answer(0));
   }
 
   #passOnMarker({ claims: { replicatesFrom } }: Producer, entry: Uint8Array, type: number): void {
@@ -464,11 +492,12 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
   #answer(count: number, first?: Position): void {
     noteTraffic(this.#host.clock, this.#topic.name.tenant);
     if (this.#topic.state === 'closed') return;
-    this.#runs.shift(count, (producer, runCount, offset) => {
+    this.#runs.shift(count, (producer, runCount, offset, original) => {
+      const position =
+        offset === undefined || first === undefined ? storedBefore : { ledgerId: first.ledgerId, entryId: entryId(first.entryId + offset) };
+      if (producer.sent !== undefined && position !== storedBefore) this.repeats.sends?.confirm(producer.sent, position, runCount);
       producer.responded(runCount);
-      if (producer.isClosed) return;
-      if (offset === undefined || first === undefined) producer.session.published(storedBefore, runCount);
-      else producer.session.published({ ledgerId: first.ledgerId, entryId: entryId(first.entryId + offset) }, runCount);
+      if (!producer.isClosed) producer.session.published(position, runCount, original?.id);
     });
     this.#sources?.stored(count);
     this.#checkDrained();
@@ -476,10 +505,6 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
 
   #assertNotTerminated(): void {
     if (this.#terminating !== undefined || this.#log.terminatedAt !== undefined) throw topicErrors.TERMINATED(this.#topic.name.full);
-  }
-
-  #drain(): Promise<void> {
-    return within(this.#host.clock, drainMaxMs, this.#allAnswered());
   }
 
   #allAnswered(): Promise<void> {
@@ -495,7 +520,8 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
   }
 
   #failRuns(count: number, error: Error): void {
-    this.#runs.shift(count, (producer, runCount) => {
+    this.#runs.shift(count, (producer, runCount, offset) => {
+      if (producer.sent !== undefined && offset !== undefined) this.repeats.sends?.fail(producer.sent, runCount);
       producer.responded(runCount);
       if (!producer.isClosed) producer.session.publishFailed(runCount, error);
     });

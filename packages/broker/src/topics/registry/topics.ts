@@ -24,6 +24,7 @@ import { holdDeadLetters } from '../../features/dead-letters/dead-letter-topic.j
 import type { RecoveredParticipant } from '../../features/transactions/participant-recovery.js';
 import { recoverParticipant, transactionsKey } from '../../features/transactions/participant-recovery.js';
 import type { ManagedLedger } from '../../storage/managed-ledger-api.js';
+import { newRecordCache } from '../../storage/records/record-log.js';
 import { GroupRates } from '../base/group-rates.js';
 import { namedKey, userProperties } from '../base/log-properties.js';
 import type { SharedPolicies } from '../base/own-policies.js';
@@ -110,6 +111,7 @@ export class ServedTopics implements Topics {
       limits,
       producerInactiveMs,
       idempotencyWindowMs: parts.idempotencyWindowMs,
+      recordCache: newRecordCache(),
       logger,
       memory,
       letterbox,

@@ -154,7 +154,7 @@ export class PersistentTopic implements Topic {
     this.deadLetters = new DeadLetterTopic({ host, name, log, subscriptions, expectsLetters, marked: () => this.#applyPolicies() });
     this.transactions = new TopicTransactions(host, this, log, recovered);
     this.publishing = new Publishing(host, this, log, shared);
-    this.features = [this.transactions, this.deadLetters, this.compaction, this.publishing.deduplication, subscriptions.indexFeature];
+    this.features = [this.transactions, this.deadLetters, this.compaction, ...this.publishing.features, subscriptions.indexFeature];
     if (host.replication !== undefined && [...log.cursors.values()].some(isReplicatorCursor)) this.#addReplication(host.replication);
     this.#watchHolds();
     this.#policies = host.followPolicies(name.namespaceName, (policies) => {

@@ -23,6 +23,7 @@ import type {
 import { FairBudget } from '../../../common/memory/fair-budget.js';
 import type { ManagedLedger, ManagedLedgerOptions, ManagedLedgers } from '../../../storage/managed-ledger-api.js';
 import { createManagedLedgers } from '../../../storage/managed-ledgers.js';
+import { newRecordCache } from '../../../storage/records/record-log.js';
 import type { TopicHost } from '../../../topics/base/topic-host.js';
 import { PersistentTopic } from '../../../topics/topic/persistent-topic.js';
 import { LocalDeadLetterPublisher } from '../../dead-letters/dead-letter-publisher.js';
@@ -287,6 +288,7 @@ export class TopicWorld {
       random: this.queue.random.fork('topic'),
       limits: this.limits,
       idempotencyWindowMs: 60 * 60 * 1000,
+      recordCache: newRecordCache(),
       producerInactiveMs: 6 * 60 * 60 * 1000,
       logger: silentLogger,
       memory: new FairBudget(this.clock, 64 * 1024 * 1024),

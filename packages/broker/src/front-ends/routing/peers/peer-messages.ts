@@ -2,6 +2,7 @@ import type { EntryId, LedgerId, Position } from '@daybook/proto';
 import { DaybookError, type Retry } from '@daybook/runtime';
 import type { CallRequest } from '../../../common/contract/calls.js';
 import type { Failure } from '../../../common/contract/dead-letters.js';
+import type { StoredId } from '../../../common/contract/idempotency.js';
 import type { PresenceReceipt, PresenceUpdate } from '../../../common/contract/presence.js';
 import type {
   Caller,
@@ -61,7 +62,13 @@ export interface PeerMessages {
 
   // From the owner.
   producerAttached(body: { producerName: string; topicEpoch: number | undefined; lastSequenceId: string; payloadBytesMax: number }): void;
-  published(body: { outcomes: readonly Outcome[]; isBlocked: boolean; payloadBytesMax: number }): void;
+  /** `originals` has the ids for the duplicates among the outcomes, by serial number. */
+  published(body: {
+    outcomes: readonly Outcome[];
+    originals?: Record<number, StoredId> | undefined;
+    isBlocked: boolean;
+    payloadBytesMax: number;
+  }): void;
   /** Repeated when a seek or reset moves a non-durable subscription. */
   starting(start: InitialPosition): void;
   /** Only if `openConsumer` had an `origin`. */

@@ -43,7 +43,7 @@ export class PeerOwner implements TopicOwner {
           if (producer === undefined) return;
           producer.batchBytesMax = report.payloadBytesMax;
           for (const outcome of report.outcomes) {
-            if (outcome.length === 3) producer.stored(outcome[0], outcome[1], outcome[2]);
+            if (outcome.length === 3) producer.stored(outcome[0], outcome[1], outcome[2], report.originals?.[outcome[0]]);
             else producer.failed(outcome[0], fromWireError(outcome[1]));
           }
           producer.reported(report);

@@ -1,4 +1,5 @@
 import { decodeMessage, type EntryId, type LedgerId, type StoredMessage } from '@daybook/proto';
+import type { StoredId } from '../../../common/contract/idempotency.js';
 import { type ProducerClient, RoutedProducer } from '../routed-producer.js';
 import type { Opening, RoutesOptions } from '../routes.js';
 import type { Ending, ProducerRequest } from '../topic-owner.js';
@@ -14,6 +15,8 @@ export class ServedProducer implements ServedSession, ProducerClient<number> {
   readonly #outcomes = new FrameBatch<Outcome>((outcomes) => this.#report(outcomes));
   /** Bounded by the sender's window. */
   readonly #waiting: { readonly entry: Buffer; readonly message: StoredMessage }[] = [];
+  /** For the outcomes that have not been sent yet. */
+  #originals: Record<number, StoredId> | undefined;
   #nextSerial = 0;
   #isAnnounced = false;
   #isBlocked = false;
@@ -55,7 +58,11 @@ export class ServedProducer implements ServedSession, ProducerClient<number> {
     this.#report([]);
   }
 
-  stored(serial: number, ledgerId: LedgerId, entryId: EntryId): void {
+  stored(serial: number, ledgerId: LedgerId, entryId: EntryId, _partition: number, original?: StoredId): void {
+    if (original !== undefined) {
+      this.#originals ??= {};
+      this.#originals[serial] = original;
+    }
     this.#outcomes.add([serial, ledgerId, entryId]);
   }
 
@@ -81,7 +88,9 @@ export class ServedProducer implements ServedSession, ProducerClient<number> {
   }
 
   #report(outcomes: readonly Outcome[]): void {
-    this.#channel.send('published', { outcomes, isBlocked: this.#isBlocked, payloadBytesMax: this.#payloadBytesMax });
+    const originals = outcomes.length === 0 ? undefined : this.#originals;
+    if (originals !== undefined) this.#originals = undefined;
+    this.#channel.send('published', { outcomes, originals, isBlocked: this.#isBlocked, payloadBytesMax: this.#payloadBytesMax });
   }
 
   get #payloadBytesMax(): number {

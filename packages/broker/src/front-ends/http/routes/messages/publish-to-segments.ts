@@ -4,7 +4,7 @@ import type { Layout } from '../../../../common/contract/scalable-topics.js';
 import type { Caller } from '../../../../common/contract/topic.js';
 import { isConverting } from '../../../../common/rules/segment-layout.js';
 import { SegmentRouter } from '../../../routing/segment-router.js';
-import { type GivenMessage, type GivenMessages, routingKeyOfGiven } from '../../given-messages.js';
+import { type GivenMessage, type GivenMessages, idempotencyKeyOf, routingKeyOfGiven } from '../../given-messages.js';
 import type { PublishAnswer, PublishResult } from '../../message-publisher.js';
 import { patienceMs, type RouteContext } from '../base/route-context.js';
 
@@ -49,7 +49,7 @@ export async function publishToSegments(
       const segmentId = router.segmentIdOf(one.hash);
       if (
         one.sequenceId !== undefined &&
-        !one.message.idempotencyKey &&
+        idempotencyKeyOf(one.message) === undefined &&
         router.isInSealedSegment(one.hash, one.message.key?.toString(), one.sequenceId)
       )
         results[one.place] = { messageId: `-1:-1:${segmentId}`, duplicate: true, errorCode: 0, schemaVersion };

@@ -26,7 +26,10 @@ const results: JsonSchema = {
         type: 'object',
         properties: {
           messageId: { type: 'string', description: 'ledger:entry:partition; missing when the message is not stored' },
-          duplicate: { type: 'boolean', description: 'true: the message was stored before, and was dropped now' },
+          duplicate: {
+            type: 'boolean',
+            description: "true: the message was stored before, and was dropped now; with an idempotencyKey, messageId is the original's",
+          },
           errorCode: { type: 'integer', description: '0: stored; 1: outcome unknown, retry; 2: refused' },
           errorMsg: { type: 'string' },
           schemaVersion: { type: 'integer' },

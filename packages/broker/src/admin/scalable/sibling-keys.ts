@@ -1,0 +1,141 @@
+import type { EntryId, LedgerId } from '@daybook/proto';
+import { partitionedTopicOf, partitionOf, type TopicName } from '@daybook/proto';
+import type { Clock } from '@daybook/runtime';
+import { recentValues } from '@daybook/runtime/internal';
+import type { BrokerApi, PartitionedTopic } from '../../common/contract/broker.js';
+import { topicErrors } from '../../common/contract/errors.js';
+import type { FoundKeys, KeySiblings, SiblingAnswer, StoredId } from '../../common/contract/idempotency.js';
+import { partitionIndexes } from '../../common/contract/topic-groups.js';
+import { ancestorsOf } from '../../common/rules/segment-layout.js';
+
+type Source = Pick<BrokerApi, 'partitionedTopics' | 'scalableTopics' | 'cluster' | 'features'>;
+
+interface Question {
+  readonly partition: number;
+  readonly digests: readonly string[];
+}
+
+/** The questions of this broker's partitions of one topic that travel together. */
+interface Round {
+  readonly questions: Question[];
+  digestsCount: number;
+  readonly answers: Promise<Answers>;
+}
+
+interface Answers {
+  readonly stored: Map<string, StoredId>;
+  /** The partitions that claim each key, ascending. */
+  readonly claims: Map<string, number[]>;
+}
+
+const digestsPerRoundMax = 10_000;
+const ancestorKeysMax = 500_000;
+
+/**
+ * Asks the other partitions or segments of a topic for idempotency keys, because a repeat may be routed to any of them. Partitions that
+ * ask in the same turn share one call to each.
+ */
+export class SiblingKeys {
+  readonly #broker: Source;
+  readonly #clock: Clock;
+  readonly #windowMs: number;
+  readonly #rounds = new Map<string, Round>();
+  /** Used during an upgrade only. A sealed segment gains no keys. */
+  readonly #ancestorKeys = recentValues<ReadonlyMap<string, number>>(ancestorKeysMax);
+
+  constructor(broker: Source, { clock, windowMs }: { readonly clock: Clock; readonly windowMs: number }) {
+    this.#broker = broker;
+    this.#clock = clock;
+    this.#windowMs = windowMs;
+  }
+
+  of(partition: TopicName): KeySiblings {
+    return { ask: (digests) => this.#ask(partitionedTopicOf(partition), { partition: partition.partition as number, digests }) };
+  }
+
+  async #ask(name: TopicName, question: Question): Promise<SiblingAnswer> {
+    if (!this.#broker.features.supports('deduplicationRecords')) return this.#askAncestors(name, question);
+    const round = this.#roundOf(name);
+    round.questions.push(question);
+    round.digestsCount += question.digests.length;
+    const answers = await round.answers;
+    const stored: [string, StoredId][] = [];
+    let rival: number | undefined;
+    for (const digest of question.digests) {
+      const id = answers.stored.get(digest);
+      const other = answers.claims.get(digest)?.find((partition) => partition !== question.partition);
+      if (id !== undefined) stored.push([digest, id]);
+      else if (other !== undefined) rival = Math.min(other, rival ?? other);
+    }
+    return { stored, rival };
+  }
+
+  #roundOf(name: TopicName): Round {
+    const open = this.#rounds.get(name.full);
+    if (open !== undefined && open.digestsCount < digestsPerRoundMax) return open;
+    const questions: Question[] = [];
+    const answers = new Promise<void>((resolve) => this.#clock.endOfTurn(resolve)).then(() => {
+      if (this.#rounds.get(name.full) === round) this.#rounds.delete(name.full);
+      return this.#askAll(name, questions);
+    });
+    const round: Round = { questions, digestsCount: 0, answers };
+    this.#rounds.set(name.full, round);
+    return round;
+  }
+
+  async #askAll(name: TopicName, questions: readonly Question[]): Promise<Answers> {
+    const topic = await this.#topicWith(name, Math.max(...questions.map(({ partition }) => partition)));
+    const askersOf = (index: number | undefined): Question[] => questions.filter(({ partition }) => partition !== index);
+    const indexes = partitionIndexes(topic).filter((index) => askersOf(index).length > 0);
+    const outcomes = await this.#broker.cluster
+      .atEach(indexes.map((index) => ({ name: partitionOf(name, index) })))
+      .call('findKeys', ({ partition }) => ({ digests: askersOf(partition).flatMap(({ digests }) => digests), partitions: topic.partitions }));
+    const answers: Answers = { stored: new Map(), claims: new Map() };
+    for (const [at, outcome] of outcomes.entries()) {
+      if ('result' in outcome) addAnswer(answers, indexes[at] as number, outcome.result);
+      // A segment may have just been pruned.
+      else if (!topicErrors.NOT_FOUND.is(outcome.error)) throw outcome.error;
+    }
+    return answers;
+  }
+
+  /** The record that this broker follows may lack a new partition. That is safe, because the first question of that one refreshes it. */
+  async #topicWith(name: TopicName, partition: number): Promise<PartitionedTopic> {
+    const { partitionedTopics } = this.#broker;
+    const recent = await partitionedTopics.recent(name);
+    const topic = recent !== undefined && partition < recent.partitions ? recent : await partitionedTopics.find(name);
+    if (topic === undefined) throw topicErrors.NOT_FOUND(name.full);
+    return topic;
+  }
+
+  /** A broker on the previous release can only list the keys of a segment, without their ids. */
+  async #askAncestors(name: TopicName, { partition, digests }: Question): Promise<SiblingAnswer> {
+    const { layout, incarnation } = await this.#topicWith(name, partition);
+    const expiredMs = this.#clock.wallMs() - this.#windowMs;
+    const stored: [string, StoredId][] = [];
+    for (const ancestor of layout === undefined ? [] : ancestorsOf(layout, [partition])) {
+      const keys = await this.#keysOf(partitionOf(name, ancestor), incarnation);
+      const unknownId: StoredId = [-1 as LedgerId, -1 as EntryId, ancestor, -1, 0];
+      for (const digest of digests) if ((keys.get(digest) ?? expiredMs) > expiredMs) stored.push([digest, unknownId]);
+    }
+    return { stored, rival: undefined };
+  }
+
+  async #keysOf(segment: TopicName, incarnation: string): Promise<ReadonlyMap<string, number>> {
+    const cacheKey = `${segment.full} ${incarnation}`;
+    const known = this.#ancestorKeys.get(cacheKey);
+    if (known !== undefined) return known;
+    const listed = await this.#broker.scalableTopics
+      .call(segment, 'idempotencyKeys', {}, incarnation)
+      .catch((error: unknown) => (topicErrors.NOT_FOUND.is(error) ? [] : Promise.reject(error)));
+    const keys = new Map(listed);
+    this.#ancestorKeys.set(cacheKey, keys, { size: keys.size + 1 });
+    return keys;
+  }
+}
+
+function addAnswer({ stored, claims }: Answers, partition: number, found: FoundKeys): void {
+  // Release 0.6.0 has copied keys without their ids to the children of a segment.
+  for (const [digest, id] of found.stored) if ((stored.get(digest)?.[0] ?? -1) < 0) stored.set(digest, id);
+  for (const digest of found.claimed) claims.set(digest, [...(claims.get(digest) ?? []), partition]);
+}

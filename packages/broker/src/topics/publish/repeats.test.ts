@@ -1,0 +1,99 @@
+import { MessageEncoder } from '@daybook/proto';
+import { withIdempotencyDigest } from '@daybook/proto/internal';
+import t from 'tap';
+import { idempotencyDigest } from '../../common/contract/idempotency.js';
+import { names, TopicWorld, testCaller } from '../../features/subscriptions/testing/topic-world.js';
+import { idempotencyCursor, keysLogName, sendsCursor } from '../../storage/managed-ledger-api.js';
+
+const hourMs = 60 * 60_000;
+const encoder = new MessageEncoder('p');
+const entryOf = (sequenceId: number): Buffer => encoder.encode({ sequenceId: BigInt(sequenceId), publishTimeMs: 1, payload: Buffer.from('x') });
+const keyed = (key: string): Buffer => withIdempotencyDigest(entryOf(0), idempotencyDigest(testCaller, key));
+
+/** Publishes as a named WebSocket producer. The id of a duplicate is that of its original, in parentheses. */
+async function send(world: TopicWorld, entries: readonly Buffer[]): Promise<string[]> {
+  const ids: string[] = [];
+  const session = {
+    published: ({ ledgerId, entryId }, count, original) => {
+      for (let index = 0; index < count; index++) ids.push(original ? `(${original[0]}:${original[1]})` : `${ledgerId}:${entryId + index}`);
+    },
+    publishFailed: (count) => ids.push(...Array(count).fill('failed')),
+    ended: () => {},
+  };
+  const producer = await world.complete(world.topic.addProducer({ producerName: 'p', caller: { ...testCaller, protocol: 'websocket' } }, session));
+  for (const entry of entries) producer.publish(entry);
+  await world.queue.run({ until: () => ids.length === entries.length });
+  producer.close();
+  return ids;
+}
+
+const repeats = (ids: readonly string[]): string[] => ids.map((id) => `(${id})`);
+const storedSends = (world: TopicWorld, firstSequenceId: number, lastSequenceId: number) =>
+  world.complete(world.topic.publishing.storedSends({ producerName: 'p', firstSequenceId, lastSequenceId, sinceMs: Number.MAX_SAFE_INTEGER }));
+
+t.test('keys arrive over many snapshots, with crashes and unloads → all hold, snapshots stay small, and all goes after the window', async (t) => {
+  const world = await TopicWorld.open();
+  const keys = names('k', 2200).map(keyed);
+  const ids: string[] = [];
+  for (let round = 0; round < 11; round++) {
+    ids.push(...(await send(world, keys.slice(200 * round, 200 * round + 200))));
+    if (round % 4 === 1) await world.crash();
+    else if (round % 4 === 2) await world.complete(world.topic.unload()).then(() => world.load());
+    await world.advance(21_000);
+  }
+  await world.crash();
+  t.ok(world.log.cursors.get(idempotencyCursor).properties.size <= 4, 'the runs have been merged');
+  t.same(await send(world, keys), repeats(ids));
+  const hasKeysLog = () => world.complete(world.logsOfBroker().exists(keysLogName(world.log.name)));
+  t.ok(await hasKeysLog());
+  await world.advance(hourMs + 1000);
+  t.same([await hasKeysLog(), world.log.cursors.has(idempotencyCursor)], [false, false]);
+  t.notMatch(await send(world, keys.slice(0, 1)), [/\(/]);
+  await send(world, keys);
+  await world.advance(21_000);
+  await world.complete(world.topic.delete());
+  t.notOk(await hasKeysLog(), 'it goes with its topic');
+});
+
+t.test('during an upgrade → the snapshot has only what the previous release reads, and those keys hold afterwards', async (t) => {
+  const world = await TopicWorld.open();
+  world.log.mayWrite = () => false;
+  await send(world, names('k', 200).map(keyed));
+  await world.advance(21_000);
+  const digests = names('k', 200).map((key) => idempotencyDigest(testCaller, key));
+  t.same([...world.log.cursors.keys()], [idempotencyCursor]);
+  t.same([...world.log.cursors.get(idempotencyCursor).properties.keys()], digests);
+  const [id] = await send(world, [entryOf(77)]);
+  await world.crash();
+  t.same(
+    (await storedSends(world, 77, 77)).map(([ledgerId, entryId]) => `${ledgerId}:${entryId}`),
+    [id],
+  );
+  await send(world, [keyed('new')]);
+  await world.advance(21_000);
+  await world.crash();
+  t.same(await send(world, [keyed('k0'), keyed('k199')]), ['(-1:-1)', '(-1:-1)']);
+});
+
+t.test('consumed entries with keys → a trim removes them at once, and the records outlive them', async (t) => {
+  const world = await TopicWorld.open();
+  world.setPolicies({ retention_policies: { retentionTimeInMinutes: 0, retentionSizeInMB: 0 } });
+  // Gaps in the ids keep the record from being one series.
+  const ids = await send(world, [keyed('k'), ...Array.from({ length: 1000 }, (_, index) => entryOf(2 * index + 2))]);
+  await world.crash();
+  await world.complete(world.topic.storage.trim());
+  t.equal(world.log.entriesCount, 0);
+  await world.crash();
+  world.reads.length = 0;
+  t.same(
+    (await storedSends(world, 3, 6)).map(([ledgerId, entryId, offsets]) => [`${ledgerId}:${entryId}`, offsets]),
+    [
+      [ids[2], [1]],
+      [ids[3], [3]],
+    ],
+  );
+  t.same(world.reads, [], 'the log is not searched');
+  t.same(await send(world, [keyed('k')]), repeats(ids.slice(0, 1)));
+  await world.advance(6 * hourMs + 1000);
+  t.notOk(world.log.cursors.has(sendsCursor));
+});

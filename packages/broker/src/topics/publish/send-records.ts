@@ -1,0 +1,217 @@
+import { createHash } from 'node:crypto';
+import type { Position } from '@daybook/proto';
+import { topicErrors } from '../../common/contract/errors.js';
+import type { Resends, StoredSends } from '../../common/contract/resends.js';
+import { EntryDelivery } from '../../features/subscriptions/base/consumer.js';
+import { type StoredEntry, sendsCursor, sendsLogName } from '../../storage/managed-ledger-api.js';
+import { entriesOf } from '../../storage/read/entries-of.js';
+import { RecordStore, type RecordStoreParts } from '../../storage/records/record-store.js';
+import { type Snapshot, SnapshotCursor, type SnapshotState } from '../../storage/snapshot-cursor.js';
+import { blockSize, SentEntries, sendsIn } from './sent-entries.js';
+
+/** A quiet topic rarely writes a snapshot, because its replay is short anyway. */
+const pace = { idleMs: 10 * 60_000, busyMs: 2000, busyEntries: 5000 };
+/** An entry takes about ten bytes, and a series of like entries no more. */
+const storedBytesMax = 256 * 1024 * 1024;
+/** These two apply only while snapshots fail. */
+const recentBytesMax = 8 * 1024 * 1024;
+const untakenEntriesMax = 500_000;
+/** A log without the cursor may have been written by the previous release. This much of its end is read, once. */
+const unrecordedBytesMax = 8 * 1024 * 1024;
+/** The cursor stays for a producer that has connected within this time, even if it has sent nothing yet. */
+const joinedMs = 60_000;
+
+export interface SendRecordsParts extends RecordStoreParts {
+  readonly topicName: string;
+  /** How long an entry is remembered. */
+  readonly lifetimeMs: number;
+}
+
+/**
+ * Knows which entry holds each message of a named WebSocket producer, so that a resend after a lost receipt gets that receipt. It is
+ * exact, because it has every entry and not only the highest sequence id: a refused or rerouted message is never taken for a stored one.
+ */
+export class SendRecords implements SnapshotState {
+  readonly #parts: SendRecordsParts;
+  readonly #store: RecordStore;
+  readonly #cursor: SnapshotCursor;
+  /** The producers that have confirmed entries which are not in the store yet. */
+  readonly #untaken = new Set<SentEntries>();
+  #untakenCount = 0;
+  readonly #replayed = new Map<string, SentEntries>();
+  #producersCount = 0;
+  #joinedAtMs = Number.NEGATIVE_INFINITY;
+  /** The entries that were stored while the log had no cursor. */
+  #unrecorded: { readonly after: Position; readonly upTo: Position } | undefined;
+  /** Appends have failed after this position, and may be stored nevertheless. */
+  #doubtfulAfter: Position | undefined;
+  #failuresCount = 0;
+  #catchingUp: Promise<void> | undefined;
+
+  constructor(parts: SendRecordsParts) {
+    const { log, lifetimeMs, clock } = parts;
+    this.#parts = parts;
+    this.#store = new RecordStore(parts, { logName: sendsLogName(log.name) ?? `${log.name}-sends`, lifetimeMs, storedBytesMax });
+    const mayCreate = (): boolean => log.mayWrite('deduplicationRecords');
+    this.#cursor = new SnapshotCursor(parts, { name: sendsCursor, pace, isAdvisory: true, mayCreate }, this);
+    // After a failure, the next caller tries again.
+    if (this.#cursor.exists) this.#cursor.ready().catch(() => {});
+    else if ((log.ledger(log.lastConfirmed.ledgerId)?.lastStamp?.storedAtMs ?? 0) > clock.wallMs() - lifetimeMs)
+      this.#unrecorded = { after: log.positionBefore(unrecordedBytesMax), upTo: log.lastConfirmed };
+  }
+
+  /** Resolves when a crash can no longer lose the record of a new entry; undefined if that is so already. Nobody waits for the replay. */
+  prepare(): Promise<void> | undefined {
+    this.#joinedAtMs = this.#parts.clock.monoMs();
+    return this.#cursor.exists ? undefined : this.#cursor.ready();
+  }
+
+  join(producerName: string): SentEntries {
+    this.#producersCount++;
+    return new SentEntries(producerName);
+  }
+
+  left(): void {
+    this.#producersCount--;
+  }
+
+  /** The oldest `count` entries that this producer has in flight are stored. */
+  confirm(entries: SentEntries, { ledgerId, entryId }: Position, count: number): void {
+    if (entries.confirmedCount === 0) this.#untaken.add(entries);
+    entries.stored(ledgerId, entryId, count);
+    this.#untakenCount += count;
+    if (this.#untakenCount > untakenEntriesMax) this.#takeAll();
+  }
+
+  fail(entries: SentEntries, count: number): void {
+    entries.failed(count);
+    this.#failuresCount++;
+    this.#doubtfulAfter ??= this.#parts.log.lastConfirmed;
+  }
+
+  /** The log has confirmed so many entries, of any producers. */
+  stored(count: number): void {
+    this.#cursor.stored(count);
+  }
+
+  /** The producer's earlier appends must have their outcome. `TOPIC_UNAVAILABLE` while that is in doubt. */
+  async find({ producerName, firstSequenceId, lastSequenceId }: Resends): Promise<StoredSends[]> {
+    const { log, topicName } = this.#parts;
+    if (log.hasAppendsInDoubt) throw topicErrors.UNAVAILABLE(topicName, 'messages that timed out may still be stored');
+    if (this.#cursor.exists) await this.#cursor.ready();
+    while (this.#unrecorded !== undefined || (this.#doubtfulAfter !== undefined && !log.hasAppendsInDoubt))
+      await this.#catchUp({ readsUnrecorded: true });
+    this.#takeAll();
+    const keys: string[] = [];
+    // The entry with the first message may begin in the block before.
+    for (let block = Math.floor(firstSequenceId / blockSize) - 1; block * blockSize <= lastSequenceId; block++) keys.push(keyOf(producerName, block));
+    const found = new Map<string, StoredSends>();
+    for (const records of (await this.#store.find(keys)).values())
+      for (const record of records) for (const sends of sendsIn(record, firstSequenceId, lastSequenceId)) found.set(`${sends[2][0]}`, sends);
+    return [...found.values()];
+  }
+
+  release(): Promise<void> {
+    return this.#cursor.release();
+  }
+
+  /** Before an unload: writes what a last snapshot cannot hold. */
+  drain(): Promise<void> | undefined {
+    this.#takeAll();
+    return this.#store.needsRun ? this.#cursor.release() : undefined;
+  }
+
+  finish(): void {
+    this.#takeAll();
+    this.#cursor.finish(this.#doubtfulAfter === undefined ? this.#store.smallSnapshot() : undefined);
+  }
+
+  stop(): void {
+    this.#cursor.stop();
+  }
+
+  close(): Promise<void> {
+    return this.#store.close();
+  }
+
+  /** @internal For the cursor, as are the members below. */
+  restore(snapshot: Snapshot): void {
+    this.#store.restore(snapshot);
+  }
+
+  /** An entry does not say which protocol has brought it. Those that a WebSocket producer cannot have batched itself are left out. */
+  replay(entry: StoredEntry): void {
+    const metadata = new EntryDelivery(entry).message?.metadata;
+    if (metadata === undefined || metadata.replicatedFrom !== undefined || metadata.chunkId !== undefined) return;
+    if (metadata.messagesInBatch !== undefined && ((metadata.compression ?? 'NONE') !== 'NONE' || metadata.encryptionKeys.length > 0)) return;
+    const entries = this.#replayed.get(metadata.producerName) ?? new SentEntries(metadata.producerName);
+    this.#replayed.set(metadata.producerName, entries);
+    entries.published(entry.payload, metadata);
+    this.confirm(entries, entry.position, 1);
+  }
+
+  recovered(): void {
+    this.#takeAll();
+  }
+
+  async snapshot(): Promise<Snapshot> {
+    if (this.#doubtfulAfter !== undefined) {
+      // A pass that is under way may end before the entries that this snapshot has to cover.
+      await this.#catchingUp;
+      await this.#catchUp({ readsUnrecorded: false });
+    }
+    this.#takeAll();
+    return this.#cursor.exists ? this.#store.snapshot() : new Map();
+  }
+
+  snapshotStored(): Promise<void> {
+    return this.#store.snapshotStored();
+  }
+
+  get expiresAtMs(): number | undefined {
+    return this.#cursor.exists ? this.#store.expiresAtMs : undefined;
+  }
+
+  get isUnused(): boolean {
+    const hasProducers = this.#producersCount > 0 || this.#parts.clock.monoMs() - this.#joinedAtMs < joinedMs;
+    return !hasProducers && this.#store.isEmpty && this.#untaken.size === 0 && this.#doubtfulAfter === undefined;
+  }
+
+  discard(): Promise<void> {
+    return this.#store.discard();
+  }
+
+  #takeAll(): void {
+    const storedAtMs = this.#parts.clock.wallMs();
+    for (const entries of this.#untaken)
+      for (const [block, value] of entries.take()) this.#store.add({ key: keyOf(entries.producerName, block), storedAtMs, value });
+    this.#untaken.clear();
+    this.#untakenCount = 0;
+    this.#replayed.clear();
+    this.#store.forgetOldest(recentBytesMax);
+  }
+
+  /** Reads the entries that were stored without being recorded. */
+  #catchUp({ readsUnrecorded }: { readsUnrecorded: boolean }): Promise<void> {
+    const { log } = this.#parts;
+    const read = async (): Promise<void> => {
+      if (readsUnrecorded && this.#unrecorded !== undefined) {
+        for await (const entry of entriesOf(log, this.#unrecorded.after, this.#unrecorded.upTo)) this.replay(entry);
+        this.#unrecorded = undefined;
+      }
+      if (this.#doubtfulAfter === undefined) return;
+      const [after, upTo] = [this.#doubtfulAfter, log.lastConfirmed];
+      const [wasInDoubt, failuresCount] = [log.hasAppendsInDoubt, this.#failuresCount];
+      for await (const entry of entriesOf(log, after, upTo)) this.replay(entry);
+      this.#doubtfulAfter = wasInDoubt || failuresCount !== this.#failuresCount ? upTo : undefined;
+    };
+    this.#catchingUp ??= read().finally(() => {
+      this.#catchingUp = undefined;
+    });
+    return this.#catchingUp;
+  }
+}
+
+function keyOf(producerName: string, block: number): string {
+  return createHash('sha256').update(`${block} ${producerName}`).digest('base64url').slice(0, 22);
+}
