@@ -36,6 +36,9 @@ export const driverCases: S3Cases = {
         // As after a crash between the two steps of a deletion.
         await client.deleteObject({ Bucket, Key: 'hidden' });
         for (const key of ['a', 'hidden', 'never']) await store.delete(key);
+        await store.put('earlier', [Buffer.from('earlier')]);
+        await client.deleteObject({ Bucket, Key: 'earlier' });
+        assert.equal(await store.eraseVersions?.('', () => true), undefined);
       });
       const { Versions = [], DeleteMarkers = [] } = await client.listObjectVersions({ Bucket });
       assert.deepEqual(
@@ -51,6 +54,7 @@ export const driverCases: S3Cases = {
       await client.putObjectLockConfiguration({ Bucket, ObjectLockConfiguration: { ObjectLockEnabled: 'Enabled', Rule } });
       await withStore({ ...options, bucket: Bucket, skipsPartHashes: true }, async (store) => {
         for (const run of Object.values(objectStoreConformance)) await run(store);
+        assert.match(String(await store.eraseVersions?.('plain/', () => true)), /refuses to delete a version/);
       });
       assert.equal((await client.listObjectVersions({ Bucket, Prefix: 'plain/' })).Versions?.length, 2);
     }),

@@ -6,7 +6,10 @@ import { as, tokenOf, withTokens } from '../shared/testing/tokens.js';
 import { RawClient } from './testing/raw-client.js';
 
 const topic = 'persistent://public/default/t';
-const permissions = [{ topic, actions: ['produce', 'consume'], subscriptions: ['{role}'], filter: 'key = $role' }];
+const permissions = [
+  { topic, actions: ['produce', 'consume'], subscriptions: ['{role}'], filter: 'key = $role' },
+  { topic: 'room-*', actions: ['produce', 'consume'], subscriptions: ['{role}'] },
+];
 
 async function setUp(t: Test) {
   const { frontEnd, base } = await frontEndUnderTest(t, { config: withTokens, binary: { port: 0 } });
@@ -117,3 +120,18 @@ t.test('a user over the binary protocol → readers, but no listing, statistics,
   ] as const;
   for (const [type, command] of requests) t.match((await alice.ask(type, command)).command, { error: 'AuthorizationError' }, type);
 });
+
+t.test("a topic of a client's dead-letter producer → a user's pattern allows neither consuming nor producing", async (t) => {
+  const { connect, call } = await setUp(t);
+  const [root, alice] = [await connect('root'), await connect('alice')];
+  const [letters, room] = ['room-failed', 'room-1'].map((name) => `persistent://public/default/${name}`);
+  await call('PUT', 'persistent/public/default/room-1');
+  await root.ask('PRODUCER', { ...ids, topic: letters, producerName: 'room-1-worker-abc-DLQ' });
+  t.match(JSON.stringify(await alice.ask('SUBSCRIBE', { ...subscribe, topic: letters, subscription: 'alice' }), texts), /AuthorizationError/);
+  t.match(JSON.stringify(await alice.ask('PRODUCER', { ...ids, topic: letters }), texts), /AuthorizationError/);
+  t.match(JSON.stringify(await alice.ask('PRODUCER', { ...ids, topic: room }), texts), /PRODUCER_SUCCESS/);
+});
+
+function texts(_key: string, value: unknown): unknown {
+  return typeof value === 'bigint' ? String(value) : value;
+}
