@@ -12,7 +12,7 @@ export default defineConfig({
   // Other packages of the workspace bring an older React, which libraries would find first.
   resolve: { dedupe: ['react', 'react-dom'], alias: { 'console-jsx': inPackage('app/ui') } },
   // See app/ui/jsx-runtime.ts.
-  esbuild: { jsxImportSource: 'console-jsx', jsxDev: false },
+  oxc: { jsx: { runtime: 'automatic', importSource: 'console-jsx', development: false } },
   build: {
     outDir: inPackage('dist/site'),
     emptyOutDir: true,
