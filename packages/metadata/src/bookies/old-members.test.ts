@@ -49,5 +49,6 @@ t.test('an old member was killed → the start waits for its session, whatever t
 });
 
 t.test('an old member cannot be reached, but outlasts every session → refused', async (t) => {
-  t.match(await start(paths.broker('a:1'), broker(5), { readyAt: [] }), { outcome: /^broker a:1 runs/, seconds: 125 });
+  const unreachable = { readyAt: [] };
+  t.match(await start(paths.broker('a:1'), broker(5), unreachable), { outcome: /^broker a:1 runs/, seconds: 125 });
 });
