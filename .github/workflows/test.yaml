@@ -32,6 +32,8 @@ jobs:
         with: { node-version: "${{ matrix.node }}", cache: npm }
       - uses: actions/setup-java@v4
         with: { distribution: temurin, java-version: "25" }
+      - uses: actions/setup-python@v5
+        with: { python-version-file: .python-version }
       - uses: mamba-org/setup-micromamba@v2
         with: { init-shell: none }
       # Tests mount file systems and create network namespaces, which needs root.

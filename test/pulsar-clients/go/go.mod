@@ -1,6 +1,6 @@
 module clients
 
-go 1.24.0
+go 1.27
 
 require github.com/apache/pulsar-client-go v0.20.0
 
