@@ -31,6 +31,8 @@ export class ListAnswer {
   readonly #hasBatchReceipts: boolean;
   readonly #asksForBatchReceipts: boolean;
   #missingCount: number;
+  /** One answer stands for a batch, whose other places stay empty. */
+  #hasSharedAnswers = false;
 
   constructor(contexts: readonly (string | undefined)[], hasBatchReceipts = false) {
     this.#hasBatchReceipts = hasBatchReceipts && contexts.every((context) => context === undefined);
@@ -42,7 +44,8 @@ export class ListAnswer {
 
   /** Undefined while an answer is missing. */
   get frame(): string | undefined {
-    return this.#missingCount === 0 ? `[${this.#answers.filter((answer) => answer !== '').join(',')}]` : undefined;
+    if (this.#missingCount > 0) return undefined;
+    return `[${(this.#hasSharedAnswers ? this.#answers.filter((answer) => answer !== '') : this.#answers).join(',')}]`;
   }
 
   refuse(place: number, refusal: PublishRefusal): void {
@@ -56,9 +59,11 @@ export class ListAnswer {
     if (isBatch && this.#hasBatchReceipts && places.at(-1) === first + places.length - 1) {
       this.#answers[first] = batchStoredAnswer(messageIdText(ledgerId, entryId, partition, 0, places.length), places.length);
       this.#missingCount -= places.length;
+      this.#hasSharedAnswers = true;
       return;
     }
-    for (const [index, place] of places.entries()) {
+    for (let index = 0; index < places.length; index++) {
+      const place = places[index] as number;
       const id = messageIdText(ledgerId, entryId, partition, isBatch ? index : -1, isBatch ? places.length : 0);
       this.#answer(place, listedStoredAnswer(id, this.#contexts[place], entryId < 0));
     }

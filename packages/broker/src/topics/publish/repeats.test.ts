@@ -78,8 +78,8 @@ t.test('during an upgrade → the snapshot has only what the previous release re
 t.test('consumed entries with keys → a trim removes them at once, and the records outlive them', async (t) => {
   const world = await TopicWorld.open();
   world.setPolicies({ retention_policies: { retentionTimeInMinutes: 0, retentionSizeInMB: 0 } });
-  // Gaps in the ids keep the record from being one series.
-  const ids = await send(world, [keyed('k'), ...Array.from({ length: 1000 }, (_, index) => entryOf(2 * index + 2))]);
+  // Uneven ids make the record too large for a snapshot.
+  const ids = await send(world, [keyed('k'), ...Array.from({ length: 3000 }, (_, index) => entryOf(2 * index + 2 + Number(index % 4 === 3)))]);
   await world.crash();
   await world.complete(world.topic.storage.trim());
   t.equal(world.log.entriesCount, 0);

@@ -11,7 +11,7 @@ import { blockSize, SentEntries, sendsIn } from './sent-entries.js';
 
 /** A quiet topic rarely writes a snapshot, because its replay is short anyway. */
 const pace = { idleMs: 10 * 60_000, busyMs: 2000, busyEntries: 5000 };
-/** An entry takes about ten bytes, and a series of like entries no more. */
+/** An entry takes 2 to 12 bytes, and a series of like entries no more. */
 const storedBytesMax = 256 * 1024 * 1024;
 /** These two apply only while snapshots fail. */
 const recentBytesMax = 8 * 1024 * 1024;

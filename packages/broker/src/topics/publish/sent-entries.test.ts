@@ -32,12 +32,12 @@ t.test('any entries of a producer → the records name exactly the entries of th
   );
 });
 
-t.test('entries in flight and failed ones → not recorded; like entries → one series', async (t) => {
+t.test('entries in flight and failed ones → not recorded; like entries → one repeated step', async (t) => {
   const sent = new SentEntries('p');
   for (let id = 0n; id < 1003n; id++) sent.published(Buffer.alloc(0), { sequenceId: id });
   sent.stored(1, 0, 1000);
   sent.failed(2);
-  t.same(sent.take(), [[0, '[1,0,0,1,1000]']]);
+  t.same(sent.take(), [[0, '[[1,0,0,1],1,-998]']]);
   sent.stored(2, 0, 1);
-  t.same(sent.take(), [[0, '[2,0,1002,1,1]']]);
+  t.same(sent.take(), [[0, '[[2,0,1002,1]]']]);
 });
