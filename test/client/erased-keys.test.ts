@@ -10,6 +10,7 @@ const noRetention = { retentionTimeInMinutes: 0, retentionSizeInMB: 0 };
 /** Each shape's first request creates the topic. The others move keys away from their values. */
 const shapes: Record<string, [method: string, path: string, body?: unknown][]> = {
   plain: [['PUT', `${topics}/profiles`]],
+  'differently hashed': [['PUT', `${topics}/profiles/partitions`, 3]],
   grown: [
     ['PUT', `${topics}/profiles/partitions`, 2],
     ['POST', `${topics}/profiles/partitions`, 5],
@@ -33,8 +34,8 @@ async function setUp(t: Test, shape: string) {
       () =>
         admin[method.toLowerCase()](path, body),
   );
-  const send = async (keys: string[], textOf: (key: string) => string) => {
-    const producer = client.producer('profiles');
+  const send = async (keys: string[], textOf: (key: string) => string, topic = 'profiles') => {
+    const producer = client.producer(topic);
     for (const key of keys) await producer.send(textOf(key), { key });
     await producer.close();
   };
@@ -67,22 +68,23 @@ async function setUp(t: Test, shape: string) {
   };
   await admin.post(`${namespace}/compactionThreshold`, 10_000_000);
   await creation();
-  await send(users, (key) => `${key} old`);
+  await send(users, (key) => `${key} old`, shape === 'differently hashed' ? 'profiles-partition-0' : undefined);
   for (const change of changes) await change();
   await send(erased, () => '');
-  await send(erased.slice(0, 2), (key) => `${key} new`);
-  return { admin, erase, stored, table };
+  const renewed = shape === 'differently hashed' ? [] : erased.slice(0, 2);
+  await send(renewed, (key) => `${key} new`);
+  return { renewed, admin, erase, stored, table };
 }
 
 for (const shape of Object.keys(shapes))
   t.test(`tombstones in a ${shape} topic → an erasure fails while a retention keeps their values, and then removes them`, async (t) => {
-    const { admin, erase, stored, table } = await setUp(t, shape);
+    const { renewed, admin, erase, stored, table } = await setUp(t, shape);
     await admin.post(`${namespace}/retention`, { retentionTimeInMinutes: 60, retentionSizeInMB: -1 });
     await admin.put(`${namespace}/unload`);
     t.match(await erase(), /profiles.*keeps the deleted value/);
     await admin.post(`${namespace}/retention`, noRetention);
     await admin.put(`${namespace}/unload`);
     t.equal(await erase(), '');
-    t.same(await stored(), [...erased.slice(0, 2).map((key) => `${key} new`), ...kept.map((key) => `${key} old`)].sort());
-    t.same(await table(), [...erased.slice(0, 2), ...kept].sort());
+    t.same(await stored(), [...renewed.map((key) => `${key} new`), ...kept.map((key) => `${key} old`)].sort());
+    t.same(await table(), [...renewed, ...kept].sort());
   });

@@ -6,7 +6,7 @@ import { topicErrors } from '../../common/contract/errors.js';
 import { indexKey } from '../../features/subscriptions/reading/index-store.js';
 import { overdueTopics, topicsWhose } from '../../topics/registry/overdue-topics.js';
 import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
-import { laterKeysOf } from '../scalable/later-keys.js';
+import { LaterKeySearch } from '../scalable/later-keys.js';
 import type { AdminParts } from './admin-parts.js';
 import { checkNoDeletedValue, dropReplacedValues, type KeyErasure } from './erasure-of-keys.js';
 
@@ -34,24 +34,25 @@ export async function sweepOwnTopics(parts: AdminParts, isPeriodic: boolean): Pr
   ];
   const names = [...loaded, ...[...due, ...topics.loaded()].map(({ name }) => name)].filter(isUsersTopic);
   const obstacles: string[] = [];
+  const search = new LaterKeySearch(broker, isPeriodic);
   await forEachOf(new Map(names.map((name) => [name.full, name])).values(), topicsAtOnceMax, async (name) => {
     stop.throwIfAborted();
     await takeTurn(clock, name.tenant, topicCpuMs);
     // The second attempt is for a topic that was unloaded or deleted meanwhile.
-    await visit(parts, name, isPeriodic)
-      .catch(() => visit(parts, name, isPeriodic))
+    await visit(parts, name, search, isPeriodic)
+      .catch(() => visit(parts, name, search, isPeriodic))
       .catch((error: Error) => topicErrors.NOT_FOUND.is(error) || obstacles.push(`${name.full}: ${error.message}`));
   });
   stop.throwIfAborted();
   return obstacles.length > namedMax ? [...obstacles.slice(0, namedMax), `${obstacles.length - namedMax} more topics`] : obstacles;
 }
 
-async function visit(parts: AdminParts, name: TopicName, isPeriodic: boolean): Promise<void> {
+async function visit(parts: AdminParts, name: TopicName, search: LaterKeySearch, isPeriodic: boolean): Promise<void> {
   const { topics } = parts.broker;
   const wasLoaded = topics.isLoaded(name);
   const topic = (await topics.load(name, { create: false })) as PersistentTopic;
   try {
-    const erasure = await sweep(parts, topic);
+    const erasure = await sweep(parts, topic, search);
     if (erasure !== undefined && !isPeriodic) await checkNoDeletedValue(erasure);
   } finally {
     if (!wasLoaded && topic.connectionsCount === 0) await topics.unload(name);
@@ -59,23 +60,23 @@ async function visit(parts: AdminParts, name: TopicName, isPeriodic: boolean): P
 }
 
 /** Resolves with what it has covered of a compacted topic. */
-async function sweep(parts: AdminParts, topic: PersistentTopic): Promise<KeyErasure | undefined> {
+async function sweep(parts: AdminParts, topic: PersistentTopic, search: LaterKeySearch): Promise<KeyErasure | undefined> {
   const { log, compaction } = topic;
   if (topic.isLoading) throw new Error('deletion is on hold until its restore or import has ended');
   await topic.policiesApplied();
   if (topic.isHeld) throw new Error('deletion is on hold for a backup, an export, or a recent restore');
   if (topic.deletionRules.isOutdated) throw new Error('deletion is on hold until its changed policies can be read');
   const isCompacted = compaction.isWanted(Number(topic.effectivePolicies?.compaction_threshold ?? 0));
-  const erasure = isCompacted ? await compact(parts, topic) : undefined;
+  const erasure = isCompacted ? await compact(parts, topic, search) : undefined;
   await topic.applyLimitsNow();
   await log.trimIfConsumed();
   if (log.properties.has(indexKey)) await topic.subscriptions.index.dropTrimmed();
   return erasure;
 }
 
-async function compact({ broker, clock }: AdminParts, topic: PersistentTopic): Promise<KeyErasure> {
+async function compact({ clock }: AdminParts, topic: PersistentTopic, search: LaterKeySearch): Promise<KeyErasure> {
   const { name, log, compaction } = topic;
-  const laterKeys = await laterKeysOf(broker, name);
+  const laterKeys = await search.of(name);
   const erasure = { topic, laterKeys, work: { clock, owner: name.tenant }, upTo: log.lastConfirmed, startedAtMs: clock.wallMs() };
   // Or later messages would keep superseded values in the current ledger.
   if (log.ledgers().at(-1)?.entries && log.terminatedAt === undefined) await log.roll();

@@ -18,27 +18,58 @@ export type LaterKeys = () => AsyncIterable<LaterKey>;
 
 type Parts = Pick<BrokerApi, 'partitionedTopics' | 'scalableTopics' | 'features'>;
 
-/**
- * What replaces a partition's or segment's values from outside: every message of a descendant, whatever the clocks say, and after
- * partitions were added, a later tombstone in another partition. Undefined if there is no such log.
- */
-export async function laterKeysOf(broker: Parts, partition: TopicName): Promise<LaterKeys | undefined> {
-  const name = partitionedTopicOf(partition);
-  const topic = partition.partition === undefined ? undefined : await broker.partitionedTopics.find(name);
-  if (topic === undefined || (topic.layout === undefined && !topic.hasGrown)) return undefined;
-  const indexes = topic.layout?.segments.map(({ segmentId }) => segmentId) ?? [...new Array(topic.partitions).keys()];
-  const newer = indexes.flatMap((index) => {
-    const own = olderLogs(topic, index).find((older) => older.index === partition.partition);
-    return own === undefined ? [] : { log: partitionOf(name, index), isDescendant: own.isAncestor };
-  });
-  if (newer.length === 0) return undefined;
-  return async function* () {
-    for (const { log, isDescendant } of newer)
-      for await (const { keys } of pagesOf(broker, log, topic.incarnation))
+/** Finds what replaces a partition's or segment's values from outside, for one sweep. */
+export class LaterKeySearch {
+  readonly #broker: Parts;
+  readonly #isPeriodic: boolean;
+  /** By partition. All others of its topic ask for them. */
+  readonly #tombstones = new Map<string, Promise<LaterKey[]>>();
+
+  constructor(broker: Parts, isPeriodic: boolean) {
+    this.#broker = broker;
+    this.#isPeriodic = isPeriodic;
+  }
+
+  /**
+   * Every message of a descendant, whatever the clocks say, and a later tombstone in another partition. Clients hash keys in different
+   * ways, so a requested erasure looks there even if no partition was ever added. Undefined if there is no such log.
+   */
+  async of(partition: TopicName): Promise<LaterKeys | undefined> {
+    const name = partitionedTopicOf(partition);
+    const found = partition.partition === undefined ? undefined : await this.#broker.partitionedTopics.find(name);
+    const topic = found && (this.#isPeriodic ? found : { ...found, hasGrown: true });
+    if (topic === undefined || (topic.layout === undefined && !topic.hasGrown)) return undefined;
+    const indexes = topic.layout?.segments.map(({ segmentId }) => segmentId) ?? [...new Array(topic.partitions).keys()];
+    const newer = indexes.flatMap((index) => {
+      const own = olderLogs(topic, index).find((older) => older.index === partition.partition);
+      return own === undefined ? [] : { log: partitionOf(name, index), isDescendant: own.isAncestor };
+    });
+    return newer.length === 0 ? undefined : () => this.#keysOf(newer, topic.incarnation);
+  }
+
+  async *#keysOf(logs: readonly { log: TopicName; isDescendant: boolean }[], incarnation: string): AsyncGenerator<LaterKey> {
+    for (const { log, isDescendant } of logs) {
+      if (!isDescendant) yield* await this.#tombstonesOf(log, incarnation);
+      else
+        for await (const { keys } of pagesOf(this.#broker, log, incarnation))
+          for (const [key, storedAtMs, isTombstone] of keys) yield { key, isTombstone, storedAtMs, replacesBeforeMs: Number.POSITIVE_INFINITY };
+    }
+  }
+
+  #tombstonesOf(log: TopicName, incarnation: string): Promise<LaterKey[]> {
+    const id = `${incarnation} ${log.full}`;
+    const list = async (): Promise<LaterKey[]> => {
+      const found: LaterKey[] = [];
+      for await (const { keys } of pagesOf(this.#broker, log, incarnation))
         for (const [key, storedAtMs, isTombstone] of keys)
-          if (isDescendant || isTombstone)
-            yield { key, isTombstone, storedAtMs, replacesBeforeMs: isDescendant ? Number.POSITIVE_INFINITY : storedAtMs };
-  };
+          if (isTombstone) found.push({ key, isTombstone, storedAtMs, replacesBeforeMs: storedAtMs });
+      return found;
+    };
+    const listing = this.#tombstones.get(id) ?? list();
+    this.#tombstones.set(id, listing);
+    listing.catch(() => this.#tombstones.delete(id));
+    return listing;
+  }
 }
 
 async function* pagesOf({ scalableTopics, features }: Parts, log: TopicName, incarnation: string | undefined): AsyncGenerator<KeyPage> {
