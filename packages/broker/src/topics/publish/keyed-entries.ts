@@ -16,7 +16,8 @@ import { factsIn } from '../../common/payloads/message-facts.js';
 import type { EncodedMessage } from '../../common/rules/publish-all.js';
 import { messagesOf, stampedBatchBytesMax } from './sender-stamp.js';
 
-const propertyNames = [Buffer.from(idempotencyProperty)];
+const propertyName = Buffer.from(idempotencyProperty);
+const rarePart = Buffer.from('Key');
 
 export function keyInTransaction(): Error {
   return topicErrors.MESSAGE_INVALID('a transaction cannot use idempotencyKey, because the retry of an aborted send would be dropped');
@@ -43,9 +44,14 @@ export function withKeyDigests(entry: Uint8Array, facts: MessageFacts, caller: C
     }
     const payload = bytes.subarray(bytesBeforePayload(entry));
     const plain = codec === undefined ? payload : decompress(codec, payload, size);
-    if (plain === undefined || !batchMentionsAny(plain, propertyNames)) return entry;
+    if (plain === undefined || !mayHaveKeys(plain)) return entry;
   }
   return digested(bytes, caller);
+}
+
+/** Each test costs several times as much as the one before. The first runs at the speed of `memchr`, about 2 ns for a small message. */
+function mayHaveKeys(batch: Buffer): boolean {
+  return batch.includes(rarePart) && batch.includes(propertyName) && batchMentionsAny(batch, [propertyName]);
 }
 
 function hasKey(properties: readonly KeyValue[] | undefined): boolean {
