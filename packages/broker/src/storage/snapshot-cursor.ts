@@ -157,7 +157,8 @@ export class SnapshotCursor {
 
   async #recover(): Promise<void> {
     const { log } = this.#host;
-    if (this.#removal !== undefined) await this.#removal;
+    // This always yields, so `ready` has stored the promise before a removal clears it.
+    await this.#removal;
     this.#assertRunning();
     if (this.#cursor === undefined) await this.#create();
     this.#state.restore(this.#cursor?.properties ?? new Map());

@@ -55,6 +55,31 @@ t.test('keys arrive over many snapshots, with crashes and unloads → all hold, 
   t.notOk(await hasKeysLog(), 'it goes with its topic');
 });
 
+t.test('the keys expire while their topic is unloaded → it drops them when it loads, and takes new ones', async (t) => {
+  const world = await TopicWorld.open();
+  await send(world, [keyed('k')]);
+  await world.complete(world.topic.unload());
+  await world.advance(7 * hourMs);
+  await world.load();
+  await world.advance(1000);
+  t.same([...world.log.cursors.keys()], []);
+  const [id, repeat] = await send(world, [keyed('k'), keyed('k')]);
+  t.equal(repeat, `(${id})`);
+  t.same([...world.log.cursors.keys()], [sendsCursor, idempotencyCursor]);
+});
+
+t.test('an append times out, and is stored later → its resend is recognised', async (t) => {
+  const world = await TopicWorld.open();
+  await send(world, [entryOf(1)]);
+  for (const bookie of world.bookies.bookies.values()) bookie.stall();
+  t.same(await send(world, [entryOf(2)]), ['failed']);
+  await t.rejects(storedSends(world, 2, 2), { code: 'TOPIC_UNAVAILABLE' });
+  for (const bookie of world.bookies.bookies.values()) bookie.resume();
+  await world.advance(1000);
+  const { ledgerId, entryId } = world.log.lastConfirmed;
+  t.same(await storedSends(world, 2, 2), [[ledgerId, entryId, [0]]]);
+});
+
 t.test('during an upgrade → the snapshot has only what the previous release reads, and those keys hold afterwards', async (t) => {
   const world = await TopicWorld.open();
   world.log.mayWrite = () => false;
