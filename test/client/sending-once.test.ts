@@ -143,6 +143,19 @@ for (const [name, shape] of Object.entries(shapes))
     t.equal((await admin.get(`${topics}/t/unconsumed`)).count, 400);
   });
 
+t.test('all partitions are unloaded during sends with keys → none fails, and each is stored once', async (t) => {
+  const { client, admin } = await start(t, shapes.partitioned);
+  const producer = await client.producer('t');
+  const sends = [];
+  for (const round of numbers(6)) {
+    const unloaded = admin.put(Number(round) % 2 ? `${namespace}/unload` : `${topics}/t/unload`);
+    sends.push(...numbers(10).map((row) => producer.send(row, { idempotencyKey: `${round}-${row}` })));
+    await unloaded;
+  }
+  t.equal(new Set(await Promise.all(sends)).size, 60);
+  t.equal((await admin.get(`${topics}/t/unconsumed`)).count, 60);
+});
+
 t.test('a topic is made scalable, merged, and then recreated → its keys hold until it is deleted', async (t) => {
   const { client, admin } = await start(t, shapes.partitioned);
   const repeatsCount = async () => {

@@ -14,6 +14,7 @@ import { applyAction, applyNamespaceStep, applyStep, checkAction } from './actio
 import { type AdminParts, callerOf } from './admin-parts.js';
 import { deleteIfConsumed, prepareDeletion } from './consumed-deletion.js';
 import { deletePartitionedHere } from './deletions.js';
+import { findKeys } from './find-keys.js';
 import { checkTag } from './incarnation-tags.js';
 import { loadedTopicCalls } from './loaded-topic-calls.js';
 import { checkConsumed, checkLoss } from './loss-checks.js';
@@ -41,7 +42,7 @@ export class AdminService {
   }
 
   #topicCalls(ref: TopicRef, requester: Requester): Omit<TopicCalls, keyof LoadedTopicCalls> {
-    const { topics, partitionedTopics } = this.#parts.broker;
+    const { topics } = this.#parts.broker;
     const caller = callerOf(requester);
     const cursorOf = async (name: string): Promise<Cursor | undefined> =>
       ((await topics.loadExisting(ref)) as PersistentTopic).subscriptions.find(name)?.cursor;
@@ -78,13 +79,7 @@ export class AdminService {
         return topics.delete(ref.name, { force, incarnation: ref.incarnation, check: ifConsumed ? checkConsumed : undefined }, caller);
       },
       storedSends: async (resends) => ((await topics.loadExisting(ref)) as PersistentTopic).publishing.storedSends(resends),
-      findKeys: async ({ digests, partitions }) => {
-        const { publishing } = (await topics.loadExisting(ref)) as PersistentTopic;
-        // From now on, this partition has to ask the new one too.
-        const known = await partitionedTopics.recent(partitionedTopicOf(ref.name));
-        if (known !== undefined && known.partitions < partitions) await partitionedTopics.refreshPolicies(ref.name);
-        return publishing.repeats.findKeys(digests);
-      },
+      findKeys: (question) => findKeys(this.#parts.broker, ref, question),
       applyMarked: async ({ action, mark }) => applyNamespaceStep((await topics.loadExisting(ref)) as PersistentTopic, action, mark, caller),
       unload: () => topics.unload(ref.name, caller),
       findLetters: async ({ sender, wanted }) => [...(await topics.letterbox.arrived(ref.name, sender, new Set(wanted)))],

@@ -40,6 +40,7 @@ export class SiblingKeys {
   readonly #clock: Clock;
   readonly #windowMs: number;
   readonly #rounds = new Map<string, Round>();
+  readonly #lookups = new Map<string, Set<Promise<void>>>();
   /** Used during an upgrade only. A sealed segment gains no keys. */
   readonly #ancestorKeys = recentValues<ReadonlyMap<string, number>>(ancestorKeysMax);
 
@@ -50,7 +51,22 @@ export class SiblingKeys {
   }
 
   of(partition: TopicName): KeySiblings {
-    return { ask: (digests) => this.#ask(partitionedTopicOf(partition), { partition: partition.partition as number, digests }) };
+    const name = partitionedTopicOf(partition);
+    return {
+      ask: (digests) => this.#ask(name, { partition: partition.partition as number, digests }),
+      lookingUp: (done) => this.#track(name.full, done),
+      lookups: () => (this.#lookups.has(name.full) ? Promise.allSettled([...(this.#lookups.get(name.full) ?? [])]) : undefined),
+    };
+  }
+
+  #track(topic: string, done: Promise<void>): void {
+    const lookups = this.#lookups.get(topic) ?? new Set();
+    this.#lookups.set(topic, lookups.add(done));
+    const forget = (): void => {
+      lookups.delete(done);
+      if (lookups.size === 0) this.#lookups.delete(topic);
+    };
+    done.then(forget, forget);
   }
 
   async #ask(name: TopicName, question: Question): Promise<SiblingAnswer> {

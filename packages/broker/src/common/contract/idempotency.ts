@@ -27,6 +27,10 @@ export interface FoundKeys {
 /** The other partitions or segments of a topic. */
 export interface KeySiblings {
   ask(digests: readonly string[]): Promise<SiblingAnswer>;
+  /** This partition has queued a lookup. */
+  lookingUp(done: Promise<void>): void;
+  /** Resolves when the present lookups of this broker's partitions have ended; undefined without any. */
+  lookups(): Promise<unknown> | undefined;
 }
 
 export interface SiblingAnswer extends Pick<FoundKeys, 'stored'> {

@@ -75,6 +75,7 @@ export class IdempotencyKeys implements SnapshotState {
     if (lookup === undefined || lookup.digests.size >= digestsPerLookupMax) {
       lookup = newLookup();
       this.#lookups.push(lookup);
+      this.#parts.siblings?.lookingUp(lookup.done);
     }
     for (const digest of digests) lookup.digests.add(digest);
     this.#running ??= this.#runLookups();

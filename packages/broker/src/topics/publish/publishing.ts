@@ -349,7 +349,7 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
   async drain(): Promise<void> {
     for (const held of this.#control?.close() ?? []) this.#publishHeld(held);
     const { clock } = this.#host;
-    const lookups = this.repeats.keys?.lookups;
+    const { lookups } = this.repeats;
     if (lookups !== undefined) await within(clock, drainMaxMs, lookups);
     if (this.#runs.count > 0) await within(clock, drainMaxMs, this.#allAnswered());
     const writes = this.repeats.drain();

@@ -65,6 +65,12 @@ export class Repeats implements TopicFeature {
     await Promise.all([this.keys?.release(), this.sends?.release()]);
   }
 
+  /** What an unload waits for, or undefined. The lookups of other partitions need this one, and their bundle may move with it. */
+  get lookups(): Promise<unknown> | undefined {
+    const pending = [this.keys?.lookups, this.#siblings?.lookups()].filter((lookup) => lookup !== undefined);
+    return pending.length === 0 ? undefined : Promise.all(pending);
+  }
+
   /** Before an unload: writes what the last snapshots cannot hold. Undefined if they can hold everything. */
   drain(): Promise<unknown> | undefined {
     const writes = [this.keys?.drain(), this.sends?.drain()].filter((write) => write !== undefined);

@@ -57,7 +57,7 @@ export type ServedTopic = PersistentTopic | NonPersistentTopic;
 type OpeningEntry = { at: 'opening'; opened: Promise<ServedTopic>; bundle: string | undefined };
 type ServedEntry = { at: 'served'; topic: ServedTopic; bundle: string | undefined };
 /** opening -> served -> ending (then it leaves the map). One per topic, so that whatever happens to a topic happens one after the other. */
-type Entry = OpeningEntry | ServedEntry | { at: 'ending'; ended: Promise<void>; bundle: string | undefined };
+type Entry = OpeningEntry | ServedEntry | { at: 'ending'; ended: Promise<void>; bundle: string | undefined; topic?: ServedTopic };
 
 /** For each tenant, so that one that opens many topics at once delays neither the event loop nor the others' loads. */
 const openingSlots = { slotsMax: 64, holdMaxMs: 1000 };
@@ -156,6 +156,12 @@ export class ServedTopics implements Topics {
     const topic = await this.#load(ref.name, 'never', undefined);
     await checkIncarnation(this.#parts, ref);
     return topic;
+  }
+
+  /** The topic if it is being unloaded, or has just been. */
+  ending(name: TopicName): ServedTopic | undefined {
+    const entry = this.#entries.get(name.full);
+    return entry?.at === 'ending' ? entry.topic : undefined;
   }
 
   refTo(name: TopicName): Promise<TopicRef> {
@@ -561,7 +567,7 @@ export class ServedTopics implements Topics {
       if (before?.at === 'served') this.onEnded?.(before.topic);
     };
     this.idleBacklogs.forget(full);
-    const entry: Entry = { at: 'ending', ended: done.then(settle, settle), bundle };
+    const entry: Entry = { at: 'ending', ended: done.then(settle, settle), bundle, ...(before?.at === 'served' && { topic: before.topic }) };
     this.#entries.set(full, entry);
     await entry.ended;
     await done;
