@@ -84,7 +84,17 @@ export class SentEntries {
 function batchShape(entry: Uint8Array, { messagesInBatch = 1, sequenceId: first, highestSequenceId = first, batched }: MessageFacts): Shape {
   if (Number(highestSequenceId - first) + 1 === messagesInBatch) return messagesInBatch;
   const messages = batched ?? batchIn(decodeMessage(Buffer.from(entry.buffer, entry.byteOffset, entry.length)))?.map(({ metadata }) => metadata);
-  return messages?.map(({ sequenceId = first }) => Number(sequenceId - first)) ?? 1;
+  if (highestSequenceId - first >= 2n ** 31n) return messages?.map(({ sequenceId = first }) => Number(sequenceId - first)) ?? 1;
+  const firstBits = lowBitsOf(first);
+  return messages?.map(({ sequenceId = first }) => (lowBitsOf(sequenceId) - firstBits) | 0) ?? 1;
+}
+
+const scratch = new DataView(new ArrayBuffer(idBytes));
+
+/** Unlike arithmetic on bigints, this allocates nothing. */
+function lowBitsOf(id: bigint): number {
+  scratch.setBigInt64(0, id, true);
+  return scratch.getInt32(0, true);
 }
 
 class StepEncoder {
