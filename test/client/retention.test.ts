@@ -107,9 +107,37 @@ const situations = {
     await send(topic, 'red-2');
     seen.push(await under("'red'", 1));
     return async (t) => {
-      seen.push(await under("'red', 'blue'", 1), await under("'red', 'blue', 'green'", 1), await under("'red', 'blue', 'green', 'other'", 0));
-      t.same(seen, [['red-1'], ['red-2'], ['blue-1'], ['green-1'], []]);
+      seen.push(await under("'red', 'blue'", 1), await under("'red', 'blue', 'green'", 1), await under("'red', 'blue', 'green', 'other'", 1));
+      t.same(seen, [['red-1'], ['red-2'], ['blue-1'], ['green-1'], ['other-1']]);
     };
+  },
+
+  async 'a first token is too narrow → a wider one gets what has waited'(topic, shape) {
+    await send(topic, 'blue-1', 'red-1');
+    const narrow = await asUser('ann', topic, "key = 'red'", (client) => visit(client, topic, 'ann', 1));
+    await changePartitions(topic, shape);
+    const wide = () => asUser('ann', topic, "key IN ('red', 'blue')", (client) => visit(client, topic, 'ann', 1));
+    return async (t) => t.same([narrow, await wide()], [['red-1'], ['blue-1']]);
+  },
+
+  async 'the only user leaves a backlog → it waits for her return'(topic, shape) {
+    await send(topic, 'ann-1', 'ann-2');
+    await asUser('ann', topic, 'key = $role', async (client) => {
+      const consumer = await client.consumer(topic, 'ann');
+      await consume(consumer, 2, (text) => text === 'ann-1');
+      await consumer.unsubscribe();
+    });
+    await changePartitions(topic, shape);
+    return async (t) => t.same(await asUser('ann', topic, 'key = $role', (client) => visit(client, topic, 'ann', 1)), ['ann-2']);
+  },
+
+  async 'a withheld message outlives its TTL → a wider token does not get it'(topic) {
+    const under = (filter) => asUser('ann', topic, filter, (client) => visit(client, topic, 'ann', 0));
+    await admin.post(`${topics}/${topic}/messageTTL?messageTTL=259200`);
+    await under("key IN ('red', 'blue')");
+    await under("key = 'red'");
+    await send(topic, 'blue-1');
+    return async (t) => t.same([await stored(topic), await under("key IN ('red', 'blue')")], [['blue-1'], []]);
   },
 
   async 'waiting messages outlive their TTL → they are not delivered, and go'(topic) {

@@ -6,7 +6,6 @@ import { userMark } from '../../features/subscriptions/base/subscription-id.js';
 import { publishTimeOf } from '../../features/subscriptions/reading/entry-times.js';
 import { awaitsView, baselineOf, withBaseline } from '../../features/subscriptions/reading/view-position.js';
 import type { Subscription } from '../../features/subscriptions/subscription.js';
-import { withheldCursorOf } from '../../features/subscriptions/withheld-messages.js';
 import { epochKey, loadedKey, loadingKey } from '../../topics/base/log-properties.js';
 import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
 
@@ -77,14 +76,12 @@ function reportOf({ subscriptions, compaction, log }: PersistentTopic, subscript
   const { cursor } = subscription;
   const { name, notes } = cursor;
   const backlog = cursor.backlog + Number(compaction.view !== undefined && awaitsView(log, cursor));
-  const hasWithheld = Boolean(withheldCursorOf(log, name)?.backlog);
   const hasPendingAcks = subscriptions.transactions?.reserved.has(name) === true;
   return {
     name,
     notes: [...notes],
     isOfUser: cursor.properties.has(userMark),
     backlog,
-    hasWithheld,
     hasConsumers: subscription.consumers.length > 0,
     isStalled: isStalled(subscription),
     hasPendingAcks,

@@ -110,8 +110,6 @@ export interface SegmentReport extends Inheritance {
 export interface SubscriptionProgress {
   /** Includes what open transactions hold back. Unread entries that only the compacted view has count as one. */
   readonly backlog: number;
-  /** A wider token may bring messages back into the backlog. */
-  readonly hasWithheld?: boolean;
   readonly hasConsumers?: boolean;
   /** An Exclusive consumer has been sent the rest of this sealed segment, and has acknowledged nothing since it connected. */
   readonly isStalled?: boolean;

@@ -107,6 +107,8 @@ export interface TopicAdministration {
 export interface TopicStorage {
   /** The largest backlog, or the pending dead letters. With neither subscriptions nor dead letters, all entries are unconsumed. */
   unconsumedCount(): number;
+  /** Takes out of the backlogs what filters have rejected lately. */
+  applyFilters(): void;
   /** Whether the topic cannot have issued this id. */
   isForeignId(id: Position): boolean;
   /** Delivers the messages from the target on again, and skips none before it. */

@@ -2,7 +2,7 @@ import { comparePositions, type Position } from '@daybook/proto';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { Work } from '../../common/contract/work.js';
 import type { MessageFilter } from '../../common/filters/message-filter.js';
-import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.js';
+import { type Cursor, type ManagedLedger, storesAllBatchesKey } from '../../storage/managed-ledger-api.js';
 import { isPassed } from '../../storage/visibility.js';
 import { awaitsFilterKey } from './base/subscription-id.js';
 import { beginFilterTrial, endFilterTrial, filterTrialStart } from './dispatch/filter-trial.js';
@@ -62,6 +62,15 @@ export async function* unacknowledgedMatches(search: FilterSearch, cursor: Curso
     }
     after = screened.length < open.length ? (screened.at(-1) as ScreenedEntry).position : upTo;
   }
+}
+
+/** Puts the messages of one cursor's backlog that match back into the backlog of another. Durable when it resolves. */
+export async function giveBack(search: FilterSearch, { from, to }: Record<'from' | 'to', Cursor>, filter: MessageFilter): Promise<void> {
+  for await (const { position, indexes, size } of unacknowledgedMatches(search, from, filter)) {
+    if (indexes !== undefined && !to.properties.has(storesAllBatchesKey)) to.setProperties(new Map(to.properties).set(storesAllBatchesKey, 1n));
+    to.unacknowledge(position, indexes, size);
+  }
+  await to.flush();
 }
 
 function matchIn(cursor: Cursor, { position, message, verdict }: ScreenedEntry): Match | undefined {

@@ -3,7 +3,7 @@ import { filterProperty, MessageFilter } from '../../common/filters/message-filt
 import { storedFilterLimits } from '../../common/filters/parse-filter.js';
 import { type Cursor, type ManagedLedger, storesAllBatchesKey, withheldPrefix } from '../../storage/managed-ledger-api.js';
 import { latestOf } from '../../storage/position-order.js';
-import { type FilterSearch, unacknowledgedMatches } from './filter-changes.js';
+import { type FilterSearch, giveBack, unacknowledgedMatches } from './filter-changes.js';
 import { filterIn } from './subscription-filter.js';
 
 /*
@@ -35,18 +35,12 @@ export async function withholding(
   const { log } = search;
   const earlier = withheldCursorOf(log, cursor.name);
   const dueBefore = earlier === undefined ? present : filterIn(earlier.notes);
-  if (earlier !== undefined && present !== undefined) await giveBack(search, earlier, cursor, rejectedBy(present, dueBefore));
+  if (earlier !== undefined && present !== undefined) await giveBack(search, { from: earlier, to: cursor }, rejectedBy(present, dueBefore));
   const due = dueBefore && present && union(dueBefore, present);
   const isNarrower = next !== undefined && (due === undefined || !next.includes(due));
   if (isNarrower) await keepAcknowledgements(search, cursor, due, rejectedBy(next, due));
   await change();
   if (!isNarrower && earlier !== undefined) await log.deleteCursor(earlier.name);
-}
-
-async function giveBack(search: FilterSearch, withheld: Cursor, cursor: Cursor, filter: MessageFilter): Promise<void> {
-  for await (const { position, indexes, size } of unacknowledgedMatches(search, withheld, filter)) cursor.unacknowledge(position, indexes, size);
-  cursor.setProperties(new Map(cursor.properties).set(storesAllBatchesKey, 1n));
-  await cursor.flush();
 }
 
 async function keepAcknowledgements(search: FilterSearch, cursor: Cursor, due: MessageFilter | undefined, rejected: MessageFilter): Promise<void> {

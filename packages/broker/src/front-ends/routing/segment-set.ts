@@ -2,10 +2,11 @@ import type { Watch } from '@daybook/metadata';
 import { partitionedTopicOf, partitionOf, type TopicName } from '@daybook/proto';
 import { forEachOf, type Timer } from '@daybook/runtime';
 import { topicErrors } from '../../common/contract/errors.js';
-import type { Layout } from '../../common/contract/scalable-topics.js';
+import type { Layout, SubscriptionTemplate } from '../../common/contract/scalable-topics.js';
 import type { MessageIds, SubscribeOptions } from '../../common/contract/topic.js';
+import { filterProperty } from '../../common/filters/message-filter.js';
 import { ancestorsOf, descendantsOf, readableSegments } from '../../common/rules/segment-layout.js';
-import { wantsUsersFilter } from '../../features/subscriptions/subscription-filter.js';
+import { wantedFilter, wantsUsersFilter } from '../../features/subscriptions/subscription-filter.js';
 import type { RoutingParts } from './local-owner.js';
 import type { Question } from './topic-owner.js';
 
@@ -266,14 +267,23 @@ export class SegmentSet {
     const report = await this.#parts.broker.scalableTopics
       .call(partitionOf(this.name, segmentId), 'inspect', {})
       .catch((error: unknown) => (topicErrors.NOT_FOUND.is(error) ? undefined : Promise.reject(error)));
-    const { backlog, hasConsumers, hasWithheld } = report?.subscriptions.find(({ name }) => name === this.#consumer.subscription) ?? {};
+    const { backlog, hasConsumers, notes } = report?.subscriptions.find(({ name }) => name === this.#consumer.subscription) ?? {};
     const isPruned = report === undefined;
-    const isDrained = isPruned || (backlog === undefined ? this.#drained.has(segmentId) : backlog === 0 && !hasWithheld && report.isTerminated);
+    const isDrained =
+      isPruned || (backlog === undefined ? this.#drained.has(segmentId) : backlog === 0 && report.isTerminated && !this.#changesFilter(notes));
     // A newcomer must be admitted beside the consumers that have not moved on yet.
     if (isDrained) return hasConsumers && this.#layout === undefined ? 'passed' : 'drained';
     // A seek has brought it back.
     if (this.#drained.has(segmentId)) this.#passed.delete(segmentId);
     return this.#isOrdered && (await this.#hasPassed(segmentId)) ? 'passed' : 'unread';
+  }
+
+  /** A user's new filter may bring messages back, so the consumer has to attach to the segment with it. */
+  #changesFilter(notes: SubscriptionTemplate['notes'] = []): boolean {
+    const stored = notes.find(([key]) => key === filterProperty)?.[1];
+    if (this.#consumer.caller.user === undefined || stored === undefined) return false;
+    const wanted = wantedFilter(this.name, this.#consumer);
+    return typeof wanted !== 'object' || wanted.text !== stored;
   }
 
   async #nonDurableState(segmentId: number): Promise<'unread' | 'passed' | 'drained'> {

@@ -6,6 +6,7 @@ import { MessageFilter } from '../../common/filters/message-filter.js';
 import { positionIn, withPosition } from '../../features/subscriptions/base/position-property.js';
 import { indexesExcept } from '../../features/subscriptions/books/split-batches.js';
 import { screen, type Verdict } from '../../features/subscriptions/dispatch/screening.js';
+import { type FilterSearch, giveBack } from '../../features/subscriptions/filter-changes.js';
 import { isFiltered } from '../../features/subscriptions/reading/backlog-size.js';
 import { storedFilter } from '../../features/subscriptions/subscription-filter.js';
 import { withheldCursorOf } from '../../features/subscriptions/withheld-messages.js';
@@ -71,14 +72,9 @@ export class WaitingMessages {
   /** Call it before a subscription is created with this mark. Resolves with its cursor properties. */
   async starting(mark: Position, properties: Cursor['properties']): Promise<Cursor['properties']> {
     const { log } = this.#parts;
-    await this.passOver(mark);
+    const after = waitingAfter(log);
+    if (after !== undefined) await this.#record(after, mark, false);
     return log.countBetween(log.beforeFirst, mark) === 0 ? properties : withPosition(properties, dueAfterKey, mark);
-  }
-
-  /** Call it before a subscription with this mark ends the waiting. */
-  async passOver(upTo: Position): Promise<void> {
-    const after = waitingAfter(this.#parts.log);
-    if (after !== undefined) await this.#record(after, upTo, false);
   }
 
   /** Call it before a request moves a subscription forward. Other subscriptions may be due those messages, or have received them. */
@@ -104,6 +100,26 @@ export class WaitingMessages {
     const stored = await this.#open(cursor.markDelete);
     stored?.acknowledgeLike(cursor);
     await stored?.flush();
+  }
+
+  /** Call it before a user's subscription gets another filter. It is due the waiting messages that only the present one rejects. */
+  async widening(search: FilterSearch, cursor: Cursor, present: MessageFilter, next: MessageFilter | undefined): Promise<void> {
+    const { log } = this.#parts;
+    const after = waitingAfter(log);
+    if (after === undefined || (next !== undefined && present.includes(next))) return;
+    const waiting = log.openTransientCursor(waitingCursor, latestOf(log.beforeFirst, after, positionIn(cursor.properties, dueAfterKey)));
+    const stored = waitingCursorOf(log);
+    if (stored !== undefined) waiting.acknowledgeLike(stored);
+    await giveBack(search, { from: waiting, to: cursor }, next?.and(present.negated()) ?? present.negated());
+  }
+
+  /** Call it before a user's filtered subscription is deleted. The backlog of the last one waits again. */
+  async userLeaving(search: FilterSearch, cursor: Cursor, isLast: boolean): Promise<void> {
+    const { log } = this.#parts;
+    const [stored, filter] = [log.cursors.get(waitingCursor), storedFilter(cursor)];
+    if (cursor.backlog === 0 || filter === undefined) return;
+    if (!isLast) await this.skipping(cursor, log.lastConfirmed);
+    else if (stored !== undefined) await giveBack(search, { from: cursor, to: stored }, filter);
   }
 
   /**

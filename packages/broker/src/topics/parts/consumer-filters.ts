@@ -1,4 +1,4 @@
-import type { TopicName } from '@daybook/proto';
+import { comparePositions } from '@daybook/proto';
 import type { SubscribeOptions } from '../../common/contract/topic.js';
 import type { MessageFilter } from '../../common/filters/message-filter.js';
 import { awaitsFilterKey, hasUsersFilter, markAsUsers } from '../../features/subscriptions/base/subscription-id.js';
@@ -7,35 +7,38 @@ import type { Subscription } from '../../features/subscriptions/subscription.js'
 import { imposedFilter, notesWithFilter } from '../../features/subscriptions/subscription-filter.js';
 import { withholding } from '../../features/subscriptions/withheld-messages.js';
 import type { SiblingFilters } from '../base/sibling-filters.js';
-import type { WaitingMessages } from '../base/waiting-messages.js';
+import type { StartsParts } from './subscription-starts.js';
 
-export interface FilterChangeParts {
-  readonly topic: TopicName;
+export interface FilterChangeParts extends Pick<StartsParts, 'name' | 'waiting' | 'expiredAfter'> {
   readonly search: FilterSearch;
-  readonly waiting: WaitingMessages;
   readonly siblings: SiblingFilters | undefined;
 }
 
 /** Gives a durable subscription the filter of a consumer and its token. Rejects with `TOPIC_FILTER_DISCARDS`. */
 export async function changeFilter(
-  { topic, search, waiting, siblings }: FilterChangeParts,
+  { name: topic, search, waiting, siblings, expiredAfter }: FilterChangeParts,
   subscription: Subscription,
   filter: MessageFilter | undefined,
   options: Pick<SubscribeOptions, 'caller'>,
 ): Promise<void> {
   const { name, cursor, filter: present } = subscription;
+  const { markDelete } = cursor;
   const change = { filter, imposed: imposedFilter(topic, options) };
   const isNew = cursor.properties.has(awaitsFilterKey);
+  const isOfUser = options.caller?.user !== undefined;
   const mayDiscard = isNew || filter?.text === change.imposed?.text;
   if (!mayDiscard && topic.partition !== undefined) await siblings?.check(topic, name, change);
   if (!mayDiscard) await checkFilterChange(search, subscription, change);
-  const store = (): Promise<void> => storeNotes(subscription, notesWithFilter(cursor, filter));
-  // Without its filter, the subscription decides on every message, also on those that the filter has rejected.
-  if (filter === undefined && hasUsersFilter(cursor)) await waiting.passOver(search.log.lastConfirmed);
-  if (options.caller?.user === undefined) return store();
-  if (present === undefined && !isNew) await waiting.leaving(cursor, []);
-  markAsUsers(cursor);
-  if (isNew || !search.log.mayWrite('retentionCursors')) return store();
+  if (isOfUser && present === undefined && !isNew) await waiting.leaving(cursor, []);
+  if (isOfUser) markAsUsers(cursor);
+  const store = async (): Promise<void> => {
+    if (present !== undefined && hasUsersFilter(cursor)) await waiting.widening(search, cursor, present, filter);
+    await storeNotes(subscription, notesWithFilter(cursor, filter));
+  };
   // The user's own filter is a choice, and has passed the check. So only the token's can withhold.
-  await withholding(search, cursor, { present, next: change.imposed }, store);
+  const mayWithhold = isOfUser && !isNew && search.log.mayWrite('retentionCursors');
+  await (mayWithhold ? withholding(search, cursor, { present, next: change.imposed }, store) : store());
+  // Messages that have come back may have outlived the TTL meanwhile.
+  const expired = comparePositions(cursor.markDelete, markDelete) < 0 ? await expiredAfter(cursor.markDelete) : undefined;
+  if (expired !== undefined && !subscription.isLoadingView) await subscription.expire(expired);
 }

@@ -407,7 +407,7 @@ export class Subscriptions implements SubscriptionHost {
     await this.#whileBusy(name, async () => {
       try {
         if (endsWaiting(cursor)) await Promise.all([this.waiting.leaving(cursor, this.durableCursors()), this.#parts.first?.forget(name)]);
-        else if (cursor.backlog > 0) await this.waiting.skipping(cursor, this.#log.lastConfirmed);
+        else await this.waiting.userLeaving(this.#search(undefined), cursor, !this.hasDurable);
         if (cursor.properties.has(replicatedMark)) await recordDeletion(this.#log, name, generationOf(cursor));
         await this.#log.deleteCursor(withheldPrefix + name, { keepsOnFailure: true });
         await this.#log.deleteCursor(name, { keepsOnFailure: true });
@@ -487,7 +487,7 @@ export class Subscriptions implements SubscriptionHost {
     }
     return this.#whileBusy(name, async () => {
       const search = this.#search(userOf(options.caller));
-      await changeFilter({ topic: this.#topic, search, waiting: this.waiting, siblings: this.#host.siblingFilters }, subscription, filter, options);
+      await changeFilter({ ...this.#parts, search, siblings: this.#host.siblingFilters }, subscription, filter, options);
       this.#assertOpen();
       if (subscription.isClosed || subscription.filter?.text !== filter?.text) throw conflict();
       return this.#attach(subscription, options, session);

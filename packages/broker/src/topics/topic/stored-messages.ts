@@ -81,8 +81,12 @@ export class StoredMessages implements TopicStorage {
     return this.#topic.deadLetters;
   }
 
-  unconsumedCount(): number {
+  applyFilters(): void {
     this.#topic.subscriptions.applyFilters();
+  }
+
+  unconsumedCount(): number {
+    this.applyFilters();
     const log = this.#log;
     const cursors = [...log.cursors.values()].filter((cursor) => isSubscriptionCursor(cursor) || cursor.name === deadLetterCursor);
     if (waitingAfter(log) !== undefined) cursors.push(waitingCursorOf(log) ?? log.openTransientCursor(waitingCursor, log.beforeFirst));

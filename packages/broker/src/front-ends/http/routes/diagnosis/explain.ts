@@ -73,6 +73,7 @@ async function explainKept(context: RouteContext, call: Call): Promise<Answer> {
   const namespace = await requireNamespace(broker, name.namespaceName);
   const position = { ledgerId: id.ledgerId, entryId: id.entryId };
   if (!isStored(storage.log, position)) throw new Refused(404, `${name.full} does not store the message ${id.ledgerId}:${id.entryId}`);
+  storage.applyFilters();
   const limits = ageLimits(effectivePolicies({ broker: broker.policies, namespace, topic: policies }));
   const hold = holdIn(broker.policies);
   const held = hold === 'held' || (hold === 'returning' && limits.retention.isDefault) ? [holdReasons[hold]] : [];
