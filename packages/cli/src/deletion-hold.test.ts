@@ -108,10 +108,77 @@ t.test('older metadata with limits that were removed since → nothing is delete
   });
   await world.run(async (client) => {
     for (const topic of shapes) t.same(await received(client, topic, 'late', 4), waiting, topic);
-    await world.command('admin', 'resume-deletion', '--final');
+    for (const said of [/has resumed in full/, /is not on hold/]) t.match((await world.command('admin', 'resume-deletion', '--final')).output, said);
     await client.admin.put(`${topics}/plain/subscription/new`);
     await client.producer('plain').send('later');
     t.same(await received(client, 'plain', 'new', 1), ['later']);
+  });
+});
+
+t.test('older metadata without the latest partitions and segments → keys keep their order, and stay deleted', { timeout: 180_000 }, async (t) => {
+  const world = await standalone(t);
+  const segments = 'scalable/public/default';
+  const keys = [...'abcdefgh'];
+  const scalable = ['created', 'split', 'converted'];
+  const all = [...scalable, 'grown'];
+  const send = async (client: Client, names: string[], value: string, some = keys) => {
+    for (const topic of names) await Promise.all(some.map((key) => client.producer(topic).send(value, { key })));
+  };
+  const prepare = async ({ admin }: Client, topic: string) => {
+    await admin.put(`${topics}/${topic}/subscription/billing`);
+    await admin.post(`${topics}/${topic}/compactionThreshold`, 10_000_000);
+  };
+  await world.run(async (client) => {
+    await client.admin.put(`${segments}/split?numInitialSegments=2`);
+    for (const topic of ['converted', 'grown']) await client.admin.put(`${topics}/${topic}/partitions`, 2);
+    for (const topic of ['split', 'converted', 'grown']) await prepare(client, topic);
+    await send(client, ['split', 'converted', 'grown'], '1');
+  });
+  world.copyMetadata();
+  await world.run(async (client) => {
+    await client.admin.put(`${segments}/created?numInitialSegments=2`);
+    await send(client, ['created'], '1');
+    for (const path of ['split/split/0', 'split/merge/3/1', 'created/split/1', 'converted/migrate']) await client.admin.post(`${segments}/${path}`);
+    await client.admin.post(`${topics}/grown/partitions`, 3);
+  });
+  await world.run(async (client) => {
+    await send(client, all, '2');
+    await send(client, all, '', keys.slice(0, 4));
+  });
+  const report = await world.restore();
+  for (const topic of scalable) t.match(report, `segments restored: persistent://public/default/${topic} `);
+  t.match(report, /partitions restored: \S+grown has 3.*the order of its keys is lost/s);
+
+  await world.run(async (client) => {
+    await send(client, all, '3', keys.slice(4));
+    // Only the first topic has lost its subscription, and so needs the hold.
+    for (const topic of scalable) {
+      const consumer = await client.consumer(topic, 'billing');
+      const values = keys.map(() => '');
+      for (let count = 0; count < 3 * keys.length; count++) {
+        const message = await consumer.receive({ timeoutMs: 20_000 });
+        if (message === undefined) break;
+        values[keys.indexOf(message.key as string)] += message.text || '-';
+        message.ack();
+      }
+      t.same(values, ['12-', '12-', '12-', '12-', '123', '123', '123', '123'], topic);
+      await consumer.close();
+      await client.admin.delete('brokers/deletionHold?final=true');
+    }
+    for (const topic of all) {
+      await client.admin.put(`${topics}/${topic}/compaction`);
+      const { partitions } = (await client.admin.get(`${topics}/${topic}/partitioned-stats`)) as { partitions: object };
+      for (const name of Object.keys(partitions))
+        await until(async () => ((await client.admin.get(`${name.replace(':/', '')}/compaction`)) as { status: string }).status === 'SUCCESS');
+      const table = client.tableView(topic);
+      await table.ready();
+      t.same(
+        keys.map((key) => table.get(key)),
+        [undefined, undefined, undefined, undefined, 3, 3, 3, 3],
+        topic,
+      );
+      await table.close();
+    }
   });
 });
 

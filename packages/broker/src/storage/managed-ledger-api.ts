@@ -168,6 +168,8 @@ export interface LedgerPlace {
   ackQuorumSize: number;
   /** Undefined: any bookies. */
   bookieGroups?: BookieGroups | undefined;
+  /** The place of a segment in its scalable topic. Its ledgers carry it as a label, for a reconciliation. */
+  hashRange?: { readonly start: number; readonly end: number } | undefined;
 }
 
 export interface ManagedLedgerOptions extends LedgerPlace {

@@ -4,16 +4,10 @@ import {
   type LedgerId,
   type LedgerInfo,
   type ManagedLedgerInfo,
-  managedLedgerName,
   newLedgerInfo,
-  partitionedTopicOf,
-  type TopicName,
   topicNameOfManagedLedger,
 } from '@daybook/proto';
-import { changeRecord, readRecord } from '../../cluster/policies/records.js';
 import { replicatorPrefix } from '../../common/contract/replication.js';
-import type { Layout } from '../../common/contract/scalable-topics.js';
-import { withRecovered } from '../../common/rules/segment-layout.js';
 import { registerReplicatedTopic } from '../../features/replication/replicated-topics.js';
 import { isUnfinished, LedgerList } from '../../storage/chain/ledger-list.js';
 import { ownerOfLedger } from '../../storage/chain/next-ledger.js';
@@ -190,26 +184,4 @@ async function holdCreatedTopic(run: LedgerActions, log: string): Promise<void> 
   const namespaceName = `${topic.tenant}/${topic.namespace}`;
   const isMissing = (await store.get(paths.namespace(namespaceName))) === undefined;
   if (isMissing && !result.missingNamespaces.includes(namespaceName)) result.missingNamespaces.push(namespaceName);
-  if (topic.partition !== undefined) await coverPartition(run, partitionedTopicOf(topic), topic.partition);
-}
-
-/** Consumers would not see a partition beyond the count, and could create a plain topic under the partitioned one's name. */
-export async function coverPartition(run: LedgerActions, topic: TopicName, index: number): Promise<void> {
-  const { store, result } = run;
-  const path = paths.partitionedTopic(topic);
-  const stored = await readRecord(store, path);
-  if (stored?.record.layout !== undefined) {
-    if (!(await run.beforeWrite())) return;
-    const recover = (record: Record<string, unknown>) => {
-      const after = withRecovered(record.layout as Layout, index, run.clock.wallMs());
-      return { ...record, partitions: after.nextSegmentId, layout: after };
-    };
-    return void (await changeRecord(store, path, recover));
-  }
-  if (stored !== undefined && Number(stored.record.partitions) > index) return;
-  const isPlain = stored === undefined && (await store.get(paths.managedLedger(managedLedgerName(topic)))) !== undefined;
-  if (isPlain) return;
-  result.partitionCounts.set(topic.full, Math.max(index + 1, result.partitionCounts.get(topic.full) ?? 0));
-  const raise = (record: Record<string, unknown>) => ({ ...record, partitions: Math.max(Number(record.partitions), index + 1) });
-  if (await run.beforeWrite()) await changeRecord(store, path, raise, { partitions: 0, deleted: false });
 }

@@ -8,7 +8,8 @@ import { ownerOfLedger } from '../../storage/chain/next-ledger.js';
 import { unstamped } from '../../storage/entry-stamp.js';
 import { beforeAll, transactionLogName } from '../../storage/managed-ledger-api.js';
 import type { FoundLedger, LedgerActions } from './ledger-actions.js';
-import { coverPartition, entriesCountOf, readList, surveyAll, updateList } from './reconcile-log.js';
+import { entriesCountOf, readList, surveyAll, updateList } from './reconcile-log.js';
+import { coverPartition } from './reconcile-partitions.js';
 
 /** A topic's transaction log forgets which entries of trimmed ledgers were aborted. Returns the ledgers that may have such entries. */
 export async function ledgersWithLostAborts(

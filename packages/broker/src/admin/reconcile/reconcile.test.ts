@@ -7,6 +7,8 @@ import { silentLogger } from '@daybook/runtime';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
 import { readRecord } from '../../cluster/policies/records.js';
+import type { Layout } from '../../common/contract/scalable-topics.js';
+import { activeSegments, ancestorsOf, begun, newLayout } from '../../common/rules/segment-layout.js';
 import { createManagedLedgers } from '../../storage/managed-ledgers.js';
 import { OffloadRecords } from '../../storage/offload/offload-records.js';
 import { entriesOf } from '../../storage/read/entries-of.js';
@@ -117,6 +119,28 @@ for (const before of [undefined, 2, 9]) {
     t.equal(await count(), before);
     await run();
     t.equal(await count(), before === 9 ? 9 : 4);
+    t.equal((await readRecord(store, path))?.record.hasGrown, before === 9 ? undefined : true);
+  });
+}
+
+for (const [what, layout, active, ancestors] of [
+  ['lacks it', newLayout(2, 0), [4, 5], [0, 1, 3]],
+  ['is splitting its parent', begun(newLayout(2, 0), { kind: 'split', segmentId: 0 }, 0), [2, 3, 1], [0]],
+] as const) {
+  t.test(`segment 3 is recreated from ledgers without a hash range, and the layout ${what} → new messages follow its own`, async (t) => {
+    const name = `${orders}-partition-3`;
+    const { store, reportAll, run } = await rolledBack({ name });
+    await store.delete(paths.cursor(name, 'main'), 'any');
+    await store.delete(paths.managedLedger(name), 'any');
+    const path = paths.partitionedTopic(parseTopicName('orders'));
+    await store.put(path, Buffer.from(JSON.stringify({ partitions: layout.nextSegmentId, layout })), 'absent');
+    await reportAll();
+    await run();
+    const after = (await readRecord(store, path))?.record.layout as Layout;
+    const activeIds = activeSegments(after).map(({ segmentId }) => segmentId);
+    t.strictSame(activeIds, active);
+    t.strictSame([...ancestorsOf(after, activeIds)].sort(), ancestors);
+    t.ok(ancestorsOf(after, [3]).has(0));
   });
 }
 

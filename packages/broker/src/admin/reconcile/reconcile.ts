@@ -29,6 +29,8 @@ import {
   encodeLedgerMetadata,
   type LedgerId,
   type LedgerMetadata,
+  managedLedgerName,
+  partitionOf,
   protoErrors,
 } from '@daybook/proto';
 import { type Clock, forEachOf, type Random } from '@daybook/runtime';
@@ -40,6 +42,7 @@ import { reconcileErrors } from './errors.js';
 import type { FoundLedger, LedgerActions } from './ledger-actions.js';
 import { reconcileCompaction } from './reconcile-compaction.js';
 import { reconcileLog } from './reconcile-log.js';
+import { partitionedTopicsIn, reconcilePartitions } from './reconcile-partitions.js';
 import { reconcileRevocations, scopeOfCopy } from './reconcile-revocations.js';
 import { ledgersWithLostAborts, reconcileTransactions } from './reconcile-transactions.js';
 import type { Reconciliation } from './reconciliation.js';
@@ -168,7 +171,7 @@ class Run implements LedgerActions {
     this.firstNewId = rollback.nextLedgerId;
     this.firstPendingId = rollback.firstPendingId ?? this.firstNewId;
     const findings = { reattached: [], gone: [], unattached: [], unchecked: [], createdTopics: [], createdSubscriptions: [], missingNamespaces: [] };
-    this.result = { isDryRun, why: rollback.why, ...findings, revocations: [], partitionCounts: new Map() };
+    this.result = { isDryRun, why: rollback.why, ...findings, revocations: [], partitionCounts: new Map(), recoveredSegments: new Map() };
   }
 
   async reconcileLedgers(): Promise<void> {
@@ -205,6 +208,9 @@ class Run implements LedgerActions {
     );
     for (const log of new Set([...byLog.keys()].flatMap((name) => logOfCompacted(name) ?? [])))
       await reconcileCompaction(this, log, byLog).catch(skipUnreadable(log));
+    await forEachOf(partitionedTopicsIn(this, byLog), concurrency, (topic) =>
+      reconcilePartitions(this, topic).catch(skipUnreadable(managedLedgerName(partitionOf(topic.name, topic.partitions.at(-1)?.segmentId ?? 0)))),
+    );
     await reconcileTransactions(this, [...byLog.keys()]);
     for (const [ledgerId, log] of this.#onApache) this.result.unchecked.push({ ledgerId, log, why: 'it is on Apache bookies' });
     for (const list of [this.result.reattached, this.result.gone, this.result.unattached, this.result.unchecked])

@@ -20,9 +20,14 @@ export interface Reconciliation {
   readonly revocations: string[];
   /** Partition counts that were raised to cover created topics. Further partitions without messages left no trace. */
   readonly partitionCounts: Map<string, number>;
+  /** How many segments each scalable topic has got back. */
+  readonly recoveredSegments: Map<string, number>;
   /** Namespaces of created topics that the operator has to create again. */
   readonly missingNamespaces: string[];
 }
+
+const unknownShapeNote =
+  'A topic that was created as scalable or converted since the copy, by a release before 0.7.0, returns as partitioned: the order of its keys is lost.';
 
 /** One line for each finding, and a summary. */
 export function describeReconciliation(result: Reconciliation): string[] {
@@ -44,6 +49,10 @@ export function describeReconciliation(result: Reconciliation): string[] {
     ...[...result.partitionCounts]
       .sort()
       .map(([topic, count]) => `partitions restored: ${topic} has ${count}; if it had more, run \`daybook admin topics grow\``),
+    ...(result.partitionCounts.size > 0 ? [unknownShapeNote] : []),
+    ...[...result.recoveredSegments]
+      .sort()
+      .map(([topic, count]) => `segments restored: ${topic} has ${count} more, which are sealed; new segments take its next messages`),
     ...missingNamespaces.map(
       (name) => `namespace missing: run \`daybook admin namespaces create ${name}\`, after creating its tenant if that is missing too`,
     ),

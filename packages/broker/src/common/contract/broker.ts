@@ -288,6 +288,8 @@ export interface SharedSettings {
   /** `DIRECTORY_INVALID` for one that cannot be changed so, and for what is no value of it. */
   set(name: string, value: string): Promise<void>;
   unset(name: string): Promise<void>;
+  /** The broker's level of the policies, with the state of the hold on deletion. */
+  readonly policies: Readonly<Record<string, unknown>>;
   readonly deletionHold: DeletionHold;
   migration(): Promise<ClusterMigration | undefined>;
   setMigration(migration: ClusterMigration | undefined): Promise<void>;

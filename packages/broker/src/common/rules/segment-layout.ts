@@ -3,6 +3,7 @@ import { type HashRange, type Layout, type LayoutChange, type Segment, scalableE
 /* The layout of a scalable topic, and its changes. Pure. Each function throws `SCALABLE_...` for what is invalid. */
 
 const hashesCount = 65_536;
+const allHashes: HashRange = { start: 0, end: hashesCount - 1 };
 export const activeSegmentsMax = 256;
 /** Sealed segments count until they are pruned. This bounds the topic's record to about 256 KiB. */
 export const segmentsMax = 1024;
@@ -23,8 +24,9 @@ export function clientLayout(topic: { readonly partitions: number; readonly layo
   return topic?.layout ?? legacyLayout(topic?.partitions ?? 1, 0);
 }
 
-function legacyLayout(partitions: number, nowMs: number): Layout {
-  const whole = { hashRange: { start: 0, end: hashesCount - 1 }, bucketsCount: 1 };
+/** One active legacy segment for each partition. */
+export function legacyLayout(partitions: number, nowMs: number): Layout {
+  const whole = { hashRange: allHashes, bucketsCount: 1 };
   const legacy = (_: unknown, segmentId: number): Segment => ({
     ...newSegment(whole, { segmentId, parentIds: [], epoch: 0, nowMs }),
     isLegacy: true,
@@ -70,13 +72,49 @@ export function pruned(layout: Layout, segmentId: number): Layout {
   return { ...layout, epoch: layout.epoch + 1, segments, prunedIds: [...(layout.prunedIds ?? []), segmentId] };
 }
 
-/** Adds a segment that reconciliation has found on the bookies. Its range and its place in the history are lost. */
-export function withRecovered(layout: Layout, segmentId: number, nowMs: number): Layout {
-  if ([...layout.segments, ...(layout.pending?.children ?? [])].some((one) => one.segmentId === segmentId)) return layout;
-  const { epoch } = layout;
-  const found = newSegment({ hashRange: { start: 0, end: hashesCount - 1 }, bucketsCount: 1 }, { segmentId, parentIds: [], epoch, nowMs });
-  const segments = [...layout.segments, { ...found, state: 'SEALED', sealedAtEpoch: epoch, sealedAtMs: nowMs } as const];
-  return { ...layout, nextSegmentId: Math.max(layout.nextSegmentId, segmentId + 1), segments: segments.sort((a, b) => a.segmentId - b.segmentId) };
+/** A segment that a reconciliation has found on the bookies. Ledgers from before 0.7.0 do not tell its range. */
+export interface RecoveredSegment {
+  readonly segmentId: number;
+  readonly hashRange?: HashRange | undefined;
+}
+
+/**
+ * Adds segments, given by ascending id, whose parents are lost. A key only ever moves to a segment with a higher id, so a chain in the
+ * order of ids keeps the order of every key. The chain begins with the active segments, and ends with new ones that replace them.
+ */
+export function withRecovered(layout: Layout, recovered: readonly RecoveredSegment[], nowMs: number): Layout {
+  const epoch = layout.epoch + 1;
+  const active = activeSegments(layout);
+  const found = recovered.map(({ segmentId, hashRange = allHashes }) => ({ segmentId, hashRange, bucketsCount: 1 }));
+  const added: Segment[] = [];
+  let ends = active.map(({ segmentId }) => segmentId);
+  for (const { segmentId, ...child } of found) {
+    added.push(newSegment(child, { segmentId, parentIds: ends.filter((id) => id < segmentId), epoch, nowMs }));
+    ends = [...ends.filter((id) => id > segmentId), segmentId];
+  }
+  const firstNewId = Math.max(layout.nextSegmentId, ...ends.map((id) => id + 1));
+  const successors = active.some(({ isLegacy }) => !isLegacy) ? active : evenChildren(Math.min(activeSegmentsMax, newestCount(found)));
+  for (const [at, { hashRange, bucketsCount }] of successors.entries())
+    added.push(newSegment({ hashRange, bucketsCount }, { segmentId: firstNewId + at, parentIds: ends, epoch, nowMs }));
+  const sealIfParent = (segment: Segment): Segment => {
+    const childIds = added.filter(({ parentIds }) => parentIds.includes(segment.segmentId)).map(({ segmentId }) => segmentId);
+    return childIds.length === 0 ? segment : { ...segment, state: 'SEALED', childIds, sealedAtEpoch: epoch, sealedAtMs: nowMs };
+  };
+  const segments = [...layout.segments, ...added].map(sealIfParent).sort((a, b) => a.segmentId - b.segmentId);
+  // Only a topic that was created again can have gained segments after its termination.
+  const { isTerminated: _, ...rest } = layout;
+  return { ...rest, epoch, nextSegmentId: firstNewId + successors.length, segments };
+}
+
+/** How many of these segments share no hash with a later one. */
+function newestCount(segments: readonly Child[]): number {
+  const overlap = (one: HashRange, other: HashRange): boolean => one.start <= other.end && other.start <= one.end;
+  return segments.filter((one, at) => !segments.slice(at + 1).some((later) => overlap(one.hashRange, later.hashRange))).length;
+}
+
+/** Of a segment or a pending child. A former partition has none. */
+export function hashRangeOf({ segments, pending }: Layout, segmentId: number): HashRange | undefined {
+  return [...segments, ...(pending?.children ?? [])].find((one) => one.segmentId === segmentId && !one.isLegacy)?.hashRange;
 }
 
 /** By ascending hash range. */

@@ -5,6 +5,7 @@ import { topicErrors } from '../../common/contract/errors.js';
 import type { Layout, SubscriptionTemplate } from '../../common/contract/scalable-topics.js';
 import type { MessageIds, SubscribeOptions } from '../../common/contract/topic.js';
 import { filterProperty } from '../../common/filters/message-filter.js';
+import { holdIn } from '../../common/rules/deletion-hold.js';
 import { ancestorsOf, descendantsOf, readableSegments } from '../../common/rules/segment-layout.js';
 import { wantedFilter, wantsUsersFilter } from '../../features/subscriptions/subscription-filter.js';
 import type { RoutingParts } from './local-owner.js';
@@ -177,7 +178,9 @@ export class SegmentSet {
   }
 
   get #startsAtEnd(): boolean {
-    return this.#consumer.initial === 'latest' && !this.#isLate && !this.isFirstSubscription;
+    // After a reconciliation, the segments start a new subscription at the earliest message.
+    const mayBeLost = this.#consumer.isDurable && holdIn(this.#parts.broker.settings.policies) !== undefined;
+    return this.#consumer.initial === 'latest' && !this.#isLate && !this.isFirstSubscription && !mayBeLost;
   }
 
   get #isOrdered(): boolean {

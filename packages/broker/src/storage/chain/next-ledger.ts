@@ -174,6 +174,7 @@ export interface LedgerOwner {
 const logKey = 'pulsar/managed-ledger';
 const cursorKey = 'pulsar/cursor';
 const restoredIdKey = 'daybook/restored-id';
+const hashRangeKey = 'daybook/hash-range';
 /** Pulsar and other Daybook clusters may share the bookies, and they use the keys above too. */
 const clusterKey = 'daybook/owner';
 const clusterOf = ({ store }: Pick<LogContext, 'store'>): string => store.ledgerOwnerId ?? 'local';
@@ -192,6 +193,12 @@ export function ownerOfLedger({ customMetadata }: LedgerMetadata): LedgerOwner |
   return name === undefined ? undefined : { name, cursor, ...(restoredId !== undefined && { restoredId: Number(restoredId) as LedgerId }) };
 }
 
+/** Undefined unless a segment of a scalable topic made the ledger, with release 0.7.0 or later. */
+export function hashRangeOfLedger({ customMetadata }: LedgerMetadata): LedgerPlace['hashRange'] {
+  const match = /^(\d+)-(\d+)$/.exec(new TextDecoder().decode(customMetadata.get(hashRangeKey)));
+  return match === null ? undefined : { start: Number(match[1]), end: Number(match[2]) };
+}
+
 /** A new ledger. Pulsar's tools tell by these names whose it is. */
 export function createLedger(context: Pick<LogContext, 'ledgers' | 'store'>, place: LedgerPlace, owner: LedgerOwner): Promise<LedgerWriter> {
   const options = placeOptions(place);
@@ -199,6 +206,7 @@ export function createLedger(context: Pick<LogContext, 'ledgers' | 'store'>, pla
   customMetadata.set('application', application).set('component', component).set(logKey, utf8.encode(owner.name));
   if (owner.cursor !== undefined) customMetadata.set(cursorKey, utf8.encode(owner.cursor));
   if (owner.restoredId !== undefined) customMetadata.set(restoredIdKey, utf8.encode(String(owner.restoredId)));
+  if (place.hashRange !== undefined) customMetadata.set(hashRangeKey, utf8.encode(`${place.hashRange.start}-${place.hashRange.end}`));
   customMetadata.set(clusterKey, utf8.encode(clusterOf(context)));
   return context.ledgers.create({
     ...options,

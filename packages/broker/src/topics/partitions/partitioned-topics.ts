@@ -22,10 +22,11 @@ import type { TopicRef } from '../../common/contract/calls.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { KeySiblings } from '../../common/contract/idempotency.js';
 import { quotaErrors } from '../../common/contract/quotas.js';
-import { type DeletedKeys, type Layout, scalableErrors } from '../../common/contract/scalable-topics.js';
+import { type DeletedKeys, type HashRange, type Layout, scalableErrors } from '../../common/contract/scalable-topics.js';
 import type { Caller } from '../../common/contract/topic.js';
 import { partitionsMax, type TopicGroup } from '../../common/contract/topic-groups.js';
 import { isCoordinatorTopic, transactionErrors } from '../../common/contract/transactions.js';
+import { hashRangeOf } from '../../common/rules/segment-layout.js';
 import { KeyedSlots } from '../../common/workers/keyed-slots.js';
 import type { SharedPolicies } from '../base/own-policies.js';
 import type { Tombstones } from '../base/tombstones.js';
@@ -71,6 +72,13 @@ export class StoredPartitions implements PartitionedTopics {
   async recent(name: TopicName): Promise<PartitionedTopic | undefined> {
     const record = this.#followed.known(name.full);
     return record?.partitions === undefined ? this.find(name) : topicOfRecord(record);
+  }
+
+  /** Undefined unless the name is that of a segment. */
+  async hashRangeOf(name: TopicName): Promise<HashRange | undefined> {
+    if (name.partition === undefined) return undefined;
+    const { layout } = (await this.find(partitionedTopicOf(name))) ?? {};
+    return layout && hashRangeOf(layout, name.partition);
   }
 
   follow(name: TopicName, listener: (topic: PartitionedTopic | undefined) => void): Watch {

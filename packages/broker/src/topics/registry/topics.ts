@@ -489,7 +489,7 @@ export class ServedTopics implements Topics {
     const policies = this.#live.known(name.namespaceName) ?? (await this.#parts.policies(name.namespaceName)) ?? {};
     // A partition's log is created on first use.
     if (policies[cuttingOverKey] && creation === 'automatic' && !(await ledgers.exists(managedLedgerName(name)))) checkNotCuttingOver(name, policies);
-    const options = this.#parts.ledgerOptions(policies);
+    const options = { ...this.#parts.ledgerOptions(policies), hashRange: await this.#parts.partitioned.hashRangeOf(name) };
     // Opening would fence the next owner, or recreate a topic that it has deleted.
     this.#checkSession(name, epoch);
     const log = await ledgers.open(managedLedgerName(name), options, withIdentity(this.#parts, name, properties), lease?.store);

@@ -356,7 +356,7 @@ export class PersistentTopic implements Topic {
     if (namespace === undefined || this.#state !== 'open') return;
     const levels = { broker: this.#host.brokerPolicies, namespace, topic: this.policies };
     const effective = effectivePolicies(levels);
-    this.#log.options = this.#host.ledgerOptions(effective);
+    this.#log.options = { ...this.#host.ledgerOptions(effective), hashRange: this.#log.options.hashRange };
     if (this.#log.offload.isEnabled) this.#log.offload.follow(offloadOwner(this, this.#log, levels));
     if (this.isLoading) {
       this.#limits = topicLimits(effective);
