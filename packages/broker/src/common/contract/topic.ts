@@ -254,6 +254,8 @@ export interface MessageFacts {
   readonly orderingKey?: Uint8Array | undefined;
   /** Set: the entry holds a client's batch of so many messages. */
   readonly messagesInBatch?: number | undefined;
+  /** Always set for a compressed batch. */
+  readonly compression?: string | undefined;
   readonly schemaVersion?: Uint8Array | undefined;
   /** Chunks of one message share it; `chunkId` counts them from 0. */
   readonly uuid?: string | undefined;

@@ -73,6 +73,24 @@ for (const compression of ['NONE', 'ZLIB'] as const)
     for (const { payload } of frames) t.notMatch(payload.toString('latin1'), /idempotencyKey/);
   });
 
+t.test('the first key of a topic follows many compressed batches → its repeat is not stored', async (t) => {
+  const { base, connect } = await setUp(t);
+  const client = await connect();
+  await client.ask('PRODUCER', { requestId: 1n, producerId: 1n, topic });
+  for (const text of [...new Array(150).fill('plain'), 'k1', 'k1'])
+    await client.ask('SEND', { producerId: 1n, sequenceId: 0n }, batch([text], 'ZLIB'));
+  t.equal((await rest(base, 'GET', `${path}/unconsumed`)).json.count, 151);
+});
+
+t.test('large compressed batches → a key holds up to 1 MiB and is refused above, where a batch without keys is stored', async (t) => {
+  const { send } = await setUp(t);
+  const [large, tooLarge] = ['x'.repeat(500_000), 'x'.repeat(2_000_000)];
+  const id = await send(batch(['k1', large], 'ZLIB'));
+  t.equal(await send(single('k1')), id);
+  t.match(await send(batch(['k2', tooLarge], 'ZLIB')), /cannot be read in a batch of more than 1048576 bytes/);
+  t.match(await send(batch(['plain', tooLarge], 'ZLIB')), /^\d+:\d+$/);
+});
+
 t.test('a key that can have no effect → refused with the cause', async (t) => {
   const { send } = await setUp(t);
   t.match(await send(single('k'.repeat(257))), /1 to 256 characters/);

@@ -1,6 +1,6 @@
 import { type BatchedMessage, decodeMessage, encodeMessage, joinBatch, type KeyValue, type MessageMetadata } from '@daybook/proto';
 import { batchMentionsAny, bytesBeforePayload } from '@daybook/proto/internal';
-import { codecOf, decompress, isLoaded, loadCodec } from '../../common/codecs/decompress.js';
+import { codecOf } from '../../common/codecs/decompress.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import {
   digestsIn,
@@ -14,7 +14,7 @@ import type { Caller, MessageFacts } from '../../common/contract/topic.js';
 import { transactionOf } from '../../common/contract/transactions.js';
 import { factsIn } from '../../common/payloads/message-facts.js';
 import type { EncodedMessage } from '../../common/rules/publish-all.js';
-import { messagesOf, stampedBatchBytesMax } from './sender-stamp.js';
+import { messagesOf } from './sender-stamp.js';
 
 const propertyName = Buffer.from(idempotencyProperty);
 const rarePart = Buffer.from('Key');
@@ -25,25 +25,14 @@ export function keyInTransaction(): Error {
 
 /**
  * Turns the key properties of a binary client's entry into digests. The property goes, or a retry that a client derives from the
- * message would count as its repeat. Returns `entry` itself if it has no key, and a promise if a codec has to be loaded first.
- * A compressed batch is searched only with `decompresses`. Fails with `TOPIC_MESSAGE_INVALID`.
+ * message would count as its repeat. Returns `entry` itself if it has no key. Fails with `TOPIC_MESSAGE_INVALID`.
  */
-export function withKeyDigests(entry: Uint8Array, facts: MessageFacts, caller: Caller, decompresses: boolean): Uint8Array | Promise<Uint8Array> {
+export function withKeyDigests(entry: Uint8Array, facts: MessageFacts, caller: Caller, decompressed: Buffer | undefined): Uint8Array {
   const isSingle = facts.messagesInBatch === undefined;
   if (isSingle ? !hasKey(facts.properties as KeyValue[] | undefined) : facts.encryptionKeys?.length) return entry;
   const bytes = Buffer.from(entry.buffer, entry.byteOffset, entry.length);
   if (!isSingle) {
-    const metadata = facts as MessageMetadata;
-    const codec = codecOf(metadata);
-    const size = metadata.uncompressedBytes ?? 0;
-    if (codec !== undefined && (!decompresses || size > stampedBatchBytesMax)) return entry;
-    if (codec !== undefined && !isLoaded(codec)) {
-      // The caller reuses the entry's memory.
-      const copy = Buffer.from(entry);
-      return loadCodec(codec).then(() => withKeyDigests(copy, factsIn(copy), caller, decompresses));
-    }
-    const payload = bytes.subarray(bytesBeforePayload(entry));
-    const plain = codec === undefined ? payload : decompress(codec, payload, size);
+    const plain = codecOf(facts as MessageMetadata) === undefined ? bytes.subarray(bytesBeforePayload(entry)) : decompressed;
     if (plain === undefined || !mayHaveKeys(plain)) return entry;
   }
   return digested(bytes, caller);

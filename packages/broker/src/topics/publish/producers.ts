@@ -23,6 +23,7 @@ import type { TopicHost } from '../base/topic-host.js';
 import { publishRateOf } from '../base/user-limits.js';
 import { withoutClaimedSender } from './claimed-sender.js';
 import type { DeduplicationLog } from './deduplication-log.js';
+import { type Inspection, inspected } from './inspected-batch.js';
 import { keyInTransaction, withKeyDigests } from './keyed-entries.js';
 import { keyRefusal } from './publish-keys.js';
 import { prepareStamping, stamped, stampedBatchBytesMax, unstampable } from './sender-stamp.js';
@@ -30,8 +31,6 @@ import type { SentEntries } from './sent-entries.js';
 
 /** A producer remembers this many of its latest refused chunked messages. */
 const refusedMessagesMax = 32;
-/** On a topic without idempotency keys, compressed batches are searched for keys among so many first entries of a producer. */
-const decompressedEntriesMax = 100;
 
 /** What a producer asks of the topic it belongs to. */
 export interface ProducerOwner {
@@ -40,8 +39,6 @@ export interface ProducerOwner {
   admit(use: TransactionUse): Promise<void> | undefined;
   /** Undefined if an entry with these idempotency keys may be appended in this turn. Otherwise, ask again when it resolves. */
   admitKeys(producer: Producer, digests: string): Promise<void> | undefined;
-  /** The topic has had idempotency keys lately. */
-  readonly hasKeys?: boolean;
   append(producer: Producer, entry: Uint8Array, facts: MessageFacts): void;
   isFullFor(producer: Producer): boolean;
   onDrain(task: () => void, producer: Producer): void;
@@ -85,7 +82,6 @@ export class Producer implements TopicProducer {
   sent: SentEntries | undefined;
   /** It is a client that gives idempotency keys as properties. */
   readonly #hasKeyProperties: boolean;
-  #publishedCount = 0;
   #admissions: AdmissionQueue | undefined;
   /** By message, because concurrent sends interleave their chunks. */
   #refusedChunks: RecentValues<{ readonly chunkId: number; readonly error: Error }> | undefined;
@@ -178,12 +174,15 @@ export class Producer implements TopicProducer {
     return idempotencyDigest !== undefined && this.isOrigin ? this.#owner.admitKeys(this, idempotencyDigest) : undefined;
   }
 
-  /** Decompressing every batch would cost more than storing it. */
-  #withKeyDigests(entry: Uint8Array, facts: MessageFacts): Uint8Array | Promise<Uint8Array> {
-    const isNew = this.#publishedCount < decompressedEntriesMax;
-    if (isNew) this.#publishedCount++;
-    return withKeyDigests(entry, facts, this.caller, isNew || this.#owner.hasKeys === true);
+  get #removesSender(): boolean {
+    return this.#mayClaimSender && !this.#stampsSender;
   }
+
+  readonly #inspect: Inspection = (entry, facts, decompressed) => {
+    const cleaned = this.#removesSender ? withoutClaimedSender(entry, facts, decompressed) : entry;
+    if (!this.#hasKeyProperties) return cleaned;
+    return withKeyDigests(cleaned, cleaned === entry ? facts : factsIn(cleaned), this.caller, decompressed);
+  };
 
   publish(entry: Uint8Array, facts: MessageFacts = factsIn(entry)): void {
     if (this.#isClosed) return;
@@ -191,14 +190,12 @@ export class Producer implements TopicProducer {
     if (refusal !== undefined) throw refusal;
     this.#userRate?.take(facts.messagesInBatch ?? 1, entry.length);
     if (this.#userRate !== undefined || this.#producers.limits.stampsSender) ({ entry, facts } = this.#stamped(entry, facts));
-    let checked = this.#mayClaimSender && !this.#stampsSender ? withoutClaimedSender(this.#producers.work, entry, facts) : entry;
-    if (this.#hasKeyProperties) {
-      if (checked instanceof Promise) checked = checked.then((cleaned) => this.#withKeyDigests(cleaned, factsIn(cleaned)));
-      else checked = this.#withKeyDigests(checked, checked === entry ? facts : factsIn(checked));
-      if (checked !== entry && !(checked instanceof Promise)) facts = factsIn(checked);
-    }
+    const checked = this.#hasKeyProperties || this.#removesSender ? inspected(this.#producers.work, entry, facts, this.#inspect) : entry;
     const pending = checked instanceof Promise ? checked : undefined;
-    if (!(checked instanceof Promise)) entry = checked;
+    if (checked !== entry && !(checked instanceof Promise)) {
+      entry = checked;
+      facts = factsIn(checked);
+    }
     const admission = this.#admission(facts);
     if (admission === undefined && pending === undefined && this.#admissions?.isEmpty !== false) return void this.append(entry, facts);
     this.#admissions ??= new AdmissionQueue(this);

@@ -123,10 +123,6 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
     return [this.deduplication, this.repeats];
   }
 
-  get hasKeys(): boolean {
-    return this.repeats.keys !== undefined;
-  }
-
   admitKeys(producer: Producer, digests: string): Promise<void> | undefined {
     // The append is refused.
     if (this.#log.terminatedAt !== undefined) return undefined;
