@@ -30,6 +30,8 @@ export interface Segment {
   readonly bucketsCount: number;
   /** A partition from before the topic was migrated. Any key may be in it. */
   readonly isLegacy?: boolean;
+  /** A reconciliation has recovered it without its range, so `hashRange` has all hashes. */
+  readonly isRangeUnknown?: boolean;
 }
 
 /** A change that has begun. It is never undone, and any broker may complete it. Persisted. */

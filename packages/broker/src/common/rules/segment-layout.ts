@@ -88,8 +88,9 @@ export function withRecovered(layout: Layout, recovered: readonly RecoveredSegme
   const found = recovered.map(({ segmentId, hashRange = allHashes }) => ({ segmentId, hashRange, bucketsCount: 1 }));
   const added: Segment[] = [];
   let ends = active.map(({ segmentId }) => segmentId);
-  for (const { segmentId, ...child } of found) {
-    added.push(newSegment(child, { segmentId, parentIds: ends.filter((id) => id < segmentId), epoch, nowMs }));
+  for (const [at, { segmentId, ...child }] of found.entries()) {
+    const segment = newSegment(child, { segmentId, parentIds: ends.filter((id) => id < segmentId), epoch, nowMs });
+    added.push(recovered[at]?.hashRange === undefined ? { ...segment, isRangeUnknown: true } : segment);
     ends = [...ends.filter((id) => id > segmentId), segmentId];
   }
   const firstNewId = Math.max(layout.nextSegmentId, ...ends.map((id) => id + 1));

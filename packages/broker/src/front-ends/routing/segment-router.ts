@@ -24,7 +24,7 @@ export class SegmentRouter {
   readonly #name: TopicName;
   readonly #producerName: string | undefined;
   /** Undefined where the segment has nothing of this producer. */
-  #sealed = new Map<number, { readonly hashRange: HashRange; readonly lastSequenceId: bigint } | undefined>();
+  #sealed = new Map<number, { readonly hashRange: HashRange | undefined; readonly lastSequenceId: bigint } | undefined>();
   #active: readonly Segment[] = [];
   #sealedSequenceIdMax = -1n;
   /** The partitions of a converted topic, while the producer is known in one of them. */
@@ -54,12 +54,13 @@ export class SegmentRouter {
     const producerName = this.#producerName;
     const sealed = new Map(this.#sealed);
     const unknown = producerName === undefined ? [] : layout.segments.filter(({ segmentId, state }) => state === 'SEALED' && !sealed.has(segmentId));
-    await forEachOf(unknown, callsAtOnceMax, async ({ segmentId, hashRange }) => {
+    await forEachOf(unknown, callsAtOnceMax, async ({ segmentId, hashRange, isRangeUnknown }) => {
       const found = await this.#broker.scalableTopics
         .call(partitionOf(this.#name, segmentId), 'lastSequenceId', { producerName: producerName as string })
         // It has just been pruned.
         .catch((error: unknown) => (topicErrors.NOT_FOUND.is(error) ? null : Promise.reject(error)));
-      sealed.set(segmentId, found === null ? undefined : { hashRange, lastSequenceId: BigInt(found) });
+      // Without its range, a segment cannot tell which messages went to it, and a duplicate is better than a loss.
+      sealed.set(segmentId, found === null ? undefined : { hashRange: isRangeUnknown ? undefined : hashRange, lastSequenceId: BigInt(found) });
     });
     if (this.#former === undefined && layout.segments.some(({ segmentId, isLegacy }) => isLegacy && sealed.get(segmentId) !== undefined)) {
       // The first children follow the partitions, and outlive them.
@@ -90,7 +91,8 @@ export class SegmentRouter {
     if (sequenceId > this.#sealedSequenceIdMax) return false;
     const { count = 0, router } = this.#former ?? {};
     const has = (segmentId: number): boolean => sequenceId <= (this.#sealed.get(segmentId)?.lastSequenceId ?? -1n);
-    for (const [id, one] of this.#sealed) if (id >= count && one && one.hashRange.start <= hash && hash <= one.hashRange.end && has(id)) return true;
+    for (const [id, one] of this.#sealed)
+      if (id >= count && one?.hashRange && one.hashRange.start <= hash && hash <= one.hashRange.end && has(id)) return true;
     if (router === undefined) return false;
     // Only the partition that a message went to can tell. Round robin leaves that open, and a duplicate is better than a loss.
     if (key === undefined && this.#isRoundRobin) return [...new Array(count).keys()].every(has);

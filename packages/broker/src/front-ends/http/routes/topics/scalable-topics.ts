@@ -184,7 +184,7 @@ function addSubscriptionRoutes(routes: Routes, context: RouteContext): void {
 /** As Pulsar's admin client reads it. */
 function shownLayout(name: TopicName, { epoch, nextSegmentId, segments }: Layout): object {
   const shown = segments.map((segment) => {
-    const { bucketsCount: _, isLegacy, sealedAtEpoch = -1, sealedAtMs = -1, ...fields } = segment;
+    const { bucketsCount: _, isRangeUnknown: _unknown, isLegacy, sealedAtEpoch = -1, sealedAtMs = -1, ...fields } = segment;
     const legacyTopicName = isLegacy ? partitionOf(name, segment.segmentId).full : null;
     return [segment.segmentId, { ...fields, sealedAtEpoch, sealedAtMs, legacyTopicName, entryBucketSplits: bucketSplits(segment) }];
   });
