@@ -20,7 +20,7 @@ keys() { kube get secret daybook-keys daybook-cluster --output=jsonpath='{.items
 render() { helm template daybook $chart --namespace $namespace --skip-tests "$@"; }
 
 kube create namespace $namespace >/dev/null && kube create quota no-pods --hard=pods=0,persistentvolumeclaims=0 >/dev/null || exit 1
-trap 'kube delete namespace/$namespace validatingadmissionpolicy{,binding}/$namespace-daybook-bookie-replicas --wait=false >/dev/null 2>&1' EXIT
+trap 'kube delete namespace/$namespace validatingadmissionpolicy{,binding}/$namespace-daybook-bookie-{replicas,rollbacks} --wait=false >/dev/null 2>&1' EXIT
 
 manifest=$(render)
 check test "$manifest" = "$(render)"
@@ -60,5 +60,12 @@ check test "$(bookies)" = 6
 check sync --server-side=true --set bookie.replicas=6
 check sync --server-side=true --set bookie.replicas=4
 check test "$(bookies)" = 4
+# An upgrade that fails before it reaches the StatefulSet leaves a manifest for the present generation. Here its hook cannot run.
+check refused 'pre-upgrade hooks failed' --set bookie.replicas=5 --timeout=2s
+failed_upgrade=$(kube get secrets --selector=owner=helm --output=jsonpath='{range .items[*]}{.metadata.labels.version}{"\n"}{end}' | sort -n | tail -n 1)
+for helm in helm helm3; do check guarded rollback $helm "$failed_upgrade"; done
+check test "$(bookies)" = 4
+check helm3 --kube-context "$context" --namespace $namespace upgrade --reuse-values daybook $chart --set bookie.replicas=8
+check test "$(bookies)" = 8
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]
