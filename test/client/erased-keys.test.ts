@@ -1,5 +1,7 @@
+import { Client } from '@daybook/client';
 import { until } from '@daybook/runtime/testing';
 import t, { type Test } from 'tap';
+import { TwoBrokers } from '../shapes/cluster.js';
 import { namespace, topics, twoBrokers } from './two-brokers.js';
 
 const scalable = 'scalable/public/default/profiles';
@@ -71,7 +73,7 @@ async function setUp(t: Test, shape: string) {
   await send(users, (key) => `${key} old`, shape === 'differently hashed' ? 'profiles-partition-0' : undefined);
   for (const change of changes) await change();
   await send(erased, () => '');
-  const renewed = shape === 'differently hashed' ? [] : erased.slice(0, 2);
+  const renewed = erased.slice(0, 2);
   await send(renewed, (key) => `${key} new`);
   return { renewed, admin, erase, stored, table };
 }
@@ -88,3 +90,33 @@ for (const shape of Object.keys(shapes))
     t.same(await stored(), [...renewed.map((key) => `${key} new`), ...kept.map((key) => `${key} old`)].sort());
     t.same(await table(), [...renewed, ...kept].sort());
   });
+
+t.test('tombstones expire in a topic that never grew → those stay for which another partition has an older value', async (t) => {
+  const cluster = await TwoBrokers.start();
+  const client = new Client(cluster.urls);
+  t.teardown(() => client.close({ timeoutMs: 100 }).finally(() => cluster.close()));
+  const send = async (partition: number, key: string, text: string) => {
+    const producer = client.producer(`profiles-partition-${partition}`);
+    await producer.send(text, { key });
+    await producer.close();
+  };
+  /** The keys of the tombstones that a compaction leaves in partition 1. */
+  const compact = async () => {
+    const path = `${topics}/profiles-partition-1/compaction`;
+    await client.admin.put(path);
+    await until(async () => ((await client.admin.get(path)) as { status: string }).status === 'SUCCESS');
+    const loaded = cluster.brokers.flatMap(({ broker }) => broker.topics.loaded());
+    const { keys } = await loaded.find(({ name }) => name.partition === 1).compaction.storedKeys(undefined);
+    return keys.flatMap(([key, , isTombstone]) => (isTombstone ? key : []));
+  };
+  await client.admin.put(`${topics}/profiles/partitions`, 2);
+  await client.admin.put(`${topics}/profiles/subscription/keep`);
+  for (const key of ['elsewhere', 'renewed elsewhere']) await send(0, key, 'old');
+  for (const key of ['here', 'renewed here']) await send(1, key, 'old');
+  const deleted = ['elsewhere', 'renewed elsewhere', 'here', 'renewed here'];
+  for (const key of deleted) await send(1, key, '');
+  for (const key of ['renewed elsewhere', 'renewed here']) await send(1, key, 'new');
+  t.same(await compact(), deleted);
+  cluster.clock.jump(25 * 3_600_000);
+  for (const run of ['asks the other partition', 'does not ask']) t.same(await compact(), ['elsewhere', 'renewed elsewhere'], `a run that ${run}`);
+});

@@ -7,21 +7,27 @@ import { ancestorsOf } from '../../common/rules/segment-layout.js';
 const questionsMax = 64;
 const keyBytesPerQuestion = 1024 * 1024;
 
-/** Those of a partition's or segment's deleted keys that may have an older value elsewhere. If that cannot be found out, all of them. */
+/**
+ * Those of a partition's or segment's deleted keys that may have an older value elsewhere. If that cannot be found out, all of them.
+ * Clients hash keys in different ways, so `everywhere` asks the other partitions even if none was ever added, however many they are.
+ */
 export async function olderValuesAmong(
   { partitionedTopics, scalableTopics }: Pick<BrokerApi, 'partitionedTopics' | 'scalableTopics'>,
   partition: TopicName,
   deleted: DeletedKeys,
+  everywhere: boolean = false,
 ): Promise<ReadonlySet<string>> {
   const name = partitionedTopicOf(partition);
   const topic = await partitionedTopics.find(name);
-  const others = topic === undefined ? [] : olderLogs(topic, partition.partition as number);
+  const logs = topic === undefined ? [] : olderLogs(everywhere ? { ...topic, hasGrown: true } : topic, partition.partition as number);
+  // The ancestors were asked when the tombstone was new.
+  const others = everywhere ? logs.filter(({ isAncestor }) => !isAncestor) : logs;
   if (others.length === 0) return new Set();
   // A new value replaces an ancestor's by itself. In another partition, only the tombstone does.
   const keys = others.some(({ isAncestor }) => isAncestor) ? deleted.filter(([, , hasNewValue]) => !hasNewValue) : deleted;
   const all = new Set(keys.map(([key]) => key));
   const pages = pagesOf(keys);
-  if (others.length * pages.length > questionsMax) return all;
+  if (!everywhere && others.length * pages.length > questionsMax) return all;
   const found = new Set<string>();
   try {
     for (const { index, isAncestor } of others)

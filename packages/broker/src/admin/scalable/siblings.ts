@@ -7,13 +7,13 @@ import { SiblingKeys } from './sibling-keys.js';
 
 interface SiblingQuestions {
   readonly siblingKeys: SiblingKeys;
-  olderValuesAmong(partition: TopicName, keys: DeletedKeys): Promise<ReadonlySet<string>>;
+  olderValuesAmong(partition: TopicName, keys: DeletedKeys, everywhere?: boolean): Promise<ReadonlySet<string>>;
 }
 
 /** What a partition or segment asks the others of its topic. */
 export function siblingQuestions(broker: BrokerApi, clock: Clock, idempotencyWindowMs: number): SiblingQuestions {
   return {
     siblingKeys: new SiblingKeys(broker, { clock, windowMs: idempotencyWindowMs }),
-    olderValuesAmong: (partition, keys) => olderValuesAmong(broker, partition, keys),
+    olderValuesAmong: (partition, keys, everywhere) => olderValuesAmong(broker, partition, keys, everywhere),
   };
 }

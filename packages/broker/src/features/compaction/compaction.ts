@@ -28,8 +28,8 @@ export interface CompactionParts {
   /** Here lie the compacted logs, beside the topic's own. */
   /** For each subscription that reads compacted, the position after which it still needs tombstones. */
   tombstonesNeededAfter(): readonly Position[];
-  /** The keys that have older values in other logs of the topic. Every reader needs their tombstones. */
-  readonly olderValuesAmong?: ((keys: DeletedKeys) => Promise<ReadonlySet<string>>) | undefined;
+  /** The keys that have older values in other logs of the topic. `everywhere` also asks partitions that should not have them. */
+  readonly olderValuesAmong?: ((keys: DeletedKeys, everywhere?: boolean) => Promise<ReadonlySet<string>>) | undefined;
 }
 
 /**
@@ -272,7 +272,7 @@ export class Compaction implements TopicFeature {
     const cursor = this.cursor ?? (await log.openCursor(compactionCursor, before?.upTo ?? log.beforeFirst));
     const slot = before?.record.slot === 0 ? 1 : 0;
     const tombstones = this.#tombstonesKept(upTo);
-    const written = await this.#buildView(slot, upTo, tombstones.tombstonesAfter ?? upTo, replaced);
+    const written = await this.#buildView(slot, upTo, tombstones, replaced);
     const tookMs = Math.round(clock.monoMs() - startMs);
     const replacedAtMs = replaced === undefined ? before?.record.replacedAtMs : clock.wallMs();
     const record: ViewRecord = { slot, upTo, ...tombstones, ...written, replacedAtMs, endedMs: clock.wallMs(), tookMs };
@@ -287,17 +287,23 @@ export class Compaction implements TopicFeature {
   async #buildView(
     slot: 0 | 1,
     upTo: Position,
-    tombstonesAfter: Position,
+    { tombstonesAfter = upTo, grace }: Pick<ViewRecord, 'tombstonesAfter' | 'grace'>,
     replaced: ReplacedKeys | undefined,
   ): Promise<Pick<ViewRecord, 'lastLiveNumber' | 'bytes' | 'removedCount'>> {
-    const { clock, topicName } = this.#parts;
+    const { clock, topicName, olderValuesAmong } = this.#parts;
     for (;;) {
       await this.#deleteLog(slot);
       const last = new LastOfKeys({ clock, owner: topicName.tenant }, keyBytesMax, tombstonesAfter);
       last.replaced = replaced;
+      if (olderValuesAmong !== undefined) last.keysWithoutOlderValues = new Set();
       for await (const entry of this.#entries(this.#view, upTo)) await last.note(entry);
-      const { deleted } = last;
-      if (deleted.length > 0) last.keysWithOlderValues = await this.#parts.olderValuesAmong?.(deleted);
+      const { deleted, expired } = last;
+      if (deleted.length > 0) last.keysWithOlderValues = await olderValuesAmong?.(deleted);
+      // This reads all other partitions, so only the run that begins a grace period asks.
+      if (expired.length > 0 && grace !== this.last?.grace) {
+        const found = await olderValuesAmong?.(expired, true);
+        last.keysWithoutOlderValues = new Set(expired.flatMap(([key]) => (found?.has(key) ? [] : key)));
+      }
       const written = await this.#write(slot, this.#entries(this.#view, upTo), last);
       if (last.passesMatch) return { ...written, removedCount: last.removedCount };
     }

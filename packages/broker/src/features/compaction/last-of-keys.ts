@@ -41,6 +41,14 @@ export class LastOfKeys {
   /** Those of the {@link deleted} keys whose last tombstones stay for every reader. */
   keysWithOlderValues: ReadonlySet<string> | undefined;
   replaced: ReplacedKeys | undefined;
+  /**
+   * Set in a partition or segment. A key's last tombstone then stays for erasures, even behind a new value, until it has expired and
+   * its key is in this set.
+   */
+  keysWithoutOlderValues: ReadonlySet<string> | undefined;
+  /** The expired tombstones of the previous view, as far as memory allows. */
+  readonly expired: DeletedKeys[number][] = [];
+  #expiredBytes = 0;
   readonly #work: Work;
   readonly #keyBytesMax: number;
   readonly #tombstonesAfter: Position;
@@ -73,14 +81,22 @@ export class LastOfKeys {
 
   async note(entry: CompactedEntry): Promise<void> {
     const isOld = maskOf(entry.tombstoneIndexes);
+    const storedAtMs = entry.entry.stamp?.storedAtMs ?? Number.MAX_SAFE_INTEGER;
     await this.#noting.visit(this.#work, entry, ({ index, key, number, isLeadingChunk, isTombstone }) => {
-      // The previous view has no other message with the key of a tombstone, so that key needs no memory.
-      if (key === undefined || isLeadingChunk || isOld[index]) return;
+      if (key === undefined || isLeadingChunk) return;
+      // The previous view has no earlier message with the key of a tombstone, so that key needs no memory.
+      if (isOld[index]) return this.#noteOld(key, entry.entry.position, storedAtMs);
       if (!this.#last.has(key)) this.#keyBytes += 2 * key.length + 64;
       if (this.#keyBytes > this.#keyBytesMax) throw new Error(`its keys take more than ${this.#keyBytesMax} bytes of memory`);
       this.#last.set(key, number);
-      if (isTombstone) this.#tombstones.set(key, { number, storedAtMs: entry.entry.stamp?.storedAtMs ?? Number.MAX_SAFE_INTEGER });
+      if (isTombstone) this.#tombstones.set(key, { number, storedAtMs });
     });
+  }
+
+  #noteOld(key: string, position: Position, storedAtMs: number): void {
+    if (this.keysWithoutOlderValues === undefined || comparePositions(position, this.#tombstonesAfter) > 0) return;
+    this.#expiredBytes += 2 * key.length + 64;
+    if (this.#expiredBytes <= this.#keyBytesMax) this.expired.push([key, storedAtMs]);
   }
 
   /** Undefined if nothing is left. An entry whose messages cannot be read stays. */
@@ -97,7 +113,7 @@ export class LastOfKeys {
       visitedCount++;
       if ((isLast && (!one.isTombstone || this.#hasUnknownKeys)) || this.#deletesOlderValue(one)) return void kept.push(one.index);
       if (!isOld[one.index]) this.removedCount++;
-      if (isLast && isRecent) tombstoneIndexes.push(one.index);
+      if ((isLast && isRecent) || this.#mayDeleteOlderValue(one, isRecent, isOld[one.index] === 1)) tombstoneIndexes.push(one.index);
     });
     const publishTimeMs = message?.metadata.publishTimeMs ?? 0;
     if (message === undefined || !isReadable) {
@@ -115,6 +131,12 @@ export class LastOfKeys {
 
   #deletesOlderValue({ key = '', number, isTombstone }: KeyedMessage): boolean {
     return isTombstone && this.keysWithOlderValues?.has(key) === true && this.#tombstones.get(key)?.number === number;
+  }
+
+  #mayDeleteOlderValue({ key, number, isTombstone }: KeyedMessage, isRecent: boolean, isOld: boolean): boolean {
+    if (!isTombstone || key === undefined || this.keysWithoutOlderValues === undefined) return false;
+    if ((this.#tombstones.get(key)?.number ?? number) !== number) return false;
+    return isRecent || (isOld && !this.keysWithoutOlderValues.has(key));
   }
 
   #isLast({ key, number, isLeadingChunk }: KeyedMessage): boolean {

@@ -27,7 +27,7 @@ export interface SharedPolicies {
   /** The operation that is checking whether the topic can be deleted. No producer is admitted meanwhile. */
   readonly pendingDeletionId?: string | undefined;
   /** Those of the keys that have an older value in an ancestor or a former partition. */
-  olderValuesAmong?(keys: DeletedKeys): Promise<ReadonlySet<string>>;
+  olderValuesAmong?(keys: DeletedKeys, everywhere?: boolean): Promise<ReadonlySet<string>>;
   readonly keySiblings?: KeySiblings | undefined;
   follow(listener: (shared: RevisedPolicies, isOutdated?: boolean) => void): Watch;
 }

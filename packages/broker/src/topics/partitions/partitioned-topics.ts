@@ -40,7 +40,7 @@ export interface StoredPartitionsParts extends GrowthParts {
   forget(topic: TopicName, store: MetadataStore): Promise<void>;
   /** Names that clients may not create by connecting, for a while. */
   readonly tombstones: Tombstones;
-  olderValuesAmong?(partition: TopicName, keys: DeletedKeys): Promise<ReadonlySet<string>>;
+  olderValuesAmong?(partition: TopicName, keys: DeletedKeys, everywhere?: boolean): Promise<ReadonlySet<string>>;
   readonly siblingKeys?: { of(partition: TopicName): KeySiblings };
   /** A partition of this topic was loaded, or the record has changed while one is. */
   saw?(name: TopicName, topic: PartitionedTopic): void;
@@ -241,7 +241,7 @@ export class StoredPartitions implements PartitionedTopics {
       get pendingDeletionId() {
         return operationId?.startsWith(deletionPrefix) ? operationId : undefined;
       },
-      olderValuesAmong: async (keys) => (await this.#parts.olderValuesAmong?.(partition, keys)) ?? new Set(),
+      olderValuesAmong: async (keys, everywhere) => (await this.#parts.olderValuesAmong?.(partition, keys, everywhere)) ?? new Set(),
       keySiblings: this.#parts.siblingKeys?.of(partition),
       follow: (listener) =>
         this.#followed.follow(name.full, (record) => {
