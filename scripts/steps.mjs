@@ -56,7 +56,8 @@ export async function install(folder = root) {
 }
 
 const tsc = 'node_modules/typescript/bin/tsc';
-const compileSteps = [['scripts/transpile-tests.mjs'], [tsc, '-b'], ['scripts/bundle-client.mjs']];
+const clientSteps = [['scripts/bundle-client.mjs'], ['scripts/bundle-simulated-client.mjs']];
+const compileSteps = [['scripts/transpile-tests.mjs'], [tsc, '-b'], ...clientSteps];
 const bundleSteps = [['scripts/console.mjs'], ['scripts/bundle.mjs']];
 
 async function runSteps(steps) {
@@ -79,5 +80,5 @@ export function build() {
 /** The `daybook` command and its console, without tests or examples. */
 export function buildProduct() {
   output.write('Building ...\n');
-  return runSteps([[tsc, '-b', 'packages/cli'], ['scripts/bundle-client.mjs'], ...bundleSteps]);
+  return runSteps([[tsc, '-b', 'packages/cli'], ...clientSteps, ...bundleSteps]);
 }

@@ -3,6 +3,7 @@ import { execFileSync, fork } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { bufferAccountingFlags } from '@daybook/runtime/real';
+import { coverageReport } from './application/coverage.js';
 import { runSeed, watchRejections, worldNames } from './run-seed.js';
 import { type SeedReport, seedReport } from './seed-report.js';
 import { runTinyCases } from './tiny/tiny-worlds.js';
@@ -18,6 +19,12 @@ const help = `Runs the simulator: each seed is a small cluster on virtual time i
   --jobs N         processes (default 1)
   --trace          print what happens, for one seed
 
+For the world application:
+
+  --only A,B       choose each seed's features among these kinds of steps
+  --program JSON   run the program that a failure has printed
+  --no-shrink      print failing programs as they are
+
 The world tiny tries all orders of events in very small clusters: --seeds is the number of runs at most, --seconds (default 60) the time for all of them.
 `;
 
@@ -28,6 +35,9 @@ interface Options {
   seconds: number | undefined;
   jobs: number;
   trace: boolean;
+  only: string[] | undefined;
+  program: string | undefined;
+  shrinks: boolean;
   /** How people call it. */
   called: string;
 }
@@ -42,6 +52,9 @@ function options(): Options | undefined {
       'seeds-min': { type: 'string', default: '0' },
       jobs: { type: 'string', default: '1' },
       trace: { type: 'boolean', default: false },
+      only: { type: 'string' },
+      program: { type: 'string' },
+      'no-shrink': { type: 'boolean', default: false },
       called: { type: 'string', default: 'npm run sim --' },
       help: { type: 'boolean', default: false },
     },
@@ -55,8 +68,18 @@ function options(): Options | undefined {
   const seconds = values.seconds === undefined ? undefined : number(values.seconds);
   const isTiny = values.world === 'tiny';
   const seeds = number(values.seeds ?? (isTiny ? String(Number.MAX_SAFE_INTEGER) : seconds === undefined ? '100' : values['seeds-min']));
-  const { world, trace, called } = values;
-  return { world, from: number(values.from), seeds, seconds, jobs: Math.max(1, number(values.jobs)), trace, called };
+  const { world, trace, called, program } = values;
+  const ofApplication = { only: values.only?.split(','), program, shrinks: !values['no-shrink'] && !trace };
+  return {
+    ...ofApplication,
+    world,
+    from: number(values.from),
+    seeds: program === undefined ? seeds : 1,
+    seconds,
+    jobs: Math.max(1, number(values.jobs)),
+    trace,
+    called,
+  };
 }
 
 function commit(): string {
@@ -80,21 +103,21 @@ const nodeOptions = [
   ...bufferAccountingFlags(),
 ];
 
-async function reportOf(world: string, seed: number, print?: (line: string) => void): Promise<SeedReport> {
-  const run = () => runSeed({ world, seed, ...(print && { print }) });
+async function reportOf({ world, only, program, shrinks }: Options, seed: number, print?: (line: string) => void): Promise<SeedReport> {
+  const run = (isLast = false) => runSeed({ world, seed, only, program, shrinks: shrinks && isLast, ...(print && { print }) });
   // Stacks of errors take a twentieth of the time, and most seeds have nothing to tell: one that failed runs again with them.
   Error.stackTraceLimit = print === undefined ? 0 : stackLinesMax;
   const first = await run();
   if (print !== undefined || (first.violation === undefined && seed % everyNthTwice !== 0)) return seedReport(first);
   Error.stackTraceLimit = stackLinesMax;
-  const second = await run();
+  const second = await run(true);
   return seedReport(second, first);
 }
 
 /** A process that runs the seeds it is told. */
 function serve(): void {
-  process.on('message', (asked: { world: string; seed: number }) => {
-    void reportOf(asked.world, asked.seed).then((report) => process.send?.(report));
+  process.on('message', (asked: { given: Options; seed: number }) => {
+    void reportOf(asked.given, asked.seed).then((report) => process.send?.(report));
   });
 }
 
@@ -107,6 +130,8 @@ class Summary {
   readonly #options: Options;
   readonly #startMs = Date.now();
   readonly #waiting = new Map<number, SeedReport>();
+  readonly #combinations = new Set<string>();
+  readonly #known = new Map<string, number>();
   #next: number;
   #printedMs = Date.now();
 
@@ -131,6 +156,8 @@ class Summary {
   }
 
   end(): void {
+    if (this.#options.world === 'application' && this.done > 1) console.log(coverageReport(this.#combinations).join('\n'));
+    for (const [title, count] of this.#known) console.log(`known failure in ${count} seeds: ${title}`);
     console.log(`${this.#speed()}, ${(this.virtualMs / 3_600_000).toFixed(2)} virtual hours, ${this.events} events, commit ${commit()}`);
     console.log(`${this.done} seeds, ${this.failed} failed`);
   }
@@ -143,6 +170,8 @@ class Summary {
     this.done++;
     this.events += report.eventsCount;
     this.virtualMs += report.virtualMs;
+    for (const one of report.combinations ?? []) this.#combinations.add(one);
+    for (const title of report.known ?? []) this.#known.set(title, (this.#known.get(title) ?? 0) + 1);
     if (report.violation === undefined) return;
     this.failed++;
     const { world, called } = this.#options;
@@ -161,7 +190,7 @@ function* seedsOf({ from, seeds, seconds }: Options, summary: Summary): Generato
 
 async function runHere(given: Options, summary: Summary): Promise<void> {
   const print = given.trace ? (line: string) => console.log(line) : undefined;
-  for (const seed of seedsOf(given, summary)) summary.take(await reportOf(given.world, seed, print));
+  for (const seed of seedsOf(given, summary)) summary.take(await reportOf(given, seed, print));
 }
 
 async function runInProcesses(given: Options, summary: Summary): Promise<void> {
@@ -179,7 +208,7 @@ async function runInProcesses(given: Options, summary: Summary): Promise<void> {
                 child.off('exit', died);
                 resolve(report);
               });
-              child.send({ world: given.world, seed });
+              child.send({ given, seed });
             }),
           );
         }

@@ -1,11 +1,12 @@
 import { runBookieLife, runGarbageLife } from '@daybook/bookie/testing';
 import { runAdminLife, runBrokerLife, runGeoLife, runScalableLife, runTransactionLife } from '@daybook/broker/testing';
 import { type EventQueue, SimulationFailure } from '@daybook/runtime/sim';
+import { runApplicationSeed } from './application/seed.js';
 import { runClusterWorld } from './cluster-world.js';
 import type { Violation } from './history.js';
 import { runLedgerWorld } from './ledger-world.js';
-import type { Mutation } from './mutation.js';
 import { runRollbackWorld } from './rollback-world.js';
+import type { SeedOptions, SeedResult } from './seed-result.js';
 import type { World, WorldOptions } from './world.js';
 
 /** A world of several machines is a file with one such function. */
@@ -33,23 +34,7 @@ const lives: Readonly<Record<string, readonly ((seed: number, options: LifeOptio
   admin: [runAdminLife],
 };
 
-export const worldNames: readonly string[] = [...Object.keys(clusters), ...Object.keys(lives)];
-
-export interface SeedResult {
-  readonly seed: number;
-  readonly violation: Violation | undefined;
-  readonly hash: string;
-  readonly eventsCount: number;
-  readonly virtualMs: number;
-  readonly traceLines: readonly string[];
-}
-
-export interface SeedOptions {
-  world: string;
-  seed: number;
-  mutation?: Mutation;
-  print?: (line: string) => void;
-}
+export const worldNames: readonly string[] = [...Object.keys(clusters), ...Object.keys(lives), 'application'];
 
 let current: World | undefined;
 
@@ -62,7 +47,9 @@ export function watchRejections(): void {
   });
 }
 
-export async function runSeed({ world: name, seed, mutation, print }: SeedOptions): Promise<SeedResult> {
+export async function runSeed(given: SeedOptions): Promise<SeedResult> {
+  const { world: name, seed, mutation, print } = given;
+  if (name === 'application') return runApplicationSeed(given);
   const parts = lives[name];
   if (parts !== undefined) return runLife(parts, seed, print);
   const run = clusters[name];

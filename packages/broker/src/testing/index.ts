@@ -1,3 +1,4 @@
+export { ClusterWorld, type TestBroker } from '../cluster/ownership/testing/cluster-world.js';
 export { ignoredPolicies } from '../cluster/policies/policy-table.js';
 export { rules } from '../common/contract/gate.js';
 export { ignoredFields } from '../front-ends/binary/ignored-fields.js';
@@ -10,5 +11,6 @@ export { runAdminLife } from './admin-life.js';
 export { runBrokerLife } from './broker-life.js';
 export { type BrokerDefect, brokerDefects } from './defects.js';
 export { runGeoLife } from './geo-life.js';
+export { loadLibraries } from './libraries.js';
 export { runScalableLife } from './scalable-life.js';
 export { runTransactionLife } from './transaction-life.js';

@@ -1,0 +1,41 @@
+import { SimRandom } from '@daybook/runtime/sim';
+import { kindNamed, kinds } from './kinds.js';
+import { type Arguments, type Draft, type Program, type Step, type StepKind, shapes, tenants } from './program.js';
+
+/** Most steps overlap with the one before them. */
+const pausesMs = [0, 0, 0, 1, 2, 5, 10, 20, 50, 100, 300, 1000, 3000];
+
+/** Each seed turns on its own few features and events, so that they meet often. With `only`, its features are among those. */
+export function programOf(seed: number, only?: readonly string[]): Program {
+  const random = new SimRandom(seed).fork('program');
+  const integer = (min: number, max: number): number => Math.floor(random.between(min, max + 1));
+  const pick = <T>(choices: readonly T[]): T => choices[integer(0, choices.length - 1)] as T;
+  const setUp = { seed, brokersCount: integer(2, 3), latencyMaxMs: pick([1, 5, 40]), shapes: { acme: pick(shapes), beta: pick(shapes) } };
+  const some = (among: readonly StepKind[], count: number): StepKind[] => Array.from({ length: among.length && count }, () => pick(among));
+  const usable = kinds.filter((kind) => kind.shapes?.includes(setUp.shapes.acme) !== false);
+  const features = usable.filter(({ role, name }) => (only === undefined ? role === 'feature' : only.includes(name)));
+  const events = usable.filter(({ role }) => role === 'event');
+  const chosen = new Set([kindNamed('send'), ...some(features, integer(1, 3)), ...some(events, integer(0, 3))]);
+  for (const { needs = [] } of chosen) for (const name of needs) chosen.add(kindNamed(name));
+  const steps: Step[] = [];
+  let namesCount = 0;
+  const name = (prefix: string): string => `${prefix}${++namesCount}`;
+  const earlier = <A extends Arguments>(kind: StepKind<A>): A[] => steps.flatMap((step) => (step.kind === kind.name ? [step.args as A] : []));
+  for (let attempt = 0, count = integer(8, 24); steps.length < count && attempt < 200; attempt++) {
+    const tenant = random.chance(0.9) ? tenants[0] : tenants[1];
+    const draft: Draft = { random, tenant, shape: setUp.shapes[tenant], pick, integer, name, earlier };
+    const kind = weighted(random, [...chosen]);
+    const args = kind.shapes?.includes(draft.shape) === false ? undefined : kind.draw(draft);
+    if (args !== undefined) steps.push({ kind: kind.name, afterMs: pick(pausesMs), args });
+  }
+  return { ...setUp, steps };
+}
+
+function weighted(random: SimRandom, among: readonly StepKind[]): StepKind {
+  let rest = random.fraction() * among.reduce((sum, { weight = 1 }) => sum + weight, 0);
+  for (const kind of among) {
+    rest -= kind.weight ?? 1;
+    if (rest < 0) return kind;
+  }
+  return among[0] as StepKind;
+}

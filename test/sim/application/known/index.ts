@@ -1,0 +1,16 @@
+import type { Failure } from '../checks.js';
+import type { Program } from '../program.js';
+import { consumingFailures } from './consuming.js';
+import type { KnownFailure } from './known-failure.js';
+import { readingFailures } from './reading.js';
+import { sendingFailures } from './sending.js';
+
+export const knownFailures: readonly KnownFailure[] = [...sendingFailures, ...consumingFailures, ...readingFailures];
+
+export function explains({ check, detail, kinds = [] }: KnownFailure, failure: Failure, { steps }: Program): boolean {
+  return check === failure.check.id && detail?.test(failure.detail) !== false && kinds.every((some) => steps.some(({ kind }) => some.includes(kind)));
+}
+
+export function knownAs(failure: Failure, program: Program): KnownFailure | undefined {
+  return knownFailures.find((known) => explains(known, failure, program));
+}

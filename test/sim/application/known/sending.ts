@@ -1,0 +1,3 @@
+import type { KnownFailure } from './known-failure.js';
+
+export const sendingFailures: readonly KnownFailure[] = [];

@@ -1,0 +1,93 @@
+import { type BrokerConfig, type FrontEnd, startFrontEnd } from '@daybook/broker';
+import type { ClusterWorld, TestBroker } from '@daybook/broker/testing';
+import { type Logger, silentLogger } from '@daybook/runtime';
+import type { Host, Network } from './network.js';
+import { tokenSettings } from './tokens.js';
+
+export const httpPort: number = 8080;
+export const binaryPort: number = 6650;
+
+interface Run extends Host {
+  readonly parts: TestBroker;
+  readonly frontEnd: FrontEnd;
+}
+
+/** A broker with all of its front ends, through its restarts. */
+export class BrokerMachine {
+  readonly address: string;
+  /** An event is acting on it. Another one leaves it alone meanwhile. */
+  isBusy: boolean = false;
+  readonly #cluster: ClusterWorld;
+  readonly #network: Network;
+  readonly #logger: Logger;
+  #run: Run | undefined;
+
+  /** `failed` gets what the front ends log as an error, which nothing that a client does may cause. */
+  constructor(cluster: ClusterWorld, network: Network, number: number, failed: (text: string) => void) {
+    this.address = `127.0.1.${number}`;
+    this.#cluster = cluster;
+    this.#network = network;
+    const error: Logger['error'] = (fields, text) => failed(`${text}: ${(fields.error as Error | undefined)?.stack ?? ''}`);
+    this.#logger = { ...silentLogger, error, child: () => this.#logger };
+  }
+
+  get url(): string {
+    return `http://${this.address}:${httpPort}`;
+  }
+
+  /** Undefined while it is down. */
+  get host(): Host | undefined {
+    return this.#run;
+  }
+
+  async start(): Promise<void> {
+    const { address } = this;
+    const parts = await this.#cluster.start(`${address}:${httpPort}`, tokenSettings as Partial<BrokerConfig>);
+    const { broker, clock } = parts;
+    const host = { address, clock };
+    const createConnection = (to: { host: string; port: string }): unknown => this.#network.connect(host, to.host, Number(to.port));
+    Object.assign(broker.toBrokers, { agent: undefined, createConnection });
+    this.#network.add(host);
+    const random = this.#cluster.queue.random.fork(address);
+    const frontEnd = await startFrontEnd({
+      broker,
+      clock,
+      random,
+      logger: this.#logger,
+      host: address,
+      port: httpPort,
+      binary: { port: binaryPort },
+    });
+    this.#run = Object.assign(host, { parts, frontEnd });
+  }
+
+  /** As by SIGTERM. */
+  async stop(): Promise<void> {
+    const run = this.#run;
+    if (run === undefined) return;
+    await run.parts.broker.drain();
+    await run.frontEnd.close();
+    await run.parts.broker.close();
+    await run.parts.ledgers.close();
+    await run.parts.store.close();
+    this.kill();
+  }
+
+  /** As by SIGSTOP, and by SIGCONT when `duration` resolves. */
+  async pause(duration: Promise<void>): Promise<void> {
+    const run = this.#run;
+    run?.clock.pause();
+    const expiry = run && this.#cluster.clock.after(run.parts.store.sessionTimeoutMs, () => run.parts.store.expire());
+    await duration;
+    expiry?.cancel();
+    run?.clock.resume();
+  }
+
+  /** As by `kill -9`. */
+  kill(): void {
+    const run = this.#run;
+    this.#run = undefined;
+    run?.parts.crash();
+    if (run !== undefined) this.#network.killed(run);
+  }
+}

@@ -1,0 +1,158 @@
+import { type IncomingMessage, request } from 'node:http';
+import { Readable } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
+import type { Client, ClientOptions } from '@daybook/client';
+import type { Timer } from '@daybook/runtime';
+import { SimClock, type SimRandom } from '@daybook/runtime/sim';
+import { WebSocket } from 'ws';
+import { loadClient } from '#load-client';
+import type { Host, Network, SimSocket } from './network.js';
+
+/** The library `ws` would otherwise end a socket by a real timer. */
+const neverMs = 2 ** 31 - 1;
+
+/** One run of a program that uses Daybook: a Node.js process or a browser tab, with a client library of its own. */
+export class Device implements Host {
+  readonly name: string;
+  readonly address: string;
+  /** It is paused while the device sleeps, and stopped once that has died. */
+  readonly clock: SimClock;
+  readonly library: typeof import('@daybook/client');
+  /** Resolves when the device has been killed. Its pending calls never end. */
+  readonly died: Promise<void>;
+  readonly #network: Network;
+  readonly #urls: readonly string[];
+  readonly #random: SimRandom;
+  readonly #page: EventTarget = new EventTarget();
+  #die: () => void = () => {};
+  #sleptMs: number = 0;
+  #asleepSinceMs: number | undefined;
+
+  constructor(network: Network, urls: readonly string[], { name, address, isBrowser }: { name: string; address: string; isBrowser: boolean }) {
+    this.name = name;
+    this.address = address;
+    this.clock = new SimClock(network.queue, { name });
+    this.#network = network;
+    this.#urls = urls;
+    this.#random = network.queue.random.fork(name);
+    this.died = new Promise((resolve) => {
+      this.#die = resolve;
+    });
+    this.library = loadClient({ ...this.#timeGlobals(), ...this.#randomGlobals(), ...this.#networkGlobals(isBrowser) });
+  }
+
+  get isAlive(): boolean {
+    return this.clock.state !== 'stopped';
+  }
+
+  /** A client that knows all brokers. */
+  client(options: Omit<ClientOptions, 'url'>): Client {
+    return new this.library.Client({ url: [...this.#urls], ...options });
+  }
+
+  connect(address: string, port: number): SimSocket {
+    return this.#network.connect(this, address, port);
+  }
+
+  /** Resolves with the head of the response. */
+  request(url: string, { method = 'GET', headers, body, signal }: RequestInit = {}): Promise<IncomingMessage> {
+    const options = { method, headers: Object.fromEntries(new Headers(headers)), signal: signal ?? undefined, createConnection: this.#connectFor };
+    return new Promise((resolve, reject) => {
+      request(url, options, resolve)
+        .on('error', reject)
+        .end(body ?? undefined);
+    });
+  }
+
+  readonly fetch = async (url: string | URL, init: RequestInit = {}): Promise<Response> => {
+    try {
+      const response = await this.request(String(url), init);
+      const { statusCode: status = 500 } = response;
+      const headers = response.headers as Record<string, string>;
+      const isStream = headers['content-type']?.startsWith('text/event-stream');
+      const body = isStream ? (Readable.toWeb(response) as ReadableStream) : await buffer(response);
+      return new Response(status === 204 || status === 304 ? null : body, { status, headers });
+    } catch (cause) {
+      throw init.signal?.aborted ? init.signal.reason : new TypeError('fetch failed', { cause });
+    }
+  };
+
+  /** Its timers and its `performance.now()` stand still, as those of a suspended laptop do. */
+  sleep(): void {
+    if (this.clock.state !== 'running') return;
+    this.#asleepSinceMs = this.clock.monoMs();
+    this.clock.pause();
+  }
+
+  wake(): void {
+    this.#sleptMs += this.clock.monoMs() - (this.#asleepSinceMs ?? this.clock.monoMs());
+    this.#asleepSinceMs = undefined;
+    this.clock.resume();
+  }
+
+  /** A browser's page gets an event, such as `pagehide`. */
+  dispatch(event: Event): void {
+    this.#page.dispatchEvent(event);
+  }
+
+  kill(): void {
+    this.clock.stop();
+    this.#network.killed(this);
+    this.#die();
+  }
+
+  readonly #connectFor = ({ host, port }: { host?: unknown; port?: unknown }): never => this.connect(String(host), Number(port)) as never;
+
+  #timeGlobals(): object {
+    const { clock } = this;
+    class DeviceDate extends Date {
+      static override now(): number {
+        return clock.wallMs();
+      }
+
+      static override [Symbol.hasInstance](value: unknown): boolean {
+        return value instanceof Date;
+      }
+    }
+    return {
+      setTimeout: (task: () => void, delayMs: number = 0): Timer => clock.after(Math.max(1, delayMs), task),
+      clearTimeout: (timer: Timer | undefined): void => timer?.cancel(),
+      setImmediate: (task: () => void): void => clock.endOfTurn(task),
+      performance: { now: (): number => (this.#asleepSinceMs ?? clock.monoMs()) - this.#sleptMs },
+      Date: DeviceDate,
+    };
+  }
+
+  #randomGlobals(): object {
+    const random = this.#random;
+    const getRandomValues = (bytes: Uint8Array): Uint8Array => {
+      bytes.set(random.bytes(bytes.length));
+      return bytes;
+    };
+    return { Math: Object.create(Math, { random: { value: (): number => random.fraction() } }), crypto: { getRandomValues } };
+  }
+
+  #networkGlobals(isBrowser: boolean): object {
+    const simulated = { createConnection: this.#connectFor, closeTimeout: neverMs, perMessageDeflate: false };
+    class NodeWebSocket extends WebSocket {
+      constructor(url: string, options: object) {
+        super(url, { ...options, ...simulated });
+      }
+    }
+    class PageWebSocket extends WebSocket {
+      constructor(url: string, protocols: string[]) {
+        super(url, protocols, simulated);
+        // A page cannot end a socket without the closing handshake.
+        Object.assign(this, { terminate: undefined });
+      }
+    }
+    if (!isBrowser) return { fetch: this.fetch, NodeWebSocket, process: { versions: { node: '26' } } };
+    const page = this.#page;
+    return {
+      fetch: this.fetch,
+      WebSocket: PageWebSocket,
+      addEventListener: page.addEventListener.bind(page),
+      removeEventListener: page.removeEventListener.bind(page),
+    };
+  }
+}

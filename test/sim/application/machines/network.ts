@@ -1,0 +1,233 @@
+import { Server } from 'node:net';
+import { Duplex } from 'node:stream';
+import type { Timer } from '@daybook/runtime';
+import type { EventQueue, SimClock, SimRandom } from '@daybook/runtime/sim';
+
+/** One run of a broker or a device. */
+export interface Host {
+  readonly address: string;
+  readonly clock: SimClock;
+}
+
+/** One end of a TCP connection, with as much of `net.Socket` as servers and clients use. */
+export class SimSocket extends Duplex {
+  readonly host: Host;
+  readonly localPort: number;
+  readonly remoteAddress: string;
+  readonly remotePort: number;
+  readonly remoteFamily: string = 'IPv4';
+  peer: SimSocket | undefined;
+  /** What this end sends from now on is lost, and so is its close. */
+  isMuted: boolean = false;
+  bytesRead: number = 0;
+  bytesWritten: number = 0;
+  readonly #network: Network;
+  #arrivalMs: number = 0;
+  #idleMs: number = 0;
+  #idleTimer: Timer | undefined;
+  #hasSentEnd: boolean = false;
+
+  constructor(network: Network, host: Host, localPort: number, remote: { address: string; port: number }, allowHalfOpen: boolean) {
+    super({ allowHalfOpen });
+    this.#network = network;
+    this.host = host;
+    this.localPort = localPort;
+    this.remoteAddress = remote.address;
+    this.remotePort = remote.port;
+  }
+
+  get localAddress(): string {
+    return this.host.address;
+  }
+
+  override _read(): void {}
+
+  override _writev(parts: { chunk: Buffer }[], done: () => void): void {
+    const bytes = Buffer.concat(parts.map(({ chunk }) => chunk));
+    this.bytesWritten += bytes.length;
+    this.#restartIdleTimer();
+    this.#send((peer) => peer.#received(bytes));
+    done();
+  }
+
+  override _final(done: () => void): void {
+    this.#sendEnd();
+    done();
+  }
+
+  override _destroy(error: Error | null, done: (error: Error | null) => void): void {
+    this.#idleTimer?.cancel();
+    this.#sendEnd();
+    this.#network.sockets.delete(this);
+    done(error);
+  }
+
+  /** Both ends learn that the connection is broken, unless their process has ended. */
+  break(): void {
+    for (const end of [this, this.peer]) if (end !== undefined) this.#network.deliver(end, 0, () => end.#reset());
+    this.mute();
+  }
+
+  /** Nothing arrives any more in either direction, and neither end is told. */
+  mute(): void {
+    this.isMuted = true;
+    if (this.peer !== undefined) this.peer.isMuted = true;
+  }
+
+  /** Its process has been killed, so the kernel resets the connection. */
+  orphan(): void {
+    this.#network.sockets.delete(this);
+    this.#send((peer) => peer.#reset(), true);
+  }
+
+  setTimeout(idleMs: number, listener?: () => void): this {
+    this.#idleMs = idleMs;
+    if (listener !== undefined && idleMs > 0) this.once('timeout', listener);
+    this.#restartIdleTimer();
+    return this;
+  }
+
+  destroySoon(): void {
+    this.end(() => this.destroy());
+  }
+
+  resetAndDestroy(): this {
+    this.#send((peer) => peer.#reset());
+    return this.destroy();
+  }
+
+  setNoDelay(): this {
+    return this;
+  }
+
+  setKeepAlive(): this {
+    return this;
+  }
+
+  ref(): this {
+    return this;
+  }
+
+  unref(): this {
+    return this;
+  }
+
+  #sendEnd(): void {
+    if (!this.#hasSentEnd) this.#send((peer) => peer.destroyed || peer.push(null));
+    this.#hasSentEnd = true;
+  }
+
+  #send(arrive: (peer: SimSocket) => unknown, isFromKernel: boolean = false): void {
+    const { peer } = this;
+    if (peer === undefined || this.isMuted || (this.host.clock.state === 'stopped' && !isFromKernel)) return;
+    const { nowMs } = this.#network.queue;
+    this.#arrivalMs = Math.max(this.#arrivalMs + 1e-6, nowMs + this.#network.latencyMs());
+    this.#network.deliver(peer, this.#arrivalMs - nowMs, () => arrive(peer));
+  }
+
+  #received(bytes: Buffer): void {
+    if (this.destroyed) return void this.#send((peer) => peer.#reset());
+    this.bytesRead += bytes.length;
+    this.#restartIdleTimer();
+    this.push(bytes);
+  }
+
+  #reset(): void {
+    this.destroy(this.listenerCount('error') > 0 ? Object.assign(new Error('read ECONNRESET'), { code: 'ECONNRESET' }) : undefined);
+  }
+
+  #restartIdleTimer(): void {
+    this.#idleTimer?.cancel();
+    this.#idleTimer = this.#idleMs > 0 && !this.destroyed ? this.host.clock.after(this.#idleMs, () => this.emit('timeout')) : undefined;
+  }
+}
+
+/** TCP between the hosts of a world. It opens no real socket. */
+export class Network {
+  readonly queue: EventQueue;
+  readonly sockets: Set<SimSocket> = new Set();
+  readonly #random: SimRandom;
+  readonly #latencyMaxMs: number;
+  readonly #hosts: Map<string, Host> = new Map();
+  readonly #servers: Map<string, Server> = new Map();
+  #nextPort: number = 30_000;
+
+  constructor(queue: EventQueue, latencyMaxMs: number) {
+    this.queue = queue;
+    this.#random = queue.random.fork('network');
+    this.#latencyMaxMs = latencyMaxMs;
+  }
+
+  latencyMs(): number {
+    return this.#random.between(0.1, this.#latencyMaxMs);
+  }
+
+  deliver({ host }: SimSocket, delayMs: number, task: () => void): void {
+    this.queue.schedule(delayMs, () => host.clock.deliver(task), host.clock.name);
+  }
+
+  /** Servers that listen on this address from now on belong to this run. */
+  add(host: Host): void {
+    this.#hosts.set(host.address, host);
+  }
+
+  socketsOf(host: Host): SimSocket[] {
+    return [...this.sockets].filter((socket) => socket.host === host);
+  }
+
+  /** Call it after the host's clock has stopped. */
+  killed(host: Host): void {
+    for (const socket of this.socketsOf(host)) socket.orphan();
+    for (const [key, server] of this.#servers) if (key.startsWith(`${host.address}:`)) server.close();
+  }
+
+  /** What is written before the event `connect` waits in the connection. */
+  connect(from: Host, address: string, port: number): SimSocket {
+    const local = { address: from.address, port: this.#nextPort++ };
+    const socket = new SimSocket(this, from, local.port, { address, port }, false);
+    const [server, to] = [this.#servers.get(`${address}:${port}`), this.#hosts.get(address)];
+    this.sockets.add(socket);
+    if (server === undefined || to === undefined || from.clock.state === 'stopped') {
+      const refusal = Object.assign(new Error(`connect ECONNREFUSED ${address}:${port}`), { code: 'ECONNREFUSED', syscall: 'connect' });
+      this.deliver(socket, this.latencyMs(), () => socket.destroy(refusal));
+      return socket;
+    }
+    const accepted = new SimSocket(this, to, port, local, (server as Server & { allowHalfOpen: boolean }).allowHalfOpen);
+    [socket.peer, accepted.peer] = [accepted, socket];
+    this.sockets.add(accepted);
+    this.deliver(accepted, 0, () => (this.#servers.get(`${address}:${port}`) === server ? server.emit('connection', accepted) : accepted.break()));
+    this.deliver(socket, 0, () => socket.emit('connect'));
+    return socket;
+  }
+
+  /** Makes every server of this process listen here instead, until the result is called. */
+  takeOverServers(): () => void {
+    const { listen } = Server.prototype;
+    const network = this;
+    Server.prototype.listen = function (this: Server, where: { host: string; port: number }, listening?: () => void): Server {
+      network.#listen(this, where);
+      if (listening !== undefined) this.once('listening', listening);
+      queueMicrotask(() => this.emit('listening'));
+      return this;
+    } as Server['listen'];
+    return () => {
+      Server.prototype.listen = listen;
+      for (const server of this.#servers.values()) server.close();
+    };
+  }
+
+  #listen(server: Server, { host, port }: { host: string; port: number }): void {
+    const key = `${host}:${port}`;
+    const close = server.close.bind(server);
+    const closings: Promise<unknown>[] = [];
+    this.#servers.set(key, server);
+    server.on('connection', (socket) => closings.push(new Promise((resolve) => socket.once('close', resolve))));
+    server.address = () => ({ address: host, port, family: 'IPv4' });
+    server.close = (closed) => {
+      if (this.#servers.get(key) === server) this.#servers.delete(key);
+      close(() => {});
+      void Promise.all(closings).then(() => closed?.());
+      return server;
+    };
+  }
+}

@@ -1,0 +1,31 @@
+import type { SeedOptions, SeedResult } from '../seed-result.js';
+import type { Failure } from './checks.js';
+import { combinationsIn } from './coverage.js';
+import { programOf } from './generate.js';
+import { knownAs } from './known/index.js';
+import type { Program } from './program.js';
+import { bugReport } from './report.js';
+import { runProgram } from './run.js';
+import { shrunk } from './shrink.js';
+
+/** Runs a seed of the world `application`. Known failures do not fail it. */
+export async function runApplicationSeed({ seed, print, only, program: given, shrinks }: SeedOptions): Promise<SeedResult> {
+  const program = given === undefined ? programOf(seed, only) : (JSON.parse(given) as Program);
+  const { failures, ...run } = await runProgram(program, print);
+  const failure = failures.find((one) => knownAs(one, program) === undefined);
+  const known = failures.flatMap((one) => knownAs(one, program)?.title ?? []);
+  const text = failure && (shrinks ? await shrunkReport(program, failure) : bugReport(program, failure));
+  const violation = failure && { invariant: failure.check.id, text: text as string };
+  return { ...run, seed, violation, traceLines: [], known, combinations: combinationsIn(program) };
+}
+
+async function shrunkReport(program: Program, first: Failure): Promise<string> {
+  let failure = first;
+  const smallest = await shrunk(program, async (candidate) => {
+    const { failures } = await runProgram(candidate);
+    const same = failures.find((one) => one.check === first.check && knownAs(one, candidate) === undefined);
+    failure = same ?? failure;
+    return same !== undefined;
+  });
+  return bugReport(smallest, failure);
+}

@@ -1,0 +1,171 @@
+import type { BrokerMachine } from '../machines/brokers.js';
+import type { Device } from '../machines/device.js';
+import { Topics } from '../model/topics.js';
+import type { Arguments, StepKind } from '../program.js';
+import type { World } from '../world.js';
+
+/* What happens to brokers, devices and the connections between them. Every fault heals by itself. */
+
+interface Fault extends Arguments {
+  /** Chooses among the brokers or the running devices. */
+  readonly number: number;
+  readonly durationMs: number;
+}
+
+interface FaultText<T> {
+  readonly name: string;
+  readonly durationsMs: readonly number[];
+  /** Follows the name of its target. */
+  text(seconds: number): string;
+  strike(world: World, target: T, durationMs: number): Promise<void>;
+}
+
+const dayMs = 86_400_000;
+
+function fault<T>(
+  { name, durationsMs, text, strike }: FaultText<T>,
+  noun: string,
+  choose: (world: World, number: number) => T | undefined,
+): StepKind<Fault> {
+  return {
+    name,
+    role: 'event',
+    weight: 0.5,
+    draw: ({ integer, pick }) => ({ number: integer(0, 5), durationMs: pick(durationsMs) }),
+    async run(world, { number, durationMs }) {
+      const target = choose(world, number);
+      if (target !== undefined) await world.fault(() => strike(world, target, durationMs));
+    },
+    print: ({ durationMs }) => `// A ${noun} ${text(durationMs / 1000)}.`,
+  };
+}
+
+/** One broker at a time is struck, so that another one can take over. */
+function ofBroker(kind: FaultText<BrokerMachine>): StepKind<Fault> {
+  const strike: typeof kind.strike = async (world, broker, durationMs) => {
+    world.note(`${kind.name}: ${broker.address}`);
+    broker.isBusy = true;
+    await kind.strike(world, broker, durationMs);
+    broker.isBusy = false;
+  };
+  return fault({ ...kind, strike }, 'broker', ({ brokers }, number) =>
+    brokers.some(({ isBusy }) => isBusy) ? undefined : brokers[number % brokers.length],
+  );
+}
+
+function ofDevice(kind: FaultText<Device>): StepKind<Fault> {
+  const strike: typeof kind.strike = (world, device, durationMs) => {
+    world.note(`${kind.name}: ${device.name}`);
+    return kind.strike(world, device, durationMs);
+  };
+  return fault({ ...kind, strike }, 'device', ({ devices }, number) => devices[number % devices.length]);
+}
+
+const restart = ofBroker({
+  name: 'restart-broker',
+  durationsMs: [0, 2000],
+  text: (seconds) => `gets SIGTERM, and starts again ${seconds} s after its end`,
+  async strike(world, broker, durationMs) {
+    await broker.stop();
+    await world.clock.sleep(durationMs);
+    await broker.start();
+  },
+});
+
+const kill = ofBroker({
+  name: 'kill-broker',
+  durationsMs: [500, 12_000],
+  text: (seconds) => `is killed, and starts again after ${seconds} s`,
+  async strike(world, broker, durationMs) {
+    broker.kill();
+    await world.clock.sleep(durationMs);
+    await broker.start();
+  },
+});
+
+const pause = ofBroker({
+  name: 'pause-broker',
+  durationsMs: [300, 4000, 15_000],
+  text: (seconds) => `is paused for ${seconds} s`,
+  strike: (world, broker, durationMs) => broker.pause(world.clock.sleep(durationMs)),
+});
+
+const reset = ofDevice({
+  name: 'reset-connections',
+  durationsMs: [0],
+  text: () => 'loses its connections',
+  async strike({ network }, device) {
+    for (const socket of network.socketsOf(device)) socket.break();
+  },
+});
+
+const loseResponses = ofDevice({
+  name: 'lose-responses',
+  durationsMs: [100, 2000],
+  text: (seconds) => `gets no responses for ${seconds} s, and then loses its connections`,
+  async strike({ network, clock }, device, durationMs) {
+    const sockets = network.socketsOf(device);
+    for (const { peer } of sockets) if (peer !== undefined) peer.isMuted = true;
+    await clock.sleep(durationMs);
+    for (const socket of sockets) socket.break();
+  },
+});
+
+const silence = ofDevice({
+  name: 'silent-network',
+  durationsMs: [45_000],
+  text: () => 'changes its network, so that its connections carry nothing any more',
+  async strike({ network, clock }, device, durationMs) {
+    const sockets = network.socketsOf(device);
+    for (const socket of sockets) socket.mute();
+    await clock.sleep(durationMs);
+    for (const socket of sockets) socket.break();
+  },
+});
+
+const sleep = ofDevice({
+  name: 'device-sleeps',
+  durationsMs: [2000, 15_000, 90_000],
+  text: (seconds) => `sleeps for ${seconds} s`,
+  async strike({ clock }, device, durationMs) {
+    device.sleep();
+    await clock.sleep(durationMs);
+    device.wake();
+  },
+});
+
+const die = ofDevice({ name: 'device-dies', durationsMs: [0], text: () => 'is killed', strike: async (_world, device) => device.kill() });
+
+const wrongClock = ofDevice({
+  name: 'wrong-clock',
+  durationsMs: [-dayMs, -60_000, 60_000, dayMs],
+  text: (seconds) => `has its clock moved by ${seconds} s`,
+  strike: async (_world, device, byMs) => device.clock.jumpWall(byMs),
+});
+
+/** The time passes while the brokers are down and the devices sleep, which takes no events. Housekeeping then gets its turn. */
+const passDays: StepKind<Arguments & { readonly days: number }> = {
+  name: 'days-pass',
+  role: 'event',
+  weight: 0.3,
+  isExclusive: true,
+  draw: ({ pick, earlier }) => (earlier(passDays).length < 2 ? { days: pick([1, 9, 30]) } : undefined),
+  async run(world, { days }) {
+    await world.until(() => world.isCalm(world.nowMs), 300_000);
+    await world.fault(async () => {
+      const devices = [...world.devices, world.device('operator')];
+      for (const broker of world.brokers) await broker.stop();
+      for (const device of devices) device.sleep();
+      await world.clock.sleep(days * dayMs);
+      for (const topic of world.part(Topics).used) topic.trimmedUntilMs = Math.max(topic.trimmedUntilMs, world.nowMs - 6 * dayMs);
+      await Promise.all(world.brokers.map((broker) => broker.start()));
+      for (const device of devices) device.wake();
+      await world.clock.sleep(housekeepingMs);
+    });
+  },
+  print: ({ days }) => `// ${days} days pass, in which the brokers restart and the devices sleep.`,
+};
+
+const housekeepingMs = 130_000;
+
+export const faultKinds: readonly StepKind[] = [restart, kill, pause, reset, loseResponses, silence, sleep, die, wrongClock, passDays];

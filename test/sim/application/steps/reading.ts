@@ -1,0 +1,3 @@
+import type { StepKind } from '../program.js';
+
+export const readingKinds: readonly StepKind[] = [];

@@ -1,0 +1,149 @@
+import { ClusterWorld } from '@daybook/broker/testing';
+import type { AdminClient, Client } from '@daybook/client';
+import type { EventQueue, SimClock } from '@daybook/runtime/sim';
+import { type Check, type Failure, nothingCrashes } from './checks.js';
+import { BrokerMachine } from './machines/brokers.js';
+import { Device } from './machines/device.js';
+import { Network } from './machines/network.js';
+import { signToken, superuser } from './machines/tokens.js';
+import type { Program, Tenant } from './program.js';
+
+/** A part of the model. The world creates it on first use. */
+export interface Part {
+  /** Runs when all steps have begun and all faults have healed. It stops what would otherwise go on, so that the steps can end. */
+  windDown?(): Promise<void> | void;
+  /** Runs when all steps have ended, and makes the last checks. The parts do so in the order of their creation. */
+  finish?(): Promise<void> | void;
+}
+
+/** What steps act on: brokers, devices and the parts of the model. */
+export class World {
+  readonly program: Program;
+  readonly queue: EventQueue;
+  /** The true time. It never stops. */
+  readonly clock: SimClock;
+  readonly network: Network;
+  readonly brokers: readonly BrokerMachine[];
+  /** Bookies and metadata, for faults and for counting work. No check reads a broker's state. */
+  readonly cluster: ClusterWorld;
+  /** The first one of each check. */
+  readonly failures: Failure[] = [];
+  readonly #print: ((line: string) => void) | undefined;
+  readonly #parts: Map<unknown, Part> = new Map();
+  readonly #devices: Map<string, Device> = new Map();
+  readonly #clients: WeakMap<Device, Client> = new WeakMap();
+  readonly #faults: { readonly fromMs: number; untilMs: number }[] = [];
+  #devicesCount: number = 0;
+
+  constructor(program: Program, print: ((line: string) => void) | undefined) {
+    this.program = program;
+    this.#print = print;
+    this.cluster = Object.assign(new ClusterWorld(program.seed), { hasDefaultRetention: true, hasDefaultTimeouts: true, print });
+    this.queue = this.cluster.queue;
+    this.clock = this.cluster.clock;
+    this.network = new Network(this.queue, program.latencyMaxMs);
+    const failed = (text: string): void => void this.check(nothingCrashes, false, () => `a broker logged an error: ${text}`);
+    this.brokers = Array.from({ length: program.brokersCount }, (_, index) => new BrokerMachine(this.cluster, this.network, index + 1, failed));
+  }
+
+  /** Virtual milliseconds since the start. */
+  get nowMs(): number {
+    return this.queue.nowMs;
+  }
+
+  get parts(): Iterable<Part> {
+    return this.#parts.values();
+  }
+
+  part<P extends object>(type: new (world: World) => P): P {
+    if (!this.#parts.has(type)) this.#parts.set(type, new type(this));
+    return this.#parts.get(type) as P;
+  }
+
+  /** Returns `holds`. The run goes on after a failure. */
+  check(check: Check, holds: boolean, detail: () => string): boolean {
+    if (holds || this.failures.some((failure) => failure.check === check)) return holds;
+    this.failures.push({ check, atMs: this.nowMs, detail: detail() });
+    this.note(`FAILED ${check.id}: ${this.failures.at(-1)?.detail}`);
+    return false;
+  }
+
+  /** Adds a line to the output of `--trace`. */
+  note(line: string): void {
+    this.#print?.(`${this.nowMs.toFixed(2)} ${line}`);
+  }
+
+  /** The running device of this name. After a kill, that is a new one. Names that start with `tab` are browsers. */
+  device(name: string): Device {
+    const known = this.#devices.get(name);
+    if (known?.isAlive) return known;
+    const number = ++this.#devicesCount;
+    const address = `127.0.${2 + (number >> 8)}.${number & 255}`;
+    const urls = this.brokers.map(({ url }) => url);
+    const device = new Device(this.network, urls, { name, address, isBrowser: name.startsWith('tab') });
+    this.#devices.set(name, device);
+    return device;
+  }
+
+  /** The running devices of the application. No fault strikes the operator's own. */
+  get devices(): Device[] {
+    return [...this.#devices.values()].filter(({ name, isAlive }) => isAlive && name !== 'operator');
+  }
+
+  /** The token of a tenant's services, whose role administers that tenant. */
+  serviceToken(tenant: Tenant): string {
+    return signToken({ sub: `${tenant}-service` });
+  }
+
+  /** A superuser's client, for administration and for looking at what is stored. */
+  get operator(): Client {
+    const device = this.device('operator');
+    if (!this.#clients.has(device)) this.#clients.set(device, device.client({ token: signToken({ sub: superuser }) }));
+    return this.#clients.get(device) as Client;
+  }
+
+  get admin(): AdminClient {
+    return this.operator.admin;
+  }
+
+  /** Resolves with undefined once the device has died. */
+  whileAlive<T>(device: Device, work: PromiseLike<T>): Promise<T | undefined> {
+    return Promise.race([work, device.died.then(() => undefined)]);
+  }
+
+  /** Repeats a call for up to two minutes while it fails for a reason that passes. */
+  async persist<T>(call: () => PromiseLike<T>): Promise<T> {
+    for (let attempt = 0; ; attempt++) {
+      try {
+        return await call();
+      } catch (error) {
+        const { code, status = 0 } = error as { code?: string; status?: number };
+        if (attempt === 120 || !(code === 'TIMEOUT' || code === 'UNREACHABLE' || status >= 500)) throw error;
+      }
+      await this.clock.sleep(1000);
+    }
+  }
+
+  /** Waits for a condition. It is false after the time limit. */
+  async until(isDone: () => boolean, withinMs: number): Promise<boolean> {
+    const endMs = this.nowMs + withinMs;
+    for (let pauseMs = 20; !isDone() && this.nowMs < endMs; pauseMs = Math.min(2 * pauseMs, 1000)) await this.clock.sleep(pauseMs);
+    return isDone();
+  }
+
+  /** Runs an event that may break connections or delay calls. */
+  async fault(work: () => Promise<unknown>): Promise<void> {
+    const fault = { fromMs: this.nowMs, untilMs: Number.POSITIVE_INFINITY };
+    this.#faults.push(fault);
+    try {
+      await work();
+    } finally {
+      fault.untilMs = this.nowMs;
+    }
+  }
+
+  /** Whether no such event has run in this period. Its effects may outlast it, so allow for that in `fromMs`. */
+  isCalm(fromMs: number, untilMs: number = this.nowMs): boolean {
+    return this.#faults.every((fault) => fault.untilMs < fromMs || fault.fromMs > untilMs);
+  }
+}
