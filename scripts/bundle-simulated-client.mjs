@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path';
 import { build } from 'esbuild';
 import { root } from './steps.mjs';
 
-const file = join(root, 'test/dist/sim/application/machines/load-client.js');
+const file = join(root, 'test/dist/sim/application/machines/load-client.mjs');
 const modifiedMs = (path) => statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0;
 const globals = 'setTimeout, clearTimeout, performance, Date, Math, crypto, fetch';
 
