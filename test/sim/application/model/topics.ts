@@ -12,7 +12,12 @@ export interface Sent {
   readonly begunMs: number;
   /** No subscription gets it before this time. */
   readonly dueMs: number | undefined;
-  /** An `unknown` one may be stored, or may be stored later. A `refused` one is not stored. */
+  /** It is stored in several entries, and has the id of the last. */
+  readonly isChunked?: boolean;
+  /**
+   * An `unknown` one may be stored, or may be stored later. A `refused` one is not stored. One that an open transaction may hold back
+   * stays `pending` until that has ended.
+   */
   outcome: 'pending' | 'confirmed' | 'unknown' | 'refused';
   endedMs?: number;
   id?: string;
@@ -29,21 +34,43 @@ export class Topic {
   readonly namespacePath: string;
   /** In the order of the calls. */
   readonly sent: Sent[] = [];
-  /** The messages that were sent before this time may have been expired, evicted or deleted, also without having been consumed. */
-  discardedUntilMs: number = -1;
-  /** The messages that were sent before this time may have left the log, if every subscription had passed them. */
-  trimmedUntilMs: number = -1;
   /** Partitions may have been added, which moves keys. */
   hasGrown: boolean = false;
-  /** When each deletion of the topic began. A topic with the same name follows. */
+  /** When each deletion of the topic began. A topic with the same name follows, and no step begins before that exists. */
   readonly deletionsMs: number[] = [];
+  /** When its first termination began. From then on, sends may be refused and readers may end. */
+  terminatedMs: number | undefined;
+  /** While a policy may apply: the age from which it may discard a message, and that from which it may trim one. */
+  readonly agesMs: { discard: number; trim: number } = { discard: Number.POSITIVE_INFINITY, trim: Number.POSITIVE_INFINITY };
+  readonly #world: World;
+  #discardedUntilMs: number = -1;
+  #trimmedUntilMs: number = -1;
 
-  constructor(tenant: Tenant, shape: Shape) {
+  constructor(world: World, tenant: Tenant, localName: string) {
+    this.#world = world;
     this.tenant = tenant;
-    this.shape = shape;
-    this.name = `${tenant}/shop/orders`;
+    this.shape = world.program.shapes[tenant];
+    this.name = `${tenant}/shop/${localName}`;
     this.path = `persistent/${this.name}`;
     this.namespacePath = `namespaces/${tenant}/shop`;
+  }
+
+  /** The messages that were sent before this time may have been expired, evicted or deleted, also without having been consumed. */
+  get discardedUntilMs(): number {
+    return Math.max(this.#discardedUntilMs, this.#world.nowMs - this.agesMs.discard);
+  }
+
+  set discardedUntilMs(untilMs: number) {
+    this.#discardedUntilMs = Math.max(this.#discardedUntilMs, untilMs);
+  }
+
+  /** The messages that were sent before this time may have left the log, if every subscription had passed them. */
+  get trimmedUntilMs(): number {
+    return Math.max(this.#trimmedUntilMs, this.#world.nowMs - this.agesMs.trim);
+  }
+
+  set trimmedUntilMs(untilMs: number) {
+    this.#trimmedUntilMs = Math.max(this.#trimmedUntilMs, untilMs);
   }
 
   /** The message with this payload; undefined if none was sent to this topic. */
@@ -79,16 +106,29 @@ export class Topic {
 export class Topics {
   readonly #world: World;
   readonly #byTenant: Record<Tenant, Topic>;
+  readonly #others: Topic[] = [];
   #messagesCount: number = 0;
 
   constructor(world: World) {
-    const { shapes } = world.program;
     this.#world = world;
-    this.#byTenant = { acme: new Topic('acme', shapes.acme), beta: new Topic('beta', shapes.beta) };
+    this.#byTenant = { acme: new Topic(world, 'acme', 'orders'), beta: new Topic(world, 'beta', 'orders') };
   }
 
   of(tenant: Tenant): Topic {
     return this.#byTenant[tenant];
+  }
+
+  /** Creates another topic of the tenant's shape, for a part of the model that has to know everything that is done to it. */
+  async add(tenant: Tenant, localName: string): Promise<Topic> {
+    const topic = new Topic(this.#world, tenant, localName);
+    await this.ensure(topic);
+    this.#others.push(topic);
+    return topic;
+  }
+
+  /** With those that were added. Unloads and changes of the layout strike them all. */
+  allOf(tenant: Tenant): Topic[] {
+    return [this.of(tenant), ...this.#others.filter((topic) => topic.tenant === tenant)];
   }
 
   /** Those that the program uses. */
@@ -109,6 +149,15 @@ export class Topics {
       await this.createTopic(topic);
     };
     await Promise.all(this.used.map(createAll));
+  }
+
+  /** Creates the topic during faults, unless it exists. */
+  async ensure(topic: Topic): Promise<void> {
+    try {
+      await this.#world.persist(() => this.createTopic(topic));
+    } catch (error) {
+      if ((error as { status?: number }).status !== 409) throw error;
+    }
   }
 
   async createTopic({ shape, path, name }: Topic): Promise<void> {

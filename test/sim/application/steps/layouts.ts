@@ -1,4 +1,4 @@
-import { Topics } from '../model/topics.js';
+import { type Topic, Topics } from '../model/topics.js';
 import type { StepKind, Tenant } from '../program.js';
 import type { World } from '../world.js';
 
@@ -20,43 +20,45 @@ function change(
   name: string,
   shapes: StepKind['shapes'],
   text: string,
-  request: (world: World, change: Change) => Promise<unknown>,
+  request: (world: World, topic: Topic, number: number) => Promise<unknown>,
 ): StepKind<Change> {
   return {
     name,
     role: 'event',
     ...(shapes && { shapes }),
     draw: ({ tenant, integer }) => ({ tenant, number: integer(0, 3) }),
-    run: (world, args) => world.fault(() => request(world, args).catch(() => {})),
-    print: ({ tenant }) => `// The operator ${text} ${tenant}/shop/orders.`,
+    run(world, { tenant, number }) {
+      const topics = world.part(Topics).allOf(tenant);
+      return world.fault(() => Promise.allSettled(topics.map((topic) => request(world, topic, number))));
+    },
+    print: ({ tenant }) => `// The operator ${text} each topic in ${tenant}/shop.`,
   };
 }
 
 /** In the order of their hash ranges. */
-async function activeIds(world: World, tenant: Tenant): Promise<number[]> {
-  const { segments } = (await world.admin.get(`scalable/${tenant}/shop/orders`)) as { segments: Record<string, Segment> };
+async function activeIds(world: World, { name }: Topic): Promise<number[]> {
+  const { segments } = (await world.admin.get(`scalable/${name}`)) as { segments: Record<string, Segment> };
   const active = Object.values(segments).filter(({ state }) => state === 'ACTIVE');
   return active.sort((a, b) => a.hashRange.start - b.hashRange.start).map(({ segmentId }) => segmentId);
 }
 
-const unload = change('unload', undefined, 'unloads', (world, { tenant }) => world.admin.put(`${world.part(Topics).of(tenant).path}/unload`));
+const unload = change('unload', undefined, 'unloads', (world, { path }) => world.admin.put(`${path}/unload`));
 
-const addPartition = change('add-partition', ['partitioned'], 'adds a partition to', async (world, { tenant }) => {
-  const topic = world.part(Topics).of(tenant);
+const addPartition = change('add-partition', ['partitioned'], 'adds a partition to', async (world, topic) => {
   const { partitions } = (await world.admin.get(`${topic.path}/partitions`)) as { partitions: number };
   topic.hasGrown = true;
   await world.admin.post(`${topic.path}/partitions`, partitions + 1);
 });
 
-const split = change('split', ['scalable'], 'splits a segment of', async (world, { tenant, number }) => {
-  const ids = await activeIds(world, tenant);
-  await world.admin.post(`scalable/${tenant}/shop/orders/split/${ids[number % ids.length]}`);
+const split = change('split', ['scalable'], 'splits a segment of', async (world, topic, number) => {
+  const ids = await activeIds(world, topic);
+  await world.admin.post(`scalable/${topic.name}/split/${ids[number % ids.length]}`);
 });
 
-const merge = change('merge', ['scalable'], 'merges two segments of', async (world, { tenant, number }) => {
-  const ids = await activeIds(world, tenant);
+const merge = change('merge', ['scalable'], 'merges two segments of', async (world, topic, number) => {
+  const ids = await activeIds(world, topic);
   const at = number % (ids.length - 1);
-  if (ids.length > 1) await world.admin.post(`scalable/${tenant}/shop/orders/merge/${ids[at]}/${ids[at + 1]}`);
+  if (ids.length > 1) await world.admin.post(`scalable/${topic.name}/merge/${ids[at]}/${ids[at + 1]}`);
 });
 
 export const layoutKinds: readonly StepKind[] = [unload, addPartition, split, { ...merge, needs: ['split'] }];
