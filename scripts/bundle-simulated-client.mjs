@@ -17,10 +17,11 @@ const socketOfDevice = {
   },
 };
 
-if (modifiedMs(file) <= modifiedMs(join(root, 'packages/client/dist/.tsbuildinfo'))) {
-  const entryPoints = [join(root, 'packages/client/dist/index.js')];
+if (modifiedMs(file) <= Math.max(modifiedMs(join(root, 'packages/client/dist/.tsbuildinfo')), modifiedMs(new URL(import.meta.url)))) {
+  const contents = "export * from './index.js'; export * from './base/tokens.js';";
+  const stdin = { contents, resolveDir: join(root, 'packages/client/dist') };
   const options = { bundle: true, write: false, format: 'iife', globalName: 'library', keepNames: true, logLevel: 'warning' };
-  const { outputFiles } = await build({ ...options, entryPoints, plugins: [socketOfDevice] });
+  const { outputFiles } = await build({ ...options, stdin, plugins: [socketOfDevice] });
   mkdirSync(dirname(file), { recursive: true });
   writeFileSync(file, `export function loadClient(globalThis) {\nconst { ${globals} } = globalThis;\n${outputFiles[0].text}\nreturn library;\n}\n`);
 }

@@ -17,13 +17,14 @@ export class Device implements Host {
   readonly address: string;
   /** It is paused while the device sleeps, and stopped once that has died. */
   readonly clock: SimClock;
-  readonly library: typeof import('@daybook/client');
+  readonly library: ReturnType<typeof loadClient>;
   /** Resolves when the device has been killed. Its pending calls never end. */
   readonly died: Promise<void>;
   readonly #network: Network;
   readonly #urls: readonly string[];
   readonly #random: SimRandom;
   readonly #page: EventTarget = new EventTarget();
+  readonly #pageSockets: WebSocket[] = [];
   #die: () => void = () => {};
   #sleptMs: number = 0;
   #asleepSinceMs: number | undefined;
@@ -95,6 +96,11 @@ export class Device implements Host {
     this.#page.dispatchEvent(event);
   }
 
+  /** The browser closes a page's WebSockets, as it does when the user leaves that page. */
+  closePageSockets(): void {
+    for (const socket of this.#pageSockets.splice(0)) socket.close(1001);
+  }
+
   kill(): void {
     this.clock.stop();
     this.#network.killed(this);
@@ -129,11 +135,14 @@ export class Device implements Host {
       bytes.set(random.bytes(bytes.length));
       return bytes;
     };
-    return { Math: Object.create(Math, { random: { value: (): number => random.fraction() } }), crypto: { getRandomValues } };
+    const randomUUID = (): string => Buffer.from(random.bytes(16)).toString('hex');
+    const deviceMath = Object.create(Math, { random: { value: (): number => random.fraction() } });
+    return { Math: deviceMath, crypto: { getRandomValues, randomUUID, subtle: crypto.subtle } };
   }
 
   #networkGlobals(isBrowser: boolean): object {
     const simulated = { createConnection: this.#connectFor, closeTimeout: neverMs, perMessageDeflate: false };
+    const pageSockets = this.#pageSockets;
     class NodeWebSocket extends WebSocket {
       constructor(url: string, options: object) {
         super(url, { ...options, ...simulated });
@@ -144,6 +153,7 @@ export class Device implements Host {
         super(url, protocols, simulated);
         // A page cannot end a socket without the closing handshake.
         Object.assign(this, { terminate: undefined });
+        pageSockets.push(this);
       }
     }
     if (!isBrowser) return { fetch: this.fetch, NodeWebSocket, process: { versions: { node: '26' } } };
