@@ -57,8 +57,11 @@ const integration = [
   /^packages\/runtime\/dist\/(real\/|bytes\/crc32c\.|sim\/event-queue\.)/,
 ];
 
-/** Tests that inspect their process: its memory, its V8 flags or the modules that it has loaded. The network model replaces its timers. */
-const ownProcess = [/\/(append\/payload-queue|cursors\/ack-set|shared\/error-mapping|real\/heap-headroom|client\/networks)\.test\./];
+/** Tests that inspect their process: its memory, its V8 flags or the modules that it has loaded. The network model replaces its timers, and the world `application` its sockets. */
+const ownProcess = [
+  /\/(append\/payload-queue|cursors\/ack-set|shared\/error-mapping|real\/heap-headroom|client\/networks)\.test\./,
+  /\/sim\/application\//,
+];
 
 export const levels = ['unit', 'integration', 'slow', 'long'];
 

@@ -3,9 +3,11 @@ import { runDaybook } from '../testing/run-daybook.js';
 import { simulatorArguments } from './run-simulator.js';
 
 t.test('daybook sim: one seed → the simulator runs it, exit code 0', async (t) => {
-  const { code, output } = await runDaybook(['sim', '--world', 'bookie', '--seed', '3']);
-  t.equal(code, 0);
-  t.match(output, /\n1 seeds, 0 failed\n$/);
+  for (const world of ['bookie', 'application']) {
+    const { code, output } = await runDaybook(['sim', '--world', world, '--seed', '3']);
+    t.equal(code, 0);
+    t.match(output, /\n1 seeds, 0 failed\n$/);
+  }
 });
 
 t.test('daybook sim: --trace → what the nodes say, with the time in front', async (t) => {
@@ -19,7 +21,7 @@ t.test('daybook sim: --seed with --seeds, --trace without a seed, an unknown wor
   const wrong: readonly (readonly [words: string[], says: RegExp])[] = [
     [['--seed', '1', '--seeds', '5'], /cannot be combined with --seeds/],
     [['--trace'], /--seed/],
-    [['--world', 'moon'], /ledger, cluster, bookie, tiny/],
+    [['--world', 'moon'], /ledger, cluster, bookie, application, tiny/],
   ];
   for (const [words, says] of wrong) {
     const { code, errors } = await runDaybook(['sim', ...words]);

@@ -10,6 +10,7 @@ export interface SimulatorOptions {
   from?: number;
   seconds?: number;
   jobs?: number;
+  program?: string;
   trace?: true;
 }
 
@@ -25,14 +26,15 @@ export async function runSimulator(options: SimulatorOptions): Promise<void> {
 }
 
 /** The simulator's own command line (`npm run sim`). */
-export function simulatorArguments({ world, seed, seeds, from, seconds, jobs, trace }: SimulatorOptions): string[] {
+export function simulatorArguments({ world, seed, seeds, from, seconds, jobs, program, trace }: SimulatorOptions): string[] {
   if (seed !== undefined && (seeds !== undefined || from !== undefined || seconds !== undefined)) {
     throw cliErrors.USAGE('--seed cannot be combined with --seeds, --from or --seconds');
   }
-  if (trace === true && seed === undefined && world !== 'tiny') throw cliErrors.USAGE('--trace requires --seed');
+  if (trace === true && seed === undefined && program === undefined && world !== 'tiny') throw cliErrors.USAGE('--trace requires --seed');
   const words = ['--called', 'daybook sim', '--world', world];
   if (seed !== undefined) words.push('--seeds', '1', '--from', String(seed));
-  for (const [name, value] of Object.entries({ seeds, from, seconds, jobs })) if (value !== undefined) words.push(`--${name}`, String(value));
+  for (const [name, value] of Object.entries({ seeds, from, seconds, jobs, program }))
+    if (value !== undefined) words.push(`--${name}`, String(value));
   if (trace === true) words.push('--trace');
   return words;
 }

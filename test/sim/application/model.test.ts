@@ -1,0 +1,73 @@
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import t from 'tap';
+import { root } from '../../docs/generated-docs.js';
+import { allChecks } from './checks.js';
+import { uncalledFeatures } from './client-features.js';
+import { combinationsIn, coverageReport } from './coverage.js';
+import { programOf } from './generate.js';
+import { kinds } from './kinds.js';
+import { knownFailures } from './known/index.js';
+import { shrunk } from './shrink.js';
+
+const plain = (text) =>
+  text
+    .replaceAll(/\[([^\]]*)\]\([^)]*\)/g, '$1')
+    .replaceAll(/\*\*|[[\]]/g, '')
+    .replaceAll(/\s+/g, ' ');
+
+t.test('each check quotes a user page', async (t) => {
+  const isQuoted = ({ page, sentence }) =>
+    !page.startsWith('internals') && plain(readFileSync(join(root, 'docs', page), 'utf8')).includes(plain(sentence));
+  t.same(
+    allChecks.filter((check) => !isQuoted(check)),
+    [],
+  );
+});
+
+t.test('checks and kinds of steps have unique names, and known failures name a check', async (t) => {
+  const ids = allChecks.map(({ id }) => id);
+  for (const names of [ids, kinds.map(({ name }) => name)])
+    t.same(
+      names.filter((name, index) => names.indexOf(name) < index),
+      [],
+    );
+  t.same(
+    knownFailures.filter(({ check }) => !ids.includes(check)),
+    [],
+  );
+});
+
+t.test('the model imports only types from the product', async (t) => {
+  const folder = join(root, 'test/sim/application');
+  const files = readdirSync(folder, { recursive: true }).filter((name) => /^(model|steps)\/.*\.ts$/.test(name));
+  t.same(
+    files.filter((name) => /^import (?!type)[^;]*'@daybook\//m.test(readFileSync(join(folder, name), 'utf8'))),
+    [],
+  );
+});
+
+t.test('the world calls every feature that the client exports', async (t) => {
+  t.same(uncalledFeatures(root), []);
+});
+
+t.test('a program shrinks to the steps that its failure needs', async (t) => {
+  const program = programOf(1);
+  const needed = [program.steps[2].args, program.steps[6].args];
+  const { steps, shapes } = await shrunk(program, async ({ steps }) => needed.every((one) => steps.some(({ args }) => args === one)));
+  t.same(
+    steps.map(({ args }) => args),
+    needed,
+  );
+  t.same(shapes, { acme: 'plain', beta: 'plain' });
+});
+
+t.test('the coverage names the combinations that were not reached', async (t) => {
+  const steps = ['send', 'unload'].map((kind) => ({ kind, afterMs: 0, args: { tenant: 'acme' } }));
+  const [head, ...lines] = coverageReport(new Set(combinationsIn({ shapes: { acme: 'plain' }, steps })));
+  t.match(head, /^1 of \d+ combinations/);
+  t.match(
+    lines.find((line) => line.startsWith('  send:')),
+    /kill-broker, .*unload \(partitioned, scalable\)/,
+  );
+});

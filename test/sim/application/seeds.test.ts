@@ -1,0 +1,29 @@
+import t from 'tap';
+import { explains, knownFailures } from './known/index.js';
+import { runProgram } from './run.js';
+import { runApplicationSeed } from './seed.js';
+
+t.setTimeout(300_000);
+
+const run = (seed) => runApplicationSeed({ world: 'application', seed });
+
+t.test('fixed seeds have no unknown failure', async (t) => {
+  for (let seed = 1; seed <= 20; seed++) t.equal((await run(seed)).violation, undefined, `seed ${seed}`);
+});
+
+t.test('a seed determines its run', async (t) => {
+  const hashes = [];
+  for (const seed of [1, 2, 1]) hashes.push((await run(seed)).hash);
+  t.equal(hashes[0], hashes[2]);
+  t.not(hashes[0], hashes[1]);
+});
+
+t.test('each known failure still fails', async (t) => {
+  for (const known of knownFailures) {
+    const { failures } = await runProgram(known.program);
+    t.ok(
+      failures.some((failure) => explains(known, failure, known.program)),
+      `remove this entry if it has been fixed: ${known.title}`,
+    );
+  }
+});
