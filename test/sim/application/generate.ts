@@ -28,7 +28,7 @@ export function programOf(seed: number, only?: readonly string[]): Program {
     const args = kind.shapes?.includes(draft.shape) === false ? undefined : kind.draw(draft);
     if (args !== undefined) steps.push({ kind: kind.name, afterMs: pick(pausesMs), args });
   }
-  return { ...setUp, steps };
+  return { ...setUp, ...(random.chance(0.3) && { metadataLagMaxMs: 100 }), steps };
 }
 
 function weighted(random: SimRandom, among: readonly StepKind[]): StepKind {

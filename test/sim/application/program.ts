@@ -29,6 +29,8 @@ export interface Program {
   readonly seed: number;
   readonly brokersCount: number;
   readonly latencyMaxMs: number;
+  /** Some reads and watches of the metadata are late by up to this long; none by default. */
+  readonly metadataLagMaxMs?: number;
   readonly shapes: Readonly<Record<Tenant, Shape>>;
   readonly steps: readonly Step[];
 }

@@ -39,6 +39,7 @@ export class World {
     this.program = program;
     this.#print = print;
     this.cluster = Object.assign(new ClusterWorld(program.seed), { hasDefaultRetention: true, hasDefaultTimeouts: true, print });
+    this.cluster.conditions.metadataLagMaxMs = program.metadataLagMaxMs ?? 0;
     this.queue = this.cluster.queue;
     this.clock = this.cluster.clock;
     this.network = new Network(this.queue, program.latencyMaxMs);

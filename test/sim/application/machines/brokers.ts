@@ -83,6 +83,17 @@ export class BrokerMachine {
     run?.clock.resume();
   }
 
+  /** Calls the listener when a write to the metadata has taken effect, before the broker learns of that. */
+  onMetadataWrite(listener: (() => void) | undefined): void {
+    const metadata = this.#run?.parts.metadata;
+    if (metadata === undefined) return;
+    let { writesCount } = metadata;
+    metadata.afterRequest = (): undefined => {
+      if (writesCount < metadata.writesCount) listener?.();
+      writesCount = metadata.writesCount;
+    };
+  }
+
   /** As by `kill -9`. */
   kill(): void {
     const run = this.#run;

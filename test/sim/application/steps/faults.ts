@@ -83,6 +83,32 @@ const kill = ofBroker({
   },
 });
 
+/** Kills at a fixed time seldom fall between two steps of one change. */
+const killAtWrite: StepKind<Arguments & { readonly writesCount: number }> = {
+  name: 'kill-broker-at-write',
+  role: 'event',
+  weight: 0.5,
+  draw: ({ integer, pick }) => ({ writesCount: integer(1, pick([3, 12])) }),
+  async run(world, { writesCount }) {
+    const { brokers } = world;
+    if (brokers.some(({ isBusy }) => isBusy)) return;
+    const hold = (isBusy: boolean): void => {
+      for (const broker of brokers) broker.isBusy = isBusy;
+    };
+    let leftCount = writesCount;
+    await world.fault(async () => {
+      hold(true);
+      for (const broker of brokers) broker.onMetadataWrite(() => --leftCount === 0 && broker.kill());
+      await world.until(() => leftCount <= 0, 4000);
+      for (const broker of brokers) broker.onMetadataWrite(undefined);
+      await world.clock.sleep(500);
+      await brokers.find(({ host }) => host === undefined)?.start();
+      hold(false);
+    });
+  },
+  print: ({ writesCount }) => `// The broker that makes write number ${writesCount} to the metadata from now on is killed at once, and starts again.`,
+};
+
 const pause = ofBroker({
   name: 'pause-broker',
   durationsMs: [300, 4000, 15_000],
@@ -168,4 +194,4 @@ const passDays: StepKind<Arguments & { readonly days: number }> = {
 
 const housekeepingMs = 130_000;
 
-export const faultKinds: readonly StepKind[] = [restart, kill, pause, reset, loseResponses, silence, sleep, die, wrongClock, passDays];
+export const faultKinds: readonly StepKind[] = [restart, kill, killAtWrite, pause, reset, loseResponses, silence, sleep, die, wrongClock, passDays];
