@@ -121,7 +121,8 @@ export class World {
         const { code, status = 0 } = error as { code?: string; status?: number };
         if (attempt === 120 || !(code === 'TIMEOUT' || code === 'UNREACHABLE' || status >= 500)) throw error;
       }
-      await this.clock.sleep(1000);
+      // The operator sleeps while days pass.
+      await this.device('operator').clock.sleep(1000);
     }
   }
 

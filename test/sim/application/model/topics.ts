@@ -40,8 +40,8 @@ export class Topic {
   readonly deletionsMs: number[] = [];
   /** When its first termination began. From then on, sends may be refused and readers may end. */
   terminatedMs: number | undefined;
-  /** While a policy may apply: the age from which it may discard a message, and that from which it may trim one. */
-  readonly agesMs: { discard: number; trim: number } = { discard: Number.POSITIVE_INFINITY, trim: Number.POSITIVE_INFINITY };
+  /** The policies and requests that may be discarding or trimming the messages from an age on. */
+  readonly ageLimits: Set<{ readonly what: 'discard' | 'trim'; readonly ageMs: number }> = new Set();
   readonly #world: World;
   #discardedUntilMs: number = -1;
   #trimmedUntilMs: number = -1;
@@ -57,7 +57,7 @@ export class Topic {
 
   /** The messages that were sent before this time may have been expired, evicted or deleted, also without having been consumed. */
   get discardedUntilMs(): number {
-    return Math.max(this.#discardedUntilMs, this.#world.nowMs - this.agesMs.discard);
+    return Math.max(this.#discardedUntilMs, ...this.#agedUntilMs('discard'));
   }
 
   set discardedUntilMs(untilMs: number) {
@@ -66,7 +66,7 @@ export class Topic {
 
   /** The messages that were sent before this time may have left the log, if every subscription had passed them. */
   get trimmedUntilMs(): number {
-    return Math.max(this.#trimmedUntilMs, this.#world.nowMs - this.agesMs.trim);
+    return Math.max(this.#trimmedUntilMs, ...this.#agedUntilMs('trim'));
   }
 
   set trimmedUntilMs(untilMs: number) {
@@ -99,6 +99,10 @@ export class Topic {
       first.outcome === 'confirmed' &&
       (isEarlierCall || (first.endedMs ?? 0) < second.begunMs)
     );
+  }
+
+  #agedUntilMs(what: string): number[] {
+    return [...this.ageLimits].filter((limit) => limit.what === what).map(({ ageMs }) => this.#world.nowMs - ageMs);
   }
 }
 
@@ -134,6 +138,10 @@ export class Topics {
   /** Those that the program uses. */
   get used(): Topic[] {
     return tenants.filter((tenant) => this.#world.program.steps.some(({ args }) => args.tenant === tenant)).map((tenant) => this.of(tenant));
+  }
+
+  get isSending(): boolean {
+    return tenants.some((tenant) => this.allOf(tenant).some(({ sent }) => sent.some(({ outcome }) => outcome === 'pending')));
   }
 
   nextMessageName(): string {

@@ -175,9 +175,11 @@ const passDays: StepKind<Arguments & { readonly days: number }> = {
   role: 'event',
   weight: 0.3,
   isExclusive: true,
-  draw: ({ pick, earlier }) => (earlier(passDays).length < 2 ? { days: pick([1, 9, 30]) } : undefined),
+  draw: ({ pick, earlier }) => (earlier(passDays).length < 2 ? { days: pick([0.2, 1, 9, 9, 30]) } : undefined),
   async run(world, { days }) {
-    await world.until(() => world.isCalm(world.nowMs), 300_000);
+    // A resend is recognised for six hours.
+    const mayResend = (): boolean => days > 0.25 && world.part(Topics).isSending;
+    await world.until(() => world.isCalm(world.nowMs) && !mayResend(), 300_000);
     await world.fault(async () => {
       const devices = [...world.devices, world.device('operator')];
       for (const broker of world.brokers) await broker.stop();
