@@ -42,3 +42,17 @@ t.test('a one-line send right after the topic was moved or recreated → as with
     t.same(textsOf(await read(1, 't')), [round]);
   }
 });
+
+t.test('one-line sends around a sendAll, a transaction or a typed send → the same producer', async (t) => {
+  const { client } = await twoBrokers(t);
+  const nameOfSend = async (): Promise<string> => {
+    const producer = client.producer('t');
+    await producer.send('one');
+    return producer.name;
+  };
+  const first = await nameOfSend();
+  await client.producer('t').sendAll(['two']);
+  await client.transaction((tx) => tx.send(client.producer('t'), 'three'));
+  await client.producer('t', { schema: { parse: (value) => value } }).send(4);
+  t.equal(await nameOfSend(), first);
+});

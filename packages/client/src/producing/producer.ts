@@ -37,6 +37,8 @@ export class Producer<T = Payload> {
     this.#closesCount = brokers.closesCount;
     this.#queue = new SendQueue(brokers, topic, options);
     this.connected = this.#queue.ready({ timeoutMs: Number.POSITIVE_INFINITY });
+    // Its calls report a failure. Nobody awaits a producer that repeats a send.
+    this.connected.catch(() => undefined);
     queueMicrotask(() => {
       this.#isNew = false;
     });

@@ -119,7 +119,10 @@ export class SendQueue<T = Payload> {
         this.#sentCount = 0;
         return false;
       },
-      unreachable: (error) => this.#failAll(error),
+      unreachable: (error) => {
+        // Only an attempt that it has given up can hold a generated name, and not for long.
+        if (options.name !== undefined || !error.message.includes(`name '${this.name}'`)) this.#failAll(error);
+      },
       ended: (error) => {
         this.#end = error;
         this.#failAll(error);

@@ -7,7 +7,6 @@ const lingerMs = 5_000;
 
 export interface SharedQueue {
   readonly queue: SendQueue<unknown>;
-  readonly schema: Schema<unknown> | undefined;
   /** Counts the producers that the program has kept. */
   hold(change: 1 | -1): void;
   isUsedByOne: boolean;
@@ -15,7 +14,8 @@ export interface SharedQueue {
   hasLapsed: boolean;
 }
 
-const ofClients = new WeakMap<Brokers, Map<string, SharedQueue>>();
+/** By client, then by schema. The client stands for a missing schema. */
+const ofClients = new WeakMap<Brokers, WeakMap<object, Map<string, SharedQueue>>>();
 
 /** The queue of the earlier one-line sends with this topic and these options, or else `own`, which later ones then get. */
 export function sharedQueue(
@@ -24,11 +24,12 @@ export function sharedQueue(
   { schema, ...options }: ProducerOptions & { schema?: Schema<unknown> },
   mayJoin: boolean,
 ): SharedQueue {
-  const queues = ofClients.get(brokers) ?? new Map<string, SharedQueue>();
-  ofClients.set(brokers, queues);
+  const ofSchemas = ofClients.get(brokers) ?? new WeakMap<object, Map<string, SharedQueue>>();
+  const queues = ofSchemas.get(schema ?? brokers) ?? new Map<string, SharedQueue>();
+  ofClients.set(brokers, ofSchemas.set(schema ?? brokers, queues));
   const key = JSON.stringify([own.topic, options]);
   const earlier = queues.get(key);
-  if (mayJoin && earlier?.queue.isOpen && earlier.schema === schema) return Object.assign(earlier, { isUsedByOne: false });
+  if (mayJoin && earlier?.queue.isOpen) return Object.assign(earlier, { isUsedByOne: false });
   let holdersCount = 0;
   let timer: ReturnType<typeof setTimeout> | undefined;
   const linger = (): void => {
@@ -46,8 +47,9 @@ export function sharedQueue(
     holdersCount += change;
     linger();
   };
-  const shared: SharedQueue = { queue: own, schema, hold, isUsedByOne: true, hasLapsed: false };
-  queues.set(key, shared);
+  const shared: SharedQueue = { queue: own, hold, isUsedByOne: true, hasLapsed: false };
+  // On another connection, later sends could overtake the earlier ones.
+  if (!earlier?.queue.isOpen) queues.set(key, shared);
   own.onEmpty = linger;
   linger();
   return shared;
