@@ -6,6 +6,8 @@ export interface KnownFailure {
   readonly title: string;
   /** The id of the check that fails. */
   readonly check: string;
+  /** Other checks that the same fault fails in other programs. */
+  readonly alsoFails?: readonly string[];
   /** The failure's detail matches this. With `kinds`, it keeps the entry from hiding other faults. */
   readonly detail?: RegExp;
   /** A program must have a step of one kind from each of these lists. */

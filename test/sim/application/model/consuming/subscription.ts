@@ -1,0 +1,179 @@
+import type { ConsumerOptions } from '@daybook/client';
+import type { Check } from '../../checks.js';
+import { circumstancesOf } from './circumstances.js';
+import type { World } from '../../world.js';
+import type { Sent, Topic } from '../topics.js';
+
+/** The options that all consumers of a subscription share. */
+export type Settings = Omit<ConsumerOptions, 'schema' | 'name' | 'prefetchCount'>;
+
+/** The only filter that consumers use. */
+export const redOnly: string = "properties.color = 'red'";
+
+/** One consumer, from `client.consumer()` to its end. */
+export interface Member {
+  readonly name: string;
+  readonly openedMs: number;
+  readonly concurrency: number;
+  readonly prefetchCount: number | undefined;
+  readyMs?: number;
+  /** When `close` was called, or the consumer failed or died. */
+  leavingMs?: number;
+  goneMs?: number;
+  /** The end of its last pause; infinite during one. */
+  resumedMs: number;
+/** The length of all its pauses. */
+pausedMs: number;
+hasDied?: boolean;
+  /** The broker has ended or reset it. */
+  wasEnded?: boolean;
+}
+
+/** One call of a handler. */
+export interface Attempt {
+  readonly member: Member;
+  readonly topic: Topic;
+  readonly sent: Sent;
+  readonly id: string;
+  readonly begunMs: number;
+  /** When its acknowledgement timeout ends; infinite without one. */
+  leaseEndMs: number;
+  extendedMs?: number;
+  /** Infinite while it runs. */
+  endedMs: number;
+  /** An `open` one has ended without `ack` or `nack`. */
+  outcome: 'running' | 'done' | 'failed' | 'final' | 'open' | 'died';
+  /** Of a failure. */
+  reason?: string;
+  delayMs?: number;
+}
+
+/**
+ * What a move does to a message. It is `owed` anew, or `skipped`, or `either` of these.
+ * One that is `repeatable` may come again, and stays owed if it was. An `untouched` one is not concerned.
+ */
+export type Fate = 'owed' | 'skipped' | 'either' | 'repeatable' | 'untouched';
+
+/** A change of the subscription's position. */
+export interface Move {
+  readonly kind: 'start' | 'seek' | 'redrive' | 'unsubscribe';
+  readonly fromMs: number;
+  /** Infinite while it may still take effect. */
+  untilMs: number;
+  /** It no longer finds the messages that were sent before this time. */
+  trimmedUntilMs: number;
+  fate(sent: Sent, topic: Topic): Fate;
+}
+
+/** The effects of a fault, such as a topic without an owner, last no longer than this. */
+export const aftermathMs: number = 45_000;
+
+/** What the application knows of a subscription. */
+export class Subscription {
+  readonly world: World;
+  readonly name: string;
+  readonly topics: readonly Topic[];
+  readonly settings: Settings;
+  readonly members: Member[] = [];
+  readonly moves: Move[] = [];
+  /** The messages are in the order of their first attempts. */
+  readonly attempts: Map<Sent, Attempt[]> = new Map();
+  /** The periods in which a consumer has died, blocked or given up on its handlers. */
+  readonly upsets: { readonly fromMs: number; readonly untilMs: number }[] = [];
+
+  #hasFailed: boolean = false;
+
+constructor(world: World, name: string, topics: readonly Topic[], settings: Settings) {
+    this.world = world;
+    this.name = name;
+    this.topics = topics;
+    this.settings = settings;
+  }
+
+  get keepsKeyOrder(): boolean {
+    return this.settings.type !== 'Shared';
+  }
+
+  get wasDeleted(): boolean {
+    return this.topics.some(({ deletionsMs }) => deletionsMs.length > 0);
+  }
+
+  /** One that is not durable forgets everything with its connections. */
+  get hasMemory(): boolean {
+    return this.settings.isDurable !== false || (this.isCalm(0) && this.members.every(({ leavingMs }) => leavingMs === undefined));
+  }
+
+  get allAttempts(): Attempt[] {
+    return [...this.attempts.values()].flat();
+  }
+
+  /** Reports only the subscription's first failure, because others follow from it. */
+check(check: Check, holds: boolean, detail: () => string): boolean {
+if (!this.#hasFailed) this.#hasFailed = !this.world.check(check, holds, () => `${detail()} (${circumstancesOf(this)})`);
+return holds;
+}
+
+mayHaveFailed(sent: Sent): boolean {
+return this.attemptsAt(sent).some((one) => !['done', 'running'].includes(one.outcome) || isOverdue(one, this.world.nowMs));
+}
+
+attemptsAt(sent: Sent): Attempt[] {
+    return this.attempts.get(sent) ?? [];
+  }
+
+  /** The attempts since the last move that concerns the message. */
+  recentAttemptsAt(sent: Sent, topic: Topic): Attempt[] {
+    const sinceMs = Math.max(-1, ...this.movesOf(sent, topic).map(({ untilMs }) => untilMs));
+    return this.attemptsAt(sent).filter(({ begunMs }) => begunMs > sinceMs);
+  }
+
+  /** Without the subscription's first start, which takes effect before any delivery. */
+  movesOf(sent: Sent, topic: Topic): Move[] {
+    return this.moves.filter((move) => move.kind !== 'start' && move.fate(sent, topic) !== 'untouched');
+  }
+
+  wasRedriven(sent: Sent, topic: Topic): boolean {
+    return this.movesOf(sent, topic).some(({ kind }) => kind === 'redrive');
+  }
+
+  matches({ properties }: Sent): boolean {
+    return this.settings.filter === undefined || properties.color === 'red';
+  }
+
+  /** Whether nothing has disturbed the consumers in this period or shortly before it. */
+  isCalm(fromMs: number, untilMs: number = this.world.nowMs): boolean {
+    const sinceMs = fromMs - aftermathMs;
+    return this.world.isCalm(sinceMs, untilMs) && this.upsets.every((upset) => upset.untilMs < sinceMs || upset.fromMs > untilMs);
+  }
+
+  /** The move since which the message has to be handled, if it has to. */
+  owingMove(sent: Sent, topic: Topic): Move | undefined {
+    if (sent.outcome !== 'confirmed' || !this.matches(sent) || topic.mayBeDiscarded(sent) || !this.#outlivesDeletions(sent, topic)) return undefined;
+    const move = this.moves.findLast((one) => !['untouched', 'repeatable'].includes(one.fate(sent, topic)));
+    return move?.fate(sent, topic) === 'owed' ? move : undefined;
+  }
+
+  /** The move that has passed over the message, if none can have brought it back. */
+  skippingMove(sent: Sent, topic: Topic): Move | undefined {
+    const move = this.moves.findLast((one) => one.fate(sent, topic) !== 'untouched');
+    const hasEnded = this.moves.every(({ untilMs }) => untilMs < this.world.nowMs);
+    return hasEnded && !this.wasDeleted && !this.wasRedriven(sent, topic) && move?.fate(sent, topic) === 'skipped' ? move : undefined;
+  }
+
+  /** After a deletion, only a consumer of the new topic proves that the subscription exists. */
+  #outlivesDeletions({ begunMs }: Sent, { deletionsMs }: Topic): boolean {
+    const deletedMs = deletionsMs.at(-1);
+    if (deletedMs === undefined) return true;
+    return this.members.some(
+      ({ openedMs, readyMs = begunMs, wasEnded, goneMs }) => openedMs > deletedMs && readyMs < begunMs && !wasEnded && goneMs === undefined,
+    );
+  }
+}
+
+/** Whether the handler took longer than its acknowledgement timeout, or nearly so. */
+export function isOverdue({ endedMs, leaseEndMs, outcome }: Attempt, nowMs: number): boolean {
+  return (outcome === 'open' ? nowMs : Math.min(endedMs, nowMs)) > leaseEndMs - transitMs;
+}
+
+/** A message and its acknowledgement travel no longer than this, also through a second broker. */
+export const transitMs: number = 500;

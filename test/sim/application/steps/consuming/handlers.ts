@@ -1,0 +1,85 @@
+import type { ConsumerMessage } from '@daybook/client';
+import type { Device } from '../../machines/device.js';
+import type { Attempt, Subscription } from '../../model/consuming/subscription.js';
+import { checkExtension } from '../../model/consuming/timing.js';
+
+/* What handlers do with a job. Each of them succeeds in the end, unless the job becomes a dead letter first. */
+
+export interface Job {
+  readonly subscription: Subscription;
+  readonly device: Device;
+  readonly message: ConsumerMessage;
+  readonly attempt: Attempt;
+  /** 1 for the first attempt. */
+  readonly number: number;
+}
+
+type Outcome = Attempt['outcome'];
+
+async function work({ device, number }: Job, durationMs: number): Promise<Outcome> {
+  if (number === 1) await device.clock.sleep(durationMs);
+  return 'done';
+}
+
+/** No timer fires and no socket is read meanwhile. */
+async function block({ device, number, subscription: { world, upsets } }: Job, durationMs: number): Promise<Outcome> {
+  if (number > 1 || device.clock.state !== 'running') return 'done';
+  upsets.push({ fromMs: world.nowMs, untilMs: world.nowMs + durationMs });
+  device.clock.pause();
+  await world.clock.sleep(durationMs);
+  if (!device.isAlive) return 'died';
+  device.wake();
+  return 'done';
+}
+
+function fail({ attempt, number }: Job, timesCount: number, outcome: Outcome = 'failed'): Outcome {
+  if (number > timesCount) return 'done';
+  attempt.reason = `failure ${number} ${'of the bank '.repeat(number === 2 ? 100 : 1)}`.trim();
+  return outcome;
+}
+
+/** Works in rounds, and asks for more time before each. */
+async function extend(job: Job, roundsMs: readonly number[]): Promise<Outcome> {
+  const { subscription, device, message, attempt, number } = job;
+  for (const roundMs of number > 2 ? [] : roundsMs) {
+    const calledMs = subscription.world.nowMs;
+    const code = await message.extend(roundMs + 2000).catch((error) => error.code);
+    if (code === undefined || code === 'REFUSED') checkExtension(subscription, attempt, calledMs, code === 'REFUSED');
+    if (code !== undefined) return fail(job, number);
+    // An attempt that was overdue once stays so.
+    if (calledMs < attempt.leaseEndMs - 500) attempt.leaseEndMs = Math.max(attempt.leaseEndMs, calledMs + roundMs + 2000);
+    attempt.extendedMs = calledMs;
+    await device.clock.sleep(roundMs);
+  }
+  return 'done';
+}
+
+function die({ device, number }: Job, timesCount: number): Outcome {
+  if (number > timesCount) return 'done';
+  device.kill();
+  return 'died';
+}
+
+const all = {
+  quick: () => 'done',
+  slow: (job) => work(job, 700),
+  long: (job) => work(job, 8000),
+  'very-long': (job) => work(job, 50_000),
+  blocks: (job) => block(job, 3000),
+  'blocks-long': (job) => block(job, 70_000),
+  throws: (job) => fail(job, 1),
+  'keeps-throwing': (job) => fail(job, 4),
+  'throws-late': async (job) => (await work(job, 3000)) && fail(job, 1),
+  final: (job) => fail(job, 1, 'final'),
+  postpones: (job) => fail({ ...job, attempt: Object.assign(job.attempt, { delayMs: 6000 }) }, 1),
+  forgets: (job) => (job.number === 1 ? 'open' : 'done'),
+  extends: (job) => extend(job, [6000, 6000]),
+  'extends-long': (job) => extend(job, [40_000]),
+  'extends-late': async (job) => (await work(job, 8000)) && extend(job, [1000]),
+  dies: (job) => die(job, 1),
+  'keeps-dying': (job) => die(job, 4),
+} satisfies Record<string, (job: Job) => Outcome | Promise<Outcome>>;
+
+export type Habit = keyof typeof all;
+
+export const habits: Readonly<Record<Habit, (job: Job) => Outcome | Promise<Outcome>>> = all;
