@@ -8,7 +8,11 @@ import { sendingFailures } from './sending.js';
 export const knownFailures: readonly KnownFailure[] = [...sendingFailures, ...consumingFailures, ...readingFailures];
 
 export function explains({ check, alsoFails = [], detail, kinds = [] }: KnownFailure, failure: Failure, { steps }: Program): boolean {
-  return [check, ...alsoFails].includes(failure.check.id) && detail?.test(failure.detail) !== false && kinds.every((some) => steps.some(({ kind }) => some.includes(kind)));
+  return (
+    [check, ...alsoFails].includes(failure.check.id) &&
+    detail?.test(failure.detail) !== false &&
+    kinds.every((some) => steps.some(({ kind }) => some.includes(kind)))
+  );
 }
 
 export function knownAs(failure: Failure, program: Program): KnownFailure | undefined {

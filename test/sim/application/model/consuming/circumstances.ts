@@ -12,7 +12,7 @@ function wasHeldUp({ settings, members, allAttempts, world }: Subscription): boo
 
 /** What a subscription has been through. It ends each failure's detail, and tells known failures apart. */
 export function circumstancesOf(subscription: Subscription): string {
-  const { world, settings, members, moves, topics, upsets } = subscription;
+  const { world, settings, members, moves, topics, wasUpset } = subscription;
   const facts = {
     [`${settings.type} on a ${topics[0]?.shape} topic`]: true,
     'several topics': topics.length > 1,
@@ -21,9 +21,9 @@ export function circumstancesOf(subscription: Subscription): string {
     'a timeout': settings.ackTimeoutMs !== undefined,
     'a busy or paused consumer': wasHeldUp(subscription),
     'a delayed message': topics.some(({ sent }) => sent.some(({ dueMs }) => dueMs !== undefined)),
-    ...Object.fromEntries(moves.map(({ kind }) => [`a ${kind}`, kind !== 'start'])),
+    ...Object.fromEntries(moves.map(({ kind }) => [kind, kind !== 'start'])),
     'a closed consumer': members.some(({ leavingMs, hasDied }) => leavingMs !== undefined && !hasDied),
-    'a dead or blocked worker': upsets.length > 0,
+    'a dead or blocked worker': wasUpset,
     [world.isCalm(0) ? 'no fault' : 'a fault']: true,
   };
   return Object.keys(facts)

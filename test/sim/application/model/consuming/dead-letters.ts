@@ -44,7 +44,11 @@ function checkLetter(subscription: Subscription, topic: Topic, sent: Sent, { key
   const failures = attempts.filter((one) => !['done', 'running'].includes(one.outcome) || isOverdue(one, world.nowMs));
   const isSpent = failures.length > (settings.deadLetters?.maxRetries ?? 0) || failures.some(({ outcome }) => outcome === 'final');
   const history = attempts.map(({ outcome }) => outcome).join(', ');
-  subscription.check(deserved, isSpent, () => `${sent.name} is a dead letter after ${failures.length} failures [${history}]: ${properties.FAILURE_REASON?.slice(0, 40)}`);
+  subscription.check(
+    deserved,
+    isSpent,
+    () => `${sent.name} is a dead letter after ${failures.length} failures [${history}]: ${properties.FAILURE_REASON?.slice(0, 40)}`,
+  );
   if (attempts.length === 0) return;
   const isSeenId = attempts.some(({ id }) => id === properties.FAILED_MESSAGE_ID);
   subscription.check(
@@ -53,7 +57,7 @@ function checkLetter(subscription: Subscription, topic: Topic, sent: Sent, { key
     () => `the dead letter ${sent.name} has the FAILED_MESSAGE_ID ${properties.FAILED_MESSAGE_ID}, not ${attempts[0]?.id}`,
   );
   const isPlain = subscription.isCalm(0) && subscription.movesOf(sent, topic).length === 0 && !attempts.some((one) => isOverdue(one, world.nowMs));
-  const reason = attempts.at(-1)?.reason?.slice(0, 1000);
+  const reason = attempts.at(-1)?.reason?.replace(/(?<=^.{999})..+/, '…');
   const hasReason = !isPlain || !isSpent || properties.FAILURE_REASON === reason;
   subscription.check(intact, hasReason, () => `the dead letter ${sent.name} has the FAILURE_REASON ${properties.FAILURE_REASON?.slice(0, 40)}`);
 }

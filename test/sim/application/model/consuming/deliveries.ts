@@ -1,7 +1,7 @@
 import type { ConsumerMessage } from '@daybook/client';
 import { defineCheck } from '../../checks.js';
 import type { Sent, Topic } from '../topics.js';
-import { type Attempt, isOverdue, type Member, type Move, transitMs, type Subscription } from './subscription.js';
+import { type Attempt, isOverdue, type Member, type Move, type Subscription, transitMs } from './subscription.js';
 
 /* Whether a consumer may get this message now. */
 
@@ -56,9 +56,10 @@ export function checkDelivery(subscription: Subscription, attempt: Attempt): voi
   if (!subscription.hasMemory) return;
   const skipping = subscription.skippingMove(sent, topic);
   // Messages may be under way to the other consumers.
-const isKnown = (move: Move): boolean => subscription.members.length === 1 || (subscription.isCalm(move.fromMs) && world.nowMs > move.untilMs + transitMs);
-const isSkipped = skipping !== undefined && (skipping.kind === 'start' || isKnown(skipping));
-const text = (): string => `${member.name} got ${sent.name}, which lies before the position of the ${skipping?.kind}`;
+  const isKnown = (move: Move): boolean =>
+    subscription.members.length === 1 || (subscription.isCalm(move.fromMs) && world.nowMs > move.untilMs + transitMs);
+  const isSkipped = skipping !== undefined && (skipping.kind === 'start' || isKnown(skipping));
+  const text = (): string => `${member.name} got ${sent.name}, which lies before the position of the ${skipping?.kind}`;
   subscription.check(skipping?.kind === 'start' ? start : seek, !isSkipped, text);
   checkRepeat(subscription, attempt);
   if (subscription.keepsKeyOrder) checkOrder(subscription, attempt, others);
@@ -79,7 +80,11 @@ function checkRepeat(subscription: Subscription, { sent, topic, member }: Attemp
   if (hasCopy || before.some((one) => isOverdue(one, world.nowMs))) return;
   const done = before.find(({ outcome, begunMs, endedMs }) => outcome === 'done' && subscription.isCalm(begunMs, endedMs + storedMs));
   const agoMs = Math.round(world.nowMs - (done?.endedMs ?? 0));
-  subscription.check(noRepeat, done === undefined, () => `${member.name} got ${sent.name}, which ${done?.member.name} had acknowledged ${agoMs} ms before`);
+  subscription.check(
+    noRepeat,
+    done === undefined,
+    () => `${member.name} got ${sent.name}, which ${done?.member.name} had acknowledged ${agoMs} ms before`,
+  );
 }
 
 function checkOverlap(subscription: Subscription, { sent, topic, member }: Attempt, others: readonly Attempt[]): void {
@@ -88,7 +93,7 @@ function checkOverlap(subscription: Subscription, { sent, topic, member }: Attem
   const ownCount = running.filter((other) => other.member === member).length;
   subscription.check(oneAtATime, ownCount < member.concurrency, () => `${member.name} runs ${ownCount + 1} handlers at once`);
   for (const other of running) {
-    if (!keepsKeyOrder || other.topic !== topic || isOverdue(other, world.nowMs)) continue;
+    if (!keepsKeyOrder || other.topic !== topic || topic.mayBeDiscarded(other.sent) || isOverdue(other, world.nowMs)) continue;
     const isUndisturbed = subscription.isCalm(other.begunMs) && moves.every(({ kind, untilMs }) => kind === 'start' || untilMs < other.begunMs);
     const text = (): string => `${member.name} got ${sent.name} while ${other.member.name} was handling ${other.sent.name}`;
     const isSameKey = sent.key !== undefined && sent.key === other.sent.key && !topic.hasGrown;
@@ -104,11 +109,15 @@ function checkOrder(subscription: Subscription, { sent, topic, member }: Attempt
   const sinceMs = move?.fate(sent, topic) === 'owed' ? move.fromMs : -1;
   const isFinished = ({ outcome, endedMs }: Attempt): boolean => endedMs > sinceMs && ['done', 'open', 'final'].includes(outcome);
   const own = subscription.attemptsAt(sent);
-  if (sent.dueMs !== undefined || own.some(isFinished) || subscription.wasRedriven(sent, topic)) return;
+  if (sent.dueMs !== undefined || topic.mayBeDiscarded(sent) || own.some(isFinished) || subscription.wasRedriven(sent, topic)) return;
   const recent = others.filter((other) => other.topic === topic && other.begunMs > (move?.untilMs ?? -1));
   const later = recent.find((other) => topic.precedes(sent, other.sent));
   const how = own.length === 0 ? 'for the first time' : `again (${own.map(({ outcome }) => outcome).join(', ')})`;
-  subscription.check(keyOrder, later === undefined, () => `${member.name} got ${sent.name} ${how} after ${later?.member.name} got ${later?.sent.name}`);
+  subscription.check(
+    keyOrder,
+    later === undefined,
+    () => `${member.name} got ${sent.name} ${how} after ${later?.member.name} got ${later?.sent.name}`,
+  );
   const isSerial = settings.type !== 'Key_Shared' && subscription.members.every(({ concurrency }) => concurrency === 1);
   if (!isSerial || topic.shape !== 'plain' || others.some((other) => other.outcome !== 'done' || isOverdue(other, world.nowMs))) return;
   const passing = recent.find((other) => sent.outcome === 'confirmed' && (sent.endedMs ?? 0) < other.sent.begunMs);

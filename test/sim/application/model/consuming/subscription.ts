@@ -1,8 +1,8 @@
 import type { ConsumerOptions } from '@daybook/client';
 import type { Check } from '../../checks.js';
-import { circumstancesOf } from './circumstances.js';
 import type { World } from '../../world.js';
 import type { Sent, Topic } from '../topics.js';
+import { circumstancesOf } from './circumstances.js';
 
 /** The options that all consumers of a subscription share. */
 export type Settings = Omit<ConsumerOptions, 'schema' | 'name' | 'prefetchCount'>;
@@ -22,9 +22,9 @@ export interface Member {
   goneMs?: number;
   /** The end of its last pause; infinite during one. */
   resumedMs: number;
-/** The length of all its pauses. */
-pausedMs: number;
-hasDied?: boolean;
+  /** The length of all its pauses. */
+  pausedMs: number;
+  hasDied?: boolean;
   /** The broker has ended or reset it. */
   wasEnded?: boolean;
 }
@@ -83,7 +83,7 @@ export class Subscription {
 
   #hasFailed: boolean = false;
 
-constructor(world: World, name: string, topics: readonly Topic[], settings: Settings) {
+  constructor(world: World, name: string, topics: readonly Topic[], settings: Settings) {
     this.world = world;
     this.name = name;
     this.topics = topics;
@@ -103,21 +103,25 @@ constructor(world: World, name: string, topics: readonly Topic[], settings: Sett
     return this.settings.isDurable !== false || (this.isCalm(0) && this.members.every(({ leavingMs }) => leavingMs === undefined));
   }
 
+  get wasUpset(): boolean {
+    return this.upsets.some(({ fromMs }) => fromMs <= this.world.nowMs);
+  }
+
   get allAttempts(): Attempt[] {
     return [...this.attempts.values()].flat();
   }
 
   /** Reports only the subscription's first failure, because others follow from it. */
-check(check: Check, holds: boolean, detail: () => string): boolean {
-if (!this.#hasFailed) this.#hasFailed = !this.world.check(check, holds, () => `${detail()} (${circumstancesOf(this)})`);
-return holds;
-}
+  check(check: Check, holds: boolean, detail: () => string): boolean {
+    if (!this.#hasFailed) this.#hasFailed = !this.world.check(check, holds, () => `${detail()} (${circumstancesOf(this)})`);
+    return holds;
+  }
 
-mayHaveFailed(sent: Sent): boolean {
-return this.attemptsAt(sent).some((one) => !['done', 'running'].includes(one.outcome) || isOverdue(one, this.world.nowMs));
-}
+  mayHaveFailed(sent: Sent): boolean {
+    return this.attemptsAt(sent).some((one) => !['done', 'running'].includes(one.outcome) || isOverdue(one, this.world.nowMs));
+  }
 
-attemptsAt(sent: Sent): Attempt[] {
+  attemptsAt(sent: Sent): Attempt[] {
     return this.attempts.get(sent) ?? [];
   }
 

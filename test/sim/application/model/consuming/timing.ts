@@ -32,8 +32,8 @@ const workerFaults = ['reset-connections', 'lose-responses', 'silent-network', '
 
 /** The attempt is not recorded yet. */
 export function checkTiming(subscription: Subscription, attempt: Attempt, message: ConsumerMessage): void {
-  if (!subscription.hasMemory || subscription.wasDeleted) return;
   const { sent, topic } = attempt;
+  if (!subscription.hasMemory || subscription.wasDeleted || topic.mayBeDiscarded(sent)) return;
   if (subscription.wasRedriven(sent, topic) && subscription.movesOf(sent, topic).length > 1) return;
   const before = subscription.recentAttemptsAt(sent, topic);
   for (const holder of before) if (holder.outcome === 'running') checkLease(subscription, attempt, holder);
@@ -42,10 +42,10 @@ export function checkTiming(subscription: Subscription, attempt: Attempt, messag
 }
 
 function checkLease(subscription: Subscription, { member, sent }: Attempt, holder: Attempt): void {
-  const { world, upsets, settings } = subscription;
+  const { world, wasUpset, settings } = subscription;
   if (subscription.attemptsAt(sent).some((one) => isOverdue(one, world.nowMs))) return;
   const isCalm = subscription.isCalm(holder.begunMs);
-  const mayLookDead = settings.ackTimeoutMs === undefined || upsets.length > 0 || world.program.steps.some(({ kind }) => workerFaults.includes(kind));
+  const mayLookDead = settings.ackTimeoutMs === undefined || wasUpset || world.program.steps.some(({ kind }) => workerFaults.includes(kind));
   if (!isCalm && mayLookDead && member !== holder.member) return;
   const who = member === holder.member ? 'it' : holder.member.name;
   const text = (): string => `${member.name} got ${sent.name} while ${who} was still handling it`;
@@ -103,8 +103,8 @@ function idleSinceMs({ allAttempts: attempts, keepsKeyOrder, settings }: Subscri
   if (member.leavingMs !== undefined || member.readyMs === undefined) return Number.POSITIVE_INFINITY;
   const endsMs = attempts.filter((one) => one.member === member).map(({ endedMs }) => endedMs);
   // The messages of a busy key may fill a small prefetch, which a timeout also makes small.
-const busyMax = keepsKeyOrder && (member.prefetchCount ?? settings.ackTimeoutMs) !== undefined ? 0 : member.concurrency - 1;
-return Math.max(member.readyMs, member.resumedMs, endsMs.sort((a, b) => b - a)[busyMax] ?? 0);
+  const busyMax = keepsKeyOrder && (member.prefetchCount ?? settings.ackTimeoutMs) !== undefined ? 0 : member.concurrency - 1;
+  return Math.max(member.readyMs, member.resumedMs, endsMs.sort((a, b) => b - a)[busyMax] ?? 0);
 }
 
 function checkPromptness(subscription: Subscription, { member, sent, topic }: Attempt, before: readonly Attempt[]): void {

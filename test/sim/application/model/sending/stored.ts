@@ -32,6 +32,8 @@ export async function storedIn(world: World, { path }: Topic): Promise<Stored[]>
     for (const message of page.messages) {
       const lines = message.lines.map((line) => JSON.parse(line) as Line);
       const { id, key, properties = {} } = lines.at(-1) as Line;
+      // A redrive stores a copy for one subscription.
+      if ('REDRIVEN_FROM' in properties) continue;
       const text = lines.map((line) => line.text ?? '').join('');
       stored.push({ name: /^m\d+/.exec(text)?.[0] ?? text, id, key, properties, text });
     }

@@ -54,7 +54,7 @@ const pause = control({
     if (member.resumedMs > world.nowMs) return;
     consumer.pause();
     member.resumedMs = Number.POSITIVE_INFINITY;
-member.pausedMs += number;
+    member.pausedMs += number;
     await world.whileAlive(device, device.clock.sleep(number));
     member.resumedMs = world.nowMs;
     if (device.isAlive) consumer.resume();
@@ -128,7 +128,8 @@ const unsubscribe = control({
     const isCalm = subscription.isCalm(move.fromMs) && !subscription.wasDeleted;
     const stayed = connected.find(({ leavingMs }) => leavingMs === undefined);
     const isAlone = members.every((one) => one === member || (one.goneMs ?? world.nowMs) < move.fromMs);
-    if (isCalm && result === 'done') subscription.check(unsubscribes, stayed === undefined, () => `${member.name} has unsubscribed beside ${stayed?.name}`);
+    if (isCalm && result === 'done')
+      subscription.check(unsubscribes, stayed === undefined, () => `${member.name} has unsubscribed beside ${stayed?.name}`);
     else if (isCalm) subscription.check(unsubscribes, !isAlone, () => `${member.name} could not unsubscribe: ${result}`);
     // A consumer that has connected meanwhile may have created the subscription anew, so its position stays unknown.
     if (result === 'done' && isAlone) endMove(subscription, move);

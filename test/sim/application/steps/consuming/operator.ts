@@ -58,7 +58,11 @@ async function redriveLetters(subscription: Subscription): Promise<void> {
   const path = `persistent/${letterTopicOf(subscription)}/redrive`;
   const progress = (): Promise<Progress> => world.persist(() => world.admin.get(path)) as Promise<Progress>;
   const { pending } = await progress();
-  subscription.check(pendingCount, !isFirst || pending >= letters.size, () => `${pending} of the ${letters.size} dead letters of ${name} are pending`);
+  subscription.check(
+    pendingCount,
+    !isFirst || pending >= letters.size,
+    () => `${pending} of the ${letters.size} dead letters of ${name} are pending`,
+  );
   isAccepted = await world.admin.post(path).then(Boolean, () => false);
   let last = await progress();
   for (let pauseMs = 50; last.status === 'RUNNING' && pauseMs < 60_000; pauseMs *= 2) {

@@ -51,7 +51,7 @@ export class Worker {
 
   #closedMs: number = Number.POSITIVE_INFINITY;
 
-constructor(subscription: Subscription, args: WorkerArguments) {
+  constructor(subscription: Subscription, args: WorkerArguments) {
     const { world, settings } = subscription;
     const { worker: name, concurrency = 1, prefetchCount, isMultiplexed = true } = args;
     this.args = args;
@@ -98,16 +98,19 @@ constructor(subscription: Subscription, args: WorkerArguments) {
     const { subscription, member } = this;
     const { world } = subscription;
     member.leavingMs ??= world.nowMs;
-const calledMs = member.leavingMs;
-this.#closedMs = Math.min(this.#closedMs, world.nowMs);
-    await world
-      .whileAlive(this.device, this[what].close({ timeoutMs }))
-      .catch((error) => (error.code === 'TIMEOUT' ? undefined : Promise.reject(error)));
+    const calledMs = member.leavingMs;
+    this.#closedMs = Math.min(this.#closedMs, world.nowMs);
+    // Only `run` and `for await` know of the work in progress.
+    const waitsMs = ['run', 'for-await'].includes(this.args.service.style) || this.#running().length === 0 ? timeoutMs : 0;
+    const upset = { fromMs: calledMs + waitsMs, untilMs: Number.POSITIVE_INFINITY };
+    subscription.upsets.push(upset);
+    await world.whileAlive(this.device, this[what].close({ timeoutMs }));
     member.goneMs ??= world.nowMs;
-    const hasGivenUp = world.nowMs >= calledMs + timeoutMs - 1;
-    const running = this.#running()[0];
-    if (hasGivenUp || running !== undefined) subscription.upsets.push({ fromMs: calledMs, untilMs: world.nowMs });
-    const mustWait = this.args.service.style === 'run' && this.device.isAlive && !hasGivenUp;
+    upset.untilMs = world.nowMs;
+    const hasGivenUp = world.nowMs >= upset.fromMs - 1;
+    if (!hasGivenUp) subscription.upsets.splice(subscription.upsets.indexOf(upset), 1);
+    const [running] = this.#running();
+    const mustWait = this.device.isAlive && !hasGivenUp;
     subscription.check(
       closeWaits,
       running === undefined || !mustWait,
@@ -116,7 +119,9 @@ this.#closedMs = Math.min(this.#closedMs, world.nowMs);
   }
 
   #running(): Attempt[] {
-    return [...this.received.values()].filter(({ outcome }) => outcome === 'running');
+    return [...this.received.values()].filter(
+      ({ outcome }) => outcome === 'running' || (outcome === 'open' && this.args.service.style === 'ack-up-to-here'),
+    );
   }
 
   async #handle(message: ConsumerMessage): Promise<Attempt | undefined> {
@@ -146,10 +151,10 @@ this.#closedMs = Math.min(this.#closedMs, world.nowMs);
 
   #died(): void {
     const { world, upsets } = this.subscription;
-    for (const attempt of this.#running()) Object.assign(attempt, { outcome: 'died', endedMs: world.nowMs });
+    for (const attempt of this.#running()) if (attempt.outcome === 'running') Object.assign(attempt, { outcome: 'died', endedMs: world.nowMs });
     upsets.push({ fromMs: world.nowMs, untilMs: world.nowMs });
     this.member.hasDied = true;
-this.member.leavingMs ??= world.nowMs;
+    this.member.leavingMs ??= world.nowMs;
     this.member.goneMs ??= world.nowMs;
   }
 
