@@ -38,6 +38,14 @@ export const consumingFailures: readonly KnownFailure[] = [
     ),
   },
   {
+    title: 'A lost connection or the crash of a broker uses up a retry of a job',
+    check: 'letter-undeserved',
+    detail: /after [1-9] failures .*a fault/,
+    program: JSON.parse(
+      `{"seed":366,"brokersCount":2,"latencyMaxMs":5,"shapes":{"acme":"partitioned","beta":"plain"},"metadataLagMaxMs":0,"steps":[{"kind":"send","afterMs":0,"args":{"tenant":"acme","device":"acmeServer1","keys":["cy"],"color":"blue"}},{"kind":"send","afterMs":0,"args":{"tenant":"acme","device":"acmeServer1","keys":["ann","ann"],"color":"blue"}},{"kind":"consume","afterMs":0,"args":{"tenant":"acme","variant":"Exclusive","worker":"worker2","service":{"subscription":"billing1","settings":{"type":"Exclusive","start":"earliest","ackTimeoutMs":30000,"deadLetters":{"maxRetries":1}},"style":"run","habits":["quick","throws-late","quick","quick","quick","quick"]}}},{"kind":"kill-broker-at-write","afterMs":3012,"args":{"writesCount":3}}]}`,
+    ),
+  },
+  {
     title: 'A job that was granted more time goes to a second worker when its topic moves or its broker restarts',
     check: 'job-extended',
     detail: /a timeout.*a fault/,
