@@ -175,8 +175,8 @@ export class Connection {
       const goesOn = wasOpen ? this.#user.lost(error) || !isFinal(error) : this.#isPassing(error);
       if (!goesOn) return this.#ended(error, url);
       this.#tell(wasOpen ? 'lost' : 'failed', url, error);
-      // After a timeout somebody is there, and calls have their own limits.
-      if (!wasOpen && error.code !== 'TIMEOUT') this.#failed(error);
+      // After a timeout or during a failover somebody is there, and calls have their own limits.
+      if (!wasOpen && error.code !== 'TIMEOUT' && !topicMoves.test(error.message)) this.#failed(error);
       if (this.#end === undefined) await this.#pause(spreadMs);
     }
   }
@@ -351,6 +351,8 @@ const normalEnd = 1000;
 const gapNotice = '{"gap":true}';
 /** A broker that puts this code in a reason works. Another one may be the lost broker, which would cost a whole timeout. */
 const ownerLost = 'OWNER_UNAVAILABLE';
+/** The reasons of a broker that waits for a topic's next owner. */
+const topicMoves = /OWNER_UNAVAILABLE|cannot be served right now/;
 /** Pulsar's text for an exclusive producer that another has replaced. */
 const producerReplaced = 'Topic epoch has already moved';
 

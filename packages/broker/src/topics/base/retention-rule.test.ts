@@ -137,6 +137,15 @@ for (const how of ['skip', 'seek', 'deletion']) {
   }
 }
 
+t.test('default retention: a subscription that started at the end is deleted first → the backlog of the other waits again', async (t) => {
+  const { world, load, later, storedCount } = await setUp();
+  const topic = await load();
+  await world.complete(topic.createSubscription('late', 'latest'));
+  for (const one of ['late', 's']) await world.complete(topic.deleteSubscription(one, false));
+  await later(8 * dayMs);
+  t.equal(await storedCount(), 5);
+});
+
 t.test('default retention: two subscriptions are deleted → what either has consumed goes, in any order', async (t) => {
   for (const order of [names('s', 2), names('s', 2).reverse()]) {
     const { world, load, later, storedCount } = await setUp({ isSubscribed: false });

@@ -94,9 +94,12 @@ export class WaitingMessages {
   async leaving(cursor: Cursor, others: readonly Cursor[]): Promise<void> {
     const { log } = this.#parts;
     const deciding = others.filter(endsWaiting);
+    // It has not consumed what it started after or has rejected, and another one may still be owed that.
+    const notDueUpTo = isFiltered(cursor) ? log.lastConfirmed : (positionIn(cursor.properties, dueAfterKey) ?? log.beforeFirst);
+    const isMisleading = deciding.some(({ markDelete }) => comparePositions(markDelete, notDueUpTo) < 0);
     if (deciding.length > 0 && cursor.backlog > 0) await this.skipping(cursor, log.lastConfirmed);
     const hasAcknowledged = cursor.backlog < log.entriesCount || cursor.lastPartialBatch !== undefined;
-    if (!hasAcknowledged || deciding.some(({ backlog }) => backlog === 0)) return;
+    if (!hasAcknowledged || isMisleading || deciding.some(({ backlog }) => backlog === 0)) return;
     const stored = await this.#open(cursor.markDelete);
     stored?.acknowledgeLike(cursor);
     await stored?.flush();
