@@ -1,6 +1,6 @@
 // npm run sim:mutations -- [--seeds N] [--seconds S] [--only TEXT]: is each deliberate defect found, and after how many seeds?
 import { parseArgs } from 'node:util';
-import { type BrokerDefect, brokerDefects } from '@daybook/broker/testing';
+import { applicationDefects, type BrokerDefect, brokerDefects } from '@daybook/broker/testing';
 import type { Mutation } from './mutation.js';
 import { mutations } from './mutations.js';
 import { runSeed, watchRejections } from './run-seed.js';
@@ -26,11 +26,11 @@ function inSeeds(mutation: Mutation): Search {
   return { name: `${name} (world ${world})`, find };
 }
 
-function inBrokers({ name, plant }: BrokerDefect): Search {
+function inBrokers({ name, plant }: BrokerDefect, world: 'broker' | 'application'): Search {
   const run = async (seed: number, isPlanted: boolean) => {
     const undo = isPlanted ? plant() : undefined;
     try {
-      return (await runSeed({ world: 'broker', seed })).violation;
+      return (await runSeed({ world, seed })).violation;
     } finally {
       undo?.();
     }
@@ -42,7 +42,7 @@ function inBrokers({ name, plant }: BrokerDefect): Search {
     }
     return undefined;
   };
-  return { name: `${name} (world broker)`, find };
+  return { name: `${name} (world ${world})`, find };
 }
 
 function inTinyWorld(defect: TinyDefect): Search {
@@ -60,9 +60,12 @@ async function main(): Promise<void> {
     options: { seeds: { type: 'string', default: '10000' }, seconds: { type: 'string', default: '600' }, only: { type: 'string', default: '' } },
   });
   watchRejections();
-  const searches = [...mutations.map(inSeeds), ...brokerDefects.map(inBrokers), ...tinyDefects.map(inTinyWorld)].filter(({ name }) =>
-    name.includes(values.only),
-  );
+  const searches = [
+    ...mutations.map(inSeeds),
+    ...brokerDefects.map((defect) => inBrokers(defect, 'broker')),
+    ...applicationDefects.map((defect) => inBrokers(defect, 'application')),
+    ...tinyDefects.map(inTinyWorld),
+  ].filter(({ name }) => name.includes(values.only));
   let [passed, failed] = [0, 0];
   for (const search of searches) {
     const startMs = Date.now();

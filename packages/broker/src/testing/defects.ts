@@ -38,7 +38,7 @@ export interface BrokerDefect {
 }
 
 /** One method of a class does something else. */
-function instead<T extends object, K extends keyof T>(
+export function instead<T extends object, K extends keyof T>(
   name: string,
   { prototype }: { prototype: T },
   method: K,

@@ -8,6 +8,7 @@ export { describedRoutes } from '../front-ends/http/testing/described-routes.js'
 export { objectStoreConformance } from '../storage/offload/objects/testing/conformance.js';
 export { MemoryObjectStore } from '../storage/offload/objects/testing/memory-store.js';
 export { runAdminLife } from './admin-life.js';
+export { applicationDefects } from './application-defects.js';
 export { runBrokerLife } from './broker-life.js';
 export { type BrokerDefect, brokerDefects } from './defects.js';
 export { runGeoLife } from './geo-life.js';

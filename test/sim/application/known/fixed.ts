@@ -18,6 +18,16 @@ export const fixedFaults: Readonly<Record<string, Program>> = {
     [step('recreate', {}, 3000), sendOf(['bob', 'ann', 'bob', 'bob', 'ann', 'ann'], 50), sendOf(['bob', 'ann'], 1), step('recreate', {}, 2)],
     { seed: 200 },
   ),
+  'a new producer fails with 503 during a failover': program(
+    'partitioned',
+    [
+      step('kill-broker-at-write', { writesCount: 3 }, 350),
+      sendOf(['ann'], 50),
+      step('kill-broker-at-write', { writesCount: 6 }, 4500),
+      step('send', { tenant: 'beta', device: 'betaServer1', keys: ['cy'], color: 'red' }, 470),
+    ],
+    { seed: 42 },
+  ),
   'a producer is refused because of its own earlier attempt': program(
     'plain',
     [

@@ -1,0 +1,87 @@
+import type { EntryId, LedgerId } from '@daybook/proto';
+import { LaterKeySearch } from '../admin/scalable/later-keys.js';
+import { SiblingKeys } from '../admin/scalable/sibling-keys.js';
+import { RevokedUsers } from '../cluster/auth/revoked-users.js';
+import { TenantQuotas } from '../cluster/quotas/tenant-quotas.js';
+import { WaitingMessages } from '../topics/base/waiting-messages.js';
+import { StoredPartitions } from '../topics/partitions/partitioned-topics.js';
+import { Repeats } from '../topics/publish/repeats.js';
+import { SendRecords } from '../topics/publish/send-records.js';
+import { PersistentTopic } from '../topics/topic/persistent-topic.js';
+import { type BrokerDefect, instead } from './defects.js';
+
+/** A getter of a class always has this value. */
+function always<T extends object, K extends keyof T>(name: string, { prototype }: { prototype: T }, getter: K, value: T[K]): BrokerDefect {
+  return {
+    name,
+    plant() {
+      const original = Object.getOwnPropertyDescriptor(prototype, getter) as PropertyDescriptor;
+      Object.defineProperty(prototype, getter, { ...original, get: () => value });
+      return () => void Object.defineProperty(prototype, getter, original);
+    },
+  };
+}
+
+/** Faults of release 0.6.0, put back. The world `application` must find them. */
+export const applicationDefects: readonly BrokerDefect[] = [
+  instead(
+    'an idempotency key is known only to its partition',
+    SiblingKeys,
+    'of',
+    (original) =>
+      function (this: SiblingKeys, partition) {
+        return { ...original.call(this, partition), ask: async () => ({ stored: [], rival: undefined }) };
+      },
+  ),
+  instead(
+    "a duplicate does not get its original's id",
+    Repeats,
+    'findKeys',
+    (original) =>
+      async function (this: Repeats, digests) {
+        const found = await original.call(this, digests);
+        return { ...found, stored: found.stored.map(([digest]) => [digest, [-1 as LedgerId, -1 as EntryId, -1, -1, 0]]) };
+      },
+  ),
+  instead('a resend is recognised only while the log has its first copy', SendRecords, 'restore', () => () => undefined),
+  instead('an erasure leaves values in ancestors and other partitions', LaterKeySearch, 'of', () => async () => undefined),
+  {
+    name: "a revocation misses tokens that the cluster's key has signed",
+    plant() {
+      const undo = [
+        instead('', RevokedUsers, 'admitted', () => async (identity) => identity).plant(),
+        instead('', RevokedUsers, 'watch', () => () => ({ stop: () => undefined })).plant(),
+      ];
+      return () => undo.map((one) => one());
+    },
+  },
+  instead(
+    'the policies of a partitioned topic ignore If-Match',
+    StoredPartitions,
+    'setPolicy',
+    (original) =>
+      function (this: StoredPartitions, name, key, value) {
+        return original.call(this, name, key, value);
+      },
+  ),
+  instead(
+    'tenant quotas ignore If-Match',
+    TenantQuotas,
+    'set',
+    (original) =>
+      function (this: TenantQuotas, tenant, quotas) {
+        return original.call(this, tenant, quotas);
+      },
+  ),
+  instead(
+    "a user's filter releases other users' messages",
+    WaitingMessages,
+    'matched',
+    () =>
+      function (this: WaitingMessages, position) {
+        this.evict(position);
+      },
+  ),
+  instead('consumed messages wait again when their subscription is deleted', WaitingMessages, 'leaving', () => async () => undefined),
+  always('a terminated topic is never deleted', PersistentTopic, 'isFinished', false),
+];

@@ -1,0 +1,62 @@
+import { applicationDefects } from '@daybook/broker/testing';
+import t from 'tap';
+import { program, step } from './known/fixed.js';
+import type { Program, Step } from './program.js';
+import { runProgram } from './run.js';
+
+const sendOnce = (key: string, afterMs: number = 100): Step =>
+  step('send-once', { device: 'server', variant: 'library', messages: [{ key, idempotencyKey: 'a' }] }, afterMs);
+const send = step('send', { device: 'server', keys: ['ann'], color: 'red' });
+const userSend = step('user-send', { user: 'dee', variant: 'plain', messages: [{ key: 'ann' }] }, 2000);
+const profile = (variant: string): Step => step('profile', { variant, key: 'ann' }, 1000);
+const change = (variant: string): Step => step('change-if-match', { variant, number: 10_000, pauseMs: 0 });
+const keep = (...list: string[]): Step => step('keep', { list: list.map((operation) => operation.split(': ')) });
+const daysPass = step('days-pass', { days: 9 });
+
+/** For each defect, the check that finds it, and a program. */
+const finders: Readonly<Record<string, readonly [string, Program]>> = {
+  'an idempotency key is known only to its partition': [
+    'repeat-stored',
+    program('scalable', [sendOnce('ann'), step('split', { number: 0 }), sendOnce('bob', 1000)]),
+  ],
+  "a duplicate does not get its original's id": [
+    'duplicate-id',
+    program('scalable', [sendOnce('ann'), step('split', { number: 0 }), sendOnce('bob', 1000)]),
+  ],
+  'a resend is recognised only while the log has its first copy': [
+    'stored-twice',
+    program('plain', [send, step('lose-responses', { number: 0, durationMs: 2000 }), send, step('unload')]),
+  ],
+  'an erasure leaves values in ancestors and other partitions': [
+    'erased-readable',
+    program('scalable', [profile('set'), step('split', { number: 0 }, 1000), profile('delete'), profile('erase')]),
+  ],
+  "a revocation misses tokens that the cluster's key has signed": [
+    'user-revoked',
+    program('plain', [step('revoke-writer', { user: 'dee' }), userSend]),
+  ],
+  'the policies of a partitioned topic ignore If-Match': ['if-match-ignored', program('partitioned', [change('topic policy')])],
+  'tenant quotas ignore If-Match': ['if-match-ignored', program('plain', [change('quotas')])],
+  "a user's filter releases other users' messages": [
+    'waiting-not-delivered',
+    program('plain', [keep('subscribe: ann', 'send: bob', 'send: ann', 'consume: ann')]),
+  ],
+  'consumed messages wait again when their subscription is deleted': [
+    'consumed-returns',
+    program('plain', [keep('subscribe: billing', 'send: ann', 'consume: billing', 'unsubscribe: billing')]),
+  ],
+  'a terminated topic is never deleted': [
+    'terminated-stays',
+    program('plain', [keep('subscribe: billing', 'send: ann', 'consume: billing', 'terminate'), daysPass]),
+  ],
+};
+
+for (const { name, plant } of applicationDefects)
+  t.test(`the world finds it if ${name}`, async (t) => {
+    const [check, finder] = finders[name] as (typeof finders)[string];
+    const failedChecks = async (): Promise<string[]> => (await runProgram(finder)).failures.map((failure) => failure.check.id);
+    t.same(await failedChecks(), []);
+    t.teardown(plant());
+    const failed = await failedChecks();
+    t.ok(failed.includes(check), `${check} is among [${failed}]`);
+  });

@@ -1,0 +1,93 @@
+import type { Producer } from '@daybook/client';
+import { defineCheck } from '../../checks.js';
+import { type Topic, Topics } from '../../model/topics.js';
+import type { StepKind, Tenant } from '../../program.js';
+import type { Part, World } from '../../world.js';
+
+const workIsBounded = defineCheck('send-work', 'client.md', 'What a send costs the broker does not grow with the number of stored messages or keys.');
+
+const variants = ['new key', 'repeat', 'resend', 'after an unload'] as const;
+const counts = [20, 400];
+
+interface Measure {
+  readonly tenant: Tenant;
+  readonly variant: (typeof variants)[number];
+}
+
+interface Work {
+  entriesRead: number;
+  bytesWritten: number;
+}
+
+/** It measures at the end, when nothing else uses the bookies. */
+class SendWork implements Part {
+  readonly measures: Measure[] = [];
+  readonly #world: World;
+
+  constructor(world: World) {
+    this.#world = world;
+  }
+
+  async finish(): Promise<void> {
+    const world = this.#world;
+    await world.until(() => world.isCalm(world.nowMs - 15_000), Number.POSITIVE_INFINITY);
+    for (const { tenant, variant } of this.measures) {
+      const topic = await world.part(Topics).add(tenant, 'bulk');
+      const producer = await world.operator.producer(topic.name);
+      const works: Work[] = [];
+      for (const count of counts) {
+        await Promise.all(Array.from({ length: count }, (_, index) => producer.send('bulk', { key: 'ann', idempotencyKey: `${count}-${index}` })));
+        works.push(await this.#measure(topic, producer, variant, count));
+      }
+      await producer.close();
+      const [few, many] = works as [Work, Work];
+      const isBounded = many.entriesRead <= 2 * few.entriesRead + 100 && many.bytesWritten <= 2 * few.bytesWritten + 20_000;
+      world.check(workIsBounded, isBounded, () => `a send (${variant}) costs ${JSON.stringify(works)} after ${counts} messages`);
+    }
+  }
+
+  async #measure(topic: Topic, producer: Producer, variant: Measure['variant'], count: number): Promise<Work> {
+    const { admin, clock, network } = this.#world;
+    if (variant === 'after an unload') await admin.put(`${topic.path}/unload`);
+    else await clock.sleep(3000);
+    const stop = this.#count();
+    const sockets = variant === 'resend' ? network.socketsOf(this.#world.device('operator')) : [];
+    for (const { peer } of sockets) if (peer !== undefined) peer.isMuted = true;
+    const idempotencyKey = variant === 'repeat' ? `${count}-0` : `${count}`;
+    const sending = producer.send('measured', { key: 'ann', ...(variant !== 'resend' && { idempotencyKey }) });
+    await clock.sleep(200);
+    for (const socket of sockets) socket.break();
+    await sending;
+    return stop();
+  }
+
+  #count(): () => Work {
+    const work = { entriesRead: 0, bytesWritten: 0 };
+    const bookies = [...this.#world.cluster.bookies.bookies.values()];
+    for (const bookie of bookies) {
+      const [read, store] = [bookie.read.bind(bookie), bookie.store.bind(bookie)];
+      bookie.read = (request) => {
+        const reply = read(request);
+        work.entriesRead += reply.entries.length;
+        return reply;
+      };
+      bookie.store = (batch) => {
+        work.bytesWritten += batch.bytes.length;
+        return store(batch);
+      };
+    }
+    return () => {
+      for (const bookie of bookies) for (const method of ['read', 'store']) Reflect.deleteProperty(bookie, method);
+      return work;
+    };
+  }
+}
+
+export const measureSend: StepKind<Measure> = {
+  name: 'measure-send',
+  role: 'feature',
+  variants,
+  draw: ({ tenant, pick, earlier }) => (earlier(measureSend).length === 0 ? { tenant, variant: pick(variants) } : undefined),
+  run: (world, args) => void world.part(SendWork).measures.push(args),
+  print: ({ tenant, variant }) => `// At the end, a send (${variant}) to ${tenant}/shop/bulk is measured after ${counts.join(' and ')} messages.`,
+};
