@@ -1,0 +1,174 @@
+import type { Client, ClientError, ConnectionEvent } from '@daybook/client';
+import { defineCheck } from '../../checks.js';
+import type { Device } from '../../machines/device.js';
+import type { Tenant } from '../../program.js';
+import type { World } from '../../world.js';
+import type { Topic } from '../topics.js';
+import { Accounts, type Revocation, type Token } from './accounts.js';
+
+const keepsWorking = defineCheck('live-handle-fails', 'client.md', 'The client also survives sleep, hidden tabs, slow links and wrong clocks');
+
+interface Profile {
+  /** A service has none. */
+  readonly user?: string;
+  readonly tokenSeconds?: number;
+  readonly isMultiplexed?: boolean;
+}
+
+/** The devices that read. A change of a user's rights reaches those with short-lived tokens first. */
+export const profiles: Readonly<Record<string, Profile>> = {
+  web1: {},
+  web2: { isMultiplexed: false },
+  tabAnn1: { user: 'ann', tokenSeconds: 900 },
+  tabAnn2: { user: 'ann', tokenSeconds: 10 },
+  tabBob: { user: 'bob', tokenSeconds: 10, isMultiplexed: false },
+  tabCy1: { user: 'cy', tokenSeconds: 60 },
+  tabCy2: { user: 'cy', tokenSeconds: 10 },
+};
+
+export interface Who {
+  readonly tenant: Tenant;
+  /** One of the `profiles`. */
+  readonly device: string;
+}
+
+export interface Notice {
+  readonly kind: ConnectionEvent['kind'];
+  readonly of: string;
+  readonly atMs: number;
+}
+
+/** A token that has expired, or has been revoked or replaced, stops working within this time. */
+const graceMs = 2000;
+/** The effects of a fault last no longer. */
+export const aftermathMs: number = 60_000;
+
+/** One client, with the tokens that it was given and the events that it has reported. */
+export class Session {
+  readonly device: Device;
+  readonly tenant: Tenant;
+  readonly client: Client;
+  readonly notices: Notice[] = [];
+  readonly tokens: Token[] = [];
+  /** Who is signed in. */
+  user: string | undefined;
+  /** When the program began to close the client. */
+  closedMs: number | undefined;
+  /** What the token function does instead of its work. */
+  trouble: (() => Promise<string>) | undefined;
+  readonly #world: World;
+  readonly #profile: Profile;
+
+  constructor(world: World, { tenant, device }: Who) {
+    this.#world = world;
+    this.#profile = profiles[device] ?? {};
+    this.device = world.device(device);
+    this.tenant = tenant;
+    this.user = this.#profile.user;
+    this.client = this.device.client({
+      token: this.user === undefined ? world.serviceToken(tenant) : ({ topics }) => this.trouble?.() ?? this.token(topics),
+      isMultiplexed: this.#profile.isMultiplexed ?? true,
+      onConnection: ({ kind, of, error }) => this.notice(kind, of, error?.message),
+    });
+  }
+
+  get isOver(): boolean {
+    return this.closedMs !== undefined || !this.device.isAlive;
+  }
+
+  /** The users whose tokens it was given. */
+  get users(): string[] {
+    return [...new Set(this.tokens.map(({ user }) => user))];
+  }
+
+  async token(topics: readonly string[]): Promise<string> {
+    if (this.user === undefined) return this.#world.serviceToken(this.tenant);
+    const token = await this.#world.part(Accounts).issue(this.tenant, this.user, topics, this.#profile.tokenSeconds ?? 900);
+    this.#world.note(`${this.device.name} gets a token of ${token.user} for ${token.rights} of [${topics}]`);
+    this.tokens.push(token);
+    await this.device.clock.sleep(1);
+    return token.text;
+  }
+
+  notice(kind: Notice['kind'], of: string, reason: string = ''): void {
+    this.#world.note(`${this.device.name}: ${of}: ${kind} ${reason}`);
+    this.notices.push({ kind, of, atMs: this.#world.nowMs });
+  }
+
+  /** Whether a broker may have sent it a message with this key at some time since then. */
+  mayShow(key: string | undefined, sinceMs: number): boolean {
+    const isLockedOut = ({ confirmedMs, liftingMs }: Revocation): boolean =>
+      confirmedMs + graceMs < sinceMs && liftingMs > this.#world.nowMs && this.#world.isCalm(confirmedMs - aftermathMs, sinceMs);
+    const works = (token: Token): boolean => token.expiresMs + graceMs > sinceMs && !this.#revocationsOf(token).some(isLockedOut);
+    return this.user === undefined || this.tokens.some((token) => allows(token, key) && works(token) && !this.#isReplaced(token, sinceMs));
+  }
+
+  /** Whether every token that it may have used since then allows the key. */
+  mustShow(key: string | undefined, sinceMs: number): boolean {
+    return this.#tokensSince(sinceMs).every((token) => allows(token, key));
+  }
+
+  /** Whether any token that it may have used since then allows the key. */
+  mayCount(key: string | undefined, sinceMs: number): boolean {
+    return this.user === undefined || this.#tokensSince(sinceMs).some((token) => allows(token, key));
+  }
+
+  mayBeRefused(sinceMs: number): boolean {
+    const isRevoked = (token: Token): boolean => this.#revocationsOf(token).some(({ liftedMs }) => liftedMs + aftermathMs > sinceMs);
+    return this.#tokensSince(sinceMs).some((token) => token.rights === 'none' || isRevoked(token));
+  }
+
+  /** Checks that a call or a handle, which began then, had a reason to fail. */
+  failed(what: string, topic: Topic, sinceMs: number, error: unknown): void {
+    const { code, status, message } = error as ClientError;
+    const wasDeleted = topic.deletionsMs.some((atMs) => atMs > sinceMs - aftermathMs);
+    const isExpected =
+      (code === 'CLOSED' && (this.closedMs !== undefined || wasDeleted)) ||
+      (code === 'REFUSED' && (status === 403 ? this.mayBeRefused(sinceMs) : wasDeleted)) ||
+      ((code === 'TIMEOUT' || code === 'UNREACHABLE') && !this.#world.isCalm(sinceMs - aftermathMs));
+    this.#world.note(`${what} fails with ${code}: ${message}`);
+    const holds = isExpected && error instanceof this.device.library.ClientError;
+    this.#world.check(keepsWorking, holds, () => `${what} on ${this.device.name} failed with ${code} ${status ?? ''}: ${message}`);
+  }
+
+  /** The last of the expired ones counts too, because the device may have slept. */
+  #tokensSince(sinceMs: number): Token[] {
+    return this.tokens.filter(({ expiresMs }, index) => expiresMs + graceMs > sinceMs || index === this.tokens.length - 1);
+  }
+
+  /** What another user's token has fetched is dropped, so it matters when that is shown, and not when it was sent. */
+  #isReplaced(token: Token, sinceMs: number): boolean {
+    const next = this.tokens.find((one) => one.issuedMs > token.issuedMs && (one.rights !== token.rights || one.user !== token.user));
+    if (next === undefined || this.#profile.isMultiplexed === false) return false;
+    const untilMs = next.user === token.user ? sinceMs : this.#world.nowMs;
+    return next.issuedMs + graceMs < untilMs && this.#world.isCalm(next.issuedMs - aftermathMs, next.issuedMs + graceMs);
+  }
+
+  #revocationsOf({ user }: Token): Revocation[] {
+    return this.#world.part(Accounts).of(this.tenant, user).revocations;
+  }
+}
+
+function allows({ rights, user }: Token, key: string | undefined): boolean {
+  return rights === 'all' || (rights === 'own' && key === user);
+}
+
+/** The clients of the devices that read. */
+export class Sessions {
+  readonly all: Session[] = [];
+  readonly #world: World;
+
+  constructor(world: World) {
+    this.#world = world;
+  }
+
+  get open(): Session[] {
+    return this.all.filter(({ isOver }) => !isOver);
+  }
+
+  of(who: Who): Session {
+    const known = this.open.find(({ device, tenant }) => device.name === who.device && tenant === who.tenant);
+    if (known === undefined) this.all.push(new Session(this.#world, who));
+    return known ?? (this.all.at(-1) as Session);
+  }
+}

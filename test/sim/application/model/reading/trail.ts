@@ -1,0 +1,121 @@
+import { defineCheck } from '../../checks.js';
+import type { World } from '../../world.js';
+import type { Sent, Topic } from '../topics.js';
+import { matches } from './filters.js';
+import { Logs } from './log.js';
+import type { Notice, Session } from './sessions.js';
+import type { Start } from './starts.js';
+
+const isGenuine = defineCheck('reader-message', 'client.md', 'A message also has `id`, `topic`, `key`, `properties` and `publishTime`.');
+const isSelected = defineCheck('reader-filter', 'client.md', 'The option `filter` selects messages of a persistent topic in the broker.');
+const isPermitted = defineCheck('wrong-user', 'browser.md', 'The user receives only what matches this filter, and any filter of its own.');
+
+/** What the library and server-sent events have in common. */
+export interface Shown {
+  readonly id: string;
+  readonly text: string;
+  readonly key: string | undefined;
+  readonly properties: Readonly<Record<string, string>>;
+}
+
+export interface Seen {
+  readonly sent: Sent;
+  readonly id: string;
+  readonly atMs: number;
+}
+
+/** The part of a trail that one handle has read. */
+export interface Leg {
+  readonly session: Session;
+  /** As in the connection events. */
+  readonly of: string;
+  readonly fromMs: number;
+  untilMs: number;
+}
+
+/** The messages that one view of an application has shown, through all of its reconnects and saved positions. */
+export class Trail {
+  readonly name: string;
+  readonly topic: Topic;
+  readonly filter: string | undefined;
+  readonly openedMs: number;
+  readonly seen: Seen[] = [];
+  readonly legs: Leg[] = [];
+  start: Start;
+  /** The start was chosen by then. */
+  readyMs: number = Number.POSITIVE_INFINITY;
+  /** It has to have everything that was stored by then. */
+  completeMs: number = -1;
+  /** What was sent by then may have been deleted before the trail ended. */
+  goneUntilMs: number | undefined;
+  /** History owes no notice of deleted messages. */
+  isLive: boolean = true;
+  readonly #world: World;
+
+  constructor(world: World, name: string, topic: Topic, start: Start, filter: string | undefined) {
+    this.#world = world;
+    this.name = name;
+    this.topic = topic;
+    this.start = start;
+    this.filter = filter;
+    this.openedMs = world.nowMs;
+  }
+
+  begin(session: Session, of: string): Leg {
+    const leg = { session, of, fromMs: this.#world.nowMs, untilMs: Number.POSITIVE_INFINITY };
+    this.legs.push(leg);
+    this.goneUntilMs = undefined;
+    return leg;
+  }
+
+  end(leg: Leg): void {
+    leg.untilMs = Math.min(leg.untilMs, this.#world.nowMs);
+    this.goneUntilMs = Math.max(this.topic.trimmedUntilMs, this.topic.discardedUntilMs);
+  }
+
+  ready(): void {
+    this.readyMs = Math.min(this.readyMs, this.#world.nowMs);
+  }
+
+  /** The handles of one client on one topic have the same name, so an event may be another one's. */
+  notices(kind: Notice['kind']): Notice[] {
+    return this.legs.flatMap(({ session, of, fromMs, untilMs }) =>
+      session.notices.filter((one) => one.kind === kind && one.of === of && one.atMs >= fromMs && one.atMs <= untilMs),
+    );
+  }
+
+  mayBeGone(sent: Sent): boolean {
+    return this.goneUntilMs === undefined ? this.topic.mayBeGone(sent) : sent.begunMs <= this.goneUntilMs;
+  }
+
+  /** Whether the message passes the filter, and that of every token. */
+  selects(sent: Sent): boolean {
+    return matches(this.filter, sent) && this.legs.every(({ session }) => session.mustShow(sent.key, Math.max(this.openedMs, sent.begunMs)));
+  }
+
+  maySelect(sent: Sent): boolean {
+    return matches(this.filter, sent) && this.legs.some(({ session }) => session.mayCount(sent.key, this.openedMs));
+  }
+
+  show(leg: Leg, message: Shown): Sent | undefined {
+    const seen = this.inspect(leg, message);
+    if (seen !== undefined) this.seen.push(seen);
+    return seen?.sent;
+  }
+
+  /** Checks what can be said of one message by itself. */
+  inspect({ session, fromMs }: Leg, { id, text, key, properties }: Shown): Seen | undefined {
+    const [world, sent] = [this.#world, this.topic.find(text)];
+    const got = `${this.name} on ${session.device.name} got ${text.slice(0, 12)}`;
+    world.note(`${got} with key ${key} and id ${id}`);
+    world.check(isGenuine, sent !== undefined && sent.outcome !== 'refused', () => `${got}, which was not stored in ${this.topic.name}`);
+    if (sent === undefined) return undefined;
+    const isIntact = key === sent.key && Object.entries(sent.properties).every(([name, value]) => properties[name] === value);
+    world.check(isGenuine, isIntact, () => `${got} with the key ${key} and the properties ${JSON.stringify(properties)}`);
+    world.check(isSelected, matches(this.filter, sent), () => `${got}, which does not match ${this.filter}`);
+    const mayShow = session.mayShow(key, Math.max(fromMs, sent.begunMs));
+    world.check(isPermitted, mayShow, () => `${got} with the key ${key}, which no valid token of ${session.user} allows`);
+    world.part(Logs).saw(sent, id);
+    return { sent, id, atMs: world.nowMs };
+  }
+}

@@ -1,0 +1,79 @@
+import { defineCheck } from '../../checks.js';
+import type { Part, World } from '../../world.js';
+import type { Topic } from '../topics.js';
+import type { Notice } from './sessions.js';
+import type { Start } from './starts.js';
+import { Trail } from './trail.js';
+import { Verdict } from './verdict.js';
+
+const trueGap = defineCheck(
+  'gap-false',
+  'client.md',
+  "If messages after the reader's position have been deleted, or a chunked message began before it, `onConnection` gets the event `gap` and the reader continues.",
+);
+const trueReset = defineCheck('reset-false', 'client.md', 'If a reconnect leads elsewhere, the event is `reset` and messages may repeat.');
+
+/** After the last fault, a view is up to date within this time. */
+export const catchUpMs: number = 120_000;
+
+/** All trails. Each is judged at the end, when most is known about the topic. */
+export class Trails implements Part {
+  readonly all: Trail[] = [];
+  /** Each lets an open handle catch up, and closes it. */
+  readonly stops: (() => Promise<void>)[] = [];
+  /** Resolves when slow readers have to hurry. */
+  readonly ending: Promise<void>;
+  readonly #world: World;
+  #end: () => void = () => {};
+
+  constructor(world: World) {
+    this.#world = world;
+    this.ending = new Promise((resolve) => {
+      this.#end = resolve;
+    });
+  }
+
+  add(name: string, topic: Topic, start: Start, filter: string | undefined): Trail {
+    this.all.push(new Trail(this.#world, name, topic, start, filter));
+    return this.all.at(-1) as Trail;
+  }
+
+  /** Waits until the trail has everything that is stored now. It owes that unless its handle stops. */
+  async catchUp(trail: Trail, hasStopped: () => boolean): Promise<void> {
+    const [world, before] = [this.#world, trail.completeMs];
+    await world.until(() => hasStopped() || Number.isFinite(trail.readyMs), catchUpMs);
+    trail.completeMs = world.nowMs;
+    const hasCount = (): boolean => trail.start.kind !== 'last' || trail.seen.length >= trail.start.count;
+    await world.until(() => hasStopped() || new Verdict(world, trail).missing.length === 0, catchUpMs);
+    // A message too many would come now.
+    await world.clock.sleep(hasCount() && world.isCalm(0) ? 500 : 5000);
+    if (hasStopped()) trail.completeMs = before;
+  }
+
+  windDown(): void {
+    this.#end();
+  }
+
+  async finish(): Promise<void> {
+    await Promise.all(this.stops.map((stop) => stop()));
+    const [gaps, resets] = [new Map<Notice, string | undefined>(), new Map<Notice, string | undefined>()];
+    for (const trail of this.all) {
+      const verdict = new Verdict(this.#world, trail);
+      verdict.check();
+      const wasDeleted = trail.topic.deletionsMs.length > 0;
+      const missed = verdict.unseen.filter(({ sent }) => sent.isChunked || trail.mayBeGone(sent));
+      const hasMissedMatch = wasDeleted || missed.some(({ sent }) => trail.maySelect(sent));
+      const gapFault = missed.length > 0 ? 'no deleted message matches its filter' : 'it has missed nothing';
+      accuse(gaps, trail.notices('gap'), hasMissedMatch ? undefined : `${trail.name} had the event gap, though ${gapFault}`);
+      const mayReset = wasDeleted || trail.legs.some(({ session }) => session.users.length > 1);
+      accuse(resets, trail.notices('reset'), mayReset ? undefined : `${trail.name} had the event reset, with the same topic and user`);
+    }
+    for (const fault of gaps.values()) this.#world.check(trueGap, fault === undefined, () => fault as string);
+    for (const fault of resets.values()) this.#world.check(trueReset, fault === undefined, () => fault as string);
+  }
+}
+
+/** A notice is false only if none of the trails that may have caused it has a reason for it. */
+function accuse(faults: Map<Notice, string | undefined>, notices: readonly Notice[], fault: string | undefined): void {
+  for (const notice of notices) if (fault === undefined || !faults.has(notice)) faults.set(notice, fault);
+}

@@ -1,0 +1,120 @@
+import { type Check, defineCheck } from '../../checks.js';
+import type { World } from '../../world.js';
+import type { Sent } from '../topics.js';
+import { type Entry, isAhead, Logs, sharePartition } from './log.js';
+import { type Side, sidesOf } from './starts.js';
+import type { Seen, Trail } from './trail.js';
+
+const reconnects = 'It reconnects without a gap or a repeat.';
+const noLoss = defineCheck('reader-loss', 'client.md', 'A reader leaves no state on the broker, so every tab or process gets every message.');
+const noRepeat = defineCheck('reader-repeat', 'client.md', reconnects);
+const inOrder = defineCheck('reader-order', 'scalable-topics.md', '| Order | Per topic | Per key, between additions of partitions | Per key |');
+const tellsGap = defineCheck('gap-missing', 'retention.md', 'One that has missed deleted messages gets a gap event.');
+const startChecks: Record<Trail['start']['kind'], Check> = {
+  earliest: noLoss,
+  latest: defineCheck('start-latest', 'client.md', 'Everything that is published after `await reader.ready()`'),
+  last: defineCheck('start-last', 'client.md', 'The last 1 to 1,000 matching messages of all partitions'),
+  time: defineCheck('start-time', 'client.md', 'The first message that was published then or later'),
+  id: defineCheck('start-id', 'client.md', 'One id positions only its own partition and the others repeat, so store `position` to resume exactly.'),
+};
+
+/** Compares a trail with what is known of its topic by now. */
+export class Verdict {
+  readonly #world: World;
+  readonly #trail: Trail;
+  readonly #log: Entry[];
+  readonly #entries: Map<Sent, Entry>;
+  readonly #sideOf: (entry: Entry) => Side;
+  /** What it has seen from its start, and after each reset. */
+  readonly #runs: Entry[][] = [[]];
+
+  constructor(world: World, trail: Trail) {
+    this.#world = world;
+    this.#trail = trail;
+    this.#log = world.part(Logs).of(trail.topic);
+    this.#entries = new Map(this.#log.map((entry) => [entry.sent, entry]));
+    const { openedMs, readyMs } = trail;
+    const mayCount = ({ sent }: Entry): boolean => trail.maySelect(sent);
+    this.#sideOf = sidesOf(trail.start, { openedMs, readyMs, counts: (entry) => this.#counts(entry), mayCount }, this.#log);
+    const resetsMs = trail.notices('reset').map(({ atMs }) => atMs);
+    for (const { sent, atMs } of trail.seen) {
+      const [index, entry] = [resetsMs.filter((resetMs) => resetMs <= atMs).length, this.#entries.get(sent)];
+      while (this.#runs.length <= index) this.#runs.push([]);
+      if (entry !== undefined) this.#runs[index]?.push(entry);
+    }
+  }
+
+  /** The messages that it has not seen, and that do not lie before its start for certain. */
+  get unseen(): Entry[] {
+    const seen = new Set(this.#runs.flat());
+    const wasReset = this.#trail.notices('reset').length > 0;
+    return this.#log.filter((entry) => !seen.has(entry) && (wasReset || this.#sideOf(entry) !== 'before'));
+  }
+
+  /** The messages that it should have had by now, or should have had a notice of. */
+  get missing(): Entry[] {
+    const [trail, first = []] = [this.#trail, this.#runs[0]];
+    const last = this.#runs.at(-1) ?? [];
+    return this.unseen.filter((entry) => {
+      if (!Number.isFinite(entry.storedMs) || !trail.selects(entry.sent)) return false;
+      const isBehindSeen = first.some((seen) => sharePartition(seen, entry) && seen.rank < entry.rank);
+      const isAfterStart = this.#sideOf(entry) === 'after' || (isBehindSeen && this.#hasSteadyRights && !entry.sent.isChunked);
+      const isDue = entry.storedMs < trail.completeMs || last.some((seen) => isAhead(trail.topic, entry, seen));
+      return isAfterStart && isDue && !this.#isExcused(entry, isBehindSeen);
+    });
+  }
+
+  check(): void {
+    const [world, trail, [first = []]] = [this.#world, this.#trail, this.#runs];
+    const [lost] = this.missing;
+    const lossCheck = lost && trail.mayBeGone(lost.sent) ? tellsGap : lost && lost.sent.begunMs > trail.readyMs ? noLoss : undefined;
+    this.#check(lossCheck ?? startChecks[trail.start.kind], lost === undefined, () => `missed ${lost?.sent.name}, and had no event gap`);
+    const early = first.find((entry) => this.#sideOf(entry) === 'before');
+    const startText = trail.start.kind === 'time' && trail.start.atMs > trail.openedMs ? 'its start in the future' : 'its start';
+    this.#check(startChecks[trail.start.kind], early === undefined, () => `got ${early?.sent.name}, which lies before ${startText}`);
+    if (trail.start.kind === 'last') this.#checkCount(trail.start.count, first);
+    for (const run of this.#runs)
+      for (const [index, entry] of run.entries()) {
+        this.#check(noRepeat, run.indexOf(entry) === index, () => `got ${entry.sent.name} twice`);
+        const passed = run.slice(Math.max(0, index - 50), index).find((earlier) => isAhead(trail.topic, entry, earlier));
+        this.#check(inOrder, passed === undefined, () => `got ${entry.sent.name} after ${passed?.sent.name}`);
+      }
+    const hasOtherId = ({ sent, id }: Seen): boolean => sent.id !== undefined && world.part(Logs).compare(id, sent.id) !== 0;
+    const copy = trail.seen.find(hasOtherId);
+    this.#check(noRepeat, copy === undefined, () => `got ${copy?.sent.name} with the id ${copy?.id}, and its receipt has ${copy?.sent.id}`);
+  }
+
+  #checkCount(count: number, run: readonly Entry[]): void {
+    const trail = this.#trail;
+    const oldCount = run.filter(({ storedMs }) => storedMs < trail.openedMs).length;
+    this.#check(startChecks.last, oldCount <= count || !this.#hasSteadyRights, () => `got ${oldCount} old messages, and not ${count}`);
+    if (trail.completeMs < trail.openedMs || trail.notices('gap').length + trail.notices('reset').length > 0) return;
+    const dueCount = Math.min(count, this.#log.filter((entry) => entry.storedMs < trail.openedMs && this.#counts(entry)).length);
+    this.#check(startChecks.last, run.length >= dueCount || !this.#hasSteadyRights, () => `got ${run.length} messages, and not ${dueCount}`);
+  }
+
+  /** Whether it has had the same filter from its tokens all along. */
+  get #hasSteadyRights(): boolean {
+    return this.#log.every(({ sent }) => !this.#trail.maySelect(sent) || this.#counts({ sent }) || this.#trail.mayBeGone(sent));
+  }
+
+  #counts({ sent }: Pick<Entry, 'sent'>): boolean {
+    const trail = this.#trail;
+    return trail.selects(sent) && !trail.mayBeGone(sent) && trail.legs.every(({ session }) => session.mustShow(sent.key, trail.openedMs));
+  }
+
+  /** No notice is due for a message that was deleted before the reader had a position. */
+  #isExcused({ sent }: Entry, isBehindSeen: boolean): boolean {
+    const trail = this.#trail;
+    const hasGap = trail.notices('gap').length > 0;
+    if (!trail.mayBeGone(sent)) return hasGap && sent.isChunked === true;
+    const hadPosition = isBehindSeen || sent.begunMs > trail.readyMs;
+    return hasGap || !hadPosition || !trail.isLive || trail.topic.deletionsMs.some((atMs) => atMs > trail.openedMs || atMs > sent.begunMs);
+  }
+
+  #check(check: Check, holds: boolean, detail: () => string): void {
+    const { name, start, filter, seen } = this.#trail;
+    const names = (): string => seen.map(({ sent }) => sent.name).join(' ');
+    this.#world.check(check, holds, () => `${name} (${start.kind}${filter ? `, ${filter}` : ''}) ${detail()}. It got: ${names().slice(0, 300)}`);
+  }
+}

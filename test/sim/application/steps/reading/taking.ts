@@ -1,0 +1,63 @@
+import type { Message, Reader } from '@daybook/client';
+import { defineCheck } from '../../checks.js';
+import type { Device } from '../../machines/device.js';
+import type { World } from '../../world.js';
+
+const waits = defineCheck('receive-timeout', 'client.md', '`receive` waits without a limit, or returns `undefined` after its `timeoutMs`.');
+
+export const ways = ['loop', 'receive', 'timeout', 'signal', 'two at once'] as const;
+export type Way = (typeof ways)[number];
+
+type Source = Pick<Reader, 'receive' | typeof Symbol.asyncIterator>;
+
+export interface Taker {
+  readonly device: Device;
+  /** Gets each message in the turn in which it is taken. */
+  show(message: Message): void;
+  /** Comes between two messages. */
+  rest(): Promise<void> | undefined;
+}
+
+/** Takes messages in one of the ways that the library offers, until the source ends. */
+export async function take(world: World, source: Source, way: Way, taker: Taker): Promise<void> {
+  if (way === 'loop') {
+    for await (const message of source) {
+      taker.show(message);
+      await taker.rest();
+    }
+    return;
+  }
+  const repeat = async (): Promise<void> => {
+    for (let message = await next(world, source, way, taker); message !== undefined; message = await next(world, source, way, taker)) {
+      await taker.rest();
+    }
+  };
+  await Promise.all(way === 'two at once' ? [repeat(), repeat()] : [repeat()]);
+}
+
+/** Short limits meet the arrival of messages. The last call has none, so that waiting costs nothing and the end shows. */
+async function next(world: World, source: Source, way: Way, taker: Taker): Promise<Message | undefined> {
+  const show = (message: Message | undefined): Message | undefined => {
+    if (message !== undefined) taker.show(message);
+    return message;
+  };
+  for (const limitMs of way === 'timeout' || way === 'signal' ? [1, 2, 5, 10, 20, 50, 200] : []) {
+    const controller = new AbortController();
+    const timer = way === 'signal' ? taker.device.clock.after(limitMs, () => controller.abort()) : undefined;
+    const begunMs = world.nowMs;
+    const message = await source.receive(way === 'signal' ? { signal: controller.signal } : { timeoutMs: limitMs }).then(show, (error) => {
+      if (error !== controller.signal.reason) throw error;
+    });
+    timer?.cancel();
+    if (message !== undefined) return message;
+    const tookMs = world.nowMs - begunMs;
+    world.check(waits, tookMs <= limitMs + 10 || !world.isCalm(begunMs), () => `receive took ${tookMs} ms, with a limit of ${limitMs} ms`);
+  }
+  const message = await source.receive().then(show);
+  if (message !== undefined) return message;
+  // A source that has ended says so again at once.
+  const endedMs = world.nowMs;
+  const late = await source.receive({ timeoutMs: Number.POSITIVE_INFINITY }).then(show);
+  world.check(waits, world.nowMs === endedMs, () => 'receive() without a timeoutMs returned undefined, though its handle was open');
+  return late;
+}
