@@ -24,7 +24,7 @@ export class Device implements Host {
   readonly #urls: readonly string[];
   readonly #random: SimRandom;
   readonly #page: EventTarget = new EventTarget();
-  readonly #pageSockets: WebSocket[] = [];
+  readonly #webSockets: WebSocket[] = [];
   #die: () => void = () => {};
   #sleptMs: number = 0;
   #asleepSinceMs: number | undefined;
@@ -98,12 +98,14 @@ export class Device implements Host {
 
   /** The browser closes a page's WebSockets, as it does when the user leaves that page. */
   closePageSockets(): void {
-    for (const socket of this.#pageSockets.splice(0)) socket.close(1001);
+    for (const socket of this.#webSockets) socket.close(1001);
   }
 
   kill(): void {
     this.clock.stop();
     this.#network.killed(this);
+    // The real timer of a closing handshake would keep this process alive.
+    for (const socket of this.#webSockets) clearTimeout(Reflect.get(socket, '_closeTimer'));
     this.#die();
   }
 
@@ -142,10 +144,11 @@ export class Device implements Host {
 
   #networkGlobals(isBrowser: boolean): object {
     const simulated = { createConnection: this.#connectFor, closeTimeout: neverMs, perMessageDeflate: false };
-    const pageSockets = this.#pageSockets;
+    const webSockets = this.#webSockets;
     class NodeWebSocket extends WebSocket {
       constructor(url: string, options: object) {
         super(url, { ...options, ...simulated });
+        webSockets.push(this);
       }
     }
     class PageWebSocket extends WebSocket {
@@ -153,7 +156,7 @@ export class Device implements Host {
         super(url, protocols, simulated);
         // A page cannot end a socket without the closing handshake.
         Object.assign(this, { terminate: undefined });
-        pageSockets.push(this);
+        webSockets.push(this);
       }
     }
     if (!isBrowser) return { fetch: this.fetch, NodeWebSocket, process: { versions: { node: '26' } } };
