@@ -8,6 +8,7 @@ function program(shape: Shape, ...steps: [kind: string, afterMs: number, args: o
 }
 
 const reader = { name: 'reader1', device: 'web1', variant: 'earliest', number: 0, way: 'loop', restMs: 0 };
+const pages = { name: 'history1', device: 'web1', variant: 'all', restMs: 0, count: 2 };
 const message = { device: 'acmeServer1', keys: ['ann'], color: 'red' };
 
 export const readingFailures: readonly KnownFailure[] = [
@@ -22,5 +23,39 @@ export const readingFailures: readonly KnownFailure[] = [
     check: 'receive-timeout',
     detail: /without a timeoutMs returned undefined/,
     program: program('plain', ['read', 0, { ...reader, way: 'receive' }], ['send', 31_000, message]),
+  },
+  {
+    title: 'History before the first message of a reader with `last` repeats messages of that reader, on several partitions',
+    check: 'reader-repeat',
+    detail: /with its reader .* twice/,
+    program: program('partitioned', ['send', 0, { ...message, keys: ['ann', 'cy'] }], ['history', 10, { ...pages, variant: 'before a reader' }]),
+  },
+  {
+    title: "An inbox's receive() waits up to twice its timeout while the inbox connects",
+    check: 'receive-timeout',
+    detail: /of inbox\d+ took/,
+    program: { ...program('plain', ['inbox', 0, { name: 'inbox1', device: 'web1', way: 'timeout' }]), latencyMaxMs: 40 },
+  },
+  {
+    title: 'A tab that reconnects replaces the newer presence state of another tab with its old one',
+    check: 'presence-state',
+    detail: /who has ([2-9]|\d\d) tabs/,
+    program: program(
+      'plain',
+      ['presence', 0, { name: 'presence1', device: 'tabCy1', state: 1 }],
+      ['presence', 500, { name: 'presence2', device: 'tabCy2', state: 2 }],
+      ['reset-connections', 500, { number: 0, durationMs: 0 }],
+    ),
+  },
+  {
+    title: 'A filtered reader or stream gets the event gap for deleted messages that do not match',
+    check: 'gap-false',
+    detail: /no deleted message matches its filter/,
+    program: program(
+      'plain',
+      ['event-source', 0, { ...reader, device: 'tabBob', variant: 'latest', filter: "key = 'ann'" }],
+      ['send', 500, { ...message, keys: ['bob'] }],
+      ['trim', 500, { durationMs: 0 }],
+    ),
   },
 ];

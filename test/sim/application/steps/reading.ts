@@ -1,6 +1,16 @@
 import type { StepKind } from '../program.js';
 import { history } from './reading/history.js';
+import { openInbox, useInbox } from './reading/inboxes.js';
+import { join, usePresence } from './reading/presence.js';
 import { read, resume } from './reading/readers.js';
+import { listen } from './reading/streams.js';
+import { compactRows, putRows } from './reading/table-rows.js';
+import { openTable } from './reading/table-views.js';
 import { userKinds } from './reading/users.js';
 
-export const readingKinds: readonly StepKind[] = [read, resume, history, ...userKinds];
+export const readingKinds: readonly StepKind[] = [
+  ...[read, resume, history, listen],
+  ...[openInbox, useInbox, join, usePresence],
+  ...[openTable, putRows, compactRows],
+  ...userKinds,
+];

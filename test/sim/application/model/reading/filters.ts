@@ -19,6 +19,11 @@ const meanings: Record<string, (message: Fields) => boolean> = {
 
 export const filters: readonly string[] = Object.keys(meanings);
 
+/** Whether it requires an `=` or an `IN`. */
+export function isIndexed(filter: string): boolean {
+  return /^\S+ (=|IN) /.test(filter) && !filter.includes("' OR properties");
+}
+
 export function matches(filter: string | undefined, message: Fields): boolean {
   return filter === undefined || meanings[filter]?.(message) === true;
 }

@@ -23,6 +23,14 @@ export class Logs {
     this.#world = world;
   }
 
+  /** A Pulsar client sets the publish time itself, perhaps by a wrong clock. */
+  get hasWrongTimes(): boolean {
+    const { steps } = this.#world.program;
+    return (
+      steps.some(({ kind }) => kind === 'wrong-clock') && steps.some(({ args }) => /^(single|batch|compressed|chunks)$/.test(args.variant ?? ''))
+    );
+  }
+
   saw(sent: Sent, id: string): void {
     if (!this.#sightings.has(sent)) this.#sightings.set(sent, { id, atMs: this.#world.nowMs });
   }
@@ -47,6 +55,7 @@ export class Logs {
     const stored = log.filter(({ storedMs }) => Number.isFinite(storedMs));
     for (const entry of log)
       entry.floorMs = Math.min(entry.floorMs, stored.find(({ storedMs }) => storedMs >= entry.sent.begunMs)?.sent.begunMs ?? entry.floorMs);
+    if (this.hasWrongTimes) for (const entry of log) entry.floorMs = -1;
     const partitions: Entry[][] = [];
     for (const entry of log.filter(({ id }) => id !== undefined)) {
       entry.partition = partitions.find(([first]) => this.compare(first?.id as string, entry.id as string) !== undefined) ?? [];

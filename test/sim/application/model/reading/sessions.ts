@@ -48,18 +48,23 @@ export class Session {
   readonly device: Device;
   readonly tenant: Tenant;
   readonly client: Client;
+  /** It serves one stream of server-sent events, whose token is never renewed. */
+  readonly isStream: boolean;
   readonly notices: Notice[] = [];
   readonly tokens: Token[] = [];
   /** Who is signed in. */
   user: string | undefined;
   /** When the program began to close the client. */
   closedMs: number | undefined;
+  /** The user has closed the tab. */
+  hasLeft: boolean = false;
   /** What the token function does instead of its work. */
   trouble: (() => Promise<string>) | undefined;
   readonly #world: World;
   readonly #profile: Profile;
 
-  constructor(world: World, { tenant, device }: Who) {
+  constructor(world: World, { tenant, device }: Who, isStream: boolean) {
+    this.isStream = isStream;
     this.#world = world;
     this.#profile = profiles[device] ?? {};
     this.device = world.device(device);
@@ -79,6 +84,10 @@ export class Session {
   /** The users whose tokens it was given. */
   get users(): string[] {
     return [...new Set(this.tokens.map(({ user }) => user))];
+  }
+
+  get hasOneUser(): boolean {
+    return this.tokens.every(({ user }) => user === this.user);
   }
 
   async token(topics: readonly string[]): Promise<string> {
@@ -139,7 +148,7 @@ export class Session {
   /** What another user's token has fetched is dropped, so it matters when that is shown, and not when it was sent. */
   #isReplaced(token: Token, sinceMs: number): boolean {
     const next = this.tokens.find((one) => one.issuedMs > token.issuedMs && (one.rights !== token.rights || one.user !== token.user));
-    if (next === undefined || this.#profile.isMultiplexed === false) return false;
+    if (next === undefined || this.isStream || this.#profile.isMultiplexed === false) return false;
     const untilMs = next.user === token.user ? sinceMs : this.#world.nowMs;
     return next.issuedMs + graceMs < untilMs && this.#world.isCalm(next.issuedMs - aftermathMs, next.issuedMs + graceMs);
   }
@@ -167,8 +176,12 @@ export class Sessions {
   }
 
   of(who: Who): Session {
-    const known = this.open.find(({ device, tenant }) => device.name === who.device && tenant === who.tenant);
-    if (known === undefined) this.all.push(new Session(this.#world, who));
-    return known ?? (this.all.at(-1) as Session);
+    return this.open.find(({ device, tenant, isStream }) => device.name === who.device && tenant === who.tenant && !isStream) ?? this.add(who, false);
+  }
+
+  add(who: Who, isStream: boolean): Session {
+    const session = new Session(this.#world, who, isStream);
+    this.all.push(session);
+    return session;
   }
 }

@@ -14,6 +14,7 @@ export type Side = 'before' | 'after' | 'unsure';
 export interface Opening {
   readonly openedMs: number;
   readonly readyMs: number;
+  readonly hasWrongTimes: boolean;
   /** Whether the message is stored and passes the filters, for certain or perhaps. */
   counts(entry: Entry): boolean;
   mayCount(entry: Entry): boolean;
@@ -28,7 +29,7 @@ export function sidesOf(start: Start, opening: Opening, log: readonly Entry[]): 
     case 'latest':
       return (entry) => byTime(entry, opening.openedMs, opening.readyMs);
     case 'time':
-      return (entry) => byTime(entry, start.atMs - 1, start.atMs + 1);
+      return (entry) => (opening.hasWrongTimes ? 'unsure' : byTime(entry, start.atMs - 1, start.atMs + 1));
     case 'last':
       return sidesOfLast(start.count, opening, log);
     case 'id': {

@@ -1,4 +1,4 @@
-import { defineCheck } from '../../checks.js';
+import { type Check, defineCheck } from '../../checks.js';
 import type { World } from '../../world.js';
 import type { Sent, Topic } from '../topics.js';
 import { matches } from './filters.js';
@@ -9,6 +9,8 @@ import type { Start } from './starts.js';
 const isGenuine = defineCheck('reader-message', 'client.md', 'A message also has `id`, `topic`, `key`, `properties` and `publishTime`.');
 const isSelected = defineCheck('reader-filter', 'client.md', 'The option `filter` selects messages of a persistent topic in the broker.');
 const isPermitted = defineCheck('wrong-user', 'browser.md', 'The user receives only what matches this filter, and any filter of its own.');
+
+export const endsLast: Check = defineCheck('reader-ends', 'client.md', 'The loop ends after the last message of a terminated topic.');
 
 /** What the library and server-sent events have in common. */
 export interface Shown {
@@ -48,6 +50,8 @@ export class Trail {
   completeMs: number = -1;
   /** What was sent by then may have been deleted before the trail ended. */
   goneUntilMs: number | undefined;
+  /** A circumstance that its failures mention. */
+  remark: string = '';
   /** History owes no notice of deleted messages. */
   isLive: boolean = true;
   readonly #world: World;
@@ -73,8 +77,14 @@ export class Trail {
     this.goneUntilMs = Math.max(this.topic.trimmedUntilMs, this.topic.discardedUntilMs);
   }
 
-  ready(): void {
-    this.readyMs = Math.min(this.readyMs, this.#world.nowMs);
+  ready(atMs: number = this.#world.nowMs): void {
+    this.readyMs = Math.min(this.readyMs, atMs);
+  }
+
+  /** Its handle says that no more messages will come. */
+  reachEnd(): void {
+    this.#world.check(endsLast, this.topic.terminatedMs !== undefined, () => `${this.name} has ended, though its topic goes on`);
+    this.completeMs = this.#world.nowMs;
   }
 
   /** The handles of one client on one topic have the same name, so an event may be another one's. */

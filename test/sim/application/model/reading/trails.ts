@@ -1,9 +1,11 @@
-import { defineCheck } from '../../checks.js';
+import { callsEnd, defineCheck } from '../../checks.js';
 import type { Part, World } from '../../world.js';
-import type { Topic } from '../topics.js';
+import { Sends } from '../sending/sends.js';
+import type { Sent, Topic } from '../topics.js';
+import { isIndexed } from './filters.js';
 import type { Notice } from './sessions.js';
 import type { Start } from './starts.js';
-import { Trail } from './trail.js';
+import { endsLast, Trail } from './trail.js';
 import { Verdict } from './verdict.js';
 
 const trueGap = defineCheck(
@@ -40,14 +42,18 @@ export class Trails implements Part {
 
   /** Waits until the trail has everything that is stored now. It owes that unless its handle stops. */
   async catchUp(trail: Trail, hasStopped: () => boolean): Promise<void> {
-    const [world, before] = [this.#world, trail.completeMs];
+    const world = this.#world;
     await world.until(() => hasStopped() || Number.isFinite(trail.readyMs), catchUpMs);
-    trail.completeMs = world.nowMs;
-    const hasCount = (): boolean => trail.start.kind !== 'last' || trail.seen.length >= trail.start.count;
-    await world.until(() => hasStopped() || new Verdict(world, trail).missing.length === 0, catchUpMs);
+    if (hasStopped()) return;
+    const [before, nowMs] = [trail.completeMs, world.nowMs];
+    trail.completeMs = nowMs;
+    world.check(callsEnd, Number.isFinite(trail.readyMs), () => `${trail.name} never became ready`);
+    await world.until(() => hasStopped() || new Verdict(world, trail).isComplete, catchUpMs);
+    const isTerminated = world.part(Sends).terminated.has(trail.topic);
+    if (isTerminated) world.check(endsLast, await world.until(hasStopped, catchUpMs), () => `${trail.name} does not end`);
     // A message too many would come now.
-    await world.clock.sleep(hasCount() && world.isCalm(0) ? 500 : 5000);
-    if (hasStopped()) trail.completeMs = before;
+    await world.clock.sleep(1000);
+    if (hasStopped() && trail.completeMs === nowMs) trail.completeMs = before;
   }
 
   windDown(): void {
@@ -62,7 +68,7 @@ export class Trails implements Part {
       verdict.check();
       const wasDeleted = trail.topic.deletionsMs.length > 0;
       const missed = verdict.unseen.filter(({ sent }) => sent.isChunked || trail.mayBeGone(sent));
-      const hasMissedMatch = wasDeleted || missed.some(({ sent }) => trail.maySelect(sent));
+      const hasMissedMatch = wasDeleted || missed.some(({ sent }) => trail.maySelect(sent) || !mayBeIndexed(trail, sent));
       const gapFault = missed.length > 0 ? 'no deleted message matches its filter' : 'it has missed nothing';
       accuse(gaps, trail.notices('gap'), hasMissedMatch ? undefined : `${trail.name} had the event gap, though ${gapFault}`);
       const mayReset = wasDeleted || trail.legs.some(({ session }) => session.users.length > 1);
@@ -71,6 +77,11 @@ export class Trails implements Part {
     for (const fault of gaps.values()) this.#world.check(trueGap, fault === undefined, () => fault as string);
     for (const fault of resets.values()) this.#world.check(trueReset, fault === undefined, () => fault as string);
   }
+}
+
+/** Only an index lets the broker rule out a match among deleted messages. */
+function mayBeIndexed({ filter, readyMs }: Trail, { begunMs }: Sent): boolean {
+  return (filter === undefined || isIndexed(filter)) && begunMs > readyMs;
 }
 
 /** A notice is false only if none of the trails that may have caused it has a reason for it. */

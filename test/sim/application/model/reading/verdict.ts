@@ -5,9 +5,8 @@ import { type Entry, isAhead, Logs, sharePartition } from './log.js';
 import { type Side, sidesOf } from './starts.js';
 import type { Seen, Trail } from './trail.js';
 
-const reconnects = 'It reconnects without a gap or a repeat.';
 const noLoss = defineCheck('reader-loss', 'client.md', 'A reader leaves no state on the broker, so every tab or process gets every message.');
-const noRepeat = defineCheck('reader-repeat', 'client.md', reconnects);
+const noRepeat = defineCheck('reader-repeat', 'client.md', 'It reconnects without a gap or a repeat.');
 const inOrder = defineCheck('reader-order', 'scalable-topics.md', '| Order | Per topic | Per key, between additions of partitions | Per key |');
 const tellsGap = defineCheck('gap-missing', 'retention.md', 'One that has missed deleted messages gets a gap event.');
 const startChecks: Record<Trail['start']['kind'], Check> = {
@@ -35,7 +34,11 @@ export class Verdict {
     this.#entries = new Map(this.#log.map((entry) => [entry.sent, entry]));
     const { openedMs, readyMs } = trail;
     const mayCount = ({ sent }: Entry): boolean => trail.maySelect(sent);
-    this.#sideOf = sidesOf(trail.start, { openedMs, readyMs, counts: (entry) => this.#counts(entry), mayCount }, this.#log);
+    this.#sideOf = sidesOf(
+      trail.start,
+      { openedMs, readyMs, hasWrongTimes: world.part(Logs).hasWrongTimes, counts: (entry) => this.#counts(entry), mayCount },
+      this.#log,
+    );
     const resetsMs = trail.notices('reset').map(({ atMs }) => atMs);
     for (const { sent, atMs } of trail.seen) {
       const [index, entry] = [resetsMs.filter((resetMs) => resetMs <= atMs).length, this.#entries.get(sent)];
@@ -64,6 +67,10 @@ export class Verdict {
     });
   }
 
+  get isComplete(): boolean {
+    return this.missing.length === 0 && this.#trail.seen.length >= this.#dueCount;
+  }
+
   check(): void {
     const [world, trail, [first = []]] = [this.#world, this.#trail, this.#runs];
     const [lost] = this.missing;
@@ -75,7 +82,7 @@ export class Verdict {
     if (trail.start.kind === 'last') this.#checkCount(trail.start.count, first);
     for (const run of this.#runs)
       for (const [index, entry] of run.entries()) {
-        this.#check(noRepeat, run.indexOf(entry) === index, () => `got ${entry.sent.name} twice`);
+        if (!this.#check(noRepeat, run.indexOf(entry) === index, () => `got ${entry.sent.name} twice`)) return;
         const passed = run.slice(Math.max(0, index - 50), index).find((earlier) => isAhead(trail.topic, entry, earlier));
         this.#check(inOrder, passed === undefined, () => `got ${entry.sent.name} after ${passed?.sent.name}`);
       }
@@ -88,9 +95,15 @@ export class Verdict {
     const trail = this.#trail;
     const oldCount = run.filter(({ storedMs }) => storedMs < trail.openedMs).length;
     this.#check(startChecks.last, oldCount <= count || !this.#hasSteadyRights, () => `got ${oldCount} old messages, and not ${count}`);
-    if (trail.completeMs < trail.openedMs || trail.notices('gap').length + trail.notices('reset').length > 0) return;
-    const dueCount = Math.min(count, this.#log.filter((entry) => entry.storedMs < trail.openedMs && this.#counts(entry)).length);
-    this.#check(startChecks.last, run.length >= dueCount || !this.#hasSteadyRights, () => `got ${run.length} messages, and not ${dueCount}`);
+    this.#check(startChecks.last, run.length >= this.#dueCount, () => `got ${run.length} messages, and not ${this.#dueCount}`);
+  }
+
+  /** How many messages `last` owes, whichever they are. */
+  get #dueCount(): number {
+    const trail = this.#trail;
+    const isPlain = trail.completeMs >= trail.openedMs && trail.notices('gap').length + trail.notices('reset').length === 0;
+    if (trail.start.kind !== 'last' || !isPlain || !this.#hasSteadyRights) return 0;
+    return Math.min(trail.start.count, this.#log.filter((entry) => entry.storedMs < trail.openedMs && this.#counts(entry)).length);
   }
 
   /** Whether it has had the same filter from its tokens all along. */
@@ -112,9 +125,13 @@ export class Verdict {
     return hasGap || !hadPosition || !trail.isLive || trail.topic.deletionsMs.some((atMs) => atMs > trail.openedMs || atMs > sent.begunMs);
   }
 
-  #check(check: Check, holds: boolean, detail: () => string): void {
-    const { name, start, filter, seen } = this.#trail;
+  #check(check: Check, holds: boolean, detail: () => string): boolean {
+    const { name, start, filter, seen, remark } = this.#trail;
     const names = (): string => seen.map(({ sent }) => sent.name).join(' ');
-    this.#world.check(check, holds, () => `${name} (${start.kind}${filter ? `, ${filter}` : ''}) ${detail()}. It got: ${names().slice(0, 300)}`);
+    return this.#world.check(
+      check,
+      holds,
+      () => `${name} (${start.kind}${filter ? `, ${filter}` : ''}${remark}) ${detail()}. It got: ${names().slice(0, 300)}`,
+    );
   }
 }

@@ -65,7 +65,7 @@ export async function browse(world: World, session: Session, trail: Trail, pagin
 /** As the chat page does: a reader shows the last messages, and history adds those before its first one. */
 async function browseBeforeReader(world: World, session: Session, trail: Trail, paging: Paging): Promise<void> {
   const trails = world.part(Trails);
-  const live = trails.add(`the reader of ${trail.name}`, trail.topic, { kind: 'last', count: 2 }, trail.filter);
+  const live = trails.add('the reader of a history', trail.topic, { kind: 'last', count: 2 }, trail.filter);
   const reading = new Reading(world, session, live, { last: 2 }, { way: 'loop', restMs: 0 });
   await world.until(() => live.seen.length > 0 || reading.hasEnded, 5000);
   trail.isLive = false;
@@ -93,7 +93,8 @@ export const history: StepKind<Browse> = {
   }),
   async run(world, args) {
     const session = world.part(Sessions).of(args);
-    const trail = world.part(Trails).add(args.name, world.part(Topics).of(args.tenant), { kind: 'earliest' }, args.filter);
+    const name = args.variant === 'before a reader' ? `${args.name} with its reader` : args.name;
+    const trail = world.part(Trails).add(name, world.part(Topics).of(args.tenant), { kind: 'earliest' }, args.filter);
     if (args.variant === 'before a reader') await browseBeforeReader(world, session, trail, args);
     else await browse(world, session, trail, args, args.variant === 'newest' ? 1 : 30);
   },

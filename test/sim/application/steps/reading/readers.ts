@@ -9,7 +9,6 @@ import type { World } from '../../world.js';
 import { drawFrom, drawWho, type From, printFrom, startOf, startVariants } from './choices.js';
 import { take, type Way, ways } from './taking.js';
 
-const endsLast = defineCheck('reader-ends', 'client.md', 'The loop ends after the last message of a terminated topic.');
 const namesTopic = defineCheck('reader-topic', 'client.md', 'A message also has `id`, `topic`, `key`, `properties` and `publishTime`.');
 
 export interface Habits {
@@ -45,7 +44,7 @@ export class Reading {
     this.ended = this.#read();
     world.part(Readings).byName.set(trail.name, this);
     world.part(Trails).stops.push(async () => {
-      if (!this.hasEnded) await world.part(Trails).catchUp(trail, () => this.hasEnded);
+      await world.part(Trails).catchUp(trail, () => this.hasEnded);
       await this.close();
     });
   }
@@ -59,7 +58,6 @@ export class Reading {
   async #read(): Promise<void> {
     const [world, reader, { trail, session }] = [this.#world, this.#reader, this];
     const leg = trail.begin(session, `reader of ${trail.topic.name}`);
-    const isClosed = (): boolean => this.isClosed || session.isOver;
     const save = (): void => {
       trail.ready();
       this.position = reader.position;
@@ -71,9 +69,8 @@ export class Reading {
     };
     reader.ready({ timeoutMs: Number.POSITIVE_INFINITY }).then(save, () => {});
     try {
-      await world.whileAlive(session.device, take(world, reader, this.habits.way, { device: session.device, show, rest: () => this.#rest() }));
-      world.check(endsLast, isClosed() || trail.topic.terminatedMs !== undefined, () => `${trail.name} has ended, though its topic goes on`);
-      if (!isClosed()) trail.completeMs = world.nowMs;
+      await world.whileAlive(session.device, take(world, reader, this.habits.way, { name: trail.name, device: session.device, show, rest: () => this.#rest() }));
+      if (!this.isClosed && !session.isOver) trail.reachEnd();
     } catch (error) {
       session.failed(trail.name, trail.topic, leg.fromMs, error);
     }

@@ -11,6 +11,7 @@ export type Way = (typeof ways)[number];
 type Source = Pick<Reader, 'receive' | typeof Symbol.asyncIterator>;
 
 export interface Taker {
+  readonly name: string;
   readonly device: Device;
   /** Gets each message in the turn in which it is taken. */
   show(message: Message): void;
@@ -51,13 +52,13 @@ async function next(world: World, source: Source, way: Way, taker: Taker): Promi
     timer?.cancel();
     if (message !== undefined) return message;
     const tookMs = world.nowMs - begunMs;
-    world.check(waits, tookMs <= limitMs + 10 || !world.isCalm(begunMs), () => `receive took ${tookMs} ms, with a limit of ${limitMs} ms`);
+    world.check(waits, tookMs <= limitMs + 10 || !world.isCalm(begunMs), () => `receive() of ${taker.name} took ${Math.round(tookMs)} ms, with a limit of ${limitMs} ms`);
   }
   const message = await source.receive().then(show);
   if (message !== undefined) return message;
   // A source that has ended says so again at once.
   const endedMs = world.nowMs;
   const late = await source.receive({ timeoutMs: Number.POSITIVE_INFINITY }).then(show);
-  world.check(waits, world.nowMs === endedMs, () => 'receive() without a timeoutMs returned undefined, though its handle was open');
+  world.check(waits, world.nowMs === endedMs, () => `receive() without a timeoutMs returned undefined, though ${taker.name} was open`);
   return late;
 }

@@ -135,6 +135,7 @@ const leavePage = incident({
       announce('pagehide', 'visibilitychange', 'freeze');
       device.closePageSockets();
       await new Promise<void>((resolve) => world.clock.endOfTurn(resolve));
+      for (const session of world.part(Sessions).open) session.hasLeft ||= session.device === device && seconds === 'never';
       if (seconds === 'never') return device.kill();
       device.sleep();
       await world.clock.sleep(1000 * Number(seconds));

@@ -1,0 +1,63 @@
+import type { World } from '../../world.js';
+import type { Sent, Topic } from '../topics.js';
+import { Logs } from './log.js';
+import type { Session } from './sessions.js';
+
+/** A call of `markRead` or `markAllRead`. */
+export interface Mark {
+  readonly session: Session;
+  confirmedMs: number;
+  /** Whether it applies to the message: for certain once it is confirmed, or perhaps. */
+  covers(sent: Sent): boolean;
+  mayCover(sent: Sent): boolean;
+}
+
+/** A service has marks too, under the name of its role. */
+function mayBe(session: Session, other: Session): boolean {
+  const namesOf = ({ users, user }: Session): (string | undefined)[] => [...users, user];
+  return session.tenant === other.tenant && namesOf(session).some((name) => namesOf(other).includes(name));
+}
+
+/** What the devices of each user have marked as read. */
+export class Marks {
+  readonly #world: World;
+  readonly #marks: Mark[] = [];
+  readonly #openings: { readonly session: Session; readonly topic: Topic; readonly atMs: number }[] = [];
+
+  constructor(world: World) {
+    this.#world = world;
+  }
+
+  /** From now on, the user's unread notifications are kept. */
+  opened(session: Session, topic: Topic): void {
+    this.#openings.push({ session, topic, atMs: this.#world.nowMs });
+  }
+
+  add(mark: Mark): void {
+    this.#marks.push(mark);
+  }
+
+  wasRead(session: Session, sent: Sent, byMs: number): boolean {
+    return this.#marks.some((mark) => mark.confirmedMs <= byMs && mark.session.hasOneUser && mayBe(mark.session, session) && mark.covers(sent));
+  }
+
+  /** What has expired or was deleted counts as read. */
+  mayBeRead(session: Session, topic: Topic, sent: Sent): boolean {
+    const isKept = this.#openings.some(
+      (one) => one.topic === topic && one.atMs < sent.begunMs && mayBe(one.session, session) && one.session.hasOneUser,
+    );
+    const mayBeGone = isKept && topic.deletionsMs.length === 0 && session.mustShow(sent.key, 0) ? topic.mayBeDiscarded(sent) : topic.mayBeGone(sent);
+    return mayBeGone || this.#marks.some((mark) => mayBe(mark.session, session) && mark.mayCover(sent));
+  }
+
+  /** The least and the most that a count, which began then, may give. */
+  unreadRange(session: Session, topic: Topic, isSelected: (sent: Sent) => boolean, begunMs: number): [number, number] {
+    const logs = this.#world.part(Logs);
+    const selected = topic.sent.filter((sent) => sent.outcome !== 'refused' && isSelected(sent));
+    const least = selected.filter(
+      (sent) => logs.storedMs(sent) < begunMs && session.mustShow(sent.key, begunMs) && !this.mayBeRead(session, topic, sent),
+    );
+    const most = selected.filter((sent) => session.mayCount(sent.key, begunMs) && !this.wasRead(session, sent, begunMs));
+    return [Math.min(1000, least.length), Math.min(1000, most.length)];
+  }
+}

@@ -1,0 +1,204 @@
+import type { Inbox } from '@daybook/client';
+import { defineCheck } from '../../checks.js';
+import { matches } from '../../model/reading/filters.js';
+import { Logs } from '../../model/reading/log.js';
+import { type Mark, Marks } from '../../model/reading/marks.js';
+import { type Session, Sessions, type Who } from '../../model/reading/sessions.js';
+import type { Seen, Trail } from '../../model/reading/trail.js';
+import { catchUpMs, Trails } from '../../model/reading/trails.js';
+import { type Sent, type Topic, Topics } from '../../model/topics.js';
+import type { StepKind, Tenant } from '../../program.js';
+import type { World } from '../../world.js';
+import { drawFilter, drawWho, printFilter } from './choices.js';
+import { take, type Way } from './taking.js';
+
+const sharesMarks = defineCheck('inbox-marks', 'client.md', "with read marks that the user's devices share");
+const countsUnread = defineCheck('inbox-unread', 'client.md', '`unread()` counts up to 1,000, and beyond that `isRead` is false for all older ones.');
+const tellsChanges = defineCheck(
+  'inbox-change',
+  'client.md',
+  '`inbox.onChange(listener)` is called when the marks are first known, when any device changes them, and after notifications have been received.',
+);
+
+export interface Open extends Who {
+  readonly name: string;
+  readonly last?: number;
+  readonly filter?: string;
+  readonly way: Way;
+}
+
+/** An inbox on a page, which redraws its marks and its count at each change. */
+export class InboxView {
+  readonly trail: Trail;
+  readonly #world: World;
+  readonly #session: Session;
+  readonly #inbox: Inbox;
+  #drawnAsRead: Seen[] = [];
+  #badge: number | 'failed' | undefined;
+  #isClosed: boolean = false;
+  #hasEnded: boolean = false;
+
+  constructor(world: World, topic: Topic, { name, last, filter, way, ...who }: Open) {
+    this.#world = world;
+    this.#session = world.part(Sessions).of(who);
+    this.trail = world.part(Trails).add(name, topic, { kind: 'last', count: last ?? 50 }, filter);
+    this.#inbox = this.#session.client.inbox(topic.name, { ...(last && { last }), ...(filter && { filter }) });
+    this.#inbox.onChange(() => void this.#redraw());
+    world.part(InboxViews).byName.set(name, this);
+    world.part(Trails).stops.push(() => this.#stop());
+    void this.#read(way);
+  }
+
+  get isOver(): boolean {
+    return this.#isClosed || this.#hasEnded || this.#session.isOver;
+  }
+
+  async markRead(number: number): Promise<void> {
+    const one = this.trail.seen[number % this.trail.seen.length];
+    if (one === undefined) return;
+    const isIt = (sent: Sent): boolean => sent === one.sent;
+    const isMarked = await this.#mark('markRead', { covers: isIt, mayCover: isIt }, () => this.#inbox.markRead(one));
+    const holds = !isMarked || !this.#isPlain || this.#inbox.isRead(one) || this.trail.topic.mayBeGone(one.sent);
+    this.#world.check(sharesMarks, holds, () => `${this.trail.name}.isRead(${one.sent.name}) is false after markRead`);
+  }
+
+  async markAllRead(): Promise<void> {
+    const [world, session, { filter, topic }, begunMs] = [this.#world, this.#session, this.trail, this.#world.nowMs];
+    let endedMs = Number.POSITIVE_INFINITY;
+    const passes = (sent: Sent): boolean => matches(filter, sent) && topic.sent.includes(sent);
+    const covers = (sent: Sent): boolean => passes(sent) && world.part(Logs).storedMs(sent) < begunMs && session.mustShow(sent.key, begunMs);
+    const mayCover = (sent: Sent): boolean => passes(sent) && sent.begunMs <= endedMs && session.mayCount(sent.key, this.trail.openedMs);
+    if (await this.#mark('markAllRead', { covers, mayCover }, () => this.#inbox.markAllRead())) endedMs = world.nowMs;
+  }
+
+  async unread(): Promise<number | 'failed'> {
+    const begunMs = this.#world.nowMs;
+    const count = await this.#call('unread', () => this.#inbox.unread());
+    if (count === 'failed' || !this.#session.hasOneUser) return count;
+    const [least, most] = this.#range(begunMs);
+    this.#world.check(countsUnread, count >= least && count <= most, () => `${this.trail.name}.unread() is ${count}, and not ${least} to ${most}`);
+    return count;
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await this.#world.whileAlive(this.#session.device, this.#inbox.close());
+  }
+
+  /** It is open, and has had one user and the same rights. */
+  get #isPlain(): boolean {
+    return !this.isOver && this.#session.hasOneUser && new Set(this.#session.tokens.map(({ rights }) => rights)).size <= 1;
+  }
+
+  #range(begunMs: number): [number, number] {
+    const { topic, filter } = this.trail;
+    return this.#world.part(Marks).unreadRange(this.#session, topic, (sent) => matches(filter, sent), begunMs);
+  }
+
+  async #read(way: Way): Promise<void> {
+    const [world, session, inbox, { trail }] = [this.#world, this.#session, this.#inbox, this];
+    const leg = trail.begin(session, `reader of ${trail.topic.name}`);
+    const ready = (): void => {
+      trail.ready();
+      world.part(Marks).opened(session, trail.topic);
+    };
+    inbox.ready({ timeoutMs: Number.POSITIVE_INFINITY }).then(ready, () => {});
+    const taker = { name: trail.name, device: session.device, show: (message: Parameters<Trail['show']>[1]) => trail.show(leg, message), rest: () => undefined };
+    const result = await this.#call('receive', () => take(world, inbox, way, taker));
+    if (result !== 'failed' && !this.isOver) trail.reachEnd();
+    trail.end(leg);
+    this.#hasEnded = true;
+  }
+
+  async #redraw(): Promise<void> {
+    const [world, session, { trail }] = [this.#world, this.#session, this];
+    this.#drawnAsRead = trail.seen.filter((one) => this.#inbox.isRead(one));
+    const wrong = this.#drawnAsRead.find(({ sent }) => session.hasOneUser && !world.part(Marks).mayBeRead(session, trail.topic, sent));
+    world.check(sharesMarks, wrong === undefined, () => `${trail.name}.isRead(${wrong?.sent.name}) is true, though no device has marked it`);
+    this.#badge = await this.unread();
+  }
+
+  async #mark(what: string, scope: Pick<Mark, 'covers' | 'mayCover'>, call: () => Promise<void>): Promise<boolean> {
+    const mark = { ...scope, session: this.#session, confirmedMs: Number.POSITIVE_INFINITY };
+    this.#world.part(Marks).add(mark);
+    if ((await this.#call(what, call)) !== 'failed') mark.confirmedMs = this.#world.nowMs;
+    return Number.isFinite(mark.confirmedMs);
+  }
+
+  async #call<T>(what: string, call: () => Promise<T>): Promise<T | 'failed'> {
+    const [world, session, { trail }] = [this.#world, this.#session, this];
+    try {
+      const result = await world.whileAlive(session.device, call());
+      world.note(`${trail.name}.${what}() gives ${result}`);
+      return session.device.isAlive ? (result as T) : 'failed';
+    } catch (error) {
+      const isClosed = (this.isOver || trail.topic.terminatedMs !== undefined) && (error as { code?: string }).code === 'CLOSED';
+      if (!isClosed) session.failed(`${trail.name}.${what}()`, trail.topic, trail.openedMs, error);
+      return 'failed';
+    }
+  }
+
+  async #stop(): Promise<void> {
+    const [world, session, { trail }] = [this.#world, this.#session, this];
+    await world.part(Trails).catchUp(trail, () => this.isOver);
+    const nowMs = world.nowMs;
+    const marked = trail.seen.filter(({ sent }) => world.part(Marks).wasRead(session, sent, nowMs) && !trail.topic.mayBeGone(sent));
+    const undrawn = (): Seen | undefined => marked.find((one) => !this.#drawnAsRead.includes(one));
+    const [least, most] = this.#range(nowMs);
+    const hasBadge = (): boolean => this.#badge === 'failed' || (this.#badge !== undefined && this.#badge >= least && this.#badge <= most);
+    await world.until(() => !this.#isPlain || (undrawn() === undefined && hasBadge()), catchUpMs);
+    const stale = undrawn();
+    if (this.#isPlain && stale !== undefined)
+      world.check(this.#inbox.isRead(stale) ? tellsChanges : sharesMarks, false, () => `${trail.name} still shows ${stale.sent.name} as unread`);
+    if (this.#isPlain) await this.unread();
+    world.check(tellsChanges, !this.#isPlain || hasBadge(), () => `the last count of ${trail.name} was ${this.#badge}, and not ${least} to ${most}`);
+    await this.close();
+  }
+}
+
+class InboxViews {
+  readonly byName: Map<string, InboxView> = new Map();
+}
+
+export const openInbox: StepKind<Open> = {
+  name: 'inbox',
+  role: 'feature',
+  needs: ['use-inbox'],
+  draw: (draft) => ({
+    ...drawWho(draft),
+    ...(draft.random.chance(0.5) && drawFilter(draft)),
+    ...(draft.random.chance(0.5) && { last: draft.pick([1, 3, 1000]) }),
+    name: draft.name('inbox'),
+    way: draft.pick(['loop', 'loop', 'timeout']),
+  }),
+  run: (world, args) => void new InboxView(world, world.part(Topics).of(args.tenant), args),
+  print: ({ name, device, tenant, last, filter }) =>
+    `const ${name} = ${device}.inbox('${tenant}/shop/orders', { ${[...(last ? [`last: ${last}`] : []), ...printFilter(filter)].join(', ')} });`,
+};
+
+const uses = ['markRead', 'markAllRead', 'unread', 'close'] as const;
+
+interface Use {
+  readonly tenant: Tenant;
+  readonly name: string;
+  readonly variant: (typeof uses)[number];
+  /** Chooses among the received messages. */
+  readonly number: number;
+}
+
+export const useInbox: StepKind<Use> = {
+  name: 'use-inbox',
+  role: 'feature',
+  variants: uses,
+  weight: 2,
+  needs: ['inbox'],
+  draw({ earlier, pick, integer }) {
+    const one = pick(earlier(openInbox));
+    return one && { tenant: one.tenant, name: one.name, variant: pick([...uses, 'markRead', 'markRead']), number: integer(0, 9) };
+  },
+  async run(world, { name, variant, number }) {
+    const view = world.part(InboxViews).byName.get(name);
+    if (view !== undefined && !view.isOver) await view[variant](number);
+  },
+  print: ({ name, variant, number }) => `${name}.${variant}(${variant === 'markRead' ? `received[${number} % received.length]` : ''});`,
+};

@@ -1,0 +1,112 @@
+import { defineCheck } from '../../checks.js';
+import { aftermathMs, type Session, Sessions, type Who } from '../../model/reading/sessions.js';
+import type { Leg, Trail } from '../../model/reading/trail.js';
+import { Trails } from '../../model/reading/trails.js';
+import { type Topic, Topics } from '../../model/topics.js';
+import type { StepKind } from '../../program.js';
+import type { World } from '../../world.js';
+import { drawFrom, drawWho, type From, printFrom, startOf, startVariants } from './choices.js';
+import { type SourceEvent, StandardEventSource } from './event-source.js';
+
+const staysOpen = defineCheck(
+  'stream-gives-up',
+  'rest-api.md',
+  'While a topic is unavailable, a request with `Accept: text/event-stream` therefore gets 200 and a `closed` event in place of 503.',
+);
+
+export interface Listen extends Who, From {
+  readonly name: string;
+  /** The page opens a new source at the next broker after each error. Otherwise it leaves reconnecting to the source. */
+  readonly movesOn: boolean;
+}
+
+/** A page that follows a topic by server-sent events, as the recipes describe it. */
+export class Stream {
+  readonly #world: World;
+  readonly #session: Session;
+  readonly #trail: Trail;
+  readonly #movesOn: boolean;
+  readonly #start: Record<string, string>;
+  #source: StandardEventSource | undefined;
+  #lastEventId: string = '';
+  #sourcesCount: number = 0;
+  #isStopped: boolean = false;
+
+  constructor(world: World, topic: Topic, args: Listen) {
+    const [start, { startTime, ...options }] = startOf(world, topic, args);
+    const trails = world.part(Trails);
+    this.#world = world;
+    this.#session = world.part(Sessions).add(args, true);
+    this.#trail = trails.add(args.name, topic, start, args.filter);
+    this.#movesOn = args.movesOn;
+    this.#start = { ...(options as Record<string, string>), ...(startTime && { startTime: startTime.toISOString() }) };
+    trails.stops.push(async () => {
+      await trails.catchUp(this.#trail, () => this.#isStopped || !this.#session.device.isAlive);
+      this.#stop();
+    });
+    void this.#open();
+  }
+
+  async #open(): Promise<void> {
+    const [world, session, trail] = [this.#world, this.#session, this.#trail];
+    const leg = trail.begin(session, trail.name);
+    const token = await session.token([trail.topic.name]);
+    if (this.#isStopped) return;
+    if (this.#lastEventId === '' && Number.isFinite(trail.readyMs)) trail.remark = ', reopened before its first event';
+    const start = this.#lastEventId === '' ? this.#start : { startAfter: this.#lastEventId };
+    const query = new URLSearchParams({ ...start, ...(trail.filter && { filter: trail.filter }), token });
+    const broker = world.brokers[this.#sourcesCount++ % world.brokers.length];
+    this.#source = new StandardEventSource(session.device, `${broker?.url}/topics/${trail.topic.path}?${query}`, {
+      event: (event) => this.#heard(leg, event),
+      positioned: (openedMs) => trail.ready(openedMs),
+      error: (status) => this.#failed(leg, status),
+    });
+  }
+
+  #heard(leg: Leg, { type, data, lastEventId }: SourceEvent): void {
+    this.#lastEventId = lastEventId || this.#lastEventId;
+    if (type === 'message') {
+      const { messageId: id, text, payload, key, properties } = JSON.parse(data);
+      this.#trail.show(leg, { id, text: text ?? Buffer.from(payload, 'base64').toString(), key, properties });
+    } else if (type === 'end') this.#reachEnd();
+    else this.#session.notice(type === 'gap' ? 'gap' : 'lost', leg.of, data);
+  }
+
+  #failed(leg: Leg, status: number | undefined): void {
+    const [world, session, trail] = [this.#world, this.#session, this.#trail];
+    session.notice('failed', leg.of, `${status ?? ''}`);
+    const wasDeleted = trail.topic.deletionsMs.some((atMs) => atMs > leg.fromMs - aftermathMs);
+    if (status === 204) this.#reachEnd();
+    else if (status === undefined ? this.#movesOn : status === 401 && session.user !== undefined) {
+      this.#source?.close();
+      trail.end(leg);
+      session.device.clock.after(1000, () => void this.#open());
+    } else if (status !== undefined) {
+      const isExpected = status === 403 ? session.mayBeRefused(leg.fromMs) : wasDeleted;
+      world.check(staysOpen, isExpected, () => `${trail.name} on ${session.device.name} got the status ${status}`);
+      this.#stop();
+    }
+  }
+
+  #reachEnd(): void {
+    this.#trail.reachEnd();
+    this.#stop();
+  }
+
+  #stop(): void {
+    this.#isStopped = true;
+    this.#source?.close();
+    for (const leg of this.#trail.legs) this.#trail.end(leg);
+  }
+}
+
+export const listen: StepKind<Listen> = {
+  name: 'event-source',
+  role: 'feature',
+  variants: startVariants,
+  weight: 1.5,
+  draw: (draft) => ({ ...drawWho(draft), ...drawFrom(draft), name: draft.name('source'), movesOn: draft.random.chance(0.5) }),
+  run: (world, args) => void new Stream(world, world.part(Topics).of(args.tenant), args),
+  print: (args) =>
+    `const ${args.name} = ${args.device}.EventSource('${args.tenant}/shop/orders', { ${printFrom(args).join(', ')} }); // reopened ${args.movesOn ? 'after each error' : 'if it gives up'}`,
+};

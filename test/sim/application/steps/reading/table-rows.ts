@@ -1,0 +1,63 @@
+import { Tables } from '../../model/reading/rows.js';
+import { Sessions } from '../../model/reading/sessions.js';
+import type { StepKind, Tenant } from '../../program.js';
+import { request } from '../sending/policies.js';
+import { rowKeys } from './table-views.js';
+
+/* What is written to the topic of the table views, and what shortens that topic. */
+
+interface Put {
+  readonly tenant: Tenant;
+  readonly device: string;
+  /** A key with a minus before it is deleted. */
+  readonly keys: readonly string[];
+}
+
+export const putRows: StepKind<Put> = {
+  name: 'put-rows',
+  role: 'feature',
+  weight: 3,
+  needs: ['table-view'],
+  draw: ({ tenant, pick, random }) => ({
+    tenant,
+    device: pick(['priceServer1', 'priceServer2']),
+    keys: Array.from({ length: pick([1, 2, 5]) }, () => `${random.chance(0.3) ? '-' : ''}${pick(rowKeys)}`),
+  }),
+  async run(world, args) {
+    const tables = world.part(Tables);
+    const { topic, writes } = await tables.of(args.tenant);
+    const { client, device } = world.part(Sessions).of(args);
+    const put = async (text: string): Promise<void> => {
+      const [key, value] = text.startsWith('-') ? [text.slice(1), undefined] : [text, tables.nextValue()];
+      const write = { key, value, device: device.address, begunMs: world.nowMs, confirmedMs: Number.POSITIVE_INFINITY };
+      writes.push(write);
+      const id = await world.whileAlive(device, client.producer(topic.name).send(`${value ?? ''}`, { key })).catch(() => undefined);
+      world.note(`${key} = ${value} has the id ${id}`);
+      if (id !== undefined) write.confirmedMs = world.nowMs;
+    };
+    await Promise.all(args.keys.map(put));
+  },
+  print: ({ device, tenant, keys }) =>
+    `for (const key of ${JSON.stringify(keys)}) ${device}.producer('${tenant}/shop/prices').send(key[0] === '-' ? '' : next(), { key });`,
+};
+
+export const compactRows: StepKind<{ readonly tenant: Tenant; readonly trims: boolean }> = {
+  name: 'compact-rows',
+  role: 'event',
+  needs: ['table-view'],
+  draw: ({ tenant, random }) => ({ tenant, trims: random.chance(0.6) }),
+  async run(world, { tenant, trims }) {
+    const { admin } = world;
+    const { path } = (await world.part(Tables).of(tenant)).topic;
+    const isCompacted = await request(world, () => admin.post(`${path}/compactionThreshold`, 10_000_000));
+    await request(world, () => admin.put(`${path}/compaction`));
+    if (!trims || !isCompacted) return;
+    await world.clock.sleep(500);
+    await world.fault(async () => {
+      await request(world, () => admin.post(`${path}/retention`, { retentionTimeInMinutes: 0, retentionSizeInMB: 0 }));
+      await request(world, () => admin.put(`${path}/unload`));
+      await request(world, () => admin.post(`${path}/trim`));
+    });
+  },
+  print: ({ tenant, trims }) => `// ${tenant}/shop/prices is compacted${trims ? ', and then trimmed with a retention of 0' : ''}.`,
+};
