@@ -23,7 +23,7 @@ export function programOf(seed: number, only?: readonly string[]): Program {
   const earlier = <A extends Arguments>(kind: StepKind<A>): A[] => steps.flatMap((step) => (step.kind === kind.name ? [step.args as A] : []));
   for (let attempt = 0, count = integer(8, 24); steps.length < count && attempt < 200; attempt++) {
     const tenant = random.chance(0.9) ? tenants[0] : tenants[1];
-    const draft: Draft = { random, tenant, shape: setUp.shapes[tenant], pick, integer, name, earlier };
+    const draft: Draft = { random, tenant, shape: setUp.shapes[tenant], isFirst: steps.length === 0, pick, integer, name, earlier };
     const kind = weighted(random, [...chosen]);
     const args = kind.shapes?.includes(draft.shape) === false ? undefined : kind.draw(draft);
     if (args !== undefined) steps.push({ kind: kind.name, afterMs: pick(pausesMs), args });

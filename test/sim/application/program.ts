@@ -41,6 +41,8 @@ export interface Draft {
   /** The tenant of this step. Most steps have the first one, so that they meet. */
   readonly tenant: Tenant;
   readonly shape: Shape;
+  /** No step comes before this one. */
+  readonly isFirst: boolean;
   pick<T>(choices: readonly T[]): T;
   /** A whole number in [min, max]. */
   integer(min: number, max: number): number;

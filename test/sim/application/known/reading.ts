@@ -28,7 +28,15 @@ export const readingFailures: readonly KnownFailure[] = [
     title: 'History before the first message of a reader with `last` repeats messages of that reader, on several partitions',
     check: 'reader-repeat',
     detail: /with its reader .* twice/,
-    program: program('partitioned', ['send', 0, { ...message, keys: ['ann', 'cy'] }], ['history', 10, { ...pages, variant: 'before a reader' }]),
+    program: {
+      ...program(
+        'partitioned',
+        ['send', 0, { ...message, device: 'acmeServer2', keys: ['ann', 'cy'] }],
+        ['history', 10, { ...pages, device: 'tabCy1', variant: 'before a reader' }],
+      ),
+      seed: 126,
+      latencyMaxMs: 40,
+    },
   },
   {
     title: "An inbox's receive() waits up to twice its timeout while the inbox connects",
@@ -44,7 +52,7 @@ export const readingFailures: readonly KnownFailure[] = [
       'plain',
       ['presence', 0, { name: 'presence1', device: 'tabCy1', state: 1 }],
       ['presence', 500, { name: 'presence2', device: 'tabCy2', state: 2 }],
-      ['reset-connections', 500, { number: 0, durationMs: 0 }],
+      ['device-sleeps', 500, { number: 0, durationMs: 90_000 }],
     ),
   },
   {
@@ -55,7 +63,20 @@ export const readingFailures: readonly KnownFailure[] = [
       'plain',
       ['event-source', 0, { ...reader, device: 'tabBob', variant: 'latest', filter: "key = 'ann'" }],
       ['send', 500, { ...message, keys: ['bob'] }],
-      ['trim', 500, { durationMs: 0 }],
+      ['trim', 500, { durationMs: 3000 }],
+      ['send', 15_000, message],
+    ),
+  },
+  {
+    title: 'After a token has become wider, an inbox first shows the added notifications as read',
+    check: 'inbox-marks',
+    detail: /no device has marked it, after a change of rights/,
+    program: program(
+      'plain',
+      ['inbox', 0, { name: 'inbox1', device: 'tabAnn1', way: 'loop' }],
+      ['send', 500, { ...message, keys: ['ann', 'cy'] }],
+      ['change-rights', 500, { number: 0, choice: 'all' }],
+      ['rotate-issuer', 0, { number: 0, choice: '' }],
     ),
   },
 ];

@@ -87,7 +87,11 @@ export class InboxView {
 
   /** It is open, and has had one user and the same rights. */
   get #isPlain(): boolean {
-    return !this.isOver && this.#session.hasOneUser && new Set(this.#session.tokens.map(({ rights }) => rights)).size <= 1;
+    return !this.isOver && this.#session.hasOneUser && this.#remark === '';
+  }
+
+  get #remark(): string {
+    return new Set(this.#session.tokens.map(({ rights }) => rights)).size > 1 ? ', after a change of rights' : '';
   }
 
   #range(begunMs: number): [number, number] {
@@ -103,7 +107,12 @@ export class InboxView {
       world.part(Marks).opened(session, trail.topic);
     };
     inbox.ready({ timeoutMs: Number.POSITIVE_INFINITY }).then(ready, () => {});
-    const taker = { name: trail.name, device: session.device, show: (message: Parameters<Trail['show']>[1]) => trail.show(leg, message), rest: () => undefined };
+    const taker = {
+      name: trail.name,
+      device: session.device,
+      show: (message: Parameters<Trail['show']>[1]) => trail.show(leg, message),
+      rest: () => undefined,
+    };
     const result = await this.#call('receive', () => take(world, inbox, way, taker));
     if (result !== 'failed' && !this.isOver) trail.reachEnd();
     trail.end(leg);
@@ -114,7 +123,11 @@ export class InboxView {
     const [world, session, { trail }] = [this.#world, this.#session, this];
     this.#drawnAsRead = trail.seen.filter((one) => this.#inbox.isRead(one));
     const wrong = this.#drawnAsRead.find(({ sent }) => session.hasOneUser && !world.part(Marks).mayBeRead(session, trail.topic, sent));
-    world.check(sharesMarks, wrong === undefined, () => `${trail.name}.isRead(${wrong?.sent.name}) is true, though no device has marked it`);
+    world.check(
+      sharesMarks,
+      wrong === undefined,
+      () => `${trail.name}.isRead(${wrong?.sent.name}) is true, though no device has marked it${this.#remark}`,
+    );
     this.#badge = await this.unread();
   }
 

@@ -69,7 +69,10 @@ export class Reading {
     };
     reader.ready({ timeoutMs: Number.POSITIVE_INFINITY }).then(save, () => {});
     try {
-      await world.whileAlive(session.device, take(world, reader, this.habits.way, { name: trail.name, device: session.device, show, rest: () => this.#rest() }));
+      await world.whileAlive(
+        session.device,
+        take(world, reader, this.habits.way, { name: trail.name, device: session.device, show, rest: () => this.#rest() }),
+      );
       if (!this.isClosed && !session.isOver) trail.reachEnd();
     } catch (error) {
       session.failed(trail.name, trail.topic, leg.fromMs, error);

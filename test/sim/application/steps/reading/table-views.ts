@@ -101,7 +101,7 @@ class Mirror {
     const write = rows.writes.find((one) => one.key === key && one.value === value);
     world.note(got);
     this.#values.set(key, value);
-    const mayLoseRight = !session.mustShow(key, this.#openedMs);
+    const mayLoseRight = !session.hasOneUser || !session.mustShow(key, this.#openedMs);
     world.check(yieldsChanges, write !== undefined || (value === undefined && mayLoseRight), () => `${got}, which nobody has sent`);
     if (write === undefined || value === undefined) return;
     world.check(dropsRows, session.mayShow(key, Math.max(this.#openedMs, write.begunMs)), () => `${got}, which its token does not allow`);

@@ -1,4 +1,4 @@
-import type { Message, Reader } from '@daybook/client';
+import type { Inbox, Message, Reader } from '@daybook/client';
 import { defineCheck } from '../../checks.js';
 import type { Device } from '../../machines/device.js';
 import type { World } from '../../world.js';
@@ -8,7 +8,7 @@ const waits = defineCheck('receive-timeout', 'client.md', '`receive` waits witho
 export const ways = ['loop', 'receive', 'timeout', 'signal', 'two at once'] as const;
 export type Way = (typeof ways)[number];
 
-type Source = Pick<Reader, 'receive' | typeof Symbol.asyncIterator>;
+type Source = Reader | Inbox;
 
 export interface Taker {
   readonly name: string;
@@ -52,7 +52,11 @@ async function next(world: World, source: Source, way: Way, taker: Taker): Promi
     timer?.cancel();
     if (message !== undefined) return message;
     const tookMs = world.nowMs - begunMs;
-    world.check(waits, tookMs <= limitMs + 10 || !world.isCalm(begunMs), () => `receive() of ${taker.name} took ${Math.round(tookMs)} ms, with a limit of ${limitMs} ms`);
+    world.check(
+      waits,
+      tookMs <= limitMs + 10 || !world.isCalm(begunMs),
+      () => `receive() of ${taker.name} took ${Math.round(tookMs)} ms, with a limit of ${limitMs} ms`,
+    );
   }
   const message = await source.receive().then(show);
   if (message !== undefined) return message;

@@ -1,0 +1,141 @@
+import type { Client } from '@daybook/client';
+import { defineCheck } from '../../checks.js';
+import { Sessions } from '../../model/reading/sessions.js';
+import { type Topic, Topics } from '../../model/topics.js';
+import type { StepKind, Tenant } from '../../program.js';
+import type { World } from '../../world.js';
+import { fill } from './own-topics.js';
+
+const costsLittle = defineCheck(
+  'work-grows',
+  'client.md',
+  'The cost of a start, a page of history or a read mark does not grow with the length of the topic.',
+);
+
+interface Setting {
+  readonly world: World;
+  readonly client: Client;
+  readonly topic: Topic;
+}
+
+/** Does what may be expensive, and returns the call that is measured. */
+type Job = (setting: Setting) => Promise<() => Promise<unknown>>;
+
+const filter = "key = 'ann'";
+
+function reading(optionsOf: (setting: Setting) => Promise<object> | object): Job {
+  return async (setting) => {
+    const options = await optionsOf(setting);
+    return async () => {
+      const reader = await setting.client.reader(setting.topic.name, { ...options, prefetchCount: 3 });
+      await reader.receive({ timeoutMs: 500 });
+      await reader.close();
+    };
+  };
+}
+
+function inInbox(options: object, isMarked: (index: number) => boolean, call: 'unread' | 'markRead' | 'markAllRead'): Job {
+  return async ({ client, topic }) => {
+    const ids = topic.sent.map(({ id = '' }) => ({ id }));
+    const first = await client.inbox(topic.name, { last: 1, ...options });
+    await Promise.all(ids.filter((_, index) => isMarked(index)).map((id) => first.markRead(id)));
+    await first.close();
+    return async () => {
+      const inbox = await client.inbox(topic.name, { last: 1, ...options });
+      await inbox[call](ids.at(-1) as { id: string });
+      await inbox.close();
+    };
+  };
+}
+
+/** The first filter has the topic indexed. */
+async function indexed({ client, topic }: Setting): Promise<object> {
+  await client.history(topic.name, { filter });
+  return { filter };
+}
+
+/** Only the first three messages match the filter. */
+const jobs: Record<string, Job> = {
+  'the newest page': async ({ client, topic }) => client.history.bind(client, topic.name, { count: 5 }),
+  'an old page': async ({ client, topic }) => client.history.bind(client, topic.name, { count: 5, before: topic.sent[20]?.id }),
+  'a filtered page': async (setting) => setting.client.history.bind(setting.client, setting.topic.name, await indexed(setting)),
+  'a start at last': reading(() => ({ last: 3 })),
+  'a filtered start at last': reading(async (setting) => ({ last: 3, ...(await indexed(setting)) })),
+  'a filtered start at earliest': reading(async (setting) => ({ startAfter: 'earliest', ...(await indexed(setting)) })),
+  'a start at earliest': reading(() => ({ startAfter: 'earliest' })),
+  'a start at a time': reading(({ world }) => ({ startTime: new Date(world.clock.wallMs()) })),
+  'a start at a position': reading(async ({ client, topic }) => {
+    const reader = await client.reader(topic.name, { last: 3 });
+    await reader.close();
+    return { startAfter: reader.position };
+  }),
+  'a filtered count': inInbox({ filter }, () => false, 'unread'),
+  'a filtered markAllRead': inInbox({ filter }, () => false, 'markAllRead'),
+  'a count with one old unread notification': inInbox({}, (index) => index > 0, 'unread'),
+  'a mark after many marks': inInbox({}, (index) => index % 2 === 0, 'markRead'),
+  async 'a compacted table view'({ world, client, topic }) {
+    await world.admin.put(`${topic.path}/compaction`);
+    await world.clock.sleep(3000);
+    return async () => {
+      const table = client.tableView(topic.name);
+      await table.ready();
+      await table.close();
+    };
+  },
+};
+
+/** Counts at the bookies. */
+async function workOf(world: World, call: () => Promise<unknown>): Promise<{ entries: number; bytes: number }> {
+  const [work, bookies] = [{ entries: 0, bytes: 0 }, [...world.cluster.bookies.bookies.values()]];
+  for (const bookie of bookies) {
+    const [read, store] = [bookie.read.bind(bookie), bookie.store.bind(bookie)];
+    bookie.read = (request) => {
+      const reply = read(request);
+      work.entries += reply.entries.length;
+      return reply;
+    };
+    bookie.store = (batch) => {
+      work.bytes += batch.bytes.length;
+      return store(batch);
+    };
+  }
+  try {
+    await call();
+  } finally {
+    for (const bookie of bookies) for (const name of ['read', 'store']) Reflect.deleteProperty(bookie, name);
+  }
+  return work;
+}
+
+const [fewCount, manyCount] = [300, 2100];
+
+async function compare(world: World, tenant: Tenant, name: string): Promise<void> {
+  const topic = await world.part(Topics).add(tenant, 'archive');
+  const { client } = world.part(Sessions).of({ tenant, device: 'feedServer' });
+  const measure = async (count: number): ReturnType<typeof workOf> => {
+    const keyOf = (): string => (topic.sent.length < 3 ? 'ann' : topic.sent.length % 2 === 0 ? 'bob' : 'cy');
+    await fill(world, topic, { count: count - topic.sent.length, isBatching: false, keyOf });
+    const call = await (jobs[name] as Job)({ world, client, topic });
+    // The cache is empty afterwards, and loading the topic is not part of the call.
+    await world.admin.put(`${topic.path}/unload`);
+    await client.history(topic.name, { count: 1 });
+    await world.clock.sleep(2000);
+    return workOf(world, call);
+  };
+  const [few, many] = [await measure(fewCount), await measure(manyCount)];
+  const text = `${name} takes ${JSON.stringify(few)} with ${fewCount} messages, and ${JSON.stringify(many)} with ${manyCount}`;
+  world.note(text);
+  world.check(costsLittle, many.entries <= 2 * few.entries + 300, () => `more entries are read: ${text}`);
+  world.check(costsLittle, many.bytes <= 2 * few.bytes + 3000, () => `more bytes are written: ${text}`);
+}
+
+/** It comes first in its program, because the bookies do not tell whose work they do. */
+export const countWork: StepKind<{ readonly tenant: Tenant; readonly variant: string }> = {
+  name: 'count-work',
+  role: 'feature',
+  weight: 3,
+  isExclusive: true,
+  draw: ({ tenant, pick, isFirst }) => (isFirst ? { tenant, variant: pick(Object.keys(jobs)) } : undefined),
+  run: (world, { tenant, variant }) => compare(world, tenant, variant),
+  print: ({ variant }) => `// The work of ${variant} is counted on a new topic, with ${fewCount} and then with ${manyCount} messages.`,
+};
