@@ -59,6 +59,18 @@ export class Archive {
     }
   }
 
+  /** A quota has evicted every backlog, which includes the waiting messages unless there is a retention. */
+  evicted(nowMs: number): void {
+    if (!this.hasRetention) for (const message of this.#waiting) message.releasedMs = nowMs;
+    for (const subscription of this.backlogs.keys()) this.cleared(subscription, nowMs);
+  }
+
+  /** Whether a backlog quota counts a message of this key. */
+  hasBacklog(key: string, nowMs: number): boolean {
+    const counts = (message: Kept): boolean => (this.hasRetention ? this.#isOwed(message) : message.releasedMs === undefined);
+    return this.messages.some((message) => message.key === key && counts(message) && this.isCertain(message, nowMs));
+  }
+
   unsubscribed(subscription: string, nowMs: number): void {
     const others = [...this.backlogs.keys()].filter((other) => other !== subscription);
     const isLastService = !isUser(subscription) && others.length > 0 && others.every(isUser);

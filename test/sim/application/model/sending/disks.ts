@@ -1,18 +1,29 @@
+import { tenants } from '../../program.js';
 import type { World } from '../../world.js';
+import { Topics } from '../topics.js';
 
 /** The bookies' disks. */
 export class Disks {
   /** When space was last short. */
   shortUntilMs: number = -1;
   readonly #world: World;
+  #last: Promise<void> = Promise.resolve();
 
   constructor(world: World) {
     this.#world = world;
   }
 
-  async fill(isFull: boolean, durationMs: number): Promise<void> {
-    const { cluster, clock } = this.#world;
-    this.shortUntilMs = this.#world.nowMs + durationMs;
+  /** One period follows another. */
+  fill(isFull: boolean, durationMs: number): Promise<void> {
+    this.#last = this.#last.then(() => this.#fill(isFull, durationMs));
+    return this.#last;
+  }
+
+  async #fill(isFull: boolean, durationMs: number): Promise<void> {
+    const { cluster, clock, nowMs } = this.#world;
+    // Brokers take a moment to learn that there is space again.
+    this.shortUntilMs = nowMs + durationMs + 1000;
+    for (const tenant of tenants) this.#world.part(Topics).of(tenant).trimmedUntilMs = this.shortUntilMs;
     if (isFull) cluster.setDisksFull(true);
     else for (const bookieId of cluster.bookies.bookies.keys()) cluster.bookies.register(bookieId, { isNearlyFull: true });
     await clock.sleep(durationMs);

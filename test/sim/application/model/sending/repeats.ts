@@ -28,7 +28,9 @@ export function checkRepeats(world: World, calls: readonly Call[], stored: reado
     if (!receipt?.isDuplicate) continue;
     const originals = group.filter((other) => mayBeOriginal(other, call) && (wasStored(other) || topic.mayBeGone(other.sent)));
     const isFirst = originals.every((other) => other === call);
-    world.check(keysAreOwn, !isFirst, () => `${sent.name} was called a duplicate, but no other call has stored its key`);
+    // By a sequence id, the broker cannot tell a client's resend from a program's repeat.
+    const mayBeResend = sequenceId !== undefined && originals.length > 0 && !world.isCalm(sent.begunMs, call.endedMs);
+    world.check(keysAreOwn, !isFirst || mayBeResend, () => `${sent.name} was called a duplicate, but no other call has stored its key`);
     const place = sequenceId === undefined && !isFirst ? placeOf(receipt.id as string) : undefined;
     const places = originals.map((other) => storedOf(other)?.id ?? (other.sent.id && placeOf(other.sent.id)));
     // The id of an original in a Pulsar client's batch is that of its entry.

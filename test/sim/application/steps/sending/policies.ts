@@ -119,9 +119,7 @@ const disks = change({
   text: ({ variant }) => `is on disks that are ${variant}`,
   async apply(world, _topic, { variant, durationMs }) {
     const fill = (): Promise<void> => world.part(Disks).fill(variant === 'full', durationMs);
-    const work = (): Promise<void> => (variant === 'full' ? world.fault(fill) : fill());
-    const topics = world.part(Topics);
-    await ageing(topics.of('acme'), 'trim', 0, () => ageing(topics.of('beta'), 'trim', 0, work));
+    await (variant === 'full' ? world.fault(fill) : fill());
   },
 });
 
