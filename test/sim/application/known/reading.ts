@@ -79,4 +79,10 @@ export const readingFailures: readonly KnownFailure[] = [
       ['rotate-issuer', 0, { number: 0, choice: '' }],
     ),
   },
+  {
+    title: "Each markRead reads all of the inbox's unread notifications again, up to 1,000",
+    check: 'work-grows',
+    detail: /more entries are read: a mark after many marks/,
+    program: program('plain', ['count-work', 0, { variant: 'a mark after many marks' }]),
+  },
 ];

@@ -92,7 +92,8 @@ export class Session {
 
   async token(topics: readonly string[]): Promise<string> {
     if (this.user === undefined) return this.#world.serviceToken(this.tenant);
-    const token = await this.#world.part(Accounts).issue(this.tenant, this.user, topics, this.#profile.tokenSeconds ?? 900);
+    const own = topics.filter((topic) => topic.includes(`${this.tenant}/shop/`));
+    const token = await this.#world.part(Accounts).issue(this.tenant, this.user, own, this.#profile.tokenSeconds ?? 900);
     this.#world.note(`${this.device.name} gets a token of ${token.user} for ${token.rights} of [${topics}]`);
     this.tokens.push(token);
     await this.device.clock.sleep(1);

@@ -1,5 +1,6 @@
 import type { Client, ClientError } from '@daybook/client';
 import { type Check, defineCheck } from '../../checks.js';
+import { Accounts } from '../../model/reading/accounts.js';
 import { aftermathMs, Sessions } from '../../model/reading/sessions.js';
 import { Topics } from '../../model/topics.js';
 import type { StepKind, Tenant } from '../../program.js';
@@ -13,7 +14,7 @@ interface Refusal {
   readonly check: Check;
   /** Matches the error's code or name, and its status. */
   readonly error: RegExp;
-  /** `other` is a topic of the other tenant, which the token names although its issuer has no say there. */
+  /** `other` is a topic of the other tenant. */
   call(client: Client, topic: string, other: string): Promise<unknown>;
 }
 
@@ -57,7 +58,10 @@ export const misuse: StepKind<{ readonly tenant: Tenant; readonly device: string
     const { check, error, call } = refusals[args.what] as Refusal;
     const [session, topics, begunMs] = [world.part(Sessions).of(args), world.part(Topics), world.nowMs];
     const [topic, other] = [topics.of(args.tenant), topics.of(args.tenant === 'acme' ? 'beta' : 'acme')];
-    const outcome = (async () => call(session.client, topic.name, other.name))().then(
+    // This server grants whatever a page asks for, although its issuer has no say in the other tenant.
+    const token = async (): Promise<string> => (await world.part(Accounts).issue(args.tenant, 'cy', [other.name], 900)).text;
+    const client = check === guardsTopics && session.user === 'cy' ? session.device.client({ token }) : session.client;
+    const outcome = (async () => call(client, topic.name, other.name))().then(
       () => 'no error',
       ({ code, name, status, message }: ClientError) => `${typeof code === 'string' ? code : name} ${status}: ${message}`,
     );

@@ -37,31 +37,20 @@ function reading(optionsOf: (setting: Setting) => Promise<object> | object): Job
 function inInbox(options: object, isMarked: (index: number) => boolean, call: 'unread' | 'markRead' | 'markAllRead'): Job {
   return async ({ client, topic }) => {
     const ids = topic.sent.map(({ id = '' }) => ({ id }));
-    const first = await client.inbox(topic.name, { last: 1, ...options });
-    await Promise.all(ids.filter((_, index) => isMarked(index)).map((id) => first.markRead(id)));
-    await first.close();
-    return async () => {
-      const inbox = await client.inbox(topic.name, { last: 1, ...options });
-      await inbox[call](ids.at(-1) as { id: string });
-      await inbox.close();
-    };
+    const inbox = await client.inbox(topic.name, { last: 1, ...options });
+    await Promise.all(ids.filter((_, index) => isMarked(index)).map((id) => inbox.markRead(id)));
+    return () => inbox[call](ids.at(-1) as { id: string }).finally(() => inbox.close());
   };
-}
-
-/** The first filter has the topic indexed. */
-async function indexed({ client, topic }: Setting): Promise<object> {
-  await client.history(topic.name, { filter });
-  return { filter };
 }
 
 /** Only the first three messages match the filter. */
 const jobs: Record<string, Job> = {
   'the newest page': async ({ client, topic }) => client.history.bind(client, topic.name, { count: 5 }),
   'an old page': async ({ client, topic }) => client.history.bind(client, topic.name, { count: 5, before: topic.sent[20]?.id }),
-  'a filtered page': async (setting) => setting.client.history.bind(setting.client, setting.topic.name, await indexed(setting)),
+  'a filtered page': async ({ client, topic }) => client.history.bind(client, topic.name, { filter }),
   'a start at last': reading(() => ({ last: 3 })),
-  'a filtered start at last': reading(async (setting) => ({ last: 3, ...(await indexed(setting)) })),
-  'a filtered start at earliest': reading(async (setting) => ({ startAfter: 'earliest', ...(await indexed(setting)) })),
+  'a filtered start at last': reading(() => ({ last: 3, filter })),
+  'a filtered start at earliest': reading(() => ({ startAfter: 'earliest', filter })),
   'a start at earliest': reading(() => ({ startAfter: 'earliest' })),
   'a start at a time': reading(({ world }) => ({ startTime: new Date(world.clock.wallMs()) })),
   'a start at a position': reading(async ({ client, topic }) => {
@@ -116,9 +105,9 @@ async function compare(world: World, tenant: Tenant, name: string): Promise<void
     const keyOf = (): string => (topic.sent.length < 3 ? 'ann' : topic.sent.length % 2 === 0 ? 'bob' : 'cy');
     await fill(world, topic, { count: count - topic.sent.length, isBatching: false, keyOf });
     const call = await (jobs[name] as Job)({ world, client, topic });
-    // The cache is empty afterwards, and loading the topic is not part of the call.
+    // The cache is empty afterwards, and loading and indexing the topic are not part of the call.
     await world.admin.put(`${topic.path}/unload`);
-    await client.history(topic.name, { count: 1 });
+    await client.history(topic.name, { filter: "key = 'nobody'" });
     await world.clock.sleep(2000);
     return workOf(world, call);
   };
