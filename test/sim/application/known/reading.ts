@@ -85,4 +85,16 @@ export const readingFailures: readonly KnownFailure[] = [
     detail: /more entries are read: a mark after many marks/,
     program: program('plain', ['count-work', 0, { variant: 'a mark after many marks' }]),
   },
+  {
+    title: 'A reader with `last` that opens during a split misses the messages of the parent',
+    check: 'start-last',
+    detail: /missed m|messages, and not/,
+    kinds: [['split', 'merge']],
+    program: program(
+      'scalable',
+      ['send', 0, message],
+      ['split', 100, { number: 0 }],
+      ['read', 1, { ...reader, device: 'web2', variant: 'last', number: 1000 }],
+    ),
+  },
 ];

@@ -1,4 +1,5 @@
 import type { StepKind } from '../program.js';
+import { churn, crowd } from './reading/crowds.js';
 import { history } from './reading/history.js';
 import { openInbox, useInbox } from './reading/inboxes.js';
 import { answer, readMany } from './reading/own-topics.js';
@@ -6,7 +7,7 @@ import { join, usePresence } from './reading/presence.js';
 import { read, resume } from './reading/readers.js';
 import { misuse } from './reading/refusals.js';
 import { listen } from './reading/streams.js';
-import { compactRows, putRows } from './reading/table-rows.js';
+import { clearRows, compactRows, putRows } from './reading/table-rows.js';
 import { openTable } from './reading/table-views.js';
 import { userKinds } from './reading/users.js';
 import { countWork } from './reading/work.js';
@@ -14,7 +15,7 @@ import { countWork } from './reading/work.js';
 export const readingKinds: readonly StepKind[] = [
   ...[read, resume, history, listen],
   ...[openInbox, useInbox, join, usePresence],
-  ...[openTable, putRows, compactRows],
-  ...[answer, readMany, countWork, misuse],
+  ...[openTable, putRows, compactRows, clearRows],
+  ...[answer, readMany, countWork, misuse, crowd, churn],
   ...userKinds,
 ];

@@ -1,8 +1,8 @@
 import type { Presence, PresenceChange } from '@daybook/client';
 import { defineCheck } from '../../checks.js';
-import type { Part, World } from '../../world.js';
+import type { World } from '../../world.js';
 import type { Session } from './sessions.js';
-import { catchUpMs } from './trails.js';
+import { catchUpMs, Trails } from './trails.js';
 
 const listsMembers = defineCheck('presence-members', 'client.md', '`members` maps each user to its state.');
 const tellsChanges = defineCheck(
@@ -41,12 +41,13 @@ function namesOf({ session }: Member): string[] {
 }
 
 /** Who is present on each tenant's topic, and whether every member sees that. */
-export class Rooms implements Part {
+export class Rooms {
   readonly members: Member[] = [];
   readonly #world: World;
 
   constructor(world: World) {
     this.#world = world;
+    world.part(Trails).stops.push(() => this.#stop());
   }
 
   changed(viewer: Member, { joined, left, changed, count }: PresenceChange): void {
@@ -82,7 +83,7 @@ export class Rooms implements Part {
     this.#world.check(leavesInTime, hasOtherTab || !member.session.hasOneUser || !viewer, () => `${viewer?.name} still shows ${user}, ${how}`);
   }
 
-  async finish(): Promise<void> {
+  async #stop(): Promise<void> {
     const world = this.#world;
     const faults = (): [typeof listsMembers, string][] => this.members.flatMap((viewer) => this.#faultsOf(viewer));
     await world.until(() => faults().length === 0, catchUpMs);

@@ -22,7 +22,11 @@ export class Rows {
 
   /** Whether the second is certain to replace the first. */
   precedes(first: Write, second: Write): boolean {
-    const isEarlierCall = first.device === second.device && !this.topic.hasGrown && this.writes.indexOf(first) < this.writes.indexOf(second);
+    const isEarlierCall =
+      this.topic.deletionsMs.length === 0 &&
+      first.device === second.device &&
+      !this.topic.hasGrown &&
+      this.writes.indexOf(first) < this.writes.indexOf(second);
     return first.key === second.key && Number.isFinite(first.confirmedMs) && (first.confirmedMs + 1 < second.begunMs || isEarlierCall);
   }
 

@@ -8,6 +8,9 @@ import { Accounts, type Revocation, type Token } from './accounts.js';
 
 const keepsWorking = defineCheck('live-handle-fails', 'client.md', 'The client also survives sleep, hidden tabs, slow links and wrong clocks');
 
+const keepsSocket = defineCheck('lost-false', 'client.md', 'The client calls it when handles connect, and to renew the token after 80% of its time.');
+const closesSockets = defineCheck('close-leaves-socket', 'client.md', 'Close the client at sign-out.');
+
 interface Profile {
   /** A service has none. */
   readonly user?: string;
@@ -90,6 +93,10 @@ export class Session {
     return this.tokens.every(({ user }) => user === this.user);
   }
 
+  get hasSameRights(): boolean {
+    return this.hasOneUser && this.tokens.every(({ rights }) => rights === this.tokens[0]?.rights);
+  }
+
   async token(topics: readonly string[]): Promise<string> {
     if (this.user === undefined) return this.#world.serviceToken(this.tenant);
     const own = topics.filter((topic) => topic.includes(`${this.tenant}/shop/`));
@@ -103,6 +110,8 @@ export class Session {
   notice(kind: Notice['kind'], of: string, reason: string = ''): void {
     this.#world.note(`${this.device.name}: ${of}: ${kind} ${reason}`);
     this.notices.push({ kind, of, atMs: this.#world.nowMs });
+    const isUndisturbed = !this.isStream && this.#world.isCalm(0) && this.hasSameRights && !this.mayBeRefused(0) && !of.startsWith('producer');
+    this.#world.check(keepsSocket, kind !== 'lost' || !isUndisturbed, () => `${of} on ${this.device.name} was lost without a fault: ${reason}`);
   }
 
   /** Whether a broker may have sent it a message with this key at some time since then. */
@@ -178,6 +187,19 @@ export class Sessions {
 
   of(who: Who): Session {
     return this.open.find(({ device, tenant, isStream }) => device.name === who.device && tenant === who.tenant && !isStream) ?? this.add(who, false);
+  }
+
+  /** Closes all clients. Nothing of theirs may stay connected. */
+  async closeAll(): Promise<void> {
+    const world = this.#world;
+    const close = (session: Session): Promise<void> => {
+      session.closedMs ??= world.nowMs;
+      return world.whileAlive(session.device, session.client.close());
+    };
+    await Promise.all(this.all.map(close));
+    const connected = (): Session | undefined => this.all.find(({ device }) => world.network.socketsOf(device).length > 0);
+    await world.until(() => connected() === undefined, aftermathMs);
+    world.check(closesSockets, connected() === undefined, () => `${connected()?.device.name} is still connected after close()`);
   }
 
   add(who: Who, isStream: boolean): Session {

@@ -3,13 +3,14 @@ import type { World } from '../../world.js';
 import type { Sent, Topic } from '../topics.js';
 import { matches } from './filters.js';
 import { Logs } from './log.js';
-import type { Notice, Session } from './sessions.js';
+import { aftermathMs, type Notice, type Session } from './sessions.js';
 import type { Start } from './starts.js';
 
 const isGenuine = defineCheck('reader-message', 'client.md', 'A message also has `id`, `topic`, `key`, `properties` and `publishTime`.');
 const isSelected = defineCheck('reader-filter', 'client.md', 'The option `filter` selects messages of a persistent topic in the broker.');
 const isPermitted = defineCheck('wrong-user', 'browser.md', 'The user receives only what matches this filter, and any filter of its own.');
 
+const isPrompt = defineCheck('reader-late', 'client.md', 'Later messages pass it, and readers get it at once.');
 export const endsLast: Check = defineCheck('reader-ends', 'client.md', 'The loop ends after the last message of a terminated topic.');
 
 /** What the library and server-sent events have in common. */
@@ -107,10 +108,15 @@ export class Trail {
     return matches(this.filter, sent) && this.legs.some(({ session }) => session.mayCount(sent.key, this.openedMs));
   }
 
-  show(leg: Leg, message: Shown): Sent | undefined {
-    const seen = this.inspect(leg, message);
-    if (seen !== undefined) this.seen.push(seen);
-    return seen?.sent;
+  /** `isEager` says that the program takes each message at once. */
+  show(leg: Leg, message: Shown, isEager: boolean): void {
+    const [world, seen] = [this.#world, this.inspect(leg, message)];
+    if (seen === undefined) return;
+    this.seen.push(seen);
+    const sinceMs = Math.max(leg.fromMs, this.readyMs, world.part(Logs).storedMs(seen.sent));
+    const isPlain = isEager && world.isCalm(sinceMs - aftermathMs) && leg.session.hasSameRights && !leg.session.mayBeRefused(0);
+    const waitedMs = Math.round(world.nowMs - sinceMs);
+    world.check(isPrompt, !isPlain || waitedMs < 10_000, () => `${this.name} got ${seen.sent.name} ${waitedMs} ms late, without a fault`);
   }
 
   /** Checks what can be said of one message by itself. */

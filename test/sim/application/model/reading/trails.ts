@@ -3,7 +3,7 @@ import type { Part, World } from '../../world.js';
 import { Sends } from '../sending/sends.js';
 import type { Sent, Topic } from '../topics.js';
 import { isIndexed } from './filters.js';
-import type { Notice } from './sessions.js';
+import { type Notice, Sessions } from './sessions.js';
 import type { Start } from './starts.js';
 import { endsLast, Trail } from './trail.js';
 import { Verdict } from './verdict.js';
@@ -62,6 +62,7 @@ export class Trails implements Part {
 
   async finish(): Promise<void> {
     await Promise.all(this.stops.map((stop) => stop()));
+    await this.#world.part(Sessions).closeAll();
     const [gaps, resets] = [new Map<Notice, string | undefined>(), new Map<Notice, string | undefined>()];
     for (const trail of this.all) {
       const verdict = new Verdict(this.#world, trail);

@@ -1,4 +1,4 @@
-import type { Inbox } from '@daybook/client';
+import type { Inbox, Message } from '@daybook/client';
 import { defineCheck } from '../../checks.js';
 import { matches } from '../../model/reading/filters.js';
 import { Logs } from '../../model/reading/log.js';
@@ -87,11 +87,7 @@ export class InboxView {
 
   /** It is open, and has had one user and the same rights. */
   get #isPlain(): boolean {
-    return !this.isOver && this.#session.hasOneUser && this.#remark === '';
-  }
-
-  get #remark(): string {
-    return new Set(this.#session.tokens.map(({ rights }) => rights)).size > 1 ? ', after a change of rights' : '';
+    return !this.isOver && this.#session.hasSameRights;
   }
 
   #range(begunMs: number): [number, number] {
@@ -110,7 +106,7 @@ export class InboxView {
     const taker = {
       name: trail.name,
       device: session.device,
-      show: (message: Parameters<Trail['show']>[1]) => trail.show(leg, message),
+      show: (message: Message) => trail.show(leg, message, true),
       rest: () => undefined,
     };
     const result = await this.#call('receive', () => take(world, inbox, way, taker));
@@ -122,12 +118,9 @@ export class InboxView {
   async #redraw(): Promise<void> {
     const [world, session, { trail }] = [this.#world, this.#session, this];
     this.#drawnAsRead = trail.seen.filter((one) => this.#inbox.isRead(one));
+    const remark = session.hasSameRights ? '' : ', after a change of rights';
     const wrong = this.#drawnAsRead.find(({ sent }) => session.hasOneUser && !world.part(Marks).mayBeRead(session, trail.topic, sent));
-    world.check(
-      sharesMarks,
-      wrong === undefined,
-      () => `${trail.name}.isRead(${wrong?.sent.name}) is true, though no device has marked it${this.#remark}`,
-    );
+    world.check(sharesMarks, wrong === undefined, () => `${trail.name}.isRead(${wrong?.sent.name}) is true, though no device has marked it${remark}`);
     this.#badge = await this.unread();
   }
 

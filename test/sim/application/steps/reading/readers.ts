@@ -64,7 +64,7 @@ export class Reading {
     };
     const show = (message: Message): void => {
       world.check(namesTopic, message.topic === `persistent://${trail.topic.name}`, () => `a message names the topic ${message.topic}`);
-      trail.show(leg, message);
+      trail.show(leg, message, this.habits.restMs === 0);
       save();
     };
     reader.ready({ timeoutMs: Number.POSITIVE_INFINITY }).then(save, () => {});

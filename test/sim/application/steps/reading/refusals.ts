@@ -66,6 +66,7 @@ export const misuse: StepKind<{ readonly tenant: Tenant; readonly device: string
       ({ code, name, status, message }: ClientError) => `${typeof code === 'string' ? code : name} ${status}: ${message}`,
     );
     const text = (await world.whileAlive(session.device, outcome)) ?? 'no end';
+    if (client !== session.client) await world.whileAlive(session.device, client.close());
     const isDisturbed = session.isOver || session.mayBeRefused(begunMs) || !world.isCalm(begunMs - aftermathMs);
     world.check(check, error.test(text) || (isDisturbed && text !== 'no error'), () => `${args.what} on ${args.device} gave: ${text}`);
   },

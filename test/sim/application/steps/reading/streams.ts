@@ -67,7 +67,7 @@ export class Stream {
     this.#lastEventId = lastEventId || this.#lastEventId;
     if (type === 'message') {
       const { messageId: id, text, payload, key, properties } = JSON.parse(data);
-      this.#trail.show(leg, { id, text: text ?? Buffer.from(payload, 'base64').toString(), key, properties });
+      this.#trail.show(leg, { id, text: text ?? Buffer.from(payload, 'base64').toString(), key, properties }, true);
     } else if (type === 'end') this.#reachEnd();
     else this.#session.notice(type === 'gap' ? 'gap' : 'lost', leg.of, data);
   }

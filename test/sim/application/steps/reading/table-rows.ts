@@ -1,7 +1,7 @@
 import { Tables } from '../../model/reading/rows.js';
 import { Sessions } from '../../model/reading/sessions.js';
 import type { StepKind, Tenant } from '../../program.js';
-import { request } from '../sending/policies.js';
+import { replace, request } from '../sending/policies.js';
 import { rowKeys } from './table-views.js';
 
 /* What is written to the topic of the table views, and what shortens that topic. */
@@ -60,4 +60,31 @@ export const compactRows: StepKind<{ readonly tenant: Tenant; readonly trims: bo
     });
   },
   print: ({ tenant, trims }) => `// ${tenant}/shop/prices is compacted${trims ? ', and then trimmed with a retention of 0' : ''}.`,
+};
+
+/** To the model, either is a tombstone for each key. A view that has missed nothing may keep its rows after a truncation. */
+export const clearRows: StepKind<{ readonly tenant: Tenant; readonly isRecreated: boolean }> = {
+  name: 'clear-rows',
+  role: 'event',
+  weight: 0.5,
+  isExclusive: true,
+  needs: ['table-view'],
+  draw: ({ tenant, random, earlier }) => (earlier(clearRows).length === 0 ? { tenant, isRecreated: random.chance(0.6) } : undefined),
+  async run(world, { tenant, isRecreated }) {
+    const { topic, writes } = await world.part(Tables).of(tenant);
+    const tombstones = rowKeys.map((key) => ({
+      key,
+      value: undefined,
+      device: 'operator',
+      begunMs: world.nowMs,
+      confirmedMs: Number.POSITIVE_INFINITY,
+    }));
+    const incarnation = (): Promise<string> => world.persist(() => world.admin.get(`${topic.path}/incarnation`)).then(JSON.stringify);
+    writes.push(...tombstones);
+    if (!isRecreated) return void (await request(world, () => world.admin.delete(`${topic.path}/truncate`)));
+    const before = await incarnation();
+    await world.fault(() => replace(world, topic));
+    if ((await incarnation()) !== before) for (const tombstone of tombstones) tombstone.confirmedMs = world.nowMs;
+  },
+  print: ({ tenant, isRecreated }) => `// ${tenant}/shop/prices is ${isRecreated ? 'deleted by force, and created again' : 'truncated'}.`,
 };

@@ -1,4 +1,4 @@
-import type { TableView } from '@daybook/client';
+import type { ClientError, TableView } from '@daybook/client';
 import { defineCheck } from '../../checks.js';
 import { type Rows, Tables, type Write } from '../../model/reading/rows.js';
 import { type Session, Sessions, type Who } from '../../model/reading/sessions.js';
@@ -91,8 +91,22 @@ class Mirror {
       }
       this.#world.check(yieldsChanges, this.#isOver, () => `the changes of ${this.#name} have ended`);
     };
-    await this.#world.whileAlive(session.device, follow()).catch((error) => session.failed(this.#name, this.#rows.topic, this.#openedMs, error));
+    await this.#world.whileAlive(session.device, follow()).catch((error) => this.#failed(error));
     this.#hasEnded = true;
+  }
+
+  #failed(error: ClientError): void {
+    const table = this.#table;
+    this.#session.failed(this.#name, this.#rows.topic, this.#openedMs, error);
+    if (error.status !== 403 || table === undefined) return;
+    const serves = (key: string): boolean => {
+      try {
+        return table.get(key) !== undefined;
+      } catch {
+        return false;
+      }
+    };
+    this.#world.check(dropsRows, !rowKeys.some(serves), () => `${this.#name} still serves rows after it was refused`);
   }
 
   #apply(key: string, value: number | undefined): void {
@@ -134,7 +148,8 @@ class Mirror {
   async #stop(): Promise<void> {
     const [world, table, byMs] = [this.#world, this.#table, this.#world.nowMs];
     const hasGap = (): boolean => this.#session.notices.some(({ kind, of }) => kind === 'gap' && of === `reader of ${this.#rows.topic.name}`);
-    const isExcused = (): boolean => this.#isOver || (table === undefined && (this.#rows.topic.hasGrown || hasGap()));
+    const isExcused = (): boolean =>
+      this.#isOver || (table === undefined && (this.#rows.topic.hasGrown || this.#rows.topic.deletionsMs.length > 0 || hasGap()));
     const ofTable = (): string | undefined => (isExcused() ? undefined : table && this.#tableFault(table, byMs));
     const ofChanges = (): string | undefined => (isExcused() ? undefined : this.#fault((key) => this.#values.get(key), byMs));
     await world.until(() => (ofTable() ?? ofChanges()) === undefined, catchUpMs);

@@ -157,7 +157,7 @@ const recreate = change({
   apply: (world, topic) => ageing(topic, 'discard', 0, () => world.fault(() => replace(world, topic))),
 });
 
-async function replace(world: World, topic: Topic): Promise<void> {
+export async function replace(world: World, topic: Topic): Promise<void> {
   const { admin } = world;
   const { shape, path, name, namespacePath } = topic;
   // A client that reconnects would create a plain topic.
