@@ -46,6 +46,22 @@ export const consumingFailures: readonly KnownFailure[] = [
     ),
   },
   {
+    title: 'ackUpToHere acknowledges a message of another partition that was never delivered',
+    check: 'consumer-loss',
+    detail: /(partitioned|scalable) topic, ackUpToHere/,
+    program: JSON.parse(
+      `{"seed":431,"brokersCount":2,"latencyMaxMs":40,"shapes":{"acme":"partitioned","beta":"plain"},"metadataLagMaxMs":0,"steps":[{"kind":"consume","afterMs":1070,"args":{"tenant":"acme","variant":"Exclusive","worker":"worker4","service":{"subscription":"billing1","settings":{"type":"Exclusive","start":"latest","ackTimeoutMs":2000,"retryDelayMs":100},"style":"ack-up-to-here","habits":["dies","dies","quick","quick","dies","quick"]}}},{"kind":"send","afterMs":3300,"args":{"tenant":"acme","device":"acmeServer2","keys":["cy","cy","ann","cy","ann","ann"],"color":"red"}}]}`,
+    ),
+  },
+  {
+    title: 'After a partition has moved, ackUpToHere leaves earlier messages of other partitions unacknowledged',
+    check: 'consumer-backlog',
+    detail: /(partitioned|scalable) topic, ackUpToHere.*a fault/,
+    program: JSON.parse(
+      `{"seed":596,"brokersCount":2,"latencyMaxMs":5,"shapes":{"acme":"partitioned","beta":"plain"},"metadataLagMaxMs":0,"steps":[{"kind":"send","afterMs":1012,"args":{"tenant":"acme","device":"acmeServer1","keys":["cy","bob","ann","ann","ann","cy"],"color":"red"}},{"kind":"consume","afterMs":0,"args":{"tenant":"acme","variant":"Failover","worker":"worker2","service":{"subscription":"billing1","settings":{"type":"Failover","start":"latest"},"style":"ack-up-to-here","habits":["slow","blocks","slow"]}}},{"kind":"unload","afterMs":1570,"args":{"tenant":"acme","number":0}}]}`,
+    ),
+  },
+  {
     title: 'A job that was granted more time goes to a second worker when its topic moves or its broker restarts',
     check: 'job-extended',
     detail: /a timeout.*a fault/,

@@ -1,7 +1,21 @@
 import type { StepKind } from '../program.js';
+import { bigBacklog } from './consuming/backlogs.js';
 import { consume, workQueue } from './consuming/consume.js';
 import { controlKinds } from './consuming/controls.js';
 import { operatorKinds } from './consuming/operator.js';
+import { streamAnswer } from './consuming/recipes/stream-answer.js';
+import { transform } from './consuming/recipes/transform.js';
+import { consumerRules } from './consuming/rules.js';
 import { sendJobs } from './consuming/send-jobs.js';
 
-export const consumingKinds: readonly StepKind[] = [consume, workQueue, sendJobs, ...controlKinds, ...operatorKinds];
+export const consumingKinds: readonly StepKind[] = [
+  consume,
+  workQueue,
+  sendJobs,
+  ...controlKinds,
+  ...operatorKinds,
+  streamAnswer,
+  transform,
+  consumerRules,
+  bigBacklog,
+];

@@ -14,6 +14,8 @@ export const redOnly: string = "properties.color = 'red'";
 export interface Member {
   readonly name: string;
   readonly openedMs: number;
+  /** How it takes and acknowledges messages. */
+  readonly style: string;
   readonly concurrency: number;
   readonly prefetchCount: number | undefined;
   readyMs?: number;

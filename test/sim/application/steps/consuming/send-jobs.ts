@@ -26,7 +26,7 @@ export const sendJobs: StepKind<SendJobs> = {
   draw({ tenant, pick }) {
     const variant = pick(['now', 'now', 'delayed', 'second-topic'] as const);
     const keys = Array.from({ length: pick([1, 2, 4, 8]) }, () => pick(['ann', 'bob', 'cy']));
-    return { tenant, variant, keys, ...(variant === 'delayed' && { deliverAfterMs: pick([200, 3000, 20_000, 3_600_000]) }) };
+    return { tenant, variant, keys, ...(variant === 'delayed' && { deliverAfterMs: pick([200, 3000, 20_000, 3_600_000, 28 * 86_400_000]) }) };
   },
   async run(world, { tenant, variant, keys, deliverAfterMs }) {
     const topic = (variant === 'second-topic' ? world.part(SideTopics) : world.part(Topics)).of(tenant);

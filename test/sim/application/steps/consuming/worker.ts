@@ -57,7 +57,7 @@ export class Worker {
     this.args = args;
     this.subscription = subscription;
     this.device = world.device(name);
-    this.member = { name, openedMs: world.nowMs, concurrency, prefetchCount, resumedMs: 0, pausedMs: 0 };
+    this.member = { name, style: args.service.style, openedMs: world.nowMs, concurrency, prefetchCount, resumedMs: 0, pausedMs: 0 };
     subscription.members.push(this.member);
     this.client = this.device.client({ token: world.serviceToken(args.tenant), isMultiplexed, onConnection: (event) => this.#noticed(event) });
     this.consumer = this.client.consumer(topicsOf(args), subscription.name, {
@@ -180,7 +180,7 @@ export class Worker {
     const hasRival = members.some((one) => one !== member && (!isCalm || (one.goneMs ?? world.nowMs) >= member.openedMs));
     const isExpected =
       (status === 409 && settings.type === 'Exclusive' && hasRival) ||
-      (code === 'UNREACHABLE' && member.readyMs === undefined && !isCalm) ||
+      ((code === 'UNREACHABLE' || status === 503) && member.readyMs === undefined && !isCalm) ||
       (code !== undefined && (subscription.wasDeleted || moves.some(({ kind, untilMs }) => kind === 'unsubscribe' && untilMs >= member.openedMs)));
     subscription.check(goesOn, isExpected, () => `${member.name} has failed with ${code} ${status}: ${code === undefined ? stack : message}`);
   }
