@@ -62,6 +62,36 @@ export const consumingFailures: readonly KnownFailure[] = [
     ),
   },
   {
+    title: 'A new subscription with a filter is refused with 412 on a scalable topic that has split',
+    check: 'consumer-ends',
+    detail: /The new filter would discard.* on a scalable topic/,
+    program: JSON.parse(
+      `{"seed":62,"brokersCount":2,"latencyMaxMs":1,"shapes":{"acme":"scalable","beta":"plain"},"steps":[{"kind":"split","afterMs":456,"args":{"tenant":"acme","number":2}},{"kind":"send","afterMs":10,"args":{"tenant":"acme","device":"acmeServer2","keys":["cy"],"color":"blue"}},{"kind":"consume","afterMs":5026,"args":{"tenant":"acme","variant":"Exclusive","worker":"worker12","service":{"subscription":"billing11","settings":{"type":"Exclusive","start":"earliest","ackTimeoutMs":2000,"retryDelayMs":100,"filter":"properties.color = 'red'"},"style":"ack-up-to-here","habits":["slow"]}}}]}`,
+    ),
+  },
+  {
+    title: 'consumer.receive() without a timeoutMs returns undefined after 30 s',
+    check: 'consumer-receive-waits',
+    program: JSON.parse(
+      `{"seed":8,"brokersCount":2,"latencyMaxMs":40,"shapes":{"acme":"plain","beta":"plain"},"metadataLagMaxMs":0,"steps":[{"kind":"consumer-rules","afterMs":21,"args":{"tenant":"beta","variant":"a receive waits"}}]}`,
+    ),
+  },
+  {
+    title: 'A retry holds back all keys when a thousand messages of its key wait',
+    check: 'retry-holds-others',
+    program: JSON.parse(
+      `{"seed":12,"brokersCount":2,"latencyMaxMs":5,"shapes":{"acme":"plain","beta":"plain"},"steps":[{"kind":"big-backlog","afterMs":101,"args":{"tenant":"acme","variant":"a retry on Exclusive"}}]}`,
+    ),
+  },
+  {
+    title: 'More than 10,000 delayed messages stop an Exclusive or Failover consumer',
+    check: 'delay-holds-others',
+    detail: /^Failover with 11100/,
+    program: JSON.parse(
+      `{"seed":28,"brokersCount":2,"latencyMaxMs":1,"shapes":{"acme":"plain","beta":"plain"},"steps":[{"kind":"big-backlog","afterMs":3370,"args":{"tenant":"acme","variant":"very many delays on Failover"}}]}`,
+    ),
+  },
+  {
     title: 'A job that was granted more time goes to a second worker when its topic moves or its broker restarts',
     check: 'job-extended',
     detail: /a timeout.*a fault/,

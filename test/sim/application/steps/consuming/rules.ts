@@ -56,7 +56,7 @@ async function badArguments(stage: Stage): Promise<void> {
   const calls = {
     'ackUpToHere on a Shared subscription': () => message.ackUpToHere(),
     'a final nack without deadLetters': () => message.nack({ isFinal: true }),
-    
+
     'an extension of two days': () => message.extend(2 * 86_400_000),
     'a timeout below a second': () => stage.consumer({ ackTimeoutMs: 999 }).ready(),
     'a seek to an invalid date': () => consumer.seek(new Date(Number.NaN)),
