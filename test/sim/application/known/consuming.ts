@@ -92,6 +92,15 @@ export const consumingFailures: readonly KnownFailure[] = [
     ),
   },
   {
+    title: 'A refused unsubscribe() cuts the connection, so a job in progress goes to a second worker',
+    check: 'consumer-key-at-once',
+    alsoFails: ['job-twice-at-once', 'job-extended', 'job-extend-refusal', 'consumer-repeat', 'consumer-one-active'],
+    detail: /a refused unsubscribe/,
+    program: JSON.parse(
+      `{"seed":1081,"brokersCount":2,"latencyMaxMs":1,"shapes":{"acme":"plain","beta":"plain"},"steps":[{"kind":"consume","afterMs":1302,"args":{"tenant":"acme","variant":"Key_Shared","worker":"worker5","service":{"subscription":"billing4","settings":{"type":"Key_Shared","start":"earliest","retryDelayMs":0,"filter":"properties.color = 'red'"},"style":"run","habits":["extends-late","extends-late","extends-long","extends-late"]}}},{"kind":"send","afterMs":35,"args":{"tenant":"acme","device":"acmeServer1","keys":["ann","bob"],"color":"red"}},{"kind":"consume","afterMs":1000,"args":{"tenant":"acme","variant":"Key_Shared","worker":"worker7","service":{"subscription":"billing4","settings":{"type":"Key_Shared","start":"earliest","retryDelayMs":0,"filter":"properties.color = 'red'"},"style":"run","habits":["extends-late","extends-late","extends-long","extends-late"]},"concurrency":10}},{"kind":"unsubscribe","afterMs":1526,"args":{"tenant":"acme","worker":"worker5","number":0}}]}`,
+    ),
+  },
+  {
     title: 'A job that was granted more time goes to a second worker when its topic moves or its broker restarts',
     check: 'job-extended',
     detail: /a timeout.*a fault/,

@@ -23,6 +23,7 @@ export function circumstancesOf(subscription: Subscription): string {
     'a busy or paused consumer': wasHeldUp(subscription),
     'a delayed message': topics.some(({ sent }) => sent.some(({ dueMs }) => dueMs !== undefined)),
     ...Object.fromEntries(moves.map(({ kind }) => [kind, kind !== 'start'])),
+    'a refused unsubscribe': members.some(({ wasRefused }) => wasRefused),
     'a closed consumer': members.some(({ leavingMs, hasDied }) => leavingMs !== undefined && !hasDied),
     'a dead or blocked worker': wasUpset,
     [world.isCalm(0) ? 'no fault' : 'a fault']: true,

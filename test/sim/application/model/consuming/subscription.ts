@@ -27,6 +27,8 @@ export interface Member {
   /** The length of all its pauses. */
   pausedMs: number;
   hasDied?: boolean;
+  /** It has tried to unsubscribe in vain. */
+  wasRefused?: boolean;
   /** The broker has ended or reset it. */
   wasEnded?: boolean;
 }

@@ -125,6 +125,7 @@ const unsubscribe = control({
       )
       .catch((error: Error) => error);
     world.note(`${member.name} has unsubscribed: ${result}`);
+    member.wasRefused = result !== 'done';
     const isCalm = subscription.isCalm(move.fromMs) && !subscription.wasDeleted;
     const stayed = connected.find(({ leavingMs }) => leavingMs === undefined);
     const isAlone = members.every((one) => one === member || (one.goneMs ?? world.nowMs) < move.fromMs);

@@ -10,6 +10,7 @@ const otherFilter = defineCheck(
   'Another filter gets 409 while consumers are connected, and 412 if it would reject a message of the backlog.',
 );
 const refuses = defineCheck('consumer-bad-argument', 'client.md', 'invalid argument, option name or option value');
+const upToADay = defineCheck('job-extend-limit', 'recipes.md', '`extend` takes up to a day');
 const waits = defineCheck('consumer-receive-waits', 'client.md', '`receive` waits without a limit, or returns `undefined` after its `timeoutMs`.');
 const first = defineCheck(
   'consumer-first',
@@ -57,13 +58,13 @@ async function badArguments(stage: Stage): Promise<void> {
     'ackUpToHere on a Shared subscription': () => message.ackUpToHere(),
     'a final nack without deadLetters': () => message.nack({ isFinal: true }),
 
-    'an extension of two days': () => message.extend(2 * 86_400_000),
     'a timeout below a second': () => stage.consumer({ ackTimeoutMs: 999 }).ready(),
     'a seek to an invalid date': () => consumer.seek(new Date(Number.NaN)),
     'a concurrency of 0': () => consumer.run(() => {}, { concurrency: 0 }),
   };
   for (const [what, call] of Object.entries(calls)) await stage.expect(refuses, what, call, 'BAD_ARGUMENT');
-  await stage.expect(refuses, 'an extension of a day', () => message.extend(86_400_000), 'undefined');
+  await stage.expect(upToADay, 'an extension of two days', () => message.extend(2 * 86_400_000), '400');
+  await stage.expect(upToADay, 'an extension of a day', () => message.extend(86_400_000), 'undefined');
   message.nack({ delayMs: 0 });
   await stage.expect(refuses, 'the consumer afterwards', () => stage.drain(consumer), 'red');
 }
