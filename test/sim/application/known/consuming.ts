@@ -46,27 +46,11 @@ export const consumingFailures: readonly KnownFailure[] = [
     ),
   },
   {
-    title: 'ackUpToHere acknowledges a message of another partition that was never delivered',
-    check: 'consumer-loss',
-    detail: /(partitioned|scalable) topic, ackUpToHere/,
-    program: JSON.parse(
-      `{"seed":431,"brokersCount":2,"latencyMaxMs":40,"shapes":{"acme":"partitioned","beta":"plain"},"metadataLagMaxMs":0,"steps":[{"kind":"consume","afterMs":1070,"args":{"tenant":"acme","variant":"Exclusive","worker":"worker4","service":{"subscription":"billing1","settings":{"type":"Exclusive","start":"latest","ackTimeoutMs":2000,"retryDelayMs":100},"style":"ack-up-to-here","habits":["dies","dies","quick","quick","dies","quick"]}}},{"kind":"send","afterMs":3300,"args":{"tenant":"acme","device":"acmeServer2","keys":["cy","cy","ann","cy","ann","ann"],"color":"red"}}]}`,
-    ),
-  },
-  {
     title: 'After a partition has moved, ackUpToHere leaves earlier messages of other partitions unacknowledged',
     check: 'consumer-backlog',
     detail: /(partitioned|scalable) topic, ackUpToHere.*a fault/,
     program: JSON.parse(
       `{"seed":596,"brokersCount":2,"latencyMaxMs":5,"shapes":{"acme":"partitioned","beta":"plain"},"metadataLagMaxMs":0,"steps":[{"kind":"send","afterMs":1012,"args":{"tenant":"acme","device":"acmeServer1","keys":["cy","bob","ann","ann","ann","cy"],"color":"red"}},{"kind":"consume","afterMs":0,"args":{"tenant":"acme","variant":"Failover","worker":"worker2","service":{"subscription":"billing1","settings":{"type":"Failover","start":"latest"},"style":"ack-up-to-here","habits":["slow","blocks","slow"]}}},{"kind":"unload","afterMs":1570,"args":{"tenant":"acme","number":0}}]}`,
-    ),
-  },
-  {
-    title: 'A new subscription with a filter is refused with 412 on a scalable topic that has split',
-    check: 'consumer-ends',
-    detail: /The new filter would discard.* on a scalable topic/,
-    program: JSON.parse(
-      `{"seed":62,"brokersCount":2,"latencyMaxMs":1,"shapes":{"acme":"scalable","beta":"plain"},"steps":[{"kind":"split","afterMs":456,"args":{"tenant":"acme","number":2}},{"kind":"send","afterMs":10,"args":{"tenant":"acme","device":"acmeServer2","keys":["cy"],"color":"blue"}},{"kind":"consume","afterMs":5026,"args":{"tenant":"acme","variant":"Exclusive","worker":"worker12","service":{"subscription":"billing11","settings":{"type":"Exclusive","start":"earliest","ackTimeoutMs":2000,"retryDelayMs":100,"filter":"properties.color = 'red'"},"style":"ack-up-to-here","habits":["slow"]}}}]}`,
     ),
   },
   {

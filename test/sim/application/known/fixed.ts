@@ -13,6 +13,12 @@ const sendOf = (keys: string[], afterMs: number): Step => step('send', { device:
 
 /** Programs that showed a fault which needs a certain timing. */
 export const fixedFaults: Readonly<Record<string, Program>> = {
+  'ackUpToHere acknowledges a message of another partition that was never delivered': JSON.parse(
+    `{"seed":431,"brokersCount":2,"latencyMaxMs":40,"shapes":{"acme":"partitioned","beta":"plain"},"metadataLagMaxMs":0,"steps":[{"kind":"consume","afterMs":1070,"args":{"tenant":"acme","variant":"Exclusive","worker":"worker4","service":{"subscription":"billing1","settings":{"type":"Exclusive","start":"latest","ackTimeoutMs":2000,"retryDelayMs":100},"style":"ack-up-to-here","habits":["dies","dies","quick","quick","dies","quick"]}}},{"kind":"send","afterMs":3300,"args":{"tenant":"acme","device":"acmeServer2","keys":["cy","cy","ann","cy","ann","ann"],"color":"red"}}]}`,
+  ),
+  'a new subscription with a filter is refused with 412 on a scalable topic that has split': JSON.parse(
+    `{"seed":62,"brokersCount":2,"latencyMaxMs":1,"shapes":{"acme":"scalable","beta":"plain"},"steps":[{"kind":"split","afterMs":456,"args":{"tenant":"acme","number":2}},{"kind":"send","afterMs":10,"args":{"tenant":"acme","device":"acmeServer2","keys":["cy"],"color":"blue"}},{"kind":"consume","afterMs":5026,"args":{"tenant":"acme","variant":"Exclusive","worker":"worker12","service":{"subscription":"billing11","settings":{"type":"Exclusive","start":"earliest","ackTimeoutMs":2000,"retryDelayMs":100,"filter":"properties.color = 'red'"},"style":"ack-up-to-here","habits":["slow"]}}}]}`,
+  ),
   'sends that meet the deletion of their topic cause an unhandled rejection': program(
     'plain',
     [step('recreate', {}, 3000), sendOf(['bob', 'ann', 'bob', 'bob', 'ann', 'ann'], 50), sendOf(['bob', 'ann'], 1), step('recreate', {}, 2)],

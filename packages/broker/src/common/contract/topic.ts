@@ -47,7 +47,9 @@ export interface Topic extends TopicAdministration {
 export interface NewSubscription {
   /** See {@link SubscribeOptions}. */
   readonly isStartUnnamed?: boolean | undefined;
-  /** A user's consumer will give it a filter. */
+  /** Its consumer will give it a filter. */
+  readonly isFiltered?: boolean | undefined;
+  /** That consumer is a user's. */
   readonly isUsersFilter?: boolean | undefined;
 }
 

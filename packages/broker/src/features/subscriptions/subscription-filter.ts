@@ -41,9 +41,13 @@ export function wantedFilter(topic: TopicName, options: Pick<SubscribeOptions, '
   return imposed ?? own ?? (asked === undefined && caller?.user === undefined ? undefined : 'none');
 }
 
-/** Whether a consumer has a user token, and gets a filter from it or asks for one. */
-export function wantsUsersFilter(topic: TopicName, options: Pick<SubscribeOptions, 'caller' | 'filter'>): boolean {
-  return options.caller?.user !== undefined && typeof wantedFilter(topic, options) === 'object';
+/** Whether a consumer asks for a filter or gets one from its token, and whether it is a user's then. */
+export function comingFilter(
+  topic: TopicName,
+  options: Pick<SubscribeOptions, 'caller' | 'filter'>,
+): { isFiltered: boolean; isUsersFilter: boolean } {
+  const isFiltered = typeof wantedFilter(topic, options) === 'object';
+  return { isFiltered, isUsersFilter: isFiltered && options.caller?.user !== undefined };
 }
 
 /** Throws `TOPIC_FILTER_INVALID`. */

@@ -21,7 +21,7 @@ import { refuseUser } from '../../common/contract/users.js';
 import { allOf } from '../../common/contract/watches.js';
 import { filterProperty } from '../../common/filters/message-filter.js';
 import { bucketsMax } from '../../common/rules/segment-layout.js';
-import { wantsUsersFilter } from '../../features/subscriptions/subscription-filter.js';
+import { comingFilter } from '../../features/subscriptions/subscription-filter.js';
 import { positionText } from '../../storage/managed-ledger-api.js';
 import { AccumulatedAcks } from './accumulated-acks.js';
 import { CondensedBatches } from './condensed-batches.js';
@@ -113,7 +113,7 @@ export class BinaryConsumer implements ConsumerSession {
         // An earlier attempt may have ended halfway, too late for the children to inherit the subscription.
         const mayBeMissing = isNew || (segment.state === 'ACTIVE' && topic.storage.log.terminatedAt !== undefined);
         const start = options.initial === 'latest' ? 'latest' : 'earliest';
-        await spreadSubscription(peer, topic.name, { subscription, start, mayBeMissing, isUsersFilter: wantsUsersFilter(topic.name, options) });
+        await spreadSubscription(peer, topic.name, { subscription, start, mayBeMissing, ...comingFilter(topic.name, options) });
       }
       this.#checkNotClosed();
     } catch (error) {

@@ -4,7 +4,7 @@ import { scalableNameOf, segmentText } from '@daybook/proto/internal';
 import type { BrokerApi } from '../../common/contract/broker.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import { type Layout, managedKey, type Segment } from '../../common/contract/scalable-topics.js';
-import type { Topic } from '../../common/contract/topic.js';
+import type { NewSubscription, Topic } from '../../common/contract/topic.js';
 import { needsLayout } from '../shared/lookups.js';
 import type { Peer } from './peer.js';
 import { ownTopic } from './peer.js';
@@ -66,12 +66,7 @@ async function segmentFor({ partitionedTopics }: BrokerApi, { text, name, as }: 
 export async function spreadSubscription(
   { parts: { broker } }: Peer,
   segment: TopicName,
-  {
-    subscription,
-    start,
-    mayBeMissing,
-    isUsersFilter,
-  }: { subscription: string; start: 'earliest' | 'latest'; mayBeMissing: boolean; isUsersFilter: boolean },
+  { subscription, start, mayBeMissing, ...how }: NewSubscription & { subscription: string; start: 'earliest' | 'latest'; mayBeMissing: boolean },
 ): Promise<void> {
   const running = spreading.get(broker) ?? new Map<string, Promise<void>>();
   spreading.set(broker, running);
@@ -80,7 +75,7 @@ export async function spreadSubscription(
   if (mayBeMissing && !running.has(key))
     running.set(
       key,
-      broker.scalableTopics.createSubscription(parent, subscription, start, { isUsersFilter }).finally(() => running.delete(key)),
+      broker.scalableTopics.createSubscription(parent, subscription, start, how).finally(() => running.delete(key)),
     );
   await running.get(key)?.catch((error: unknown) => {
     throw topicErrors.NOT_FOUND.is(error) ? topicErrors.UNAVAILABLE(parent.full, 'a segment is being pruned') : error;

@@ -1,20 +1,20 @@
-import { comparePositions, type Position, partitionedTopicOf, type TopicName } from '@daybook/proto';
-import type { Delivery } from '../../common/contract/topic.js';
+import { comparePositions, partitionedTopicOf, type TopicName } from '@daybook/proto';
+import type { Delivery, MessageIds } from '../../common/contract/topic.js';
 
 /** Consecutive deliveries from one partition. */
 interface Run {
   readonly partition: string;
   /** The first one that is new on this connection. A redelivery says nothing about what preceded its first copy. */
-  first: Position | undefined;
-  last: Position;
+  first: MessageIds | undefined;
+  last: MessageIds;
 }
 
 interface History {
   runs: Run[];
   /** By partition: the last position in the runs that were dropped for room. */
-  readonly older: Map<string, Position>;
+  readonly older: Map<string, MessageIds>;
   /** By partition. */
-  readonly highest: Map<string, Position>;
+  readonly highest: Map<string, MessageIds>;
 }
 
 const runsMax = 4096;
@@ -29,10 +29,11 @@ export class DeliveryOrder {
     const { runs, older, highest } = this.#historyOf(topic);
     const partition = topic.full;
     const before = highest.get(partition);
-    const first = deliveries.find(({ entry }) => before === undefined || comparePositions(entry.position, before) > 0)?.entry.position;
-    const last = deliveries.at(-1)?.entry.position;
-    if (last === undefined) return;
-    if (first !== undefined) highest.set(partition, last);
+    const fresh = deliveries.find((delivery) => before === undefined || compare(firstOf(delivery), before) > 0);
+    const final = deliveries.at(-1);
+    if (final === undefined) return;
+    const [first, last] = [fresh && firstOf(fresh), lastOf(final)];
+    highest.set(partition, later(before, last));
     const previous = runs.at(-1);
     if (previous?.partition !== partition) runs.push({ partition, first, last });
     else [previous.first, previous.last] = [previous.first ?? first, later(previous.last, last)];
@@ -40,7 +41,7 @@ export class DeliveryOrder {
   }
 
   /** The last position that each other partition had delivered before this message. */
-  before(topic: TopicName, position: Position): Map<string, Position> {
+  before(topic: TopicName, position: MessageIds): Map<string, MessageIds> {
     const { runs, older } = this.#historyOf(topic);
     const at = indexIn(runs, topic, position);
     if (at < 0) return new Map();
@@ -51,7 +52,7 @@ export class DeliveryOrder {
   }
 
   /** As {@link before}, for a message that is acknowledged: the earlier runs are needed no more. */
-  takeBefore(topic: TopicName, position: Position): Map<string, Position> {
+  takeBefore(topic: TopicName, position: MessageIds): Map<string, MessageIds> {
     const before = this.before(topic, position);
     const { runs, older } = this.#historyOf(topic);
     if (before.size > 0) older.clear();
@@ -79,13 +80,35 @@ export class DeliveryOrder {
   }
 }
 
-function indexIn(runs: readonly Run[], { full }: TopicName, position: Position): number {
+function indexIn(runs: readonly Run[], { full }: TopicName, position: MessageIds): number {
   return runs.findIndex(
-    ({ partition, first, last }) =>
-      partition === full && first !== undefined && comparePositions(first, position) <= 0 && comparePositions(position, last) <= 0,
+    ({ partition, first, last }) => partition === full && first !== undefined && compare(first, position) <= 0 && compare(position, last) <= 0,
   );
 }
 
-function later(one: Position | undefined, other: Position): Position {
-  return one !== undefined && comparePositions(one, other) > 0 ? one : other;
+function later(one: MessageIds | undefined, other: MessageIds): MessageIds {
+  return one !== undefined && compare(one, other) > 0 ? one : other;
+}
+
+/** Without an index, an id stands for the end of its entry. */
+function compare(one: MessageIds, other: MessageIds): number {
+  const indexOf = ({ batchIndexes }: MessageIds): number => batchIndexes?.at(-1) ?? Number.MAX_SAFE_INTEGER;
+  return comparePositions(one, other) || indexOf(one) - indexOf(other);
+}
+
+function firstOf({ entry: { position }, acknowledgedIndexes }: Delivery): MessageIds {
+  const absent = new Set(acknowledgedIndexes);
+  let index = 0;
+  while (absent.has(index)) index++;
+  return { ledgerId: position.ledgerId, entryId: position.entryId, batchIndexes: [index] };
+}
+
+/** The rest of a batch may be delivered later. */
+function lastOf({ entry: { position }, acknowledgedIndexes, messagesCount }: Delivery): MessageIds {
+  if (acknowledgedIndexes.length === 0) return position;
+  const absent = new Set(acknowledgedIndexes);
+  const batchSize = messagesCount + absent.size;
+  let index = batchSize - 1;
+  while (absent.has(index)) index--;
+  return index === batchSize - 1 ? position : { ledgerId: position.ledgerId, entryId: position.entryId, batchIndexes: [index], batchSize };
 }

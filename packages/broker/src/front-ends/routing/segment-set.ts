@@ -7,7 +7,7 @@ import type { MessageIds, SubscribeOptions } from '../../common/contract/topic.j
 import { filterProperty } from '../../common/filters/message-filter.js';
 import { holdIn } from '../../common/rules/deletion-hold.js';
 import { ancestorsOf, descendantsOf, readableSegments } from '../../common/rules/segment-layout.js';
-import { wantedFilter, wantsUsersFilter } from '../../features/subscriptions/subscription-filter.js';
+import { comingFilter, wantedFilter } from '../../features/subscriptions/subscription-filter.js';
 import type { RoutingParts } from './local-owner.js';
 import type { Question } from './topic-owner.js';
 
@@ -98,7 +98,7 @@ export class SegmentSet {
     const { subscription, isDurable, isCompacted, isStartUnnamed } = this.#consumer;
     const start = this.#startsAtEnd ? 'latest' : 'earliest';
     if (isDurable && !this.#isSpread) {
-      const how = { asOf: this.#first?.layout, isCompacted, isStartUnnamed, isUsersFilter: wantsUsersFilter(this.name, this.#consumer) };
+      const how = { asOf: this.#first?.layout, isCompacted, isStartUnnamed, ...comingFilter(this.name, this.#consumer) };
       await this.#parts.broker.scalableTopics.createSubscription(this.name, subscription, start, how);
     }
     this.#isSpread = true;
@@ -236,7 +236,7 @@ export class SegmentSet {
       this.isFirstSubscription = await this.#parts.broker.scalableTopics.isFirstSubscription(
         this.name,
         subscription,
-        wantsUsersFilter(this.name, this.#consumer),
+        comingFilter(this.name, this.#consumer).isUsersFilter,
       );
     this.#first = { layout, incarnation };
     if (this.#isLate) return;

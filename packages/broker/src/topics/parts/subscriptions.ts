@@ -350,9 +350,10 @@ export class Subscriptions implements SubscriptionHost {
   }
 
   /** `TOPIC_SUBSCRIPTION_EXISTS`. */
-  async create(name: string, start: InitialPosition, { isStartUnnamed, isUsersFilter }: NewSubscription = {}): Promise<void> {
+  async create(name: string, start: InitialPosition, { isStartUnnamed, isFiltered, isUsersFilter }: NewSubscription = {}): Promise<void> {
     const initial = await resolvedStart(this.#log, start, this.#parts.compaction);
-    const properties = new Map((isUsersFilter ? [userMark, awaitsFilterKey] : []).map((key) => [key, 1n]));
+    const properties = new Map((isUsersFilter ? [userMark] : []).map((key) => [key, 1n]));
+    if (isFiltered) properties.set(awaitsFilterKey, 1n);
     await this.#withinQuota(name, () => this.#create(name, { initial, isStartUnnamed, properties }));
   }
 
