@@ -252,7 +252,7 @@ export interface ReaderOptions<T = unknown> {
   startAfter?: string;
   /** Starts with the last so many messages that pass the filter, from 1 to 1,000. */
   last?: number;
-  /** Starts with the first stored message that was published then or later. */
+  /** Starts with the first stored message that was published then or later, or at the end if there is none. */
   startTime?: Date;
   /** Receives only the messages that match, such as `key = 'alice'`. */
   filter?: string;

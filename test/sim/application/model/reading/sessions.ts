@@ -110,7 +110,13 @@ export class Session {
   notice(kind: Notice['kind'], of: string, reason: string = ''): void {
     this.#world.note(`${this.device.name}: ${of}: ${kind} ${reason}`);
     this.notices.push({ kind, of, atMs: this.#world.nowMs });
-    const isUndisturbed = !this.isStream && this.#world.isCalm(0) && this.hasSameRights && !this.mayBeRefused(0) && !of.startsWith('producer');
+    // A table view reconnects to reread its topic.
+    const isUndisturbed =
+      !this.isStream &&
+      this.#world.isCalm(0) &&
+      this.hasSameRights &&
+      !this.mayBeRefused(0) &&
+      !/^producer|^table view .*\(1013\)/.test(`${of} ${reason}`);
     this.#world.check(keepsSocket, kind !== 'lost' || !isUndisturbed, () => `${of} on ${this.device.name} was lost without a fault: ${reason}`);
   }
 

@@ -29,7 +29,8 @@ export function sidesOf(start: Start, opening: Opening, log: readonly Entry[]): 
     case 'latest':
       return (entry) => byTime(entry, opening.openedMs, opening.readyMs);
     case 'time':
-      return (entry) => (opening.hasWrongTimes ? 'unsure' : byTime(entry, start.atMs - 1, start.atMs + 1));
+      return (entry) =>
+        opening.hasWrongTimes ? 'unsure' : byTime(entry, Math.min(start.atMs - 1, opening.openedMs), Math.min(start.atMs + 1, opening.readyMs));
     case 'last':
       return sidesOfLast(start.count, opening, log);
     case 'id': {

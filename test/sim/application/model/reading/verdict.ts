@@ -13,7 +13,11 @@ const startChecks: Record<Trail['start']['kind'], Check> = {
   earliest: noLoss,
   latest: defineCheck('start-latest', 'client.md', 'Everything that is published after `await reader.ready()`'),
   last: defineCheck('start-last', 'client.md', 'The last 1 to 1,000 matching messages of all partitions'),
-  time: defineCheck('start-time', 'client.md', 'The first message that was published then or later'),
+  time: defineCheck(
+    'start-time',
+    'client.md',
+    'The first message that was published then or later. A time in the future starts at the end, like no option.',
+  ),
   id: defineCheck('start-id', 'client.md', 'One id positions only its own partition and the others repeat, so store `position` to resume exactly.'),
 };
 
@@ -77,8 +81,7 @@ export class Verdict {
     const lossCheck = lost && trail.mayBeGone(lost.sent) ? tellsGap : lost && lost.sent.begunMs > trail.readyMs ? noLoss : undefined;
     this.#check(lossCheck ?? startChecks[trail.start.kind], lost === undefined, () => `missed ${lost?.sent.name}, and had no event gap`);
     const early = first.find((entry) => this.#sideOf(entry) === 'before');
-    const startText = trail.start.kind === 'time' && trail.start.atMs > trail.openedMs ? 'its start in the future' : 'its start';
-    this.#check(startChecks[trail.start.kind], early === undefined, () => `got ${early?.sent.name}, which lies before ${startText}`);
+    this.#check(startChecks[trail.start.kind], early === undefined, () => `got ${early?.sent.name}, which lies before its start`);
     if (trail.start.kind === 'last') this.#checkCount(trail.start.count, first);
     for (const run of this.#runs)
       for (const [index, entry] of run.entries()) {
