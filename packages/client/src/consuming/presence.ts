@@ -26,6 +26,7 @@ interface Frame<T> {
   result?: string;
   user?: string;
   settleMs?: number;
+  setAtMs?: number;
   count?: number;
   members?: Entries<T>;
   changed?: Entries<T>;
@@ -55,7 +56,9 @@ export class Presence<T = unknown> {
   #timer: ReturnType<typeof setTimeout> | undefined;
   #lostAtMs = 0;
   #state: string | undefined;
-  #setAtMs = performance.now();
+  #calledAtMs = performance.now();
+  /** When the state was set, by the broker's clock. The device's own clocks miss its sleep, or may jump. */
+  #setAtMs: number | undefined;
   /** The calls of {@link set} that wait to be sent, and for the broker's answer. */
   #unsent: Signal | undefined;
   #sent: Signal | undefined;
@@ -73,7 +76,8 @@ export class Presence<T = unknown> {
     this.#connection = new Connection(brokers, {
       name: `presence of ${topic}`,
       topics: [topic],
-      path: () => `/ws/v2/presence/${path}${queryText({ state: this.#state, ageMs: Math.round(performance.now() - this.#setAtMs) })}`,
+      path: () =>
+        `/ws/v2/presence/${path}${queryText({ state: this.#state, ageMs: Math.round(performance.now() - this.#calledAtMs), setAtMs: this.#setAtMs })}`,
       opened: () => this.#send(),
       isReady: () => this.count > 0,
       message: (data) => this.#received(JSON.parse(String(data))),
@@ -97,7 +101,7 @@ export class Presence<T = unknown> {
   /** Replaces this user's state. Of calls that come faster than the broker takes them, only the last is sent. */
   async set(state: T, options: CallOptions = {}): Promise<void> {
     this.#state = stateText(state);
-    this.#setAtMs = performance.now();
+    this.#calledAtMs = performance.now();
     if (this.#end === undefined) {
       const confirmed = this.#nextSend();
       this.#send();
@@ -141,8 +145,9 @@ export class Presence<T = unknown> {
     socket.send(`{"state":${this.#state}}`);
   }
 
-  #received({ result, user, settleMs = 0, count = this.#toldCount, members, changed = members ?? [], left = [] }: Frame<T>): void {
+  #received({ result, user, settleMs = 0, setAtMs, count = this.#toldCount, members, changed = members ?? [], left = [] }: Frame<T>): void {
     if (this.#end !== undefined) return;
+    this.#setAtMs = setAtMs ?? this.#setAtMs;
     if (result !== undefined) {
       this.#sent?.resolve();
       this.#sent = undefined;

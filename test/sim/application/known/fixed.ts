@@ -44,4 +44,9 @@ export const fixedFaults: Readonly<Record<string, Program>> = {
     ],
     { seed: 368, brokersCount: 3, latencyMaxMs: 5 },
   ),
+  "a tab that has slept replaces the newer presence state of the user's other tab": program('plain', [
+    step('presence', { name: 'presence1', device: 'tabCy1', state: 1 }),
+    step('presence', { name: 'presence2', device: 'tabCy2', state: 2 }, 500),
+    step('device-sleeps', { number: 0, durationMs: 90_000 }, 500),
+  ]),
 };

@@ -93,6 +93,11 @@ export class Room {
     this.audience.showOwn(guest);
   }
 
+  /** When the state of a tab was set. The tab names this time when it returns. */
+  setAtMs(key: string): number {
+    return this.#seats.get(key)?.tab.atMs ?? 0;
+  }
+
   /** Unless `isForGood`, the tab stays for the grace time. */
   leave(key: string, guest: Guest, isForGood: boolean): void {
     this.audience.remove(guest);

@@ -7,7 +7,7 @@ const path = 'presence/persistent/public/default/room';
 t.test('a plain WebSocket with bad states → each gets an error, and the member stays', async (t) => {
   const { base } = await frontEndUnderTest(t);
   const large = JSON.stringify('ü'.repeat(512));
-  for (const query of ['state={', `state=${encodeURIComponent(large)}`, 'ageMs=-1'])
+  for (const query of ['state={', `state=${encodeURIComponent(large)}`, 'ageMs=-1', 'setAtMs=x'])
     await t.rejects(TestClient.open(base, `${path}?${query}`), { status: 400 });
   const socket = await TestClient.open(base, `${path}?state=1`);
   t.teardown(() => socket.socket.terminate());
@@ -19,13 +19,20 @@ t.test('a plain WebSocket with bad states → each gets an error, and the member
   t.match(results(), [/"state"/, /"state"/, /"state"/, /1024/, /1024/, /"state"/, 'ok']);
 });
 
+t.test('a tab returns with the time of its state → that time counts, and not the age that the tab has measured', async (t) => {
+  const { base } = await frontEndUnderTest(t);
+  const socket = await TestClient.open(base, `${path}?state=1&ageMs=0&setAtMs=5000`);
+  t.teardown(() => socket.socket.terminate());
+  t.match(await socket.take(1), [{ setAtMs: 5000 }]);
+});
+
 t.test('states come faster than allowed → they wait, and all are answered', async (t) => {
   const { base } = await frontEndUnderTest(t);
   const socket = await TestClient.open(base, path);
   t.teardown(() => socket.socket.terminate());
   const startMs = performance.now();
   for (let state = 0; state < 24; state++) socket.send({ state });
-  await until(() => socket.frames.filter((frame) => frame === '{"result":"ok"}').length === 24);
+  await until(() => socket.frames.filter((frame) => JSON.parse(frame).result === 'ok').length === 24);
   t.ok(performance.now() - startMs > 250);
 });
 

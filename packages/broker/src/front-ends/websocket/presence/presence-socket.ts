@@ -79,12 +79,14 @@ function tabOf({ clock, random }: Parts, { role, user }: Identity, query: Readon
     .slice(0, 16);
   const name = user?.name ?? role ?? `anonymous-${id}`;
   if (name.length > nameLengthMax) throw new Refused(400, `presence needs a role of at most ${nameLengthMax} characters`);
-  const [given, ageMs = '0'] = [query.get('state'), query.get('ageMs')];
+  const [given, ageMs = '0', setAtMs] = [query.get('state'), query.get('ageMs'), query.get('setAtMs')];
   if (!/^\d{1,12}$/.test(ageMs)) throw new InvalidParameter('ageMs must be a whole number of at most 12 digits');
+  if (setAtMs !== undefined && !/^-?\d{1,15}$/.test(setAtMs)) throw new InvalidParameter('setAtMs must be a whole number of at most 15 digits');
+  const atMs = setAtMs === undefined ? clock.wallMs() - Number(ageMs) : Math.min(Number(setAtMs), clock.wallMs());
   const state = given === undefined ? 'null' : stateIn(given, (value) => value, 'state must be JSON');
   if (typeof state !== 'string') throw new InvalidParameter(state.fault);
   // A tab without a state leaves that of the others alone.
-  return { user: name, id, number: turn?.number ?? 0, state, atMs: given === undefined ? 0 : clock.wallMs() - Number(ageMs) };
+  return { user: name, id, number: turn?.number ?? 0, state, atMs: given === undefined ? 0 : atMs };
 }
 
 /** The state is written anew, so that nothing but one JSON value can reach the frames of others. */
@@ -118,7 +120,7 @@ class PresenceSocket implements SessionHandler, Guest {
     this.#room = room;
     this.#key = keyOf(tab);
     room.join(tab, this);
-    session.send(`{"user":${jsonText(tab.user)},"settleMs":${seesOnlyItself ? 0 : room.settleMs}}`);
+    session.send(`{"user":${jsonText(tab.user)},"settleMs":${seesOnlyItself ? 0 : room.settleMs},"setAtMs":${room.setAtMs(this.#key)}}`);
     room.audience.add(this);
   }
 
@@ -158,7 +160,11 @@ class PresenceSocket implements SessionHandler, Guest {
   #obey(state: ReturnType<typeof stateIn>): void {
     const session = this.#session;
     if (typeof state === 'string') this.#room.set(this.#key, this, state);
-    session.send(typeof state === 'string' ? '{"result":"ok"}' : `{"result":"error","errorMsg":${jsonText(state.fault)}}`);
+    session.send(
+      typeof state === 'string'
+        ? `{"result":"ok","setAtMs":${this.#room.setAtMs(this.#key)}}`
+        : `{"result":"error","errorMsg":${jsonText(state.fault)}}`,
+    );
     const delayMs = this.#parts.presence.charge(session.caller.role ?? this.user);
     if (delayMs === 0) return;
     session.hold(holds.commands);
