@@ -49,4 +49,16 @@ export const fixedFaults: Readonly<Record<string, Program>> = {
     step('presence', { name: 'presence2', device: 'tabCy2', state: 2 }, 500),
     step('device-sleeps', { number: 0, durationMs: 90_000 }, 500),
   ]),
+  'a batch is never delivered again to consumers with a timeout, after it has killed two of them': program('plain', [
+    sendOf(['ann', 'ann'], 0),
+    step('consume', {
+      worker: 'worker',
+      service: {
+        subscription: 'billing',
+        style: 'run',
+        habits: ['keeps-dying'],
+        settings: { type: 'Shared', ackTimeoutMs: 5000, deadLetters: { maxRetries: 2 }, start: 'earliest' },
+      },
+    }),
+  ]),
 };

@@ -139,8 +139,9 @@ export class Deliveries {
     );
     const runs: { redeliveryCount: number; indexes: number[] }[] = [];
     const suspectAt = wanted.findIndex(({ index }) => this.#books.isSuspect(position, consumer, index));
-    if (suspectAt === 0) consumer.isolation = 'holds-suspect';
     const countMax = Math.min(consumer.batchRoomCount, suspectAt < 0 ? wanted.length : Math.max(1, suspectAt));
+    // Isolation leaves no room, so it begins after the count.
+    if (suspectAt === 0) consumer.isolation = 'holds-suspect';
     for (const { index, redeliveryCount } of wanted.slice(0, countMax)) {
       const last = runs.at(-1);
       if (last?.redeliveryCount === redeliveryCount) last.indexes.push(index);
