@@ -1,6 +1,6 @@
 import type { StepKind } from '../program.js';
 import { bigBacklog } from './consuming/backlogs.js';
-import { consume, workQueue } from './consuming/consume.js';
+import { binaryConsumer, consume, workQueue } from './consuming/consume.js';
 import { controlKinds } from './consuming/controls.js';
 import { operatorKinds } from './consuming/operator.js';
 import { streamAnswer } from './consuming/recipes/stream-answer.js';
@@ -11,6 +11,7 @@ import { sendJobs } from './consuming/send-jobs.js';
 export const consumingKinds: readonly StepKind[] = [
   consume,
   workQueue,
+  binaryConsumer,
   sendJobs,
   ...controlKinds,
   ...operatorKinds,

@@ -16,6 +16,7 @@ export function circumstancesOf(subscription: Subscription): string {
   const facts = {
     [`${settings.type} on a ${topics[0]?.shape} topic`]: true,
     ackUpToHere: members[0]?.style === 'ack-up-to-here',
+    binary: members[0]?.style === 'binary',
     'several topics': topics.length > 1,
     'several consumers': members.length > 1,
     'dead letters': settings.deadLetters !== undefined,

@@ -42,7 +42,9 @@ export function identify(subscription: Subscription, member: Member, message: Co
   subscription.check(asSent, isIntact, () => `${got} with the key ${message.key} and ${JSON.stringify(message.properties)}`);
   subscription.check(filtered, subscription.matches(sent), () => `${got}, which its filter rejects`);
   const earlyMs = (sent.dueMs ?? 0) - world.nowMs;
-  subscription.check(notEarly, earlyMs <= 1, () => `${got} ${Math.round(earlyMs)} ms early`);
+  // As in Pulsar, only the client library holds them back for these types.
+  const isUndelayed = member.style === 'binary' && ['Exclusive', 'Failover'].includes(subscription.settings.type as string);
+  subscription.check(notEarly, earlyMs <= 1 || isUndelayed, () => `${got} ${Math.round(earlyMs)} ms early`);
   return { sent, topic };
 }
 

@@ -14,7 +14,7 @@ function maybe<K extends string, V>({ random, pick }: Draft, chance: number, nam
 }
 
 function suits(habit: Habit, style: Style, { ackTimeoutMs }: Settings): boolean {
-  if (style === 'ack-up-to-here') return ['quick', 'slow', 'long', 'blocks', 'dies'].includes(habit);
+  if (style === 'ack-up-to-here' || style === 'binary') return ['quick', 'slow', 'long', 'blocks', 'dies'].includes(habit);
   if (habit === 'forgets') return style !== 'run' && ackTimeoutMs !== undefined;
   return habit !== 'postpones' || style !== 'run';
 }
@@ -87,7 +87,21 @@ export const workQueue: StepKind<WorkerArguments> = {
   draw: (draft) => drawWorker(draft, workQueue, true),
 };
 
-/** One of the earlier workers. */
+/** A Pulsar client, without the options that only the library has. */
+export const binaryConsumer: StepKind<WorkerArguments> = {
+  ...consume,
+  name: 'binary-consumer',
+  shapes: ['plain', 'partitioned'],
+  draw(draft) {
+    const args = drawWorker(draft, binaryConsumer, false);
+    const { subscription, settings, habits } = args.service;
+    const plain = { type: settings.type ?? 'Exclusive', start: 'earliest' } as const;
+    const service: Service = { subscription, settings: plain, style: 'binary', habits: habits.filter((one) => suits(one, 'binary', plain)) };
+    return { ...args, service, concurrency: 1 };
+  },
+};
+
+/** One of the earlier workers that use the library. */
 export function drawEarlier(draft: Draft, isSuitable: (args: WorkerArguments) => boolean = () => true): WorkerArguments | undefined {
   return draft.pick([...draft.earlier(consume), ...draft.earlier(workQueue)].filter(isSuitable));
 }

@@ -14,7 +14,7 @@ export interface Loop {
   handle(message: ConsumerMessage): Promise<Attempt | undefined>;
 }
 
-export type Style = 'run' | 'for-await' | 'receive' | 'abort' | 'ack-up-to-here';
+export type Style = 'run' | 'for-await' | 'receive' | 'abort' | 'ack-up-to-here' | 'binary';
 
 async function run({ consumer, concurrency, device, handle }: Loop): Promise<void> {
   const handler = async (message: ConsumerMessage): Promise<void> => {
@@ -81,4 +81,5 @@ export const loops: Readonly<Record<Style, (loop: Loop) => Promise<void>>> = {
   receive: (loop) => poll(loop, (timeoutMs) => loop.consumer.receive({ timeoutMs })),
   abort: (loop) => poll(loop, (waitMs) => receiveUntilAborted(loop, waitMs)),
   'ack-up-to-here': acknowledgeCumulatively,
+  binary: (loop) => poll(loop, () => loop.consumer.receive()),
 };

@@ -1,6 +1,7 @@
 import type { Client, ClientError, ConnectionEvent, Consumer, ConsumerMessage, Topics } from '@daybook/client';
 import { defineCheck } from '../../checks.js';
 import type { Device } from '../../machines/device.js';
+import { PulsarConsumer } from '../../machines/pulsar-consumer.js';
 import { checkDelivery, identify } from '../../model/consuming/deliveries.js';
 import type { Attempt, Member, Settings, Subscription } from '../../model/consuming/subscription.js';
 import { checkTiming } from '../../model/consuming/timing.js';
@@ -44,7 +45,7 @@ export class Worker {
   readonly args: WorkerArguments;
   readonly subscription: Subscription;
   readonly device: Device;
-  readonly client: Client;
+  readonly client: Pick<Client, 'close'>;
   readonly consumer: Consumer;
   readonly member: Member;
   readonly received: Map<ConsumerMessage, Attempt> = new Map();
@@ -59,12 +60,17 @@ export class Worker {
     this.device = world.device(name);
     this.member = { name, style: args.service.style, openedMs: world.nowMs, concurrency, prefetchCount, resumedMs: 0, pausedMs: 0 };
     subscription.members.push(this.member);
-    this.client = this.device.client({ token: world.serviceToken(args.tenant), isMultiplexed, onConnection: (event) => this.#noticed(event) });
-    this.consumer = this.client.consumer(topicsOf(args), subscription.name, {
-      ...settings,
-      name,
-      ...(prefetchCount !== undefined && { prefetchCount }),
-    });
+    const [token, options] = [world.serviceToken(args.tenant), { ...settings, name, ...(prefetchCount !== undefined && { prefetchCount }) }];
+    if (args.service.style === 'binary') {
+      const [addresses, topic] = [world.brokers.map(({ address }) => address), `persistent://${topicsOf(args)}`];
+      // Its loop only receives and acknowledges, and it is only closed.
+      this.consumer = new PulsarConsumer(this.device, { ...options, addresses, token, topic, subscription: subscription.name }) as never;
+      this.client = this.consumer;
+    } else {
+      const client = this.device.client({ token, isMultiplexed, onConnection: (event) => this.#noticed(event) });
+      this.consumer = client.consumer(topicsOf(args), subscription.name, options);
+      this.client = client;
+    }
     void this.device.died.then(() => this.#died());
   }
 

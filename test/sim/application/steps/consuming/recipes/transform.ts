@@ -25,7 +25,7 @@ interface Transform {
 }
 
 export const transform: StepKind<Transform> = {
-  name: 'transform',
+  name: 'transform-workers',
   role: 'feature',
   variants,
   weight: 0.5,
