@@ -83,6 +83,14 @@ export class BrokerMachine {
     run?.clock.resume();
   }
 
+  /** It cannot reach the metadata until `duration` resolves. */
+  async loseMetadata(duration: Promise<void>): Promise<void> {
+    const store = this.#run?.parts.store;
+    store?.suspend();
+    await duration;
+    store?.resume();
+  }
+
   /** Calls the listener when a write to the metadata has taken effect, before the broker learns of that. */
   onMetadataWrite(listener: (() => void) | undefined): void {
     const metadata = this.#run?.parts.metadata;

@@ -25,6 +25,8 @@ export class Device implements Host {
   readonly #random: SimRandom;
   readonly #page: EventTarget = new EventTarget();
   readonly #webSockets: WebSocket[] = [];
+  /** What waits for a frozen page. */
+  #held: (() => void)[] | undefined;
   #die: () => void = () => {};
   #sleptMs: number = 0;
   #asleepSinceMs: number | undefined;
@@ -101,6 +103,16 @@ export class Device implements Host {
     for (const socket of this.#webSockets) socket.close(1001);
   }
 
+  /** A page in the back/forward cache runs no script until the result is called. The browser still answers the pings of its sockets. */
+  freeze(): () => void {
+    this.#held ??= [];
+    return () => {
+      const held = this.#held ?? [];
+      this.#held = undefined;
+      for (const task of held) this.clock.endOfTurn(task);
+    };
+  }
+
   kill(): void {
     this.clock.stop();
     this.#network.killed(this);
@@ -110,6 +122,22 @@ export class Device implements Host {
   }
 
   readonly #connectFor = ({ host, port }: { host?: unknown; port?: unknown }): never => this.connect(String(host), Number(port)) as never;
+
+  readonly #inPage = (task: () => void): void => {
+    if (this.#held === undefined) task();
+    else this.#held.push(task);
+  };
+
+  #setTimeout(task: () => void, delayMs: number): Pick<Timer, 'cancel'> {
+    let isCancelled = false;
+    const timer = this.clock.after(Math.max(1, delayMs), () => this.#inPage(() => isCancelled || task()));
+    return {
+      cancel(): void {
+        isCancelled = true;
+        timer.cancel();
+      },
+    };
+  }
 
   #timeGlobals(): object {
     const { clock } = this;
@@ -123,7 +151,7 @@ export class Device implements Host {
       }
     }
     return {
-      setTimeout: (task: () => void, delayMs: number = 0): Timer => clock.after(Math.max(1, delayMs), task),
+      setTimeout: (task: () => void, delayMs: number = 0): object => this.#setTimeout(task, delayMs),
       clearTimeout: (timer: Timer | undefined): void => timer?.cancel(),
       setImmediate: (task: () => void): void => clock.endOfTurn(task),
       performance: { now: (): number => (this.#asleepSinceMs ?? clock.monoMs()) - this.#sleptMs },
@@ -144,7 +172,7 @@ export class Device implements Host {
 
   #networkGlobals(isBrowser: boolean): object {
     const simulated = { createConnection: this.#connectFor, closeTimeout: neverMs, perMessageDeflate: false };
-    const webSockets = this.#webSockets;
+    const [webSockets, inPage] = [this.#webSockets, this.#inPage];
     class NodeWebSocket extends WebSocket {
       constructor(url: string, options: object) {
         super(url, { ...options, ...simulated });
@@ -157,6 +185,11 @@ export class Device implements Host {
         // A page cannot end a socket without the closing handshake.
         Object.assign(this, { terminate: undefined });
         webSockets.push(this);
+      }
+
+      override emit(name: string, ...values: unknown[]): boolean {
+        inPage(() => super.emit(name, ...values));
+        return true;
       }
     }
     if (!isBrowser) return { fetch: this.fetch, NodeWebSocket, process: { versions: { node: '26' } } };

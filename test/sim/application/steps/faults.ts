@@ -116,6 +116,23 @@ const pause = ofBroker({
   strike: (world, broker, durationMs) => broker.pause(world.clock.sleep(durationMs)),
 });
 
+/** It is shorter than a session, because sessions do not expire while all ZooKeeper servers are down. */
+const metadataOutage = fault<World>(
+  {
+    name: 'metadata-outage',
+    durationsMs: [1000, 8000],
+    text: (seconds) => `cannot reach its metadata for ${seconds} s`,
+    async strike({ brokers, clock }, _, durationMs) {
+      const duration = clock.sleep(durationMs);
+      for (const broker of brokers) broker.isBusy = true;
+      await Promise.all(brokers.map((broker) => broker.loseMetadata(duration)));
+      for (const broker of brokers) broker.isBusy = false;
+    },
+  },
+  'cluster',
+  (world) => (world.brokers.some(({ isBusy }) => isBusy) ? undefined : world),
+);
+
 const reset = ofDevice({
   name: 'reset-connections',
   durationsMs: [0],
@@ -196,4 +213,29 @@ const passDays: StepKind<Arguments & { readonly days: number }> = {
 
 const housekeepingMs = 130_000;
 
-export const faultKinds: readonly StepKind[] = [restart, kill, killAtWrite, pause, reset, loseResponses, silence, sleep, die, wrongClock, passDays];
+/** What happens once a minute happens while all clients are connected. */
+const passMinutes: StepKind = {
+  name: 'minutes-pass',
+  role: 'event',
+  weight: 0.5,
+  isExclusive: true,
+  draw: ({ earlier }) => (earlier(passMinutes).length === 0 ? {} : undefined),
+  run: (world) => world.clock.sleep(housekeepingMs),
+  print: () => `await sleep(${housekeepingMs});`,
+};
+
+export const faultKinds: readonly StepKind[] = [
+  restart,
+  kill,
+  killAtWrite,
+  pause,
+  metadataOutage,
+  reset,
+  loseResponses,
+  silence,
+  sleep,
+  die,
+  wrongClock,
+  passMinutes,
+  passDays,
+];

@@ -1,4 +1,5 @@
 import type { World } from '../../world.js';
+import { storedIn } from '../sending/stored.js';
 import type { Sent, Topic } from '../topics.js';
 
 /** A message that may be stored, with what receipts and readers have told of its place. */
@@ -18,6 +19,7 @@ export interface Entry {
 export class Logs {
   readonly #world: World;
   readonly #sightings: Map<Sent, { readonly id: string; readonly atMs: number }> = new Map();
+  readonly #deletionsMs: Map<Sent, number> = new Map();
 
   constructor(world: World) {
     this.#world = world;
@@ -33,6 +35,18 @@ export class Logs {
 
   saw(sent: Sent, id: string): void {
     if (!this.#sightings.has(sent)) this.#sightings.set(sent, { id, atMs: this.#world.nowMs });
+  }
+
+  /** Finds out which messages have been deleted. It learns nothing if the search fails. */
+  async survey(topic: Topic): Promise<void> {
+    const confirmed = topic.sent.filter(({ outcome }) => outcome === 'confirmed');
+    const stored = this.#world.isCalm(this.#world.nowMs) ? await storedIn(this.#world, topic).catch(() => undefined) : undefined;
+    for (const sent of confirmed)
+      if (stored?.every(({ name }) => name !== sent.name) && !this.#deletionsMs.has(sent)) this.#deletionsMs.set(sent, this.#world.nowMs);
+  }
+
+  wasDeleted(sent: Sent, byMs: number): boolean {
+    return (this.#deletionsMs.get(sent) ?? Number.POSITIVE_INFINITY) <= byMs;
   }
 
   storedMs(sent: Sent): number {

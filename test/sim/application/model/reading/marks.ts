@@ -6,6 +6,7 @@ import type { Session } from './sessions.js';
 /** A call of `markRead` or `markAllRead`. */
 export interface Mark {
   readonly session: Session;
+  readonly begunMs: number;
   confirmedMs: number;
   /** Whether it applies to the message: for certain once it is confirmed, or perhaps. */
   covers(sent: Sent): boolean;
@@ -48,6 +49,12 @@ export class Marks {
     );
     const mayBeGone = isKept && topic.deletionsMs.length === 0 && session.mustShow(sent.key, 0) ? topic.mayBeDiscarded(sent) : topic.mayBeGone(sent);
     return mayBeGone || this.#marks.some((mark) => mayBe(mark.session, session) && mark.mayCover(sent));
+  }
+
+  /** Whether a message that counts as read was sent well after every call that may have marked it. */
+  isMarkedUnseen(session: Session, topic: Topic, sent: Sent): boolean {
+    const marks = this.#marks.filter((mark) => mayBe(mark.session, session) && mark.mayCover(sent));
+    return !topic.mayBeGone(sent) && marks.length > 0 && marks.every(({ begunMs }) => begunMs + 1000 < sent.begunMs);
   }
 
   /** The least and the most that a count, which began then, may give. */

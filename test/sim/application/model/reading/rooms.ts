@@ -34,7 +34,7 @@ export interface Member {
 }
 
 /** After these steps, a device may be away for longer than its membership lasts. */
-const absences = /device-sleeps|silent-network|days-pass|leave-page|token-trouble|^sleep$/;
+const absences = /device-sleeps|silent-network|days-pass|leave-page|token-trouble|^(sleep|navigate)$/;
 
 function namesOf({ session }: Member): string[] {
   return session.user === undefined ? [`${session.tenant}-service`] : [...session.users, session.user];

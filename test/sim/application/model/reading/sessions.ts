@@ -1,4 +1,4 @@
-import type { Client, ClientError, ConnectionEvent } from '@daybook/client';
+import type { Client, ClientError, ConnectionEvent, Reader } from '@daybook/client';
 import { defineCheck } from '../../checks.js';
 import type { Device } from '../../machines/device.js';
 import type { Tenant } from '../../program.js';
@@ -110,13 +110,13 @@ export class Session {
   notice(kind: Notice['kind'], of: string, reason: string = ''): void {
     this.#world.note(`${this.device.name}: ${of}: ${kind} ${reason}`);
     this.notices.push({ kind, of, atMs: this.#world.nowMs });
-    // A table view reconnects to reread its topic.
+    // A table view reconnects to reread its topic, and an inbox when another tab has newer rights.
     const isUndisturbed =
       !this.isStream &&
       this.#world.isCalm(0) &&
       this.hasSameRights &&
       !this.mayBeRefused(0) &&
-      !/^producer|^table view .*\(1013\)/.test(`${of} ${reason}`);
+      !/^(producer|transaction)|a newer token|^table view .*\(1013\)/.test(`${of} ${reason}`);
     this.#world.check(keepsSocket, kind !== 'lost' || !isUndisturbed, () => `${of} on ${this.device.name} was lost without a fault: ${reason}`);
   }
 
@@ -141,6 +141,17 @@ export class Session {
   mayBeRefused(sinceMs: number): boolean {
     const isRevoked = (token: Token): boolean => this.#revocationsOf(token).some(({ liftedMs }) => liftedMs + aftermathMs > sinceMs);
     return this.#tokensSince(sinceMs).some((token) => token.rights === 'none' || isRevoked(token));
+  }
+
+  /** Calls back when the handle is ready. A handle that has ended tells that in its loop. */
+  async whenReady(what: string, topic: Topic, handle: Pick<Reader, 'ready'>, ready: () => void): Promise<void> {
+    for (let attempt = 0, sinceMs = this.#world.nowMs; attempt < 100; attempt++) {
+      const error = await handle.ready({ timeoutMs: Number.POSITIVE_INFINITY }).catch((cause: ClientError) => cause);
+      if (error === undefined) return ready();
+      if (error.code !== 'UNREACHABLE' && error.status !== 401 && error.status !== 503) return;
+      this.failed(`${what}.ready()`, topic, sinceMs, error);
+      await this.device.clock.sleep(1000);
+    }
   }
 
   /** Checks that a call or a handle, which began then, had a reason to fail. */

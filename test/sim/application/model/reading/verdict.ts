@@ -79,7 +79,11 @@ export class Verdict {
     const [world, trail, [first = []]] = [this.#world, this.#trail, this.#runs];
     const [lost] = this.missing;
     const lossCheck = lost && trail.mayBeGone(lost.sent) ? tellsGap : lost && lost.sent.begunMs > trail.readyMs ? noLoss : undefined;
-    this.#check(lossCheck ?? startChecks[trail.start.kind], lost === undefined, () => `missed ${lost?.sent.name}, and had no event gap`);
+    this.#check(
+      lossCheck ?? startChecks[trail.start.kind],
+      lost === undefined,
+      () => `missed ${lost?.sent.name}${this.#circumstance(lost as Entry)}, and had no event gap`,
+    );
     const early = first.find((entry) => this.#sideOf(entry) === 'before');
     this.#check(startChecks[trail.start.kind], early === undefined, () => `got ${early?.sent.name}, which lies before its start`);
     if (trail.start.kind === 'last') this.#checkCount(trail.start.count, first);
@@ -92,6 +96,12 @@ export class Verdict {
     const hasOtherId = ({ sent, id }: Seen): boolean => sent.id !== undefined && world.part(Logs).compare(id, sent.id) !== 0;
     const copy = trail.seen.find(hasOtherId);
     this.#check(noRepeat, copy === undefined, () => `got ${copy?.sent.name} with the id ${copy?.id}, and its receipt has ${copy?.sent.id}`);
+  }
+
+  #circumstance({ sent }: Entry): string {
+    const { topic, readyMs } = this.#trail;
+    if (topic.deletionsMs.some((atMs) => atMs > readyMs)) return ' across a recreation of its topic';
+    return sent.begunMs <= readyMs ? ' from before it opened' : '';
   }
 
   #checkCount(count: number, run: readonly Entry[]): void {
@@ -120,12 +130,16 @@ export class Verdict {
   }
 
   /** No notice is due for a message that was deleted before the reader had a position. */
-  #isExcused({ sent }: Entry, isBehindSeen: boolean): boolean {
-    const trail = this.#trail;
+  #isExcused(entry: Entry, isBehindSeen: boolean): boolean {
+    const [trail, { sent }] = [this.#trail, entry];
+    const { start, topic, openedMs, readyMs } = trail;
     const hasGap = trail.notices('gap').length > 0;
     if (!trail.mayBeGone(sent)) return hasGap && sent.isChunked === true;
-    const hadPosition = isBehindSeen || sent.begunMs > trail.readyMs;
-    return hasGap || !hadPosition || !trail.isLive || trail.topic.deletionsMs.some((atMs) => atMs > trail.openedMs || atMs > sent.begunMs);
+    const origin = start.kind === 'id' ? this.#entries.get(start.sent) : undefined;
+    const hadPosition = isBehindSeen || sent.begunMs > readyMs || start.kind === 'time' || (origin !== undefined && sharePartition(origin, entry));
+    const isOfEarlierTopic =
+      sent.begunMs <= readyMs && topic.deletionsMs.some((atMs) => atMs < readyMs && (atMs > sent.begunMs || atMs > openedMs - 60_000));
+    return hasGap || trail.notices('reset').length > 0 || !hadPosition || !trail.isLive || isOfEarlierTopic;
   }
 
   #check(check: Check, holds: boolean, detail: () => string): boolean {

@@ -8,6 +8,8 @@ export interface SourceEvent {
 }
 
 export interface SourceListener {
+  /** The npm package `eventsource` notes an id only if its event has data. */
+  readonly ignoresBareIds: boolean;
   event(event: SourceEvent): void;
   /** A connection, which was opened then, has told its position. A page cannot see that. */
   positioned(openedMs: number): void;
@@ -63,7 +65,7 @@ export class StandardEventSource {
     const fields = new Map(block.split('\n').map((line) => /^([^:]*):? ?(.*)$/s.exec(line)?.slice(1) as [string, string]));
     const [id, data] = [fields.get('id'), fields.get('data')];
     this.#retryMs = Number(fields.get('retry') ?? this.#retryMs);
-    this.#lastEventId = id ?? this.#lastEventId;
+    if (data !== undefined || !this.#listener.ignoresBareIds) this.#lastEventId = id ?? this.#lastEventId;
     if (id !== undefined) this.#listener.positioned(openedMs);
     if (data !== undefined) this.#listener.event({ type: fields.get('event') ?? 'message', data, lastEventId: this.#lastEventId });
   }

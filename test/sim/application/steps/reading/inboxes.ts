@@ -13,6 +13,7 @@ import { drawFilter, drawWho, printFilter } from './choices.js';
 import { take, type Way } from './taking.js';
 
 const sharesMarks = defineCheck('inbox-marks', 'client.md', "with read marks that the user's devices share");
+const waitsForDelay = defineCheck('inbox-early', 'recipes.md', 'never early, also across restarts');
 const countsUnread = defineCheck('inbox-unread', 'client.md', '`unread()` counts up to 1,000, and beyond that `isRead` is false for all older ones.');
 const tellsChanges = defineCheck(
   'inbox-change',
@@ -102,7 +103,7 @@ export class InboxView {
       trail.ready();
       world.part(Marks).opened(session, trail.topic);
     };
-    inbox.ready({ timeoutMs: Number.POSITIVE_INFINITY }).then(ready, () => {});
+    void session.whenReady(trail.name, trail.topic, inbox, ready);
     const taker = {
       name: trail.name,
       device: session.device,
@@ -121,11 +122,15 @@ export class InboxView {
     const remark = session.hasSameRights ? '' : ', after a change of rights';
     const wrong = this.#drawnAsRead.find(({ sent }) => session.hasOneUser && !world.part(Marks).mayBeRead(session, trail.topic, sent));
     world.check(sharesMarks, wrong === undefined, () => `${trail.name}.isRead(${wrong?.sent.name}) is true, though no device has marked it${remark}`);
+    const later = this.#drawnAsRead.find(({ sent }) => session.hasSameRights && world.part(Marks).isMarkedUnseen(session, trail.topic, sent));
+    world.check(sharesMarks, later === undefined, () => `${trail.name} shows ${later?.sent.name} as read, which was sent after markAllRead()`);
+    const early = trail.seen.find(({ sent, atMs }) => atMs + 1 < (sent.dueMs ?? 0));
+    world.check(waitsForDelay, early === undefined, () => `${trail.name} got the delayed notification ${early?.sent.name} before its time`);
     this.#badge = await this.unread();
   }
 
   async #mark(what: string, scope: Pick<Mark, 'covers' | 'mayCover'>, call: () => Promise<void>): Promise<boolean> {
-    const mark = { ...scope, session: this.#session, confirmedMs: Number.POSITIVE_INFINITY };
+    const mark = { ...scope, session: this.#session, begunMs: this.#world.nowMs, confirmedMs: Number.POSITIVE_INFINITY };
     this.#world.part(Marks).add(mark);
     if ((await this.#call(what, call)) !== 'failed') mark.confirmedMs = this.#world.nowMs;
     return Number.isFinite(mark.confirmedMs);

@@ -3,6 +3,7 @@ import { aftermathMs, Sessions, type Who } from '../../model/reading/sessions.js
 import { Topics } from '../../model/topics.js';
 import type { StepKind, Tenant } from '../../program.js';
 import type { World } from '../../world.js';
+import { cachePage } from './users.js';
 
 const never = Number.POSITIVE_INFINITY;
 
@@ -20,7 +21,7 @@ async function follow(world: World, member: Member): Promise<void> {
     member.readyMs = world.nowMs;
     for (const state of member.states.filter(({ begunMs }) => begunMs === member.openedMs).slice(0, 1)) state.confirmedMs = world.nowMs;
   };
-  handle.ready({ timeoutMs: never }).then(ready, () => {});
+  void session.whenReady(name, world.part(Topics).of(session.tenant), handle, ready);
   await world
     .whileAlive(session.device, watch())
     .catch((error) => session.failed(name, world.part(Topics).of(session.tenant), member.openedMs, error));
@@ -55,7 +56,7 @@ export const join: StepKind<Join> = {
   print: ({ name, device, tenant, state }) => `const ${name} = ${device}.presence('${tenant}/shop/orders', { ${state ? `state: ${state}` : ''} });`,
 };
 
-const uses = ['set', 'set often', 'close', 'sleep'] as const;
+const uses = ['set', 'set often', 'close', 'sleep', 'navigate'] as const;
 
 interface Use {
   readonly tenant: Tenant;
@@ -77,15 +78,16 @@ async function set(world: World, member: Member, value: number): Promise<void> {
 }
 
 /** Only a program with no other fault shows how soon a silent member leaves. */
-async function fallSilent(world: World, member: Member): Promise<void> {
+async function fallSilent(world: World, member: Member, how: 'sleep' | 'navigate'): Promise<void> {
   const { device } = member.session;
-  const isAlone = !world.program.steps.some(({ kind }) => /broker|device|network|responses|connections|days|page|token|disks/.test(kind));
-  if (device.clock.state !== 'running') return;
-  device.sleep();
+  const isAlone = !world.program.steps.some(({ kind }) => /broker|metadata|device|network|responses|connections|days|page|token|disks/.test(kind));
+  if (device.clock.state !== 'running' || (how === 'navigate' && member.session.user === undefined)) return;
+  const comeBack = how === 'sleep' ? () => device.wake() : cachePage(device);
+  if (how === 'sleep') device.sleep();
   await world.clock.sleep(62_000);
-  const hasOtherSleeper = world.devices.some((other) => other !== device && other.clock.state !== 'running');
-  if (isAlone && !hasOtherSleeper) world.part(Rooms).checkGone(member, world.nowMs - 62_000, `62 s after ${member.name} fell silent`);
-  device.wake();
+  const cause = how === 'sleep' ? 'fell silent' : 'went into the back/forward cache';
+  if (isAlone) world.part(Rooms).checkGone(member, world.nowMs - 62_000, `62 s after ${member.name} ${cause}`);
+  comeBack();
 }
 
 export const usePresence: StepKind<Use> = {
@@ -96,14 +98,14 @@ export const usePresence: StepKind<Use> = {
   needs: ['presence'],
   draw({ earlier, pick, integer, random }) {
     const one = pick(earlier(join));
-    const maySleep = random.chance(0.1) && earlier(usePresence).every(({ variant }) => variant !== 'sleep');
-    const variant = maySleep ? 'sleep' : pick(['set', 'set', 'set', 'set often', 'close'] as const);
+    const maySleep = random.chance(0.1) && earlier(usePresence).every(({ variant }) => variant !== 'sleep' && variant !== 'navigate');
+    const variant = maySleep ? pick(['sleep', 'navigate'] as const) : pick(['set', 'set', 'set', 'set often', 'close'] as const);
     return one && { tenant: one.tenant, name: one.name, variant, state: integer(1, 1e6) };
   },
   async run(world, { name, variant, state }) {
     const member = world.part(Rooms).members.find((one) => one.name === name);
     if (member === undefined || member.endedMs !== never || member.session.isOver) return;
-    if (variant === 'sleep') return world.fault(() => fallSilent(world, member));
+    if (variant === 'sleep' || variant === 'navigate') return world.fault(() => fallSilent(world, member, variant));
     if (variant === 'close') {
       member.endedMs = world.nowMs;
       return world.whileAlive(member.session.device, member.handle.close());
@@ -121,5 +123,6 @@ export const usePresence: StepKind<Use> = {
       'set often': `for (let index = 0; index < 25; index++, await sleep(10)) ${name}.set(${state} + index);`,
       close: `${name}.close();`,
       sleep: `// The device of ${name} sleeps for 62 s.`,
+      navigate: `// The user leaves the page of ${name}, which the browser keeps with its sockets, and goes back after 62 s.`,
     })[variant],
 };

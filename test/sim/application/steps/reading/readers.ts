@@ -1,5 +1,6 @@
 import type { Message, Reader, ReaderOptions } from '@daybook/client';
 import { defineCheck } from '../../checks.js';
+import { Logs } from '../../model/reading/log.js';
 import { type Session, Sessions, type Who } from '../../model/reading/sessions.js';
 import type { Trail } from '../../model/reading/trail.js';
 import { Trails } from '../../model/reading/trails.js';
@@ -67,7 +68,7 @@ export class Reading {
       trail.show(leg, message, this.habits.restMs === 0);
       save();
     };
-    reader.ready({ timeoutMs: Number.POSITIVE_INFINITY }).then(save, () => {});
+    void session.whenReady(trail.name, trail.topic, reader, save);
     try {
       await world.whileAlive(
         session.device,
@@ -75,7 +76,7 @@ export class Reading {
       );
       if (!this.isClosed && !session.isOver) trail.reachEnd();
     } catch (error) {
-      session.failed(trail.name, trail.topic, leg.fromMs, error);
+      session.failed(trail.name, trail.topic, trail.openedMs, error);
     }
     trail.end(leg);
     this.hasEnded = true;
@@ -110,8 +111,9 @@ export const read: StepKind<Read> = {
     restMs: draft.pick([0, 0, 0, 30, 2000, -1]),
     ...(draft.random.chance(0.4) && { prefetchCount: draft.pick([1, 2, 1000]) }),
   }),
-  run(world, args) {
+  async run(world, args) {
     const topic = world.part(Topics).of(args.tenant);
+    if (topic.sent.some((sent) => topic.mayBeGone(sent))) await world.part(Logs).survey(topic);
     const [start, options] = startOf(world, topic, args);
     const trail = world.part(Trails).add(args.name, topic, start, args.filter);
     void new Reading(world, world.part(Sessions).of(args), trail, options, args);
@@ -145,10 +147,10 @@ export const resume: StepKind<Resume> = {
     await before.close();
     await (args.awayMs < 0 ? world.part(Trails).ending : world.clock.sleep(args.awayMs));
     const { trail, position, habits } = before;
-    // The check for a recreated topic does not cover what a program stores, and another user has its own positions.
+    // Another user has its own positions.
     const session = world.part(Sessions).of(args);
     const isSameUser = [...before.session.users, before.session.user].every((user) => user === session.user);
-    if (position === undefined || !isSameUser || trail.topic.deletionsMs.some((atMs) => atMs >= trail.openedMs)) return;
+    if (position === undefined || !isSameUser) return;
     new Reading(world, session, trail, { startAfter: position }, habits).position ??= position;
   },
   print: ({ name, device, tenant, awayMs }) =>

@@ -20,10 +20,24 @@ interface Refusal {
 
 const mistake = (call: Refusal['call']): Refusal => ({ check: namesMistakes, error: /^BAD_ARGUMENT|^REFUSED 400/, call });
 const foreign = (call: Refusal['call']): Refusal => ({ check: guardsTopics, error: /^REFUSED 40[13]/, call });
+const awkward = (call: Refusal['call']): Refusal => ({ check: namesMistakes, error: /^BAD_ARGUMENT|^REFUSED 4|^no error/, call });
 const cancelled = (call: Refusal['call']): Refusal => ({ check: canBeCancelled, error: /^AbortError/, call });
 const signal = AbortSignal.abort();
 
+/** Texts that a user's input or a `slice()` can leave, in each place that takes a text. They work, or are refused. */
+const awkwardTexts = Object.entries({ 'half an emoji': '\ud83d', 'a NUL': '\0', 'signs of a URL': '%&+#?', 'a line break': '\n' }).flatMap(
+  ([name, text]): [string, Refusal][] => {
+    const filter = `key STARTS WITH '${text}'`;
+    return [
+      [`${name} in a reader's filter`, awkward(async (client, topic) => (await client.reader(topic, { filter })).close())],
+      [`${name} in a page's filter`, awkward((client, topic) => client.history(topic, { filter }))],
+      [`${name} in a state`, awkward(async (client, topic) => (await client.presence(`${topic}-room`, { state: text })).close())],
+    ];
+  },
+);
+
 const refusals: Record<string, Refusal> = {
+  ...Object.fromEntries(awkwardTexts),
   'last: 0': mistake((client, topic) => client.reader(topic, { last: 0 })),
   'last: 1001': mistake((client, topic) => client.reader(topic, { last: 1001 })),
   'two starts': mistake((client, topic) => client.reader(topic, { last: 1, startAfter: 'earliest' })),

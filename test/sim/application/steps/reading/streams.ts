@@ -18,6 +18,7 @@ export interface Listen extends Who, From {
   readonly name: string;
   /** The page opens a new source at the next broker after each error. Otherwise it leaves reconnecting to the source. */
   readonly movesOn: boolean;
+  readonly ignoresBareIds?: boolean;
 }
 
 /** A page that follows a topic by server-sent events, as the recipes describe it. */
@@ -25,7 +26,7 @@ export class Stream {
   readonly #world: World;
   readonly #session: Session;
   readonly #trail: Trail;
-  readonly #movesOn: boolean;
+  readonly #args: Listen;
   readonly #start: Record<string, string>;
   #source: StandardEventSource | undefined;
   #lastEventId: string = '';
@@ -38,7 +39,7 @@ export class Stream {
     this.#world = world;
     this.#session = world.part(Sessions).add(args, true);
     this.#trail = trails.add(args.name, topic, start, args.filter);
-    this.#movesOn = args.movesOn;
+    this.#args = args;
     this.#start = { ...(options as Record<string, string>), ...(startTime && { startTime: startTime.toISOString() }) };
     trails.stops.push(async () => {
       await trails.catchUp(this.#trail, () => this.#isStopped || !this.#session.device.isAlive);
@@ -52,11 +53,12 @@ export class Stream {
     const leg = trail.begin(session, trail.name);
     const token = await session.token([trail.topic.name]);
     if (this.#isStopped) return;
-    if (this.#lastEventId === '' && Number.isFinite(trail.readyMs)) trail.remark = ', reopened before its first event';
+    this.#noteRestart();
     const start = this.#lastEventId === '' ? this.#start : { startAfter: this.#lastEventId };
     const query = new URLSearchParams({ ...start, ...(trail.filter && { filter: trail.filter }), token });
     const broker = world.brokers[this.#sourcesCount++ % world.brokers.length];
     this.#source = new StandardEventSource(session.device, `${broker?.url}/topics/${trail.topic.path}?${query}`, {
+      ignoresBareIds: this.#args.ignoresBareIds === true,
       event: (event) => this.#heard(leg, event),
       positioned: (openedMs) => trail.ready(openedMs),
       error: (status) => this.#failed(leg, status),
@@ -75,9 +77,10 @@ export class Stream {
   #failed(leg: Leg, status: number | undefined): void {
     const [world, session, trail] = [this.#world, this.#session, this.#trail];
     session.notice('failed', leg.of, `${status ?? ''}`);
-    const wasDeleted = trail.topic.deletionsMs.some((atMs) => atMs > leg.fromMs - aftermathMs);
+    if (this.#args.ignoresBareIds) this.#noteRestart();
+    const wasDeleted = trail.topic.deletionsMs.some((atMs) => atMs > trail.openedMs - aftermathMs);
     if (status === 204) this.#reachEnd();
-    else if (status === undefined ? this.#movesOn : status === 401 && session.user !== undefined) {
+    else if (status === undefined ? this.#args.movesOn : status === 401 && session.user !== undefined) {
       this.#source?.close();
       trail.end(leg);
       session.device.clock.after(1000, () => void this.#open());
@@ -86,6 +89,10 @@ export class Stream {
       world.check(staysOpen, isExpected, () => `${trail.name} on ${session.device.name} got the status ${status}`);
       this.#stop();
     }
+  }
+
+  #noteRestart(): void {
+    if (this.#lastEventId === '' && Number.isFinite(this.#trail.readyMs)) this.#trail.remark = ', reopened before its first event';
   }
 
   #reachEnd(): void {
@@ -105,8 +112,14 @@ export const listen: StepKind<Listen> = {
   role: 'feature',
   variants: startVariants,
   weight: 1.5,
-  draw: (draft) => ({ ...drawWho(draft), ...drawFrom(draft), name: draft.name('source'), movesOn: draft.random.chance(0.5) }),
+  draw: (draft) => ({
+    ...drawWho(draft),
+    ...drawFrom(draft),
+    name: draft.name('source'),
+    movesOn: draft.random.chance(0.5),
+    ...(draft.random.chance(0.2) && { ignoresBareIds: true }),
+  }),
   run: (world, args) => void new Stream(world, world.part(Topics).of(args.tenant), args),
   print: (args) =>
-    `const ${args.name} = ${args.device}.EventSource('${args.tenant}/shop/orders', { ${printFrom(args).join(', ')} }); // reopened ${args.movesOn ? 'after each error' : 'if it gives up'}`,
+    `const ${args.name} = ${args.device}.${args.ignoresBareIds ? 'npm.' : ''}EventSource('${args.tenant}/shop/orders', { ${printFrom(args).join(', ')} }); // reopened ${args.movesOn ? 'after each error' : 'if it gives up'}`,
 };

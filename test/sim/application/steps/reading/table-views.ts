@@ -55,7 +55,7 @@ class Mirror {
       this.#table = client.tableView(rows.topic.name, { schema });
       this.#handle = this.#table;
       void this.#follow(this.#table.changes(), args.restMs);
-      this.#table.ready({ timeoutMs: Number.POSITIVE_INFINITY }).then(this.#loaded, () => {});
+      void this.#session.whenReady(args.name, rows.topic, this.#table, this.#loaded);
     } else {
       const reader = client.reader(rows.topic.name, { startAfter: 'earliest', isCompacted: true, schema });
       const changes = async function* (): AsyncGenerator<{ key: string; value: number | undefined }> {

@@ -1,3 +1,4 @@
+import type { Device } from '../../machines/device.js';
 import { Accounts, type Rights } from '../../model/reading/accounts.js';
 import { type Session, Sessions } from '../../model/reading/sessions.js';
 import type { StepKind, Tenant } from '../../program.js';
@@ -122,25 +123,33 @@ const closeClient = incident({
   },
 });
 
-/** The browser keeps a page that the user has left in its back/forward cache, or discards it. */
+function announce(device: Device, names: readonly string[], persisted: boolean): void {
+  for (const name of names) device.dispatch(Object.assign(new Event(name), { persisted }));
+}
+
+/** The browser keeps a page that the user has left in its back/forward cache, until the result is called. */
+export function cachePage(device: Device): () => void {
+  announce(device, ['pagehide', 'visibilitychange', 'freeze'], true);
+  const thaw = device.freeze();
+  return () => {
+    thaw();
+    announce(device, ['resume', 'visibilitychange', 'pageshow'], true);
+  };
+}
+
+/** Some browsers close the sockets of a page that they keep. */
 const leavePage = incident({
   name: 'leave-page',
   choices: ['never', '1', '30'],
   text: (seconds) => (seconds === 'never' ? 'A user closes a tab' : `A user leaves a page, and goes back to it after ${seconds} s`),
   strike: (world, { device }, seconds) =>
     world.fault(async () => {
-      const announce = (...names: string[]): void => {
-        for (const name of names) device.dispatch(Object.assign(new Event(name), { persisted: seconds !== 'never' }));
-      };
-      announce('pagehide', 'visibilitychange', 'freeze');
-      device.closePageSockets();
-      await new Promise<void>((resolve) => world.clock.endOfTurn(resolve));
+      if (seconds === 'never') announce(device, ['pagehide', 'visibilitychange'], false);
+      const comeBack = seconds === 'never' ? () => device.kill() : cachePage(device);
       for (const session of world.part(Sessions).open) session.hasLeft ||= session.device === device && seconds === 'never';
-      if (seconds === 'never') return device.kill();
-      device.sleep();
-      await world.clock.sleep(1000 * Number(seconds));
-      device.wake();
-      announce('resume', 'visibilitychange', 'pageshow');
+      device.closePageSockets();
+      await (seconds === 'never' ? new Promise<void>((resolve) => world.clock.endOfTurn(resolve)) : world.clock.sleep(1000 * Number(seconds)));
+      comeBack();
     }),
 });
 

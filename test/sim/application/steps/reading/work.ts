@@ -1,5 +1,6 @@
-import type { Client } from '@daybook/client';
+import type { Client, Inbox } from '@daybook/client';
 import { defineCheck } from '../../checks.js';
+import { Accounts } from '../../model/reading/accounts.js';
 import { Sessions } from '../../model/reading/sessions.js';
 import { type Topic, Topics } from '../../model/topics.js';
 import type { StepKind, Tenant } from '../../program.js';
@@ -12,7 +13,7 @@ const costsLittle = defineCheck(
   'The cost of a start, a page of history or a read mark does not grow with the length of the topic.',
 );
 
-interface Setting {
+export interface Setting {
   readonly world: World;
   readonly client: Client;
   readonly topic: Topic;
@@ -43,6 +44,14 @@ function inInbox(options: object, isMarked: (index: number) => boolean, call: 'u
   };
 }
 
+/** Its filter has no `=`, and selects the newest messages. */
+function inboxOf(world: World, { tenant, name }: Topic, user: string): Promise<Inbox> {
+  const accounts = world.part(Accounts);
+  accounts.of(tenant, user).rights = 'all';
+  const client = world.device('operator').client({ token: async () => (await accounts.issue(tenant, user, [name], 900)).text });
+  return client.inbox(name, { last: 1, filter: "key STARTS WITH 'a'" });
+}
+
 /** Only the first three messages match the filter. */
 const jobs: Record<string, Job> = {
   'the newest page': async ({ client, topic }) => client.history.bind(client, topic.name, { count: 5 }),
@@ -62,6 +71,13 @@ const jobs: Record<string, Job> = {
   'a filtered markAllRead': inInbox({ filter }, () => false, 'markAllRead'),
   'a count with one old unread notification': inInbox({}, (index) => index > 0, 'unread'),
   'a mark after many marks': inInbox({}, (index) => index % 2 === 0, 'markRead'),
+  async 'a page while eight inboxes are marked'({ world, client, topic }) {
+    const inboxes = await Promise.all(Array.from({ length: 8 }, (_, index) => inboxOf(world, topic, `user${index}`)));
+    return async () => {
+      for (const inbox of inboxes) inbox.markAllRead().catch(() => {});
+      await client.history(topic.name, { count: 5 });
+    };
+  },
   async 'a compacted table view'({ world, client, topic }) {
     await world.admin.put(`${topic.path}/compaction`);
     await world.clock.sleep(3000);

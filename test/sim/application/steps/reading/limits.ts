@@ -1,0 +1,60 @@
+import type { Client, ClientError } from '@daybook/client';
+import { defineCheck } from '../../checks.js';
+import { Sessions } from '../../model/reading/sessions.js';
+import type { StepKind, Tenant } from '../../program.js';
+import type { World } from '../../world.js';
+
+/* Topics beyond the limits of a page. A call on one gives the right result or is refused. */
+
+const isRightOrRefused = defineCheck('beyond-a-limit', 'client.md', 'a page stops at 2 MiB or after 200,000 rejected messages');
+
+const filter = 'properties.urgent EXISTS';
+const timeoutMs = 1500;
+
+/** Each topic has one urgent message. */
+const topics: Record<string, (world: World, client: Client, name: string) => Promise<unknown>> = {
+  async '220,000 later messages'(_world, client, name) {
+    await client.producer(name).send('m', { properties: { urgent: 'yes' } });
+    await client.producer(name).sendAll(Array.from({ length: 220_000 }, () => 'm'));
+  },
+  async '1,025 partitions'({ admin }, client, name) {
+    await admin.put(`persistent/${name}/partitions`, 1025);
+    await client.producer(`${name}-partition-7`).send('m', { properties: { urgent: 'yes' } });
+  },
+};
+
+/** Each counts the urgent messages. */
+const calls: Record<string, (client: Client, name: string) => Promise<number>> = {
+  async history(client, name) {
+    const first = await client.history(name, { filter, timeoutMs });
+    const second = first.before === undefined ? undefined : await client.history(name, { filter, timeoutMs, before: first.before });
+    return first.messages.length + (second?.messages.length ?? 0);
+  },
+  async inbox(client, name) {
+    const inbox = client.inbox(name, { filter });
+    try {
+      await inbox.ready({ timeoutMs });
+      return await inbox.unread();
+    } finally {
+      await inbox.close();
+    }
+  },
+};
+
+/** It takes seconds, so it is rare. */
+export const exceed: StepKind<{ readonly tenant: Tenant; readonly topic: string; readonly call: string }> = {
+  name: 'exceed-a-limit',
+  role: 'feature',
+  isExclusive: true,
+  needs: ['read'],
+  draw: ({ tenant, isFirst, random, pick }) =>
+    isFirst && random.chance(0.2) ? { tenant, topic: pick(Object.keys(topics)), call: pick(Object.keys(calls)) } : undefined,
+  async run(world, { tenant, topic, call }) {
+    const [{ client }, name] = [world.part(Sessions).of({ tenant, device: 'feedServer' }), `${tenant}/shop/huge`];
+    await topics[topic]?.(world, client, name);
+    const result = await calls[call]?.(client, name).catch(({ code }: ClientError) => code);
+    world.check(isRightOrRefused, result === 1 || result === 'REFUSED', () => `the ${call} of a topic with ${topic} gave ${result}, and not 1`);
+    await world.admin.delete(`persistent/${name}${topic.includes('partitions') ? '/partitions' : ''}?force=true`);
+  },
+  print: ({ topic, call }) => `// A new topic gets one urgent message and ${topic}. Its ${call} counts the urgent ones.`,
+};
