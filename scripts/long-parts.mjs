@@ -33,7 +33,7 @@ async function kubernetesParts() {
 
 /** Maps each part's name to its command. `seed` chooses the random inputs. The build must be current. */
 export async function longParts(seed) {
-  const worlds = ['ledger', 'bookie', 'cluster', 'rollback', 'broker', 'transactions', 'geo', 'scalable', 'admin', 'application'];
+  const worlds = ['ledger', 'bookie', 'cluster', 'rollback', 'broker', 'transactions', 'geo', 'admin', 'application'];
   const simulate = (world) => `${program('sim/main.js')} --world ${world} --from ${seed} --seconds ${simulationSeconds} --jobs 2`;
   const chaos = (path) => `${program(`chaos/${path}`)} --seconds ${chaosSeconds}`;
   return {

@@ -1,5 +1,5 @@
 import { runBookieLife, runGarbageLife } from '@daybook/bookie/testing';
-import { runAdminLife, runBrokerLife, runGeoLife, runScalableLife, runTransactionLife } from '@daybook/broker/testing';
+import { runAdminLife, runBrokerLife, runGeoLife, runTransactionLife } from '@daybook/broker/testing';
 import { type EventQueue, SimulationFailure } from '@daybook/runtime/sim';
 import { runApplicationSeed } from './application/seed.js';
 import { runClusterWorld } from './cluster-world.js';
@@ -30,7 +30,6 @@ const lives: Readonly<Record<string, readonly ((seed: number, options: LifeOptio
   broker: [runBrokerLife],
   transactions: [runTransactionLife],
   geo: [runGeoLife],
-  scalable: [runScalableLife],
   admin: [runAdminLife],
 };
 

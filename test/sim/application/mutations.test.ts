@@ -12,9 +12,11 @@ const profile = (variant: string): Step => step('profile', { variant, key: 'ann'
 const change = (variant: string): Step => step('change-if-match', { variant, number: 10_000, pauseMs: 0 });
 const keep = (...list: string[]): Step => step('keep', { list: list.map((operation) => operation.split(': ')) });
 const daysPass = step('days-pass', { days: 9 });
+const traffic = (variant: string, pauseMs: number, round: number): Step =>
+  step('scale-under-traffic', { device: 'server', variant, pauseMs, workMs: 150, changes: [round] });
 
-/** For each defect, the check that finds it, and a program. */
-const finders: Readonly<Record<string, readonly [string, Program]>> = {
+/** For each defect, the check that finds it, and a program. Where the timing decides, there are several to try in turn. */
+const finders: Readonly<Record<string, readonly [string, ...Program[]]>> = {
   'an idempotency key is known only to its partition': [
     'repeat-stored',
     program('scalable', [sendOnce('ann'), step('split', { number: 0 }), sendOnce('bob', 1000)]),
@@ -49,14 +51,31 @@ const finders: Readonly<Record<string, readonly [string, Program]>> = {
     'terminated-stays',
     program('plain', [keep('subscribe: billing', 'send: ann', 'consume: billing', 'terminate'), daysPass]),
   ],
+  'children are read before their parents have been received': ['scaling-order', program('scalable', [traffic('Failover', 20, 5)])],
+  'a message that a sealed segment has counts as new': [
+    'sequence-id-stored',
+    program('scalable', [
+      step('resume-import', { device: 'server', topic: 'lines', variant: 'keyed', pauseMs: 300 }),
+      step('split', { number: 0 }, 200),
+    ]),
+  ],
+  'nobody completes an interrupted change': [
+    'send-fails',
+    ...[19, 18, 20, 17, 21, 16, 22].map((writesCount) =>
+      program('scalable', [traffic('Exclusive', 300, 3), step('kill-broker-at-write', { writesCount }, 400)]),
+    ),
+  ],
 };
+
+const failedChecks = async (finder: Program): Promise<string[]> => (await runProgram(finder)).failures.map((failure) => failure.check.id);
 
 for (const { name, plant } of applicationDefects)
   t.test(`the world finds it if ${name}`, async (t) => {
-    const [check, finder] = finders[name] as (typeof finders)[string];
-    const failedChecks = async (): Promise<string[]> => (await runProgram(finder)).failures.map((failure) => failure.check.id);
-    t.same(await failedChecks(), []);
-    t.teardown(plant());
-    const failed = await failedChecks();
-    t.ok(failed.includes(check), `${check} is among [${failed}]`);
+    const [check, ...programs] = finders[name] as (typeof finders)[string];
+    for (const finder of programs) {
+      const undo = plant();
+      const failed = await failedChecks(finder).finally(undo);
+      if (failed.includes(check)) return void t.same(await failedChecks(finder), [], 'it passes without the defect');
+    }
+    t.fail(`${check} has not failed`);
   });

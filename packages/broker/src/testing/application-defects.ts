@@ -1,14 +1,17 @@
 import type { EntryId, LedgerId } from '@daybook/proto';
+import { Operations } from '../admin/operations/operations.js';
 import { LaterKeySearch } from '../admin/scalable/later-keys.js';
 import { SiblingKeys } from '../admin/scalable/sibling-keys.js';
 import { RevokedUsers } from '../cluster/auth/revoked-users.js';
 import { TenantQuotas } from '../cluster/quotas/tenant-quotas.js';
+import { Subscription } from '../features/subscriptions/subscription.js';
+import { SegmentRouter } from '../front-ends/routing/segment-router.js';
 import { WaitingMessages } from '../topics/base/waiting-messages.js';
 import { StoredPartitions } from '../topics/partitions/partitioned-topics.js';
 import { Repeats } from '../topics/publish/repeats.js';
 import { SendRecords } from '../topics/publish/send-records.js';
 import { PersistentTopic } from '../topics/topic/persistent-topic.js';
-import { type BrokerDefect, instead } from './defects.js';
+import { type BrokerDefect, instead, together } from './defects.js';
 
 /** A getter of a class always has this value. */
 function always<T extends object, K extends keyof T>(name: string, { prototype }: { prototype: T }, getter: K, value: T[K]): BrokerDefect {
@@ -22,7 +25,7 @@ function always<T extends object, K extends keyof T>(name: string, { prototype }
   };
 }
 
-/** Faults of release 0.6.0, put back. The world `application` must find them. */
+/** Faults of release 0.6.0 that are put back, and three of scalable topics. The world `application` must find them. */
 export const applicationDefects: readonly BrokerDefect[] = [
   instead(
     'an idempotency key is known only to its partition',
@@ -45,16 +48,11 @@ export const applicationDefects: readonly BrokerDefect[] = [
   ),
   instead('a resend is recognised only while the log has its first copy', SendRecords, 'restore', () => () => undefined),
   instead('an erasure leaves values in ancestors and other partitions', LaterKeySearch, 'of', () => async () => undefined),
-  {
-    name: "a revocation misses tokens that the cluster's key has signed",
-    plant() {
-      const undo = [
-        instead('', RevokedUsers, 'admitted', () => async (identity) => identity).plant(),
-        instead('', RevokedUsers, 'watch', () => () => ({ stop: () => undefined })).plant(),
-      ];
-      return () => undo.map((one) => one());
-    },
-  },
+  together(
+    "a revocation misses tokens that the cluster's key has signed",
+    instead('', RevokedUsers, 'admitted', () => async (identity) => identity),
+    instead('', RevokedUsers, 'watch', () => () => ({ stop: () => undefined })),
+  ),
   instead(
     'the policies of a partitioned topic ignore If-Match',
     StoredPartitions,
@@ -84,4 +82,11 @@ export const applicationDefects: readonly BrokerDefect[] = [
   ),
   instead('consumed messages wait again when their subscription is deleted', WaitingMessages, 'leaving', () => async () => undefined),
   always('a terminated topic is never deleted', PersistentTopic, 'isFinished', false),
+  instead('children are read before their parents have been received', Subscription, 'hasDeliveredAllTo', () => () => true),
+  instead('a message that a sealed segment has counts as new', SegmentRouter, 'isInSealedSegment', () => () => false),
+  together(
+    'nobody completes an interrupted change',
+    instead('', Operations, 'notice', () => () => {}),
+    instead('', Operations, 'completeAll', () => async () => {}),
+  ),
 ];

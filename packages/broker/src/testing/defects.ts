@@ -20,7 +20,6 @@ import { testCaller } from '../features/subscriptions/testing/topic-world.js';
 import { AbortedEntries } from '../features/transactions/aborted-entries.js';
 import { CoordinatorState } from '../features/transactions/coordinator-state.js';
 import { ReservedMessages } from '../features/transactions/reserved-messages.js';
-import { SegmentRouter } from '../front-ends/routing/segment-router.js';
 import { AckSet } from '../storage/cursors/ack-set.js';
 import { BatchAcks } from '../storage/cursors/batch-acks.js';
 import { CursorStore } from '../storage/cursors/cursor-store.js';
@@ -52,6 +51,17 @@ export function instead<T extends object, K extends keyof T>(
       return () => {
         prototype[method] = original;
       };
+    },
+  };
+}
+
+/** A defect that takes several changes. */
+export function together(name: string, ...parts: readonly BrokerDefect[]): BrokerDefect {
+  return {
+    name,
+    plant() {
+      const undo = parts.map((part) => part.plant());
+      return () => undo.map((one) => one());
     },
   };
 }
@@ -201,12 +211,6 @@ export const geoDefects: readonly BrokerDefect[] = [
   ),
 ];
 
-export const scalableDefects: readonly BrokerDefect[] = [
-  instead('children are read before their parents have been received', Subscription, 'hasDeliveredAllTo', () => () => true),
-  instead('a message that a sealed segment has counts as new', SegmentRouter, 'isInSealedSegment', () => () => false),
-  instead('nobody completes an interrupted change', Operations, 'notice', () => () => {}),
-];
-
 export const adminDefects: readonly BrokerDefect[] = [
   instead(
     'a call reaches whichever topic has the name',
@@ -226,11 +230,8 @@ export const adminDefects: readonly BrokerDefect[] = [
         return original.call(this, path, value, expected, options);
       },
   ),
-  {
-    name: 'nobody resumes an operation',
-    plant() {
-      const undo = (['notice', 'completeAll'] as const).map((method) => instead('', Operations, method, () => async () => {}).plant());
-      return () => undo.map((one) => one());
-    },
-  },
+  together(
+    'nobody resumes an operation',
+    ...(['notice', 'completeAll'] as const).map((method) => instead('', Operations, method, () => async () => {})),
+  ),
 ];

@@ -13,5 +13,4 @@ export { runBrokerLife } from './broker-life.js';
 export { type BrokerDefect, brokerDefects } from './defects.js';
 export { runGeoLife } from './geo-life.js';
 export { loadLibraries } from './libraries.js';
-export { runScalableLife } from './scalable-life.js';
 export { runTransactionLife } from './transaction-life.js';

@@ -6,6 +6,7 @@ import { messageKinds } from './sending/messages.js';
 import { pipelineKinds } from './sending/pipelines.js';
 import { policyKinds } from './sending/policies.js';
 import { producerKinds } from './sending/producers.js';
+import { scaleUnderTraffic } from './sending/scaling.js';
 import { transact } from './sending/transactions.js';
 import { userKinds } from './sending/users.js';
 import { measureSend } from './sending/work.js';
@@ -18,6 +19,7 @@ export const sendingKinds: readonly StepKind[] = [
   transact,
   ...userKinds,
   ...pipelineKinds,
+  scaleUnderTraffic,
   keep,
   profile,
   changeIfMatch,

@@ -13,6 +13,8 @@ const terminationHolds = defineCheck('send-after-termination', 'routes.md', 'Ter
 const payloadBytesMax = 5 * 2 ** 20;
 /** The effects of a fault last no longer. */
 export const aftermathMs: number = 60_000;
+/** A send that still waits so long after a fault has stalled. */
+const failoverMs = 25_000;
 
 /** What a step says about a message. */
 export interface Outgoing {
@@ -133,7 +135,8 @@ export class Sends {
     const { topic, sent, forbiddenBy } = call;
     const { reason, excuse, isFinal } = rejection;
     call.rejection = rejection;
-    const isDisturbed = excuse === 'fault' && !this.#world.isCalm(sent.begunMs - aftermathMs);
+    const sinceMs = reason.startsWith('TIMEOUT') ? this.#world.nowMs - failoverMs : sent.begunMs - aftermathMs;
+    const isDisturbed = excuse === 'fault' && !this.#world.isCalm(sinceMs);
     const isExcused = excuse === 'own' || isDisturbed || forbiddenBy !== undefined || this.isLimited(topic, sent.begunMs);
     this.#world.check(sendsSucceed, isExcused, () => `the send of ${sent.name} failed without a cause: ${reason}`);
     return isFinal ? 'refused' : 'unknown';

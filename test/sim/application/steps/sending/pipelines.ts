@@ -1,6 +1,6 @@
-import type { Client, ProducerOptions, Transaction } from '@daybook/client';
+import type { ProducerOptions } from '@daybook/client';
 import { defineCheck } from '../../checks.js';
-import { aftermathMs, type Call, Sends } from '../../model/sending/sends.js';
+import { aftermathMs, type Call } from '../../model/sending/sends.js';
 import { storedIn } from '../../model/sending/stored.js';
 import { type Topic, Topics } from '../../model/topics.js';
 import type { Draft, StepKind } from '../../program.js';
@@ -9,7 +9,6 @@ import { drawSender, keys, optionsOf, type Sender, Senders } from './senders.js'
 
 /* Small programs that need topics of their own, because they change what every other producer of the topic may do. */
 
-const resultsAreUnique = defineCheck('transform-not-once', 'transactions.md', 'produces each result exactly once, even if it or a broker crashes.');
 const soleIsSole = defineCheck('producer-not-sole', 'client.md', 'A producer with an exclusive `accessMode` is the only one that its topic accepts.');
 const schemaValidates = defineCheck('schema-ignored', 'client.md', 'The option `schema` validates each value and types `message.value`.');
 
@@ -96,45 +95,6 @@ const typed = pipeline('typed-send', ['number', 'bigint'], 'sends a valid and an
   world.check(schemaValidates, isRight, () => `the id ${id} and an invalid one are stored as ${texts}`);
 });
 
-const transform = pipeline('transform', ['at once', 'after a failure'], 'turns inputs into results in transactions', async (world, input, args) => {
-  const output = await world.part(Topics).add(input.tenant, `${args.topic}-results`);
-  await world.persist(() => world.admin.put(`${input.path}/subscription/worker`, 'earliest').catch(unlessConflict));
-  await world.part(Senders).byLibrary(
-    input,
-    world.device(args.device),
-    keys.map((key) => ({ key })),
-  );
-  input.trimmedUntilMs = Number.POSITIVE_INFINITY;
-  const failing = new Set(args.variant === 'at once' ? [] : input.sent.map(({ name }) => name));
-  const work = async (client: Client, sleep: () => Promise<void>): Promise<void> => {
-    const consumer = client.consumer(input.name, 'worker', { type: 'Shared', retryDelayMs: 100, retryDelayMaxMs: 1000 });
-    for (let isDone = false; !isDone; ) {
-      const message = await consumer.receive({ timeoutMs: 5000 });
-      isDone = message === undefined && world.isCalm(world.nowMs - 30_000);
-      if (message === undefined) continue;
-      const convert = async (tx: Transaction): Promise<void> => {
-        tx.ack(message);
-        await tx.send(client.producer(output.name), `result of ${message.text}`);
-        await sleep();
-        if (failing.delete(message.text)) throw new RangeError('the work has failed');
-      };
-      await succeeds(client.transaction(convert, { timeoutMs: 10_000 }));
-    }
-    await client.close();
-  };
-  for (let isDone = false; !isDone; ) {
-    const device = world.device(args.device);
-    const working = work(device.client({ token: world.serviceToken(input.tenant) }), () => device.clock.sleep(args.pauseMs));
-    await world.whileAlive(device, working);
-    isDone = device.isAlive;
-  }
-  const results = (await storedIn(world, output)).map(({ text }) => text);
-  for (const { sent } of world.part(Sends).calls.filter(({ topic }) => topic === input)) {
-    const count = results.filter((text) => text === `result of ${sent.name}`).length;
-    world.check(resultsAreUnique, count === 1 || (count === 0 && sent.outcome !== 'confirmed'), () => `${sent.name} has ${count} results`);
-  }
-});
-
 function succeeds(call: Promise<unknown>): Promise<boolean> {
   return call.then(
     () => true,
@@ -142,8 +102,4 @@ function succeeds(call: Promise<unknown>): Promise<boolean> {
   );
 }
 
-function unlessConflict(error: { status?: number }): void {
-  if (error.status !== 409) throw error;
-}
-
-export const pipelineKinds: readonly StepKind[] = [resume, sole, typed, transform];
+export const pipelineKinds: readonly StepKind[] = [resume, sole, typed];

@@ -5,7 +5,7 @@ import { type Topic, Topics } from '../../model/topics.js';
 import type { Draft, StepKind, Tenant } from '../../program.js';
 import type { World } from '../../world.js';
 
-/* What limits a topic, and what removes its messages. */
+/* What limits a topic or its storage, and what removes its messages. */
 
 interface Change {
   readonly tenant: Tenant;
@@ -123,6 +123,24 @@ const disks = change({
   },
 });
 
+/** One at a time, so that every entry keeps a replica. */
+const killBookie = change({
+  name: 'kill-bookie',
+  variants: ['b1', 'b2', 'b3'],
+  durationsMs: [300, 3000],
+  isPossible: () => true,
+  text: ({ variant }) => `loses the bookie ${variant}`,
+  async apply(world, _topic, { variant, durationMs }) {
+    const { bookies } = world.cluster;
+    if (![...bookies.bookies.values()].every(({ isUp }) => isUp) || world.part(Disks).shortUntilMs > world.nowMs) return;
+    await world.fault(async () => {
+      bookies.kill(variant);
+      await world.clock.sleep(durationMs);
+      bookies.restart(variant);
+    });
+  },
+});
+
 const truncate = change({
   name: 'truncate',
   text: () => 'is truncated',
@@ -171,4 +189,4 @@ export async function replace(world: World, topic: Topic): Promise<void> {
   end();
 }
 
-export const policyKinds: readonly StepKind[] = [ttl, noRetention, quota, disks, truncate, terminate, recreate];
+export const policyKinds: readonly StepKind[] = [ttl, noRetention, quota, disks, killBookie, truncate, terminate, recreate];
