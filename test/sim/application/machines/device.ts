@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events';
 import { type IncomingMessage, request } from 'node:http';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
@@ -37,6 +38,7 @@ export class Device implements Host {
     this.clock = new SimClock(network.queue, { name });
     this.#network = network;
     this.#urls = urls;
+    setMaxListeners(0, this.#page);
     this.#random = network.queue.random.fork(name);
     this.died = new Promise((resolve) => {
       this.#die = resolve;

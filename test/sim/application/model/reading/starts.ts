@@ -15,6 +15,8 @@ export interface Opening {
   readonly openedMs: number;
   readonly readyMs: number;
   readonly hasWrongTimes: boolean;
+  /** An id also passes the ancestors of its segment. */
+  readonly hasSegments: boolean;
   /** Whether the message is stored and passes the filters, for certain or perhaps. */
   counts(entry: Entry): boolean;
   mayCount(entry: Entry): boolean;
@@ -35,7 +37,11 @@ export function sidesOf(start: Start, opening: Opening, log: readonly Entry[]): 
       return sidesOfLast(start.count, opening, log);
     case 'id': {
       const origin = log.find(({ sent }) => sent === start.sent) as Entry;
-      return (entry) => (entry.id === undefined ? 'unsure' : sharePartition(entry, origin) && entry.rank <= origin.rank ? 'before' : 'after');
+      return (entry) => {
+        if (sharePartition(entry, origin)) return entry.rank <= origin.rank ? 'before' : 'after';
+        const mayBeInAncestor = opening.hasSegments && entry.sent.begunMs <= origin.storedMs;
+        return entry.id === undefined || mayBeInAncestor ? 'unsure' : 'after';
+      };
     }
   }
 }

@@ -40,7 +40,14 @@ export class Verdict {
     const mayCount = ({ sent }: Entry): boolean => trail.maySelect(sent);
     this.#sideOf = sidesOf(
       trail.start,
-      { openedMs, readyMs, hasWrongTimes: world.part(Logs).hasWrongTimes, counts: (entry) => this.#counts(entry), mayCount },
+      {
+        openedMs,
+        readyMs,
+        hasSegments: trail.topic.shape === 'scalable',
+        hasWrongTimes: world.part(Logs).hasWrongTimes,
+        counts: (entry) => this.#counts(entry),
+        mayCount,
+      },
       this.#log,
     );
     const resetsMs = trail.notices('reset').map(({ atMs }) => atMs);
