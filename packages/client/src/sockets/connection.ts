@@ -352,7 +352,7 @@ const gapNotice = '{"gap":true}';
 /** A broker that puts this code in a reason works. Another one may be the lost broker, which would cost a whole timeout. */
 const ownerLost = 'OWNER_UNAVAILABLE';
 /** The reasons of a broker that waits for a topic's next owner. */
-const topicMoves = /OWNER_UNAVAILABLE|cannot be served right now/;
+const topicMoves = /OWNER_UNAVAILABLE|cannot be served right now|: try again$/;
 /** Pulsar's text for an exclusive producer that another has replaced. */
 const producerReplaced = 'Topic epoch has already moved';
 
