@@ -159,7 +159,15 @@ export const consumingFailures: readonly KnownFailure[] = [
   {
     title: 'A refused unsubscribe() cuts the connection, so a job in progress goes to a second worker',
     check: 'consumer-key-at-once',
-    alsoFails: ['job-twice-at-once', 'job-extended', 'job-extend-refusal', 'consumer-repeat', 'consumer-one-active'],
+    alsoFails: [
+      'job-twice-at-once',
+      'job-extended',
+      'job-extend-refusal',
+      'consumer-repeat',
+      'consumer-one-active',
+      'redelivery-count',
+      'retry-early',
+    ],
     detail: /a refused unsubscribe/,
     program: program(
       'plain',
@@ -444,7 +452,8 @@ export const consumingFailures: readonly KnownFailure[] = [
   {
     title: 'A second consumer gets an Exclusive subscription while the first one seeks',
     check: 'consumer-exclusive',
-    detail: /seek/,
+    alsoFails: ['consumer-seek-fails'],
+    detail: /(connected beside|already connected).*seek/,
     kinds: [['seek']],
     program: program(
       'plain',

@@ -2,11 +2,13 @@ import type { StepKind } from '../program.js';
 import { bigBacklog } from './consuming/backlogs.js';
 import { binaryConsumer, consume, workQueue } from './consuming/consume.js';
 import { controlKinds } from './consuming/controls.js';
+import { lateAnswers } from './consuming/late-answers.js';
 import { operatorKinds } from './consuming/operator.js';
 import { streamAnswer } from './consuming/recipes/stream-answer.js';
 import { transform } from './consuming/recipes/transform.js';
 import { consumerRules } from './consuming/rules.js';
 import { sendJobs } from './consuming/send-jobs.js';
+import { wrongClockSeek } from './consuming/wrong-clocks.js';
 
 export const consumingKinds: readonly StepKind[] = [
   consume,
@@ -19,4 +21,6 @@ export const consumingKinds: readonly StepKind[] = [
   transform,
   consumerRules,
   bigBacklog,
+  lateAnswers,
+  wrongClockSeek,
 ];

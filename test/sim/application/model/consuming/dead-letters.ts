@@ -9,6 +9,8 @@ const intact = defineCheck(
   'recipes.md',
   'A dead letter keeps its payload, key and properties. `FAILURE_REASON` has up to 1,000 characters of the last error, and `FAILED_MESSAGE_ID` is the id that the handler saw.',
 );
+const inTime = defineCheck('letter-extended', 'recipes.md', '`extend` takes up to a day and can be repeated.');
+const namesCause = defineCheck('letter-cause', 'recipes.md', '# the newest ones, and why they failed');
 const once = defineCheck('letter-twice', 'websocket-api.md', 'moves to the dead-letter topic, once, with its key, properties and origin');
 
 export function letterTopicOf({ settings, topics, name }: Subscription): string {
@@ -43,6 +45,13 @@ function checkLetter(subscription: Subscription, topic: Topic, sent: Sent, { key
   subscription.check(intact, isKept, () => `the dead letter ${sent.name} has the key ${key} and ${JSON.stringify(properties)}`);
   const failures = attempts.filter((one) => !['done', 'running'].includes(one.outcome) || isOverdue(one, world.nowMs));
   const isSpent = failures.length > (settings.deadLetters?.maxRetries ?? 0) || failures.some(({ outcome }) => outcome === 'final');
+  const extended = attempts.find((one) => one.extendedMs !== undefined && ['running', 'done'].includes(one.outcome) && !isOverdue(one, world.nowMs));
+  const isSole = attempts.length === 1 && subscription.members.length === 1;
+  subscription.check(
+    inTime,
+    extended === undefined || !isSole,
+    () => `${sent.name} has become a dead letter within its extension: ${properties.FAILURE_REASON}`,
+  );
   const history = attempts.map(({ outcome }) => outcome).join(', ');
   subscription.check(
     deserved,
@@ -57,6 +66,11 @@ function checkLetter(subscription: Subscription, topic: Topic, sent: Sent, { key
     () => `the dead letter ${sent.name} has the FAILED_MESSAGE_ID ${properties.FAILED_MESSAGE_ID}, not ${attempts[0]?.id}`,
   );
   const isPlain = subscription.isCalm(0) && subscription.movesOf(sent, topic).length === 0 && !attempts.some((one) => isOverdue(one, world.nowMs));
+  const { cause } = attempts.at(-1) ?? {};
+  if (cause !== undefined && isPlain && isSpent) {
+    const text = (): string => `the dead letter ${sent.name} has the FAILURE_REASON "${properties.FAILURE_REASON}", without its cause`;
+    return void subscription.check(namesCause, properties.FAILURE_REASON?.includes(cause) === true, text);
+  }
   const reason = attempts.at(-1)?.reason?.replace(/(?<=^.{999})..+/, '…');
   const hasReason = !isPlain || !isSpent || properties.FAILURE_REASON === reason;
   subscription.check(intact, hasReason, () => `the dead letter ${sent.name} has the FAILURE_REASON ${properties.FAILURE_REASON?.slice(0, 40)}`);

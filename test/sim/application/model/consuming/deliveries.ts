@@ -1,7 +1,7 @@
 import type { ConsumerMessage } from '@daybook/client';
 import { defineCheck } from '../../checks.js';
 import type { Sent, Topic } from '../topics.js';
-import { type Attempt, isOverdue, type Member, type Move, type Subscription, transitMs } from './subscription.js';
+import { type Attempt, isOverdue, type Member, type Move, type Subscription } from './subscription.js';
 
 /* Whether a consumer may get this message now. */
 
@@ -50,16 +50,14 @@ export function identify(subscription: Subscription, member: Member, message: Co
 
 /** The attempt is not recorded yet. */
 export function checkDelivery(subscription: Subscription, attempt: Attempt): void {
-  const { world } = subscription;
   const { sent, topic, member } = attempt;
   const others = subscription.allAttempts;
   checkId(subscription, attempt, others);
   checkOverlap(subscription, attempt, others);
   if (!subscription.hasMemory) return;
   const skipping = subscription.skippingMove(sent, topic);
-  // Messages may be under way to the other consumers.
-  const isKnown = (move: Move): boolean =>
-    subscription.members.length === 1 || (subscription.isCalm(move.fromMs) && world.nowMs > move.untilMs + transitMs);
+  // Another consumer may have slept through the seek.
+  const isKnown = (move: Move): boolean => subscription.members.length === 1 || subscription.isCalm(move.fromMs);
   const isSkipped = skipping !== undefined && (skipping.kind === 'start' || isKnown(skipping));
   const text = (): string => `${member.name} got ${sent.name}, which lies before the position of the ${skipping?.kind}`;
   subscription.check(skipping?.kind === 'start' ? start : seek, !isSkipped, text);

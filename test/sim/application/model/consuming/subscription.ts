@@ -49,6 +49,8 @@ export interface Attempt {
   outcome: 'running' | 'done' | 'failed' | 'final' | 'open' | 'died';
   /** Of a failure. */
   reason?: string;
+  /** The message of the error's `cause`. */
+  cause?: string;
   delayMs?: number;
 }
 

@@ -11,6 +11,7 @@ const extendRefuses = defineCheck(
   'recipes.md',
   'It rejects with `REFUSED` if the worker no longer holds the job, so that the work can stop.',
 );
+const keepsJob = defineCheck('job-extend-sole-worker', 'recipes.md', 'this one may take ten minutes');
 const backoff = defineCheck(
   'retry-early',
   'recipes.md',
@@ -60,8 +61,11 @@ export function checkExtension(subscription: Subscription, attempt: Attempt, cal
   if (settings.ackTimeoutMs === undefined || !recent.includes(attempt) || subscription.wasDeleted || topic.mayBeDiscarded(sent)) return;
   const last = recent.findLast((one) => one.begunMs < calledMs);
   if (isRefused) {
-    const holds = !recent.some((one) => isOverdue(one, world.nowMs)) && subscription.isCalm(begunMs);
-    subscription.check(extendRefuses, !holds, () => `${member.name} was refused more time for ${sent.name}, which it held`);
+    const holds = !recent.some((one) => isOverdue(one, world.nowMs));
+    if (subscription.isCalm(begunMs))
+      subscription.check(extendRefuses, !holds, () => `${member.name} was refused more time for ${sent.name}, which it held`);
+    else if (subscription.members.length === 1 && subscription.hasMemory && !subscription.wasUpset)
+      subscription.check(keepsJob, !holds, () => `${member.name}, the only worker, was refused more time for ${sent.name}`);
   } else if (last !== undefined && last.member !== member && last.outcome !== 'died' && !isOverdue(last, world.nowMs))
     subscription.check(
       extendRefuses,

@@ -7,6 +7,7 @@ import { type Stage, sceneKind } from './scenes.js';
 /* Backlogs beyond the sizes of the buffers that hold them. */
 
 const onlyItsKey = defineCheck('retry-holds-others', 'client.md', 'A retry holds back only its key');
+const staysConnected = defineCheck('blocking-jobs', 'client.md', '`run` acknowledges a message when its handler completes');
 const passes = defineCheck('delay-holds-others', 'client.md', 'Later messages pass it, and readers get it at once.');
 const workIsBounded = defineCheck('consumer-work', 'client.md', 'What a consumer costs the broker does not grow with what it has acknowledged.');
 
@@ -35,6 +36,32 @@ function behindDelays(type: NonNullable<ConsumerOptions['type']>, count: number)
     await sendMany(stage, count, 'delayed', { key: 'ann', deliverAfterMs: 3_600_000 });
     await sendMany(stage, 1, 'other', { key: 'ann' });
     await stage.expect(passes, `${type} with ${count} delayed messages`, () => stage.drain(stage.consumer({ type })), 'other');
+  };
+}
+
+/** Each job blocks its process for a second, and the next one follows in the same turn. */
+function blocking(type: NonNullable<ConsumerOptions['type']>): (stage: Stage) => Promise<void> {
+  return async (stage) => {
+    const { world } = stage;
+    const [device, jobsCount] = [world.device('stage'), 80];
+    await sendMany(stage, jobsCount, 'job', { key: 'ann' });
+    let count = 0;
+    void stage.consumer({ type }).run(async () => {
+      device.clock.pause();
+      await world.clock.sleep(1000);
+      device.wake();
+      count++;
+    });
+    await world.until(() => count > 0, 30_000);
+    const other = world.operator.consumer(stage.topic.name, 'billing', { type });
+    void other.run(() => count++);
+    await world.until(() => count > jobsCount, (jobsCount + 10) * 1000);
+    await other.close();
+    world.check(
+      staysConnected,
+      count === jobsCount,
+      () => `${jobsCount} jobs that each block a ${type} worker for a second were done ${count} times`,
+    );
   };
 }
 
@@ -70,6 +97,8 @@ export const bigBacklog: StepKind = sceneKind('big-backlog', 0.1, {
   'delays on Exclusive': behindDelays('Exclusive', 1500),
   'delays on Key_Shared': behindDelays('Key_Shared', 1500),
   'very many delays on Failover': behindDelays('Failover', 11_100),
+  'blocking jobs on Shared': blocking('Shared'),
+  'blocking jobs on Key_Shared': blocking('Key_Shared'),
   'the cost of Exclusive': cost('Exclusive'),
   'the cost of Shared': cost('Shared'),
 });

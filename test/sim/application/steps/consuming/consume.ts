@@ -15,6 +15,7 @@ function maybe<K extends string, V>({ random, pick }: Draft, chance: number, nam
 
 function suits(habit: Habit, style: Style, { ackTimeoutMs }: Settings): boolean {
   if (style === 'ack-up-to-here' || style === 'binary') return ['quick', 'slow', 'long', 'blocks', 'dies'].includes(habit);
+  if (habit === 'fetch-fails' || habit === 'reads') return style === 'run';
   if (habit === 'forgets') return style !== 'run' && ackTimeoutMs !== undefined;
   return habit !== 'postpones' || style !== 'run';
 }

@@ -1,6 +1,6 @@
 import { defineCheck } from '../../checks.js';
 import { beginMove, endMove, type Target } from '../../model/consuming/moves.js';
-import { aftermathMs } from '../../model/consuming/subscription.js';
+import { aftermathMs, transitMs } from '../../model/consuming/subscription.js';
 import type { Draft, StepKind, Tenant } from '../../program.js';
 import { drawEarlier } from './consume.js';
 import type { Worker } from './worker.js';
@@ -44,6 +44,25 @@ const close = control({
   numbers: [30_000, 30_000, 30_000, 500],
   act: (worker, { variant, number }) => worker.close(variant as 'consumer' | 'client', number),
   print: ({ worker, variant, number }) => `${worker}.${variant}.close({ timeoutMs: ${number} });`,
+});
+
+/** A close at a random time seldom meets work in progress. */
+const deploy = control({
+  name: 'deploy',
+  role: 'feature',
+  numbers: [1, 1, 3],
+  async act({ subscription, args }, { number }) {
+    const { world } = subscription;
+    const workers = world.part(Workers);
+    await world.until(() => subscription.allAttempts.some(({ outcome }) => outcome !== 'done'), 3000);
+    for (let count = 0; count < number; count++) {
+      await world.clock.sleep(300);
+      const worker = workers.named(args.worker);
+      await worker?.close('client');
+      if (worker?.device.isAlive) workers.start(args);
+    }
+  },
+  print: ({ worker, number }) => `// Once a job is running or has failed, ${worker} closes its client and starts again, ${number} times.`,
 });
 
 const pause = control({
@@ -94,8 +113,11 @@ const seek = control({
       )
       .catch((error: Error) => error);
     world.note(`${args.worker} has sought: ${result}`);
-    if (result === 'done') target = meant;
-    endMove(subscription, move, result === 'done' ? 0 : aftermathMs);
+    // Pulsar's clients set the publish time by their own clock.
+    const hasOwnTimes = args.variant === 'date' && world.program.steps.some(({ kind }) => kind === 'wrong-clock');
+    if (result === 'done' && !hasOwnTimes) target = meant;
+    // Messages from before may be under way to the other consumers.
+    endMove(subscription, move, result !== 'done' ? aftermathMs : subscription.members.length > 1 ? transitMs : 0);
     const mayFail = !worker.isOpen || !subscription.isCalm(move.fromMs) || subscription.wasDeleted || subscription.settings.isDurable === false;
     subscription.check(seeks, result === 'done' || mayFail, () => `the seek of ${args.worker} has failed: ${result}`);
   },
@@ -140,4 +162,4 @@ const unsubscribe = control({
   print: ({ worker }) => `${worker}.consumer.unsubscribe();`,
 });
 
-export const controlKinds: readonly StepKind[] = [close, pause, seek, unsubscribe];
+export const controlKinds: readonly StepKind[] = [close, deploy, pause, seek, unsubscribe];

@@ -1,11 +1,15 @@
-import type { ConsumerMessage } from '@daybook/client';
+import type { Client, ConsumerMessage } from '@daybook/client';
+import { defineCheck } from '../../checks.js';
 import type { Device } from '../../machines/device.js';
 import type { Attempt, Subscription } from '../../model/consuming/subscription.js';
 import { checkExtension } from '../../model/consuming/timing.js';
 
 /* What handlers do with a job. Each of them succeeds in the end, unless the job becomes a dead letter first. */
 
+const wholeInput = defineCheck('job-cut-short', 'client.md', '`close` waits for running handlers');
+
 export interface Job {
+  readonly client: Client;
   readonly subscription: Subscription;
   readonly device: Device;
   readonly message: ConsumerMessage;
@@ -54,6 +58,25 @@ async function extend(job: Job, roundsMs: readonly number[]): Promise<Outcome> {
   return 'done';
 }
 
+/** Reads a quiet topic with the worker's own client, and ends that loop after three seconds. */
+async function read(job: Job): Promise<Outcome> {
+  const { subscription, client, device, attempt, number } = job;
+  if (number > 1) return 'done';
+  let isWhole = false;
+  try {
+    const reader = client.reader(`${attempt.topic.tenant}/shop/catalog`);
+    device.clock.after(3000, () => {
+      isWhole = true;
+      void reader.close();
+    });
+    for await (const _ of reader);
+  } catch {
+    return fail(job, 1);
+  }
+  subscription.check(wholeInput, isWhole, () => `the reader in the handler of ${attempt.sent.name} has ended early, and without an error`);
+  return 'done';
+}
+
 function die({ device, number }: Job, timesCount: number): Outcome {
   if (number > timesCount) return 'done';
   device.kill();
@@ -70,10 +93,17 @@ const all = {
   throws: (job) => fail(job, 1),
   'keeps-throwing': (job) => fail(job, 4),
   'throws-late': async (job) => (await work(job, 3000)) && fail(job, 1),
+  'fetch-fails': (job) => {
+    const outcome = fail(job, 4);
+    if (outcome === 'failed') Object.assign(job.attempt, { reason: 'fetch failed', cause: 'connect ECONNREFUSED' });
+    return outcome;
+  },
+  reads: read,
   final: (job) => fail(job, 1, 'final'),
   postpones: (job) => fail({ ...job, attempt: Object.assign(job.attempt, { delayMs: 6000 }) }, 1),
   forgets: (job) => (job.number === 1 ? 'open' : 'done'),
   extends: (job) => extend(job, [6000, 6000]),
+  'extends-often': (job) => extend(job, Array(20).fill(300)),
   'extends-long': (job) => extend(job, [40_000]),
   'extends-late': async (job) => (await work(job, 8000)) && extend(job, [1000]),
   dies: (job) => die(job, 1),

@@ -19,7 +19,7 @@ export type Style = 'run' | 'for-await' | 'receive' | 'abort' | 'ack-up-to-here'
 async function run({ consumer, concurrency, device, handle }: Loop): Promise<void> {
   const handler = async (message: ConsumerMessage): Promise<void> => {
     const attempt = await handle(message);
-    if (attempt?.outcome === 'failed') throw new Error(attempt.reason);
+    if (attempt?.outcome === 'failed') throw new Error(attempt.reason, attempt.cause === undefined ? {} : { cause: new Error(attempt.cause) });
     if (attempt?.outcome === 'final') throw new device.library.FinalError(attempt.reason);
   };
   await consumer.run(handler, { concurrency, onError: () => {} });

@@ -3,7 +3,7 @@ import { defineCheck } from '../../checks.js';
 import type { Device } from '../../machines/device.js';
 import { PulsarConsumer } from '../../machines/pulsar-consumer.js';
 import { checkDelivery, identify } from '../../model/consuming/deliveries.js';
-import type { Attempt, Member, Settings, Subscription } from '../../model/consuming/subscription.js';
+import { type Attempt, isOverdue, type Member, type Settings, type Subscription } from '../../model/consuming/subscription.js';
 import { checkTiming } from '../../model/consuming/timing.js';
 import type { Tenant } from '../../program.js';
 import { type Habit, habits } from './handlers.js';
@@ -45,7 +45,7 @@ export class Worker {
   readonly args: WorkerArguments;
   readonly subscription: Subscription;
   readonly device: Device;
-  readonly client: Pick<Client, 'close'>;
+  readonly client: Client;
   readonly consumer: Consumer;
   readonly member: Member;
   readonly received: Map<ConsumerMessage, Attempt> = new Map();
@@ -65,7 +65,7 @@ export class Worker {
       const [addresses, topic] = [world.brokers.map(({ address }) => address), `persistent://${topicsOf(args)}`];
       // Its loop only receives and acknowledges, and it is only closed.
       this.consumer = new PulsarConsumer(this.device, { ...options, addresses, token, topic, subscription: subscription.name }) as never;
-      this.client = this.consumer;
+      this.client = this.consumer as never;
     } else {
       const client = this.device.client({ token, isMultiplexed, onConnection: (event) => this.#noticed(event) });
       this.consumer = client.consumer(topicsOf(args), subscription.name, options);
@@ -100,27 +100,29 @@ export class Worker {
     if (this.isOpen) await this.close('client');
   }
 
-  async close(what: 'consumer' | 'client', timeoutMs: number = 30_000): Promise<void> {
+  async close(what: 'consumer' | 'client', timeoutMs?: number): Promise<void> {
     const { subscription, member } = this;
     const { world } = subscription;
     member.leavingMs ??= world.nowMs;
     const calledMs = member.leavingMs;
     this.#closedMs = Math.min(this.#closedMs, world.nowMs);
     // Only `run` and `for await` know of the work in progress.
-    const waitsMs = ['run', 'for-await'].includes(this.args.service.style) || this.#running().length === 0 ? timeoutMs : 0;
+    const waitsMs = ['run', 'for-await'].includes(this.args.service.style) || this.#running().length === 0 ? (timeoutMs ?? 30_000) : 0;
     const upset = { fromMs: calledMs + waitsMs, untilMs: Number.POSITIVE_INFINITY };
     subscription.upsets.push(upset);
-    await world.whileAlive(this.device, this[what].close({ timeoutMs }));
+    await world.whileAlive(this.device, this[what].close(timeoutMs === undefined ? {} : { timeoutMs }));
     member.goneMs ??= world.nowMs;
     upset.untilMs = world.nowMs;
     const hasGivenUp = world.nowMs >= upset.fromMs - 1;
     if (!hasGivenUp) subscription.upsets.splice(subscription.upsets.indexOf(upset), 1);
     const [running] = this.#running();
-    const mustWait = this.device.isAlive && !hasGivenUp;
+    // Only the caller's own timeout may cut an extension short.
+    const isExtended = timeoutMs === undefined && waitsMs > 0 && running?.extendedMs !== undefined && !isOverdue(running, world.nowMs);
+    const mustWait = this.device.isAlive && (!hasGivenUp || isExtended);
     subscription.check(
       closeWaits,
       running === undefined || !mustWait,
-      () => `${member.name} closed its ${what} while it was handling ${running?.sent.name}`,
+      () => `${member.name} closed its ${what} while it was handling ${isExtended ? 'the extended job ' : ''}${running?.sent.name}`,
     );
   }
 
@@ -149,7 +151,7 @@ export class Worker {
     const number = subscription.attemptsAt(known.sent).length;
     const habit = this.args.service.habits[[...attempts.keys()].indexOf(known.sent)] ?? 'quick';
     world.note(`${member.name} got ${known.sent.name} of ${message.key} (${habit}, attempt ${number}, count ${message.redeliveryCount})`);
-    const outcome = await habits[habit]({ subscription, device, message, attempt, number });
+    const outcome = await habits[habit]({ client: this.client, subscription, device, message, attempt, number });
     if (!device.isAlive) return new Promise(() => {});
     if (habit !== 'quick') world.note(`${member.name} ends ${known.sent.name}: ${outcome}`);
     return Object.assign(attempt, { outcome, endedMs: world.nowMs });

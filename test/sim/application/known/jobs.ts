@@ -1,0 +1,99 @@
+import type { Program, Step } from '../program.js';
+import { program, step } from './fixed.js';
+import type { KnownFailure } from './known-failure.js';
+
+const job = step('send-jobs', { variant: 'now', keys: ['ann'] });
+const deploy = step('deploy', { worker: 'worker', number: 1 });
+const queue = { type: 'Shared', ackTimeoutMs: 3000 };
+
+function worker(settings: object, habit: string, concurrency: number = 1): Step {
+  const service = { subscription: 'billing', settings: { start: 'earliest', ...settings }, style: 'run', habits: [habit] };
+  return step('consume', { worker: 'worker', service, concurrency });
+}
+
+function answer(variant: string, wording: string): Program {
+  return program('plain', [step('stream-answer', { variant, name: 'answer', pauseMs: 0, wording, isKept: true })]);
+}
+
+/** Faults of long jobs, deployments and streamed answers. */
+export const jobFailures: readonly KnownFailure[] = [
+  {
+    title: 'The only worker is refused more time for its job after the topic has moved',
+    check: 'job-extend-sole-worker',
+    program: program('plain', [job, worker(queue, 'extends-often'), step('unload', { number: 0 }, 1000)]),
+  },
+  {
+    title: 'A lost connection ends an extension, so a job that succeeds is a dead letter too',
+    check: 'letter-extended',
+    detail: /a fault/,
+    program: program('plain', [
+      worker({ ...queue, deadLetters: { maxRetries: 3 } }, 'extends-long', 4),
+      job,
+      step('reset-connections', { number: 0, durationMs: 0 }, 1000),
+    ]),
+  },
+  {
+    title: 'A consumer that keeps keys in order forgets its retry delays when it closes',
+    check: 'retry-early',
+    detail: /\((Exclusive|Failover|Key_Shared) .*a closed consumer/,
+    program: program('plain', [job, worker({ type: 'Key_Shared', retryDelayMs: 7000 }, 'throws'), deploy]),
+  },
+  {
+    title: 'close() abandons an extended job after 30 s',
+    check: 'consumer-close',
+    detail: /the extended job/,
+    program: program('plain', [job, worker(queue, 'extends-long'), deploy]),
+  },
+  {
+    title: 'client.close() quietly ends the reader of a running handler, and the job is acknowledged',
+    check: 'job-cut-short',
+    detail: /a closed consumer/,
+    program: program('plain', [job, worker({ type: 'Shared' }, 'reads'), deploy]),
+  },
+  {
+    title: 'A worker whose jobs each block for a second acknowledges nothing, and is cut off',
+    check: 'blocking-jobs',
+    program: program('plain', [step('big-backlog', { variant: 'blocking jobs on Shared' })]),
+  },
+  {
+    title: 'A late nack of an attempt that has timed out takes the job from the current attempt',
+    check: 'late-answer',
+    detail: /after a late (final )?nack/,
+    program: program('plain', [step('late-answer', { variant: 'nack of another consumer' })]),
+  },
+  {
+    title: 'A late extend() of an attempt that has timed out extends the current attempt of the same consumer',
+    check: 'late-answer',
+    detail: /^a late extend of the same/,
+    program: program('plain', [step('late-answer', { variant: 'extend of the same consumer' })]),
+  },
+  {
+    title: 'A dead letter says only "fetch failed", without the cause of that error',
+    check: 'letter-cause',
+    program: program('plain', [job, worker({ type: 'Shared', deadLetters: { maxRetries: 1 } }, 'fetch-fails')]),
+  },
+  {
+    title: "A seek to a message of a scalable topic skips later ones if its producer's clock was ahead",
+    check: 'seek-wrong-clock',
+    detail: /on a scalable topic.* by 3600000 ms/,
+    program: program('scalable', [step('seek-wrong-clock', { variant: 'ahead' })]),
+  },
+  {
+    title: 'A retried answer has the start of one attempt and the end of another',
+    check: 'answer-whole',
+    detail: /worded different.*\["1 of attempt (\d+)"[^\]]* of attempt (?!\1")/,
+    program: answer('dies', 'different'),
+  },
+  {
+    title: 'A part that ends inside an emoji is stored as another text',
+    check: 'answer-whole',
+    detail: /Done \ufffd/,
+    program: answer('succeeds', 'cut inside an emoji'),
+  },
+  {
+    title: 'A connected producer of a terminated topic gets SEND_FAILED instead of 412',
+    check: 'answer-complete',
+    detail: /after the termination got SEND_FAILED|attempts: SEND_FAILED.* was terminated/,
+    program: answer('is stopped', 'the same'),
+  },
+];
