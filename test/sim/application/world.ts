@@ -28,6 +28,8 @@ export class World {
   readonly cluster: ClusterWorld;
   /** The first one of each check. */
   readonly failures: Failure[] = [];
+  /** Set while days pass, and resolves at their end. Whatever ran meanwhile would take millions of events. */
+  standstill: Promise<void> | undefined;
   readonly #print: ((line: string) => void) | undefined;
   readonly #parts: Map<unknown, Part> = new Map();
   readonly #devices: Map<string, Device> = new Map();
@@ -83,6 +85,7 @@ export class World {
     const urls = this.brokers.map(({ url }) => url);
     const device = new Device(this.network, urls, { name, address, isBrowser: name.startsWith('tab') });
     this.#devices.set(name, device);
+    if (this.standstill !== undefined) device.sleep();
     return device;
   }
 
@@ -129,7 +132,8 @@ export class World {
   /** Waits for a condition. It is false after the time limit. */
   async until(isDone: () => boolean, withinMs: number): Promise<boolean> {
     const endMs = this.nowMs + withinMs;
-    for (let pauseMs = 20; !isDone() && this.nowMs < endMs; pauseMs = Math.min(2 * pauseMs, 1000)) await this.clock.sleep(pauseMs);
+    for (let pauseMs = 20; !isDone() && this.nowMs < endMs; pauseMs = Math.min(2 * pauseMs, 1000))
+      await ((withinMs === Number.POSITIVE_INFINITY && this.standstill) || this.clock.sleep(pauseMs));
     return isDone();
   }
 

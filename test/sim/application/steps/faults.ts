@@ -198,13 +198,15 @@ const passDays: StepKind<Arguments & { readonly days: number }> = {
     const mayResend = (): boolean => days > 0.25 && world.part(Topics).isSending;
     await world.until(() => world.isCalm(world.nowMs) && !mayResend(), 300_000);
     await world.fault(async () => {
-      const devices = [...world.devices, world.device('operator')];
+      const devices = (): Device[] => [...world.devices, world.device('operator')];
       for (const broker of world.brokers) await broker.stop();
-      for (const device of devices) device.sleep();
-      await world.clock.sleep(days * dayMs);
+      for (const device of devices()) device.sleep();
+      world.standstill = world.clock.sleep(days * dayMs);
+      await world.standstill;
+      world.standstill = undefined;
       for (const topic of world.part(Topics).used) topic.trimmedUntilMs = Math.max(topic.trimmedUntilMs, world.nowMs - 6 * dayMs);
       await Promise.all(world.brokers.map((broker) => broker.start()));
-      for (const device of devices) device.wake();
+      for (const device of devices()) device.wake();
       await world.clock.sleep(housekeepingMs);
     });
   },

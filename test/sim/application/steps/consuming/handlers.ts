@@ -31,6 +31,7 @@ async function block({ device, number, subscription: { world, upsets } }: Job, d
   upsets.push({ fromMs: world.nowMs, untilMs: world.nowMs + durationMs });
   device.clock.pause();
   await world.clock.sleep(durationMs);
+  await world.standstill;
   if (!device.isAlive) return 'died';
   device.wake();
   return 'done';
