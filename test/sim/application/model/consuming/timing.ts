@@ -118,7 +118,7 @@ function checkPromptness(subscription: Subscription, { member, sent, topic }: At
   const retryMs = last?.outcome === 'failed' || last?.outcome === 'final' ? last.endedMs + retryDelayMs(subscription, before) : last?.leaseEndMs;
   // An open transaction holds back the messages after it.
   const storedMs = topic.sent.filter(({ begunMs }) => begunMs <= (sent.endedMs ?? world.nowMs)).map(({ endedMs = world.nowMs }) => endedMs);
-  const isHeldBy = (other: Attempt): boolean => keepsKeyOrder && other.sent !== sent && (other.sent.key === sent.key || other.member !== member);
+  const isHeldBy = (other: Attempt): boolean => keepsKeyOrder && !before.includes(other) && (other.sent.key === sent.key || other.member !== member);
   const heldMs = all.filter(isHeldBy).map(({ endedMs }) => endedMs);
   const changesMs = members.flatMap(({ leavingMs, goneMs = world.nowMs, resumedMs }) => [resumedMs, leavingMs === undefined ? 0 : goneMs]);
   const dueMs = Math.max(sent.dueMs ?? 0, retryMs ?? 0, ...storedMs, ...heldMs, ...changesMs, ...moves.map(({ untilMs }) => untilMs));
