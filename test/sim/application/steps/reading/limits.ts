@@ -9,7 +9,6 @@ import type { World } from '../../world.js';
 const isRightOrRefused = defineCheck('beyond-a-limit', 'client.md', 'a page stops at 2 MiB or after 200,000 rejected messages');
 
 const filter = 'properties.urgent EXISTS';
-const timeoutMs = 1500;
 
 /** Each topic has one urgent message. */
 const topics: Record<string, (world: World, client: Client, name: string) => Promise<unknown>> = {
@@ -26,14 +25,14 @@ const topics: Record<string, (world: World, client: Client, name: string) => Pro
 /** Each counts the urgent messages. */
 const calls: Record<string, (client: Client, name: string) => Promise<number>> = {
   async history(client, name) {
-    const first = await client.history(name, { filter, timeoutMs });
-    const second = first.before === undefined ? undefined : await client.history(name, { filter, timeoutMs, before: first.before });
+    const first = await client.history(name, { filter });
+    const second = first.before === undefined ? undefined : await client.history(name, { filter, before: first.before });
     return first.messages.length + (second?.messages.length ?? 0);
   },
   async inbox(client, name) {
     const inbox = client.inbox(name, { filter });
     try {
-      await inbox.ready({ timeoutMs });
+      await inbox.ready({ timeoutMs: 1500 });
       return await inbox.unread();
     } finally {
       await inbox.close();
@@ -50,6 +49,8 @@ export const exceed: StepKind<{ readonly tenant: Tenant; readonly topic: string;
   draw: ({ tenant, isFirst, random, pick }) =>
     isFirst && random.chance(0.2) ? { tenant, topic: pick(Object.keys(topics)), call: pick(Object.keys(calls)) } : undefined,
   async run(world, { tenant, topic, call }) {
+    // Late metadata would make a thousand partitions take minutes.
+    if (world.program.metadataLagMaxMs) return;
     const [{ client }, name] = [world.part(Sessions).of({ tenant, device: 'feedServer' }), `${tenant}/shop/huge`];
     await topics[topic]?.(world, client, name);
     const result = await calls[call]?.(client, name).catch(({ code }: ClientError) => code);

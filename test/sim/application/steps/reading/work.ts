@@ -44,12 +44,12 @@ function inInbox(options: object, isMarked: (index: number) => boolean, call: 'u
   };
 }
 
-/** Its filter has no `=`, and selects the newest messages. */
-function inboxOf(world: World, { tenant, name }: Topic, user: string): Promise<Inbox> {
+/** Its filter has no `=`, so a mark of all notifications has to read the whole topic. */
+async function inboxOf(world: World, { tenant, name }: Topic, user: string): Promise<[Inbox, Client]> {
   const accounts = world.part(Accounts);
   accounts.of(tenant, user).rights = 'all';
   const client = world.device('operator').client({ token: async () => (await accounts.issue(tenant, user, [name], 900)).text });
-  return client.inbox(name, { last: 1, filter: "key STARTS WITH 'a'" });
+  return [await client.inbox(name, { last: 1, filter: "key STARTS WITH 'a'" }), client];
 }
 
 /** Only the first three messages match the filter. */
@@ -74,7 +74,7 @@ const jobs: Record<string, Job> = {
   async 'a page while eight inboxes are marked'({ world, client, topic }) {
     const inboxes = await Promise.all(Array.from({ length: 8 }, (_, index) => inboxOf(world, topic, `user${index}`)));
     return async () => {
-      for (const inbox of inboxes) inbox.markAllRead().catch(() => {});
+      for (const [inbox, owner] of inboxes) void Promise.allSettled([inbox.markAllRead()]).then(() => owner.close());
       await client.history(topic.name, { count: 5 });
     };
   },
