@@ -538,4 +538,33 @@ export const consumingFailures: readonly KnownFailure[] = [
       { seed: 94, brokersCount: 3, metadataLagMaxMs: 100, shapes: { acme: 'partitioned', beta: 'partitioned' } },
     ),
   },
+  {
+    title: 'ackUpToHere leaves out a delayed message that was handed out before an older one',
+    check: 'consumer-repeat',
+    alsoFails: ['consumer-backlog'],
+    detail: /ackUpToHere.*a delayed message/,
+    program: program(
+      'partitioned',
+      [
+        step('send-jobs', { variant: 'now', keys: ['cy'] }, 9347),
+        step(
+          'consume',
+          {
+            worker: 'worker8',
+            service: {
+              subscription: 'billing7',
+              settings: { type: 'Failover', ackTimeoutMs: 1000 },
+              topics: 'list',
+              style: 'ack-up-to-here',
+              habits: ['quick'],
+            },
+          },
+          3000,
+        ),
+        step('send-jobs', { variant: 'delayed', keys: ['ann', 'ann'], deliverAfterMs: 200 }, 0),
+        step('put-rows', { device: 'priceServer1', keys: ['cy', 'cy'] }, 50),
+      ],
+      { seed: 60394, metadataLagMaxMs: 100 },
+    ),
+  },
 ];

@@ -114,8 +114,10 @@ function idleSinceMs({ allAttempts: attempts, keepsKeyOrder, settings }: Subscri
 function checkPromptness(subscription: Subscription, { member, sent, topic }: Attempt, before: readonly Attempt[]): void {
   const { world, members, moves, keepsKeyOrder, settings } = subscription;
   const all = subscription.allAttempts;
-  const last = before.at(-1);
-  const retryMs = last?.outcome === 'failed' || last?.outcome === 'final' ? last.endedMs + retryDelayMs(subscription, before) : last?.leaseEndMs;
+  // A failure during a move may belong to either side of it.
+  const own = subscription.attemptsAt(sent).filter((one) => one.outcome !== 'done' || before.includes(one));
+  const last = own.at(-1);
+  const retryMs = last?.outcome === 'failed' || last?.outcome === 'final' ? last.endedMs + retryDelayMs(subscription, own) : last?.leaseEndMs;
   // An open transaction holds back the messages after it.
   const storedMs = topic.sent.filter(({ begunMs }) => begunMs <= (sent.endedMs ?? world.nowMs)).map(({ endedMs = world.nowMs }) => endedMs);
   const isHeldBy = (other: Attempt): boolean => keepsKeyOrder && !before.includes(other) && (other.sent.key === sent.key || other.member !== member);
