@@ -112,6 +112,7 @@ export class Topics {
   readonly #byTenant: Record<Tenant, Topic>;
   readonly #others: Topic[] = [];
   #messagesCount: number = 0;
+  #sendersCount: number = 0;
 
   constructor(world: World) {
     this.#world = world;
@@ -141,7 +142,14 @@ export class Topics {
   }
 
   get isSending(): boolean {
-    return tenants.some((tenant) => this.allOf(tenant).some(({ sent }) => sent.some(({ outcome }) => outcome === 'pending')));
+    const isPending = ({ sent }: Topic): boolean => sent.some(({ outcome }) => outcome === 'pending');
+    return this.#sendersCount > 0 || tenants.some((tenant) => this.allOf(tenant).some(isPending));
+  }
+
+  /** For work whose messages are not among a topic's `sent`. */
+  whileSending(work: () => Promise<void>): Promise<void> {
+    this.#sendersCount++;
+    return work().finally(() => this.#sendersCount--);
   }
 
   nextMessageName(): string {

@@ -257,3 +257,14 @@ t.test('subscription expiry: reloads keep the unused time, an outage adds none, 
   (await world.consumer(await load())).consumer.close();
   t.same([await stay(20), await stay(5), await stay(7)], [['s'], ['s'], []]);
 });
+
+t.test('a subscription is still being created when the topic is truncated → it keeps nothing', async (t) => {
+  const { world, load, storedCount } = await setUp();
+  const topic = await load();
+  const openCursor = topic.log.openCursor.bind(topic.log);
+  topic.log.openCursor = (...wanted) => openCursor(...wanted).then((cursor) => world.clock.sleep(200).then(() => cursor));
+  const creating = topic.createSubscription('late', 'earliest');
+  await world.settle(50);
+  await world.complete(Promise.all([creating, topic.storage.truncate({ role: undefined, address: '' })]));
+  t.equal(await storedCount(), 0);
+});

@@ -64,6 +64,9 @@ import { changeFilter } from './consumer-filters.js';
 import { type DispatchRates, type DispatchRatesHost, dispatchRates } from './dispatch-rates.js';
 import { type NewCursor, type StartsParts, SubscriptionStarts } from './subscription-starts.js';
 
+/** Subscriptions may be created without a pause. */
+const skipRoundsMax = 10;
+
 /** What the subscriptions of all topics share. */
 export interface SubscriptionsHost extends DispatchRatesHost {
   readonly random: Random;
@@ -341,6 +344,19 @@ export class Subscriptions implements SubscriptionHost {
     const own = readsView(options) && typeof initial === 'object' && !options.hasSought ? withBaseline(properties, mark) : properties;
     this.#add(begun(this.#log.openTransientCursor(name, mark, own), initial), initial);
     return undefined;
+  }
+
+  /** Moves every durable subscription past this position, also those that are being created. A reader is told of the gap instead. */
+  async skipAll(upTo: Position): Promise<void> {
+    const skipped = new Set<Subscription>();
+    const left = (): Subscription[] => this.list().filter((one) => one.cursor.isDurable && !skipped.has(one));
+    for (let round = 0; round < skipRoundsMax && (this.#busy !== undefined || left().length > 0); round++) {
+      await Promise.all(this.#busy?.values() ?? []);
+      for (const subscription of left()) {
+        skipped.add(subscription);
+        await subscription.skip({ upTo });
+      }
+    }
   }
 
   /** Records a subscription that a client has created by connecting. */

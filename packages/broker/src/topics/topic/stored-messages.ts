@@ -41,7 +41,7 @@ import type { DeduplicationLog } from '../publish/deduplication-log.js';
 interface StoredTopic {
   readonly isLoading: boolean;
   readonly name: TopicName;
-  readonly subscriptions: Pick<Subscriptions, 'get' | 'find' | 'list' | 'applyFilters' | 'waiting' | 'index'>;
+  readonly subscriptions: Pick<Subscriptions, 'get' | 'find' | 'list' | 'applyFilters' | 'skipAll' | 'waiting' | 'index'>;
   readonly compaction: Compaction;
   readonly transactions: TopicTransactions;
   readonly publishing: { readonly deduplication: DeduplicationLog; takeSnapshots(): Promise<void> };
@@ -275,8 +275,7 @@ export class StoredMessages implements TopicStorage {
     const upTo = mark ?? log.lastConfirmed;
     for (const feature of features) await feature.truncate?.(upTo, mark !== undefined);
     await publishing.takeSnapshots();
-    // A reader holds nothing back, and is told of the gap when it finds its messages gone.
-    for (const subscription of subscriptions.list()) if (subscription.cursor.isDurable) await subscription.skip({ upTo });
+    await subscriptions.skipAll(upTo);
     await log.trim({ isForced: true, upTo: mark });
     await rolled;
     this.#host.logger.info({ topic: name.full, caller: caller.address }, 'topic truncated on request');

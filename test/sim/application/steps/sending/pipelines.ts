@@ -30,7 +30,10 @@ function pipeline(name: string, variants: readonly string[], text: string, run: 
     role: 'feature',
     variants,
     draw,
-    run: async (world, args) => run(world, await world.part(Topics).add(args.tenant, args.topic), args),
+    run(world, args) {
+      const topics = world.part(Topics);
+      return topics.whileSending(async () => run(world, await topics.add(args.tenant, args.topic), args));
+    },
     print: ({ device, tenant, topic, variant, pauseMs }) =>
       `// On ${tenant}/shop/${topic}, ${device} ${text} (${variant}), with pauses of ${pauseMs} ms.`,
   };
