@@ -567,4 +567,48 @@ export const consumingFailures: readonly KnownFailure[] = [
       { seed: 60394, metadataLagMaxMs: 100 },
     ),
   },
+  {
+    title: 'A job waits for a busy worker of several topics, although another is idle and nobody prefetches',
+    check: 'job-waits',
+    detail: /\(Shared .*several topics, several consumers/,
+    program: program(
+      'partitioned',
+      [
+        step('send', { device: 'acmeServer1', keys: ['ann'], color: 'blue' }, 13470),
+        step('send-jobs', { variant: 'second-topic', keys: ['bob', 'bob'] }, 300),
+        step(
+          'work-queue',
+          {
+            worker: 'worker19',
+            service: {
+              subscription: 'billing18',
+              settings: { type: 'Shared', start: 'earliest', ackTimeoutMs: 5000, retryDelayMs: 100 },
+              topics: 'pattern',
+              style: 'run',
+              habits: ['extends-long', 'reads', 'reads', 'quick', 'extends-long'],
+            },
+            prefetchCount: 0,
+          },
+          1028,
+        ),
+        step(
+          'work-queue',
+          {
+            worker: 'worker20',
+            service: {
+              subscription: 'billing18',
+              settings: { type: 'Shared', start: 'earliest', ackTimeoutMs: 5000, retryDelayMs: 100 },
+              topics: 'pattern',
+              style: 'run',
+              habits: ['extends-long', 'reads', 'reads', 'quick', 'extends-long'],
+            },
+            concurrency: 10,
+            prefetchCount: 0,
+          },
+          0,
+        ),
+      ],
+      { seed: 80274, brokersCount: 3, latencyMaxMs: 5 },
+    ),
+  },
 ];
