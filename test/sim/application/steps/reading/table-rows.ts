@@ -51,7 +51,9 @@ export const compactRows: StepKind<{ readonly tenant: Tenant; readonly trims: bo
     const { path } = (await world.part(Tables).of(tenant)).topic;
     const isCompacted = await request(world, () => admin.post(`${path}/compactionThreshold`, 10_000_000));
     await request(world, () => admin.put(`${path}/compaction`));
-    if (!trims || !isCompacted) return;
+    // A new topic has no compaction, so a late retention of 0 would rightly delete its rows.
+    const mayBeRecreated = world.program.steps.some(({ args }) => 'isRecreated' in args && args.isRecreated);
+    if (!trims || !isCompacted || mayBeRecreated) return;
     await world.clock.sleep(500);
     await world.fault(async () => {
       await request(world, () => admin.post(`${path}/retention`, { retentionTimeInMinutes: 0, retentionSizeInMB: 0 }));
