@@ -96,4 +96,34 @@ export const jobFailures: readonly KnownFailure[] = [
     detail: /after the termination got SEND_FAILED|attempts: SEND_FAILED.* was terminated/,
     program: answer('is stopped', 'the same'),
   },
+  {
+    title: 'A pattern misses the messages of a topic that appears while its worker restarts',
+    check: 'consumer-loss',
+    detail: /since the start: \[\]\).*several topics, several consumers.*no start at the earliest/,
+    program: program(
+      'plain',
+      [
+        step('send', { device: 'acmeServer1', keys: ['ann'], color: 'red' }, 4354),
+        step(
+          'consume',
+          {
+            worker: 'worker9',
+            service: {
+              subscription: 'billing8',
+              settings: { type: 'Shared', start: 'latest', ackTimeoutMs: 2000 },
+              topics: 'pattern',
+              style: 'run',
+              habits: ['quick', 'dies', 'dies', 'quick', 'dies', 'quick'],
+            },
+            concurrency: 4,
+            prefetchCount: 0,
+          },
+          0,
+        ),
+        step('send', { device: 'acmeServer1', keys: ['cy', 'bob', 'cy', 'ann', 'ann', 'bob'], color: 'blue' }, 20),
+        step('send-jobs', { variant: 'second-topic', keys: ['bob', 'cy', 'ann', 'ann', 'bob', 'bob', 'bob', 'cy'] }, 3),
+      ],
+      { seed: 90230, latencyMaxMs: 5 },
+    ),
+  },
 ];

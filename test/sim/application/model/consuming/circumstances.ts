@@ -27,6 +27,7 @@ export function circumstancesOf(subscription: Subscription): string {
     'a refused unsubscribe': members.some(({ wasRefused }) => wasRefused),
     'a closed consumer': members.some(({ leavingMs, hasDied }) => leavingMs !== undefined && !hasDied),
     'a dead or blocked worker': wasUpset,
+    'no start at the earliest': settings.start !== 'earliest',
     [world.isCalm(0) ? 'no fault' : 'a fault']: true,
   };
   return Object.keys(facts)
