@@ -11,6 +11,7 @@ import { Connection } from '../sockets/connection.js';
 import { Acknowledgements } from './acknowledgements.js';
 import { BusyKeys } from './busy-keys.js';
 import { DelayedMessages } from './delayed-messages.js';
+import { HandedOut } from './handed-out.js';
 import type { Claim } from './inbox.js';
 import { Inbox } from './inbox.js';
 import { Permits } from './permits.js';
@@ -52,6 +53,8 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
   readonly #inbox = new Inbox();
   /** Undefined where the broker holds them. */
   readonly #delayed: DelayedMessages | undefined;
+  /** Undefined where `ackUpToHere` does not apply. */
+  readonly #handedOut: HandedOut | undefined;
   readonly #acknowledgements: Acknowledgements;
   readonly #permits: Permits;
   readonly #commands: Commands;
@@ -88,7 +91,10 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     this.#options = options;
     this.#permits = new Permits(options.prefetchCount ?? 1_000, options.ackTimeoutMs);
     const isOrdered = options.type !== 'Shared' && options.type !== 'Key_Shared';
-    if (isOrdered && this.#hasOwnIds) this.#delayed = new DelayedMessages(options.ackTimeoutMs, (message) => this.#due(message));
+    if (isOrdered && this.#hasOwnIds) {
+      this.#delayed = new DelayedMessages(options.ackTimeoutMs, (message) => this.#due(message));
+      this.#handedOut = new HandedOut();
+    }
     const isDurable = options.isDurable !== false;
     const parameters = {
       ...{ binary: true, pullMode: true, subscriptionType: options.type, consumerName: options.name, ackTimeoutMillis: options.ackTimeoutMs },
@@ -250,9 +256,15 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
   }
 
   #take(options?: CallOptions, claim?: Claim): Promise<ReceivedMessage | undefined> {
-    const taken = this.#inbox.take(options, claim);
+    const taken = this.#inbox.take(options, this.#handedOut ? (message) => this.#handsOut(message, claim) : claim);
     this.#ask();
     return taken;
+  }
+
+  #handsOut(message: ReceivedMessage, claim: Claim | undefined): boolean {
+    if (claim?.(message) === false) return false;
+    this.#handedOut?.add(message);
+    return true;
   }
 
   #end(reason: ClientError | 'closed'): void {
@@ -321,6 +333,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
   #dropBefore(count: number): void {
     this.#owner = this.#newOwner();
     this.#acknowledgements.clear();
+    this.#handedOut?.discard((message) => this.#resets.affects(message, count));
     this.#discard((message) => this.#resets.affects(message, count));
     for (const [key, message] of [...this.#inWork]) {
       if (!this.#resets.affects(message, count)) continue;
@@ -353,6 +366,8 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
   #lost(error: ClientError): boolean {
     // They come again, to this consumer or to another one.
     this.#discard(() => true);
+    // The subscription may be reset before the next connection, without a notice.
+    this.#handedOut?.discard(() => true);
     this.#nextConnection();
     this.#acknowledgements.lost();
     this.#commands.lost(error);
@@ -397,10 +412,14 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
         if (this.#delayed?.hasOvertaken(message))
           throw badArgument('ackUpToHere would acknowledge a delayed message that this one has passed: use ack');
         if (isStale(message)) return void this.#done(message);
+        for (const id of this.#handedOut?.takeUpTo(message) ?? []) this.#acknowledgements.add(id);
         this.#acknowledgements.addUpTo(message, connectionsCount === this.#connectionsCount);
         this.#settled(message);
       },
-      reserve: (message, txnId) => this.#send(message, isStale, { type: 'acknowledge', messageId: message.id, txnId }),
+      reserve: (message, txnId) => {
+        this.#handedOut?.delete(message);
+        return this.#send(message, isStale, { type: 'acknowledge', messageId: message.id, txnId });
+      },
       extend: async (message, timeoutMs) => {
         if (this.#options.ackTimeoutMs === undefined) return;
         await this.#send(message, isStale, { type: 'extendAckTimeout', id: message.id, timeoutMs });
@@ -453,6 +472,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
 
   #settled(message: ReceivedMessage): void {
     this.#permits.settled();
+    this.#handedOut?.delete(message);
     this.#done(message);
   }
 

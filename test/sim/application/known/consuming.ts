@@ -115,32 +115,6 @@ export const consumingFailures: readonly KnownFailure[] = [
     ),
   },
   {
-    title: 'After a partition has moved, ackUpToHere leaves earlier messages of other partitions unacknowledged',
-    check: 'consumer-backlog',
-    detail: /(partitioned|scalable) topic, ackUpToHere.*a fault/,
-    program: program(
-      'partitioned',
-      [
-        step('send', { device: 'acmeServer1', keys: ['cy', 'bob', 'ann', 'ann', 'ann', 'cy'], color: 'red' }, 1012),
-        step(
-          'consume',
-          {
-            worker: 'worker2',
-            service: {
-              subscription: 'billing1',
-              settings: { type: 'Failover', start: 'latest' },
-              style: 'ack-up-to-here',
-              habits: ['slow', 'blocks', 'slow'],
-            },
-          },
-          0,
-        ),
-        step('unload', { number: 0 }, 1570),
-      ],
-      { seed: 596, latencyMaxMs: 5 },
-    ),
-  },
-  {
     title: 'consumer.receive() without a timeoutMs returns undefined after 30 s',
     check: 'consumer-receive-waits',
     program: program('plain', [step('consumer-rules', { tenant: 'beta', variant: 'a receive waits' }, 21)], { seed: 8, latencyMaxMs: 40 }),
@@ -536,35 +510,6 @@ export const consumingFailures: readonly KnownFailure[] = [
         step('kill-broker', { number: 3, durationMs: 12000 }, 100),
       ],
       { seed: 94, brokersCount: 3, metadataLagMaxMs: 100, shapes: { acme: 'partitioned', beta: 'partitioned' } },
-    ),
-  },
-  {
-    title: 'ackUpToHere leaves out a delayed message that was handed out before an older one',
-    check: 'consumer-repeat',
-    alsoFails: ['consumer-backlog'],
-    detail: /ackUpToHere.*a delayed message/,
-    program: program(
-      'partitioned',
-      [
-        step('send-jobs', { variant: 'now', keys: ['cy'] }, 9347),
-        step(
-          'consume',
-          {
-            worker: 'worker8',
-            service: {
-              subscription: 'billing7',
-              settings: { type: 'Failover', ackTimeoutMs: 1000 },
-              topics: 'list',
-              style: 'ack-up-to-here',
-              habits: ['quick'],
-            },
-          },
-          3000,
-        ),
-        step('send-jobs', { variant: 'delayed', keys: ['ann', 'ann'], deliverAfterMs: 200 }, 0),
-        step('put-rows', { device: 'priceServer1', keys: ['cy', 'cy'] }, 50),
-      ],
-      { seed: 60394, metadataLagMaxMs: 100 },
     ),
   },
   {

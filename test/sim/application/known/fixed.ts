@@ -61,4 +61,48 @@ export const fixedFaults: Readonly<Record<string, Program>> = {
       },
     }),
   ]),
+  'after a partition has moved, ackUpToHere leaves earlier messages of other partitions unacknowledged': program(
+    'partitioned',
+    [
+      step('send', { device: 'acmeServer1', keys: ['cy', 'bob', 'ann', 'ann', 'ann', 'cy'], color: 'red' }, 1012),
+      step(
+        'consume',
+        {
+          worker: 'worker2',
+          service: {
+            subscription: 'billing1',
+            settings: { type: 'Failover', start: 'latest' },
+            style: 'ack-up-to-here',
+            habits: ['slow', 'blocks', 'slow'],
+          },
+        },
+        0,
+      ),
+      step('unload', { number: 0 }, 1570),
+    ],
+    { seed: 596, latencyMaxMs: 5 },
+  ),
+  'ackUpToHere leaves out a delayed message that was handed out before an older one': program(
+    'partitioned',
+    [
+      step('send-jobs', { variant: 'now', keys: ['cy'] }, 9347),
+      step(
+        'consume',
+        {
+          worker: 'worker8',
+          service: {
+            subscription: 'billing7',
+            settings: { type: 'Failover', ackTimeoutMs: 1000 },
+            topics: 'list',
+            style: 'ack-up-to-here',
+            habits: ['quick'],
+          },
+        },
+        3000,
+      ),
+      step('send-jobs', { variant: 'delayed', keys: ['ann', 'ann'], deliverAfterMs: 200 }, 0),
+      step('put-rows', { device: 'priceServer1', keys: ['cy', 'cy'] }, 50),
+    ],
+    { seed: 60394, metadataLagMaxMs: 100 },
+  ),
 };
