@@ -28,7 +28,7 @@ const slow = [
   /^test\/dist\/(docs\/(browser-page|shell-blocks|geo-replication-page|retention-page)|conformance\/(alerts|cluster)|compatibility\/(stored-data|old-cluster))\./,
   /^test\/dist\/client\/(browser(-faults)?|slow-links|connections|first-messages|origins|other-runtimes|package|restored-copy|scalable-(replication|topics)|table-view|topic-shapes)\./,
   /^packages\/bookie\/dist\/(bookie-crash|garbage-crash|garbage-life|repair-journals|bookie-checkpoints|bookie-syncs)\./,
-  /^test\/dist\/(advisories|runner|version|object-storage\/folder-offload)\./,
+  /^test\/dist\/(advisories|runner|version|sim\/application\/(known|mutations)|object-storage\/folder-offload)\./,
   cli('(bookie|broker)-process', 'backup/backup', 'cluster-secret', 'damaged-copies', 'encrypted-cluster', 'interrupted-start', 'main', 'package'),
   cli('tokens', 'admin/(admin|real-broker)', 'run-cluster', 'ledger-commands', 'migrate/(hand-over|migrate)', 'shell-(live|repair)'),
   cli('apply/apply', 'autorecovery', 'restore-ids', 'consume', 'doctor', 'full-disk', 'login/(commands|providers)', 'run-simulator'),

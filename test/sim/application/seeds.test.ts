@@ -1,6 +1,4 @@
 import t from 'tap';
-import { explains, knownFailures } from './known/index.js';
-import { runProgram } from './run.js';
 import { runApplicationSeed } from './seed.js';
 
 t.setTimeout(300_000);
@@ -16,14 +14,4 @@ t.test('a seed determines its run', async (t) => {
   for (const seed of [1, 2, 1]) hashes.push((await run(seed)).hash);
   t.equal(hashes[0], hashes[2]);
   t.not(hashes[0], hashes[1]);
-});
-
-t.test('each known failure still fails', async (t) => {
-  for (const known of knownFailures) {
-    const { failures } = await runProgram(known.program);
-    t.ok(
-      failures.some((failure) => explains(known, failure, known.program)),
-      `remove this entry if it has been fixed: ${known.title}`,
-    );
-  }
 });

@@ -4,9 +4,8 @@ import { consumingFailures } from './consuming.js';
 import { jobFailures } from './jobs.js';
 import type { KnownFailure } from './known-failure.js';
 import { readingFailures } from './reading.js';
-import { sendingFailures } from './sending.js';
 
-export const knownFailures: readonly KnownFailure[] = [...sendingFailures, ...consumingFailures, ...jobFailures, ...readingFailures];
+export const knownFailures: readonly KnownFailure[] = [...consumingFailures, ...jobFailures, ...readingFailures];
 
 export function explains({ check, alsoFails = [], detail, kinds = [] }: KnownFailure, failure: Failure, { steps }: Program): boolean {
   return (

@@ -1,7 +1,7 @@
 import { defineCheck } from '../../checks.js';
 import type { Sent } from '../topics.js';
 import { readLetters } from './dead-letters.js';
-import type { Subscription } from './subscription.js';
+import type { Attempt, Subscription } from './subscription.js';
 
 /* What has to be true of a subscription in the end. */
 
@@ -18,7 +18,9 @@ function unfinished(subscription: Subscription, letters: ReadonlySet<Sent>, dueM
     topic.sent.flatMap((sent) => {
       const move = subscription.owingMove(sent, topic);
       if (move === undefined || (sent.dueMs ?? 0) > dueMs) return [];
-      const attempts = subscription.attemptsAt(sent).filter(({ begunMs }) => begunMs >= move.fromMs);
+      // A worker that is blocked during a replay acknowledges its message before it learns of that.
+      const isSince = ({ begunMs, endedMs }: Attempt): boolean => (subscription.wasUpset ? endedMs : begunMs) >= move.fromMs;
+      const attempts = subscription.attemptsAt(sent).filter(isSince);
       const isLetter = letters.has(sent) && (move.kind !== 'redrive' || attempts.length > 0);
       if (isLetter || attempts.some(({ outcome }) => outcome === 'done')) return [];
       return [`${sent.name} (attempts since the ${move.kind}: [${attempts.map(({ outcome }) => outcome).join(', ')}])`];

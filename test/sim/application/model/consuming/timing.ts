@@ -127,7 +127,8 @@ function checkPromptness(subscription: Subscription, { member, sent, topic }: At
   const isQueue = !keepsKeyOrder && members.every(({ prefetchCount }) => prefetchCount === 0) && topic.sent.every((one) => 'job' in one.properties);
   const idle = (isQueue ? members : [member]).find((one) => Math.max(dueMs, idleSinceMs(subscription, one)) < world.nowMs - promptMs);
   const hasTimeouts = settings.ackTimeoutMs !== undefined && all.some((one) => one.sent !== sent && isOverdue(one, world.nowMs));
-  if (idle === undefined || hasTimeouts || !subscription.isCalm(Math.min(dueMs, sent.begunMs))) return;
+  // Nobody knows when a message without a receipt was stored.
+  if (idle === undefined || hasTimeouts || sent.outcome === 'unknown' || !subscription.isCalm(Math.min(dueMs, sent.begunMs))) return;
   if (!isQueue && members.length > 1 && all.some((one) => one.member !== member && one.endedMs > world.nowMs - promptMs)) return;
   const waitedMs = Math.round(world.nowMs - Math.max(dueMs, idleSinceMs(subscription, idle)));
   const what = last === undefined ? sent.name : `the retry of ${sent.name}`;

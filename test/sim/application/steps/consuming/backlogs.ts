@@ -35,7 +35,9 @@ function behindDelays(type: NonNullable<ConsumerOptions['type']>, count: number)
   return async (stage) => {
     await sendMany(stage, count, 'delayed', { key: 'ann', deliverAfterMs: 3_600_000 });
     await sendMany(stage, 1, 'other', { key: 'ann' });
-    await stage.expect(passes, `${type} with ${count} delayed messages`, () => stage.drain(stage.consumer({ type })), 'other');
+    // A partition on another broker sends one entry for each round trip.
+    const first = async (): Promise<unknown> => (await stage.consumer({ type }).receive({ timeoutMs: 150_000 }))?.text;
+    await stage.expect(passes, `${type} with ${count} delayed messages`, first, 'other');
   };
 }
 

@@ -1,3 +1,0 @@
-import type { KnownFailure } from './known-failure.js';
-
-export const sendingFailures: readonly KnownFailure[] = [];
