@@ -18,7 +18,8 @@ import { Permits } from './permits.js';
 import { type ResetNotice, Resets } from './resets.js';
 
 /** Close codes of the broker. */
-const commandFailed = [4003, 4008];
+const commandRefused = 4008;
+const commandFailed = [4003, commandRefused];
 const subscriptionDeleted = 4405;
 
 /** A command whose end the broker tells. */
@@ -67,7 +68,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
   readonly #hasOwnIds: boolean;
   #idle: (() => void)[] = [];
   #seek: Asked | undefined;
-  #unsubscribe: Asked | undefined;
+  #unsubscribe: Pick<Asked, 'resolve' | 'reject'> | undefined;
   readonly #resets: Resets;
   /** Replaced at each reset and connection, so a message's owner knows which resets followed its arrival. */
   #owner: MessageOwner;
@@ -233,13 +234,19 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
   /** Deletes the subscription and closes the consumer. Fails while other consumers are connected. */
   async unsubscribe(options: CallOptions = {}): Promise<void> {
     await this.ready(options);
-    const done = new Promise<void>((resolve, reject) => {
-      this.#unsubscribe = { text: '{"type":"unsubscribe"}', resolve, reject };
-    });
+    const { timeoutMs = this.#brokers.timeoutMs } = options;
     // The topic remembers what was consumed.
     this.#acknowledgements.flush();
-    this.#connection.socket?.send('{"type":"unsubscribe"}');
-    await within(done, { timeoutMs: this.#brokers.timeoutMs, ...options }, () => `unsubscribe timed out: ${this.subscription} may still exist`);
+    const done = new Promise<void>((resolve, reject) => {
+      this.#unsubscribe = { resolve, reject };
+      // Only a refusal has a response. Success closes the channel, and so does a refusal by a broker before 0.7.0.
+      this.#commands.send({ type: 'unsubscribe' }, timeoutMs).catch(({ code, message }: ClientError) => {
+        if (code !== 'REFUSED') return;
+        this.#unsubscribe = undefined;
+        reject(new ClientError(code, message, commandRefused));
+      });
+    });
+    await within(done, { ...options, timeoutMs }, () => `unsubscribe timed out: ${this.subscription} may still exist`);
     await this.close();
   }
 

@@ -131,55 +131,6 @@ export const consumingFailures: readonly KnownFailure[] = [
     program: program('plain', [step('big-backlog', { variant: 'very many delays on Failover' }, 3370)], { seed: 28 }),
   },
   {
-    title: 'A refused unsubscribe() cuts the connection, so a job in progress goes to a second worker',
-    check: 'consumer-key-at-once',
-    alsoFails: [
-      'job-twice-at-once',
-      'job-extended',
-      'job-extend-refusal',
-      'consumer-repeat',
-      'consumer-one-active',
-      'redelivery-count',
-      'retry-early',
-    ],
-    detail: /a refused unsubscribe/,
-    program: program(
-      'plain',
-      [
-        step(
-          'consume',
-          {
-            worker: 'worker5',
-            service: {
-              subscription: 'billing4',
-              settings: { type: 'Key_Shared', start: 'earliest', retryDelayMs: 0, filter: "properties.color = 'red'" },
-              style: 'run',
-              habits: ['extends-late', 'extends-late', 'extends-long', 'extends-late'],
-            },
-          },
-          1302,
-        ),
-        step('send', { device: 'acmeServer1', keys: ['ann', 'bob'], color: 'red' }, 35),
-        step(
-          'consume',
-          {
-            worker: 'worker7',
-            service: {
-              subscription: 'billing4',
-              settings: { type: 'Key_Shared', start: 'earliest', retryDelayMs: 0, filter: "properties.color = 'red'" },
-              style: 'run',
-              habits: ['extends-late', 'extends-late', 'extends-long', 'extends-late'],
-            },
-            concurrency: 10,
-          },
-          1000,
-        ),
-        step('unsubscribe', { worker: 'worker5', number: 0 }, 1526),
-      ],
-      { seed: 1081 },
-    ),
-  },
-  {
     title: 'A job that was granted more time goes to a second worker when its topic moves or its broker restarts',
     check: 'job-extended',
     detail: /a timeout.*a fault/,

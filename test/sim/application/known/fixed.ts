@@ -105,4 +105,39 @@ export const fixedFaults: Readonly<Record<string, Program>> = {
     ],
     { seed: 60394, metadataLagMaxMs: 100 },
   ),
+  'a refused unsubscribe() cuts the connection, so a job in progress goes to a second worker': program(
+    'plain',
+    [
+      step(
+        'consume',
+        {
+          worker: 'worker5',
+          service: {
+            subscription: 'billing4',
+            settings: { type: 'Key_Shared', start: 'earliest', retryDelayMs: 0, filter: "properties.color = 'red'" },
+            style: 'run',
+            habits: ['extends-late', 'extends-late', 'extends-long', 'extends-late'],
+          },
+        },
+        1302,
+      ),
+      step('send', { device: 'acmeServer1', keys: ['ann', 'bob'], color: 'red' }, 35),
+      step(
+        'consume',
+        {
+          worker: 'worker7',
+          service: {
+            subscription: 'billing4',
+            settings: { type: 'Key_Shared', start: 'earliest', retryDelayMs: 0, filter: "properties.color = 'red'" },
+            style: 'run',
+            habits: ['extends-late', 'extends-late', 'extends-long', 'extends-late'],
+          },
+          concurrency: 10,
+        },
+        1000,
+      ),
+      step('unsubscribe', { worker: 'worker5', number: 0 }, 1526),
+    ],
+    { seed: 1081 },
+  ),
 };

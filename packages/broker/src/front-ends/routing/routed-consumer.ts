@@ -101,6 +101,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
   /** The unsubscribe in flight. Unlike `#isUnsubscribing`, this also covers the check for other consumers. */
   #pendingUnsubscribe: Promise<void> | undefined;
   #isUnsubscribing = false;
+  #isPartlyUnsubscribed = false;
   #pendingCount = 0;
   #endWatch: Watch | undefined;
 
@@ -373,6 +374,11 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
     for (const route of this.#routes.all) this.lost(route, subscriptionDeleted(this.#options.subscribe.subscription));
   }
 
+  /** An unsubscribe has deleted the subscription in some topic, to which this consumer does not attach again. */
+  get isPartlyUnsubscribed(): boolean {
+    return this.#isPartlyUnsubscribed;
+  }
+
   async hasOtherConsumers(): Promise<boolean> {
     return (await this.#onAll((consumer) => consumer.hasOtherConsumers?.())).includes(true);
   }
@@ -500,7 +506,8 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
   lost(route: ConsumerRoute, ending: Ending): void {
     const segments = this.#topics?.segmentsOf(route.topic);
     if (segments !== undefined && ending.kind === 'subscriptionDeleted' && !this.#isUnsubscribing) segments.isFrozen = true;
-    if (!(this.#isUnsubscribing && ending.kind === 'subscriptionDeleted')) this.#routes.lost(route, ending);
+    if (this.#isUnsubscribing && ending.kind === 'subscriptionDeleted') this.#isPartlyUnsubscribed = true;
+    else this.#routes.lost(route, ending);
   }
 
   get #commands(): SubscriptionCommands {

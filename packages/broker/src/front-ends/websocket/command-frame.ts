@@ -27,7 +27,8 @@ export type Command =
   /** An id that no message of this cluster can have: nothing to do. */
   | { kind: 'nothing' }
   | { kind: 'permit'; count: number }
-  | { kind: 'unsubscribe' }
+  /** With a context, a refusal is a response and leaves the socket open. */
+  | { kind: 'unsubscribe'; context?: string }
   /** The client has dropped the message ids of its former origin. */
   | { kind: 'confirm-reset' }
   | { kind: 'is-end-of-topic' }
@@ -104,8 +105,10 @@ function consumerCommand(members: Map<string, LiteralJson>): Command {
   switch (type) {
     case 'permit':
       return permit(members.get('permitMessages'));
-    case 'unsubscribe':
-      return { kind: 'unsubscribe' };
+    case 'unsubscribe': {
+      const context = members.get('context');
+      return { kind: 'unsubscribe', ...(typeof context === 'string' && { context }) };
+    }
     // A plain topic is attached without waiting for it.
     case 'resume':
       return { kind: 'nothing' };

@@ -8,7 +8,7 @@ import { type ConsumerClient, RoutedConsumer, type RoutedConsumerOptions, type T
 import type { Opening } from '../routing/routes.js';
 import type { Ending, Question } from '../routing/topic-owner.js';
 import { closeCodes } from '../shared/close-codes.js';
-import { Refused } from '../shared/error-mapping.js';
+import { Refused, statusOf } from '../shared/error-mapping.js';
 import type { ClientMessageId } from '../shared/message-id-text.js';
 import { startText } from '../shared/message-id-text.js';
 
@@ -17,6 +17,7 @@ import {
   caughtUpAnswer,
   endOfTopicAnswer,
   gapNotice,
+  octets,
   originNotice,
   positionNotice,
   resetNotice,
@@ -240,7 +241,7 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
         this.#query('isCaughtUp', (isCaughtUp) => caughtUpAnswer(isCaughtUp && this.#unsent?.isEmpty !== false));
         break;
       case 'unsubscribe':
-        consumer.unsubscribe().catch((error: unknown) => this.#commandFailed('unsubscribe', error));
+        consumer.unsubscribe().catch((error: unknown) => this.#unsubscribeFailed(error, command.context));
         break;
       case 'confirm-reset':
         this.#hasForeignIds = false;
@@ -296,6 +297,14 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
     } catch (error) {
       this.#commandFailed('acknowledgeCumulative', error);
     }
+  }
+
+  /** The consumer can go on only if none of its topics has deleted the subscription. */
+  #unsubscribeFailed(error: unknown, context: string | undefined): void {
+    const status = statusOf(error) ?? 500;
+    if (context === undefined || status >= 500 || this.#consumer.isPartlyUnsubscribed) return void this.#commandFailed('unsubscribe', error);
+    const { code, message } = error as Refused;
+    this.#session.send(octets(JSON.stringify({ result: 'error', status, code, errorMsg: `unsubscribe failed: ${message}`, context })));
   }
 
   #commandFailed(command: string, error: unknown): void {

@@ -127,6 +127,8 @@ t.test('consumer: a binary frame, bad JSON, unsubscribe → legal closes with re
   t.notOk((await topicOf(under)).subscriptionNames.includes('c'));
   const one = await TestClient.open(base, 'consumer/persistent/public/default/t/d?subscriptionType=Shared');
   await TestClient.open(base, 'consumer/persistent/public/default/t/d?subscriptionType=Shared');
+  one.send({ type: 'unsubscribe', context: '1' });
+  t.match(await one.take(1), [{ result: 'error', status: 412, context: '1' }], 'with a context, the socket stays open');
   one.send({ type: 'unsubscribe' });
   t.match(await one.end(), { code: 4008, reason: /unsubscribe failed/ });
 });
