@@ -13,6 +13,14 @@ const sendOf = (keys: string[], afterMs: number): Step => step('send', { device:
 
 /** Programs that showed a fault which needs a certain timing. */
 export const fixedFaults: Readonly<Record<string, Program>> = {
+  'a dead letter without a key gets the key of its batch': program('plain', [
+    step('send-otherwise', { device: 'server', variant: 'batch', number: 0, messages: [{ key: 'ann', color: 'red' }, { color: 'red' }] }),
+    step('consume', {
+      worker: 'worker1',
+      concurrency: 1,
+      service: { subscription: 'billing', settings: { type: 'Shared', deadLetters: { maxRetries: 1 } }, style: 'run', habits: ['keeps-throwing'] },
+    }),
+  ]),
   'ackUpToHere acknowledges a message of another partition that was never delivered': JSON.parse(
     `{"seed":431,"brokersCount":2,"latencyMaxMs":40,"shapes":{"acme":"partitioned","beta":"plain"},"metadataLagMaxMs":0,"steps":[{"kind":"consume","afterMs":1070,"args":{"tenant":"acme","variant":"Exclusive","worker":"worker4","service":{"subscription":"billing1","settings":{"type":"Exclusive","start":"latest","ackTimeoutMs":2000,"retryDelayMs":100},"style":"ack-up-to-here","habits":["dies","dies","quick","quick","dies","quick"]}}},{"kind":"send","afterMs":3300,"args":{"tenant":"acme","device":"acmeServer2","keys":["cy","cy","ann","cy","ann","ann"],"color":"red"}}]}`,
   ),

@@ -6,6 +6,7 @@ import { isPlainBatch } from '../codecs/decompress.js';
 import type { Letter, MessageRef, Sender } from '../contract/dead-letters.js';
 import type { MessageFacts, MessageIds } from '../contract/topic.js';
 import type { Work } from '../contract/work.js';
+import { batchedMetadata } from './message-line-format.js';
 import { type Batch, readUnpacked } from './unpack.js';
 
 /** The properties that Pulsar's clients give a dead letter, including their misspelt one, and ours for a redriven message. */
@@ -70,14 +71,13 @@ export async function lettersIn(
 ): Promise<Letter[]> {
   const whole = [{ position: { ledgerId, entryId }, message }];
   if (!isPlainBatch(message)) return whole;
-  const { messagesInBatch: _count, uncompressedBytes: _bytes, compression: _codec, eventTimeMs: _time, ...shared } = message.metadata;
   const letterAt = (batch: Batch, index: number): Letter => {
     const { metadata, payload } = batch.at(index) as BatchedMessage;
     // Copies, because a view would keep the whole batch in memory.
     const own = metadata.orderingKey === undefined ? metadata : { ...metadata, orderingKey: Buffer.from(metadata.orderingKey) };
     return {
       position: { ledgerId, entryId, batch: { index, size: batch.length } },
-      message: { ...message, metadata: { ...shared, ...own }, payload: Buffer.from(payload) },
+      message: { ...message, metadata: batchedMetadata(message.metadata, own, index), payload: Buffer.from(payload) },
     };
   };
   return readUnpacked(work, message, function* (unpacked) {
