@@ -92,6 +92,8 @@ function checkOverlap(subscription: Subscription, { sent, topic, member }: Attem
   const running = others.filter(({ outcome }) => outcome === 'running');
   const ownCount = running.filter((other) => other.member === member).length;
   subscription.check(oneAtATime, ownCount < member.concurrency, () => `${member.name} runs ${ownCount + 1} handlers at once`);
+  // A discarded message holds back no key, although a consumer may have prefetched it.
+  if (topic.mayBeDiscarded(sent)) return;
   for (const other of running) {
     if (!keepsKeyOrder || other.topic !== topic || topic.mayBeDiscarded(other.sent) || isOverdue(other, world.nowMs)) continue;
     const isUndisturbed = subscription.isCalm(other.begunMs) && moves.every(({ kind, untilMs }) => kind === 'start' || untilMs < other.begunMs);

@@ -124,7 +124,10 @@ export class Rooms {
     const isSteady = ({ session, endedMs }: Member): boolean =>
       !Number.isFinite(endedMs) && !session.isOver && session.hasOneUser && !session.mayBeRefused(0);
     const mayBeAway = this.#world.program.steps.some(({ kind, args }) => absences.test(kind) || absences.test(args.variant ?? ''));
-    return !mayBeAway && isSteady(viewer) && viewer.session.mustShow(undefined, 0) && tabs.some((tab) => isSteady(tab) && tab.readyMs < firstEndMs);
+    // A tab's broker needs a moment to tell the others.
+    return (
+      !mayBeAway && isSteady(viewer) && viewer.session.mustShow(undefined, 0) && tabs.some((tab) => isSteady(tab) && tab.readyMs < firstEndMs - 1000)
+    );
   }
 
   #present({ session }: Member): Member[] {
