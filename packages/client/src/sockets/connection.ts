@@ -171,12 +171,14 @@ export class Connection {
         this.#isRestarting = false;
         continue;
       }
+      // The token may have expired while the attempt waited, so only a second refusal counts.
+      const needsNewToken = error.status === 401 && this.#lastError?.status !== 401;
       this.#lastError = error;
       const goesOn = wasOpen ? this.#user.lost(error) || !isFinal(error) : this.#isPassing(error);
       if (!goesOn) return this.#ended(error, url);
       this.#tell(wasOpen ? 'lost' : 'failed', url, error);
       // After a timeout or during a failover somebody is there, and calls have their own limits.
-      if (!wasOpen && error.code !== 'TIMEOUT' && !topicMoves.test(error.message)) this.#failed(error);
+      if (!wasOpen && error.code !== 'TIMEOUT' && !needsNewToken && !brokerWaits.test(error.message)) this.#failed(error);
       if (this.#end === undefined) await this.#pause(spreadMs);
     }
   }
@@ -351,8 +353,8 @@ const normalEnd = 1000;
 const gapNotice = '{"gap":true}';
 /** A broker that puts this code in a reason works. Another one may be the lost broker, which would cost a whole timeout. */
 const ownerLost = 'OWNER_UNAVAILABLE';
-/** The reasons of a broker that waits for a topic's next owner. */
-const topicMoves = /OWNER_UNAVAILABLE|cannot be served right now|: try again$/;
+/** The reasons of a broker that waits for a topic's next owner, or for the metadata store. */
+const brokerWaits = /OWNER_UNAVAILABLE|cannot be served right now|the metadata store cannot be reached|cannot reach the metadata store|: try again$/;
 /** Pulsar's text for an exclusive producer that another has replaced. */
 const producerReplaced = 'Topic epoch has already moved';
 

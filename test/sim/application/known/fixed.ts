@@ -148,4 +148,12 @@ export const fixedFaults: Readonly<Record<string, Program>> = {
     ],
     { seed: 1081 },
   ),
+  'a new handle fails with REFUSED 503, or with 401 for a token that has expired meanwhile, if its first seconds meet a failover': program('plain', [
+    step('pause-broker', { number: 1, durationMs: 15_000 }),
+    step('read', { name: 'reader1', device: 'tabAnn2', variant: 'earliest', number: 0, way: 'loop', restMs: 0 }, 5350),
+  ]),
+  'a new producer or consumer fails with REFUSED 503 if the metadata is unavailable for its first five seconds': program('plain', [
+    step('metadata-outage', { number: 0, durationMs: 8000 }),
+    step('send', { device: 'acmeServer2', keys: ['ann', 'cy'], color: 'red' }),
+  ]),
 };

@@ -65,12 +65,6 @@ export const readingFailures: readonly KnownFailure[] = [
     program: program('plain', [step('count-work', { variant: 'a mark after many marks' })]),
   },
   {
-    title: 'A new handle fails with REFUSED 503, or with 401 for a token that has expired meanwhile, if its first seconds meet a failover',
-    check: 'live-handle-fails',
-    detail: /failed with REFUSED (503|401: .*has expired)/,
-    program: program('plain', [step('pause-broker', { number: 1, durationMs: 15_000 }), step('read', { ...reader, device: 'tabAnn2' }, 5350)]),
-  },
-  {
     title: 'A stored position or event id resumes on a recreated topic without a notice',
     check: 'gap-missing',
     detail: /across a recreation of its topic/,
@@ -196,13 +190,5 @@ export const readingFailures: readonly KnownFailure[] = [
     check: 'work-for-readers',
     detail: /after a transaction/,
     program: program('plain', [step('count-waiting-work', { change: 'a transaction' })]),
-  },
-  {
-    title: 'A new producer or consumer fails with REFUSED 503 if the metadata is unavailable for its first five seconds',
-    check: 'send-fails',
-    alsoFails: ['consumer-ends'],
-    detail: /REFUSED.* refused with 503/,
-    kinds: [['metadata-outage']],
-    program: program('plain', [step('metadata-outage', { number: 0, durationMs: 8000 }), step('send', message)]),
   },
 ];
