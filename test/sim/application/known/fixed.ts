@@ -18,7 +18,12 @@ export const fixedFaults: Readonly<Record<string, Program>> = {
     step('consume', {
       worker: 'worker1',
       concurrency: 1,
-      service: { subscription: 'billing', settings: { type: 'Shared', deadLetters: { maxRetries: 1 } }, style: 'run', habits: ['keeps-throwing'] },
+      service: {
+        subscription: 'billing',
+        settings: { type: 'Shared', deadLetters: { maxRetries: 1 } },
+        style: 'run',
+        habits: ['keeps-throwing', 'keeps-throwing'],
+      },
     }),
   ]),
   'ackUpToHere acknowledges a message of another partition that was never delivered': JSON.parse(
