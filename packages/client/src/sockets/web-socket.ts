@@ -103,7 +103,7 @@ export class WatchedWebSocket {
     clearTimeout(this.#timer);
     this.heartbeat?.stop();
     // A page's socket may take minutes to end, and nobody waits for that.
-    if (this.#plain?.terminate === undefined) this.#plain?.close();
+    if (this.#plain?.terminate === undefined) this.#plain?.close(abandoned);
     else this.#plain.terminate();
     this.#options.ended(ending);
   }
@@ -112,3 +112,6 @@ export class WatchedWebSocket {
 const { process, Bun, Deno } = globalThis as { process?: { versions?: { node?: string } }; Bun?: unknown; Deno?: unknown };
 /** Bun and Deno say so too, but have a WebSocket of their own. */
 const isNode = process?.versions?.node !== undefined && Bun === undefined && Deno === undefined;
+
+/** Tells a broker that was only slow that this client has not left. */
+const abandoned = 4000;

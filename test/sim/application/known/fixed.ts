@@ -13,6 +13,17 @@ const sendOf = (keys: string[], afterMs: number): Step => step('send', { device:
 
 /** Programs that showed a fault which needs a certain timing. */
 export const fixedFaults: Readonly<Record<string, Program>> = {
+  'a tab that gives up on a paused broker counts as gone': program(
+    'scalable',
+    [
+      step('presence', { tenant: 'acme', device: 'web2', name: 'presence5', state: 933648 }, 1302),
+      step('presence', { tenant: 'acme', device: 'tabCy1', name: 'presence6' }, 300),
+      step('presence', { tenant: 'beta', device: 'tabCy1', name: 'presence9' }, 7800),
+      step('presence', { tenant: 'acme', device: 'web2', name: 'presence10', state: 538085 }, 20),
+      step('pause-broker', { number: 3, durationMs: 15000 }, 1015),
+    ],
+    { seed: 1002914, brokersCount: 3, latencyMaxMs: 40, shapes: { acme: 'scalable', beta: 'scalable' } },
+  ),
   'a dead letter without a key gets the key of its batch': program('plain', [
     step('send-otherwise', { device: 'server', variant: 'batch', number: 0, messages: [{ key: 'ann', color: 'red' }, { color: 'red' }] }),
     step('consume', {

@@ -340,7 +340,8 @@ export class SessionSocket implements ClientSession, FrameListener, Pinged, Held
   }
 
   closes(code: number | undefined, reason: string): void {
-    this.wasClosedByClient = !this.#isEnded;
+    // With 4000, a page has given up on a silent connection, and opens another.
+    this.wasClosedByClient = !this.#isEnded && code !== 4000;
     this.#close(closeFrame(code, reason), undefined);
   }
 
