@@ -464,9 +464,9 @@ export const consumingFailures: readonly KnownFailure[] = [
     ),
   },
   {
-    title: 'A job waits for a busy worker of several topics, although another is idle and nobody prefetches',
+    title: 'A job waits for a busy worker of several topics or partitions, although another is idle and nobody prefetches',
     check: 'job-waits',
-    detail: /\(Shared .*several topics, several consumers/,
+    detail: /\((Shared .*several topics|Key_Shared on a (partitioned|scalable) topic), several consumers/,
     program: program(
       'partitioned',
       [

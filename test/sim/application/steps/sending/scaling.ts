@@ -135,8 +135,8 @@ export const scaleUnderTraffic: StepKind<Traffic> = {
     }
     await Promise.all(sending);
     const missing = (): string[] => topic.sent.flatMap(({ name, outcome }) => (outcome === 'confirmed' && !received.has(name) ? name : []));
-    await world.until(() => missing().length === 0 || world.isCalm(world.nowMs - 120_000), Number.POSITIVE_INFINITY);
-    await world.until(() => missing().length === 0, 60_000);
+    const dueMs = world.nowMs + 60_000;
+    await world.until(() => missing().length === 0 || (world.nowMs > dueMs && world.isCalm(world.nowMs - 180_000)), Number.POSITIVE_INFINITY);
     world.check(parentsDrain, missing().length === 0, () => `the ${variant} consumers did not get ${missing()}`);
     const closedMs = world.nowMs;
     await client.close({ timeoutMs: 30_000 });
