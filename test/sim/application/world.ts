@@ -129,11 +129,13 @@ export class World {
     }
   }
 
-  /** Waits for a condition. It is false after the time limit. */
+  /** Waits for a condition. It is false after the time limit, which stands still while days pass. */
   async until(isDone: () => boolean, withinMs: number): Promise<boolean> {
-    const endMs = this.nowMs + withinMs;
-    for (let pauseMs = 20; !isDone() && this.nowMs < endMs; pauseMs = Math.min(2 * pauseMs, 1000))
-      await ((withinMs === Number.POSITIVE_INFINITY && this.standstill) || this.clock.sleep(pauseMs));
+    let leftMs = withinMs;
+    for (let pauseMs = 20; !isDone() && leftMs > 0; pauseMs = Math.min(2 * pauseMs, 1000)) {
+      if (this.standstill === undefined) leftMs -= pauseMs;
+      await (this.standstill ?? this.clock.sleep(pauseMs));
+    }
     return isDone();
   }
 
