@@ -126,4 +126,32 @@ export const jobFailures: readonly KnownFailure[] = [
       { seed: 90230, latencyMaxMs: 5 },
     ),
   },
+  {
+    title: 'The retry delay of one message postpones the timeouts of all others in a consumer that keeps keys in order',
+    check: 'job-waits',
+    detail: /^the retry of .*\((Exclusive|Failover|Key_Shared) .*a timeout/,
+    program: program(
+      'plain',
+      [
+        step(
+          'consume',
+          {
+            variant: 'Key_Shared',
+            worker: 'worker6',
+            service: {
+              subscription: 'billing5',
+              settings: { type: 'Key_Shared', ackTimeoutMs: 30000, deadLetters: { maxRetries: 1 }, retryDelayMs: 7000 },
+              style: 'for-await',
+              habits: ['quick', 'postpones', 'quick', 'forgets'],
+            },
+            isMultiplexed: false,
+          },
+          9174,
+        ),
+        step('send', { device: 'acmeServer2', keys: ['bob', 'cy'], color: 'red' }, 12),
+        step('send', { device: 'acmeServer1', keys: ['ann', 'ann'], color: 'blue' }, 50),
+      ],
+      { seed: 2000963, brokersCount: 3, latencyMaxMs: 5 },
+    ),
+  },
 ];

@@ -191,4 +191,24 @@ export const readingFailures: readonly KnownFailure[] = [
     detail: /after a transaction/,
     program: program('plain', [step('count-waiting-work', { change: 'a transaction' })]),
   },
+  {
+    title: 'History before the first message of a reader with `last` misses messages that were sent while that opened, on several partitions',
+    check: 'reader-loss',
+    detail: /with its reader .* missed m\d+ from before it opened/,
+    kinds: [['history']],
+    program: program(
+      'partitioned',
+      [
+        step('history', { device: 'tabAnn2', variant: 'before a reader', name: 'history1', restMs: 0, count: 1000 }, 1),
+        step('history', { device: 'tabAnn2', variant: 'all', name: 'history2', restMs: 0, count: 3 }, 50),
+        step('send', { device: 'acmeServer1', keys: ['ann', 'ann', 'ann', 'ann', 'ann', 'bob'], color: 'red' }, 5),
+        step('send', { device: 'acmeServer2', keys: ['cy'], color: 'blue' }, 10),
+        step('send', { device: 'acmeServer1', keys: ['cy', 'cy'], color: 'red' }, 0),
+        step('send', { device: 'acmeServer2', keys: ['bob', 'cy'], color: 'red' }, 20),
+        step('history', { device: 'web1', variant: 'before a reader', name: 'history3', restMs: 0, count: 2 }, 105),
+        step('send', { device: 'acmeServer2', keys: ['bob'], color: 'red' }, 4),
+      ],
+      { seed: 2001046, brokersCount: 3, latencyMaxMs: 5, metadataLagMaxMs: 100 },
+    ),
+  },
 ];
