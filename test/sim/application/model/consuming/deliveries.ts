@@ -87,13 +87,18 @@ function checkRepeat(subscription: Subscription, { sent, topic, member }: Attemp
   );
 }
 
+/** A discarded or skipped message holds back no key, although a consumer may have prefetched it. */
+function mayBeLeftOver(subscription: Subscription, sent: Sent, topic: Topic): boolean {
+  const fate = subscription.movesOf(sent, topic).at(-1)?.fate(sent, topic);
+  return topic.mayBeDiscarded(sent) || fate === 'skipped' || fate === 'either';
+}
+
 function checkOverlap(subscription: Subscription, { sent, topic, member }: Attempt, others: readonly Attempt[]): void {
   const { world, settings, moves, keepsKeyOrder } = subscription;
   const running = others.filter(({ outcome }) => outcome === 'running');
   const ownCount = running.filter((other) => other.member === member).length;
   subscription.check(oneAtATime, ownCount < member.concurrency, () => `${member.name} runs ${ownCount + 1} handlers at once`);
-  // A discarded message holds back no key, although a consumer may have prefetched it.
-  if (topic.mayBeDiscarded(sent)) return;
+  if (mayBeLeftOver(subscription, sent, topic)) return;
   for (const other of running) {
     if (!keepsKeyOrder || other.topic !== topic || topic.mayBeDiscarded(other.sent) || isOverdue(other, world.nowMs)) continue;
     const isUndisturbed = subscription.isCalm(other.begunMs) && moves.every(({ kind, untilMs }) => kind === 'start' || untilMs < other.begunMs);
@@ -111,7 +116,7 @@ function checkOrder(subscription: Subscription, { sent, topic, member }: Attempt
   const sinceMs = move?.fate(sent, topic) === 'owed' ? move.fromMs : -1;
   const isFinished = ({ outcome, endedMs }: Attempt): boolean => endedMs > sinceMs && ['done', 'open', 'final'].includes(outcome);
   const own = subscription.attemptsAt(sent);
-  if (sent.dueMs !== undefined || topic.mayBeDiscarded(sent) || own.some(isFinished) || subscription.wasRedriven(sent, topic)) return;
+  if (sent.dueMs !== undefined || mayBeLeftOver(subscription, sent, topic) || own.some(isFinished) || subscription.wasRedriven(sent, topic)) return;
   const recent = others.filter((other) => other.topic === topic && other.begunMs > (move?.untilMs ?? -1));
   const later = recent.find((other) => topic.precedes(sent, other.sent));
   const how = own.length === 0 ? 'for the first time' : `again (${own.map(({ outcome }) => outcome).join(', ')})`;

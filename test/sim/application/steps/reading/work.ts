@@ -115,7 +115,7 @@ async function workOf(world: World, call: () => Promise<unknown>): Promise<{ ent
 const [fewCount, manyCount] = [300, 2100];
 
 async function compare(world: World, tenant: Tenant, name: string): Promise<void> {
-  const topic = await world.part(Topics).add(tenant, 'archive');
+  const topic = await world.part(Topics).add(tenant, 'chronicle');
   const { client } = world.part(Sessions).of({ tenant, device: 'feedServer' });
   const measure = async (count: number): ReturnType<typeof workOf> => {
     const keyOf = (): string => (topic.sent.length < 3 ? 'ann' : topic.sent.length % 2 === 0 ? 'bob' : 'cy');
