@@ -4,6 +4,10 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { bufferAccountingFlags } from '@daybook/runtime/real';
 import { coverageReport } from './application/coverage.js';
+import { kindNamed } from './application/kinds.js';
+import { parseProgram } from './application/parse-program.js';
+import type { Program } from './application/program.js';
+import { programOption } from './application/report.js';
 import { runSeed, watchRejections, worldNames } from './run-seed.js';
 import { type SeedReport, seedReport } from './seed-report.js';
 import { runTinyCases } from './tiny/tiny-worlds.js';
@@ -24,6 +28,7 @@ For the world application:
   --only A,B       choose each seed's features among these kinds of steps
   --program JSON   run the program that a failure has printed
   --no-shrink      print failing programs as they are
+  --coverage       list every combination that was not reached
 
 The world tiny tries all orders of events in very small clusters: --seeds is the number of runs at most, --seconds (default 60) the time for all of them.
 `;
@@ -36,7 +41,8 @@ interface Options {
   jobs: number;
   trace: boolean;
   only: string[] | undefined;
-  program: string | undefined;
+  program: Program | undefined;
+  coverage: boolean;
   shrinks: boolean;
   /** How people call it. */
   called: string;
@@ -55,6 +61,7 @@ function options(): Options | undefined {
       only: { type: 'string' },
       program: { type: 'string' },
       'no-shrink': { type: 'boolean', default: false },
+      coverage: { type: 'boolean', default: false },
       called: { type: 'string', default: 'npm run sim --' },
       help: { type: 'boolean', default: false },
     },
@@ -68,14 +75,18 @@ function options(): Options | undefined {
   const seconds = values.seconds === undefined ? undefined : number(values.seconds);
   const isTiny = values.world === 'tiny';
   const seeds = number(values.seeds ?? (isTiny ? String(Number.MAX_SAFE_INTEGER) : seconds === undefined ? '100' : values['seeds-min']));
-  const { world, trace, called, program } = values;
-  const ofApplication = { only: values.only?.split(','), program, shrinks: !values['no-shrink'] && !trace };
+  const { world, trace, called, coverage } = values;
+  if (world !== 'application' && (coverage || (values.program ?? values.only) !== undefined))
+    throw new Error('--program, --only and --coverage need --world application');
+  const program = values.program === undefined ? undefined : parseProgram(values.program);
+  const only = values.only?.split(',').map((name) => kindNamed(name).name);
+  const ofApplication = { only, program, coverage, shrinks: !values['no-shrink'] && !trace };
   return {
     ...ofApplication,
     world,
-    from: number(values.from),
+    from: program?.seed ?? number(values.from),
     seeds: program === undefined ? seeds : 1,
-    seconds,
+    seconds: program === undefined ? seconds : undefined,
     jobs: Math.max(1, number(values.jobs)),
     trace,
     called,
@@ -116,6 +127,7 @@ async function reportOf({ world, only, program, shrinks }: Options, seed: number
 
 /** A process that runs the seeds it is told. */
 function serve(): void {
+  process.on('disconnect', () => process.exit());
   process.on('message', (asked: { given: Options; seed: number }) => {
     void reportOf(asked.given, asked.seed).then((report) => process.send?.(report));
   });
@@ -156,7 +168,8 @@ class Summary {
   }
 
   end(): void {
-    if (this.#options.world === 'application' && this.done > 1) console.log(coverageReport(this.#combinations).join('\n'));
+    const { world, coverage } = this.#options;
+    if (world === 'application' && (coverage || this.done > 1)) console.log(coverageReport(this.#combinations, coverage).join('\n'));
     for (const [title, count] of this.#known) console.log(`known failure in ${count} seeds: ${title}`);
     console.log(`${this.#speed()}, ${(this.virtualMs / 3_600_000).toFixed(2)} virtual hours, ${this.events} events, commit ${commit()}`);
     console.log(`${this.done} seeds, ${this.failed} failed`);
@@ -174,11 +187,12 @@ class Summary {
     for (const title of report.known ?? []) this.#known.set(title, (this.#known.get(title) ?? 0) + 1);
     if (report.violation === undefined) return;
     this.failed++;
-    const { world, called } = this.#options;
+    const { world, called, program, only } = this.#options;
     console.log(`\nFAILED seed ${report.seed} of world ${world}, commit ${commit()}`);
     for (const line of report.traceLines) console.log(`  ${line}`);
     console.log(`${report.violation.invariant}: ${report.violation.text}`);
-    const which = called === 'daybook sim' ? `--seed ${report.seed}` : `--seeds 1 --from ${report.seed}`;
+    const seed = called === 'daybook sim' ? `--seed ${report.seed}` : `--seeds 1 --from ${report.seed}`;
+    const which = program === undefined ? `${seed}${only === undefined ? '' : ` --only ${only}`}` : programOption(program);
     console.log(`Replay: ${called} --world ${world} ${which} --trace\n`);
   }
 }
@@ -237,10 +251,19 @@ function runTiny({ seeds, seconds = 60, called }: Options): void {
   process.exitCode = failed === 0 ? 0 : 1;
 }
 
+function optionsOrExit(): Options | undefined {
+  try {
+    return options();
+  } catch (error) {
+    console.error(`The options are wrong: ${(error as Error).message}`);
+    return process.exit(2);
+  }
+}
+
 async function main(): Promise<void> {
   watchRejections();
   if (process.argv[2] === '--serve') return serve();
-  const given = options();
+  const given = optionsOrExit();
   if (given === undefined) {
     console.log(help);
     return;
@@ -249,7 +272,8 @@ async function main(): Promise<void> {
   const summary = new Summary(given);
   await (given.jobs === 1 || given.trace ? runHere(given, summary) : runInProcesses(given, summary));
   summary.end();
-  process.exitCode = summary.failed === 0 ? 0 : 1;
+  // A library may have left a real timer for a simulated socket.
+  process.stdout.write('', () => process.exit(summary.failed === 0 ? 0 : 1));
 }
 
 await main();

@@ -1,3 +1,4 @@
+import type { Program } from './application/program.js';
 import type { Violation } from './history.js';
 import type { Mutation } from './mutation.js';
 
@@ -20,8 +21,8 @@ export interface SeedOptions {
   print?: (line: string) => void;
   /** The kinds of steps among which the seed chooses its features. This and the next fields are for the world `application`. */
   only?: readonly string[] | undefined;
-  /** As JSON. It replaces the program of the seed. */
-  program?: string | undefined;
+  /** It replaces the program of the seed. */
+  program?: Program | undefined;
   /** A failing program is shrunk before it is reported. */
   shrinks?: boolean | undefined;
 }

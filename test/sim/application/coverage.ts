@@ -3,7 +3,9 @@ import { type Program, type Step, type StepKind, shapes } from './program.js';
 
 /* A combination is a feature, an event that begins after it on the same topic, and that topic's shape. */
 
-const listedMax = 40;
+/** The limits of a short report. */
+const featuresMax = 12;
+const eventsMax = 5;
 
 export function combinationsIn(program: Program): string[] {
   const found = new Set<string>();
@@ -19,8 +21,10 @@ export function combinationsIn(program: Program): string[] {
 }
 
 /** The lines that say which combinations a run has never reached. */
-export function coverageReport(reached: ReadonlySet<string>): string[] {
+export function coverageReport(reached: ReadonlySet<string>, isWhole: boolean): string[] {
   const lines: string[] = [];
+  const cut = (list: string[], max: number): string[] =>
+    isWhole || list.length <= max ? list : [...list.slice(0, max), `and ${list.length - max} more`];
   let [count, missedCount] = [0, 0];
   for (const feature of kinds.filter(({ role }) => role === 'feature'))
     for (const label of (feature.variants ?? [undefined]).map((variant) => labelOf(feature.name, variant))) {
@@ -33,11 +37,13 @@ export function coverageReport(reached: ReadonlySet<string>): string[] {
           missedCount += left.length;
           return left.length === 0 ? [] : [left.length === possible.length ? event.name : `${event.name} (${left.join(', ')})`];
         });
-      if (missed.length > 0) lines.push(`  ${label}: ${missed.join(', ')}`);
+      if (missed.length > 0) lines.push(`${label}: ${cut(missed, eventsMax).join(', ')}`);
     }
-  const more = lines.length > listedMax ? [`  and combinations of ${lines.length - listedMax} more features`] : [];
   const head = `${count - missedCount} of ${count} combinations of feature, event and topic shape were reached.`;
-  return [missedCount === 0 ? head : `${head} These were not:`, ...lines.slice(0, listedMax), ...more];
+  return [
+    missedCount === 0 ? head : `${head} These were not${isWhole ? '' : ' (--coverage lists all)'}:`,
+    ...cut(lines, featuresMax).map((line) => `  ${line}`),
+  ];
 }
 
 function suits(kind: StepKind, shape: (typeof shapes)[number]): boolean {

@@ -8,6 +8,8 @@ import { combinationsIn, coverageReport } from './coverage.js';
 import { programOf } from './generate.js';
 import { kinds } from './kinds.js';
 import { knownFailures } from './known/index.js';
+import { parseProgram } from './parse-program.js';
+import { programOption } from './report.js';
 import { shrunk } from './shrink.js';
 
 const plain = (text) =>
@@ -64,10 +66,22 @@ t.test('a program shrinks to the steps that its failure needs', async (t) => {
 
 t.test('the coverage names the combinations that were not reached', async (t) => {
   const steps = ['send', 'unload'].map((kind) => ({ kind, afterMs: 0, args: { tenant: 'acme' } }));
-  const [head, ...lines] = coverageReport(new Set(combinationsIn({ shapes: { acme: 'plain' }, steps })));
+  const [head, ...lines] = coverageReport(new Set(combinationsIn({ shapes: { acme: 'plain' }, steps })), true);
   t.match(head, /^1 of \d+ combinations/);
   t.match(
     lines.find((line) => line.startsWith('  send:')),
     /kill-broker, .*unload \(partitioned, scalable\)/,
   );
+});
+
+t.test('a printed program can be read again, and a wrong one is refused with its cause', async (t) => {
+  for (let seed = 1; seed <= 300; seed++) {
+    const [, text] = programOption(programOf(seed)).split("'");
+    if (JSON.stringify(parseProgram(text)) !== JSON.stringify(programOf(seed))) t.fail(`seed ${seed}`);
+  }
+  const withStep = (step) => () => parseProgram(JSON.stringify({ ...programOf(1), steps: [{ kind: 'consume', afterMs: 0, args: {}, ...step }] }));
+  t.throws(withStep({ kind: 'nope' }), /no such kind/);
+  t.throws(withStep({ args: { variant: 'nope' } }), /no such variant/);
+  t.throws(withStep({ args: { tenant: 'zed' } }), /tenant/);
+  t.throws(() => parseProgram('{}'), /brokersCount/);
 });

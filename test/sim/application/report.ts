@@ -13,6 +13,11 @@ export function bugReport(program: Program, { check, detail }: Failure): string 
     `// ${brokersCount} brokers, up to ${latencyMaxMs} ms apart. ${setUp}. No call is awaited.`,
     ...(metadataLagMaxMs ? [`// The metadata is sometimes up to ${metadataLagMaxMs} ms late.`] : []),
     ...lines,
-    `\nAs data, for --program: ${JSON.stringify(program)}`,
+    `\nAs data: ${programOption(program)}`,
   ].join('\n');
+}
+
+/** Quoted for a shell. */
+export function programOption(program: Program): string {
+  return `--program '${JSON.stringify(program).replaceAll("'", '\\u0027')}'`;
 }

@@ -10,7 +10,7 @@ import { shrunk } from './shrink.js';
 
 /** Runs a seed of the world `application`. Known failures do not fail it. */
 export async function runApplicationSeed({ seed, print, only, program: given, shrinks }: SeedOptions): Promise<SeedResult> {
-  const program = given === undefined ? programOf(seed, only) : (JSON.parse(given) as Program);
+  const program = given ?? programOf(seed, only);
   const { failures, ...run } = await runProgram(program, print);
   const failure = failures.find((one) => knownAs(one, program) === undefined);
   const known = failures.flatMap((one) => knownAs(one, program)?.title ?? []);

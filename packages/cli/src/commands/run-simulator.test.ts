@@ -21,6 +21,8 @@ t.test('daybook sim: --seed with --seeds, --trace without a seed, an unknown wor
   const wrong: readonly (readonly [words: string[], says: RegExp])[] = [
     [['--seed', '1', '--seeds', '5'], /cannot be combined with --seeds/],
     [['--trace'], /--seed/],
+    [['--program', '{}'], /need --world application/],
+    [['--world', 'application', '--program', '{'], /JSON/],
     [['--world', 'moon'], /ledger, cluster, bookie, application, tiny/],
   ];
   for (const [words, says] of wrong) {

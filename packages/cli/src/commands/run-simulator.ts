@@ -11,6 +11,7 @@ export interface SimulatorOptions {
   seconds?: number;
   jobs?: number;
   program?: string;
+  coverage?: true;
   trace?: true;
 }
 
@@ -26,7 +27,7 @@ export async function runSimulator(options: SimulatorOptions): Promise<void> {
 }
 
 /** The simulator's own command line (`npm run sim`). */
-export function simulatorArguments({ world, seed, seeds, from, seconds, jobs, program, trace }: SimulatorOptions): string[] {
+export function simulatorArguments({ world, seed, seeds, from, seconds, jobs, program, coverage, trace }: SimulatorOptions): string[] {
   if (seed !== undefined && (seeds !== undefined || from !== undefined || seconds !== undefined)) {
     throw cliErrors.USAGE('--seed cannot be combined with --seeds, --from or --seconds');
   }
@@ -35,6 +36,7 @@ export function simulatorArguments({ world, seed, seeds, from, seconds, jobs, pr
   if (seed !== undefined) words.push('--seeds', '1', '--from', String(seed));
   for (const [name, value] of Object.entries({ seeds, from, seconds, jobs, program }))
     if (value !== undefined) words.push(`--${name}`, String(value));
+  if (coverage === true) words.push('--coverage');
   if (trace === true) words.push('--trace');
   return words;
 }

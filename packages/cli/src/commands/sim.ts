@@ -14,6 +14,7 @@ export function command(): Command {
     .option('--seconds <count>', 'run for this duration', wholeNumber(1))
     .option('--jobs <count>', 'parallel processes (default 1)', wholeNumber(1, 1_000))
     .option('--program <json>', 'run the program that a failure of the application world has printed')
+    .option('--coverage', 'list every combination that the application world did not reach')
     .option('--trace', 'print the log of every node')
     .addHelpText(
       'after',
@@ -33,7 +34,7 @@ Examples:
   daybook sim --seed 7                            one short run
   daybook sim --seed 7 --world cluster --trace    with timestamped node logs
   daybook sim --world bookie --seeds 1000 --jobs 2
-  daybook sim --world application --seeds 50      also lists the known failures and the combinations that it did not reach
+  daybook sim --world application --seeds 50      also lists the known failures that it met, which do not fail the run
   daybook sim --world tiny --seconds 30`,
     )
     .action(async (options: SimulatorOptions) => {
