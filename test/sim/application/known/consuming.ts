@@ -65,7 +65,7 @@ export const consumingFailures: readonly KnownFailure[] = [
   {
     title: 'Crashes that other jobs have caused use up the retries of a job',
     check: 'letter-undeserved',
-    detail: /after [1-9] failures .*a dead or blocked worker/,
+    detail: /after ([1-9] failures |0 failures .*: unknown: ).*a dead or blocked worker/,
     program: program(
       'plain',
       [

@@ -154,4 +154,39 @@ export const jobFailures: readonly KnownFailure[] = [
       { seed: 2000963, brokersCount: 3, latencyMaxMs: 5 },
     ),
   },
+  {
+    title: 'An ackUpToHere that is under way when an operator resets the subscription cancels the replay',
+    check: 'consumer-loss',
+    detail: /attempts since the seek: \[\].*ackUpToHere/,
+    kinds: [['reset-subscription']],
+    program: program(
+      'plain',
+      [
+        step(
+          'consume',
+          {
+            variant: 'Failover',
+            worker: 'worker2',
+            service: {
+              subscription: 'billing1',
+              settings: { type: 'Failover', start: 'earliest', retryDelayMs: 0 },
+              style: 'ack-up-to-here',
+              habits: ['quick'],
+            },
+            prefetchCount: 0,
+          },
+          0,
+        ),
+        step('send', { device: 'acmeServer1', keys: ['cy', 'cy', 'bob', 'ann', 'bob', 'cy'], color: 'blue' }, 51),
+        step('change-if-match', { variant: 'revocation', number: 10000, pauseMs: 200 }, 300),
+        step('kill-broker-at-write', { writesCount: 3 }, 100),
+        step('send', { device: 'acmeServer1', keys: ['ann'], color: 'blue' }, 2),
+        step('reset-subscription', { subscription: 'billing1', variant: 'resetcursor/0' }, 3000),
+        step('event-source', { device: 'web1', variant: 'id', number: 0, name: 'source3', movesOn: true }, 20),
+        step('send', { device: 'acmeServer2', keys: ['cy', 'ann', 'ann', 'ann', 'ann', 'cy'], color: 'blue' }, 50),
+        step('event-source', { tenant: 'beta', device: 'web1', variant: 'latest', number: 0, name: 'source6', movesOn: true }, 300),
+      ],
+      { seed: 3004527, metadataLagMaxMs: 100 },
+    ),
+  },
 ];

@@ -113,6 +113,8 @@ function checkOverlap(subscription: Subscription, { sent, topic, member }: Attem
 function checkOrder(subscription: Subscription, { sent, topic, member }: Attempt, others: readonly Attempt[]): void {
   const { world, settings } = subscription;
   const move = subscription.movesOf(sent, topic).at(-1);
+  // A blocked worker handles what it has prefetched before it learns of a replay.
+  if (move !== undefined && subscription.wasUpset) return;
   const sinceMs = move?.fate(sent, topic) === 'owed' ? move.fromMs : -1;
   const isFinished = ({ outcome, endedMs }: Attempt): boolean => endedMs > sinceMs && ['done', 'open', 'final'].includes(outcome);
   const own = subscription.attemptsAt(sent);

@@ -63,6 +63,8 @@ export class Session {
   hasLeft: boolean = false;
   /** What the token function does instead of its work. */
   trouble: (() => Promise<string>) | undefined;
+  /** Its token function may have returned an expired token. */
+  #hadTrouble: boolean = false;
   readonly #world: World;
   readonly #profile: Profile;
 
@@ -74,7 +76,7 @@ export class Session {
     this.tenant = tenant;
     this.user = this.#profile.user;
     this.client = this.device.client({
-      token: this.user === undefined ? world.serviceToken(tenant) : ({ topics }) => this.trouble?.() ?? this.token(topics),
+      token: this.user === undefined ? world.serviceToken(tenant) : ({ topics }) => this.#askedFor(topics),
       isMultiplexed: this.#profile.isMultiplexed ?? true,
       onConnection: ({ kind, of, error }) => this.notice(kind, of, error?.message),
     });
@@ -160,11 +162,17 @@ export class Session {
     const wasDeleted = topic.deletionsMs.some((atMs) => atMs > sinceMs - aftermathMs);
     const isExpected =
       (code === 'CLOSED' && (this.closedMs !== undefined || wasDeleted)) ||
+      (code === 'REFUSED' && status === 401 && this.#hadTrouble) ||
       (code === 'REFUSED' && (status === 403 ? this.mayBeRefused(sinceMs) : wasDeleted)) ||
       ((code === 'TIMEOUT' || code === 'UNREACHABLE') && !this.#world.isCalm(sinceMs - aftermathMs));
     this.#world.note(`${what} fails with ${code}: ${message}`);
     const holds = isExpected && error instanceof this.device.library.ClientError;
     this.#world.check(keepsWorking, holds, () => `${what} on ${this.device.name} failed with ${code} ${status ?? ''}: ${message}`);
+  }
+
+  #askedFor(topics: readonly string[]): Promise<string> {
+    this.#hadTrouble ||= this.trouble !== undefined;
+    return this.trouble?.() ?? this.token(topics);
   }
 
   /** The last of the expired ones counts too, because the device may have slept. */
