@@ -54,7 +54,7 @@ async function next(world: World, source: Source, way: Way, taker: Taker): Promi
     const tookMs = world.nowMs - begunMs;
     world.check(
       waits,
-      tookMs <= limitMs + 10 || !world.isCalm(begunMs),
+      tookMs <= limitMs + 10 || !world.isCalm(begunMs) || !taker.device.isAlive,
       () => `receive() of ${taker.name} took ${Math.round(tookMs)} ms, with a limit of ${limitMs} ms`,
     );
   }
