@@ -211,4 +211,20 @@ export const readingFailures: readonly KnownFailure[] = [
       { seed: 2001046, brokersCount: 3, latencyMaxMs: 5, metadataLagMaxMs: 100 },
     ),
   },
+  {
+    title: 'A reader that has prefetched everything gets the event gap when its partition moves and is trimmed',
+    check: 'gap-false',
+    detail: /it has missed nothing, on a (partitioned|scalable) topic/,
+    kinds: [['trim', 'truncate']],
+    program: program(
+      'partitioned',
+      [
+        step('read', { device: 'web1', variant: 'earliest', number: 0, name: 'reader1', way: 'signal', restMs: -1, prefetchCount: 1000 }, 0),
+        step('read', { device: 'web1', variant: 'last', number: 2, filter: "key = 'ann'", name: 'reader2', way: 'timeout', restMs: 0 }, 40),
+        step('send', { device: 'acmeServer2', keys: ['bob', 'bob'], color: 'blue' }, 1025),
+        step('trim', { variant: '', durationMs: 3000 }, 1320),
+      ],
+      { seed: 4001148, latencyMaxMs: 5, shapes: { acme: 'partitioned', beta: 'partitioned' }, metadataLagMaxMs: 100 },
+    ),
+  },
 ];

@@ -140,6 +140,12 @@ class Mirror {
 
   #tableFault(table: TableView<number>, byMs: number): string | undefined {
     if (!this.#isReady) return `${this.#name} is not ready`;
+    try {
+      table.has('');
+    } catch {
+      // It has ended, and its changes will report why.
+      return `${this.#name} has ended`;
+    }
     const [keys, values] = [[...table.keys()], [...table.values()]];
     const isMap = keys.length === table.size && [...table].every(([key, value], at) => table.has(key) && key === keys[at] && value === values[at]);
     return isMap ? this.#fault((key) => table.get(key), byMs) : `${this.#name} has the keys ${keys} and the values ${values}`;
