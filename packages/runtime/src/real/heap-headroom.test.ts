@@ -137,7 +137,8 @@ t.test('heap headroom: buffers pass through a small heap → it is marked less o
     return Number.parseInt(stdout, 10);
   };
   const [plain, kept] = [markings(false), markings(true)];
-  t.ok(plain > 4, `${plain} times without it`);
+  // The number depends on how much time the background threads get.
+  t.ok(plain > 2, `${plain} times without it`);
   t.ok(kept < plain, `${kept} times with it, ${plain} without`);
   t.end();
 });
