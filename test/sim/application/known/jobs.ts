@@ -189,4 +189,79 @@ export const jobFailures: readonly KnownFailure[] = [
       { seed: 3004527, metadataLagMaxMs: 100 },
     ),
   },
+  {
+    title: "Another consumer's ackUpToHere that is under way during a seek cancels the replay",
+    check: 'consumer-loss',
+    detail: /attempts since the seek: \[\].*ackUpToHere.*several consumers/,
+    kinds: [['seek']],
+    program: program(
+      'scalable',
+      [
+        step(
+          'consume',
+          {
+            variant: 'Exclusive',
+            worker: 'worker2',
+            service: {
+              subscription: 'billing1',
+              settings: { type: 'Exclusive', start: 'latest', deadLetters: { maxRetries: 1 } },
+              style: 'run',
+              habits: ['quick'],
+            },
+            prefetchCount: 0,
+            isMultiplexed: false,
+          },
+          3000,
+        ),
+        step(
+          'send-delayed',
+          {
+            device: 'acmeServer2',
+            variant: 'deliverAt',
+            number: 5,
+            messages: [
+              { key: 'ann', color: 'blue', delayMs: 0 },
+              { color: 'blue', delayMs: 0 },
+              { key: 'cy', color: 'red', delayMs: 1 },
+              { key: 'ann', color: 'red', delayMs: 1 },
+              { key: 'ann', color: 'red', delayMs: 3000 },
+              { key: 'ann', color: 'blue', delayMs: 1 },
+            ],
+          },
+          0,
+        ),
+        step(
+          'consume',
+          {
+            variant: 'Failover',
+            worker: 'worker4',
+            service: {
+              subscription: 'billing3',
+              settings: { type: 'Failover', start: 'earliest', ackTimeoutMs: 30000, deadLetters: { maxRetries: 3 }, retryDelayMs: 0 },
+              style: 'ack-up-to-here',
+              habits: ['slow', 'slow', 'slow', 'quick'],
+            },
+          },
+          2,
+        ),
+        step(
+          'consume',
+          {
+            variant: 'Failover',
+            worker: 'worker6',
+            service: {
+              subscription: 'billing3',
+              settings: { type: 'Failover', start: 'earliest', ackTimeoutMs: 30000, deadLetters: { maxRetries: 3 }, retryDelayMs: 0 },
+              style: 'ack-up-to-here',
+              habits: ['slow', 'slow', 'slow', 'quick'],
+            },
+            prefetchCount: 5,
+          },
+          2352,
+        ),
+        step('seek', { worker: 'worker4', variant: 'date', number: 3001 }, 1),
+      ],
+      { seed: 78, latencyMaxMs: 40 },
+    ),
+  },
 ];
