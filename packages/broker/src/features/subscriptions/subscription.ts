@@ -2,6 +2,7 @@ import { comparePositions, type Position } from '@daybook/proto';
 import { invariant } from '@daybook/runtime';
 import type { Failure } from '../../common/contract/dead-letters.js';
 import { topicErrors } from '../../common/contract/errors.js';
+import type { CancelledJob, KnownJob } from '../../common/contract/jobs.js';
 import type {
   ConsumerSession,
   EndReason,
@@ -460,6 +461,22 @@ export class Subscription implements ConsumerOwner {
     this.wake();
     await this.cursor.flush();
     return skippedCount;
+  }
+
+  /** In no particular order. */
+  knownJobs(): KnownJob[] {
+    return this.consumers.flatMap((holder) =>
+      this.#books.pending.heldBy(holder).map((ref) => {
+        const failuresCount = this.#books.redelivery.countOf(ref);
+        return { ref, state: 'running' as const, failuresCount, reason: undefined, untilMs: undefined, consumerName: holder.consumerName };
+      }),
+    );
+  }
+
+  /** Acknowledges one message with its chunks, and tells the worker that runs it. Durable when it resolves. */
+  async cancel(id: MessageIds): Promise<CancelledJob> {
+    const isRunning = this.#books.pending.has(id);
+    return (await this.skip(id)) === 0 ? 'finished' : isRunning ? 'running' : 'waiting';
   }
 
   negativeAcknowledge(consumer: Consumer, ids: readonly MessageIds[] | 'all', delayMs: number | undefined, failure?: Failure): void {
