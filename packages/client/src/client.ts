@@ -121,15 +121,19 @@ export class Client {
   }
 
   /**
-   * Shuts down gracefully: ends open transactions, finishes and acknowledges messages in progress, stores pending sends,
-   * then closes all connections. The timeout applies to each step, so that a stuck handler does not cost pending sends.
+   * Shuts down gracefully: takes no new jobs, lets running handlers and transactions finish, stores pending sends, then
+   * closes all connections. The timeout applies to each step, so that a stuck handler does not cost pending sends.
    */
   async close(options: Pick<CallOptions, 'timeoutMs'> = {}): Promise<void> {
+    const { consumers, receiving, sending } = this.#brokers;
+    // A loop that is younger than a running handler may be a part of it, so it ends last.
+    const oldestTurn = [...consumers].reduce((oldest, one) => Math.min(oldest, one.oldestTurn), Number.POSITIVE_INFINITY);
+    for (const turn of [oldestTurn, Number.POSITIVE_INFINITY]) await Promise.all([...consumers].map((one) => one.drain(turn, options.timeoutMs)));
     if (this.#running.size > 0)
       await within(Promise.allSettled(this.#running), { timeoutMs: this.#brokers.timeoutMs, ...options }, () => 'transactions are still open').catch(
         () => {},
       );
-    for (const open of [this.#brokers.receiving, this.#brokers.sending]) await Promise.all([...open].map((one) => one.close(options)));
+    for (const open of [consumers, receiving, sending]) await Promise.all([...open].map((one) => one.close(options)));
     this.#brokers.closesCount++;
     await this.#transactions?.close();
     this.#transactions = undefined;

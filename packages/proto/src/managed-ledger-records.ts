@@ -103,6 +103,7 @@ interface CursorState {
   readonly individuallyDeleted: readonly MessageRange[];
   readonly properties: readonly LongProperty[];
   readonly batchDeletions: readonly BatchDeletion[];
+  readonly records?: string | undefined;
   readonly unknown?: Uint8Array;
 }
 
@@ -141,6 +142,7 @@ export function decodeManagedCursorInfo(bytes: Uint8Array): ManagedCursorInfo {
 export interface CursorPosition extends CursorState {
   readonly markDelete: Position;
   readonly bitmaps: readonly EntryBitmap[];
+  readonly recordsFrom?: number | undefined;
 }
 
 const positionFormat = new MessageFormat<Omit<CursorPosition, 'markDelete'> & Position>('records', 'CursorPosition');

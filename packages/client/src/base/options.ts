@@ -45,6 +45,8 @@ const consumer: Kinds<ConsumerOptions> = {
   retryDelayMaxMs: 0,
   deadLetters: 'object',
   ackTimeoutMs: 1_000,
+  concurrencyPerKey: 1,
+  isPrioritized: 'boolean',
   filter: 'text',
 };
 const deadLetters: Kinds<NonNullable<ConsumerOptions['deadLetters']>> = { maxRetries: 1, topic: 'string' };

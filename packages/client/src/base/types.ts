@@ -97,8 +97,9 @@ export interface ConnectionEvent {
    *   no longer valid, and messages may repeat.
    * - `gap`: messages were deleted before a reader received them, or its start id is not this topic's. It continues with the oldest stored message.
    * - `ended`: the broker refused permanently; all further calls fail.
+   * - `abandoned`: `close` gave up on running handlers. Their messages are not acknowledged.
    */
-  kind: 'connected' | 'lost' | 'failed' | 'reset' | 'gap' | 'ended';
+  kind: 'connected' | 'lost' | 'failed' | 'reset' | 'gap' | 'ended' | 'abandoned';
   /** The connection's owner, such as `producer of orders`. */
   of: string;
   /** The broker's address. */
@@ -177,7 +178,7 @@ export interface SendOptions extends CallOptions {
   properties?: Readonly<Record<string, string>>;
   /** The application-defined time of the event. */
   eventTime?: Date;
-  /** Delivery delay. It needs `Shared` or `Key_Shared` consumers: the other types fail at a message that is not due. */
+  /** Consumers get the message after this time, and readers at once. */
   deliverAfterMs?: number;
   /** Delivery time, instead of `deliverAfterMs`. */
   deliverAt?: Date;
@@ -220,7 +221,7 @@ export interface ConsumerOptions<T = unknown> {
   /** The consumer name, shown in statistics. */
   name?: string;
   /**
-   * Maximum number of prefetched messages. Default 1,000. Use a low value with slow handlers, so that other consumers
+   * Maximum number of prefetched messages. Default 1,000, or 0 with `concurrencyPerKey` or `isPrioritized`. Use a low value with slow handlers, so that other consumers
    * get the rest. 0 fetches each message on demand.
    */
   prefetchCount?: number;
@@ -234,10 +235,14 @@ export interface ConsumerOptions<T = unknown> {
    */
   deadLetters?: { maxRetries: number; topic?: string };
   /**
-   * Redelivers a message that gets neither `ack` nor `nack` within this time. At least 1,000. By default, such a
-   * message is redelivered when the consumer disconnects.
+   * Redelivers a message that gets neither `ack` nor `nack` within this time after the application got it. At least 1,000.
+   * By default, such a message is redelivered when the consumer disconnects.
    */
   ackTimeoutMs?: number;
+  /** For `Shared`: all consumers together hold at most so many messages of one key, and keys are served in turn. */
+  concurrencyPerKey?: number;
+  /** For a list of topics: a topic is served only while the earlier ones have nothing to deliver. */
+  isPrioritized?: boolean;
   /** Sets the subscription's filter, such as `properties.region = 'eu'`; empty removes it. Other messages are acknowledged unseen. */
   filter?: string;
 }
@@ -302,9 +307,11 @@ export interface Message<T = unknown> {
 
 /** A message received by a consumer. It is redelivered until it is acknowledged. */
 export interface ConsumerMessage<T = unknown> extends Message<T> {
+  /** Fires when this attempt no longer holds the message: it has timed out, was cancelled or has gone to another consumer. */
+  readonly signal: AbortSignal;
   /** Acknowledges the message. While disconnected, the acknowledgement is queued for the next connection. */
   ack(): void;
-  /** Cumulatively acknowledges this message and all that came before it from its topic, in any partition. For `Exclusive` and `Failover` subscriptions. */
+  /** Acknowledges this message, and the unsettled ones that the application got before it from its topic. For `Exclusive` and `Failover` subscriptions. */
   ackUpToHere(): void;
   /**
    * Negatively acknowledges the message. It is redelivered after `delayMs`, or the consumer's `retryDelayMs`. Except on `Shared`

@@ -1,4 +1,3 @@
-import { endOfTurn } from '../base/end-of-turn.js';
 import { partitionIn } from '../messages/message-ids.js';
 import type { Socket } from '../sockets/channel.js';
 
@@ -18,8 +17,7 @@ export class Acknowledgements {
   readonly #socket: () => Socket | undefined;
   #ids: string[] = [];
   /** The last cumulative acknowledgement of each partition. */
-  readonly #upTo = new Map<string, { messageId: string; isPartitionOnly: boolean }>();
-  #isDue = false;
+  readonly #upTo = new Map<string, string>();
   #sent: { readonly command: string; readonly atMs: number }[] = [];
   #again: string[] = [];
 
@@ -29,13 +27,14 @@ export class Acknowledgements {
 
   add(id: string): void {
     if (this.#ids.length < waitingMax) this.#ids.push(id);
-    this.#schedule();
   }
 
-  /** `isCurrent`: the message came on this connection, so the broker knows which messages of other partitions came before it. */
-  addUpTo({ topic, id }: { topic: string; id: string }, isCurrent: boolean): void {
-    this.#upTo.set(`${partitionIn(id)} ${topic}`, { messageId: id, isPartitionOnly: !isCurrent });
-    this.#schedule();
+  addUpTo({ topic, id }: { topic: string; id: string }): void {
+    this.#upTo.set(`${partitionIn(id)} ${topic}`, id);
+  }
+
+  get isEmpty(): boolean {
+    return this.#ids.length + this.#again.length === 0;
   }
 
   clear(): void {
@@ -45,11 +44,10 @@ export class Acknowledgements {
     this.#again = [];
   }
 
-  /** The connection broke. The next one delivers in another order, so cumulative acknowledgements cover only their partitions there. */
+  /** The connection, or a partition's owner, is gone. */
   lost(): void {
     const fromMs = performance.now() - uncertainMs;
-    this.#again.push(...this.#sent.filter(({ atMs }) => atMs >= fromMs).map(({ command }) => command.replace('Only":false', 'Only":true')));
-    for (const upTo of this.#upTo.values()) upTo.isPartitionOnly = true;
+    this.#again.push(...this.#sent.filter(({ atMs }) => atMs >= fromMs).map(({ command }) => command));
     this.#sent = [];
   }
 
@@ -57,7 +55,7 @@ export class Acknowledgements {
     const socket = this.#socket();
     if (socket === undefined) return;
     const commands = this.#again;
-    for (const upTo of this.#upTo.values()) commands.push(JSON.stringify({ type: 'acknowledgeCumulative', ...upTo }));
+    for (const messageId of this.#upTo.values()) commands.push(JSON.stringify({ type: 'acknowledgeCumulative', messageId, isPartitionOnly: true }));
     for (let at = 0; at < this.#ids.length; at += idsMax) commands.push(JSON.stringify({ messageIds: this.#ids.slice(at, at + idsMax) }));
     this.#again = [];
     this.#ids = [];
@@ -68,14 +66,5 @@ export class Acknowledgements {
       this.#sent.push({ command, atMs });
     }
     if (this.#sent.length > uncertainCommandsMax) this.#sent = this.#sent.slice(-uncertainCommandsMax / 2);
-  }
-
-  #schedule(): void {
-    if (this.#isDue) return;
-    this.#isDue = true;
-    endOfTurn(() => {
-      this.#isDue = false;
-      this.flush();
-    });
   }
 }

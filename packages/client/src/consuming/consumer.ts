@@ -1,17 +1,19 @@
+import { endOfTurn } from '../base/end-of-turn.js';
 import { badArgument, ClientError, FinalError } from '../base/errors.js';
 import { checkOptions } from '../base/options.js';
-import { within } from '../base/time-limit.js';
+import { pause, within } from '../base/time-limit.js';
 import type { CallOptions, ConsumerMessage, ConsumerOptions, RunOptions } from '../base/types.js';
 import { queryText } from '../base/url.js';
+import type { Job } from '../messages/job.js';
 import { type MessageOwner, messagesIn, ReceivedMessage } from '../messages/message.js';
 import type { Brokers } from '../sockets/brokers.js';
 import type { Socket } from '../sockets/channel.js';
 import { Commands } from '../sockets/commands.js';
 import { Connection } from '../sockets/connection.js';
+import { randomName } from '../sockets/multiplexer.js';
 import { Acknowledgements } from './acknowledgements.js';
 import { BusyKeys } from './busy-keys.js';
-import { DelayedMessages } from './delayed-messages.js';
-import { HandedOut } from './handed-out.js';
+import { HeldJobs, isPersistent, type LostNotice, lossOf } from './held-jobs.js';
 import type { Claim } from './inbox.js';
 import { Inbox } from './inbox.js';
 import { Permits } from './permits.js';
@@ -21,6 +23,12 @@ import { type ResetNotice, Resets } from './resets.js';
 const commandRefused = 4008;
 const commandFailed = [4003, commandRefused];
 const subscriptionDeleted = 4405;
+
+/** After so long in one turn of the event loop, acknowledgements and heartbeats go before the next message. */
+const turnMsMax = 10;
+/** How long `close` waits for a connection, to acknowledge the jobs that it has waited for. */
+const lastWordMsMax = 10_000;
+const extendRetryMs = 200;
 
 /** A command whose end the broker tells. */
 interface Asked {
@@ -52,29 +60,28 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
   readonly #topic: string;
   readonly #connection: Connection;
   readonly #inbox = new Inbox();
-  /** Undefined where the broker holds them. */
-  readonly #delayed: DelayedMessages | undefined;
-  /** Undefined where `ackUpToHere` does not apply. */
-  readonly #handedOut: HandedOut | undefined;
+  readonly #jobs: HeldJobs;
   readonly #acknowledgements: Acknowledgements;
   readonly #permits: Permits;
   readonly #commands: Commands;
   readonly #options: ConsumerOptions;
-  /** Messages that somebody works on: they are not taken twice when they come again meanwhile, and `close` waits for them. */
-  readonly #inWork = new Map<string | ReceivedMessage, ReceivedMessage>();
-  /** Those of them that came again, with the number of that connection. */
-  readonly #arrivedAgain = new WeakMap<ReceivedMessage, number>();
-  /** Messages of non-persistent topics all have the same id. */
-  readonly #hasOwnIds: boolean;
+  /** The turns at which the open loops began. That of `run` is 0. */
+  readonly #loops = new Set<{ readonly turn: number }>();
+  /** The handlers that `run` could start besides the one that it waits for. */
+  #spareCount = 0;
+  /** When this turn's first message was handed out. */
+  #turnBeganMs: number | undefined;
+  #isFlushDue = false;
+  /** Tells the broker that the messages which have not begun are not stuck. */
+  #pulse: ReturnType<typeof setTimeout> | undefined;
   #idle: (() => void)[] = [];
   #seek: Asked | undefined;
   #unsubscribe: Pick<Asked, 'resolve' | 'reject'> | undefined;
   readonly #resets: Resets;
-  /** Replaced at each reset and connection, so a message's owner knows which resets followed its arrival. */
+  /** Replaced at each reset, so a message's owner knows which resets followed its arrival. */
   #owner: MessageOwner;
   #isEnded = false;
   #originsCount = 0;
-  #connectionsCount = 0;
 
   /** @internal Made by `client.consumer()`. */
   constructor(brokers: Brokers, given: ConsumerTarget) {
@@ -84,18 +91,18 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     if (deadLetters !== undefined) checkOptions('deadLetters', { ...deadLetters, maxRetries: deadLetters.maxRetries ?? 0 });
     if (given.topic.startsWith('non-persistent') && (deadLetters ?? options.ackTimeoutMs) !== undefined)
       throw badArgument('deadLetters and ackTimeoutMs have no effect on a non-persistent topic, which never redelivers');
+    if (options.concurrencyPerKey !== undefined && (options.type !== 'Shared' || !isPersistent({ topic: given.topic || 'p' })))
+      throw badArgument("concurrencyPerKey requires the type 'Shared' and a persistent topic");
+    if (options.isPrioritized && !given.topics?.length) throw badArgument('isPrioritized requires a list of topics');
     this.subscription = given.subscription;
     this.#topic = given.topic;
     this.#resets = new Resets(given.topic === '');
-    this.#hasOwnIds = !/non-persistent/.test(`${given.path} ${Object.values(given.parameters)}`);
     this.#brokers = brokers;
     this.#options = options;
-    this.#permits = new Permits(options.prefetchCount ?? 1_000, options.ackTimeoutMs);
-    const isOrdered = options.type !== 'Shared' && options.type !== 'Key_Shared';
-    if (isOrdered && this.#hasOwnIds) {
-      this.#delayed = new DelayedMessages(options.ackTimeoutMs, (message) => this.#due(message));
-      this.#handedOut = new HandedOut();
-    }
+    const isChoosy = options.concurrencyPerKey !== undefined || options.isPrioritized;
+    this.#permits = new Permits(options.prefetchCount ?? (isChoosy ? 0 : 1_000), options.ackTimeoutMs);
+    const socket = (): Socket | undefined => this.#connection.socket;
+    this.#jobs = new HeldJobs({ options, hasSeveralTopics: given.topic === '', inbox: this.#inbox, resets: this.#resets, socket });
     const isDurable = options.isDurable !== false;
     const parameters = {
       ...{ binary: true, pullMode: true, subscriptionType: options.type, consumerName: options.name, ackTimeoutMillis: options.ackTimeoutMs },
@@ -108,6 +115,9 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
       maxRedeliverCount: deadLetters?.maxRetries,
       deadLetterTopic: deadLetters?.topic,
       filter: options.filter,
+      worker: randomName(),
+      concurrencyPerKey: options.concurrencyPerKey,
+      prioritizeTopics: options.isPrioritized,
       ...given.parameters,
     };
     this.#connection = new Connection(brokers, {
@@ -127,12 +137,13 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
         this.#unsubscribe?.reject(error);
         this.#seek?.reject(error);
         this.#end(error);
+        this.#finish();
       },
     });
     this.#commands = new Commands(this.#connection);
-    this.#acknowledgements = new Acknowledgements(() => this.#connection.socket);
+    this.#acknowledgements = new Acknowledgements(socket);
     this.#owner = this.#newOwner();
-    brokers.receiving.add(this);
+    brokers.consumers.add(this);
   }
 
   /** Resolves once the consumer is connected and its subscription exists. Messages published later are delivered. */
@@ -140,31 +151,30 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     await this.#connection.ready(options);
   }
 
-  /** Returns the next message, or undefined on timeout or when the consumer is closed. */
+  /** Returns the next message, or undefined after `timeoutMs` or when the consumer is closed. */
   async receive(options: CallOptions = {}): Promise<ConsumerMessage<T> | undefined> {
-    const { tracing, timeoutMs } = this.#brokers;
+    const { tracing } = this.#brokers;
     const begun = new Date();
-    const message = await this.#take({ timeoutMs, ...options });
+    const message = await this.#take(options, this.#claimOf(false));
     if (message !== undefined) tracing?.received(message, begun, this.subscription);
     return message as ConsumerMessage<T> | undefined;
   }
 
   /** Yields messages until the consumer is closed. Acknowledge each one, or it is redelivered. */
-  [Symbol.asyncIterator](): AsyncGenerator<ConsumerMessage<T>, void, undefined> {
-    return this.#messages(undefined);
-  }
-
-  async *#messages(keys: BusyKeys | undefined): AsyncGenerator<ConsumerMessage<T>, void, undefined> {
-    for (;;) {
-      const message = await this.#take(undefined, keys?.claim);
-      if (message === undefined) return;
-      this.#inWork.set(this.#keyOf(message), message);
-      try {
-        yield message as ConsumerMessage<T>;
-      } finally {
-        this.#done(message);
-        keys?.release(message);
+  async *[Symbol.asyncIterator](): AsyncGenerator<ConsumerMessage<T>, void, undefined> {
+    const [loop, claim] = [{ turn: this.#brokers.turnsCount }, this.#claimOf(true)];
+    this.#loops.add(loop);
+    try {
+      for (let message = await this.#take(undefined, claim); message !== undefined; message = await this.#take(undefined, claim)) {
+        try {
+          if (message.isSuspect) await nextTurn();
+          yield message as ConsumerMessage<T>;
+        } finally {
+          this.#done(message);
+        }
       }
+    } finally {
+      this.#loops.delete(loop);
     }
   }
 
@@ -177,21 +187,56 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     if (typeof handler !== 'function') throw badArgument('run takes a function that is called for each message');
     checkOptions('run', options);
     const { concurrency = 1, onError = (error, { id }) => this.#printError(error, id) } = options;
-    const { tracing } = this.#brokers;
     // Shared subscriptions promise no order.
     const keys = concurrency > 1 && this.#options.type !== 'Shared' ? new BusyKeys() : undefined;
-    const work = async () => {
-      for await (const message of this.#messages(keys)) {
-        try {
-          await (tracing === undefined ? handler(message) : tracing.process(message, this.subscription, () => handler(message)));
-          message.ack();
-        } catch (error) {
-          (message as ReceivedMessage).fail(error);
-          onError(error, message);
-        }
-      }
+    const [loop, claim, thrown]: [{ turn: number }, Claim, unknown[]] = [{ turn: 0 }, this.#claimOf(true, keys), []];
+    let runningCount = 0;
+    let freed: (() => void) | undefined;
+    const work = async (message: ReceivedMessage): Promise<void> => {
+      await this.#handle(message, handler, onError).catch((error: unknown) => thrown.push(error));
+      keys?.release(message);
+      runningCount--;
+      this.#spareCount++;
+      this.#done(message);
+      freed?.();
     };
-    await Promise.all(Array.from({ length: concurrency }, work));
+    const oneEnds = (): Promise<void> => new Promise((resolve) => (freed = resolve));
+    this.#loops.add(loop);
+    this.#spareCount += concurrency - 1;
+    try {
+      while (thrown.length === 0) {
+        const message = await this.#take(undefined, claim);
+        if (message === undefined) break;
+        runningCount++;
+        this.#spareCount--;
+        void work(message);
+        while (runningCount >= concurrency) await oneEnds();
+      }
+    } finally {
+      this.#loops.delete(loop);
+      this.#spareCount -= concurrency - 1;
+    }
+    while (runningCount > 0) await oneEnds();
+    if (thrown.length > 0) throw thrown[0];
+  }
+
+  async #handle(
+    message: ReceivedMessage,
+    handler: (message: ConsumerMessage<T>) => unknown,
+    onError: NonNullable<RunOptions['onError']>,
+  ): Promise<void> {
+    const { tracing } = this.#brokers;
+    const call = (): unknown => handler(message as ConsumerMessage<T>);
+    try {
+      // The broker has to know of the job before it can kill this process.
+      if (message.isSuspect) await nextTurn();
+      await (tracing === undefined ? call() : tracing.process(message, this.subscription, call));
+      if (!message.job?.mayBeCutShort) message.ack();
+    } catch (error) {
+      const isLost = message.job?.mayBeCutShort;
+      message.fail(error);
+      if (!isLost) onError(error, message);
+    }
   }
 
   #printError(error: unknown, id: string): void {
@@ -206,7 +251,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
 
   resume(): void {
     this.#inbox.resume();
-    this.#ask();
+    this.#flushSoon();
   }
 
   /** Resets the subscription, for all its consumers, to a message, a time or either end of the topic. */
@@ -218,16 +263,17 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     if (to instanceof ReceivedMessage && to.owner.isForeign?.()) throw foreignMessage();
     if (this.#seek !== undefined) throw badArgument('a seek is already in progress: wait for it to finish');
     const target = typeof place === 'number' ? { publishTime: place } : { messageId: place, topic };
+    const text = JSON.stringify({ type: 'seek', ...target });
     const done = new Promise<void>((resolve, reject) => {
-      this.#seek = { text: JSON.stringify({ type: 'seek', ...target }), hasMessageId: id !== undefined, resolve, reject };
+      this.#seek = { text, hasMessageId: id !== undefined, resolve, reject };
     });
     // A seek to a message leaves the other partitions where they are.
-    this.#acknowledgements.flush();
-    // On a new connection no message from before can be under way.
-    this.#connection.restart();
-    const text = () => `the seek on ${this.subscription} timed out and may or may not take effect${this.#connection.trouble}`;
-    await within(done, { timeoutMs: this.#brokers.timeoutMs, ...options }, text).finally(() => {
+    this.#flush();
+    this.#connection.socket?.send(text);
+    const late = () => `the seek on ${this.subscription} timed out and may or may not take effect${this.#connection.trouble}`;
+    await within(done, { timeoutMs: this.#brokers.timeoutMs, ...options }, late).finally(() => {
       this.#seek = undefined;
+      this.#flushSoon();
     });
   }
 
@@ -250,61 +296,88 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     await this.close();
   }
 
-  /** Stops delivery, waits for messages in progress, flushes acknowledgements and closes the connection. */
-  async close({ timeoutMs = this.#brokers.timeoutMs }: Pick<CallOptions, 'timeoutMs'> = {}): Promise<void> {
-    this.#end('closed');
-    if (this.#inWork.size > 0) {
-      const idle = new Promise<void>((resolve) => this.#idle.push(resolve));
-      await within(idle, { timeoutMs }, () => 'they come again').catch(() => undefined);
-    }
-    this.#acknowledgements.flush();
+  /**
+   * Takes no more messages, waits for running handlers, flushes acknowledgements and closes the connection. Without `timeoutMs`, it
+   * waits for the client's timeout, or for as long as a job's acknowledgement timeout and extensions allow.
+   */
+  async close({ timeoutMs }: Pick<CallOptions, 'timeoutMs'> = {}): Promise<void> {
+    await this.#stop(timeoutMs);
+    this.#flush();
+    this.#jobs.leave(false);
+    this.#finish();
     await this.#connection.close();
-    this.#brokers.receiving.delete(this);
+    this.#brokers.consumers.delete(this);
   }
 
-  #take(options?: CallOptions, claim?: Claim): Promise<ReceivedMessage | undefined> {
-    const taken = this.#inbox.take(options, this.#handedOut ? (message) => this.#handsOut(message, claim) : claim);
-    this.#ask();
-    return taken;
+  /** @internal For the client's `close`, as is the next one. */
+  get oldestTurn(): number {
+    return this.#working.reduce((oldest, { turn }) => Math.min(oldest, turn), Number.POSITIVE_INFINITY);
   }
 
-  #handsOut(message: ReceivedMessage, claim: Claim | undefined): boolean {
-    if (claim?.(message) === false) return false;
-    this.#handedOut?.add(message);
-    return true;
+  /** @internal */
+  async drain(beforeTurn: number, timeoutMs: number | undefined): Promise<void> {
+    const isLast = beforeTurn === Number.POSITIVE_INFINITY;
+    if (isLast || this.#isEnded || [...this.#loops].some(({ turn }) => turn < beforeTurn)) await this.#stop(timeoutMs);
+  }
+
+  get #working(): Job[] {
+    return [...this.#jobs.inWork.values()].filter(({ isAbandoned }) => !isAbandoned);
+  }
+
+  async #stop(timeoutMs: number | undefined): Promise<void> {
+    this.#end('closed');
+    if (this.#working.length === 0) return;
+    this.#flush();
+    this.#jobs.leave(true);
+    const limitMs = performance.now() + (timeoutMs ?? this.#brokers.timeoutMs);
+    const leftMs = (): number => {
+      const deadlinesMs = timeoutMs === undefined ? this.#working.map(({ deadlineMs }) => deadlineMs) : [];
+      return deadlinesMs.reduce((latest, one) => Math.max(latest, one), limitMs) - performance.now();
+    };
+    while (this.#working.length > 0 && leftMs() > 0)
+      await within(new Promise<void>((resolve) => this.#idle.push(resolve)), { timeoutMs: leftMs() }, () => '').catch(() => {});
+    const abandoned = this.#working;
+    for (const job of abandoned) {
+      job.isAbandoned = true;
+      job.lose(lossOf(job, 'closed'));
+    }
+    const text = `close gave up on ${abandoned.length} running handlers of ${this.subscription}: their messages will be redelivered`;
+    if (abandoned.length > 0) this.#connection.abandoned(new ClientError('TIMEOUT', text));
+    if (!this.#acknowledgements.isEmpty) await this.ready({ timeoutMs: Math.min(timeoutMs ?? lastWordMsMax, lastWordMsMax) }).catch(() => {});
+  }
+
+  async #take(options: CallOptions | undefined, claim: Claim): Promise<ReceivedMessage | undefined> {
+    if (performance.now() - (this.#turnBeganMs ?? Number.POSITIVE_INFINITY) > turnMsMax) await nextTurn();
+    this.#flushSoon();
+    return await this.#inbox.take(options, claim);
+  }
+
+  #claimOf(isInWork: boolean, keys?: BusyKeys): Claim {
+    return (message) => {
+      if (!this.#jobs.admits(message) || keys?.claim(message) === false) return false;
+      message.job = this.#jobs.begin(message, ++this.#brokers.turnsCount, isInWork);
+      this.#turnBeganMs ??= performance.now();
+      this.#flushSoon();
+      return true;
+    };
   }
 
   #end(reason: ClientError | 'closed'): void {
     this.#isEnded = true;
     this.#inbox.end(reason);
-    this.#discard(() => true);
   }
 
-  #discard(matches: (message: ReceivedMessage) => boolean): void {
-    this.#inbox.discard(matches);
-    this.#delayed?.discard(matches);
-  }
-
-  #due(message: ReceivedMessage): void {
-    this.#inbox.put(message);
-    this.#ask();
+  /** No attempt can be settled any more. */
+  #finish(): void {
+    clearTimeout(this.#pulse);
+    this.#jobs.discard(() => true, 'closed');
   }
 
   #opened(socket: Socket): void {
-    this.#nextConnection();
     this.#permits.reset();
-    if (this.#seek === undefined) {
-      this.#acknowledgements.flush();
-      this.#ask();
-      return;
-    }
+    if (this.#seek === undefined) return void this.#flush();
     this.#resetAll();
     socket.send(this.#seek.text);
-  }
-
-  #nextConnection(): void {
-    this.#connectionsCount++;
-    this.#owner = this.#newOwner();
   }
 
   #forgetIds(): void {
@@ -327,55 +400,47 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     // Other partitions need the queued acknowledgements, but none may be resent after a reconnect.
     this.#acknowledgements.flush();
     this.#dropBefore(count);
-    this.#ask();
-  }
-
-  /** The partition has moved, and delivers its unacknowledged messages again. */
-  #dropPrefetched(notice: ResetNotice): void {
-    this.#discard((message) => this.#resets.isFrom(message, notice));
-    this.#ask();
   }
 
   /** Drops the messages and acknowledgements that a reset after `count` has made stale. */
   #dropBefore(count: number): void {
     this.#owner = this.#newOwner();
     this.#acknowledgements.clear();
-    this.#handedOut?.discard((message) => this.#resets.affects(message, count));
-    this.#discard((message) => this.#resets.affects(message, count));
-    for (const [key, message] of [...this.#inWork]) {
-      if (!this.#resets.affects(message, count)) continue;
-      // `close` still waits for it, but its id no longer suppresses the replay.
-      this.#inWork.delete(key);
-      this.#inWork.set(message, message);
-    }
+    this.#jobs.discard((message) => this.#resets.affects(message, count), 'reset');
   }
 
   #arrived(messages: readonly ReceivedMessage[], frameBytes: number): void {
     for (const message of messages) {
       this.#permits.used(frameBytes / messages.length);
-      const inWork = this.#inWork.get(this.#keyOf(message));
-      if (inWork !== undefined) this.#arrivedAgain.set(inWork, this.#connectionsCount);
-      else if (!this.#isEnded && !this.#delayed?.holds(message)) this.#inbox.put(message);
+      if (!this.#isEnded && this.#jobs.arrived(message)) this.#inbox.put(message);
     }
-    this.#ask();
+    this.#flushSoon();
   }
 
   /** A text frame is a response or a notice. */
   #answered(text: string): void {
-    if (text.startsWith('{"reset"')) return void this.#reset((JSON.parse(text) as { reset: ResetNotice }).reset);
-    if (text.startsWith('{"redelivering"')) return void this.#dropPrefetched((JSON.parse(text) as { redelivering: ResetNotice }).redelivering);
     if (this.#commands.received(text)) return;
-    this.#seek?.resolve();
-    this.#seek = undefined;
-    this.#ask();
+    const { reset, redelivering, reclaim, lost } = JSON.parse(text) as Notices;
+    if (reset) this.#reset(reset);
+    else if (lost) this.#jobs.lost(lost);
+    else if (reclaim) {
+      this.#acknowledgements.flush();
+      this.#jobs.reclaim(reclaim);
+    } else if (redelivering) {
+      this.#jobs.flush();
+      this.#acknowledgements.lost();
+      this.#jobs.interrupted(redelivering);
+    } else {
+      this.#seek?.resolve();
+      this.#seek = undefined;
+    }
+    this.#inbox.serve();
+    this.#flushSoon();
   }
 
   #lost(error: ClientError): boolean {
-    // They come again, to this consumer or to another one.
-    this.#discard(() => true);
-    // The subscription may be reset before the next connection, without a notice.
-    this.#handedOut?.discard(() => true);
-    this.#nextConnection();
+    this.#jobs.flush();
+    this.#jobs.interrupted();
     this.#acknowledgements.lost();
     this.#commands.lost(error);
     const asked = this.#unsubscribe ?? this.#seek;
@@ -392,102 +457,129 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     return true;
   }
 
-  #ask(): void {
+  #flushSoon(): void {
+    if (this.#isFlushDue) return;
+    this.#isFlushDue = true;
+    endOfTurn(() => {
+      this.#isFlushDue = false;
+      this.#turnBeganMs = undefined;
+      this.#flush();
+    });
+  }
+
+  /** Sends acknowledgements, reports and permits. */
+  #flush(): void {
     const { socket } = this.#connection;
-    if (socket === undefined || this.#seek !== undefined || this.#delayed?.isFull) return;
-    const count = this.#permits.next({ waitingCount: this.#inbox.count, takersCount: this.#inbox.takersCount });
+    this.#acknowledgements.flush();
+    this.#jobs.flush();
+    if (socket === undefined || this.#seek !== undefined || this.#isEnded) return;
+    this.#keepPulse();
+    const { count: waitingCount, takersCount } = this.#inbox;
+    const count = this.#permits.next({ waitingCount, takersCount: takersCount > 0 ? takersCount + Math.max(0, this.#spareCount) : 0 });
     if (count > 0) socket.send(`{"type":"permit","permitMessages":${count}}`);
+  }
+
+  #keepPulse(): void {
+    const { ackTimeoutMs } = this.#options;
+    if (ackTimeoutMs === undefined || (this.#inbox.count === 0 && this.#inbox.takersCount > 0 && this.#jobs.isIdle)) return;
+    this.#pulse ??= setTimeout(
+      () => {
+        this.#pulse = undefined;
+        this.#jobs.flush(true);
+        this.#flush();
+      },
+      Math.min(ackTimeoutMs / 3, 60_000),
+    );
   }
 
   #newOwner(): MessageOwner {
     const { count } = this.#resets;
-    const [originsCount, connectionsCount] = [this.#originsCount, this.#connectionsCount];
+    const originsCount = this.#originsCount;
     const isStale = (message: ReceivedMessage): boolean => this.#resets.affects(message, count);
+    const acknowledge = (message: ReceivedMessage): void => {
+      const job = message.job as Job;
+      if (!isStale(message) && !job.isAbandoned) {
+        this.#acknowledgements.add(message.id);
+        this.#jobs.acknowledged(job);
+      }
+      this.#settled(message);
+    };
     return {
       topic: this.#topic,
       schema: this.#options.schema,
       isForeign: () => originsCount !== this.#originsCount,
-      acknowledge: (message) => {
-        if (isStale(message)) return void this.#done(message);
-        this.#acknowledgements.add(message.id);
-        this.#settled(message);
-      },
+      acknowledge,
       acknowledgeUpTo: (message) => {
         const { type = 'Exclusive' } = this.#options;
         if (type === 'Shared' || type === 'Key_Shared')
           throw badArgument(`ackUpToHere is not supported on ${type} subscriptions: other consumers may hold earlier messages`);
-        if (this.#delayed?.hasOvertaken(message))
-          throw badArgument('ackUpToHere would acknowledge a delayed message that this one has passed: use ack');
-        if (isStale(message)) return void this.#done(message);
-        for (const id of this.#handedOut?.takeUpTo(message) ?? []) this.#acknowledgements.add(id);
-        this.#acknowledgements.addUpTo(message, connectionsCount === this.#connectionsCount);
-        this.#settled(message);
+        if (!isStale(message)) for (const id of this.#jobs.takeBefore(message.job as Job)) this.#acknowledgements.add(id);
+        if (!isStale(message) && this.#jobs.hasOverflowed) this.#acknowledgements.addUpTo(message);
+        acknowledge(message);
       },
-      reserve: (message, txnId) => {
-        this.#handedOut?.delete(message);
-        return this.#send(message, isStale, { type: 'acknowledge', messageId: message.id, txnId });
+      reserve: async (message, txnId) => {
+        const job = message.job as Job;
+        job.isReserved = true;
+        if (!job.isInWork) this.#jobs.settled(job);
+        // The next connection may lead to another origin.
+        while (this.#connection.socket === undefined) await this.ready();
+        if (isStale(message)) throw new ClientError('REFUSED', 'the subscription was reset after the message was received');
+        return await this.#commands.send({ type: 'acknowledge', messageId: message.id, txnId }, this.#brokers.timeoutMs);
       },
-      extend: async (message, timeoutMs) => {
-        if (this.#options.ackTimeoutMs === undefined) return;
-        await this.#send(message, isStale, { type: 'extendAckTimeout', id: message.id, timeoutMs });
-      },
+      extend: (message, timeoutMs) => this.#extend(message.job as Job, timeoutMs),
       hasDeadLetters: this.#options.deadLetters !== undefined,
       giveBack: (message, options) => {
-        if (isStale(message)) return void this.#done(message);
-        // In the order of the calls.
-        this.#acknowledgements.flush();
-        const command = { type: 'negativeAcknowledge', messageId: message.id, ...options };
-        const isHeld = (this.#arrivedAgain.get(message) ?? connectionsCount) === this.#connectionsCount;
-        if (isHeld && this.#keepsOrderOf(message)) this.#retry(message, command);
-        // Without a connection it comes again anyway.
-        else this.#connection.socket?.send(JSON.stringify(command));
+        if (isPersistent(message)) this.#jobs.failed(message.job as Job, options);
+        else this.#connection.socket?.send(JSON.stringify({ type: 'negativeAcknowledge', messageId: message.id }));
         this.#settled(message);
       },
     };
   }
 
-  /** A command about a message that has a response. */
-  async #send(message: ReceivedMessage, isStale: (message: ReceivedMessage) => boolean, command: Parameters<Commands['send']>[0]): Promise<unknown> {
-    // The next connection may lead to another origin.
-    while (this.#connection.socket === undefined) await this.ready();
-    if (isStale(message)) throw new ClientError('REFUSED', 'the subscription was reset after the message was received');
-    return await this.#commands.send(command, this.#brokers.timeoutMs);
-  }
-
-  #keepsOrderOf({ key }: ReceivedMessage): boolean {
-    return key !== undefined && this.#options.type !== 'Shared' && this.#hasOwnIds && this.#connection.socket !== undefined;
-  }
-
-  /** The broker counts the failure, and decides on the delay or a dead letter. */
-  #retry(message: ReceivedMessage, command: { type: string }): void {
-    const confirmed = this.#commands.send({ ...command, isKept: true }, this.#brokers.timeoutMs).then(
-      ({ retry }) => retry?.delayMs,
-      (error: ClientError) => {
-        // The broker may or may not hold the message for this consumer. A new connection starts from what is unacknowledged.
-        if (error.code === 'TIMEOUT') this.#connection.socket?.close();
-        return undefined;
-      },
-    );
-    const again = message.again(this.#owner);
-    this.#delayed?.retried(message, again);
-    this.#inbox.retry(again, confirmed);
-  }
-
-  #keyOf(message: ReceivedMessage): string | ReceivedMessage {
-    return this.#hasOwnIds ? message.id : message;
+  /** Asks again after a lost connection, for as long as the job may still be this attempt's. */
+  async #extend(job: Job, timeoutMs: number): Promise<void> {
+    if (!(timeoutMs >= 1 && timeoutMs <= 86_400_000)) throw new ClientError('REFUSED', 'an extension must be from 1 to 86400000 ms', 400);
+    if (job.loss !== undefined) throw job.loss;
+    const nowMs = performance.now();
+    const limitMs = Math.max(job.deadlineMs, nowMs + this.#brokers.timeoutMs);
+    job.deadlineMs = Math.max(job.deadlineMs, nowMs + timeoutMs);
+    while (this.#options.ackTimeoutMs !== undefined && isPersistent(job)) {
+      try {
+        await this.ready({ timeoutMs: limitMs - performance.now() });
+        if (job.loss !== undefined) throw job.loss;
+        this.#flush();
+        await this.#commands.send({ type: 'extendAckTimeout', ...this.#jobs.attemptOf(job), timeoutMs }, this.#brokers.timeoutMs);
+        return;
+      } catch (error) {
+        const { code } = error as ClientError;
+        if ((code !== 'UNREACHABLE' && code !== 'TIMEOUT') || performance.now() >= limitMs) throw error;
+        await pause(extendRetryMs);
+      }
+    }
   }
 
   #settled(message: ReceivedMessage): void {
     this.#permits.settled();
-    this.#handedOut?.delete(message);
     this.#done(message);
   }
 
   #done(message: ReceivedMessage): void {
-    const key = this.#keyOf(message);
-    this.#inWork.delete(this.#inWork.get(key) === message ? key : message);
-    if (this.#inWork.size === 0) for (const wake of this.#idle.splice(0)) wake();
+    this.#jobs.done(message.job as Job);
+    this.#inbox.serve();
+    this.#flushSoon();
+    if (this.#idle.length > 0 && this.#working.length === 0) for (const wake of this.#idle.splice(0)) wake();
   }
+}
+
+interface Notices {
+  readonly reset?: ResetNotice;
+  readonly redelivering?: ResetNotice;
+  readonly reclaim?: ResetNotice & { readonly serial: number };
+  readonly lost?: LostNotice;
+}
+
+function nextTurn(): Promise<void> {
+  return new Promise((resolve) => endOfTurn(resolve));
 }
 
 function foreignMessage(): ClientError {

@@ -2,7 +2,6 @@ import type { ClientError } from '../base/errors.js';
 import { afterLimit } from '../base/time-limit.js';
 import type { CallOptions } from '../base/types.js';
 import type { ReceivedMessage } from '../messages/message.js';
-import { KeyRetries } from './key-retries.js';
 
 /** Decides whether a taker gets a message. When it returns true, the message is handed over in the same turn. */
 export type Claim = (message: ReceivedMessage) => boolean;
@@ -17,10 +16,6 @@ interface Taker {
 
 /** Messages that arrived and were not taken yet, and calls that wait for one. */
 export class Inbox {
-  readonly #retries = new KeyRetries((messages) => {
-    this.#messages.splice(this.#head, 0, ...messages);
-    this.#serve();
-  });
   /** The slots before `#head` are empty. `shift` would move all messages of a large array each time. */
   #messages: (ReceivedMessage | undefined)[] = [];
   #head = 0;
@@ -39,16 +34,14 @@ export class Inbox {
 
   put(message: ReceivedMessage): void {
     if (this.#end !== undefined) return;
-    const isBlocked = this.#retries.blocks(message);
-    if (isBlocked && this.#retries.replace(message)) return;
-    const taker = this.#isPaused || isBlocked ? undefined : this.#takers.find(({ claim }) => claim(message));
+    const taker = this.#isPaused ? undefined : this.#takers.find(({ claim }) => claim(message));
     if (taker === undefined) this.#messages.push(message);
     else taker.take(message);
   }
 
-  /** The message is taken again before any other of its key. See {@link KeyRetries.add}. */
-  retry(message: ReceivedMessage, confirmed: Promise<number | undefined>): void {
-    if (this.#end === undefined) this.#retries.add(message, confirmed);
+  /** {@link serve} has to follow. */
+  putFirst(message: ReceivedMessage): void {
+    if (this.#end === undefined) this.#messages.splice(this.#head, 0, message);
   }
 
   /** The next message; undefined when none came in time, or none will. */
@@ -79,11 +72,12 @@ export class Inbox {
 
   resume(): void {
     this.#isPaused = false;
-    this.#serve();
+    this.serve();
   }
 
-  #serve(): void {
-    if (this.#isPaused) return;
+  /** Offers the waiting messages again, because a claim may decide differently now. */
+  serve(): void {
+    if (this.#isPaused || this.count === 0) return;
     for (const taker of [...this.#takers]) {
       const message = this.#remove(taker.claim);
       if (message !== undefined) taker.take(message);
@@ -93,8 +87,7 @@ export class Inbox {
   #remove(claim: Claim): ReceivedMessage | undefined {
     const messages = this.#messages;
     let index = this.#head;
-    const isFree = (message: ReceivedMessage): boolean => !this.#retries.blocks(message) && claim(message);
-    while (index < messages.length && !isFree(messages[index] as ReceivedMessage)) index++;
+    while (index < messages.length && !claim(messages[index] as ReceivedMessage)) index++;
     const message = messages[index];
     if (message === undefined) return undefined;
     for (; index > this.#head; index--) messages[index] = messages[index - 1];
@@ -114,7 +107,6 @@ export class Inbox {
   discard(matches: (message: ReceivedMessage) => boolean): void {
     this.#messages = this.#messages.filter((message) => message !== undefined && !matches(message));
     this.#head = 0;
-    this.#retries.discard(matches);
   }
 
   /** Calls that wait now fail; later ones wait again. */

@@ -38,7 +38,7 @@ export class Permits {
   }
 
   /**
-   * The acknowledgement timeout also runs for prefetched messages. So with a timeout, the consumer prefetches no more
+   * A timeout suggests long jobs, which should not wait in a busy worker. So the consumer then prefetches no more
    * than the application has recently finished in a quarter of it.
    */
   #timelyCount(): number {

@@ -2,6 +2,7 @@ import { badArgument, ClientError, FinalError } from '../base/errors.js';
 import { parseExact } from '../base/exact-json.js';
 import { checkOptions } from '../base/options.js';
 import type { ConsumerMessage, NackOptions, Schema } from '../base/types.js';
+import type { Job } from './job.js';
 
 /** Where a message is from, and goes back to. */
 export interface MessageOwner {
@@ -38,8 +39,8 @@ export interface Listed {
   eventTime?: string;
   redeliveryCount?: number;
   schemaVersion?: number;
-  /** Set if its delivery time had not come when the broker sent it. */
-  dueInMs?: number;
+  /** It may have killed earlier workers. */
+  isSuspect?: boolean;
 }
 
 const decoder = new TextDecoder();
@@ -52,6 +53,8 @@ function dateOf(time: string): Date {
 export class ReceivedMessage implements ConsumerMessage {
   readonly id: string;
   readonly payload: Uint8Array;
+  /** @internal Set when a consumer hands the message out. */
+  job: Job | undefined;
   readonly #listed: Listed;
   readonly #owner: MessageOwner;
   #isSettled = false;
@@ -106,6 +109,10 @@ export class ReceivedMessage implements ConsumerMessage {
     return this.#listed.redeliveryCount ?? 0;
   }
 
+  get signal(): AbortSignal {
+    return this.job?.signal as AbortSignal;
+  }
+
   ack(): void {
     this.#settle(() => this.#owner.acknowledge(this));
   }
@@ -116,6 +123,8 @@ export class ReceivedMessage implements ConsumerMessage {
 
   nack({ delayMs, reason, isFinal }: NackOptions = {}): void {
     checkOptions('nack', { reason, isFinal });
+    if (delayMs !== undefined && !(delayMs >= 0 && delayMs <= Number.MAX_SAFE_INTEGER))
+      throw badArgument(`delayMs must be a number of milliseconds, not ${delayMs}`);
     if (isFinal && !this.#owner.hasDeadLetters) throw badArgument('isFinal needs a consumer with deadLetters, or the message would be lost');
     // One character more than the broker keeps, so that it marks the cut.
     this.#settle(() => this.#owner.giveBack(this, { delayMs, reason: reason?.slice(0, 1_001), isFinal }));
@@ -128,9 +137,7 @@ export class ReceivedMessage implements ConsumerMessage {
   /** @internal Gives the message back because of what a program has thrown. */
   fail(error: unknown): void {
     const isFinal = error instanceof FinalError && this.#owner.hasDeadLetters === true;
-    const { message, name } = Object(error) as Partial<Error>;
-    const reason = Object(error) === error ? message || name : String(error);
-    this.nack({ reason: typeof reason === 'string' ? reason : undefined, isFinal });
+    this.nack({ reason: reasonOf(error, causesMax), isFinal });
   }
 
   /** @internal */
@@ -139,13 +146,8 @@ export class ReceivedMessage implements ConsumerMessage {
   }
 
   /** @internal */
-  get dueInMs(): number | undefined {
-    return this.#listed.dueInMs;
-  }
-
-  /** @internal The same message, for its next attempt. */
-  again(owner: MessageOwner): ReceivedMessage {
-    return new ReceivedMessage({ ...this.#listed, redeliveryCount: this.redeliveryCount + 1 }, this.payload, owner);
+  get isSuspect(): boolean {
+    return this.#listed.isSuspect === true;
   }
 
   /** @internal Acknowledges the message in a transaction. */
@@ -170,6 +172,19 @@ export class ReceivedMessage implements ConsumerMessage {
     task();
     this.#isSettled = true;
   }
+}
+
+const causesMax = 4;
+
+/** `fetch` and others keep the real reason in `cause`, or in the first of several `errors`. */
+function reasonOf(error: unknown, causesLeft: number): string | undefined {
+  if (Object(error) !== error) return String(error);
+  const { message, name, cause, errors } = error as Partial<AggregateError>;
+  const inner: unknown = cause ?? errors?.[0];
+  const why = inner === undefined || causesLeft === 0 ? undefined : reasonOf(inner, causesLeft - 1);
+  const own = message || (why === undefined ? name : undefined);
+  if (typeof own !== 'string') return why;
+  return why === undefined || own.includes(why) ? own : `${own}: ${why}`;
 }
 
 const sizeBytes = 4;

@@ -19,6 +19,13 @@ interface Closable {
   close(options?: { timeoutMs?: number }): Promise<void>;
 }
 
+interface Worker extends Closable {
+  /** The turn of its oldest running handler. */
+  readonly oldestTurn: number;
+  /** Ends `run`, and the loops that began before this turn, and waits for their handlers. */
+  drain(beforeTurn: number, timeoutMs: number | undefined): Promise<void>;
+}
+
 /** The brokers that a client knows of, how it shows who it is, and its limits: what all its parts share. */
 export class Brokers {
   readonly urls: readonly string[];
@@ -26,10 +33,13 @@ export class Brokers {
   readonly connectTimeoutMs: number;
   readonly options: ClientOptions;
   readonly tracing: Tracing | undefined;
-  /** What is to be closed with the client: first those that receive, as their handlers may still want to send. */
+  /** What is closed with the client, in this order, because handlers may still read and send. */
+  readonly consumers = new Set<Worker>();
   readonly receiving = new Set<Closable>();
   readonly sending = new Set<Closable>();
   closesCount = 0;
+  /** Counts the messages that consumers have handed out. */
+  turnsCount = 0;
   readonly tokens: TokenSource;
   /** All that are not gone yet. */
   readonly sockets = new Set<SharedSocket>();

@@ -8,8 +8,6 @@ export interface CommandResponse {
   readonly txnId: string;
   /** The cluster in which a transaction was begun. */
   readonly cluster?: string;
-  /** Set if a failed message stays with the consumer. */
-  readonly retry?: { readonly delayMs: number };
   /** From an inbox. */
   readonly unread?: number;
   readonly status?: number;

@@ -143,6 +143,11 @@ export class Connection {
     if (this.#isReady) for (const { resolve } of this.#waiting.splice(0)) resolve();
   }
 
+  abandoned(error: ClientError): void {
+    console.error(error.message);
+    this.#tell('abandoned', this.#multiplexer.nextUrl(0), error);
+  }
+
   /** Replaces the socket by a new one. */
   restart(): void {
     const socket = this.#socket;

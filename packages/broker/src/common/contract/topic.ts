@@ -8,6 +8,7 @@ import type { StoredId } from './idempotency.js';
 import type { LogIndex } from './log-index.js';
 import type { TopicStats } from './topic-stats.js';
 import type { User } from './users.js';
+import type { Attempt, WorkerNotice, WorkerReport } from './workers.js';
 
 /** Who asks: part of every call that a client causes. */
 export interface Caller {
@@ -375,6 +376,12 @@ export interface SubscribeOptions extends SessionOrigin {
   /** Messages that came again so often without being acknowledged go to another topic. */
   deadLetters?: { readonly maxRedeliverCount: number; readonly topic: TopicName } | undefined;
   flow: Flow;
+  /** Makes the consumer a worker, which keeps its running jobs when it returns with this id. It needs credit flow. */
+  worker?: string | undefined;
+  /** The client also consumes other topics or partitions. */
+  isOneOfSeveral?: boolean | undefined;
+  /** Shared: so many messages of one key may be held at once, and keys take turns. The lowest value among the consumers holds. */
+  heldPerKeyMax?: number | undefined;
   /** Of what was compacted, only the last message of each key. For Exclusive and Failover. */
   isCompacted?: boolean | undefined;
   /** A compacted reader that begins behind a message gets everything since, with what deleted keys, or is `outrun` where some of it is gone, or less is left of all. */
@@ -409,6 +416,8 @@ export type Flow = { readonly kind: 'window'; readonly size: number } | { readon
 /** Permits that one client gave for several topics together: {@link TopicConsumer.writable} says that there are new ones. */
 export interface CreditPool {
   readonly available: number;
+  /** The pool asks its topics whether they have a backlog, so a topic on another broker has to find that out. */
+  readonly needsBacklog?: boolean;
   /** So many messages go out, which may be more than {@link available}. */
   take(count: number): void;
 }
@@ -420,6 +429,8 @@ export interface ConsumerSession {
   readonly isWritable: boolean;
   /** `outrun`: messages that a reader of a compacted topic has not got were removed. It has to begin again, as it may have missed that a key was deleted. */
   ended(reason: EndReason | 'outrun'): void;
+  /** For a worker, in order with the deliveries. Must not call back into the consumer. */
+  notice?(notice: WorkerNotice): void;
   /** Messages were deleted before this non-durable subscription received them. It continues after them. */
   missed?(): void;
   /** This filtered reader has acknowledged all of its messages up to here. It may be told the same position again. */
@@ -445,6 +456,8 @@ export interface ReadEntry {
 
 export interface Delivery extends ReadEntry {
   readonly redeliveryCount: number;
+  /** For a worker: these messages may have killed earlier workers, so each has to run alone. */
+  readonly isSuspect?: boolean | undefined;
   /** Set if many consumers get this entry: a front end keeps here what it has encoded for the first of them. */
   readonly encodings?: string[] | undefined;
   /** How many messages the entry brings. */
@@ -502,17 +515,19 @@ export interface TopicConsumer {
    */
   acknowledge(ids: readonly MessageIds[], options?: { readonly isCumulative?: boolean }): void;
   /**
-   * They come again after `delayMs`, or the consumer's negative-ack delay, never earlier; `all`: whatever it holds. What is not outstanding has no effect. The other
+   * They come again after `delayMs`, or the consumer's negative-ack delay, never earlier; `all`: whatever it holds. What it does not hold has no effect. The other
    * messages of a batch stay with their consumer.
    */
   negativeAcknowledge(ids: readonly MessageIds[] | 'all', delayMs?: number, failure?: Failure): void;
   /**
-   * Counts a failure of a message that the client retries itself, to keep its key's order. Undefined if the client must not: the consumer
+   * Counts a failure of a message that the client library of 0.6.0 retries itself, to keep its key's order. Undefined if the client must not: the consumer
    * does not hold the message, or it goes to the dead-letter topic now.
    */
   retry?(id: MessageIds, delayMs?: number, failure?: Failure): NextAttempt | undefined;
-  /** The message's acknowledgement timeout ends no earlier than `timeoutMs` from now. False if the consumer does not hold it. */
-  extend?(id: MessageIds, timeoutMs: number): boolean;
+  /** The message's acknowledgement timeout ends no earlier than `timeoutMs` from now. False if the consumer, or the worker's attempt, does not hold it. */
+  extend?(id: MessageIds, timeoutMs: number, attempt?: Attempt): boolean;
+  /** No effect unless the consumer is a worker. */
+  report?(report: WorkerReport): void;
   /** Resolves when all acknowledgements so far survive a failover. Absent where nothing is stored. */
   persistAcknowledgements?(): Promise<void>;
   /** Shows the message in `explain` and the metrics, and frees its slots. */

@@ -22,6 +22,12 @@ export function reasonsOf(obstacles: readonly Obstacle[]): Reason[] {
   });
 }
 
+const jobWords = {
+  'worker-away': (count: number) => [`${count} workers have lost their connection, and have a few seconds to return for their jobs`] as const,
+  'key-retrying': (count: number) => [`the messages of ${count} keys wait behind one that has failed`, 'cancel that job to let them pass'] as const,
+  'key-limit': (count: number) => [`${count} keys have as many running jobs as they may`, "raise the consumers' concurrencyPerKey"] as const,
+};
+
 /** What it is, and what to do about it. */
 function wordsOf(obstacle: Obstacle): readonly [text: string, wayOut?: string] {
   switch (obstacle.kind) {
@@ -44,9 +50,7 @@ function wordsOf(obstacle: Obstacle): readonly [text: string, wayOut?: string] {
     case 'not-reading':
       return [`consumer ${obstacle.consumer} is not reading from its connection`, 'check for a stuck process or a slow network'];
     case 'handing-over':
-      return [
-        `the active consumer changed: the new one waits up to a second for the ${obstacle.heldCount} messages that consumer ${obstacle.consumer} holds`,
-      ];
+      return [`the active consumer changed: the new one waits for the ${obstacle.heldCount} messages that consumer ${obstacle.consumer} holds`];
     case 'key-waits':
       return [
         `${obstacle.messagesCount} messages wait for consumer ${obstacle.consumer}, which owns their keys, since ${isoTime(obstacle.sinceMs)}`,
@@ -65,10 +69,11 @@ function wordsOf(obstacle: Obstacle): readonly [text: string, wayOut?: string] {
     case 'waiting-for-redelivery':
       return [`${obstacle.count} messages wait for their redelivery time, the first one for ${Math.ceil(obstacle.nextDueInMs)} ms`];
     case 'delayed':
-      return [
-        `${obstacle.count} messages are delayed by their producer, the first one until ${isoTime(obstacle.untilMs)} at least`,
-        'Exclusive and Failover subscriptions ignore delivery delays',
-      ];
+      return [`${obstacle.count} messages are delayed by their producer, the first one until ${isoTime(obstacle.untilMs)} at least`];
+    case 'worker-away':
+    case 'key-retrying':
+    case 'key-limit':
+      return jobWords[obstacle.kind](obstacle.count);
     case 'rate-limit':
       return rateWords(obstacle);
     case 'dead-letters':

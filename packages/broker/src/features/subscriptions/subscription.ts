@@ -1,13 +1,11 @@
 import { comparePositions, type Position } from '@daybook/proto';
 import { invariant } from '@daybook/runtime';
-import type { Failure } from '../../common/contract/dead-letters.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { CancelledJob, KnownJob } from '../../common/contract/jobs.js';
 import type {
   ConsumerSession,
   EndReason,
   MessageIds,
-  NextAttempt,
   SeekTarget,
   SkipTarget,
   SubscribeOptions,
@@ -22,6 +20,7 @@ import { Consumer, type ConsumerOwner, randomConsumerName } from './base/consume
 import type { Obstacle } from './base/explain.js';
 import { Throttle } from './base/throttle.js';
 import type { Books } from './books/books.js';
+import type { Attempts } from './dispatch/attempts.js';
 import type { DelayedDelivery } from './dispatch/delayed-delivery.js';
 import type { Deliveries } from './dispatch/deliveries.js';
 import type { DispatchLoop } from './dispatch/dispatch-loop.js';
@@ -216,6 +215,7 @@ export class Subscription implements ConsumerOwner {
   #serve(consumer: Consumer, type: SubscriptionType): void {
     const dispatcher = this.#dispatcherFor(type);
     dispatcher.add(consumer);
+    if (consumer.worker !== undefined) this.#loop.workers.joined(consumer, consumer.worker);
     this.#loop.serve(dispatcher);
     this.#loop.arm();
     this.wake();
@@ -244,7 +244,7 @@ export class Subscription implements ConsumerOwner {
   #mayRest(consumer: Consumer): boolean {
     const { cursor, host } = this.#parts;
     if (cursor.isDurable || this.#isRestless || this.#undeliverable !== undefined || this.throttle.rates.length > 0) return false;
-    return cursor.properties.size === 0 && RestingReader.suits(consumer) && host.feed.isUsable;
+    return cursor.properties.size === 0 && consumer.worker === undefined && RestingReader.suits(consumer) && host.feed.isUsable;
   }
 
   get #machinery(): Machinery {
@@ -290,6 +290,7 @@ export class Subscription implements ConsumerOwner {
       this.lastMarkDeleteAdvancedMs = this.traffic.lastAckedMs;
       return;
     }
+    consumer.worker?.heard(this.#parts.clock.monoMs());
     const markBefore = this.cursor.markDelete;
     let count = 0;
     // Not delivered here is fine: whoever knows an id of this topic may acknowledge it, and it never comes.
@@ -312,6 +313,8 @@ export class Subscription implements ConsumerOwner {
   /** Everything up to and including this message. An id that is none here has no effect. */
   acknowledgeUpTo(consumer: Consumer, position: MessageIds): void {
     if (this.#isClosed || !this.#isOwn(position)) return;
+    const held = consumer.worker && this.#machinery.heldUpTo(consumer, position);
+    if (held !== undefined) return void this.acknowledge(consumer, held);
     const apply = (): void => {
       const count = this.#passDelivered(position);
       if (count > 0) this.#countAcknowledged(count, consumer.traffics);
@@ -435,6 +438,7 @@ export class Subscription implements ConsumerOwner {
     this.#sweepFrom(this.cursor.markDelete);
     this.#loop.reader.retry(Number.POSITIVE_INFINITY);
     for (const { session, heldCount } of sessions) session.repositioned?.(start, heldCount);
+    this.#loop.workers.reset();
     await isDurable;
   }
 
@@ -465,35 +469,18 @@ export class Subscription implements ConsumerOwner {
 
   /** In no particular order. */
   knownJobs(): KnownJob[] {
-    return this.consumers.flatMap((holder) =>
-      this.#books.pending.heldBy(holder).map((ref) => {
-        const failuresCount = this.#books.redelivery.countOf(ref);
-        return { ref, state: 'running' as const, failuresCount, reason: undefined, untilMs: undefined, consumerName: holder.consumerName };
-      }),
-    );
+    return this.attempts?.list() ?? [];
   }
 
   /** Acknowledges one message with its chunks, and tells the worker that runs it. Durable when it resolves. */
   async cancel(id: MessageIds): Promise<CancelledJob> {
-    const isRunning = this.#books.pending.has(id);
-    return (await this.skip(id)) === 0 ? 'finished' : isRunning ? 'running' : 'waiting';
+    const state = this.#machinery.attempts.revoke(id);
+    for (const chunk of this.withChunks([id]).slice(0, -1)) this.settlement.settle(chunk);
+    return (await this.skip(id)) === 0 ? 'finished' : state;
   }
 
-  negativeAcknowledge(consumer: Consumer, ids: readonly MessageIds[] | 'all', delayMs: number | undefined, failure?: Failure): void {
-    if (this.#isClosed) return;
-    this.#machinery.attempts.giveBack(consumer, ids, delayMs, failure);
-    this.wake();
-  }
-
-  retry(consumer: Consumer, id: MessageIds, delayMs: number | undefined, failure?: Failure): NextAttempt | undefined {
-    if (this.#isClosed) return undefined;
-    const retry = this.#machinery.attempts.retry(consumer, id, delayMs, failure);
-    this.wake();
-    return retry;
-  }
-
-  extend(consumer: Consumer, id: MessageIds, timeoutMs: number): boolean {
-    return !this.#isClosed && this.#machinery.attempts.extend(consumer, id, timeoutMs);
+  get attempts(): Attempts | undefined {
+    return this.#isClosed ? undefined : this.#machinery.attempts;
   }
 
   async unsubscribe(consumer: Consumer): Promise<void> {
@@ -530,8 +517,7 @@ export class Subscription implements ConsumerOwner {
     this.#resting?.leave();
     this.#resting = undefined;
     if (this.#isClosed) return;
-    this.#running?.books.takeBack(consumer, { isFailure: !isClean });
-    this.#running?.books.disown(consumer);
+    this.#running?.left(consumer, isClean);
     if (this.consumers.length === 0) this.#unusedSinceMs = this.#parts.clock.monoMs();
     if (this.consumers.length === 0 && !this.cursor.isDurable) {
       this.#shutDown();

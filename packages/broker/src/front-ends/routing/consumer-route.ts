@@ -1,6 +1,7 @@
 import { comparePositions, type Position, type TopicName } from '@daybook/proto';
 import type { Failure } from '../../common/contract/dead-letters.js';
 import type { Delivery, InitialPosition, MessageIds, SeekTarget, SubscribeOptions } from '../../common/contract/topic.js';
+import type { WorkerNotice, WorkerReport } from '../../common/contract/workers.js';
 import type { MemoryAccount } from '../../common/memory/fair-budget.js';
 import { smallMessageBytes } from '../../common/memory/message-memory.js';
 import { ChunkJoiner } from '../../common/payloads/chunks.js';
@@ -29,6 +30,7 @@ export interface RouteParent {
   reachedEnd(): void;
   attached(consumer: PartitionConsumer): void;
   deliver(route: ConsumerRoute, deliveries: readonly Delivery[]): void;
+  notice(route: ConsumerRoute, notice: WorkerNotice): void;
   discard(route: ConsumerRoute, isReset: boolean): void;
   /** Opens the account for a route's incomplete chunked messages. */
   chunkMemory(route: ConsumerRoute, movedBytes: () => number): MemoryAccount;
@@ -122,6 +124,15 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
     if (last === undefined) return;
     if (!this.#isDurable) this.#lastDelivered = last.entry.position;
     this.#parent.deliver(this, deliveries);
+  }
+
+  notice(notice: WorkerNotice): void {
+    this.#parent.notice(this, notice);
+  }
+
+  /** The answer to a notice of an earlier owner has no effect. */
+  report(report: WorkerReport): void {
+    this.#whenAttached((consumer) => consumer?.report?.(report));
   }
 
   missed(): void {

@@ -16,6 +16,7 @@ import type {
   TopicConsumer,
   UndeliverableReport,
 } from '../../common/contract/topic.js';
+import type { Attempt, WorkerNotice, WorkerReport } from '../../common/contract/workers.js';
 import type { ResizableWindow } from '../../common/memory/resizable-window.js';
 import { positionText } from '../../storage/managed-ledger-api.js';
 import type { TopicOrigin } from './topic-origin.js';
@@ -139,8 +140,18 @@ export class LocalConsumer implements PartitionConsumer, ConsumerSession {
     return this.#consumer.retry?.(id, delayMs, failure);
   }
 
-  extend(id: MessageIds, timeoutMs: number): boolean {
-    return this.#consumer.extend?.(id, timeoutMs) ?? true;
+  async extend(id: MessageIds, timeoutMs: number, attempt?: Attempt): Promise<boolean> {
+    if (this.#consumer.extend?.(id, timeoutMs, attempt) === false) return false;
+    await this.#consumer.persistAcknowledgements?.();
+    return true;
+  }
+
+  report(report: WorkerReport): void {
+    this.#consumer.report?.(report);
+  }
+
+  notice(notice: WorkerNotice): void {
+    this.#listener.notice(notice);
   }
 
   reportUndeliverable(report: UndeliverableReport): void {
@@ -154,6 +165,7 @@ export class LocalConsumer implements PartitionConsumer, ConsumerSession {
 
   query(question: Question): boolean {
     const consumer = this.#consumer;
+    if (question === 'hasBacklog') return consumer.hasBacklog === true;
     if (question === 'hasReceivedAll') return consumer.hasReceivedAll?.() === true;
     return question === 'isEndOfTopic'
       ? consumer.isEndOfTopic()

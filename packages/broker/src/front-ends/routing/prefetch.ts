@@ -1,34 +1,66 @@
 import { comparePositions, type Position } from '@daybook/proto';
-import type { CreditPool, Delivery, Flow } from '../../common/contract/topic.js';
+import type { Clock, Timer } from '@daybook/runtime';
+import type { MessageRef } from '../../common/contract/dead-letters.js';
+import type { CreditPool, Delivery, SubscribeOptions } from '../../common/contract/topic.js';
+import type { WorkerReport } from '../../common/contract/workers.js';
+import { indexesExcept } from '../../features/subscriptions/books/split-batches.js';
 import type { ConsumerListener } from './topic-owner.js';
 
+/** A worker's partition gets no more permits at once. */
+const lentMax = 256;
+/** A job that has waited so long for a busy worker goes back to its owner, which may have an idle one. */
+const keptMaxMs = 100;
+
+/** The topic's owner. */
+export interface PrefetchSource {
+  permit(count: number): void;
+  report(report: WorkerReport): void;
+  query(question: 'hasBacklog'): Promise<boolean>;
+}
+
 /**
- * Passes on deliveries from another broker. That broker cannot draw on a shared pool of permits, so it gets one permit at a
- * time, and its message waits here until the pool has one.
+ * Passes on deliveries from another broker. That broker cannot draw on a shared pool of permits, so it is lent some, and its messages
+ * wait here until the pool has permits for them. Only a worker's timeouts ignore that wait, so other consumers get one at a time.
  */
 export class Prefetch {
+  readonly #clock: Clock;
+  readonly #options: SubscribeOptions;
   readonly #pool: CreditPool | undefined;
   readonly #listener: ConsumerListener;
-  readonly #permit: (count: number) => void;
+  readonly #source: PrefetchSource;
   readonly #kept: Delivery[] = [];
   #expired: WeakSet<Delivery> | undefined;
+  /** The permits that the owner has, and those of the kept messages. */
+  #lentCount: number = 0;
+  #isStarted: boolean = false;
+  /** The owner has a backlog for its new permits, or has not said so yet. */
+  #isExpecting: boolean = false;
+  #timer: Timer | undefined;
 
-  constructor(flow: Flow, listener: ConsumerListener, permit: (count: number) => void) {
-    this.#pool = flow.kind === 'credit' ? flow.pool : undefined;
+  constructor(clock: Clock, options: SubscribeOptions, listener: ConsumerListener, source: PrefetchSource) {
+    this.#clock = clock;
+    this.#options = options;
+    this.#pool = options.flow.kind === 'credit' ? options.flow.pool : undefined;
     this.#listener = listener;
-    this.#permit = permit;
+    this.#source = source;
   }
 
   get isEmpty(): boolean {
     return this.#kept.length === 0;
   }
 
+  get hasBacklog(): boolean {
+    return this.#isExpecting || !this.isEmpty;
+  }
+
   start(): void {
-    if (this.#pool !== undefined) this.#permit(1);
+    this.#isStarted = true;
+    this.#lend(true);
   }
 
   add(deliveries: readonly Delivery[]): void {
     if (this.#pool === undefined) return void this.#listener.deliver(deliveries);
+    this.#isExpecting = false;
     this.#kept.push(...deliveries);
     this.release();
   }
@@ -40,20 +72,69 @@ export class Prefetch {
     if (last !== undefined && comparePositions(last.entry.position, position) === 0) this.#expired = (this.#expired ?? new WeakSet()).add(last);
   }
 
-  release(): void {
-    while (this.#pool !== undefined && this.#pool.available > 0 && !this.isEmpty) {
+  /** `isForced`: also without permits, because a notice has to follow the deliveries. */
+  release(isForced: boolean = false): void {
+    const pool = this.#pool;
+    if (pool === undefined) return;
+    const hadSome = !this.isEmpty;
+    while ((isForced || pool.available > 0) && !this.isEmpty) {
       const delivery = this.#kept.shift() as Delivery;
-      this.#permit(delivery.messagesCount);
+      this.#lentCount -= delivery.messagesCount;
+      if (this.#options.worker === undefined) this.#lend(true);
       if (this.#expired?.has(delivery)) this.#listener.expired(delivery);
       else {
-        this.#pool.take(delivery.messagesCount);
+        pool.take(delivery.messagesCount);
         this.#listener.deliver([delivery]);
       }
     }
+    if (this.#options.worker === undefined) return;
+    if (!this.isEmpty) return void this.#giveBackSoon();
+    this.close();
+    this.#lend(hadSome);
   }
 
-  discard(isReset = false): void {
-    for (const { messagesCount } of this.#kept.splice(0)) this.#permit(messagesCount);
+  discard(isReset: boolean = false): void {
+    for (const { messagesCount } of this.#kept.splice(0)) this.#lentCount -= messagesCount;
+    this.#lend(true);
     this.#listener.discard(isReset);
   }
+
+  close(): void {
+    this.#timer?.cancel();
+    this.#timer = undefined;
+  }
+
+  /** `isAhead`: one permit is lent even if the pool has none. */
+  #lend(isAhead: boolean): void {
+    if (this.#pool === undefined || !this.#isStarted) return;
+    const wantedCount = this.#options.worker === undefined ? 1 : Math.max(Number(isAhead), Math.min(this.#pool.available, lentMax));
+    const missingCount = wantedCount - this.#lentCount;
+    if (missingCount <= 0 || missingCount < wantedCount / 2) return;
+    this.#lentCount = wantedCount;
+    this.#source.permit(missingCount);
+    if (!this.#pool.needsBacklog) return;
+    this.#isExpecting = true;
+    const answered = (hasBacklog: boolean): void => void (this.#isExpecting &&= hasBacklog);
+    this.#source.query('hasBacklog').then(answered, () => answered(false));
+  }
+
+  /** No other consumer could take the messages of an ordered subscription. Leading chunks are passed on, as their last one follows. */
+  #giveBackSoon(): void {
+    if (this.#options.type !== 'Shared') return;
+    this.#timer ??= this.#clock.after(keptMaxMs, () => {
+      this.#timer = undefined;
+      if (this.#kept.some(({ message }) => message?.metadata.chunkId !== undefined)) return;
+      const kept = this.#kept.splice(0);
+      for (const { messagesCount } of kept) this.#lentCount -= messagesCount;
+      const attempts = kept.flatMap((delivery) => refsOf(delivery).map((ref) => ({ ref, count: delivery.redeliveryCount })));
+      if (attempts.length > 0) this.#source.report({ kind: 'release', attempts });
+    });
+  }
+}
+
+function refsOf({ entry: { position }, acknowledgedIndexes, messagesCount }: Delivery): MessageRef[] {
+  const size = messagesCount + acknowledgedIndexes.length;
+  return acknowledgedIndexes.length === 0
+    ? [position]
+    : indexesExcept(size, acknowledgedIndexes).map((index) => ({ ...position, batch: { index, size } }));
 }

@@ -7,9 +7,11 @@ import type { Delivery, InitialPosition, NextAttempt, SeekTarget, SubscribeOptio
 import type { TransactionId } from '../../common/contract/transactions.js';
 import { transactionErrors } from '../../common/contract/transactions.js';
 import { refuseUser } from '../../common/contract/users.js';
+import type { Attempt, WorkerNotice } from '../../common/contract/workers.js';
 import type { MemoryAccount } from '../../common/memory/fair-budget.js';
 import { evictionReasons } from '../../common/memory/message-memory.js';
 import { beforeAll, positionText } from '../../storage/managed-ledger-api.js';
+import { Refused } from '../shared/error-mapping.js';
 import type { ClientMessageId } from '../shared/message-id-text.js';
 import type { ClientOrigins } from './client-origins.js';
 import { ConsumedTopics } from './consumed-topics.js';
@@ -25,8 +27,10 @@ import type { SegmentConsumer } from './segment-set.js';
 import { SubscriptionCommands } from './subscription-commands.js';
 import { whenAtEnd } from './topic-end.js';
 import { type Ending, type PartitionConsumer, type Question, subscriptionDeleted } from './topic-owner.js';
+import { TopicPriorities } from './topic-priorities.js';
 import { WakeRotation } from './wake-rotation.js';
 import { WindowShares } from './window-shares.js';
+import { type ClientReport, type Source, WorkerRoutes } from './worker-routes.js';
 
 /** The client is paused while so many of its commands wait for an owner. */
 const pendingMax = 20_000;
@@ -46,6 +50,8 @@ export interface RoutedConsumerOptions extends RoutesOptions {
   /** Set if the client tracks origins. */
   readonly origins?: ClientOrigins | undefined;
   readonly isReader?: boolean;
+  /** The topics in the order in which they get permits. */
+  readonly preferred?: readonly TopicName[] | undefined;
   /** Entries go on to another broker as they are, which reassembles chunked messages. */
   readonly isForPeer?: boolean;
 }
@@ -62,6 +68,7 @@ export interface ConsumerClient {
   started(starts: readonly TopicStart[]): void;
   originTold?(origin: string, isChanged: boolean): void;
   deliver(topic: TopicName, deliveries: readonly Delivery[]): void;
+  notice?(topic: TopicName, notice: WorkerNotice): void;
   /** Drops what it has not passed on from this topic, and returns the number of messages. */
   discard(topic: TopicName, isReset: boolean): number;
   /** A seek or reset has moved a non-durable subscription to `start`. */
@@ -91,6 +98,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
   readonly #shares: WindowShares | undefined;
   /** For credit flow. */
   readonly #pool: PermitPool | undefined;
+  readonly #priorities: TopicPriorities | undefined;
   /** For several topics. */
   readonly #rotation: WakeRotation | undefined;
   /** Set if it differs from the options. */
@@ -118,6 +126,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
     if (options.isReader) this.#start = acrossPartitions(this.#readerStart);
     const hasRoom = (): boolean => this.isWritable && (this.#pool?.available ?? 1) > 0;
     this.#sources = new MessageSources();
+    if (options.preferred && this.#pool) this.#priorities = new TopicPriorities(clock, options.preferred, this.#pool, () => this.#routes.all);
     this.#rotation = new WakeRotation(clock, () => this.#routes.all, hasRoom);
     if (!options.isReader && (type === 'Exclusive' || type === 'Failover')) this.#order = new DeliveryOrder();
     if (flow.kind === 'window') this.#shares = new WindowShares(flow.size, clock, () => this.#routes.all);
@@ -227,6 +236,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
     if (this.#pool === undefined || count === 0) return;
     this.#pool.add(count);
     if (this.#sources === undefined) return void this.#routes.all[0]?.consumer?.permit(count);
+    if (this.#priorities !== undefined) return void this.#priorities.restart();
     const { all } = this.#routes;
     // A non-persistent topic drops a message that finds no permit.
     const reserved = all.every(({ topic }) => topic.domain === 'persistent') ? this.#pool.reserveForNext(all) : undefined;
@@ -302,9 +312,15 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
   }
 
   /** See `TopicConsumer.extend`. */
-  async extend(id: ClientMessageId, timeoutMs: number): Promise<boolean> {
-    const route = this.#sources === undefined ? this.#routes.all[0] : this.#sources.sourceOf(id);
-    return (await route?.call((consumer) => consumer.extend?.(id, timeoutMs))) === true;
+  async extend(id: ClientMessageId, timeoutMs: number, attempt?: Attempt & Source): Promise<boolean> {
+    const known = this.#sources === undefined ? this.#routes.all[0] : this.#sources.sourceOf(id);
+    const route = known ?? (attempt && new WorkerRoutes(this.#routes.all, this.#sources).routeOf(attempt));
+    if (route === undefined && attempt !== undefined) throw new Refused(503, "the message's partition is not attached");
+    return (await route?.call((consumer) => consumer.extend?.(id, timeoutMs, attempt))) === true;
+  }
+
+  report(report: ClientReport): void {
+    new WorkerRoutes(this.#routes.all, this.#sources).report(report);
   }
 
   /** For a single topic only. */
@@ -389,6 +405,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
     this.#endWatch?.stop();
     this.#opening?.close();
     this.#pool?.cancelReservation();
+    this.#priorities?.close();
     const closeRoutes = (): void => this.#routes.close(how?.isClean === true);
     // An unsubscribe has no response, so a client may close right after sending it.
     if (this.#pendingUnsubscribe === undefined) closeRoutes();
@@ -416,8 +433,14 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
     const { subscribe, spread, origins } = this.#options;
     let { flow } = subscribe;
     if (this.#shares !== undefined) flow = { kind: 'window', size: this.#shares.equalShare };
-    else if (spread !== undefined && this.#pool !== undefined) flow = { kind: 'credit', pool: this.#pool.viewOf(route) };
-    return { ...subscribe, flow, joinsChunks: true, origin: origins?.of(route.topic) };
+    else if (spread !== undefined && this.#pool !== undefined) flow = { kind: 'credit', pool: (this.#priorities ?? this.#pool).viewOf(route) };
+    return {
+      ...subscribe,
+      flow,
+      isOneOfSeveral: subscribe.isOneOfSeveral || spread !== undefined,
+      joinsChunks: true,
+      origin: origins?.of(route.topic),
+    };
   }
 
   originTold(origin: string, isChanged: boolean): void {
@@ -446,6 +469,10 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
     this.#order?.delivered(route.topic, deliveries);
     (this.#opening ?? this.#client).deliver(route.topic, deliveries);
     this.#shares?.delivered(route, count);
+  }
+
+  notice({ topic }: ConsumerRoute, notice: WorkerNotice): void {
+    if (!this.#isClosed) this.#client.notice?.(topic, notice);
   }
 
   discard(route: ConsumerRoute, isReset: boolean): void {

@@ -13,6 +13,7 @@ import type {
   TopicConsumer,
   TopicProducer,
 } from '../../common/contract/topic.js';
+import type { Attempt, WorkerNotice } from '../../common/contract/workers.js';
 import { type closeCodes, ownerLostReason } from '../shared/close-codes.js';
 import type { DepartureSignal } from './departure.js';
 
@@ -75,13 +76,13 @@ export interface ProducerListener<Tag> {
 
 /** A `TopicConsumer` that may be on another broker. There, queries return promises. */
 export interface PartitionConsumer
-  extends Pick<TopicConsumer, 'hasBacklog' | 'permit' | 'writable' | 'reportUndeliverable' | 'unsubscribe' | 'close'> {
+  extends Pick<TopicConsumer, 'hasBacklog' | 'permit' | 'writable' | 'reportUndeliverable' | 'report' | 'unsubscribe' | 'close'> {
   acknowledge(ids: readonly MessageIds[], options?: { readonly isCumulative?: boolean }): void;
   negativeAcknowledge(ids: readonly MessageIds[], delayMs?: number, failure?: Failure): void;
   /** See `TopicConsumer.retry`. Absent for owners of old releases. */
   retry?(id: MessageIds, delayMs?: number, failure?: Failure): NextAttempt | undefined | Promise<NextAttempt | undefined>;
-  /** See `TopicConsumer.extend`. */
-  extend?(id: MessageIds, timeoutMs: number): boolean | Promise<boolean>;
+  /** See `TopicConsumer.extend`. The extension is durable when this resolves. */
+  extend?(id: MessageIds, timeoutMs: number, attempt?: Attempt): boolean | Promise<boolean>;
   /** Resolves with the new mark-delete position, if the owner reports it. */
   seek(to: SeekTarget): Promise<Position | undefined>;
   /** Undefined, or absent, where the window cannot be resized. */
@@ -95,7 +96,7 @@ export interface PartitionConsumer
  * `isCaughtUp`: whether everything that the topic had when the consumer attached is acknowledged. `isDrained`: the same for
  * what it has now.
  */
-export type Question = 'isEndOfTopic' | 'isCaughtUp' | 'isDrained' | 'hasReceivedAll';
+export type Question = 'isEndOfTopic' | 'isCaughtUp' | 'isDrained' | 'hasReceivedAll' | 'hasBacklog';
 
 export interface ConsumerListener {
   readonly isWritable: boolean;
@@ -105,6 +106,7 @@ export interface ConsumerListener {
   originTold(origin: string, isChanged: boolean): void;
   attached(consumer: PartitionConsumer, consumerName?: string): void;
   deliver(deliveries: readonly Delivery[]): void;
+  notice(notice: WorkerNotice): void;
   /** On the owner: see `ConsumerSession`. */
   prefetchExpired(position: Position): void;
   missed(): void;

@@ -2,9 +2,12 @@ import { JsonSyntaxError, type LiteralJson, NumberText, parseLiteralJson } from 
 import { parseOffsetTime } from '../../common/codecs/iso-time.js';
 import type { Failure } from '../../common/contract/dead-letters.js';
 import type { SeekTarget } from '../../common/contract/topic.js';
+import type { Attempt } from '../../common/contract/workers.js';
 import { cutReason } from '../../common/payloads/letter-format.js';
+import type { ClientReport, Source } from '../routing/worker-routes.js';
 import { closeCodes } from '../shared/close-codes.js';
 import { type ClientMessageId, type ParsedMessageId, parseMessageId, scanClientMessageId } from '../shared/message-id-text.js';
+import { extensionMsMax, readAttempt, readReport } from './worker-frames.js';
 
 /** What a consumer's or reader's client asks for. */
 export type Command =
@@ -12,7 +15,8 @@ export type Command =
   /** Without a delay: that of the consumer. */
   | { kind: 'negative-acknowledge'; ids: readonly ClientMessageId[]; delayMs?: number; failure?: Failure }
   | { kind: 'retry'; ids: readonly ClientMessageId[]; delayMs?: number; failure?: Failure; context: string }
-  | { kind: 'extend'; ids: readonly [ClientMessageId]; timeoutMs: number; context: string }
+  | { kind: 'extend'; ids: readonly [ClientMessageId]; timeoutMs: number; context: string; attempt?: Attempt & Source }
+  | { kind: 'report'; report: ClientReport & { readonly hasMore: boolean } }
   /** Only this command fails. */
   | { kind: 'refused'; context: string; reason: string }
   | {
@@ -70,9 +74,19 @@ export function scanAcknowledgements(frame: Buffer): ClientMessageId[] | undefin
 
 const permitsMax = 0x7fff_ffff;
 
+const reportHead = Buffer.from('{"report":');
+
 export function readCommand(frame: Buffer): Command {
+  if (reportHead.equals(frame.subarray(0, reportHead.length))) {
+    const report = readReport(frame);
+    return typeof report === 'string' ? malformed(report) : { kind: 'report', report };
+  }
   const members = membersOf(frame);
-  return members instanceof Map ? consumerCommand(members) : members;
+  if (!(members instanceof Map)) return members;
+  const command = consumerCommand(members);
+  if (command.kind !== 'extend' || !members.has('count')) return command;
+  const attempt = readAttempt(frame);
+  return typeof attempt === 'string' ? { kind: 'refused', context: command.context, reason: attempt } : { ...command, attempt };
 }
 
 /**
@@ -189,8 +203,6 @@ function retry(members: Map<string, LiteralJson>): Command {
     return malformed('isKept requires one messageId and a context');
   return { ...command, kind: 'retry', context };
 }
-
-const extensionMsMax = 24 * 60 * 60 * 1000;
 
 /** The message is named by `id`, because earlier releases and Pulsar take an unknown command with a `messageId` for an acknowledgement. */
 function extension(members: Map<string, LiteralJson>): Command {

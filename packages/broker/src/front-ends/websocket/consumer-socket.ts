@@ -3,15 +3,16 @@ import { DaybookError } from '@daybook/runtime';
 import { takeTurn } from '@daybook/runtime/internal';
 import type { Delivery, MessageIds } from '../../common/contract/topic.js';
 import { workOwner } from '../../common/contract/work.js';
+import type { WorkerNotice } from '../../common/contract/workers.js';
 import { smallMessageBytes } from '../../common/memory/message-memory.js';
 import { type ConsumerClient, RoutedConsumer, type RoutedConsumerOptions, type TopicStart } from '../routing/routed-consumer.js';
 import type { Opening } from '../routing/routes.js';
 import type { Ending, Question } from '../routing/topic-owner.js';
+import type { ClientReport } from '../routing/worker-routes.js';
 import { closeCodes } from '../shared/close-codes.js';
 import { Refused, statusOf } from '../shared/error-mapping.js';
 import type { ClientMessageId } from '../shared/message-id-text.js';
 import { startText } from '../shared/message-id-text.js';
-
 import {
   attachedNotice,
   caughtUpAnswer,
@@ -25,7 +26,6 @@ import {
   startAnswer,
 } from './answer-frames.js';
 import { type Command, scanAcknowledgements } from './command-frame.js';
-
 import { DeliveryQueue, isPacked } from './delivery-queue.js';
 import { DeliveryWriter } from './delivery-writer.js';
 import { hasWrittenIds, withCompleteIds } from './history/written-ids.js';
@@ -33,9 +33,12 @@ import { holds } from './holds.js';
 import { Responder } from './responder.js';
 import { closeWith, type SessionParts } from './session-parts.js';
 import type { ClientSession, SessionHandler } from './session-socket.js';
+import { workerNoticeText } from './worker-frames.js';
 
 /** So many messages are written without a slice of their own. */
 const directMax = 8;
+/** A report in several frames has no more attempts. */
+const reportedMax = 200_000;
 const foreignId = 'the message id is from another cluster, or from an earlier topic or subscription of this name';
 const notHeld = 'the consumer no longer holds the message: it was settled, has timed out, or came on an earlier connection';
 const unreadable = 'it is corrupt, or larger than 64 MiB when decompressed';
@@ -65,6 +68,8 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
   /** The client's message ids are from another origin, and it has not confirmed that yet. */
   #hasForeignIds = false;
   #isEndNoticeDue = false;
+  /** From the earlier frames of a report. */
+  #reported: ClientReport['attempts'][number][] = [];
 
   constructor(options: ConsumerSocketOptions) {
     this.#options = options;
@@ -178,9 +183,16 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
     else this.#queue.add(topic, deliveries);
   }
 
+  notice(topic: TopicName, notice: WorkerNotice): void {
+    const text = workerNoticeText(topic, notice);
+    if (this.#unsent?.isEmpty === false) this.#unsent.addNotice(text);
+    else this.#session.send(text);
+  }
+
   discard(from: TopicName, isReset: boolean): number {
     if (isReset && this.#options.hasResetNotices) this.#options.session.send(resetNotice(from));
-    if (!isReset && this.#options.hasRedeliveryNotices && this.#options.spread) this.#options.session.send(resetNotice(from, 'redelivering'));
+    if (!isReset && this.#options.hasRedeliveryNotices && (this.#options.spread ?? this.#options.subscribe.worker))
+      this.#options.session.send(resetNotice(from, 'redelivering'));
     return this.#unsent?.discard(from) ?? 0;
   }
 
@@ -188,7 +200,7 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
   #obeyWithoutIds(command: Command): void {
     const isSeekToId = command.kind === 'seek' && typeof command.to === 'object' && 'position' in command.to;
     if (isSeekToId || command.kind === 'acknowledge-in-transaction') this.#commandFailed(command.kind, new Refused(409, foreignId));
-    else if (!('ids' in command) || command.kind === 'extend') this.#obey(command);
+    else if (command.kind === 'extend' || !('ids' in command || command.kind === 'report')) this.#obey(command);
   }
 
   /** The session's next command waits, which keeps their order. */
@@ -228,6 +240,9 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
         this.#responder ??= new Responder(this.#options);
         void this.#responder.run(command.context, () => this.#resultOf(command));
         break;
+      case 'report':
+        this.#report(command.report);
+        break;
       case 'seek':
         void this.#seek(command);
         break;
@@ -257,8 +272,14 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
     if (command.kind === 'refused') throw new Refused(400, command.reason);
     const id = command.ids[0] as ClientMessageId;
     if (command.kind === 'retry') return { retry: await this.#consumer.retry(id, command.delayMs, command.failure) };
-    if (this.#hasForeignIds || !(await this.#consumer.extend(id, command.timeoutMs))) throw new Refused(409, notHeld);
+    if (this.#hasForeignIds || !(await this.#consumer.extend(id, command.timeoutMs, command.attempt))) throw new Refused(409, notHeld);
     return {};
+  }
+
+  #report(report: Extract<Command, { kind: 'report' }>['report']): void {
+    if (this.#reported.push(...report.attempts) > reportedMax)
+      this.#session.close(closeCodes.tooBig, `a report may have at most ${reportedMax} attempts`);
+    else if (!report.hasMore) this.#consumer.report({ ...report, attempts: this.#reported.splice(0) });
   }
 
   /** The session's next command waits, because each seek writes a cursor and reads the log again. */

@@ -30,6 +30,8 @@ export interface DeliveryQueueParts {
 interface Unsent extends Progress {
   readonly topic: TopicName;
   readonly deliveries: readonly Delivery[];
+  /** These follow the deliveries. */
+  notices: string[] | undefined;
   /** The next delivery. */
   index: number;
   /** That delivery, once it is unpacked. A large one is kept for one step only. */
@@ -72,13 +74,26 @@ export class DeliveryQueue {
 
   add(topic: TopicName, deliveries: readonly Delivery[]): void {
     if (deliveries.length === 0) return;
-    const isFirst = this.#unsent.push({ topic, deliveries, index: 0, sentCount: 0, skippedCount: 0, current: undefined }) === 1;
+    const isFirst = this.#unsent.push({ topic, deliveries, notices: undefined, index: 0, sentCount: 0, skippedCount: 0, current: undefined }) === 1;
     if (isFirst && !this.#isBusy) {
       this.#isUntried = true;
       if (deliveries.some(({ message }) => message !== undefined && isPacked(message))) this.#stepInTurn({ hasWaited: false });
       else this.#step({ hasWaited: false });
     }
     this.#charge();
+  }
+
+  /** Sends the text after the deliveries so far, which therefore no longer wait for permits. The queue must not be empty. */
+  addNotice(text: string): void {
+    const last = this.#unsent.at(-1) as Unsent;
+    last.notices ??= [];
+    last.notices.push(text);
+    this.resume();
+  }
+
+  /** How many messages may be written now. */
+  get #allowedCount(): number {
+    return this.#permits <= 0 && this.#unsent.some(({ notices }) => notices !== undefined) ? Number.POSITIVE_INFINITY : this.#permits;
   }
 
   permit(count: number): void {
@@ -97,14 +112,19 @@ export class DeliveryQueue {
     let count = 0;
     for (const { deliveries, index, sentCount } of this.#unsent.filter(isDropped))
       count += deliveries.slice(index).reduce((sum, { messagesCount }) => sum + messagesCount, -sentCount);
+    const notices = from === undefined ? [] : this.#unsent.flatMap((unsent) => (isDropped(unsent) && unsent.notices) || []);
     this.#unsent = this.#unsent.filter((unsent) => !isDropped(unsent));
+    for (const text of notices) {
+      if (this.isEmpty) this.#parts.session.send(text);
+      else this.addNotice(text);
+    }
     this.#charge();
     return count;
   }
 
   get #canSend(): boolean {
     const next = this.#unsent[0];
-    if (next === undefined || this.#permits <= 0) return false;
+    if (next === undefined || this.#allowedCount <= 0) return false;
     const { message } = next.deliveries[next.index] as Delivery;
     return message === undefined || !isPacked(message) || this.#parts.session.isWritable;
   }
@@ -157,7 +177,7 @@ export class DeliveryQueue {
     const plain = next.current === undefined ? message : next.current.unpacked?.message;
     const batch = next.current?.unpacked?.batch;
     if (batch !== undefined) {
-      const count = Math.min(messagesCount - sentCount, this.#permits);
+      const count = Math.min(messagesCount - sentCount, this.#allowedCount);
       values += writer.writeBatch(topic, delivery, batch, next, { count, values: valuesMax });
       this.#permits -= next.sentCount - sentCount;
     } else if (messagesCount > 0) {
@@ -165,14 +185,17 @@ export class DeliveryQueue {
       if (plain === undefined || isPlainBatch(plain)) this.#parts.unreadable(topic, delivery);
       else {
         values += writer.write(topic, delivery, plain);
-        this.#permits = Math.max(0, this.#permits - messagesCount);
+        this.#permits = Math.max(Math.min(0, this.#permits - 1), this.#permits - messagesCount);
       }
       next.sentCount = messagesCount;
     }
     if (next.sentCount < messagesCount) return values;
     next.sentCount = next.skippedCount = 0;
     next.current = undefined;
-    if (++next.index === next.deliveries.length && this.#unsent[0] === next) this.#unsent.shift();
+    if (++next.index < next.deliveries.length || this.#unsent[0] !== next) return values;
+    this.#unsent.shift();
+    if (next.notices !== undefined) writer.flush();
+    for (const text of next.notices ?? []) this.#parts.session.send(text);
     return values;
   }
 

@@ -80,8 +80,7 @@ export class DeliveryWriter {
 
   /** Writes and flushes deliveries that are one message each. The binary frame of a single one is kept for its other readers. */
   writeShared(topic: TopicName, deliveries: readonly Delivery[]): void {
-    const { encodings, redeliveryCount } = deliveries[0] as Delivery;
-    const frames = this.#isBinary && deliveries.length === 1 && redeliveryCount === 0 ? encodings : undefined;
+    const frames = this.#isBinary && deliveries.length === 1 ? sharedEncodings(deliveries[0] as Delivery) : undefined;
     const slot = this.#slotOf(0) + 2;
     const known = frames?.[slot];
     if (known !== undefined) return void this.#session.sendBinary(known);
@@ -115,23 +114,25 @@ export class DeliveryWriter {
   }
 
   /** False unless another consumer's socket has encoded the message in this form. */
-  #addEncoded({ encodings, redeliveryCount }: Delivery, index: number): boolean {
+  #addEncoded(delivery: Delivery, index: number): boolean {
     const slot = this.#slotOf(index);
-    const text = redeliveryCount === 0 ? encodings?.[slot] : undefined;
+    const encodings = sharedEncodings(delivery);
+    const text = encodings?.[slot];
     if (text !== undefined) this.#addText(text, encodings?.[slot + 1] as string);
     return text !== undefined;
   }
 
-  #add(message: DeliveredMessage, payload: Buffer, { encodings, redeliveryCount }: Delivery, index: number): void {
+  #add(message: DeliveredMessage, payload: Buffer, delivery: Delivery, index: number): void {
+    const encodings = sharedEncodings(delivery);
     const { deliverAtMs } = message.metadata;
     const dueInMs = this.#isBinary && deliverAtMs !== undefined ? Math.ceil(deliverAtMs - this.#clock.wallMs()) : 0;
     const isEarly = dueInMs > 0;
     const text = deliveryText(
       message,
-      `${this.#isBinary ? `"size":${payload.length}` : `"payload":"${payload.toString('base64')}"`}${this.#topicMember}${isEarly ? `,"isEarly":true,"dueInMs":${dueInMs}` : ''}`,
+      `${this.#isBinary ? `"size":${payload.length}` : `"payload":"${payload.toString('base64')}"`}${this.#topicMember}${isEarly ? `,"isEarly":true,"dueInMs":${dueInMs}` : ''}${delivery.isSuspect ? ',"isSuspect":true' : ''}`,
     );
     const octets = this.#isBinary ? payload.toString('latin1') : '';
-    if (encodings !== undefined && redeliveryCount === 0 && !isEarly && payload.length <= sharedBytesMax && index < frameMessages) {
+    if (encodings !== undefined && !isEarly && payload.length <= sharedBytesMax && index < frameMessages) {
       encodings[this.#slotOf(index)] = flattened(text);
       encodings[this.#slotOf(index) + 1] = octets;
     }
@@ -144,6 +145,11 @@ export class DeliveryWriter {
     this.#payloads += payload;
     if (this.#payloads.length >= frameBytes || this.#membersCount >= frameMessages) this.flush();
   }
+}
+
+/** Undefined if this delivery's text differs from that of other consumers. */
+function sharedEncodings({ encodings, redeliveryCount, isSuspect }: Delivery): string[] | undefined {
+  return redeliveryCount === 0 && !isSuspect ? encodings : undefined;
 }
 
 /** Reading a character flattens the string, which every socket would otherwise do. */

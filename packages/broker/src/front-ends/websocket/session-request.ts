@@ -72,6 +72,10 @@ export interface ConsumerParameters {
   /** The client is told when the subscription is reset. */
   hasResetNotices?: boolean;
   hasRedeliveryNotices?: boolean;
+  worker?: string | undefined;
+  heldPerKeyMax?: number | undefined;
+  /** The earlier topics of a list get permits first. */
+  isPrioritized?: boolean;
   /** Readers alone. */
   isStartTold?: boolean;
   isCompacted?: boolean;
@@ -289,12 +293,25 @@ function consumerParameters(query: Query, source: Source): ConsumerParameters {
     priorityLevel,
     keyRanges: keyRanges(query, type),
     ...filterIn(query),
+    ...jobParameters(query, type),
     deadLetters: deadLetters(query, source),
     negativeAckDelayMaxMs,
     negativeAckDelayMs,
     ackTimeoutMs,
     flow: bool(query, 'pullMode') ? { kind: 'credit' } : { kind: 'window', size },
   };
+}
+
+function jobParameters(query: Query, type: SubscriptionType): Pick<ConsumerParameters, 'worker' | 'heldPerKeyMax' | 'isPrioritized'> {
+  const [worker, isPrioritized] = [query.get('worker'), bool(query, 'prioritizeTopics')];
+  if ((worker !== undefined || isPrioritized) && !bool(query, 'pullMode'))
+    throw new InvalidParameter('worker and prioritizeTopics require pullMode=true');
+  if (worker !== undefined && !/^\w{16,64}$/.test(worker)) throw new InvalidParameter('worker must have 16 to 64 letters or digits');
+  if (isPrioritized && !query.has('topics')) throw new InvalidParameter('prioritizeTopics requires a list of topics');
+  const heldPerKeyMax = query.has('concurrencyPerKey') ? int(query, 'concurrencyPerKey', 0) : undefined;
+  if (heldPerKeyMax !== undefined && (heldPerKeyMax < 1 || type !== 'Shared'))
+    throw new InvalidParameter('concurrencyPerKey must be at least 1, and requires subscriptionType=Shared');
+  return { worker, heldPerKeyMax, isPrioritized };
 }
 
 /** `0-32767,40000-40000`: an addition to Pulsar's parameters, with the meaning of its sticky ranges. */

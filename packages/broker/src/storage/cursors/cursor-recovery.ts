@@ -1,7 +1,10 @@
 import { type LedgerReader, ledgerErrors } from '@daybook/ledger';
 import {
   type BatchDeletion,
+  type CursorPosition,
   comparePositions,
+  decodeCursorPosition,
+  type EntryId,
   type LedgerId,
   type ManagedCursorInfo,
   type MessageRange,
@@ -15,12 +18,16 @@ import { managedLedgerErrors } from '../errors.js';
 import type { LogContext } from '../settings.js';
 import { AckSet } from './ack-set.js';
 import { CursorOrder, type OrderedLog } from './cursor-order.js';
+import { CursorRecords } from './cursor-records.js';
 import { type AckWord, type CursorStatePart, decodeCursorStatePart } from './cursor-state-format.js';
+
+const recordsReadBytesMax = 1024 * 1024;
 
 export interface RecoveredCursor {
   readonly order: CursorOrder;
   readonly acks: AckSet;
   readonly properties: Map<string, bigint>;
+  readonly records: CursorRecords;
 }
 
 interface Stored {
@@ -29,6 +36,8 @@ interface Stored {
   readonly words: readonly AckWord[];
   readonly batches: readonly BatchDeletion[];
   readonly properties: ManagedCursorInfo['properties'];
+  /** A peek leaves them out. */
+  readonly records: CursorRecords;
 }
 
 export interface CursorToRecover extends OrderedLog {
@@ -49,14 +58,15 @@ export async function recoverCursor(context: Pick<LogContext, 'ledgers' | 'logge
   const stored = await readState(context, cursor);
   const properties = new Map(stored.properties.map(({ name, value }) => [name, value]));
   const order = new CursorOrder(cursor, properties);
-  return { order, acks: restored(stored, cursor.chain, order), properties };
+  return { order, acks: restored(stored, cursor.chain, order), properties, records: stored.records };
 }
 
 async function readState(context: Pick<LogContext, 'ledgers' | 'logger'>, cursor: CursorToRecover): Promise<Stored> {
   for (let { info } = cursor; ; ) {
     const { cursorLedgerId: ledgerId } = info;
     const { markDelete, individuallyDeleted: ranges, batchDeletions: batches, properties } = info;
-    const inline: Stored = { markDelete, ranges, words: [], batches, properties };
+    const inline: Stored = { markDelete, ranges, words: [], batches, properties, records: new CursorRecords() };
+    if (info.records !== undefined) inline.records.apply(info.records);
     if (ledgerId === undefined) return inline;
     const found = await readCursorLedger(context, ledgerId, cursor.isPeek === true);
     if (typeof found !== 'string') return found;
@@ -119,8 +129,10 @@ async function readCursorLedger(context: Pick<LogContext, 'ledgers'>, ledgerId: 
     // From the end to the front: the newest state that is whole counts.
     for (let last = (isPeek ? await newestReadable(reader) : reader.lastAddConfirmed) as number; last >= 0; ) {
       const parts = await readParts(reader, last);
-      if (parts.isWhole) return joinParts(parts.read);
       last -= parts.read.length;
+      if (!parts.isWhole) continue;
+      const { state } = parts.read[0] as CursorStatePart;
+      return { ...joinParts(parts.read), records: isPeek ? new CursorRecords() : await readRecords(reader, state, last) };
     }
     return 'its ledger holds no state';
   } catch (error) {
@@ -151,7 +163,20 @@ async function readPart(reader: LedgerReader, entry: number): Promise<CursorStat
   return decodeCursorStatePart(found.payload);
 }
 
-function joinParts(parts: readonly CursorStatePart[]): Stored {
+/** `before` is the entry before the state. */
+async function readRecords(reader: LedgerReader, state: CursorPosition, before: number): Promise<CursorRecords> {
+  const records = new CursorRecords();
+  for (let next = state.recordsFrom ?? before + 1; next <= before; ) {
+    const entries = await reader.readUnconfirmed(next as EntryId, before as EntryId, recordsReadBytesMax);
+    if (entries.length === 0) throw ledgerErrors.READ_FAILED(reader.ledgerId, next, 'the read returned no entries');
+    for (const { payload } of entries) records.apply(decodeCursorPosition(payload).records ?? '[]');
+    next += entries.length;
+  }
+  records.apply(state.records ?? '[]');
+  return records;
+}
+
+function joinParts(parts: readonly CursorStatePart[]): Omit<Stored, 'records'> {
   const { markDelete, properties } = (parts[0] as CursorStatePart).state;
   return {
     markDelete,

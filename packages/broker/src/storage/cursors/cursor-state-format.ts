@@ -7,6 +7,7 @@ import type { AckSet } from './ack-set.js';
  * An entry of a cursor's ledger is a CursorPosition (records.proto); the last entry counts. Up to `rangesMax` ranges are written as such, more as bitmaps. A state
  * that does not fit into one entry takes several with the properties `daybook.part` = 0..n-1 and `daybook.parts` = n; each repeats the mark, and they count
  * together once the last one is there. Reading only the last one gives less acknowledged, never more.
+ * The last list of changed records is in the state's first entry. Each other list precedes it, as the first part of a state that is never completed.
  */
 const partName = 'daybook.part';
 const partsName = 'daybook.parts';
@@ -27,24 +28,36 @@ export interface CursorStatePart {
   readonly partsCount: number;
 }
 
+/** Lists of changed records. With the lists since the entry `from`, they give all records. */
+export interface RecordLists {
+  readonly lists: readonly string[];
+  readonly from: number;
+}
+
 /** The entries that hold a state, each at most about `entryBytesMax` long. */
-export function encodeCursorState(acks: AckSet, properties: ReadonlyMap<string, bigint>, entryBytesMax: number): Buffer[] {
+export function encodeCursorState(acks: AckSet, properties: ReadonlyMap<string, bigint>, entryBytesMax: number, records?: RecordLists): Buffer[] {
   const own = Array.from(properties, ([name, value]) => ({ name, value }));
   const base = { markDelete: acks.mark, individuallyDeleted: [], properties: own, batchDeletions: [], bitmaps: [] };
+  const first = { ...base, records: records?.lists.at(-1), recordsFrom: records?.from };
+  const before = (records?.lists.slice(0, -1) ?? []).map((list) => encodeCursorPosition({ ...base, properties: partMarks(0, 2), records: list }));
   const pages = properties.has(storesAllBatchesKey) ? [...acks.batches.pages()] : [acks.batches.toRecords()];
   const ranges = acks.ranges(rangesMax + 1);
   if (ranges.length <= rangesMax && pages.length === 1)
-    return [encodeCursorPosition({ ...base, individuallyDeleted: ranges, batchDeletions: pages.flat() })];
+    return [...before, encodeCursorPosition({ ...first, individuallyDeleted: ranges, batchDeletions: pages.flat() })];
   const parts = bitmapsOf(acks, entryBytesMax);
   while (parts.length < pages.length) parts.push([]);
-  return parts.map((bitmaps, index) => {
-    const marks = [
-      { name: partName, value: BigInt(index) },
-      { name: partsName, value: BigInt(parts.length) },
-    ];
-    const properties = parts.length > 1 ? [...own, ...marks] : own;
-    return encodeCursorPosition({ ...base, properties, bitmaps, batchDeletions: pages[index] ?? [] });
+  const entries = parts.map((bitmaps, index) => {
+    const properties = parts.length > 1 ? [...own, ...partMarks(index, parts.length)] : own;
+    return encodeCursorPosition({ ...(index === 0 ? first : base), properties, bitmaps, batchDeletions: pages[index] ?? [] });
   });
+  return [...before, ...entries];
+}
+
+function partMarks(index: number, count: number): CursorPosition['properties'] {
+  return [
+    { name: partName, value: BigInt(index) },
+    { name: partsName, value: BigInt(count) },
+  ];
 }
 
 /** What a word takes at most, and what one without bits does. */

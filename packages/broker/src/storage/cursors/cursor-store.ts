@@ -37,6 +37,8 @@ export class CursorStore {
   readonly #stop = new AbortController();
   #retry: Backoff | undefined;
   #ledger: CursorLedger | undefined;
+  /** Where all records were last written. Undefined after a failed write, whose changes may be missing. */
+  #allRecordsAt: { readonly writer: LedgerWriter; readonly entryId: number; readonly offset: number } | undefined;
   #movedMonoMs = Number.NEGATIVE_INFINITY;
   /** Counts changes; what is durable trails behind. */
   #changes = 0;
@@ -209,40 +211,39 @@ export class CursorStore {
   }
 
   async #persist(): Promise<void> {
-    const { settings } = this.#context;
-    const { acks, properties } = this.#cursor;
-    const entries = encodeCursorState(acks, properties, settings.cursorEntryBytesMax);
     const isRecordOld = this.#record.info.cursorProperties !== this.#notes;
     if (this.#ledger !== undefined && !isRecordOld && !this.#isLedgerFull(this.#ledger)) {
       try {
-        return await this.#append(this.#ledger.writer, entries);
+        return await this.#append(this.#ledger.writer);
       } catch (error) {
         this.#context.logger.info({ ...this.#names, ledgerId: this.ledgerId, error }, "a cursor's ledger failed: continuing in a new one");
         // The check comes before the new ledger: an owner that was replaced must not write the record any more.
         if (!(await this.#log.list.isOwned())) throw managedLedgerErrors.FENCED(this.#log.name);
       }
     }
-    await this.#moveOn(entries);
+    await this.#moveOn();
   }
 
   /** New ledger, state into it, record to it, old ledger away: in this order nothing is ever lost. */
-  async #moveOn(entries: readonly Buffer[]): Promise<void> {
+  async #moveOn(): Promise<void> {
     // The ledger client works in the next session too, but the record could never name the ledger.
     if (this.#context.store.session === 'lost') throw managedLedgerErrors.FENCED(this.#log.name);
     const snapshot = this.#inlineInfo();
-    if (this.#isRarelyWritten() && this.#fitsInline(entries, snapshot)) return await this.#replaceRecord(snapshot);
+    const fitsInline = this.#fitsInline(snapshot);
+    if (this.#isRarelyWritten() && fitsInline) return await this.#replaceRecord(snapshot);
     let writer: LedgerWriter;
     try {
-      writer = await this.#newLedger(entries);
+      writer = await this.#newLedger();
     } catch (error) {
-      if (!this.#fitsInline(entries, snapshot)) throw error;
+      if (!fitsInline) throw error;
       await this.#replaceRecord(snapshot);
       await this.#leaveLedger();
       return;
     }
     try {
       this.#unlinkedId = writer.ledgerId;
-      await this.#replaceRecord({ ...snapshot, cursorLedgerId: writer.ledgerId, individuallyDeleted: [], properties: [], batchDeletions: [] });
+      const withoutState = { ...snapshot, individuallyDeleted: [], properties: [], batchDeletions: [], records: undefined };
+      await this.#replaceRecord({ ...withoutState, cursorLedgerId: writer.ledgerId });
       this.#unlinkedId = undefined;
       await checkNotSwept(this.#context, { log: this.#log.name, ledgerId: writer.ledgerId }, this.#stop.signal);
     } catch (error) {
@@ -263,11 +264,11 @@ export class CursorStore {
     return this.#ledger === undefined && nowMs - beforeMs > this.#context.settings.cursorRareWriteMs;
   }
 
-  async #newLedger(entries: readonly Buffer[]): Promise<LedgerWriter> {
+  async #newLedger(): Promise<LedgerWriter> {
     const { name: log, options } = this.#log;
     const writer = await createLedger(this.#context, options, { name: log, cursor: this.#cursor.name });
     try {
-      await this.#append(writer, entries);
+      await this.#append(writer);
       return writer;
     } catch (error) {
       discardLedger(this.#context, log, writer);
@@ -277,11 +278,9 @@ export class CursorStore {
 
   async #persistLast(): Promise<void> {
     if (!(await this.#log.list.isOwned())) throw managedLedgerErrors.FENCED(this.#log.name);
-    const { acks, properties } = this.#cursor;
-    const entries = encodeCursorState(acks, properties, this.#context.settings.cursorEntryBytesMax);
     const snapshot = this.#inlineInfo();
     const changes = this.#changes;
-    if (this.#fitsInline(entries, snapshot)) {
+    if (this.#fitsInline(snapshot)) {
       await this.#replaceRecord(snapshot);
       await this.#leaveLedger();
     } else if (changes > this.#durable) await this.#persist();
@@ -314,9 +313,11 @@ export class CursorStore {
 
   /** The whole state as a record. */
   #inlineInfo(): ManagedCursorInfo {
-    const { acks, properties } = this.#cursor;
+    const { acks, properties, records } = this.#cursor;
+    const hasRecords = records.length > 0 && records.length <= this.#context.settings.cursorInlineBytesMax;
     return {
       ...this.#record.info,
+      records: hasRecords ? JSON.stringify([...records.all]) : undefined,
       cursorLedgerId: undefined,
       markDelete: acks.mark,
       individuallyDeleted: acks.ranges(inlineRangesMax + 1),
@@ -327,15 +328,31 @@ export class CursorStore {
     };
   }
 
-  #fitsInline(entries: readonly Buffer[], snapshot: ManagedCursorInfo): boolean {
-    if (entries.length > 1 || snapshot.individuallyDeleted.length > inlineRangesMax) return false;
-    return encodeManagedCursorInfo(snapshot).length <= this.#context.settings.cursorInlineBytesMax;
+  #fitsInline(snapshot: ManagedCursorInfo): boolean {
+    const { acks, properties, records } = this.#cursor;
+    const { cursorEntryBytesMax, cursorInlineBytesMax } = this.#context.settings;
+    if (snapshot.individuallyDeleted.length > inlineRangesMax || records.length > cursorInlineBytesMax) return false;
+    return encodeCursorState(acks, properties, cursorEntryBytesMax).length === 1 && encodeManagedCursorInfo(snapshot).length <= cursorInlineBytesMax;
   }
 
-  async #append(writer: LedgerWriter, entries: readonly Buffer[]): Promise<void> {
+  /** Writes all records if they are few, or if a recovery would otherwise read several times their size. */
+  async #append(writer: LedgerWriter): Promise<void> {
+    const { acks, properties, records } = this.#cursor;
+    const known = this.#allRecordsAt;
+    const isShort = known?.writer === writer && writer.length - known.offset < recordsRewriteFactor * records.length;
+    const start = isShort && records.length > fewRecordsLength ? known : { writer, entryId: writer.lastAddPushed + 1, offset: writer.length };
+    const lists = records.takeLists(start === known ? 'changed' : 'all');
+    const entries = encodeCursorState(
+      acks,
+      properties,
+      this.#context.settings.cursorEntryBytesMax,
+      records.length === 0 ? undefined : { lists, from: start.entryId },
+    );
+    this.#allRecordsAt = undefined;
     const late = () => managedLedgerErrors.CURSOR_TIMED_OUT(this.#log.name, this.#cursor.name);
     const stored = Promise.all(entries.map((entry) => writer.append(entry)));
     await within(this.#context.clock, this.#context.settings.cursorWriteWaitMaxMs, stored, late);
+    this.#allRecordsAt = start;
   }
 
   #isLedgerFull({ writer, createdMonoMs }: CursorLedger): boolean {
@@ -357,3 +374,5 @@ export class CursorStore {
 
 /** As many single acknowledgements as the record takes; those of an entry of a ledger are not bounded. */
 const inlineRangesMax = 1000;
+const fewRecordsLength = 512;
+const recordsRewriteFactor = 6;

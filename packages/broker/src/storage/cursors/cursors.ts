@@ -12,6 +12,7 @@ import { AckSet } from './ack-set.js';
 import { type BatchPart, pendingIndexes } from './batch-acks.js';
 import { CursorOrder } from './cursor-order.js';
 import { CursorRecord, cursorsOf, newCursorInfo } from './cursor-record.js';
+import { CursorRecords } from './cursor-records.js';
 import { recoverCursor } from './cursor-recovery.js';
 import { CursorStore, type NamedCursor } from './cursor-store.js';
 
@@ -77,7 +78,7 @@ export class Cursors {
   openTransient(name: string, initial: Position, given: ReadonlyMap<string, bigint>): LogCursor {
     const properties = new Map(given);
     const order = new CursorOrder(this.#log, properties);
-    return new LogCursor(this.#log, { name, order, acks: new AckSet(order, order.markAt(initial)), properties });
+    return new LogCursor(this.#log, { name, order, acks: new AckSet(order, order.markAt(initial)), properties, records: new CursorRecords() });
   }
 
   async delete(name: string, keepsOnFailure: boolean): Promise<void> {
@@ -160,8 +161,9 @@ export class LogCursor implements Cursor {
   readonly #chain: LedgerChain;
   readonly #order: CursorOrder;
   readonly #acks: AckSet;
+  readonly #records: CursorRecords;
 
-  constructor(log: OwnedLog, { name, order, acks, properties }: NamedCursor, store?: CursorStore) {
+  constructor(log: OwnedLog, { name, order, acks, properties, records }: NamedCursor, store?: CursorStore) {
     this.name = name;
     this.store = store;
     this.properties = properties;
@@ -169,6 +171,7 @@ export class LogCursor implements Cursor {
     this.#chain = log.chain;
     this.#order = order;
     this.#acks = acks;
+    this.#records = records;
   }
 
   /** The acknowledgements, with the mark moved over trimmed ledgers unless the cursor keeps those. */
@@ -289,6 +292,16 @@ export class LogCursor implements Cursor {
     this.properties.clear();
     for (const [name, value] of properties) this.properties.set(name, value);
     this.store?.changed();
+  }
+
+  get records(): Cursor['records'] {
+    return this.#records.all;
+  }
+
+  setRecord(key: string, value: string | undefined): void {
+    if (!this.#records.set(key, value) || this.store === undefined) return;
+    this.#records.noteChange(key);
+    this.store.changed();
   }
 
   async checkpoint(properties: ReadonlyMap<string, bigint>, upTo: Position): Promise<void> {

@@ -18,12 +18,22 @@ import type {
   UndeliverableReport,
 } from '../../../common/contract/topic.js';
 import { Traffic } from '../../../common/contract/traffic.js';
+import type { Attempt, WorkerReport } from '../../../common/contract/workers.js';
 import type { MessageFilter } from '../../../common/filters/message-filter.js';
 import type { ResizableWindow } from '../../../common/memory/resizable-window.js';
 import type { Cursor, StoredEntry } from '../../../storage/managed-ledger-api.js';
 import { DecodedEntry, messageIn } from './decoded-entry.js';
 import type { Handout } from './pending-acks.js';
 import { Permits } from './permits.js';
+import { Worker } from './worker.js';
+
+/** What consumers report of a delivered message, other than success. See `TopicConsumer`. */
+export interface AttemptReports {
+  giveBack(consumer: Consumer, ids: readonly MessageIds[] | 'all', delayMs: number | undefined, failure: Failure | undefined): void;
+  retry(consumer: Consumer, id: MessageIds, delayMs: number | undefined, failure: Failure | undefined): NextAttempt | undefined;
+  extend(consumer: Consumer, id: MessageIds, timeoutMs: number, attempt: Attempt | undefined): boolean;
+  report(consumer: Consumer, report: WorkerReport): void;
+}
 
 /** What a consumer asks of the subscription it belongs to. */
 export interface ConsumerOwner {
@@ -40,9 +50,8 @@ export interface ConsumerOwner {
   acknowledgeUpTo(consumer: Consumer, id: MessageIds): void;
   seek(to: SeekTarget): Promise<void>;
   seekWholeMessage(to: SeekTarget): Promise<void>;
-  negativeAcknowledge(consumer: Consumer, ids: readonly MessageIds[] | 'all', delayMs: number | undefined, failure?: Failure): void;
-  retry(consumer: Consumer, id: MessageIds, delayMs: number | undefined, failure?: Failure): NextAttempt | undefined;
-  extend(consumer: Consumer, id: MessageIds, timeoutMs: number): boolean;
+  /** Undefined once the subscription is closed. */
+  readonly attempts: AttemptReports | undefined;
   unsubscribe(consumer: Consumer): Promise<void>;
   /** The topic was terminated, and nobody else has what this consumer could still get. */
   isAtEnd(consumer: Consumer): boolean;
@@ -72,6 +81,9 @@ export class EntryDelivery implements Delivery {
   redeliveryCount = 0;
   messagesCount = 1;
   acknowledgedIndexes: readonly number[] = nothing;
+  isSuspect = false;
+  /** Set by the key gate: the keys of the messages that may go out, by their indexes. An entry that goes out whole has the index -1. */
+  admitted: ReadonlyMap<number, string | undefined> | undefined;
   #message: StoredMessage | undefined;
   #isDecoded = false;
 
@@ -115,6 +127,8 @@ export class Consumer implements TopicConsumer, ResizableWindow {
   readonly mayBeUntracked: boolean;
   readonly joinsChunks: boolean;
   readonly isPrefetching: boolean;
+  readonly worker: Worker | undefined;
+  readonly heldPerKeyMax: number | undefined;
   readonly caller: Caller;
   readonly connectedSinceMs: number;
   readonly permits: Permits;
@@ -162,7 +176,9 @@ export class Consumer implements TopicConsumer, ResizableWindow {
     this.allowsOutOfOrder = options.allowsOutOfOrder === true;
     this.mayBeUntracked = this.#isInOrder && options.flow.kind === 'credit' && options.ackTimeoutMs === 0 && options.deadLetters === undefined;
     this.joinsChunks = options.joinsChunks === true;
-    this.isPrefetching = options.isPrefetching === true;
+    this.worker = options.worker === undefined ? undefined : new Worker(options.worker, options.isOneOfSeveral === true);
+    this.isPrefetching = options.isPrefetching === true && this.worker === undefined;
+    this.heldPerKeyMax = options.heldPerKeyMax;
     this.caller = options.caller;
     this.connectedSinceMs = parts.connectedSinceMs;
     this.traffic = parts.isOnlyOne ? parts.owner.traffic : new Traffic();
@@ -175,6 +191,11 @@ export class Consumer implements TopicConsumer, ResizableWindow {
     return this.readsView || this.hasUntracked || this.filteredCount > 0;
   }
 
+  /** Pulsar's ordered consumers are told no redelivery counts, so theirs are not worth storing. */
+  get seesCounts(): boolean {
+    return !this.#isInOrder || this.caller.protocol !== 'binary';
+  }
+
   /** How many unacknowledged messages it may hold. */
   get unackedMax(): number {
     return this.#owner.unackedPerConsumerMax;
@@ -182,7 +203,8 @@ export class Consumer implements TopicConsumer, ResizableWindow {
 
   /** How many messages it may get right now. */
   get roomCount(): number {
-    if (this.#isClosed || !this.session.isWritable || (this.isolation !== undefined && this.#owner.hasCuts)) return 0;
+    if (this.#isClosed || !this.session.isWritable || this.worker?.takesJobs === false || (this.isolation !== undefined && this.#owner.hasCuts))
+      return 0;
     return Math.max(0, Math.min(this.permits.available, this.unackedMax - this.heldCount));
   }
 
@@ -250,21 +272,25 @@ export class Consumer implements TopicConsumer, ResizableWindow {
 
   acknowledge(ids: readonly MessageIds[], options?: { readonly isCumulative?: boolean }): void {
     if (options?.isCumulative && !this.#isInOrder) throw topicErrors.CUMULATIVE_REFUSED();
-    if (this.#isClosed) return;
+    if (this.#isClosed || this.worker?.asked?.why === 'reset') return;
     if (!options?.isCumulative) this.#owner.acknowledge(this, ids);
     else for (const id of ids) this.#owner.acknowledgeUpTo(this, id);
   }
 
   negativeAcknowledge(ids: readonly MessageIds[] | 'all', delayMs?: number, failure?: Failure): void {
-    if (!this.#isClosed) this.#owner.negativeAcknowledge(this, ids, delayMs, failure);
+    if (!this.#isClosed) this.#owner.attempts?.giveBack(this, ids, delayMs, failure);
   }
 
   retry(id: MessageIds, delayMs?: number, failure?: Failure): NextAttempt | undefined {
-    return this.#isClosed ? undefined : this.#owner.retry(this, id, delayMs, failure);
+    return this.#isClosed ? undefined : this.#owner.attempts?.retry(this, id, delayMs, failure);
   }
 
-  extend(id: MessageIds, timeoutMs: number): boolean {
-    return !this.#isClosed && this.#owner.extend(this, id, timeoutMs);
+  extend(id: MessageIds, timeoutMs: number, attempt?: Attempt): boolean {
+    return !this.#isClosed && this.#owner.attempts?.extend(this, id, timeoutMs, attempt) === true;
+  }
+
+  report(report: WorkerReport): void {
+    if (!this.#isClosed) this.#owner.attempts?.report(this, report);
   }
 
   async persistAcknowledgements(): Promise<void> {

@@ -23,6 +23,11 @@ export interface SubscriptionCounters {
   handingOver: string | undefined;
   /** Key_Shared: messages that wait for one consumer, as their keys are in its hands. */
   keyWaits: readonly { readonly consumer: string; readonly messagesCount: number; readonly sinceMs: number }[];
+  /** Workers that may return for the jobs that they were running. */
+  awaitedWorkersCount?: number;
+  /** Keys whose messages wait behind a failed one, and keys that have as many running jobs as they may. */
+  blockedKeysCount?: number;
+  limitedKeysCount?: number;
   /** Messages that wait for the time their producer set; the first one does until then or longer. */
   delayedCount: number;
   delayedUntilMs: number | undefined;
@@ -69,6 +74,7 @@ export type Obstacle =
   | { readonly kind: 'undeliverable'; readonly count: number; readonly position: string; readonly detail: string }
   | { readonly kind: 'skipped-messages'; readonly count: number; readonly position: string; readonly detail: string }
   | { readonly kind: 'outside-key-ranges'; readonly consumer: string; readonly count: number }
+  | { readonly kind: 'worker-away' | 'key-retrying' | 'key-limit'; readonly count: number }
   | { readonly kind: 'memory' }
   | { readonly kind: 'open-transaction' | 'pending-acknowledgement'; readonly transaction: string }
   | { readonly kind: 'rate-limit'; readonly level: RateLevel; readonly waitMs: number; readonly quota?: string }
@@ -86,6 +92,9 @@ export function explain(counters: SubscriptionCounters): Obstacle[] {
   if (counters.heldBy !== undefined) obstacles.push({ kind: 'open-transaction', transaction: counters.heldBy });
   if (counters.reservedBy !== undefined) obstacles.push({ kind: 'pending-acknowledgement', transaction: counters.reservedBy });
   if (counters.isWaitingForMemory) obstacles.push({ kind: 'memory' });
+  if (counters.awaitedWorkersCount) obstacles.push({ kind: 'worker-away', count: counters.awaitedWorkersCount });
+  if (counters.blockedKeysCount) obstacles.push({ kind: 'key-retrying', count: counters.blockedKeysCount });
+  if (counters.limitedKeysCount) obstacles.push({ kind: 'key-limit', count: counters.limitedKeysCount });
   if (counters.waitingCount > 0) {
     obstacles.push({ kind: 'waiting-for-redelivery', count: counters.waitingCount, nextDueInMs: counters.nextDueInMs ?? 0 });
   }

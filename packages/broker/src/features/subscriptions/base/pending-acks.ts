@@ -11,6 +11,8 @@ export interface Handout<Holder> {
   isRenewed: boolean;
   /** Its holder has asked for more time, so younger handouts may come before it. */
   isExtended: boolean;
+  /** Of a worker's running job. */
+  key: string | undefined;
   /** Kept only with a deadline; at most half of them are no longer outstanding. */
   positions: Position[];
   outstandingCount: number;
@@ -56,7 +58,7 @@ export class PendingAcks<Holder> {
 
   /** Begins a handout; then {@link add} each of its messages (at least one). */
   open(holder: Holder, deadlineMs: number | undefined): Handout<Holder> {
-    const handout: Handout<Holder> = { holder, deadlineMs, isRenewed: false, isExtended: false, positions: [], outstandingCount: 0 };
+    const handout: Handout<Holder> = { holder, deadlineMs, isRenewed: false, isExtended: false, key: undefined, positions: [], outstandingCount: 0 };
     if (deadlineMs !== undefined) {
       const own = this.#deadlines.get(holder);
       if (own === undefined) this.#deadlines.set(holder, { handouts: [handout], emptyCount: 0 });
@@ -131,9 +133,14 @@ export class PendingAcks<Holder> {
   /** Postpones the deadline of one message, if it has an earlier one. */
   extend(position: Position, deadlineMs: number): void {
     const old = this.#held.get(position);
-    if (old?.deadlineMs === undefined || old.deadlineMs >= deadlineMs) return;
+    if (old?.deadlineMs !== undefined && old.deadlineMs < deadlineMs) this.setDeadline(position, deadlineMs);
+  }
+
+  setDeadline(position: Position, deadlineMs: number, key?: string): void {
+    const old = this.#held.get(position);
+    if (old === undefined) return;
     this.remove(position);
-    this.add(position, Object.assign(this.open(old.holder, deadlineMs), { isRenewed: true, isExtended: true }));
+    this.add(position, Object.assign(this.open(old.holder, deadlineMs), { isRenewed: true, isExtended: true, key: key ?? old.key }));
   }
 
   /** None of the holder's messages times out before then. */
@@ -142,7 +149,7 @@ export class PendingAcks<Holder> {
   }
 
   /** Takes back what passed its deadline; `timedOut` is called per message and must not call back into this. */
-  removeDue(nowMs: number, timedOut: (position: Position, holder: Holder, isRenewed: boolean) => void): void {
+  removeDue(nowMs: number, timedOut: (position: Position, handout: Handout<Holder>) => void): void {
     for (const [holder, own] of this.#deadlines) {
       let done = 0;
       while (done < own.handouts.length && isOver(own.handouts[done]!, nowMs)) {
@@ -152,7 +159,7 @@ export class PendingAcks<Holder> {
           // It may have been given back and handed out again since: then the later deadline counts.
           if (this.#held.get(position) !== handout) continue;
           this.#held.delete(position);
-          timedOut(position, holder, handout.isRenewed);
+          timedOut(position, handout);
         }
       }
       if (done === own.handouts.length) this.#deadlines.delete(holder);

@@ -1,10 +1,14 @@
 import type { Position } from '@daybook/proto';
 import { comparePositions } from '@daybook/proto';
+import type { Clock } from '@daybook/runtime';
 import type { MessageRef } from '../../../common/contract/dead-letters.js';
 import type { Delivery, MessageIds, NextAttempt } from '../../../common/contract/topic.js';
+import type { Attempt } from '../../../common/contract/workers.js';
 import { isLeadingChunk } from '../../../common/payloads/chunks.js';
+import { refText } from '../../../common/payloads/letter-format.js';
 import type { BatchPart } from '../../../storage/cursors/batch-acks.js';
 import type { Cursor } from '../../../storage/managed-ledger-api.js';
+import { latestOf } from '../../../storage/position-order.js';
 import type { Consumer } from '../base/consumer.js';
 import { earliest } from '../base/due-timer.js';
 import type { Handout } from '../base/pending-acks.js';
@@ -12,8 +16,9 @@ import { PositionMap } from '../base/position-map.js';
 import type { Dispatcher } from '../dispatchers/dispatcher.js';
 import type { ChunkGroup } from './chunk-groups.js';
 import { CutConnections } from './cut-connections.js';
-import { FailureReasons, ownReasons, wholeEntry } from './failure-reasons.js';
-import { indexesExcept, messageKey, SplitBatches, splitMessagesMax } from './split-batches.js';
+import { KeyLanes } from './key-lanes.js';
+import { indexesExcept, keyOf, messageKey, type SplitBatch, SplitBatches, splitMessagesMax } from './split-batches.js';
+import { type AttemptsRecord, ownReasons, StoredAttempts } from './stored-attempts.js';
 import { type Rejection, Unacked } from './unacked.js';
 
 /** While consumers hold so many messages of split batches, a negative acknowledgement returns its whole batch. */
@@ -37,13 +42,21 @@ function indexesOf(part: BatchPart, known: Iterable<number>): readonly number[] 
  * dead-letter topic. All transitions happen here, so that the consumers' counters and the order by key stay right.
  */
 export class Books {
+  readonly attempts: StoredAttempts;
+  readonly lanes: KeyLanes = new KeyLanes();
+  /** Is told of each attempt that has passed its acknowledgement timeout. */
+  timedOut: ((ref: MessageRef, holder: Consumer, key: string | undefined) => void) | undefined;
+  /** The last entry that has come into the books without being read. */
+  lastEntered: Position | undefined;
   readonly #cursor: Cursor;
+  readonly #clock: Clock;
   readonly #entries = new Unacked({
     released: (position, holder) => {
       holder.release(this.#batches.delete(position)?.outstandingCount ?? 1);
-      this.#dispatcher?.released?.(position);
+      this.#released(position);
     },
-    exhausted: (position, reason) => this.#noteReason(position, wholeEntry, reason),
+    failed: (position, failure) => this.#failed(position, failure),
+    timedOut: (position, holder, key) => this.timedOut?.(position, holder, key),
   });
   readonly pending = this.#entries.pending;
   readonly redelivery = this.#entries.redelivery;
@@ -55,14 +68,54 @@ export class Books {
   #parked: PositionMap<true> | undefined;
   /** Created when the first batch is split. */
   #split: SplitBatches | undefined;
-  /** Created for the first message that has had its last attempt. */
-  #reasons: FailureReasons | undefined;
   /** The entries, and the messages of split batches. */
   readonly #levels: Unacked[] = [this.#entries];
   #dispatcher: Dispatcher | undefined;
 
-  constructor(cursor: Cursor) {
+  constructor(cursor: Cursor, clock: Clock) {
     this.#cursor = cursor;
+    this.#clock = clock;
+    this.attempts = new StoredAttempts(cursor, (ref, { key }) => this.lanes.unblock(key, refText(ref)));
+    this.attempts.forEach((ref, record) => this.#restore(ref, record));
+  }
+
+  #restore(ref: MessageRef, { count = 0, key }: AttemptsRecord): void {
+    const level = this.#cursor.isAcknowledged(ref) ? undefined : this.#enter(ref);
+    if (level === undefined) return void this.attempts.forgetMessage(ref, ref.batch?.index ?? -1);
+    if (count > 0) level.redelivery.setCount(keyOf(ref), count);
+    if (key !== undefined) this.lanes.block(key, refText(ref), ref);
+    this.defer(ref);
+  }
+
+  /** The level that tracks a message. A batch is split for this, without being read. Undefined if the message is acknowledged. */
+  #enter(ref: MessageRef): Unacked | undefined {
+    this.lastEntered = latestOf(ref, this.lastEntered);
+    if (ref.batch === undefined) return this.#entries;
+    const { batches, messages } = this.#splitBatches();
+    if (!batches.has(ref)) this.#splitUp(ref, ref.batch.size, true);
+    return batches.get(ref)?.open.has(ref.batch.index) ? messages : undefined;
+  }
+
+  levelOf({ batch }: MessageRef): Unacked {
+    return batch === undefined ? this.#entries : this.#splitBatches().messages;
+  }
+
+  /** Lets a message that nobody holds wait for its stored time. False if that has passed. */
+  defer(ref: MessageRef): boolean {
+    const leftMs = (this.attempts.get(ref)?.untilMs ?? 0) - this.#clock.wallMs();
+    if (leftMs <= 0) return false;
+    this.levelOf(ref).withdraw(keyOf(ref));
+    this.levelOf(ref).redelivery.waitUntil(keyOf(ref), this.#clock.monoMs() + leftMs, undefined);
+    return true;
+  }
+
+  #released(ref: MessageRef): void {
+    this.#dispatcher?.released?.(ref);
+    this.lanes.released(ref);
+  }
+
+  #failed(ref: MessageRef, { count, reason, delayMs }: { count: number; reason: string; delayMs: number }): void {
+    this.attempts.update(ref, { count, reason, untilMs: delayMs > 0 ? this.#clock.wallMs() + Math.ceil(delayMs) : undefined });
   }
 
   get dispatcher(): Dispatcher | undefined {
@@ -113,7 +166,7 @@ export class Books {
       this.redelivery.has(position) ||
       this.#leaving.get(position)?.has(-1) === true ||
       this.#parked?.has(position) === true ||
-      this.#split?.batches.has(position) === true
+      this.#split?.batches.get(position)?.hasUnread === false
     );
   }
 
@@ -183,12 +236,107 @@ export class Books {
   /** Splits a batch if necessary, and returns its messages that can be delivered now. */
   readyMessages(position: Position, size: number): { index: number; redeliveryCount: number }[] {
     const split = this.#splitBatches();
-    const { redelivery } = split.messages;
-    if (!split.batches.has(position)) {
-      for (const index of this.#splitUp(position, size))
-        if (!this.#leaving.get(position)?.has(index)) redelivery.putAside(messageKey(position, index));
+    const { redelivery, pending } = split.messages;
+    // A worker may have stated a wrong size.
+    if (split.batches.get(position)?.size !== size) {
+      for (const index of split.batches.get(position)?.open ?? []) split.forgetMessage(position, index);
+      this.#splitUp(position, size, true);
     }
+    const batch = split.batches.get(position) as SplitBatch;
+    for (const index of batch.hasUnread ? batch.open : []) {
+      const key = messageKey(position, index);
+      if (!pending.has(key) && !redelivery.has(key) && !this.#leaving.get(position)?.has(index)) redelivery.putAside(key);
+    }
+    batch.hasUnread = false;
     return split.readyIndexes(position).map((index) => ({ index, redeliveryCount: redelivery.countOf(messageKey(position, index)) }));
+  }
+
+  /** The messages of a batch that nobody holds and that wait for no time, ascending. */
+  freeIndexes(position: Position, size: number): number[] {
+    const [split, leaving] = [this.#split, this.#leaving.get(position)];
+    const open = split?.batches.get(position)?.open ?? indexesExcept(size, this.#cursor.acknowledgedPart(position, size));
+    const isFree = (key: Position): boolean =>
+      !split?.messages.pending.has(key) && (!split?.messages.redelivery.has(key) || split.messages.redelivery.isReady(key));
+    return [...open].filter((index) => !leaving?.has(index) && isFree(messageKey(position, index)));
+  }
+
+  /** What is ready of this entry counts as unread, and keeps its counts. With `indexes`, only those messages do. */
+  unread(position: Position, indexes?: readonly number[]): void {
+    const batch = this.#split?.batches.get(position);
+    if (batch !== undefined) batch.hasUnread = true;
+    for (const index of indexes ?? batch?.open ?? []) this.#split?.messages.redelivery.take(messageKey(position, index));
+    if (indexes === undefined || this.#split?.readyIndexes(position).length === 0) this.redelivery.take(position);
+  }
+
+  /** A worker takes a message that it has got earlier, perhaps from another owner of the topic. False if it is no longer its own. */
+  claim({ ref, count, key }: Attempt, consumer: Consumer): boolean {
+    const position: Position = { ledgerId: ref.ledgerId, entryId: ref.entryId };
+    if (ref.batch !== undefined && this.pending.holderOf(position) === consumer) this.#splitHeld(position);
+    // A batch that cannot be split is held as a whole.
+    if (this.pending.has(position)) return this.pending.holderOf(position) === consumer && count === this.redelivery.countOf(position);
+    const isOtherShape = ref.batch === undefined ? this.isSplit(position) : ref.batch.size > splitMessagesMax || this.redelivery.isWaiting(position);
+    const level = isOtherShape || this.isLeaving(ref) || (consumer.deadLetters && this.attempts.get(ref)?.isFinal) ? undefined : this.#enter(ref);
+    if (level === undefined) return false;
+    const own = keyOf(ref);
+    const [holder, knownCount] = [level.pending.holderOf(own), level.redelivery.countOf(own)];
+    if (holder !== undefined) return holder === consumer && count === knownCount;
+    if (count < knownCount || this.#dispatcher?.admits?.(position, consumer, key) === false) return false;
+    level.withdraw(own);
+    if (count > knownCount) level.redelivery.setCount(own, count);
+    consumer.heldCount++;
+    level.pending.add(own, level.pending.open(consumer, undefined));
+    this.#dispatcher?.gave?.(position, consumer);
+    this.lanes.took(ref, key);
+    return true;
+  }
+
+  /** The later messages of this key wait until the message is acknowledged. */
+  block(ref: MessageRef, key: string): void {
+    const known = this.attempts.get(ref)?.key;
+    if (known !== key) this.attempts.update(ref, { key });
+    this.lanes.unblock(known, refText(ref));
+    this.lanes.block(key, refText(ref), ref);
+  }
+
+  /** False for a leading chunk, and for a message that its consumer could not pass on. */
+  takesSlot(ref: MessageRef): boolean {
+    return ref.batch !== undefined || this.#batches.get(ref)?.outstandingCount !== 0;
+  }
+
+  holdersOf(id: MessageIds): Consumer[] {
+    const indexes = id.batchIndexes ?? this.#split?.batches.get(id)?.open ?? [];
+    const holders = [this.pending.holderOf(id), ...Array.from(indexes, (index) => this.#split?.messages.pending.holderOf(messageKey(id, index)))];
+    return [...new Set(holders)].filter((holder) => holder !== undefined);
+  }
+
+  heldRefs(): MessageRef[] {
+    const [refs, split]: [MessageRef[], SplitBatches | undefined] = [[], this.#split];
+    this.pending.forEach((position) => void refs.push(position));
+    split?.messages.pending.forEach((key) => void refs.push(split.refOf(key)));
+    return refs;
+  }
+
+  /** The entries, and the messages of split batches, that the consumer holds. */
+  refsHeldBy(consumer: Consumer): MessageRef[] {
+    const split = this.#split;
+    return [...this.pending.heldBy(consumer), ...(split?.messages.pending.heldBy(consumer).map((key) => split.refOf(key)) ?? [])];
+  }
+
+  /** A held message becomes ready without a failure. */
+  release(ref: MessageRef): void {
+    this.levelOf(ref).release(keyOf(ref));
+    this.levelOf(ref).redelivery.putAside(keyOf(ref));
+    this.#endLease(ref);
+  }
+
+  /** The same if its consumer has gone silent. */
+  cut(ref: MessageRef, consumer: Consumer, wasAlone: boolean, reason: string = ownReasons.cut): void {
+    this.levelOf(ref).cut(keyOf(ref), consumer, wasAlone, reason);
+    this.#endLease(ref);
+  }
+
+  #endLease(ref: MessageRef): void {
+    if ((this.attempts.get(ref)?.untilMs ?? 0) > this.#clock.wallMs()) this.attempts.update(ref, { untilMs: undefined });
   }
 
   /** Messages of a split batch go out. The entry stays ready as long as any other of its messages is. */
@@ -205,18 +353,13 @@ export class Books {
 
   /** The message goes to a dead-letter topic, and is not delivered meanwhile. `reason` replaces that of its last failure. */
   leave(ref: MessageRef, reason?: string): void {
-    if (reason !== undefined) this.#noteReason(ref, ref.batch?.index ?? wholeEntry, reason);
+    if (reason !== undefined) this.attempts.update(ref, { reason, isFinal: true, untilMs: undefined });
     this.#leaving.set(ref, (this.#leaving.get(ref) ?? new Set<number>()).add(ref.batch?.index ?? -1));
     if (ref.batch !== undefined) this.#split?.messages.forget(messageKey(ref, ref.batch.index));
   }
 
   reasonOf(ref: MessageRef): string {
-    return this.#reasons?.get(ref, ref.batch?.index) ?? ownReasons.unknown;
-  }
-
-  #noteReason(position: Position, index: number, reason: string): void {
-    this.#reasons ??= new FailureReasons();
-    this.#reasons.set(position, index, reason);
+    return this.attempts.reasonOf(ref) ?? ownReasons.unknown;
   }
 
   /** The named messages that the consumer holds. A batch is split for this; one that cannot be appears as its whole entry. */
@@ -230,10 +373,13 @@ export class Books {
       .map((index) => ({ ...position, batch: { index, size: batch.size } }));
   }
 
-  /** A held message does not time out before then. */
-  extend(ref: MessageRef, deadlineMs: number): void {
-    if (ref.batch === undefined) this.pending.extend(ref, deadlineMs);
-    else this.#split?.messages.pending.extend(messageKey(ref, ref.batch.index), deadlineMs);
+  /** A held message does not time out before then, also under the topic's next owner. */
+  extend(ref: MessageRef, timeoutMs: number): void {
+    const { pending } = this.levelOf(ref);
+    pending.extend(keyOf(ref), this.#clock.monoMs() + timeoutMs);
+    const deadlineMs = pending.deadlineOf(keyOf(ref));
+    if (deadlineMs !== undefined)
+      this.attempts.update(ref, { untilMs: Math.ceil(this.#clock.wallMs() + deadlineMs - this.#clock.monoMs()), isExtended: true });
   }
 
   /** Parks a batch that is too large to split until its inherited dead letters have moved. False if it need not wait. */
@@ -285,7 +431,7 @@ export class Books {
     const known = this.#split?.batches.get(position)?.open ?? leaving ?? [];
     for (const index of indexesOf(part, known)) {
       this.#split?.forgetMessage(position, index);
-      this.#reasons?.forgetMessage(position, index);
+      this.attempts.forgetMessage(position, index);
       leaving?.delete(index);
     }
     if (leaving?.size !== 0) return;
@@ -311,7 +457,10 @@ export class Books {
   /** Everything that the consumer holds becomes ready. Only a failure raises the redelivery count. */
   takeBack(consumer: Consumer, { isFailure }: { isFailure: boolean }): void {
     const wasAlone = consumer.heldCount <= 1 || consumer.isolation === 'holds-suspect';
-    for (const level of this.#levels) level.takeBack(consumer, { isFailure, wasAlone });
+    for (const ref of this.refsHeldBy(consumer)) {
+      if (isFailure) this.cut(ref, consumer, wasAlone);
+      else this.release(ref);
+    }
   }
 
   get hasCuts(): boolean {
@@ -364,7 +513,7 @@ export class Books {
     this.#split?.forget(position);
     this.#parked?.delete(position);
     this.#leaving.delete(position);
-    this.#reasons?.forget(position);
+    this.attempts.forget(position);
     this.#entries.forget(position);
   }
 
@@ -380,23 +529,35 @@ export class Books {
     this.#leaving.forEach(visit);
     this.#parked?.forEach(visit);
     this.#split?.batches.forEach(visit);
+    this.attempts.forEach(visit);
     for (const position of positions) this.forget(position);
+    if (mark === undefined) this.lanes.clear();
   }
 
-  /** Everything but dead letters counts as unread again. The next read parks what is still reserved. */
+  /** Everything counts as unread again, except dead letters, retry delays and the jobs of workers. The next read parks what is still reserved. */
   forgetDelivered(): void {
     const positions: Position[] = [];
     for (const tracked of [this.pending, this.redelivery, this.#parked, this.#split?.batches])
       tracked?.forEach((position: Position) => void positions.push(position));
-    for (const position of positions) if (!this.#leaving.has(position)) this.forget(position);
+    for (const position of positions) {
+      if (this.#leaving.has(position) || this.pending.holderOf(position)?.worker !== undefined) continue;
+      const { pending } = this.#split?.messages ?? {};
+      for (const index of this.#split?.batches.get(position)?.open ?? [])
+        if (pending?.holderOf(messageKey(position, index))?.worker === undefined) this.#split?.messages.release(messageKey(position, index));
+      this.#parked?.delete(position);
+      this.#entries.release(position);
+      this.unread(position);
+    }
+    this.lanes.forgetWaiting();
   }
 
   #splitBatches(): SplitBatches {
     if (this.#split === undefined) {
       this.#split = new SplitBatches({
         ready: (entry) => this.#makeReady(entry),
-        released: (entry) => this.#dispatcher?.released?.(entry),
-        exhausted: (entry, index, reason) => this.#noteReason(entry, index, reason),
+        released: (ref) => this.#released(ref),
+        failed: (ref, failure) => this.#failed(ref, failure),
+        timedOut: (ref, holder, key) => this.timedOut?.(ref, holder, key),
       });
       this.#levels.push(this.#split.messages);
     }
@@ -408,10 +569,10 @@ export class Books {
   }
 
   /** Returns the indexes of the unacknowledged messages. */
-  #splitUp(position: Position, size: number): number[] {
+  #splitUp(position: Position, size: number, hasUnread: boolean): number[] {
     const indexes = indexesExcept(size, this.#cursor.acknowledgedPart(position, size));
     const split = this.#splitBatches();
-    split.add(position, { size, open: new Set(indexes) }, this.redelivery.countOf(position));
+    split.add(position, { size, open: new Set(indexes), hasUnread }, this.redelivery.countOf(position));
     if (this.#entries.cuts !== undefined) {
       split.messages.cuts ??= new CutConnections();
       this.#entries.cuts.handOver(position, split.messages.cuts, () => indexes.map((index) => messageKey(position, index)));
@@ -424,7 +585,7 @@ export class Books {
     const batch = this.#batches.get(position);
     const holder = this.pending.holderOf(position);
     if (batch === undefined || batch.isOpaque || holder === undefined || (this.#split?.messages.pending.count ?? 0) >= splitHeldMax) return;
-    this.#hold(position, this.#splitUp(position, batch.size), holder, this.pending.deadlineOf(position));
+    this.#hold(position, this.#splitUp(position, batch.size, false), holder, this.pending.deadlineOf(position));
     this.#batches.delete(position);
     this.pending.remove(position);
     this.#dispatcher?.released?.(position);

@@ -12,7 +12,7 @@ interface Cuts {
 
 /**
  * The cut connections that each message was held on, for consumers with a dead-letter policy. A message that has seen several is
- * delivered alone. Its cuts count as failures only once a connection is cut while it is alone.
+ * delivered alone. Its cuts count as failures only once a connection is cut while it is alone. For a worker, only those cuts count.
  */
 export class CutConnections {
   readonly #cuts = new PositionMap<Cuts>();
@@ -22,10 +22,10 @@ export class CutConnections {
   }
 
   /** Returns by how much the message's redelivery count rises. */
-  add(position: Position, wasAlone: boolean): number {
+  add(position: Position, wasAlone: boolean, isWorker: boolean): number {
     const { count = 0, sharedCount = 0 } = this.#cuts.get(position) ?? {};
     this.#cuts.set(position, { count: count + 1, sharedCount: wasAlone ? 0 : sharedCount + 1 });
-    return wasAlone ? sharedCount + 1 : 0;
+    return wasAlone ? 1 + (isWorker ? 0 : sharedCount) : 0;
   }
 
   isSuspect(position: Position, maxRedeliverCount: number): boolean {

@@ -1,5 +1,5 @@
 import { comparePositions, entryId, type Position } from '@daybook/proto';
-import { LazyMap } from '@daybook/runtime/internal';
+import { LazyMap, partitionPoint } from '@daybook/runtime/internal';
 import { PositionMap } from '../base/position-map.js';
 import { type ReadyMessages, ReadyQueue, type RedeliveryRun } from '../base/ready-messages.js';
 
@@ -25,7 +25,7 @@ export function missingOf(run: RedeliveryRun, entries: readonly { readonly posit
 
 /**
  * Messages that were delivered and have to come again: at once (`ready`, in position order) or at a time (`waiting`). Also how often each was
- * given back. In memory only: after a reload of the topic counts begin at 0. Pure: the time is an argument.
+ * given back. Pure: the time is an argument.
  *
  * Times are rounded up to a tick, so nothing is early and everything due within one tick shares one timer call.
  */
@@ -35,7 +35,7 @@ export class Redelivery<Owner> {
   readonly #waiting = new PositionMap<Waiting<Owner>>();
   /** By tick; `#ticks` holds its keys, ascending. */
   readonly #byTick = new LazyMap<number, { readonly entries: Waiting<Owner>[]; waitingCount: number }>();
-  #ticks: number[] = [];
+  readonly #ticks: number[] = [];
   #ready: ReadyMessages = new ReadyQueue();
 
   constructor(tickMs: number) {
@@ -89,6 +89,10 @@ export class Redelivery<Owner> {
     this.#counts.forEach(visit);
   }
 
+  isWaiting(position: Position): boolean {
+    return this.#waiting.has(position);
+  }
+
   isReady(position: Position): boolean {
     return this.#ready.has(position);
   }
@@ -107,6 +111,11 @@ export class Redelivery<Owner> {
   /** The message comes again at `dueMs` or up to a tick later. */
   returnAt(position: Position, dueMs: number, owner: Owner): void {
     this.#countUp(position);
+    this.waitUntil(position, dueMs, owner);
+  }
+
+  /** The same without counting as a redelivery. */
+  waitUntil(position: Position, dueMs: number, owner: Owner | undefined): void {
     const tick = Math.ceil(dueMs / this.#tickMs);
     const entry: Waiting<Owner> = { position, tick, owner };
     this.#waiting.set(position, entry);
@@ -117,9 +126,11 @@ export class Redelivery<Owner> {
       return;
     }
     this.#byTick.set(tick, { entries: [entry], waitingCount: 1 });
-    let at = this.#ticks.length;
-    while (at > 0 && this.#ticks[at - 1]! > tick) at--;
-    this.#ticks.splice(at, 0, tick);
+    this.#ticks.splice(this.#placeOf(tick), 0, tick);
+  }
+
+  #placeOf(tick: number): number {
+    return partitionPoint(0, this.#ticks.length, (index) => (this.#ticks[index] as number) < tick);
   }
 
   /** When the next waiting message is due. */
@@ -148,13 +159,18 @@ export class Redelivery<Owner> {
   forget(position: Position): Owner | undefined {
     this.#counts.delete(position);
     this.#ready.forget(position);
+    return this.stopWaiting(position);
+  }
+
+  /** Returns the owner that it was waiting for, if any. */
+  stopWaiting(position: Position): Owner | undefined {
     const entry = this.#waiting.delete(position);
     if (entry === undefined) return undefined;
     // Its bucket goes when the last one of it does, so that no timer is kept for nothing.
     const bucket = this.#byTick.get(entry.tick)!;
     if (--bucket.waitingCount === 0) {
       this.#byTick.delete(entry.tick);
-      this.#ticks = this.#ticks.filter((tick) => tick !== entry.tick);
+      this.#ticks.splice(this.#placeOf(entry.tick), 1);
     }
     return entry.owner;
   }

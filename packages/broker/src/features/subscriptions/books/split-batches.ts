@@ -1,8 +1,10 @@
 import type { EntryId, Position } from '@daybook/proto';
 import { batchMessagesMax } from '@daybook/proto';
+import type { MessageRef } from '../../../common/contract/dead-letters.js';
+import type { Consumer } from '../base/consumer.js';
 import { PositionMap } from '../base/position-map.js';
 import type { ReadyMessages } from '../base/ready-messages.js';
-import { Unacked } from './unacked.js';
+import { Unacked, type UnackedOwner } from './unacked.js';
 
 /** Tracking more messages one by one would hold the event loop. Those of a larger batch are redelivered together, as in Pulsar. */
 export const splitMessagesMax = 10_000;
@@ -10,6 +12,11 @@ export const splitMessagesMax = 10_000;
 /** Each message of a batch gets a position of its own, so that the structures made for entries can track it. */
 export function messageKey({ ledgerId, entryId }: Position, index: number): Position {
   return { ledgerId, entryId: (entryId * batchMessagesMax + index) as EntryId };
+}
+
+/** The position under which its level tracks a message or a whole entry. */
+export function keyOf({ ledgerId, entryId, batch }: MessageRef): Position {
+  return batch === undefined ? { ledgerId, entryId } : messageKey({ ledgerId, entryId }, batch.index);
 }
 
 function entryOf({ ledgerId, entryId }: Position): Position {
@@ -29,14 +36,17 @@ export interface SplitBatch {
   readonly size: number;
   /** Indexes of the unacknowledged messages: held, waiting, ready or on their way to a dead-letter topic. */
   readonly open: Set<number>;
+  /** Some of them are in no such state, so the entry has to be read again. */
+  hasUnread: boolean;
 }
 
 export interface SplitBatchesOwner {
   /** A message of this entry can be delivered. */
   ready(entry: Position): void;
-  /** A consumer no longer holds one message of this entry. */
-  released(entry: Position): void;
-  exhausted(entry: Position, index: number, reason: string): void;
+  /** These are as in {@link UnackedOwner}. */
+  released(ref: MessageRef): void;
+  failed(ref: MessageRef, failure: Parameters<UnackedOwner['failed']>[1]): void;
+  timedOut(ref: MessageRef, holder: Consumer, key: string | undefined): void;
 }
 
 /**
@@ -51,18 +61,24 @@ export class SplitBatches {
   constructor(owner: SplitBatchesOwner) {
     this.messages = new Unacked(
       {
-        released(key, holder) {
+        released: (key, holder) => {
           holder.release(1);
-          owner.released(entryOf(key));
+          owner.released(this.refOf(key));
         },
-        exhausted: (key, reason) => owner.exhausted(entryOf(key), key.entryId % batchMessagesMax, reason),
+        failed: (key, failure) => owner.failed(this.refOf(key), failure),
+        timedOut: (position, holder, key) => owner.timedOut(this.refOf(position), holder, key),
       },
       entryOf,
     );
     this.messages.redelivery.serveFrom(new ReadyKeys(owner));
   }
 
-  /** Starts tracking these messages. The caller makes each of them held or ready. */
+  refOf(key: Position): MessageRef {
+    const { ledgerId, entryId } = entryOf(key);
+    return { ledgerId, entryId, batch: { index: key.entryId % batchMessagesMax, size: this.batches.get({ ledgerId, entryId })?.size ?? 0 } };
+  }
+
+  /** Starts tracking these messages. */
   add(position: Position, batch: SplitBatch, redeliveryCount: number): void {
     this.batches.set(position, batch);
     if (redeliveryCount > 0) for (const index of batch.open) this.messages.redelivery.setCount(messageKey(position, index), redeliveryCount);

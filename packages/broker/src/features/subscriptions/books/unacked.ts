@@ -3,8 +3,8 @@ import type { NextAttempt } from '../../../common/contract/topic.js';
 import type { Consumer } from '../base/consumer.js';
 import { PendingAcks } from '../base/pending-acks.js';
 import { CutConnections } from './cut-connections.js';
-import { ownReasons } from './failure-reasons.js';
 import { Redelivery } from './redelivery.js';
+import { ownReasons } from './stored-attempts.js';
 
 /** Negatively acknowledged messages become due in steps of this, and are late by less than two steps. */
 const redeliveryTickMs = 20;
@@ -18,8 +18,10 @@ export interface Rejection {
 export interface UnackedOwner {
   /** A consumer no longer holds this position. */
   released(position: Position, holder: Consumer): void;
-  /** The position has had what may be its last attempt. */
-  exhausted(position: Position, reason: string): void;
+  /** An attempt has ended badly, and the position has its new count. */
+  failed(position: Position, failure: { readonly count: number; readonly reason: string; readonly delayMs: number }): void;
+  /** Follows {@link failed}. */
+  timedOut(position: Position, holder: Consumer, key: string | undefined): void;
 }
 
 /** Unacknowledged positions, each held by a consumer or awaiting redelivery, and the transitions between the two. */
@@ -37,45 +39,49 @@ export class Unacked {
     this.#owner = owner;
   }
 
-  /** A negative acknowledgement. No effect unless the position is held. */
+  /** A negative acknowledgement. No effect unless the consumer holds the position. */
   giveBack(position: Position, consumer: Consumer, nowMs: number, rejection: Rejection): void {
-    if (!this.#release(position)) return;
+    if (this.pending.holderOf(position) !== consumer) return;
+    this.release(position);
     const delayMs = rejection.delayMs ?? consumer.negativeAckDelayMs(this.redelivery.countOf(position));
     if (delayMs <= 0) this.redelivery.returnNow(position);
     else {
       this.redelivery.returnAt(position, nowMs + delayMs, consumer);
       consumer.waitingCount++;
     }
-    this.#failed(position, consumer, rejection.reason);
+    if (consumer.seesCounts) this.#failed(position, rejection.reason, delayMs);
   }
 
   /** The position becomes ready, unless it already awaits redelivery. */
   returnNow(position: Position, reason: string): void {
     if (this.redelivery.has(position)) return;
-    this.#release(position);
+    this.release(position);
     this.redelivery.returnNow(position);
-    this.#owner.exhausted(position, reason);
+    this.#failed(position, reason);
   }
 
-  /** Everything that the consumer holds becomes ready. Only a failure raises the redelivery count. */
-  takeBack(consumer: Consumer, { isFailure, wasAlone }: { isFailure: boolean; wasAlone: boolean }): void {
+  /** A held position becomes ready because its consumer has gone silent. */
+  cut(position: Position, consumer: Consumer, wasAlone: boolean, reason: string): void {
     const { redelivery } = this;
-    for (const position of this.pending.removeAllOf(consumer)) {
-      this.#owner.released(position, consumer);
-      if (isFailure) redelivery.setCount(position, redelivery.countOf(position) + this.#failuresOfCut(position, consumer, wasAlone));
-      redelivery.putAside(position);
-      if (isFailure) this.#failed(position, consumer, ownReasons.cut);
-    }
+    this.release(position);
+    redelivery.putAside(position);
+    if (consumer.deadLetters !== undefined) this.cuts ??= new CutConnections();
+    const addedCount = consumer.deadLetters === undefined ? 1 : (this.cuts?.add(position, wasAlone, consumer.worker !== undefined) ?? 0);
+    if (addedCount === 0) return;
+    redelivery.setCount(position, redelivery.countOf(position) + addedCount);
+    if (consumer.seesCounts) this.#failed(position, reason);
   }
 
-  #failed(position: Position, { deadLetters }: Consumer, reason: string): void {
-    if (deadLetters !== undefined && this.redelivery.countOf(position) > deadLetters.maxRedeliverCount) this.#owner.exhausted(position, reason);
+  /** The position is neither held, nor waiting, nor ready any more. Its count stays. */
+  withdraw(position: Position): void {
+    this.release(position);
+    this.redelivery.take(position);
+    const owner = this.redelivery.stopWaiting(position);
+    if (owner !== undefined) owner.waitingCount--;
   }
 
-  #failuresOfCut(position: Position, { deadLetters }: Consumer, wasAlone: boolean): number {
-    if (deadLetters === undefined) return 1;
-    this.cuts ??= new CutConnections();
-    return this.cuts.add(position, wasAlone);
+  #failed(position: Position, reason: string, delayMs = 0): void {
+    this.#owner.failed(position, { count: this.redelivery.countOf(position), reason, delayMs });
   }
 
   /** Counts a failure of a message that stays with the consumer. Undefined if that does not hold it, or the message has had its last attempt. */
@@ -84,6 +90,7 @@ export class Unacked {
     const count = this.redelivery.countOf(position);
     if (count >= (consumer.deadLetters?.maxRedeliverCount ?? Number.POSITIVE_INFINITY)) return void this.returnNow(position, reason);
     this.redelivery.setCount(position, count + 1);
+    this.#failed(position, reason);
     return { redeliveryCount: count + 1, delayMs: delayMs ?? consumer.negativeAckDelayMs(count) };
   }
 
@@ -92,11 +99,12 @@ export class Unacked {
     this.redelivery.release(nowMs, (owner) => {
       owner.waitingCount--;
     });
-    this.pending.removeDue(nowMs, (position, holder, isRenewed) => {
+    this.pending.removeDue(nowMs, (position, { holder, isRenewed, key }) => {
       this.#owner.released(position, holder);
       if (!holder.isPrefetching || isRenewed) {
         this.redelivery.returnNow(position);
-        return this.#failed(position, holder, ownReasons.timeout);
+        this.#failed(position, ownReasons.timeout);
+        return this.#owner.timedOut(position, holder, key);
       }
       this.redelivery.putAside(position);
       holder.session.prefetchExpired?.(this.#entryOf(position));
@@ -104,7 +112,7 @@ export class Unacked {
   }
 
   forget(position: Position): void {
-    this.#release(position);
+    this.release(position);
     this.cuts?.forget(position);
     if (this.redelivery.isTracking) {
       const owner = this.redelivery.forget(position);
@@ -112,9 +120,8 @@ export class Unacked {
     }
   }
 
-  #release(position: Position): boolean {
+  release(position: Position): void {
     const holder = this.pending.remove(position);
     if (holder !== undefined) this.#owner.released(position, holder);
-    return holder !== undefined;
   }
 }

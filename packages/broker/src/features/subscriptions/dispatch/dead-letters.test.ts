@@ -1,8 +1,8 @@
 import { comparePositions, encodeSharedBatch } from '@daybook/proto';
 import t from 'tap';
 import type { SubscriptionType } from '../../../common/contract/topic.js';
-import { ownReasons, reasonsLengthMax } from '../books/failure-reasons.js';
 import { splitMessagesMax } from '../books/split-batches.js';
+import { ownReasons, reasonsLengthMax } from '../books/stored-attempts.js';
 import { names, type TestConsumer, TopicWorld, testCaller, testTopicName, textOf } from '../testing/topic-world.js';
 import { lettersAtOnceMax } from './message-mover.js';
 

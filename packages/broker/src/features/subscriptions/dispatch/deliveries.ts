@@ -71,6 +71,7 @@ export class Deliveries {
       if (this.#books.waitForLetters(position, size)) return;
       if (
         this.#books.isSplit(position) ||
+        (delivery.admitted !== undefined && !delivery.admitted.has(-1)) ||
         this.#isReserved(position) ||
         needsSplitting(delivery, consumer, this.#books.isSuspect(position, consumer))
       )
@@ -91,7 +92,8 @@ export class Deliveries {
     }
     // The ack timeout starts when the message is complete.
     if (isLeading) return void this.#books.give(delivery, this.#books.pending.open(consumer, undefined));
-    if (this.#books.isSuspect(position, consumer)) consumer.isolation = 'holds-suspect';
+    if (this.#books.isSuspect(position, consumer)) isolate(consumer, delivery);
+    if (delivery.admitted !== undefined) this.#books.lanes.took(position, delivery.admitted.get(-1));
     turn.handout ??= this.#handoutFor(consumer);
     this.#books.give(delivery, turn.handout);
     if (group !== undefined) this.#books.alignChunks(group);
@@ -106,7 +108,7 @@ export class Deliveries {
 
   /** True if the entry has to wait until the consumer holds nothing else. The consumer then gets nothing more. */
   awaitsIdleConsumer({ entry, message }: EntryDelivery, consumer: Consumer): boolean {
-    if (consumer.heldCount === 0 || !this.#books.isSuspect(entry.position, consumer)) return false;
+    if (consumer.heldCount === 0 || consumer.worker !== undefined || !this.#books.isSuspect(entry.position, consumer)) return false;
     if (message !== undefined && isLeadingChunk(message.metadata)) return false;
     consumer.isolation ??= 'drains';
     return true;
@@ -128,10 +130,16 @@ export class Deliveries {
   }
 
   /** Delivers the ready messages of a split batch: one delivery for each run with the same redelivery count. */
-  #giveMessages(consumer: Consumer, { entry }: EntryDelivery, size: number, touched: Consumer[]): void {
+  #giveMessages(consumer: Consumer, { entry, admitted }: EntryDelivery, size: number, touched: Consumer[]): void {
     const { position } = entry;
-    const ready = this.#books.readyMessages(position, size);
-    this.splitCount += ready.length + size / 32;
+    const all = this.#books.readyMessages(position, size);
+    const ready = admitted === undefined ? all : all.filter(({ index }) => admitted.has(index));
+    if (ready.length < all.length)
+      this.#books.unread(
+        position,
+        all.flatMap(({ index }) => (admitted?.has(index) ? [] : index)),
+      );
+    this.splitCount += all.length + size / 32;
     for (const { index } of ready) if (this.#isReserved(position, index)) this.#books.park(position, index);
     const wanted = ready.filter(
       ({ index, redeliveryCount }) =>
@@ -140,8 +148,6 @@ export class Deliveries {
     const runs: { redeliveryCount: number; indexes: number[] }[] = [];
     const suspectAt = wanted.findIndex(({ index }) => this.#books.isSuspect(position, consumer, index));
     const countMax = Math.min(consumer.batchRoomCount, suspectAt < 0 ? wanted.length : Math.max(1, suspectAt));
-    // Isolation leaves no room, so it begins after the count.
-    if (suspectAt === 0) consumer.isolation = 'holds-suspect';
     for (const { index, redeliveryCount } of wanted.slice(0, countMax)) {
       const last = runs.at(-1);
       if (last?.redeliveryCount === redeliveryCount) last.indexes.push(index);
@@ -155,7 +161,11 @@ export class Deliveries {
     );
     for (const { redeliveryCount, indexes } of runs) {
       const part = { redeliveryCount, messagesCount: indexes.length, acknowledgedIndexes: indexesExcept(size, indexes) };
-      turnOf(consumer, touched).deliveries.push(Object.assign(new EntryDelivery(entry), part));
+      const delivery = Object.assign(new EntryDelivery(entry), part);
+      turnOf(consumer, touched).deliveries.push(delivery);
+      if (suspectAt === 0) isolate(consumer, delivery);
+      for (const index of admitted === undefined ? [] : indexes)
+        this.#books.lanes.took({ ...position, batch: { index, size } }, admitted?.get(index));
     }
   }
 
@@ -167,7 +177,7 @@ export class Deliveries {
 
   /** Sends the message to the dead-letter topic if it is over the consumer's limit; true if so. */
   #divert(position: MessageRef, redeliveryCount: number, { deadLetters }: Consumer, batchSize?: number): boolean {
-    if (deadLetters === undefined || redeliveryCount <= deadLetters.maxRedeliverCount) return false;
+    if (deadLetters === undefined || (redeliveryCount <= deadLetters.maxRedeliverCount && !this.#books.attempts.get(position)?.isFinal)) return false;
     this.#books.leave(position);
     this.#deadLetters().add({ position, target: deadLetters.topic, batchSize });
     return true;
@@ -178,7 +188,8 @@ export class Deliveries {
    * return from deliveries that ended before the application saw anything.
    */
   #divertChunks(group: ChunkGroup, { deadLetters }: Consumer): boolean {
-    if (deadLetters === undefined || this.#books.redelivery.countOf(group.last) <= deadLetters.maxRedeliverCount) return false;
+    if (deadLetters === undefined) return false;
+    if (this.#books.redelivery.countOf(group.last) <= deadLetters.maxRedeliverCount && !this.#books.attempts.get(group.last)?.isFinal) return false;
     this.#leaveTogether(group, deadLetters.topic, this.#books.reasonOf(group.last));
     return true;
   }
@@ -213,12 +224,13 @@ export class Deliveries {
 
   #handoutFor(consumer: Consumer): Handout<Consumer> {
     const handout = consumer.standingHandout ?? this.#books.pending.open(consumer, this.#deadlineMs(consumer));
-    if (consumer.ackTimeoutMs === 0) consumer.standingHandout = handout;
+    if (handout.deadlineMs === undefined) consumer.standingHandout = handout;
     return handout;
   }
 
-  #deadlineMs({ ackTimeoutMs, retriesUntilMs }: Consumer): number | undefined {
-    return ackTimeoutMs > 0 ? Math.max(this.#parts.clock.monoMs(), retriesUntilMs) + ackTimeoutMs : undefined;
+  /** A worker's timeout starts when it reports that the job has begun. */
+  #deadlineMs({ ackTimeoutMs, retriesUntilMs, worker }: Consumer): number | undefined {
+    return ackTimeoutMs > 0 && worker === undefined ? Math.max(this.#parts.clock.monoMs(), retriesUntilMs) + ackTimeoutMs : undefined;
   }
 
   #deadLetters(): DeadLetters {
@@ -246,6 +258,12 @@ function needsSplitting(
   if (!(isOverLimit || messagesCount > (isSuspect ? 1 : batchRoomCount)) || message === undefined || !isPlainBatch(message)) return false;
   if ((message.metadata.messagesInBatch ?? 0) > splitMessagesMax) return false;
   return codecOf(message.metadata) !== undefined || !isSmall(message) || batchIn(message) !== undefined;
+}
+
+/** A worker runs the message alone by itself, because it may also have messages of other partitions. */
+function isolate(consumer: Consumer, delivery: EntryDelivery): void {
+  if (consumer.worker === undefined) consumer.isolation = 'holds-suspect';
+  else delivery.isSuspect = true;
 }
 
 function turnOf(consumer: Consumer, touched: Consumer[]): NonNullable<Consumer['turn']> {

@@ -6,9 +6,10 @@ import { userOf } from '../../../common/contract/work.js';
 import type { MessageFilter, Term } from '../../../common/filters/message-filter.js';
 import type { StoredEntry } from '../../../storage/managed-ledger-api.js';
 import { justBefore, positionText } from '../../../storage/managed-ledger-api.js';
+import { latestOf } from '../../../storage/position-order.js';
 import { isHeld, isPassed, lastStable } from '../../../storage/visibility.js';
 import { type Consumer, EntryDelivery } from '../base/consumer.js';
-import { DecodedEntry } from '../base/decoded-entry.js';
+import { DecodedEntry, messageIn } from '../base/decoded-entry.js';
 import { DueTimer, earliest } from '../base/due-timer.js';
 import type { RedeliveryRun } from '../base/ready-messages.js';
 import type { Throttle } from '../base/throttle.js';
@@ -16,7 +17,7 @@ import type { Books } from '../books/books.js';
 import { missingOf } from '../books/redelivery.js';
 import { splitMessagesMax } from '../books/split-batches.js';
 import type { Dispatcher } from '../dispatchers/dispatcher.js';
-import { isInKeyRanges } from '../dispatchers/key-shared.js';
+import { awaitsCodec, isInKeyRanges } from '../dispatchers/key-shared.js';
 import { CompactedReads } from '../reading/compacted-reads.js';
 import { EntryReader } from '../reading/entry-reader.js';
 import { type SubscriptionParts, workOf } from '../reading/subscription-parts.js';
@@ -24,9 +25,11 @@ import type { Follower, TailReader } from '../reading/tail-feed.js';
 import { leaveView } from '../reading/view-position.js';
 import { DelayedDelivery } from './delayed-delivery.js';
 import type { Deliveries } from './deliveries.js';
+import { KeyGate } from './key-gate.js';
 import type { FeedPlace } from './resting-reader.js';
 import { type Redaction, ScreenedEntry, screen, verdictOn } from './screening.js';
 import type { Settlement } from './settlement.js';
+import { Workers } from './workers.js';
 
 const attemptsBeforeWarning = 4;
 /** How long the next active consumer waits for what the former one holds; then it gets that, too. */
@@ -59,10 +62,14 @@ export class DispatchLoop implements TailReader {
   /** Up to here what is read may be in the books already. */
   #readUpTo: Position;
   readonly reader: EntryReader;
+  readonly workers: Workers;
+  readonly #gate: KeyGate;
   readonly #timer: DueTimer;
+  /** Where keys take turns, reads of new entries alternate with the others. */
+  #isScanDue = true;
 
-  /** Until when one consumer waits for what this one holds. */
-  #handover: { readonly from: Consumer; readonly dueMs: number } | undefined;
+  /** Until when one consumer waits for what this one holds. A worker keeps the jobs that it has begun. */
+  #handover: { readonly from: Consumer; readonly dueMs: number | undefined } | undefined;
   /** The consumer that the read position was set for. */
   #served: Consumer | undefined;
   #filter: MessageFilter | undefined;
@@ -87,6 +94,8 @@ export class DispatchLoop implements TailReader {
       due: (positions) => this.#due(positions),
       readAgainFrom: (position) => this.readAgainFrom(position),
     });
+    this.workers = new Workers(parts, books, () => this.#changed());
+    this.#gate = new KeyGate(parts, books, () => this.wake());
     this.#timer = new DueTimer(parts.clock, () => this.#onTimer());
     this.reader = new EntryReader({
       clock: parts.clock,
@@ -116,6 +125,8 @@ export class DispatchLoop implements TailReader {
     if (this.throttle.untilMs !== undefined || this.reader.retryAtMs !== undefined) return false;
     return (
       this.#books.redelivery.readyCount > 0 ||
+      this.#books.lanes.hasOpen ||
+      this.#gate.isRefilling ||
       this.delayed.isDue ||
       (!this.reader.isFollowing && comparePositions(this.reader.position, lastStable(log)) < 0)
     );
@@ -210,6 +221,11 @@ export class DispatchLoop implements TailReader {
     });
   }
 
+  #changed(): void {
+    this.arm();
+    this.wake();
+  }
+
   /** New entries are read from there on; what the books know of is passed over. */
   readAgainFrom(position: Position): void {
     this.reader.moveTo(position);
@@ -232,12 +248,23 @@ export class DispatchLoop implements TailReader {
   serve(dispatcher: Dispatcher): void {
     const changesOrder = this.#dispatcher?.isOrdered === !dispatcher.isOrdered;
     this.#books.serve(dispatcher);
+    this.consumersChanged();
     // Ordered types ignore delays. Without a rewind, returned entries would overtake delayed messages or their earlier chunks.
     if (changesOrder && (this.delayed.nextDueMs !== undefined || this.#deliveries.chunks !== undefined)) {
       this.delayed.clear();
       this.rewind();
     }
     this.followActiveConsumer();
+  }
+
+  /** The last consumer's limit per key stays, because its jobs may still be running. */
+  consumersChanged(): void {
+    if (this.#consumers.length === 0) return;
+    const limits = this.#consumers.flatMap(({ heldPerKeyMax }) => heldPerKeyMax ?? []);
+    this.#books.lanes.configure(
+      limits.length === 0 ? undefined : limits.reduce((one, other) => Math.min(one, other)),
+      this.#dispatcher?.type !== 'Shared',
+    );
   }
 
   /** Rewinds if the active consumer has changed and the books do not tell what it has to get. Returns whether it did. */
@@ -249,10 +276,14 @@ export class DispatchLoop implements TailReader {
     const before = this.#served;
     this.#served = active;
     if (active !== before) this.#select();
-    const mustRewind = active !== before && (active.readsView || before?.needsRewind === true);
+    // Of the ordered consumers, only workers get a delayed message at its time.
+    const endsDelays = this.#dispatcher?.isOrdered === true && active.worker === undefined && this.delayed.nextDueMs !== undefined;
+    const mustRewind = active !== before && (active.readsView || before?.needsRewind === true || endsDelays);
+    if (mustRewind && endsDelays) this.delayed.clear();
     if (mustRewind) this.rewind();
     // A handover does not wait for entries without a slot, such as the chunks of an incomplete message.
-    else if (before !== undefined && active !== before && this.#dispatcher?.isOrdered) this.#books.takeBack(before, { isFailure: false });
+    else if (before !== undefined && active !== before && this.#dispatcher?.isOrdered && !before.worker?.isAbsent)
+      this.#books.takeBack(before, { isFailure: false });
     return mustRewind;
   }
 
@@ -264,7 +295,10 @@ export class DispatchLoop implements TailReader {
   /** Nothing is due while nobody is connected: what waits is looked at when somebody comes. */
   arm(): void {
     const from = this.#dispatcher?.handingOver;
-    if (from !== this.#handover?.from) this.#handover = from && { from, dueMs: this.#parts.clock.monoMs() + handoverMaxMs };
+    if (from !== this.#handover?.from) {
+      this.#handover = from && { from, dueMs: from.worker === undefined ? this.#parts.clock.monoMs() + handoverMaxMs : undefined };
+      if (from !== undefined) this.workers.ask(from, 'handover');
+    }
     this.#timer.arm(this.#isClosed || this.#consumers.length === 0 ? undefined : this.#nextDueMs());
   }
 
@@ -274,6 +308,8 @@ export class DispatchLoop implements TailReader {
 
   close(): void {
     this.#isClosed = true;
+    this.workers.close();
+    this.#gate.close();
     this.reader.close();
     this.reader.compacted?.close();
     this.#timer.arm(undefined);
@@ -329,12 +365,13 @@ export class DispatchLoop implements TailReader {
     this.followActiveConsumer();
     if (this.#parts.log.terminatedAt !== undefined) this.#tellEnd();
     const roomCount = this.#roomCount();
-    if (roomCount === 0) return;
+    if (this.#scan(roomCount) || roomCount === 0) return;
     if (this.delayed.nextDueMs !== undefined) {
       this.delayed.release(this.#books.redelivery.readyCount);
       this.arm();
     }
-    const run = this.#books.redelivery.firstRun(Math.min(roomCount, this.reader.entriesMax));
+    const run = this.#nextRun(Math.min(roomCount, this.reader.entriesMax));
+    this.#isScanDue = true;
     if (run !== undefined) {
       this.reader.readRun(run);
       return;
@@ -342,6 +379,24 @@ export class DispatchLoop implements TailReader {
     const newCount = Math.min(this.#isSparse ? Math.max(roomCount, filteredReadMin) : roomCount, this.#deliveries.newEntriesMax);
     if (newCount > 0) this.reader.readNew(newCount);
     if (this.reader.isFollowing) this.#owner.idle();
+  }
+
+  /** Where keys take turns, new entries are read without room too, so that every key is known. True if such a read has begun. */
+  #scan(roomCount: number): boolean {
+    const isWanted = this.#books.lanes.isFair && (this.#isScanDue || roomCount === 0) && this.#consumers.length > 0;
+    if (!isWanted || this.workers.holdsDeliveries || this.#deliveries.newEntriesMax <= 0) return false;
+    this.#isScanDue = false;
+    this.reader.readNew(this.reader.entriesMax);
+    return this.reader.isReading;
+  }
+
+  #nextRun(countMax: number): RedeliveryRun | undefined {
+    const { redelivery, lanes } = this.#books;
+    // Entries without a turn go to their lanes, and need no room.
+    const run = redelivery.firstRun(lanes.isFair && lanes.hasOpen ? this.reader.entriesMax : countMax);
+    if (run !== undefined || !lanes.hasOpen) return run;
+    this.#gate.call(Math.min(countMax, Math.max(Number(redelivery.readyCount === 0), this.#deliveries.newEntriesMax)));
+    return redelivery.firstRun(countMax);
   }
 
   #tellEnd(): void {
@@ -357,6 +412,7 @@ export class DispatchLoop implements TailReader {
 
   /** In entries. */
   #roomCount(): number {
+    if (this.workers.holdsDeliveries) return 0;
     const { messagesPerEntry } = this.#deliveries;
     return Math.ceil(this.#allow(this.#dispatcher?.countRoom(this.reader.entriesMax * messagesPerEntry) ?? 0) / messagesPerEntry);
   }
@@ -372,7 +428,7 @@ export class DispatchLoop implements TailReader {
 
   #received(entries: readonly StoredEntry[], run: RedeliveryRun | undefined, upTo?: Position): void {
     if (this.followActiveConsumer()) return;
-    if (this.#wouldOvertake(run)) return void this.#flush([]);
+    if (this.#wouldOvertake(run) || this.workers.holdsDeliveries || (entries.length > 0 && this.workers.store())) return void this.#flush([]);
     const touched: Consumer[] = [];
     this.#deliveries.splitCount = 0;
     if (run === undefined) this.#handOutNew(entries, touched, upTo);
@@ -388,17 +444,25 @@ export class DispatchLoop implements TailReader {
 
   /** What finds no room is forgotten: the position stays before it, and it is read again. */
   #handOutNew(entries: readonly StoredEntry[], touched: Consumer[], upTo: Position | undefined): void {
-    const isSecondTime = comparePositions(this.reader.position, this.#readUpTo) < 0;
+    const isSecondTime = comparePositions(this.reader.position, latestOf(this.#readUpTo, this.#books.lastEntered)) < 0;
     this.#hasRejected = false;
     for (const entry of entries) {
       if (upTo !== undefined) this.#passUnmatched(this.#parts.log.previous(entry.position));
       if (isHeld(this.#parts.log, entry.position) || this.#deliveries.splitCount >= splitMessagesMax) break;
       const isKnown = isSecondTime && this.#books.has(entry.position);
-      if (!isKnown && !this.#handOut(entry, touched)) break;
+      if (isKnown) this.#noteChunk(entry);
+      else if (!this.#handOut(entry, touched)) break;
       this.reader.position = entry.position;
     }
     if (upTo !== undefined && (entries.length === 0 || this.reader.position === entries.at(-1)?.position)) this.#passUnmatched(upTo);
     if (comparePositions(this.reader.position, this.#readUpTo) > 0) this.#readUpTo = this.reader.position;
+  }
+
+  /** A reclaimed or restored job may be the last chunk of a message. */
+  #noteChunk(entry: StoredEntry): void {
+    const { chunks } = this.#deliveries;
+    const facts = chunks === undefined || chunks.groupOf(entry.position) !== undefined ? undefined : messageIn(entry)?.metadata;
+    if (facts?.chunkId !== undefined) this.#deliveries.note(entry, facts);
   }
 
   /** False if the entry finds no room. */
@@ -406,9 +470,9 @@ export class DispatchLoop implements TailReader {
     if (isPassed(this.#parts.log, this.#parts.cursor, entry.position) || !this.#passesFilter(entry)) return true;
     const delivery = new EntryDelivery(entry);
     if (this.#passIfForOthers(delivery) || this.#isDelayed(delivery, this.reader.position)) return true;
-    const consumer = this.#consumerFor(delivery);
+    const consumer = this.#consumerFor(delivery, true);
     if (consumer === 'later') this.#books.redelivery.putAside(entry.position);
-    else if (consumer !== undefined) this.#give(consumer, delivery, touched);
+    else if (typeof consumer === 'object') this.#give(consumer, delivery, touched);
     return consumer !== undefined;
   }
 
@@ -436,6 +500,11 @@ export class DispatchLoop implements TailReader {
         this.#books.forget(entry.position);
         continue;
       }
+      // It was ready before its first read, which keeps the order.
+      if (comparePositions(entry.position, this.reader.position) > 0) {
+        this.#books.unread(entry.position);
+        continue;
+      }
       const delivery = new EntryDelivery(entry);
       if (this.#passIfForOthers(delivery)) continue;
       // Consumers of another type may have had it before.
@@ -443,9 +512,9 @@ export class DispatchLoop implements TailReader {
         this.#books.redelivery.take(entry.position);
         continue;
       }
-      const consumer = this.#consumerFor(delivery);
+      const consumer = this.#consumerFor(delivery, false);
       if (consumer === undefined) return;
-      if (consumer === 'later') continue;
+      if (typeof consumer === 'string') continue;
       this.#books.redelivery.take(entry.position);
       this.#give(consumer, delivery, touched);
     }
@@ -471,9 +540,17 @@ export class DispatchLoop implements TailReader {
     return true;
   }
 
-  #consumerFor(delivery: EntryDelivery): Consumer | 'later' | undefined {
-    const consumer = this.#deliveries.awaitsEarlierChunks(delivery) ? undefined : this.#dispatcher?.next(delivery);
-    return typeof consumer === 'object' && this.#deliveries.awaitsIdleConsumer(delivery, consumer) ? undefined : consumer;
+  /** `shelved`: the entry waits in the lanes of its keys. A scan reads more than a rate allows, so it then delivers nothing itself. */
+  #consumerFor(delivery: EntryDelivery, isNew: boolean): Consumer | 'later' | 'shelved' | undefined {
+    const { lanes } = this.#books;
+    if (lanes.isActive && awaitsCodec(delivery)) return undefined;
+    const isAdmitted = !lanes.isActive || (!(isNew && lanes.isFair && this.throttle.rates.length > 0) && this.#gate.admits(delivery));
+    const next = !isAdmitted || this.#deliveries.awaitsEarlierChunks(delivery) ? undefined : this.#dispatcher?.next(delivery);
+    const consumer = typeof next === 'object' && this.#deliveries.awaitsIdleConsumer(delivery, next) ? undefined : next;
+    if (consumer !== undefined || (isAdmitted && !(isNew && lanes.isFair))) return consumer;
+    if (lanes.isFair) this.#gate.shelve(delivery);
+    this.#books.unread(delivery.entry.position);
+    return 'shelved';
   }
 
   /** An entry outside the key ranges of an Exclusive consumer stays in a durable backlog for the next consumer. */
@@ -489,7 +566,8 @@ export class DispatchLoop implements TailReader {
   /** True when its time is still to come, and this type waits for it. */
   #isDelayed({ entry, message }: EntryDelivery, after: Position | undefined): boolean {
     const dueMs = message?.metadata.deliverAtMs;
-    if (dueMs === undefined || this.#dispatcher?.isOrdered || !this.#parts.host.limits.isDelaying) return false;
+    if (dueMs === undefined || (this.#dispatcher?.isOrdered && this.#served?.worker === undefined) || !this.#parts.host.limits.isDelaying)
+      return false;
     return this.delayed.holds(entry.position, dueMs, after);
   }
 
@@ -504,12 +582,14 @@ export class DispatchLoop implements TailReader {
       if (consumer.turn !== undefined) {
         countDelivered(consumer.turn.deliveries, this.#parts.clock, consumer.traffics);
         this.throttle.took(consumer.turn.deliveries);
+        this.workers.delivered(consumer);
       }
       consumer.flush();
     }
-    if (!this.reader.isFollowing || !this.#dispatcher?.isOrdered || touched.some(({ ackTimeoutMs }) => ackTimeoutMs > 0)) this.arm();
+    if (!this.reader.isFollowing || !this.#dispatcher?.isOrdered || this.delayed.count > 0 || touched.some(({ ackTimeoutMs }) => ackTimeoutMs > 0))
+      this.arm();
     // Through the event loop, so that a long backlog does not keep everybody else waiting.
-    if (!this.reader.isFollowing || this.#books.redelivery.readyCount > 0) this.wake();
+    if (!this.reader.isFollowing || this.#books.redelivery.readyCount > 0 || this.#books.lanes.hasOpen) this.wake();
   }
 
   #nextDueMs(): number | undefined {
@@ -520,7 +600,7 @@ export class DispatchLoop implements TailReader {
   #onTimer(): void {
     const nowMs = this.#parts.clock.monoMs();
     this.#books.tick(nowMs);
-    if (this.#handover !== undefined && this.#handover.dueMs <= nowMs) this.#books.takeBack(this.#handover.from, { isFailure: false });
+    if (this.#handover?.dueMs !== undefined && this.#handover.dueMs <= nowMs) this.#books.takeBack(this.#handover.from, { isFailure: false });
     this.reader.retry(nowMs);
     this.throttle.untilMs = undefined;
     this.delayed.timerFired();

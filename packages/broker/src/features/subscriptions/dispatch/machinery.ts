@@ -1,5 +1,7 @@
-import type { Position } from '@daybook/proto';
+import { comparePositions, type Position } from '@daybook/proto';
+import type { MessageIds } from '../../../common/contract/topic.js';
 import type { MessageFilter } from '../../../common/filters/message-filter.js';
+import { idsOf } from '../../../common/payloads/letter-format.js';
 import { isHeld } from '../../../storage/visibility.js';
 import type { Consumer } from '../base/consumer.js';
 import { countersOf, explain, type Obstacle } from '../base/explain.js';
@@ -21,19 +23,17 @@ export class Machinery {
   readonly settlement: Settlement;
   readonly deliveries: Deliveries;
   readonly loop: DispatchLoop;
+  readonly attempts: Attempts;
   readonly #parts: SubscriptionParts;
 
   constructor(parts: SubscriptionParts, owner: LoopOwner & SettlementOwner, filter: MessageFilter | undefined) {
     this.#parts = parts;
-    this.books = new Books(parts.cursor);
+    this.books = new Books(parts.cursor, parts.clock);
     this.settlement = new Settlement(parts, this.books, owner);
     this.deliveries = new Deliveries(parts, this.books, this.settlement);
     this.loop = new DispatchLoop(parts, this.books, this.deliveries, this.settlement, owner);
+    this.attempts = new Attempts(parts, this.books, this.deliveries, this.loop);
     if (filter !== undefined) this.loop.filter = filter;
-  }
-
-  get attempts(): Attempts {
-    return new Attempts(this.#parts, this.books, this.deliveries, this.loop);
   }
 
   /** Continues where a reader has rested. Its cursor has to be up to date. */
@@ -57,19 +57,34 @@ export class Machinery {
     return place && { held: books.pending.removeAllOf(consumer), place };
   }
 
+  left(consumer: Consumer, isClean: boolean): void {
+    if (consumer.worker === undefined) this.books.takeBack(consumer, { isFailure: !isClean });
+    else this.loop.workers.left(consumer, consumer.worker, isClean);
+    this.books.disown(consumer);
+    this.loop.consumersChanged();
+  }
+
+  /** What a worker's cumulative acknowledgement covers while earlier messages may be withheld from it. Undefined if it covers all. */
+  heldUpTo(consumer: Consumer, last: MessageIds): MessageIds[] | undefined {
+    const { books, loop } = this;
+    const isComplete = loop.delayed.nextDueMs === undefined && !books.lanes.isActive && books.waitingCount + books.redelivery.readyCount === 0;
+    if (isComplete && comparePositions(last, loop.reader.position) <= 0) return undefined;
+    return books.refsHeldBy(consumer).flatMap((ref) => (comparePositions(ref, last) < 0 && books.takesSlot(ref) ? idsOf(ref) : []));
+  }
+
   /** For a terminated topic, as is the next one. */
   isAtEnd(consumer: Consumer): boolean {
     const { books, loop } = this;
     if (!consumer.needsRewind || consumer !== books.dispatcher?.activeConsumer)
       return !loop.isInView && this.#parts.cursor.backlog <= books.entriesHeldBy(consumer);
-    return this.#hasReadAll && books.redelivery.count === 0;
+    return this.#hasReadAll && books.redelivery.count === 0 && !books.lanes.isWaiting;
   }
 
   hasDeliveredAllTo(consumer: Consumer): boolean {
     if (this.isAtEnd(consumer)) return true;
     const { activeConsumer = consumer, consumers = [] } = this.books.dispatcher ?? {};
     const isAlone = activeConsumer === consumer && consumers.every((one) => one === consumer || one.heldCount === 0);
-    return isAlone && this.books.redelivery.readyCount === 0 && this.#hasReadAll;
+    return isAlone && this.books.redelivery.readyCount === 0 && !this.books.lanes.isWaiting && this.#hasReadAll;
   }
 
   get #hasReadAll(): boolean {
@@ -114,6 +129,8 @@ export class Machinery {
       consumers: consumers.map(countersOf),
       handingOver: books.dispatcher?.handingOver?.consumerName,
       keyWaits: (books.dispatcher?.keyWaits?.() ?? []).map(({ holder, ...wait }) => ({ consumer: holder.consumerName, ...wait })),
+      awaitedWorkersCount: loop.workers.awaitedCount,
+      ...books.lanes.waits,
       delayedCount: loop.delayed.count,
       delayedUntilMs: loop.delayed.nextDueMs,
       deadLetters: { count: books.leavingCount, failure: deliveries.deadLetters?.failure },

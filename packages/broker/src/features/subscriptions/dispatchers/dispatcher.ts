@@ -23,6 +23,8 @@ export interface Dispatcher {
   readonly ready: ReadyMessages;
   /** Types that keep an order by key hear who holds what. */
   gave?(position: Position, consumer: Consumer, facts?: MessageFacts): void;
+  /** Whether a worker may take back a message with this key, which may not have been read. {@link gave} follows if so. */
+  admits?(position: Position, consumer: Consumer, key: string | undefined): boolean;
   released?(position: Position): void;
   keyWaits?(): readonly KeyWait<Consumer>[];
   /** Shown as `activeConsumerName` in the statistics. */

@@ -1,3 +1,4 @@
+import type { Position } from '@daybook/proto';
 import type { Consumer } from '../base/consumer.js';
 import { ReadyQueue } from '../base/ready-messages.js';
 import type { Dispatcher } from './dispatcher.js';
@@ -38,6 +39,11 @@ export class FailoverDispatcher implements Dispatcher {
 
   get handingOver(): Consumer | undefined {
     return this.#former !== undefined && this.#former.heldCount > 0 ? this.#former : undefined;
+  }
+
+  gave(_position: Position, consumer: Consumer): void {
+    // A worker that was active under an earlier owner has reclaimed a job.
+    if (consumer !== this.#active) this.#former = consumer;
   }
 
   countRoom(): number {

@@ -1,4 +1,4 @@
-import { batchIn, murmur3, type Position, type SingleMessageMetadata, type StoredMessage } from '@daybook/proto';
+import { type BatchedMessage, batchIn, murmur3, type Position, type SingleMessageMetadata, type StoredMessage } from '@daybook/proto';
 import { wholeMurmur3 } from '@daybook/proto/internal';
 import { partitionPoint } from '@daybook/runtime/internal';
 import { codecOf, decompress, isLoaded, isPlainBatch, loadCodec } from '../../../common/codecs/decompress.js';
@@ -87,6 +87,11 @@ export class KeySharedDispatcher implements Dispatcher {
     this.ready.gave(position, consumer, facts?.uuid === undefined ? undefined : { uuid: chunkedMessageKey(facts), isLeading: isLeadingChunk(facts) });
   }
 
+  admits(position: Position, consumer: Consumer, key: string | undefined): boolean {
+    const slot = key === undefined ? 1 + (position.entryId % (slotsCount - 1)) : slotOfKey(Buffer.from(key));
+    return this.ready.admits(position, this.#buckets === undefined ? slot : 0, consumer);
+  }
+
   released(position: Position): void {
     this.ready.released(position);
   }
@@ -114,21 +119,26 @@ function slotOfKey(key: Uint8Array): number {
 }
 
 /** True for the first batches of a codec that the process still has to load. They are read again. */
-function awaitsCodec({ message }: ReadEntry): boolean {
+export function awaitsCodec({ message }: ReadEntry): boolean {
   const codec = message?.metadata.messagesInBatch === undefined ? undefined : codecOf(message.metadata);
   if (codec === undefined || isLoaded(codec)) return false;
   void loadCodec(codec);
   return true;
 }
 
+/** Undefined if the batch cannot be read without delaying others. */
+export function messagesInSmallBatch(message: StoredMessage): readonly BatchedMessage[] | undefined {
+  const codec = codecOf(message.metadata);
+  if (!isPlainBatch(message) || !isSmall(message)) return undefined;
+  const payload = codec === undefined ? message.payload : decompress(codec, message.payload, message.metadata.uncompressedBytes ?? 0);
+  return payload && batchIn({ metadata: message.metadata, payload });
+}
+
 /** The slots of a batch's keys. Empty if it has none, or cannot be read without delaying others. */
 function slotsInBatch(message: StoredMessage): number[] {
-  const codec = codecOf(message.metadata);
-  if (!isPlainBatch(message) || !isSmall(message)) return [];
-  const payload = codec === undefined ? message.payload : decompress(codec, message.payload, message.metadata.uncompressedBytes ?? 0);
   const slots = new Set<number>();
   let previous: SingleMessageMetadata | undefined;
-  for (const { metadata } of (payload && batchIn({ metadata: message.metadata, payload })) ?? []) {
+  for (const { metadata } of messagesInSmallBatch(message) ?? []) {
     const isRepeat = (metadata.orderingKey ?? previous?.orderingKey) === undefined && metadata.partitionKey === previous?.partitionKey;
     const key = isRepeat ? undefined : keyOf(metadata);
     if (key !== undefined) slots.add(slotOfKey(key));

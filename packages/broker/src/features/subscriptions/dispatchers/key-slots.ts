@@ -117,10 +117,20 @@ export class KeySlots<H extends Holder> implements ReadyMessages {
 
   /** Who may have this message now; undefined while it has to wait. */
   next(position: Position, slotNumber: number): H | undefined {
-    const slot = this.#known.get(position) ?? this.#learn(position, this.#joined.has(slotNumber) ? jointSlot : slotNumber);
+    const slot = this.#slotFor(position, slotNumber);
     const first = this.#firstOf(slot);
     if (first !== undefined && comparePositions(first, position) < 0) return undefined;
     return this.#isFree(slot) ? this.#owner(slot) : undefined;
+  }
+
+  /** Whether the message may go to a holder that need not own its slot. */
+  admits(position: Position, slotNumber: number, holder: H): boolean {
+    const slot = this.#slotFor(position, slotNumber);
+    return slot.heldCount === 0 || slot.holder === holder || !this.keepsOrder;
+  }
+
+  #slotFor(position: Position, slotNumber: number): Slot<H> {
+    return this.#known.get(position) ?? this.#learn(position, this.#joined.has(slotNumber) ? jointSlot : slotNumber);
   }
 
   gave(position: Position, holder: H, chunk?: { readonly uuid: string; readonly isLeading: boolean }): void {

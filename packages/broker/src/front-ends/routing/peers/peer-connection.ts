@@ -147,6 +147,10 @@ export class PeerConnection implements FrameHandler {
     this.#frames.send(encodePulsarFrame('DAYBOOK_PEER', command, [...attachments, Buffer.from(JSON.stringify(body))]), 'delivery');
   }
 
+  get clock(): RoutingParts['clock'] {
+    return this.#parts.clock;
+  }
+
   #ping(): void {
     if (++this.#silentPings > silentPingsMax) return void this.#socket.destroy();
     this.#frames.send(encodePulsarFrame('PING', {}), 'delivery');

@@ -1,6 +1,8 @@
 import type { Position } from '@daybook/proto';
+import type { Clock } from '@daybook/runtime';
 import type { Failure } from '../../../common/contract/dead-letters.js';
-import type { Delivery, Flow, MessageIds, NextAttempt, SeekTarget, UndeliverableReport } from '../../../common/contract/topic.js';
+import type { Delivery, MessageIds, NextAttempt, SeekTarget, SubscribeOptions, UndeliverableReport } from '../../../common/contract/topic.js';
+import type { Attempt, WorkerReport } from '../../../common/contract/workers.js';
 import { Prefetch } from '../prefetch.js';
 import type { ConsumerListener, PartitionConsumer, Question } from '../topic-owner.js';
 import type { ClientChannel } from './client-channel.js';
@@ -17,10 +19,14 @@ export class PeerConsumer implements PartitionConsumer {
   /** Received, and not yet returned to the owner's window. */
   #receivedBytes = 0;
 
-  constructor(channel: ClientChannel, flow: Flow, listener: ConsumerListener) {
+  constructor(clock: Clock, channel: ClientChannel, options: SubscribeOptions, listener: ConsumerListener) {
     this.#channel = channel;
     this.#listener = listener;
-    this.#prefetch = new Prefetch(flow, listener, (count) => this.permit(count));
+    this.#prefetch = new Prefetch(clock, options, listener, {
+      permit: (count) => this.permit(count),
+      report: (report) => this.report(report),
+      query: (question) => this.#inOrder().call('query', question),
+    });
     this.handlers = {
       starting: (start) => listener.starting(start),
       originTold: ({ origin, isChanged }) => listener.originTold(origin, isChanged),
@@ -34,6 +40,10 @@ export class PeerConsumer implements PartitionConsumer {
           deliveries.map((wire, index) => deliveryOf(wire, { position: { ledgerId: wire[0], entryId: wire[1] }, payload: entries[index] as Buffer })),
         ),
       prefetchExpired: (position) => this.#prefetch.expire(position),
+      notice: (notice) => {
+        this.#prefetch.release(true);
+        listener.notice(notice);
+      },
       missed: () => listener.missed(),
       passed: (position) => listener.passed(position),
       reachedEnd: () => listener.reachedEnd(),
@@ -45,7 +55,7 @@ export class PeerConsumer implements PartitionConsumer {
   }
 
   get hasBacklog(): boolean {
-    return !this.#prefetch.isEmpty;
+    return this.#prefetch.hasBacklog;
   }
 
   delivered(deliveries: readonly Delivery[]): void {
@@ -78,8 +88,12 @@ export class PeerConsumer implements PartitionConsumer {
     return (await this.#inOrder().call('retry', { id: toWireId(id), delayMs, failure })) ?? undefined;
   }
 
-  extend(id: MessageIds, timeoutMs: number): Promise<boolean> {
-    return this.#inOrder().call('extend', { id: toWireId(id), timeoutMs });
+  extend(id: MessageIds, timeoutMs: number, attempt?: Attempt): Promise<boolean> {
+    return this.#inOrder().call('extend', { id: toWireId(id), timeoutMs, attempt });
+  }
+
+  report(report: WorkerReport): void {
+    this.#inOrder().send('report', report);
   }
 
   reportUndeliverable(report: UndeliverableReport): void {
@@ -109,6 +123,7 @@ export class PeerConsumer implements PartitionConsumer {
   }
 
   close(how?: { readonly isClean: boolean }): void {
+    this.#prefetch.close();
     this.#inOrder().close(how?.isClean === true);
   }
 

@@ -14,6 +14,7 @@ import type {
   SubscribeOptions,
   UndeliverableReport,
 } from '../../../common/contract/topic.js';
+import type { Attempt, WorkerNotice, WorkerReport } from '../../../common/contract/workers.js';
 import { EntryDelivery } from '../../../features/subscriptions/base/consumer.js';
 import type { StoredEntry } from '../../../storage/managed-ledger-api.js';
 import type { Turn } from '../../shared/earlier-sessions.js';
@@ -52,7 +53,9 @@ export interface PeerMessages {
   acknowledgeUpTo(ids: readonly WireId[]): void;
   negativeAcknowledge(body: { ids: readonly WireId[]; delayMs: number | undefined; failure?: Failure | undefined }): void;
   retry(body: { id: WireId; delayMs: number | undefined; failure?: Failure | undefined }): NextAttempt | null;
-  extend(body: { id: WireId; timeoutMs: number }): boolean;
+  extend(body: { id: WireId; timeoutMs: number; attempt?: Attempt | undefined }): boolean;
+  /** Only if `openConsumer` had a `worker`. */
+  report(report: WorkerReport): void;
   undeliverable(report: UndeliverableReport): void;
   seek(to: SeekTarget): Position | null;
   query(question: Question): boolean;
@@ -75,6 +78,7 @@ export interface PeerMessages {
   originTold(body: { origin: string; isChanged: boolean }): void;
   consumerAttached(body: null): void;
   prefetchExpired(position: Position): void;
+  notice(notice: WorkerNotice): void;
   missed(body: null): void;
   /** Only if `openConsumer` had `hasPositionNotices`. */
   passed(position: Position): void;
@@ -112,20 +116,29 @@ export type Result<N extends MessageName> = ReturnType<PeerMessages[N]>;
 export type Handlers = { readonly [N in MessageName]?: (body: Body<N>, attachments: readonly Buffer[]) => Result<N> | Promise<Result<N>> };
 
 export type Outcome = readonly [serial: number, LedgerId, EntryId] | readonly [serial: number, WireError];
-export type WireDelivery = readonly [LedgerId, EntryId, redeliveryCount: number, messagesCount: number, acknowledgedIndexes?: readonly number[]];
+export type WireDelivery = readonly [
+  LedgerId,
+  EntryId,
+  redeliveryCount: number,
+  messagesCount: number,
+  acknowledgedIndexes?: readonly number[],
+  isSuspect?: true,
+];
 export type WireId = readonly [LedgerId, EntryId, batchIndexes?: readonly number[], batchSize?: number];
 export type WireError = { readonly code: string; readonly message: string } & ({ readonly retry: Retry } | { readonly status: number });
 
-export function toWireDelivery({ entry, redeliveryCount, messagesCount, acknowledgedIndexes }: Delivery): WireDelivery {
+export function toWireDelivery({ entry, redeliveryCount, messagesCount, acknowledgedIndexes, isSuspect }: Delivery): WireDelivery {
   const { ledgerId, entryId } = entry.position;
+  if (isSuspect) return [ledgerId, entryId, redeliveryCount, messagesCount, acknowledgedIndexes, true];
   if (acknowledgedIndexes.length === 0) return [ledgerId, entryId, redeliveryCount, messagesCount];
   return [ledgerId, entryId, redeliveryCount, messagesCount, acknowledgedIndexes];
 }
 
-export function deliveryOf([, , redeliveryCount, messagesCount, acknowledgedIndexes]: WireDelivery, entry: StoredEntry): Delivery {
+export function deliveryOf([, , redeliveryCount, messagesCount, acknowledgedIndexes, isSuspect]: WireDelivery, entry: StoredEntry): Delivery {
   const delivery = new EntryDelivery(entry);
   delivery.redeliveryCount = redeliveryCount;
   delivery.messagesCount = messagesCount;
+  delivery.isSuspect = isSuspect === true;
   if (acknowledgedIndexes !== undefined) delivery.acknowledgedIndexes = acknowledgedIndexes;
   return delivery;
 }

@@ -55,7 +55,7 @@ export class PeerOwner implements TopicOwner {
   subscribe(target: Attachment, options: SubscribeOptions, listener: ConsumerListener): Promise<void> {
     const channel = new ClientChannel(this.#connection, target, this.#turn, (ending) => listener.ended(ending));
     const { flow } = options;
-    const consumer = new PeerConsumer(channel, flow, listener);
+    const consumer = new PeerConsumer(this.#connection.clock, channel, options, listener);
     const isPrefetching = flow.kind === 'credit' && flow.pool !== undefined;
     return channel.open(
       'openConsumer',

@@ -1,5 +1,6 @@
 import type { Position, TopicName } from '@daybook/proto';
 import type { Delivery, InitialPosition, SubscribeOptions } from '../../../common/contract/topic.js';
+import type { WorkerNotice } from '../../../common/contract/workers.js';
 import { ClientOrigins } from '../client-origins.js';
 import { type ConsumerClient, RoutedConsumer, type TopicStart } from '../routed-consumer.js';
 import type { Opening, RoutesOptions } from '../routes.js';
@@ -32,7 +33,8 @@ export class ServedConsumer implements ServedSession, ConsumerClient {
     acknowledgeUpTo: (ids) => this.#consumer.acknowledge(ids.map(fromWireId), { isCumulative: true }),
     negativeAcknowledge: ({ ids, delayMs, failure }) => this.#consumer.negativeAcknowledge(ids.map(fromWireId), delayMs, failure),
     retry: async ({ id, delayMs, failure }) => (await this.#consumer.retry(fromWireId(id), delayMs, failure)) ?? null,
-    extend: ({ id, timeoutMs }) => this.#consumer.extend(fromWireId(id), timeoutMs),
+    extend: ({ id, timeoutMs, attempt }) => this.#consumer.extend(fromWireId(id), timeoutMs, attempt),
+    report: (report) => this.#consumer.report({ ...report, from: {} }),
     undeliverable: (report) => this.#consumer.reportUndeliverable(report),
     seek: async (to) => (await this.#consumer.seek(to)) ?? null,
     resizeWindow: async (size) => (await this.#consumer.resizeWindow(size)) ?? null,
@@ -72,7 +74,7 @@ export class ServedConsumer implements ServedSession, ConsumerClient {
 
   deliver(_topic: TopicName, deliveries: readonly Delivery[]): void {
     for (const { entry } of deliveries) this.#unconsumedBytes += entry.payload.length;
-    const areShared = deliveries.every(({ encodings }) => encodings !== undefined);
+    const areShared = deliveries.every(({ encodings, isSuspect }) => encodings !== undefined && !isSuspect);
     if (areShared) return void this.#channel.deliverShared(deliveries);
     for (const delivery of deliveries) this.#deliveries.add(delivery, delivery.entry.payload.length);
     this.#deliveries.flush();
@@ -82,6 +84,10 @@ export class ServedConsumer implements ServedSession, ConsumerClient {
   discard(_topic: unknown, isReset: boolean): number {
     this.#channel.send('discard', isReset);
     return 0;
+  }
+
+  notice(_topic: TopicName, notice: WorkerNotice): void {
+    this.#channel.send('notice', notice);
   }
 
   missed(): void {

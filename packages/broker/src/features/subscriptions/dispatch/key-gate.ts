@@ -1,0 +1,145 @@
+import { comparePositions, type Position, type StoredMessage } from '@daybook/proto';
+import { isPlainBatch } from '../../../common/codecs/decompress.js';
+import type { MessageRef } from '../../../common/contract/dead-letters.js';
+import { jobKeyLengthMax } from '../../../common/contract/workers.js';
+import { MessageFilter } from '../../../common/filters/message-filter.js';
+import type { StoredEntry } from '../../../storage/managed-ledger-api.js';
+import { isPassed } from '../../../storage/visibility.js';
+import { EntryDelivery } from '../base/consumer.js';
+import type { Books } from '../books/books.js';
+import { type Lane, type LaneKey, laneEntriesMax } from '../books/key-lanes.js';
+import { splitMessagesMax } from '../books/split-batches.js';
+import { messagesInSmallBatch } from '../dispatchers/key-shared.js';
+import type { SubscriptionParts } from '../reading/subscription-parts.js';
+
+const refillsAtOnceMax = 4;
+const refillRetryMs = 500;
+
+/** Decides which messages of an entry may go out as far as their keys are concerned, and brings the others back when they may. */
+export class KeyGate {
+  readonly #parts: SubscriptionParts;
+  readonly #books: Books;
+  readonly #wake: () => void;
+  /** The lanes whose next entries are being looked up, followed by those that wait for that. */
+  readonly #refilling: Set<Lane> = new Set();
+  readonly #waiting: Set<Lane> = new Set();
+  #isClosed: boolean = false;
+
+  constructor(parts: SubscriptionParts, books: Books, wake: () => void) {
+    this.#parts = parts;
+    this.#books = books;
+    this.#wake = wake;
+  }
+
+  get isRefilling(): boolean {
+    return this.#refilling.size > 0;
+  }
+
+  /** False if all of the entry waits. Otherwise it sets `admitted`, unless nothing restricts the entry. */
+  admits(delivery: EntryDelivery): boolean {
+    return this.#sort(delivery, this.#books.lanes.takeTurn(delivery.entry.position));
+  }
+
+  /** All of the entry waits for its turn. */
+  shelve(delivery: EntryDelivery): void {
+    this.#sort(delivery, false);
+  }
+
+  /** Makes the entries ready whose turn has come. */
+  call(countMax: number): void {
+    const { positions, empty } = this.#books.lanes.call(countMax, (position) => this.#isUnread(position));
+    for (const position of positions) if (!this.#books.has(position)) this.#books.redelivery.putAside(position);
+    for (const lane of empty) if (!this.#refilling.has(lane)) this.#waiting.add(lane);
+    this.#startRefills();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+  }
+
+  #sort(delivery: EntryDelivery, hasTurn: boolean): boolean {
+    const { lanes } = this.#books;
+    const admitted = new Map<number, LaneKey>();
+    const takenCounts = new Map<LaneKey, number>();
+    const waiting = new Map<LaneKey, MessageRef>();
+    for (const [ref, key] of this.#messagesOf(delivery)) {
+      const takenCount = takenCounts.get(key) ?? 0;
+      if (waiting.has(key)) continue;
+      if (hasTurn && lanes.admits(key, ref, takenCount)) {
+        admitted.set(ref.batch?.index ?? -1, key);
+        takenCounts.set(key, takenCount + 1);
+      } else waiting.set(key, ref);
+    }
+    for (const [key, ref] of waiting) lanes.add(key, ref);
+    if (waiting.size > 0 || lanes.isFair) delivery.admitted = admitted;
+    return admitted.size > 0;
+  }
+
+  /** The messages that nobody holds. A batch that cannot be split, or read in time, goes by the key of its entry. */
+  #messagesOf({ entry, message }: EntryDelivery): (readonly [MessageRef, LaneKey])[] {
+    const { ledgerId, entryId } = entry.position;
+    const size = message?.metadata.messagesInBatch;
+    if (message === undefined || size === undefined || size > splitMessagesMax || !isPlainBatch(message))
+      return [[{ ledgerId, entryId }, message && laneKeyOf(message.metadata)]];
+    const batch = messagesInSmallBatch(message);
+    return this.#books
+      .freeIndexes(entry.position, size)
+      .map((index) => [{ ledgerId, entryId, batch: { index, size } }, laneKeyOf((batch?.[index] ?? message).metadata)]);
+  }
+
+  #isUnread(position: Position): boolean {
+    return !isPassed(this.#parts.log, this.#parts.cursor, position) && !this.#books.has(position);
+  }
+
+  #startRefills(): void {
+    for (const lane of this.#waiting) {
+      if (this.#refilling.size >= refillsAtOnceMax || this.#isClosed) return;
+      this.#waiting.delete(lane);
+      this.#refilling.add(lane);
+      void this.#refill(lane).then(() => {
+        this.#refilling.delete(lane);
+        this.#startRefills();
+        this.#wake();
+      });
+    }
+  }
+
+  /** Finds a lane's next entries in the key index. */
+  async #refill(lane: Lane): Promise<void> {
+    const { host, limits, clock, cursor } = this.#parts;
+    const { overflow, key } = lane;
+    if (overflow === undefined) return this.#books.lanes.refill(lane, undefined, [], cursor.markDelete);
+    const { ledgerId, entryId } = comparePositions(cursor.markDelete, overflow.after) > 0 ? cursor.markDelete : overflow.after;
+    try {
+      const { entries, upTo } = await host.readMatching(
+        filterFor(key),
+        { ledgerId, entryId },
+        { entriesMax: laneEntriesMax, bytesMax: limits.readBytesMax },
+      );
+      const refs = entries.flatMap((entry) => this.#firstWaiting(entry, key) ?? []);
+      this.#books.lanes.refill(lane, overflow, refs, upTo);
+    } catch {
+      await clock.sleep(refillRetryMs);
+      this.#books.lanes.refill(lane, undefined, [], overflow.after);
+    }
+  }
+
+  /** A message that is not due yet comes back by itself. */
+  #firstWaiting(entry: StoredEntry, key: LaneKey): MessageRef | undefined {
+    const delivery = new EntryDelivery(entry);
+    const isDelayed = this.#parts.host.limits.isDelaying && (delivery.message?.metadata.deliverAtMs ?? 0) > this.#parts.clock.wallMs();
+    return isDelayed || !this.#isUnread(entry.position) ? undefined : this.#messagesOf(delivery).find(([, its]) => its === key)?.[0];
+  }
+}
+
+function laneKeyOf({ partitionKey }: Pick<StoredMessage['metadata'], 'partitionKey'>): LaneKey {
+  return partitionKey?.slice(0, jobKeyLengthMax);
+}
+
+/** Matches at least the messages of this lane. */
+function filterFor(key: LaneKey): MessageFilter {
+  if (key === undefined) return new MessageFilter({ kind: 'not', operand: { kind: 'exists', field: 'key' } });
+  return new MessageFilter(
+    key.length < jobKeyLengthMax ? { kind: 'in', field: 'key', values: new Set([key]) } : { kind: 'prefix', field: 'key', prefix: key },
+  );
+}

@@ -1,0 +1,50 @@
+import { partitionedTopicOf } from '@daybook/proto';
+import type { Attempt, WorkerReport } from '../../common/contract/workers.js';
+import type { ConsumerRoute } from './consumer-route.js';
+import type { MessageSources } from './message-sources.js';
+
+/** Where a worker says that something is from. A consumer of one topic names no topic. */
+export interface Source {
+  readonly topic?: string | undefined;
+  readonly partition?: number | undefined;
+}
+
+/** With `from`, it concerns that partition only. */
+export interface ClientReport extends WorkerReport<Attempt & Source> {
+  readonly from?: Source | undefined;
+}
+
+/** Finds the routes that a worker's reports are for. */
+export class WorkerRoutes {
+  readonly #all: readonly ConsumerRoute[];
+  readonly #sources: MessageSources<ConsumerRoute> | undefined;
+
+  /** `sources` is undefined for a single topic. */
+  constructor(all: readonly ConsumerRoute[], sources: MessageSources<ConsumerRoute> | undefined) {
+    this.#all = all;
+    this.#sources = sources;
+  }
+
+  routeOf(attempt: Attempt & Source): ConsumerRoute | undefined {
+    return this.#sources?.sourceOf(attempt.ref) ?? this.#named(attempt);
+  }
+
+  /** A partition that is not attached yet asks for its jobs when it is. */
+  report({ kind, attempts, serial, from }: ClientReport): void {
+    if (from !== undefined) return void this.#named(from)?.report({ kind, attempts, serial });
+    const isForAll = kind === 'leave' || attempts.length === 0;
+    const byRoute = new Map<ConsumerRoute | undefined, Attempt[]>(isForAll ? this.#all.map((route) => [route, []]) : []);
+    for (const attempt of attempts) {
+      const route = this.routeOf(attempt);
+      if (byRoute.get(route)?.push(attempt) === undefined) byRoute.set(route, [attempt]);
+    }
+    for (const [route, own] of byRoute) route?.report({ kind, attempts: own });
+  }
+
+  #named({ topic, partition = -1 }: Source): ConsumerRoute | undefined {
+    if (this.#sources === undefined) return this.#all[0];
+    return this.#all.find(
+      (route) => (route.topic.partition ?? -1) === partition && (topic === undefined || partitionedTopicOf(route.topic).full === topic),
+    );
+  }
+}
