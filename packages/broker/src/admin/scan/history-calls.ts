@@ -1,6 +1,6 @@
 import type { Position } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
-import { takeTurn } from '@daybook/runtime/internal';
+import { takeTurn, within } from '@daybook/runtime/internal';
 import {
   gapBefore,
   type HistoryCalls,
@@ -21,7 +21,7 @@ import { checkLetterAccess } from '../../features/dead-letters/letter-access.js'
 import { lastStoredBefore, storedAtMs } from '../../features/subscriptions/reading/entry-times.js';
 import { cursorAfter, MessageReader, type ScannedMessage, type ScanStep } from '../../features/subscriptions/reading/scanned-messages.js';
 import { wantedFilter } from '../../features/subscriptions/subscription-filter.js';
-import type { Cursor } from '../../storage/managed-ledger-api.js';
+import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.js';
 import { lastStable } from '../../storage/visibility.js';
 import { checkOwnId } from '../../topics/base/foreign-ids.js';
 import { withBatchSize } from '../../topics/base/start-position.js';
@@ -31,6 +31,8 @@ import { idOf, matchOf } from './scan-formats.js';
 const cpuMs = { call: 0.05, id: 0.01 };
 /** Marks are stored after so many messages, so that an interrupted call has made progress. */
 const marksAtOnceMax = 1000;
+/** How long a call waits for entries that are being written, and for a clock that is behind the caller's. */
+const waitMaxMs = { appends: 1000, clock: 20 };
 
 /** A read reserves memory that deliveries share. So few run at once, and one user's cannot fill the slots of a topic. */
 const slots = new WeakMap<MessageMemory, Record<'ofOwners' | 'ofTopics', KeyedSlots>>();
@@ -66,7 +68,10 @@ export function historyCalls({ clock, memory }: { clock: Clock; memory: MessageM
       const entry = await log.readOne(position);
       return entry === undefined ? null : finite(storedAtMs(log, entry));
     },
-    gapAt: async ({ storedAtMs: timeMs }) => cursorAfter(await lastStoredBefore(log, timeMs)),
+    async gapAt({ storedAtMs: timeMs }) {
+      await confirmedBefore(clock, log, timeMs);
+      return cursorAfter(await lastStoredBefore(log, timeMs));
+    },
     async startFor({ to }) {
       const { position, isInclusive } = (await topic.storage.startOf(to)) as Exclude<InitialPosition, string>;
       const after = isInclusive ? idBefore(gapBefore(position), position.batchSize) : position;
@@ -87,6 +92,21 @@ export function historyCalls({ clock, memory }: { clock: Clock; memory: MessageM
       });
     },
   };
+}
+
+/** Resolves when no further entry can be confirmed with an earlier time. */
+async function confirmedBefore(clock: Clock, log: ManagedLedger, timeMs: number): Promise<void> {
+  const lagMs = timeMs - clock.wallMs();
+  if (lagMs > 0 && lagMs <= waitMaxMs.clock) await clock.sleep(lagMs);
+  const untilMs = clock.monoMs() + waitMaxMs.appends;
+  while (log.pendingBytes > 0 && (log.ledger(log.lastConfirmed.ledgerId)?.lastStamp?.storedAtMs ?? 0) < timeMs && clock.monoMs() < untilMs) {
+    let watch: { stop(): void } | undefined;
+    const appended = new Promise<void>((resolve) => {
+      watch = log.onAppended(log.lastConfirmed, resolve);
+    });
+    await within(clock, untilMs - clock.monoMs(), appended);
+    watch?.stop();
+  }
 }
 
 /** Reads backward what a reader of the caller would receive. */

@@ -60,7 +60,7 @@ export interface HistoryCalls {
   locate(body: { readonly ids: readonly MessageIds[] }): Promise<(MessageIds | null)[]>;
   /** Null if the entry is not stored. */
   storedAtMs(body: Position): Promise<number | null>;
-  /** The gap before the first entry that was stored then or later. */
+  /** The gap before the first entry that was stored then or later. It waits briefly for earlier entries that are still being written. */
   gapAt(body: { readonly storedAtMs: number }): Promise<ScanCursor>;
   /** The id after which a reader starts, and whether entries follow it. */
   startFor(body: { readonly to: Exclude<SeekTarget, string> }): Promise<{ readonly after: MessageIds; readonly hasLater: boolean }>;

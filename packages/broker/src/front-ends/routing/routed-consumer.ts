@@ -161,10 +161,10 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
   async #findStart(search: StartSearch, { isOver }: Opening): Promise<void> {
     const { broker, clock, topic, subscribe } = this.#options;
     const { initial, partitionStarts } = this.#readerStart;
-    const { order = [], ...found } = await findStart({ broker, caller: subscribe.caller, isOver }, topic, search, subscribe.filter);
+    const { order, ...found } = await findStart({ broker, caller: subscribe.caller, isOver }, topic, search, subscribe.filter);
     this.#start = { initial, partitionStarts: new Map([...found.partitionStarts, ...partitionStarts]) };
     if (found.hasMissed) this.missed();
-    if (order.every(({ partition }) => partition === order[0]?.partition)) return;
+    if (order === undefined) return;
     const released = (): void => clock.endOfTurn(() => this.writable());
     this.#opening = new OpeningOrder(clock, order, { deliver: (from, deliveries) => this.#client.deliver(from, deliveries), released });
   }

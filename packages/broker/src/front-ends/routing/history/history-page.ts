@@ -1,12 +1,10 @@
 import type { TopicName } from '@daybook/proto';
 import { messageIdForms } from '@daybook/proto/browser';
 import { gapBefore, type HistoryMatch } from '../../../common/contract/history.js';
-import type { ScanCursor } from '../../../common/contract/scan.js';
-import { ancestorsOf, descendantsOf } from '../../../common/rules/segment-layout.js';
 import { positionText } from '../../../storage/managed-ledger-api.js';
 import { Refused } from '../../shared/error-mapping.js';
 import { type ClientMessageId, cursorText, parseMessageId } from '../../shared/message-id-text.js';
-import { afterAll, type Cursors, HistoryWalk } from './history-walk.js';
+import { type Cursors, cursorsAt, HistoryWalk } from './history-walk.js';
 import { countIn, listIn } from './reader-start.js';
 import { type Asker, numberOf, StoredTopic } from './stored-topic.js';
 
@@ -64,10 +62,9 @@ function partitionOfGap({ parts, layout }: StoredTopic, { partition = -1 }: Clie
   throw new Refused(409, 'before is from another topic or partition');
 }
 
-/** Divides all partitions at the message's place in the order of a {@link HistoryWalk}. */
 async function cursorsBefore(topic: StoredTopic, given: ClientMessageId): Promise<Cursors> {
   const [id = given] = await topic.completeIds([given]);
-  const { layout, parts } = topic;
+  const { parts } = topic;
   const own = topic.partOf(id);
   if (parts.length === 0) return new Map();
   if (own !== undefined && parts.length === 1) return new Map([[numberOf(own), gapBefore(id)]]);
@@ -77,14 +74,5 @@ async function cursorsBefore(topic: StoredTopic, given: ClientMessageId): Promis
       409,
       `Message ${positionText(id)} is not stored in this topic, so its place among the partitions is unknown: use the before of a page`,
     );
-  const partition = numberOf(own);
-  const [earlier, later] = [ancestorsOf, descendantsOf].map((relatives) => layout && relatives(layout, [partition]));
-  const cursors = new Map<number, ScanCursor>([[partition, gapBefore(id)]]);
-  await topic.each(parts, async (part) => {
-    const other = numberOf(part);
-    if (other === partition || later?.has(other)) return;
-    const cursor = earlier?.has(other) ? afterAll : await topic.call(part, 'gapAt', { storedAtMs: timeMs + Number(other < partition) });
-    if (cursor !== undefined) cursors.set(other, cursor);
-  });
-  return cursors;
+  return cursorsAt(topic, numberOf(own), gapBefore(id), timeMs);
 }

@@ -1,7 +1,7 @@
 import type { TopicRef } from '../../../common/contract/calls.js';
 import { gapAfter, type HistoryMatch, historyLimits, type Selection } from '../../../common/contract/history.js';
 import type { ScanCursor } from '../../../common/contract/scan.js';
-import { ancestorsOf } from '../../../common/rules/segment-layout.js';
+import { ancestorsOf, descendantsOf } from '../../../common/rules/segment-layout.js';
 import { numberOf, type StoredTopic } from './stored-topic.js';
 
 /** After every message of every log. */
@@ -133,6 +133,20 @@ export class HistoryWalk {
     this.#open = unfinished.filter(({ partition }) => !waiting?.has(partition));
     return this.#open;
   }
+}
+
+/** Divides all partitions at one place in the order of a {@link HistoryWalk}: a gap beside an entry that was stored at that time. */
+export async function cursorsAt(topic: StoredTopic, partition: number, gap: ScanCursor, timeMs: number): Promise<Cursors> {
+  const { layout, parts } = topic;
+  const [earlier, later] = [ancestorsOf, descendantsOf].map((relatives) => layout && relatives(layout, [partition]));
+  const cursors = new Map<number, ScanCursor>([[partition, gap]]);
+  await topic.each(parts, async (part) => {
+    const other = numberOf(part);
+    if (other === partition || later?.has(other)) return;
+    const cursor = earlier?.has(other) ? afterAll : await topic.call(part, 'gapAt', { storedAtMs: timeMs + Number(other < partition) });
+    if (cursor !== undefined) cursors.set(other, cursor);
+  });
+  return cursors;
 }
 
 function hasMore({ next, matches }: Strand): boolean {

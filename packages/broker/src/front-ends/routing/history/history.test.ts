@@ -51,6 +51,25 @@ t.test('a page in text frames, and a reader that starts after its cursor', async
   t.same(textsOf(await (await open('reader', `parts?messageId=${before}`)).take(3)).sort(), ['b', 'c', 'd']);
 });
 
+t.test('a reader with `last` and the page before its first message have each message once, while producers write', async (t) => {
+  for (let round = 0; round < 8; round++) {
+    const topic = `busy${round}`;
+    await rest(base, 'PUT', `/admin/v2/${namespace}/${topic}/partitions`, '3');
+    const sent = [0, 1, 2].map((partition) => Array.from({ length: 4 }, (_, at) => `${partition}.${at}`));
+    const early = round % 2 === 0 ? await open('reader', `${topic}?last=2`) : undefined;
+    const writing = sent.map(async (texts, partition) => {
+      for (const text of texts) await publish(`${topic}-partition-${partition}`, [text]);
+    });
+    const reader = early ?? (await open('reader', `${topic}?last=2`));
+    await Promise.all(writing);
+    const frames = await reader.take(1);
+    const page = await open('history', `${topic}?before=${encodeURIComponent(frames[0].messageId)}`);
+    for (let [frame] = await page.take(1); frame.before === undefined; [frame] = await page.take(1)) frames.push(frame);
+    frames.push(...(await reader.take(12 - frames.length)));
+    t.same(textsOf(frames).sort(), sent.flat());
+  }
+});
+
 t.test('acknowledgements in numbers', async (t) => {
   await rest(base, 'PUT', `/admin/v2/${namespace}/acks/partitions`, '2');
   const consumer = await open('consumer', 'acks/s');

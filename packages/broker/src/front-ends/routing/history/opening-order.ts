@@ -1,10 +1,17 @@
-import { comparePositions, type TopicName } from '@daybook/proto';
+import { comparePositions, type Position, type TopicName } from '@daybook/proto';
 import type { Clock, Timer } from '@daybook/runtime';
 import type { Delivery } from '../../../common/contract/topic.js';
-import type { FoundStart } from './reader-start.js';
 
 /** The order is given up if its next message takes longer: it may have been deleted, or the client's window may be full. */
 const stallMaxMs = 5000;
+
+interface Due {
+  readonly partition: number;
+  readonly id: Position;
+}
+
+/** The last messages, oldest first. If there were none, a function finds the message that has to precede the first one to arrive. */
+export type Order = readonly Due[] | ((partition: number, entry: Position) => Promise<Due | undefined>);
 
 export interface OrderedClient {
   deliver(topic: TopicName, deliveries: readonly Delivery[]): void;
@@ -17,15 +24,18 @@ export class OpeningOrder {
   readonly #clock: Clock;
   readonly #client: OrderedClient;
   /** The next one is the last. A batch is listed once. */
-  #due: NonNullable<FoundStart['order']>[number][];
+  #due: Due[] = [];
+  /** Set until the first message is known. */
+  #findFirst: Exclude<Order, readonly Due[]> | undefined;
   /** By partition, in the order of their first deliveries, which puts a segment before its children. */
   readonly #held = new Map<number, { readonly topic: TopicName; readonly deliveries: Delivery[] }>();
   #timer: Timer | undefined;
 
-  constructor(clock: Clock, order: NonNullable<FoundStart['order']>, client: OrderedClient) {
+  constructor(clock: Clock, order: Order, client: OrderedClient) {
     this.#clock = clock;
     this.#client = client;
-    this.#due = order.filter(({ id }, at) => at === 0 || comparePositions(id, order[at - 1]?.id ?? id) !== 0).reverse();
+    if (typeof order === 'function') this.#findFirst = order;
+    else this.#due = order.filter(({ id }, at) => at === 0 || comparePositions(id, order[at - 1]?.id ?? id) !== 0).reverse();
   }
 
   /** Such a partition should deliver no more for now. */
@@ -34,9 +44,22 @@ export class OpeningOrder {
   }
 
   deliver(topic: TopicName, deliveries: readonly Delivery[]): void {
-    if (this.#due.length === 0) return void this.#client.deliver(topic, deliveries);
+    if (this.#due.length === 0 && this.#findFirst === undefined) return void this.#client.deliver(topic, deliveries);
     const { partition = -1 } = topic;
     if (this.#held.get(partition)?.deliveries.push(...deliveries) === undefined) this.#held.set(partition, { topic, deliveries: [...deliveries] });
+    if (this.#findFirst === undefined) return void this.#advance();
+    if (this.#timer !== undefined) return;
+    this.#timer = this.#clock.after(stallMaxMs, () => this.end());
+    const found = (first?: Due): void => {
+      if (this.#findFirst === undefined) return;
+      this.#findFirst = undefined;
+      if (first !== undefined) this.#due = [first];
+      this.#advance();
+    };
+    this.#findFirst(partition, (deliveries[0] as Delivery).entry.position).then(found, () => found());
+  }
+
+  #advance(): void {
     const { length } = this.#due;
     this.#release();
     if (this.#due.length === 0) return void this.end();
@@ -57,6 +80,7 @@ export class OpeningOrder {
   close(): void {
     this.#timer?.cancel();
     this.#due = [];
+    this.#findFirst = undefined;
     this.#held.clear();
   }
 

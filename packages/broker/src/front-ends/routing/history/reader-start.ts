@@ -1,11 +1,12 @@
-import { decodeMessageIdText, type Position, type TopicName } from '@daybook/proto';
+import { decodeMessageIdText, type TopicName } from '@daybook/proto';
 import { parseOffsetTime } from '../../../common/codecs/iso-time.js';
 import { gapBefore, historyLimits, idBefore } from '../../../common/contract/history.js';
 import type { InitialPosition, MessageIds, SeekTarget } from '../../../common/contract/topic.js';
 import { descendantsOf } from '../../../common/rules/segment-layout.js';
 import { Refused } from '../../shared/error-mapping.js';
 import { type ClientMessageId, parseMessageId } from '../../shared/message-id-text.js';
-import { HistoryWalk } from './history-walk.js';
+import { lastMessages, oldestBefore } from './last-messages.js';
+import type { Order } from './opening-order.js';
 import { type Asker, numberOf, StoredTopic } from './stored-topic.js';
 
 /** A `messageId` that defers to `last` or `startTime`. A broker that would ignore those refuses it. */
@@ -24,8 +25,8 @@ export interface ReaderStart {
 
 export interface FoundStart {
   readonly partitionStarts: ReadonlyMap<number, InitialPosition>;
-  /** The last messages in their order, oldest first. */
-  readonly order?: readonly { readonly partition: number; readonly id: Position }[];
+  /** Only for `last` on several partitions. */
+  readonly order?: Order;
   /** The reader may lack messages that it has asked for. */
   readonly hasMissed?: boolean;
 }
@@ -84,12 +85,13 @@ export async function findStart(asker: Asker, name: TopicName, search: StartSear
     }
     await topic.each([...gaps], (partition) => place(partition, { position: starts.get(partition) as MessageIds, isInclusive: false }));
   } else {
-    const walk = new HistoryWalk(topic, { filter });
-    const order = await walk.take(search.last);
-    for (const [partition, end] of walk.ends) starts.set(partition, idBefore(end));
+    const { order, ends, grown, isCutShort } = await lastMessages(topic, search.last, filter);
+    for (const [partition, end] of ends) starts.set(partition, idBefore(end));
     for (const { partition, id, firstChunk } of order.toReversed()) starts.set(partition, idBefore(gapBefore(firstChunk ?? id), id.batchSize));
-    unfinished.push(...new Set(order.map(({ partition }) => partition)));
-    more = { order, hasMissed: order.length < search.last && walk.isCutShort };
+    unfinished.push(...grown, ...new Set(order.map(({ partition }) => partition)));
+    const first: Order = async (partition, entry) => oldestBefore(await StoredTopic.of(asker, name), partition, entry, filter);
+    const hasMissed = order.length < search.last && isCutShort;
+    more = { hasMissed, ...(topic.parts.length > 1 && { order: order.length > 0 || hasMissed ? order : first }) };
   }
   // A position in a segment means that its ancestors have been read.
   for (const id of topic.layout === undefined ? [] : descendantsOf(topic.layout, unfinished)) starts.delete(id);
