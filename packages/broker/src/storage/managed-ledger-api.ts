@@ -320,6 +320,8 @@ export interface Cursor {
   readonly isDurable: boolean;
   /** Every entry up to and including this one is acknowledged. */
   readonly markDelete: Position;
+  /** The part of {@link markDelete} that survives a crash. */
+  readonly storedMark: Position;
   /** Lets ledgers up to here be trimmed although they are unacknowledged. Not persisted. */
   releasedUpTo: Position | undefined;
   /** Entries not yet acknowledged, up to lastConfirmed. Trimmed ones never count. */

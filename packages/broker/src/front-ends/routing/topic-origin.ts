@@ -14,7 +14,8 @@ import { createdKey } from '../../topics/base/log-properties.js';
  * - NAME and INCARNATION are hashes: of the topic's name, and of the cluster's identity with the topic's creation time.
  * - LEDGER is the newest ledger that the client may have messages from, and TIME is when the owner said so. A copy of the
  *   cluster's files has the same incarnation and reuses ledger ids, but creates those ledgers after that time.
- * - MARK is the subscription's mark-delete position, in two fields. The client may never have seen the messages before it.
+ * - MARK is the subscription's stored mark-delete position, in two fields. The client may never have seen the messages before it.
+ *   A crash loses recent acknowledgements, but never moves the subscription behind this position.
  */
 
 const originPattern = /^[\w-]{8}\.\d{0,10}~[\w-]{11}(\.-?[0-9a-z]{1,11}){4}$/;
@@ -79,8 +80,11 @@ export class TopicOrigin {
   /** Covers every message up to the end of the newest ledger. */
   issue(subscription: string): string {
     const { ledgerId } = this.#topic.lastPosition;
-    const mark = this.#topic.markDeleteOf?.(subscription) ?? beforeAll;
-    return `${this.#prefix}${ledgerId.toString(36)}.${Math.ceil(this.#clock.wallMs()).toString(36)}.${mark.ledgerId.toString(36)}.${mark.entryId.toString(36)}`;
+    const { log } = this.#topic.storage;
+    const mark = log.cursors.get(subscription)?.storedMark ?? beforeAll;
+    // An earlier owner, whose clock may be ahead, can have created that ledger.
+    const issuedMs = Math.max(Math.ceil(this.#clock.wallMs()), log.ledger(ledgerId)?.lastStamp?.storedAtMs ?? 0);
+    return `${this.#prefix}${ledgerId.toString(36)}.${issuedMs.toString(36)}.${mark.ledgerId.toString(36)}.${mark.entryId.toString(36)}`;
   }
 
   /** Whether the message ids of an earlier origin mean the same messages here. */

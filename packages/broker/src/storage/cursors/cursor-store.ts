@@ -1,5 +1,5 @@
 import type { LedgerWriter } from '@daybook/ledger';
-import { type EntryId, encodeManagedCursorInfo, type LedgerId, type ManagedCursorInfo, noEntry } from '@daybook/proto';
+import { type EntryId, encodeManagedCursorInfo, type LedgerId, type ManagedCursorInfo, noEntry, type Position } from '@daybook/proto';
 import type { Backoff } from '@daybook/runtime';
 import { within } from '@daybook/runtime/internal';
 import { checkNotSwept, createLedger, discardLedger, dropLedgers, type OwnedLog } from '../chain/next-ledger.js';
@@ -50,6 +50,8 @@ export class CursorStore {
   #waiters: Waiter[] = [];
   #state: 'open' | 'closing' | 'closed' = 'open';
   lastSwitchMs: number;
+  /** The mark of the last durable state. */
+  storedMark: Position;
   /** Texts that are kept with the cursor. They are in its record alone, never in its ledger. */
   #notes: ManagedCursorInfo['cursorProperties'];
 
@@ -58,6 +60,7 @@ export class CursorStore {
     this.#log = log;
     this.#cursor = cursor;
     this.#record = record;
+    this.storedMark = cursor.acks.mark;
     this.lastSwitchMs = record.info.lastActiveMs ?? 0;
     this.#notes = record.info.cursorProperties;
   }
@@ -181,6 +184,7 @@ export class CursorStore {
   /** Never rejects; gives how long to wait before the next attempt, undefined when it went well. */
   async #write(): Promise<number | undefined> {
     const changes = this.#changes;
+    const { mark } = this.#cursor.acks;
     try {
       await this.#persist();
       if (this.#isOwnershipOpen) {
@@ -196,6 +200,7 @@ export class CursorStore {
       return this.#retry.nextDelayMs();
     }
     this.#retry = undefined;
+    this.storedMark = mark;
     this.#durable = changes;
     const done = this.#waiters.filter((waiter) => waiter.changes <= changes);
     this.#waiters = this.#waiters.filter((waiter) => waiter.changes > changes);

@@ -193,6 +193,10 @@ export class LogCursor implements Cursor {
     return this.#current.mark;
   }
 
+  get storedMark(): Position {
+    return earliestOf(this.store?.storedMark ?? this.markDelete, this.markDelete);
+  }
+
   get backlog(): number {
     return this.#current.backlog(this.#chain.lastConfirmed, this.#chain.first.ledgerId);
   }
