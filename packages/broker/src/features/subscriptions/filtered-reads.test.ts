@@ -201,3 +201,15 @@ t.test('a compacted view is read by its index, and the last message is the last 
   t.same(await read('u7', false), [`${u7}:0`, `last ${u7}:-1`]);
   t.ok(fetchedCount < 10, `${fetchedCount} entries of the view were read`);
 });
+
+t.test('a filtered reader is told its position before its topic is unloaded', async (t) => {
+  const world = await keeping();
+  const told = [];
+  const session = Object.assign(new TestConsumer(() => 0), { passed: (position) => told.push(position) });
+  const options = { ...testSubscription, type: 'Exclusive', isDurable: false, filter: "key = 'a'", hasPositionNotices: true };
+  await world.complete(world.topic.subscribe(options, session));
+  const positions = await publish(world, [single(keyed('b')), single(keyed('b'))]);
+  await world.advance(10);
+  world.topic.subscriptions.close('unloaded');
+  t.same(told, [positions[1]]);
+});

@@ -29,16 +29,23 @@ export class PositionNotices {
   }
 
   send(): Promise<void> {
-    const tell = (subscription: Subscription): void => {
-      const consumer = subscription.filter && subscription.activeConsumer;
-      if (consumer?.session.passed === undefined || consumer.isCompacted || subscription.isClosed || subscription.cursor.isDurable) return;
-      consumer.session.passed(subscription.cursor.markDelete);
-      this.start();
+    const tellAgain = (subscription: Subscription): void => {
+      if (tell(subscription)) this.start();
     };
-    return inSlices(this.#work.clock, this.#work.owner, eachInSteps(this.#subscriptions(), readersPerStep, tell));
+    return inSlices(this.#work.clock, this.#work.owner, eachInSteps(this.#subscriptions(), readersPerStep, tellAgain));
   }
 
-  stop(): void {
+  /** `isMoving`: the readers get a last notice, because the next owner cannot tell whether trimmed messages would have matched. */
+  stop({ isMoving }: { isMoving: boolean }): void {
     this.#timer?.cancel();
+    if (isMoving) for (const subscription of this.#subscriptions()) tell(subscription);
   }
+}
+
+/** False unless it is a filtered reader. */
+function tell(subscription: Subscription): boolean {
+  const consumer = subscription.filter && subscription.activeConsumer;
+  if (consumer?.session.passed === undefined || consumer.isCompacted || subscription.isClosed || subscription.cursor.isDurable) return false;
+  consumer.session.passed(subscription.cursor.markDelete);
+  return true;
 }

@@ -452,7 +452,7 @@ export class Subscriptions implements SubscriptionHost {
     if (reason === 'unloaded') this.applyFilters();
     this.#feed?.close();
     this.#index?.stop();
-    this.#notices?.stop();
+    this.#notices?.stop({ isMoving: reason === 'unloaded' });
     for (const subscription of this.list()) subscription.close(reason);
   }
 

@@ -65,7 +65,8 @@ export class Trails implements Part {
     await Promise.all(this.stops.map((stop) => stop()));
     await this.#world.part(Sessions).closeAll();
     const [gaps, resets] = [new Map<Notice, string | undefined>(), new Map<Notice, string | undefined>()];
-    for (const trail of this.all) {
+    // A notice does not name its reader, and is put down to the first one that it may concern. A filter is the likelier cause of a gap.
+    for (const trail of this.all.toSorted((one, other) => Number(one.filter === undefined) - Number(other.filter === undefined))) {
       const verdict = new Verdict(this.#world, trail);
       verdict.check();
       const wasDeleted = trail.topic.deletionsMs.length > 0;
