@@ -188,6 +188,8 @@ export interface Topics {
   /** Full names of the namespace's non-persistent topics that this broker serves, sorted: nobody else knows them. */
   live(namespaceName: string): string[];
   exists(name: TopicName): Promise<boolean>;
+  /** The full names of those topics that lack a durable subscription, and were created after another of them got it. */
+  laterThan(subscription: string, names: readonly TopicName[]): Promise<ReadonlySet<string>>;
   /** Names the incarnation that exists now, or rejects with `TOPIC_NOT_FOUND`. */
   refTo(name: TopicName): Promise<TopicRef>;
   isLoaded(name: TopicName): boolean;

@@ -21,6 +21,8 @@ export class ConsumedTopics implements TopicSet {
   /** Undefined after a change. Segments are polled, which must not list a whole namespace each time. */
   #names: Promise<readonly TopicName[]> | undefined;
   #changed: (() => void) | undefined;
+  /** Topics of a pattern that have appeared while the subscription had no consumer. */
+  #later: ReadonlySet<string> | undefined;
   #isFirst = true;
   #isFrozen = false;
 
@@ -38,6 +40,11 @@ export class ConsumedTopics implements TopicSet {
 
   isNamed({ full }: TopicName): boolean {
     return this.#topics.names?.some((name) => name.full === full) === true;
+  }
+
+  /** The subscription starts at the earliest message of such a topic. */
+  isLater({ full }: TopicName): boolean {
+    return this.#later?.has(full) === true;
   }
 
   /** While the subscription is being deleted: attaching to a further topic would create it again there. */
@@ -61,6 +68,9 @@ export class ConsumedTopics implements TopicSet {
       this.#names = undefined;
       throw error;
     });
+    const { subscription, isDurable, initial } = this.#consumer;
+    if (this.#isFirst && this.isOpen && isDurable && initial === 'latest')
+      this.#later = await this.#parts.broker.topics.laterThan(subscription, names);
     const isScalable = ({ isScalable, partition }: TopicName): boolean => isScalable === true && partition === undefined;
     for (const name of names) if (isScalable(name) && !this.#segments.has(name.full)) this.#add(name);
     const isFirst = this.#isFirst;
@@ -94,6 +104,7 @@ export class ConsumedTopics implements TopicSet {
 
   #add(name: TopicName): void {
     const changed = this.#changed;
-    if (changed !== undefined) this.#segments.set(name.full, new SegmentSet(this.#parts, name, this.#consumer, { isLate: !this.#isFirst, changed }));
+    const isLate = !this.#isFirst || this.isLater(name);
+    if (changed !== undefined) this.#segments.set(name.full, new SegmentSet(this.#parts, name, this.#consumer, { isLate, changed }));
   }
 }

@@ -172,7 +172,8 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
   #startIn(topic: TopicName, isLate: boolean): InitialPosition {
     const { subscribe, origins } = this.#options;
     const { initial, partitionStarts } = this.#readerStart;
-    const isFromStart = isLate || origins?.isNewPartition(topic) || this.#topics?.segmentsOf(topic)?.isFirstSubscription;
+    const isFromStart =
+      isLate || this.#topics?.isLater(topic) || origins?.isNewPartition(topic) || this.#topics?.segmentsOf(topic)?.isFirstSubscription;
     const start = partitionStarts.get(topic.partition ?? -1) ?? (isFromStart ? 'earliest' : initial);
     // The partition is younger than the reader, which has therefore missed whatever was trimmed from it.
     const isDueAll = start === 'earliest' && subscribe.hasGapNotices && !subscribe.isCompacted && (isLate || partitionStarts.size > 0);

@@ -48,6 +48,25 @@ t.test('a pattern → what matches now, and what is made later', async (t) => {
   t.same((await consumer.take(1)).map(text), ['order-4']);
 });
 
+t.test('a pattern that starts at the latest message → a topic that is younger than the subscription from its start', async (t) => {
+  const { base } = await frontEndUnderTest(t);
+  const open = (pattern: string) =>
+    TestClient.open(
+      base,
+      `../v3/consumer/s?subscriptionType=Shared&subscriptionInitialPosition=Latest&topicsPattern=persistent://public/default/${pattern}`,
+    );
+  for (const topic of ['order-1', 'old']) await publish(base, topic, 'too early');
+  await new Promise((resolve) => setTimeout(resolve, 5));
+  (await open('order-.*')).socket.terminate();
+  await rest(base, 'PUT', `${namespace}/order-3/partitions`, '2');
+  await rest(base, 'PUT', '/admin/v2/scalable/public/default/order-4');
+  for (const topic of ['order-2', 'order-3', 'order-4']) await publish(base, topic, topic);
+  const consumer = await open('o.*');
+  t.same((await consumer.take(3)).map(text).sort(), ['order-2', 'order-3', 'order-4']);
+  await publish(base, 'old', 'new');
+  t.same((await consumer.take(1)).map(text), ['new']);
+});
+
 t.test('a v3 path that cannot be taken → 400 with what is wrong', async (t) => {
   const { base } = await frontEndUnderTest(t);
   for (const [path, body] of [

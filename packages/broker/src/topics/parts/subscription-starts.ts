@@ -1,6 +1,8 @@
 import { comparePositions, type Position, type TopicName } from '@daybook/proto';
+import type { Clock } from '@daybook/runtime';
 import type { InitialPosition, SeekTarget } from '../../common/contract/topic.js';
 import type { Compaction } from '../../features/compaction/compaction.js';
+import { withCreationTime } from '../../features/subscriptions/base/creation-time.js';
 import { hasUsersFilter } from '../../features/subscriptions/base/subscription-id.js';
 import type { SubscriptionHost } from '../../features/subscriptions/reading/subscription-parts.js';
 import { startingAt } from '../../features/subscriptions/reading/view-position.js';
@@ -42,9 +44,11 @@ interface CursorStart {
 /** Decides where a topic's subscriptions start, and where a seek takes them. */
 export class SubscriptionStarts {
   readonly #parts: StartsParts;
+  readonly #clock: Clock;
 
-  constructor(parts: StartsParts) {
+  constructor(parts: StartsParts, clock: Clock) {
     this.#parts = parts;
+    this.#clock = clock;
   }
 
   /** Whether the waiting messages are for this subscription. Each user's filter is the first for its own. */
@@ -70,7 +74,7 @@ export class SubscriptionStarts {
     const stored = takesWaiting && !(readsView && compaction.view !== undefined) ? waitingCursorOf(log) : undefined;
     const initial = takesWaiting ? 'earliest' : wanted.initial;
     const start = stored === undefined ? initial : { position: stored.markDelete, isInclusive: false };
-    const { mark, properties } = this.at(start, readsView !== false, wanted.properties);
+    const { mark, properties } = this.at(start, readsView !== false, withCreationTime(wanted.properties, this.#clock.wallMs()));
     const cursor = begun(await log.openCursor(name, mark, await waiting.starting(mark, properties)), initial);
     if (stored !== undefined) cursor.acknowledgeLike(stored);
     // Expiry spares the compacted view, which it may be about to read.

@@ -124,7 +124,7 @@ export class Subscriptions implements SubscriptionHost {
   constructor(host: SubscriptionsHost, parts: SubscriptionsParts) {
     const { log } = parts;
     this.#parts = parts;
-    this.starts = new SubscriptionStarts(parts);
+    this.starts = new SubscriptionStarts(parts, host.clock);
     this.#host = host;
     this.#topic = parts.name;
     this.#log = log;

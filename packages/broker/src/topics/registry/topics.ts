@@ -37,6 +37,7 @@ import { IdleBacklogs } from '../upkeep/idle-backlogs.js';
 import { BundledTopics } from './bundled-topics.js';
 import { Handover, type HandoverParts } from './handover.js';
 import { InterruptedDeletions } from './interrupted-deletions.js';
+import { laterTopics } from './later-topics.js';
 import type { ServedTopicsParts } from './served-topics-parts.js';
 import { checkIncarnation, refTo, withIdentity } from './topic-identities.js';
 import { TopicListing } from './topic-listing.js';
@@ -371,6 +372,10 @@ export class ServedTopics implements Topics {
       own.push(...(await ownership.own(names)).filter((name) => bundle === undefined || ownership.bundleOf(name) === bundle));
     }
     return own;
+  }
+
+  laterThan(subscription: string, names: readonly TopicName[]): Promise<ReadonlySet<string>> {
+    return laterTopics(this.#parts, subscription, names);
   }
 
   async exists(name: TopicName): Promise<boolean> {
