@@ -417,53 +417,6 @@ export const consumingFailures: readonly KnownFailure[] = [
     ),
   },
   {
-    title: 'A consumer gets the event reset after a broker has failed, although nothing was recreated',
-    check: 'consumer-false-notice',
-    detail: /the event reset .*a fault/,
-    program: program(
-      'partitioned',
-      [
-        step(
-          'consume',
-          {
-            worker: 'worker2',
-            service: {
-              subscription: 'billing1',
-              settings: { type: 'Shared', start: 'latest', retryDelayMaxMs: 7000 },
-              topics: 'pattern',
-              style: 'receive',
-              habits: ['quick'],
-            },
-            prefetchCount: 1,
-          },
-          1000,
-        ),
-        step('kill-broker', { number: 1, durationMs: 500 }, 0),
-        step('send', { tenant: 'beta', device: 'betaServer1', keys: ['cy', 'bob'], color: 'blue' }, 204),
-        step('send', { device: 'acmeServer1', keys: ['bob'], color: 'red' }, 300),
-        step('kill-broker', { number: 2, durationMs: 500 }, 300),
-        step(
-          'consume',
-          {
-            worker: 'worker7',
-            service: {
-              subscription: 'billing1',
-              settings: { type: 'Shared', start: 'latest', retryDelayMaxMs: 7000 },
-              topics: 'pattern',
-              style: 'receive',
-              habits: ['quick'],
-            },
-            prefetchCount: 1,
-          },
-          1000,
-        ),
-        step('send', { device: 'acmeServer1', keys: ['bob', 'cy'], color: 'blue' }, 10),
-        step('kill-broker', { number: 3, durationMs: 12000 }, 100),
-      ],
-      { seed: 94, brokersCount: 3, metadataLagMaxMs: 100, shapes: { acme: 'partitioned', beta: 'partitioned' } },
-    ),
-  },
-  {
     title: 'A job waits for a busy worker of several topics or partitions, although another is idle and nobody prefetches',
     check: 'job-waits',
     detail: /\((Shared .*several topics|Key_Shared on a (partitioned|scalable) topic), several consumers/,

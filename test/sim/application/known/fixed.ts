@@ -172,4 +172,103 @@ export const fixedFaults: Readonly<Record<string, Program>> = {
     step('metadata-outage', { number: 0, durationMs: 8000 }),
     step('send', { device: 'acmeServer2', keys: ['ann', 'cy'], color: 'red' }),
   ]),
+  'history before the first message of a reader with `last` repeats one that was being written to another partition': program(
+    'partitioned',
+    [
+      step('send', { device: 'acmeServer2', keys: ['ann', 'cy'], color: 'red' }, 0),
+      step('history', { name: 'history1', device: 'tabCy1', variant: 'before a reader', restMs: 0, count: 2 }, 10),
+    ],
+    { seed: 126, latencyMaxMs: 40 },
+  ),
+  'history before the first message of a reader with `last` misses older ones, if a new message overtakes the last ones': program(
+    'partitioned',
+    [
+      step('history', { device: 'tabAnn2', variant: 'before a reader', name: 'history1', restMs: 0, count: 1000 }, 1),
+      step('history', { device: 'tabAnn2', variant: 'all', name: 'history2', restMs: 0, count: 3 }, 50),
+      step('send', { device: 'acmeServer1', keys: ['ann', 'ann', 'ann', 'ann', 'ann', 'bob'], color: 'red' }, 5),
+      step('send', { device: 'acmeServer2', keys: ['cy'], color: 'blue' }, 10),
+      step('send', { device: 'acmeServer1', keys: ['cy', 'cy'], color: 'red' }, 0),
+      step('send', { device: 'acmeServer2', keys: ['bob', 'cy'], color: 'red' }, 20),
+      step('history', { device: 'web1', variant: 'before a reader', name: 'history3', restMs: 0, count: 2 }, 105),
+      step('send', { device: 'acmeServer2', keys: ['bob'], color: 'red' }, 4),
+    ],
+    { seed: 2001046, brokersCount: 3, latencyMaxMs: 5, metadataLagMaxMs: 100 },
+  ),
+  'a filtered reader gets the event gap for messages that it had passed before its partition moved': program(
+    'partitioned',
+    [
+      step('read', { device: 'web1', variant: 'earliest', number: 0, name: 'reader1', way: 'signal', restMs: -1, prefetchCount: 1000 }, 0),
+      step('read', { device: 'web1', variant: 'last', number: 2, filter: "key = 'ann'", name: 'reader2', way: 'timeout', restMs: 0 }, 40),
+      step('send', { device: 'acmeServer2', keys: ['bob', 'bob'], color: 'blue' }, 1025),
+      step('trim', { variant: '', durationMs: 3000 }, 1320),
+    ],
+    { seed: 4001148, latencyMaxMs: 5, shapes: { acme: 'partitioned', beta: 'partitioned' }, metadataLagMaxMs: 100 },
+  ),
+  'a consumer gets the event reset, because a crash has lost the last acknowledgements': program(
+    'partitioned',
+    [
+      step(
+        'consume',
+        {
+          worker: 'worker2',
+          service: {
+            subscription: 'billing1',
+            settings: { type: 'Shared', start: 'latest', retryDelayMaxMs: 7000 },
+            topics: 'pattern',
+            style: 'receive',
+            habits: ['quick'],
+          },
+          prefetchCount: 1,
+        },
+        1000,
+      ),
+      step('kill-broker', { number: 1, durationMs: 500 }, 0),
+      step('send', { tenant: 'beta', device: 'betaServer1', keys: ['cy', 'bob'], color: 'blue' }, 204),
+      step('send', { device: 'acmeServer1', keys: ['bob'], color: 'red' }, 300),
+      step('kill-broker', { number: 2, durationMs: 500 }, 300),
+      step(
+        'consume',
+        {
+          worker: 'worker7',
+          service: {
+            subscription: 'billing1',
+            settings: { type: 'Shared', start: 'latest', retryDelayMaxMs: 7000 },
+            topics: 'pattern',
+            style: 'receive',
+            habits: ['quick'],
+          },
+          prefetchCount: 1,
+        },
+        1000,
+      ),
+      step('send', { device: 'acmeServer1', keys: ['bob', 'cy'], color: 'blue' }, 10),
+      step('kill-broker', { number: 3, durationMs: 12000 }, 100),
+    ],
+    { seed: 94, brokersCount: 3, metadataLagMaxMs: 100, shapes: { acme: 'partitioned', beta: 'partitioned' } },
+  ),
+  'a pattern misses the messages of a topic that appears while its worker restarts': program(
+    'plain',
+    [
+      step('send', { device: 'acmeServer1', keys: ['ann'], color: 'red' }, 4354),
+      step(
+        'consume',
+        {
+          worker: 'worker9',
+          service: {
+            subscription: 'billing8',
+            settings: { type: 'Shared', start: 'latest', ackTimeoutMs: 2000 },
+            topics: 'pattern',
+            style: 'run',
+            habits: ['quick', 'dies', 'dies', 'quick', 'dies', 'quick'],
+          },
+          concurrency: 4,
+          prefetchCount: 0,
+        },
+        0,
+      ),
+      step('send', { device: 'acmeServer1', keys: ['cy', 'bob', 'cy', 'ann', 'ann', 'bob'], color: 'blue' }, 20),
+      step('send-jobs', { variant: 'second-topic', keys: ['bob', 'cy', 'ann', 'ann', 'bob', 'bob', 'bob', 'cy'] }, 3),
+    ],
+    { seed: 90230, latencyMaxMs: 5 },
+  ),
 };

@@ -97,36 +97,6 @@ export const jobFailures: readonly KnownFailure[] = [
     program: answer('is stopped', 'the same'),
   },
   {
-    title: 'A pattern misses the messages of a topic that appears while its worker restarts',
-    check: 'consumer-loss',
-    detail: /since the start: \[\]\).*several topics, several consumers.*no start at the earliest/,
-    program: program(
-      'plain',
-      [
-        step('send', { device: 'acmeServer1', keys: ['ann'], color: 'red' }, 4354),
-        step(
-          'consume',
-          {
-            worker: 'worker9',
-            service: {
-              subscription: 'billing8',
-              settings: { type: 'Shared', start: 'latest', ackTimeoutMs: 2000 },
-              topics: 'pattern',
-              style: 'run',
-              habits: ['quick', 'dies', 'dies', 'quick', 'dies', 'quick'],
-            },
-            concurrency: 4,
-            prefetchCount: 0,
-          },
-          0,
-        ),
-        step('send', { device: 'acmeServer1', keys: ['cy', 'bob', 'cy', 'ann', 'ann', 'bob'], color: 'blue' }, 20),
-        step('send-jobs', { variant: 'second-topic', keys: ['bob', 'cy', 'ann', 'ann', 'bob', 'bob', 'bob', 'cy'] }, 3),
-      ],
-      { seed: 90230, latencyMaxMs: 5 },
-    ),
-  },
-  {
     title: 'The retry delay of one message postpones the timeouts of all others in a consumer that keeps keys in order',
     check: 'job-waits',
     detail: /^the retry of .*\((Exclusive|Failover|Key_Shared) .*a timeout/,

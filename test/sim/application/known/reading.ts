@@ -2,7 +2,6 @@ import { program, step } from './fixed.js';
 import type { KnownFailure } from './known-failure.js';
 
 const reader = { name: 'reader1', device: 'web1', variant: 'earliest', number: 0, way: 'loop', restMs: 0 };
-const pages = { name: 'history1', device: 'tabCy1', variant: 'before a reader', restMs: 0, count: 2 };
 const inbox = { name: 'inbox1', device: 'tabAnn1', way: 'loop' };
 const message = { device: 'acmeServer2', keys: ['ann', 'cy'], color: 'red' };
 
@@ -18,12 +17,6 @@ export const readingFailures: readonly KnownFailure[] = [
     check: 'receive-timeout',
     detail: /of inbox\d+ took/,
     program: program('plain', [step('inbox', { ...inbox, way: 'timeout' })], { latencyMaxMs: 40 }),
-  },
-  {
-    title: 'History before the first message of a reader with `last` repeats messages of that reader, on several partitions',
-    check: 'reader-repeat',
-    detail: /with its reader .* twice/,
-    program: program('partitioned', [step('send', message, 0), step('history', pages, 10)], { seed: 126, latencyMaxMs: 40 }),
   },
   {
     title: 'A reader with `last` that opens during a split misses the messages of the parent',
@@ -43,7 +36,8 @@ export const readingFailures: readonly KnownFailure[] = [
     program: program('plain', [
       step('event-source', { ...reader, device: 'tabBob', variant: 'latest', filter: "key = 'ann'" }),
       step('send', { ...message, keys: ['bob'] }, 500),
-      step('trim', { durationMs: 3000 }, 500),
+      step('reset-connections', { number: 0, durationMs: 3000 }, 500),
+      step('trim', { durationMs: 3000 }),
       step('send', message, 15_000),
     ]),
   },
@@ -190,41 +184,5 @@ export const readingFailures: readonly KnownFailure[] = [
     check: 'work-for-readers',
     detail: /after a transaction/,
     program: program('plain', [step('count-waiting-work', { change: 'a transaction' })]),
-  },
-  {
-    title: 'History before the first message of a reader with `last` misses messages that were sent while that opened, on several partitions',
-    check: 'reader-loss',
-    detail: /with its reader .* missed m\d+ from before it opened/,
-    kinds: [['history']],
-    program: program(
-      'partitioned',
-      [
-        step('history', { device: 'tabAnn2', variant: 'before a reader', name: 'history1', restMs: 0, count: 1000 }, 1),
-        step('history', { device: 'tabAnn2', variant: 'all', name: 'history2', restMs: 0, count: 3 }, 50),
-        step('send', { device: 'acmeServer1', keys: ['ann', 'ann', 'ann', 'ann', 'ann', 'bob'], color: 'red' }, 5),
-        step('send', { device: 'acmeServer2', keys: ['cy'], color: 'blue' }, 10),
-        step('send', { device: 'acmeServer1', keys: ['cy', 'cy'], color: 'red' }, 0),
-        step('send', { device: 'acmeServer2', keys: ['bob', 'cy'], color: 'red' }, 20),
-        step('history', { device: 'web1', variant: 'before a reader', name: 'history3', restMs: 0, count: 2 }, 105),
-        step('send', { device: 'acmeServer2', keys: ['bob'], color: 'red' }, 4),
-      ],
-      { seed: 2001046, brokersCount: 3, latencyMaxMs: 5, metadataLagMaxMs: 100 },
-    ),
-  },
-  {
-    title: 'A reader that has prefetched everything gets the event gap when its partition moves and is trimmed',
-    check: 'gap-false',
-    detail: /it has missed nothing, on a (partitioned|scalable) topic/,
-    kinds: [['trim', 'truncate']],
-    program: program(
-      'partitioned',
-      [
-        step('read', { device: 'web1', variant: 'earliest', number: 0, name: 'reader1', way: 'signal', restMs: -1, prefetchCount: 1000 }, 0),
-        step('read', { device: 'web1', variant: 'last', number: 2, filter: "key = 'ann'", name: 'reader2', way: 'timeout', restMs: 0 }, 40),
-        step('send', { device: 'acmeServer2', keys: ['bob', 'bob'], color: 'blue' }, 1025),
-        step('trim', { variant: '', durationMs: 3000 }, 1320),
-      ],
-      { seed: 4001148, latencyMaxMs: 5, shapes: { acme: 'partitioned', beta: 'partitioned' }, metadataLagMaxMs: 100 },
-    ),
   },
 ];
