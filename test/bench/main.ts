@@ -11,6 +11,7 @@ import { features } from './sections/features.js';
 import { growth } from './sections/growth.js';
 import { inbox } from './sections/inbox.js';
 import { java, javaSystems } from './sections/java.js';
+import { jobs } from './sections/jobs.js';
 import { drain, tail } from './sections/latency.js';
 import { live, liveCluster } from './sections/live.js';
 import { neighbours } from './sections/neighbours.js';
@@ -71,6 +72,7 @@ const sections: Record<string, Section> = {
   'scale-out': { measure: scaleOut, systems: ['daybook'], flags: ['scale'] },
   live: { measure: live, systems: ['daybook'], flags: ['users'] },
   'live-cluster': { measure: liveCluster, systems: ['daybook'], flags: ['users'] },
+  jobs: { measure: jobs, systems: ['daybook'], flags: ['rows', 'turns', 'scale'] },
   inbox: { measure: inbox, systems: ['daybook'], flags: ['scale'] },
   presence: { measure: presence, systems: ['daybook'], flags: ['scale'] },
   'fan-out': { measure: fanOut, systems: ['daybook'], flags: ['rows', 'turns', 'scale'] },
@@ -96,7 +98,7 @@ const usage = `npm run bench -- [SECTION...] [FLAGS]
 
 Runs the sections (default: those of docs/benchmarks.md), prints their tables and replaces those in that page and the README.
 Daybook runs on the image's Node.js. Needs Linux, a JDK, Maven, OpenSSL, micromamba and, for clusters, ZooKeeper (apt-get install zookeeper).
-NATS and Centrifugo need Go, or NATS_SERVER and CENTRIFUGO. PULSAR_HOME avoids downloading Pulsar.
+NATS and Centrifugo need Go, or NATS_SERVER and CENTRIFUGO. PULSAR_HOME and REDIS_SERVER avoid downloading Pulsar and Redis.
 
 Sections: ${Object.keys(sections).join(', ')}
 

@@ -29,13 +29,17 @@ interface Place {
   readonly binaryPort: number;
 }
 
-/** The folder of the `node` that the image has, installed on first use. */
-export function imageNodeFolder(): string {
-  const major = /node:(\d+)/.exec(readFileSync(join(root, 'deploy/Dockerfile'), 'utf8'))?.[1];
-  const prefix = join(root, `node_modules/.cache/nodejs-${major}`);
-  const words = ['create', '-q', '-y', '-p', prefix, '--override-channels', '-c', 'conda-forge', `nodejs=${major}`];
-  if (!existsSync(join(prefix, 'bin/node'))) execFileSync('micromamba', words, { stdio: ['ignore', 2, 2], timeout: 300_000 });
+/** The folder with the programs of a package from conda-forge, installed on first use. */
+export function condaFolder(name: string, version: string, program: string = name): string {
+  const prefix = join(root, `node_modules/.cache/${name}-${version}`);
+  const words = ['create', '-q', '-y', '-p', prefix, '--override-channels', '-c', 'conda-forge', `${name}=${version}`];
+  if (!existsSync(join(prefix, 'bin', program))) execFileSync('micromamba', words, { stdio: ['ignore', 2, 2], timeout: 300_000 });
   return join(prefix, 'bin');
+}
+
+/** The folder of the `node` that the image has. */
+export function imageNodeFolder(): string {
+  return condaFolder('nodejs', /node:(\d+)/.exec(readFileSync(join(root, 'deploy/Dockerfile'), 'utf8'))?.[1] as string, 'node');
 }
 
 /** Pulsar's distribution: `PULSAR_HOME`, or a cached download from Maven Central. */
