@@ -170,10 +170,10 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
   async #findStart(search: StartSearch, { isOver }: Opening): Promise<void> {
     const { broker, clock, topic, subscribe } = this.#options;
     const { initial, partitionStarts } = this.#readerStart;
-    const { order = [], ...found } = await findStart({ broker, caller: subscribe.caller, isOver }, topic, search, subscribe.filter);
+    const { order, ...found } = await findStart({ broker, caller: subscribe.caller, isOver }, topic, search, subscribe.filter);
     this.#start = { initial, partitionStarts: new Map([...found.partitionStarts, ...partitionStarts]) };
     if (found.hasMissed) this.missed();
-    if (order.every(({ partition }) => partition === order[0]?.partition)) return;
+    if (order === undefined) return;
     const released = (): void => clock.endOfTurn(() => this.writable());
     this.#opening = new OpeningOrder(clock, order, { deliver: (from, deliveries) => this.#client.deliver(from, deliveries), released });
   }
@@ -181,7 +181,8 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
   #startIn(topic: TopicName, isLate: boolean): InitialPosition {
     const { subscribe, origins } = this.#options;
     const { initial, partitionStarts } = this.#readerStart;
-    const isFromStart = isLate || origins?.isNewPartition(topic) || this.#topics?.segmentsOf(topic)?.isFirstSubscription;
+    const isFromStart =
+      isLate || this.#topics?.isLater(topic) || origins?.isNewPartition(topic) || this.#topics?.segmentsOf(topic)?.isFirstSubscription;
     const start = partitionStarts.get(topic.partition ?? -1) ?? (isFromStart ? 'earliest' : initial);
     // The partition is younger than the reader, which has therefore missed whatever was trimmed from it.
     const isDueAll = start === 'earliest' && subscribe.hasGapNotices && !subscribe.isCompacted && (isLate || partitionStarts.size > 0);

@@ -124,7 +124,7 @@ export class Subscriptions implements SubscriptionHost {
   constructor(host: SubscriptionsHost, parts: SubscriptionsParts) {
     const { log } = parts;
     this.#parts = parts;
-    this.starts = new SubscriptionStarts(parts);
+    this.starts = new SubscriptionStarts(parts, host.clock);
     this.#host = host;
     this.#topic = parts.name;
     this.#log = log;
@@ -452,7 +452,7 @@ export class Subscriptions implements SubscriptionHost {
     if (reason === 'unloaded') this.applyFilters();
     this.#feed?.close();
     this.#index?.stop();
-    this.#notices?.stop();
+    this.#notices?.stop({ isMoving: reason === 'unloaded' });
     for (const subscription of this.list()) subscription.close(reason);
   }
 
