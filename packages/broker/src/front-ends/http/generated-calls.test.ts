@@ -133,7 +133,11 @@ t.test('REST: any name wherever one may stand → never a fault of the server', 
 t.test('REST: any method, query and body on any path → never a fault of the server', (t) =>
   withBroker(t, (call) =>
     fc.assert(
-      fc.asyncProperty(calls, ({ method, path, query, body }) => call(method, path + query, body)),
+      fc.asyncProperty(calls, async ({ method, path, query, body }) => {
+        // An earlier call may have begun an import, during which an event stream gets 503 so that its client comes back.
+        if (method === 'GET' && path.startsWith('/topics/')) await call('DELETE', `${path.replace('/topics/', '/admin/v2/backup/')}/load`);
+        await call(method, path + query, body);
+      }),
       { seed: 1, numRuns: 1500 },
     ),
   ),
