@@ -9,6 +9,7 @@ import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
 import { explainLedger } from '../diagnosis/explain-ledger.js';
 import { internalInfoJson, internalStatsJson, ledgerRecords } from '../diagnosis/internal-stats.js';
 import { historyCalls } from '../scan/history-calls.js';
+import { jobCalls } from '../scan/job-calls.js';
 import { LogScan } from '../scan/log-scan.js';
 import type { AdminParts } from './admin-parts.js';
 
@@ -22,6 +23,7 @@ export function loadedTopicCalls({ broker, clock }: AdminParts, topic: Topic, ca
   const subject = { topic: name.full, broker: broker.brokerId };
   return {
     ...historyCalls({ clock, memory: broker.memory }, topic as PersistentTopic, caller),
+    ...jobCalls({ clock, memory: broker.memory }, topic as PersistentTopic, caller),
     async stats(options) {
       await topic.lookAtAges(agesMaxMs, { ofAll: options.getEarliestTimeInBacklog === true });
       return withoutParts(topic.stats(), options);

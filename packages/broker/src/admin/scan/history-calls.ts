@@ -1,4 +1,4 @@
-import type { Position } from '@daybook/proto';
+import type { Position, TopicName } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
 import { takeTurn } from '@daybook/runtime/internal';
 import {
@@ -44,21 +44,34 @@ function slotsOf(clock: Clock, memory: MessageMemory): Record<'ofOwners' | 'ofTo
   return own;
 }
 
-/** Serves history and read marks at a topic's owner, under the filter of the caller's token and at its cost. */
-export function historyCalls({ clock, memory }: { clock: Clock; memory: MessageMemory }, topic: PersistentTopic, caller: Caller): HistoryCalls {
-  const { log, name } = topic;
+export interface ReadParts {
+  readonly clock: Clock;
+  readonly memory: MessageMemory;
+}
+
+/** Runs a read of a topic's log in its turn, at the caller's cost. */
+export async function inReadSlot<T>(
+  { clock, memory }: ReadParts,
+  name: TopicName,
+  caller: Caller,
+  read: (work: UnpackWork) => Promise<T>,
+): Promise<T> {
   const work = { clock, owner: workOwner(caller, name.tenant), memory: memory.delivering };
-  const reading = async <T>(read: (history: PartitionHistory) => Promise<T>): Promise<T> => {
-    await takeTurn(clock, work.owner, cpuMs.call);
-    const run = (): Promise<T> => withReadMemory(memory, name.tenant, () => read(new PartitionHistory(topic, work, caller)));
-    const { ofOwners, ofTopics } = slotsOf(clock, memory);
-    return ofOwners.run(work.owner, () => ofTopics.run(name.full, run));
-  };
+  await takeTurn(clock, work.owner, cpuMs.call);
+  const { ofOwners, ofTopics } = slotsOf(clock, memory);
+  return ofOwners.run(work.owner, () => ofTopics.run(name.full, () => withReadMemory(memory, name.tenant, () => read(work))));
+}
+
+/** Serves history and read marks at a topic's owner, under the filter of the caller's token and at its cost. */
+export function historyCalls(parts: ReadParts, topic: PersistentTopic, caller: Caller): HistoryCalls {
+  const { log, name } = topic;
+  const reading = <T>(read: (history: PartitionHistory) => Promise<T>): Promise<T> =>
+    inReadSlot(parts, name, caller, (work) => read(new PartitionHistory(topic, work, caller)));
   return {
     history: (request) => reading((history) => history.step(request)),
     async locate({ ids }) {
       const located: (MessageIds | null)[] = [];
-      await takeTurn(clock, work.owner, ids.length * cpuMs.id);
+      await takeTurn(parts.clock, workOwner(caller, name.tenant), ids.length * cpuMs.id);
       for (const id of ids) located.push(log.ledger(id.ledgerId) === undefined ? null : await withBatchSize(log, id));
       return located;
     },

@@ -7,6 +7,7 @@ import type { History, NamespaceMetrics, Survey, SurveyRequest, TopicRow } from 
 import type { Identity } from './gate.js';
 import type { HistoryCalls } from './history.js';
 import type { FoundKeys } from './idempotency.js';
+import type { JobCalls } from './jobs.js';
 import type { QuotaValues } from './quotas.js';
 import type { Resends, StoredSends } from './resends.js';
 import type { ScanRequest, ScanResult } from './scan.js';
@@ -80,7 +81,7 @@ export interface StatsOptions {
 }
 
 /** The calls that read or maintain a loaded topic. */
-export interface LoadedTopicCalls extends HistoryCalls {
+export interface LoadedTopicCalls extends HistoryCalls, JobCalls {
   stats(body: StatsOptions): Promise<TopicStats>;
   /** The result is Pulsar's PersistentTopicInternalStats. */
   internalStats(body: { readonly withMetadata: boolean }): Promise<object>;

@@ -86,6 +86,7 @@ export const topicErrors = defineErrors('TOPIC', {
     retry: 'never',
     text: (id: string, topic: string) => `Message id ${id} does not belong to ${topic}: check the topic and the partition`,
   },
+  NOT_ONE_MESSAGE: { retry: 'never', text: (id: string, cause: string) => `Message id ${id} does not name one message: ${cause}` },
   NOTHING_TO_EXPIRE: {
     retry: 'later',
     text: (subscription: string, topic: string) =>

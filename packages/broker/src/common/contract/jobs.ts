@@ -1,3 +1,4 @@
+import type { Position } from '@daybook/proto';
 import type { MessageRef } from './dead-letters.js';
 
 /** A message that a consumer holds, or that has failed before. Every other unacknowledged message is waiting or delayed. */
@@ -17,3 +18,42 @@ export interface KnownJob {
 
 /** What a job was when it was cancelled. A delayed or retrying job counts as `waiting`. */
 export type CancelledJob = 'waiting' | 'running' | 'finished';
+
+/** In the order of a listing. */
+export const jobStates = ['running', 'retrying', 'waiting', 'delayed'] as const;
+export type JobState = (typeof jobStates)[number];
+
+export interface ListedJob {
+  /** As a consumer sees it. */
+  readonly id: string;
+  readonly key: string | undefined;
+  readonly state: JobState;
+  readonly failures: number;
+  readonly reason: string | undefined;
+  readonly publishTime: string;
+  /** When a delayed job is due, a retrying one is tried again, or a running one times out. */
+  readonly time: string | undefined;
+  readonly consumer: string | undefined;
+}
+
+export interface JobList {
+  readonly counts: Readonly<Record<JobState, number>>;
+  /** The states that may have more jobs than were counted. */
+  readonly lowerBounds: readonly JobState[];
+  readonly jobs: readonly ListedJob[];
+}
+
+export interface JobsRequest {
+  readonly subscription: string;
+  readonly state: JobState | undefined;
+  readonly count: number;
+  /** How many partitions share the limits of the request. */
+  readonly partitions: number;
+}
+
+/** The calls to a topic's owner. They need the feature `jobCalls`. */
+export interface JobCalls {
+  jobs(body: JobsRequest): Promise<JobList>;
+  /** Resolves with null if the id is not from this log. `batchIndex` is as in `AnyMessageId`. */
+  cancelJob(body: { readonly subscription: string; readonly position: Position; readonly batchIndex: number }): Promise<CancelledJob | null>;
+}

@@ -1,3 +1,4 @@
+import { jobStates } from '../../common/contract/jobs.js';
 import { noConsumerStats, noPublisherStats, noSubscriptionStats, noTopicStats } from '../../common/contract/topic-stats.js';
 import type { JsonSchema } from './route.js';
 
@@ -75,3 +76,15 @@ export const subscriptionReasons = all(
   { topic: text, broker: text, subscription: text, backlog: number, reasons },
   { missing: ['broker', 'subscription', 'backlog'] },
 );
+
+const jobState: JsonSchema = { enum: jobStates };
+const listedJob = all(
+  { id: text, key: text, state: jobState, failures: number, reason: text, publishTime: text, time: text, consumer: text },
+  { missing: ['key', 'reason', 'time', 'consumer'] },
+);
+export const jobList: JsonSchema = all({
+  counts: all(Object.fromEntries(jobStates.map((state) => [state, number]))),
+  lowerBounds: { type: 'array', items: jobState },
+  jobs: { type: 'array', items: listedJob },
+});
+export const cancelledJob: JsonSchema = all({ state: { enum: ['waiting', 'running', 'finished'] } });

@@ -7,10 +7,11 @@ import type { Delivery } from '../../../common/contract/topic.js';
 import { ChunkJoiner, isLeadingChunk, qualifiedUuid } from '../../../common/payloads/chunks.js';
 import { batchedMetadata, plainMetadata } from '../../../common/payloads/message-line-format.js';
 import { readUnpacked, type Unpacked, type UnpackWork } from '../../../common/payloads/unpack.js';
-import { justBefore, type ManagedLedger, type StoredEntry } from '../../../storage/managed-ledger-api.js';
+import { beforeAll, justBefore, type ManagedLedger, type StoredEntry } from '../../../storage/managed-ledger-api.js';
 import { isAbortedOrTrimmed } from '../../../storage/visibility.js';
 import { EntryDelivery } from '../base/consumer.js';
 import { storedAtMs } from './entry-times.js';
+import { readPositions } from './read-positions.js';
 
 const windowEntries = { first: 16, max: 500 };
 const windowBytesMax = 1024 * 1024;
@@ -72,10 +73,21 @@ export class MessageReader {
     this.#work = work;
   }
 
-  async *steps(range: ScanRange): AsyncGenerator<ScanStep> {
-    const { direction, from, accepts } = range;
+  steps(range: ScanRange): AsyncGenerator<ScanStep> {
+    return this.#steps(this.#entries(range), range);
+  }
+
+  /** Reads only the entries at these ascending positions. */
+  stepsAt(positions: readonly Position[], accepts: ScanRange['accepts']): AsyncGenerator<ScanStep> {
+    return this.#steps(this.#entriesAt(positions), { direction: 'forward', from: cursorAfter(beforeAll), accepts });
+  }
+
+  async *#steps(
+    entries: AsyncIterable<StoredEntry | Position>,
+    { direction, from, accepts }: Pick<ScanRange, 'direction' | 'from' | 'accepts'>,
+  ): AsyncGenerator<ScanStep> {
     const isForward = direction === 'forward';
-    for await (const entry of this.#entries(range)) {
+    for await (const entry of entries) {
       if (!('payload' in entry)) {
         yield { messages: [], cursor: cursorAfter(entry) };
         continue;
@@ -102,6 +114,21 @@ export class MessageReader {
     for await (const part of message === undefined ? [] : this.#chunksBefore(position, message))
       if (part.message?.metadata.chunkId === 0) return part.entry.position;
     return undefined;
+  }
+
+  /** The earlier chunks of the message at this position, as far as one scan may search for them. */
+  async leadingChunksOf(position: Position, message: StoredMessage): Promise<Position[]> {
+    const chunks: Position[] = [];
+    for await (const { entry } of this.#chunksBefore(position, message)) chunks.push(entry.position);
+    return chunks;
+  }
+
+  async *#entriesAt(positions: readonly Position[]): AsyncGenerator<StoredEntry> {
+    for (let at = 0; at < positions.length; ) {
+      const { entries, count } = await readPositions(this.#log, positions.slice(at, at + windowEntries.max), { bytesMax: windowBytesMax });
+      yield* entries;
+      at += count;
+    }
   }
 
   #entries({ direction, from, after, upTo, only, expectedCount }: ScanRange): AsyncGenerator<StoredEntry | Position> {

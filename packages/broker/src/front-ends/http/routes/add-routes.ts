@@ -30,6 +30,7 @@ import { addPublishRoutes } from './messages/publish.js';
 import { addPolicyRoutes } from './policies/policies.js';
 import { addPolicySourceRoutes } from './policies/policy-sources.js';
 import { addDeadLetterRoutes } from './subscriptions/dead-letters.js';
+import { addJobRoutes } from './subscriptions/jobs.js';
 import { guardingSubscriptions } from './subscriptions/subscription-guard.js';
 import { addSubscriptionNotes } from './subscriptions/subscription-notes.js';
 import { addSubscriptionRoutes } from './subscriptions/subscriptions.js';
@@ -66,6 +67,7 @@ export function addRoutes(server: Routes, context: RouteContext, metrics: Metric
   addExplainRoutes(routes, context);
   addSubscriptionRoutes(routes, context);
   addSubscriptionNotes(routes, context);
+  addJobRoutes(routes, context);
   addPeekRoutes(routes, context);
   addDeadLetterRoutes(routes, context);
   addStorageRoutes(routes, context);

@@ -94,7 +94,7 @@ export interface PartitionResult<T> {
 }
 
 /**
- * Makes a call at each of {@link targetsOf}, and throws the first error. A partition that lacks the subscription or the dead letters
+ * Makes a call at each of `only`, or else of {@link targetsOf}, and throws the first error. A partition that lacks the subscription or the dead letters
  * in question is left out, unless all of them do.
  */
 export async function askPartitions<N extends keyof TopicCalls>(
@@ -102,8 +102,9 @@ export async function askPartitions<N extends keyof TopicCalls>(
   call: Call,
   name: N,
   body: BodyOf<TopicCalls[N]>,
+  only?: readonly TopicRef[],
 ): Promise<PartitionResult<ResultOf<TopicCalls[N]>>[]> {
-  const targets = await targetsOf(context, call);
+  const targets = only ?? (await targetsOf(context, call));
   const outcomes = await context.broker.cluster.atEach(targets, call, { patienceMs }).call(name, () => body);
   const isUnconcerned = (error: unknown): boolean => topicErrors.SUBSCRIPTION_NOT_FOUND.is(error) || topicErrors.NO_DEAD_LETTERS.is(error);
   const hasResult = outcomes.some((outcome) => 'result' in outcome);

@@ -10,12 +10,12 @@ import { partitionsOf, type RouteContext } from '../base/route-context.js';
 
 /**
  * The permission `consume` covers every subscription of a topic. These routes let a role change only the subscriptions that it
- * has created or consumed, that it was granted, or that have its name. Any role may still connect a consumer.
+ * has created or consumed, that it was granted, or that have its name. Any role may still connect a consumer, and cancel a job.
  */
 export function guardingSubscriptions(routes: Routes, context: RouteContext): Routes {
   return wrapping(routes, (handler, schema, { method, path, rule }) => {
     const isChange = ['PUT', 'POST', 'DELETE'].includes(method) && !schema.isRead && !path.endsWith('/analyzeBacklog');
-    if (!isChange || rule !== 'consumer' || !path.includes('/:subscription')) return handler;
+    if (!isChange || schema.isClientUse || rule !== 'consumer' || !path.includes('/:subscription')) return handler;
     return (method === 'PUT' && path.endsWith('/:subscription') ? recordingCreator : refusingOthers)(context, handler);
   });
 }

@@ -1,0 +1,217 @@
+import { encodeMessage, joinBatch, messageIdText, parseTopicName } from '@daybook/proto';
+import { parseAnyMessageId } from '@daybook/proto/browser';
+import { until } from '@daybook/runtime/testing';
+import t from 'tap';
+import { topicErrors } from '../../common/contract/errors.js';
+import { pruned } from '../../common/rules/segment-layout.js';
+import { twoBrokers } from '../../front-ends/http/testing/two-brokers.js';
+import { rest } from '../../front-ends/shared/testing/front-end-under-test.js';
+import { tokenOf } from '../../front-ends/shared/testing/tokens.js';
+
+const shop = 'persistent/acme/shop';
+const lists = { properties: [], replicateTo: [], encryptionKeys: [], compactedBatchIndexes: [] };
+const none = { running: 0, retrying: 0, waiting: 0, delayed: 0 };
+const hourMs = 3_600_000;
+
+const single = (key: string, more: object = {}) => ({ payload: Buffer.from(key), partitionKey: key, ...more });
+const batch = (keys: string[]) => ({
+  payload: joinBatch(keys.map((key) => ({ metadata: { partitionKey: key, properties: [] }, payload: Buffer.from(key) }))),
+  messagesInBatch: keys.length,
+});
+const chunk = (chunkId: number) => single('large', { uuid: 'u', chunkId, chunksCount: 3, totalChunkBytes: 15 });
+const cancelPath = (id: string, topic = 'orders', subscription = 'keep') =>
+  `${shop}/${topic}/subscription/${subscription}/jobs/${encodeURIComponent(id)}/cancel`;
+
+/** Every request goes to the broker that does not own the topics. */
+async function setUp(t) {
+  const two = await twoBrokers(t);
+  let sequenceId = 0n;
+  const load = (name = 'orders') => two.owner.broker.topics.load(parseTopicName(`acme/shop/${name}`), { create: false });
+  /** Stores entries exactly as given, and resolves with the position of the last. */
+  const store = async (entries: { payload: Buffer }[], name = 'orders') => {
+    const topic = await load(name);
+    let storedCount = 0;
+    const session = { published: (_first, count) => (storedCount += count), publishFailed() {}, ended() {} };
+    const producer = await topic.addProducer({ caller: { role: undefined, address: '' } }, session);
+    for (const { payload, ...more } of entries) {
+      const metadata = { ...lists, producerName: 'p', sequenceId: sequenceId++, publishTimeMs: 1.7e12 + Number(sequenceId), ...more };
+      producer.publish(encodeMessage({ metadata, payload }), metadata);
+    }
+    await until(() => storedCount === entries.length);
+    producer.close();
+    return topic.lastPosition;
+  };
+  const list = async (query = '', topic = 'orders') => (await two.call('GET', `${shop}/${topic}/subscription/keep/jobs?${query}`)).json;
+  const cancel = async (id: string, topic?: string, role?: string) => {
+    const { status, json } = await two.call('POST', cancelPath(id, topic), undefined, role);
+    return status === 200 ? json.state : `${status} ${json.reason}`;
+  };
+  const consume = (query: string) => two.open(`consumer/${shop}/orders/keep?subscriptionType=Shared&consumerName=worker&${query}`);
+  return { ...two, load, store, list, cancel, consume };
+}
+
+const statesOf = ({ jobs }): string[] => jobs.map(({ key, state }) => `${key} ${state}`);
+
+t.test('jobs are counted and listed by message, and cancelled one by one', async (t) => {
+  const { store, list, cancel, consume, call, changes } = await setUp(t);
+  const deliverAtMs = Date.now() + hourMs;
+  await store([
+    single('later', { deliverAtMs }),
+    single('a'),
+    chunk(0),
+    batch(['b', 'c', 'd']),
+    chunk(1),
+    chunk(2),
+    single('due', { deliverAtMs: 1 }),
+  ]);
+  const idle = await list();
+  t.same([idle.counts, idle.lowerBounds], [{ ...none, waiting: 6, delayed: 1 }, []], 'without a consumer');
+  const ids = Object.fromEntries(idle.jobs.map(({ key, id }) => [key, id]));
+  const [delayed] = (await list('state=delayed')).jobs;
+  t.same([delayed.key, Date.parse(delayed.time), delayed.failures], ['later', deliverAtMs, 0]);
+  t.same(statesOf(await list('count=2')), ['a waiting', 'b waiting']);
+
+  for (const key of ['c', 'large', 'later']) t.same([await cancel(ids[key]), await cancel(ids[key])], ['waiting', 'finished'], key);
+  t.match(changes.at(-2), { role: 'root', state: 'waiting', path: /jobs\/.+\/cancel$/ });
+  await call('PUT', `${shop}/orders/unload`);
+  t.same(statesOf(await list()), ['a waiting', 'b waiting', 'd waiting', 'due waiting'], 'a cancellation is stored');
+
+  const worker = await consume('receiverQueueSize=1');
+  t.match(await worker.take(1), [{ messageId: ids.a }]);
+  t.match((await list()).jobs[0], { id: ids.a, state: 'running', consumer: 'worker' });
+  t.same([await cancel(ids.a), await cancel(ids.due)], ['running', 'waiting']);
+  await until(async () => (await list()).counts.running === 2);
+  t.same(statesOf(await list()), ['b running', 'd running']);
+  t.same([await cancel(ids.b), await cancel(ids.d)], ['running', 'running']);
+  t.match((await call('GET', `${shop}/orders/stats`)).json, { subscriptions: { keep: { msgBacklog: 0 } } }, 'no chunk is left');
+});
+
+t.test('a retrying job has its failures, its reason and the time of its next try', async (t) => {
+  const { store, list, cancel, consume } = await setUp(t);
+  await store([batch(['a', 'b'])]);
+  const worker = await consume(`negativeAckRedeliveryDelay=${hourMs}`);
+  const [{ messageId }] = await worker.take(2);
+  worker.send({ type: 'negativeAcknowledge', messageId, reason: 'card declined' });
+  await until(async () => (await list()).counts.running < 2);
+  const { counts, jobs } = await list('state=retrying');
+  t.same(counts, { ...none, running: 1, retrying: 1 });
+  t.match(jobs, [{ id: messageId, key: 'a', failures: 1, reason: 'card declined' }]);
+  t.ok(Math.abs(Date.parse(jobs[0]?.time) - Date.now() - hourMs) < 60_000);
+  t.equal(await cancel(messageId), 'waiting');
+  t.same(statesOf(await list()), ['b running']);
+});
+
+t.test('a long backlog gives lower bounds, and hides no running job', async (t) => {
+  const { store, list, consume, load } = await setUp(t);
+  await store(Array(10_500).fill(single('later', { deliverAtMs: Date.now() + hourMs })));
+  const last = await store([single('a')]);
+  await (await consume('receiverQueueSize=1')).take(1, 30_000);
+  await store([single('b')]);
+  const long = await list('count=1');
+  t.same([long.counts, long.lowerBounds, statesOf(long)], [{ ...none, running: 1, delayed: 10_000 }, ['waiting', 'delayed'], ['a running']]);
+  const topic = await load();
+  const { cursor } = topic.subscriptions.get('keep');
+  cursor.acknowledgeUnread(topic.log.next(cursor.markDelete), topic.log.previous(last));
+  const short = await list();
+  t.same([short.counts, short.lowerBounds], [{ ...none, running: 1, waiting: 1, delayed: 1 }, []], 'acknowledged entries cost nothing');
+});
+
+t.test('only what the subscription would receive is a job', async (t) => {
+  const { store, list, cancel, call } = await setUp(t);
+  await call('PUT', `${shop}/orders/subscription/keep/properties`, { 'daybook.filter': "key = 'a'" });
+  const mixed = await store([batch(['a', 'b'])]);
+  const foreign = await store([single('a', { onlyForSubscription: 'other' })]);
+  t.same(statesOf(await list()), ['a waiting']);
+  t.same([await cancel(`${mixed.ledgerId}:${mixed.entryId}:1`), await cancel(`${foreign.ledgerId}:${foreign.entryId}`)], ['finished', 'finished']);
+});
+
+for (const [shape, path, body] of [
+  ['partitioned', `${shop}/parts/partitions`, 3],
+  ['scalable', 'scalable/acme/shop/parts?numInitialSegments=3', undefined],
+])
+  t.test(`a ${shape} topic has one list, and takes every form of an id`, async (t) => {
+    const { store, list, cancel, call } = await setUp(t);
+    await call('PUT', path, body);
+    await call('PUT', `${shop}/parts/subscription/keep`, 'earliest');
+    for (const partition of [2, 0, 1, 2]) await store([single(`in ${partition}`)], `parts-partition-${partition}`);
+    if (shape === 'scalable') t.equal((await call('POST', 'scalable/acme/shop/parts/split/2')).status, 204);
+    const all = await list('', 'parts');
+    t.same([all.counts.waiting, all.jobs.map(({ key }) => key)], [4, ['in 2', 'in 0', 'in 1', 'in 2']]);
+    const [, b, c, d] = all.jobs.map(({ id }) => parseAnyMessageId(id));
+    t.match(await cancel(messageIdText(b.ledgerId, b.entryId, 1, -1, 0), 'parts'), /^409 .*does not belong/, 'another partition');
+    t.match(await cancel(messageIdText(999_999, 0, 7, -1, 0), 'parts'), /^409 .*does not belong/, 'no such partition');
+    const forms = [all.jobs[0].id, `${b.ledgerId}:${b.entryId}`, `${c.ledgerId}:${c.entryId}:1`, `${d.ledgerId}:${d.entryId}:2:-1`];
+    for (const id of forms) t.same([await cancel(id, 'parts'), await cancel(id, 'parts')], ['waiting', 'finished'], id);
+    t.same((await list('', 'parts')).counts, none);
+  });
+
+t.test('a job of a pruned segment is finished', async (t) => {
+  const { store, cancel, call, owner } = await setUp(t);
+  await call('PUT', 'scalable/acme/shop/parts');
+  await call('PUT', `${shop}/parts/subscription/keep`, 'earliest');
+  const { ledgerId, entryId } = await store([single('a')], 'parts-partition-0');
+  await call('POST', 'scalable/acme/shop/parts/split/0');
+  const name = parseTopicName('acme/shop/parts');
+  const { incarnation } = await owner.broker.partitionedTopics.find(name);
+  await owner.broker.partitionedTopics.changeLayout({ name, incarnation }, (layout) => pruned(layout, 0));
+  await until(async () => (await call('GET', 'scalable/acme/shop/parts')).json.segments[0] === undefined);
+  for (const id of [messageIdText(ledgerId, entryId, 0, -1, 0), `${ledgerId}:${entryId}:0`]) t.equal(await cancel(id, 'parts'), 'finished', id);
+  t.match(await cancel(messageIdText(ledgerId, entryId, 3, -1, 0), 'parts'), /^409/);
+});
+
+t.test('a trimmed job is finished, and a wrong request names its cause', async (t) => {
+  const { store, cancel, call, load, other } = await setUp(t);
+  const old = await store([single('old')]);
+  await call('POST', `${shop}/orders/subscription/keep/skip_all`);
+  await call('DELETE', `${shop}/orders/truncate`);
+  await call('PUT', `${shop}/orders/unload`);
+  t.equal((await load()).log.ledger(old.ledgerId), undefined);
+  t.equal(await cancel(`${old.ledgerId}:${old.entryId}`), 'finished');
+
+  const { ledgerId } = await store([batch(['a', 'b']), chunk(0)]);
+  const refusals = {
+    nonsense: /^400 The job must be a message id/,
+    [`@${ledgerId}:0:-1:0`]: /^400 .*A cursor/,
+    [messageIdText(-1, -1, -1, -1, 0)]: /^400 .*duplicate/,
+    [`${ledgerId}:0`]: /^400 .*index from 0 to 1/,
+    [`${ledgerId}:0:2`]: /^400 .*index from 0 to 1/,
+    [`${ledgerId}:1`]: /^400 .*is a chunk/,
+    [`${ledgerId}:2`]: /^409 .*does not belong/,
+    [`${ledgerId + 1000}:0`]: /^409 .*does not belong/,
+  };
+  for (const [id, refusal] of Object.entries(refusals)) t.match(await cancel(id), refusal, id);
+  t.match(await cancel(`${ledgerId}:0:0`, 'missing'), /^404 .*missing/);
+  const jobs = `${shop}/orders/subscription/keep/jobs`;
+  t.match(await call('POST', cancelPath(`${old.ledgerId}:0`, 'orders', 'nobody')), { status: 404, text: /nobody/ });
+  t.match(await call('GET', `${shop}/orders/subscription/nobody/jobs`), { status: 404, text: /nobody/ });
+  t.match(await call('GET', `non-${jobs}`), { status: 405 });
+  for (const query of ['state=done', 'count=1001', 'count=x']) t.match(await call('GET', `${jobs}?${query}`), { status: 400 }, query);
+  t.match((await call('GET', jobs)).json, { counts: { waiting: 2 } }, 'nothing was cancelled');
+
+  other.broker.features.refusal = (feature) => topicErrors.UPGRADE_PENDING(feature, 7, 'broker older', 6);
+  t.match(await call('GET', jobs), { status: 412, text: /jobCalls/ });
+  t.match(await cancel(`${ledgerId}:0:0`), /^412 .*jobCalls/);
+});
+
+t.test('whoever may consume may cancel, and a user only within its token', async (t) => {
+  const { store, list, cancel, call, other, consume } = await setUp(t);
+  await call('POST', 'namespaces/acme/shop/permissions/api', ['consume']);
+  await call('POST', 'namespaces/acme/shop/permissions/sender', ['produce']);
+  await (await consume('pullMode=true')).settled();
+  await store([single('x'), batch(['bob', 'ann']), single('bob')]);
+  const [x, bobs, anns, bobsSingle] = (await list()).jobs.map(({ id }) => id);
+  t.match(await cancel(x, 'orders', 'sender'), /^401/);
+  t.equal(await cancel(x, 'orders', 'api'), 'waiting', 'a role that has never consumed');
+  const asAnn = async (method: string, path: string, permission: object) => {
+    const permissions = [{ topic: 'acme/shop/orders', actions: ['consume'], subscriptions: ['keep'], filter: "key = 'ann'", ...permission }];
+    const headers = { authorization: `Bearer ${await tokenOf('ann', { daybook: { permissions } })}` };
+    const { status, json } = await rest(other.base, method, `/admin/v2/${path}`, undefined, { headers });
+    return status === 200 ? json.state : status;
+  };
+  t.equal(await asAnn('POST', cancelPath(anns), { subscriptions: ['{role}'] }), 403);
+  t.equal(await asAnn('POST', cancelPath(anns), { topic: 'acme/shop/other' }), 403);
+  for (const id of [bobs, bobsSingle]) t.equal(await asAnn('POST', cancelPath(id), {}), 403);
+  t.equal(await asAnn('GET', `${shop}/orders/subscription/keep/jobs`, {}), 403);
+  t.equal(await asAnn('POST', cancelPath(anns), {}), 'waiting');
+  t.same(statesOf(await list()), ['bob waiting', 'bob waiting']);
+});
