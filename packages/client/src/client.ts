@@ -107,6 +107,12 @@ export class Client {
     return new TableView(this.#brokers, topic, topicPath(topic), options);
   }
 
+  /** Cancels a job by the id from `send` or `message.id`, and says what it was. A delayed or retrying job is `waiting`. */
+  async cancel(topic: string, subscription: string, id: string, options?: CallOptions): Promise<'waiting' | 'running' | 'finished'> {
+    const path = 'persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/jobs/{id}/cancel';
+    return (await this.admin.post(path, undefined, { ...options, topic, subscription, id })).state;
+  }
+
   /**
    * Runs `work` in a transaction, commits, and resolves to its result. If `work` or one of its sends or acknowledgements
    * fails, the transaction aborts and this rejects. After `TIMEOUT` or `UNREACHABLE`, it may have committed.

@@ -1,5 +1,6 @@
 import type { StepKind } from '../program.js';
 import { bigBacklog } from './consuming/backlogs.js';
+import { cancelKinds } from './consuming/cancel.js';
 import { binaryConsumer, consume, workQueue } from './consuming/consume.js';
 import { controlKinds } from './consuming/controls.js';
 import { lateAnswers } from './consuming/late-answers.js';
@@ -17,6 +18,7 @@ export const consumingKinds: readonly StepKind[] = [
   sendJobs,
   ...controlKinds,
   ...operatorKinds,
+  ...cancelKinds,
   streamAnswer,
   transform,
   consumerRules,

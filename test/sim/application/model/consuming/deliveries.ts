@@ -101,7 +101,9 @@ function checkOverlap(subscription: Subscription, { sent, topic, member }: Attem
   if (mayBeLeftOver(subscription, sent, topic)) return;
   for (const other of running) {
     if (!keepsKeyOrder || other.topic !== topic || topic.mayBeDiscarded(other.sent) || isOverdue(other, world.nowMs)) continue;
-    const isUndisturbed = subscription.isCalm(other.begunMs) && moves.every(({ kind, untilMs }) => kind === 'start' || untilMs < other.begunMs);
+    if (subscription.wasCancelled(other.sent, topic)) continue;
+    const isUndisturbed =
+      subscription.isCalm(other.begunMs) && moves.every(({ kind, untilMs }) => kind === 'start' || kind === 'cancel' || untilMs < other.begunMs);
     const text = (): string => `${member.name} got ${sent.name} while ${other.member.name} was handling ${other.sent.name}`;
     const isSameKey = sent.key !== undefined && sent.key === other.sent.key && !topic.hasGrown;
     if (isSameKey) subscription.check(oneAtATime, other.member !== member && !isUndisturbed, () => `${text()}, which has the same key`);

@@ -62,7 +62,7 @@ export type Fate = 'owed' | 'skipped' | 'either' | 'repeatable' | 'untouched';
 
 /** A change of the subscription's position. */
 export interface Move {
-  readonly kind: 'start' | 'seek' | 'redrive' | 'unsubscribe';
+  readonly kind: 'start' | 'seek' | 'redrive' | 'unsubscribe' | 'cancel';
   readonly fromMs: number;
   /** Infinite while it may still take effect. */
   untilMs: number;
@@ -144,6 +144,10 @@ export class Subscription {
 
   wasRedriven(sent: Sent, topic: Topic): boolean {
     return this.movesOf(sent, topic).some(({ kind }) => kind === 'redrive');
+  }
+
+  wasCancelled(sent: Sent, topic: Topic): boolean {
+    return this.movesOf(sent, topic).some(({ kind }) => kind === 'cancel');
   }
 
   matches({ properties }: Sent): boolean {
