@@ -15,6 +15,7 @@ import { contextsCommand } from './contexts.js';
 import { deadLettersCommand } from './dead-letters.js';
 import { confirmDiscarding } from './discarding.js';
 import { eraseCommand } from './erase.js';
+import { jobsCommand } from './jobs.js';
 import { argumentInput } from './json-argument.js';
 import { addOffloadCommands } from './offload.js';
 import { mergesPartitions, type PartitionOptions, withPartitionOptions } from './partition-options.js';
@@ -43,6 +44,7 @@ export function command(): Command {
     .addCommand(permissionsCommand())
     .addCommand(policiesCommand())
     .addCommand(schemasCommand())
+    .addCommand(jobsCommand())
     .addCommand(deadLettersCommand())
     .addCommand(eraseCommand())
     .addCommand(resumeDeletionCommand())
