@@ -187,3 +187,22 @@ export interface ExplainedPolicy {
   /** Only superusers may change it. */
   isPlacement?: boolean;
 }
+
+export type JobState = 'running' | 'retrying' | 'waiting' | 'delayed';
+
+export interface Job {
+  id: string;
+  key?: string;
+  state: JobState;
+  failures: number;
+  reason?: string;
+  time?: string;
+  consumer?: string;
+}
+
+export interface JobList {
+  counts: Record<JobState, number>;
+  /** The states that may have more jobs than were counted. */
+  lowerBounds: JobState[];
+  jobs: Job[];
+}

@@ -8,6 +8,7 @@ import { count, plural, rate, time } from '../ui/format.js';
 import { Badge, type Column, Reasons, Table } from '../ui/parts.js';
 import { useMayChange } from '../ui/rights.js';
 import { ClearBacklog, DeleteSubscription } from './discard.js';
+import { Jobs } from './jobs.js';
 import { ReplayDialog } from './replay.js';
 
 const openMax = 3;
@@ -80,6 +81,7 @@ function Subscription({ topic, name, subscription, internal, reasons, isOpen }: 
           empty=""
         />
       )}
+      {topic.startsWith('persistent:') && <Jobs topic={topic} name={name} />}
     </details>
   );
 }
