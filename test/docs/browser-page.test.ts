@@ -109,7 +109,7 @@ t.test('docs/browser.md: two users, two tabs and a broker kill', { skip: without
   await laptop.send(`${'long '.repeat(50)}?`);
   const letter = await admin.reader('acme/chat/questions-bot-DLQ', { startAfter: 'earliest' }).receive();
   t.equal(letter?.properties.FAILURE_REASON, 'the question is too long');
-  const [curl] = blocksOf('docs/recipes.md');
+  const [curl] = blocksOf('docs/jobs.md');
   await admin.producer('answer-17').send('done');
   await admin.admin.post('persistent/public/default/answer-17/terminate');
   const { stdout } = await shell(`${curl.trim().replace('127.0.0.1:8080', survivor.address)} -H 'authorization: Bearer ${token}'`);

@@ -17,6 +17,7 @@ export const tasks = {
   ],
   'Write applications': [
     ['Client library', 'docs/client.md'],
+    ['Jobs', 'docs/jobs.md'],
     ['Recipes', 'docs/recipes.md'],
     ['Schemas', 'docs/schemas.md'],
     ['Tutorial: build a service', 'docs/service.md'],

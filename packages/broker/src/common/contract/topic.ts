@@ -224,7 +224,7 @@ export interface ProducerOptions extends SessionOrigin {
   replicatesFrom?: string | undefined;
   /** A replicator that connects only to exchange markers is admitted beyond a quota. Its entries are still refused. */
   isForMarkers?: boolean;
-  /** The client publishes its own dead letters, and its role may also consume the topic: docs/recipes.md#retries-and-dead-letters. */
+  /** The client publishes its own dead letters, and its role may also consume the topic: docs/jobs.md#retries-and-dead-letters. */
   publishesDeadLetters?: boolean;
   /** A durable subscription to create first, at the earliest message. `TOPIC_INITIAL_SUBSCRIPTION_REFUSED`. */
   initialSubscription?: string | undefined;

@@ -3,14 +3,14 @@ import { defineCheck } from '../../checks.js';
 import type { Sent, Topic } from '../topics.js';
 import { isOverdue, type Subscription } from './subscription.js';
 
-const deserved = defineCheck('letter-undeserved', 'recipes.md', 'A job that kills its worker is retried alone, and takes no other with it.');
+const deserved = defineCheck('letter-undeserved', 'jobs.md', 'A job that kills its worker is retried alone, and takes no other with it.');
 const intact = defineCheck(
   'letter-content',
-  'recipes.md',
+  'jobs.md',
   'A dead letter keeps its payload, key and properties. `FAILURE_REASON` has up to 1,000 characters of the last error, and `FAILED_MESSAGE_ID` is the id that the handler saw.',
 );
-const inTime = defineCheck('letter-extended', 'recipes.md', '`extend` takes up to a day and can be repeated.');
-const namesCause = defineCheck('letter-cause', 'recipes.md', '# the newest ones, and why they failed');
+const inTime = defineCheck('letter-extended', 'jobs.md', '`extend` takes up to a day and can be repeated.');
+const namesCause = defineCheck('letter-cause', 'jobs.md', '# the newest ones, and why they failed');
 const once = defineCheck('letter-twice', 'websocket-api.md', 'moves to the dead-letter topic, once, with its key, properties and origin');
 
 export function letterTopicOf({ settings, topics, name }: Subscription): string {

@@ -7,7 +7,7 @@ import { type Attempt, isOverdue, type Member, type Move, type Subscription } fr
 
 const asSent = defineCheck('consumer-as-sent', 'client.md', 'A message also has `id`, `topic`, `key`, `properties` and `publishTime`.');
 const filtered = defineCheck('consumer-filter', 'client.md', "A consumer's filter is stored with its subscription");
-const notEarly = defineCheck('consumer-early', 'recipes.md', 'never early, also across restarts');
+const notEarly = defineCheck('consumer-early', 'jobs.md', 'never early, also across restarts');
 const sameId = defineCheck(
   'consumer-id',
   'recipes.md',

@@ -4,26 +4,26 @@ import { type Attempt, isOverdue, type Member, type Subscription, transitMs } fr
 
 /* When a message comes, and when it comes again: leases, retries and idle workers. */
 
-const oneWorker = defineCheck('job-twice-at-once', 'recipes.md', 'Each job goes to one worker');
-const extendHolds = defineCheck('job-extended', 'recipes.md', '`extend` takes up to a day and can be repeated.');
+const oneWorker = defineCheck('job-twice-at-once', 'jobs.md', 'Each job goes to one worker');
+const extendHolds = defineCheck('job-extended', 'jobs.md', '`extend` takes up to a day and can be repeated.');
 const extendRefuses = defineCheck(
   'job-extend-refusal',
-  'recipes.md',
+  'jobs.md',
   'It rejects with `REFUSED` if the worker no longer holds the job, so that the work can stop.',
 );
-const keepsJob = defineCheck('job-extend-sole-worker', 'recipes.md', 'this one may take ten minutes');
+const keepsJob = defineCheck('job-extend-sole-worker', 'jobs.md', 'this one may take ten minutes');
 const backoff = defineCheck(
   'retry-early',
-  'recipes.md',
+  'jobs.md',
   'When a handler throws, the message returns after a delay that doubles from `retryDelayMs` (1 s) to `retryDelayMaxMs` (1 minute).',
 );
 const givesUp = defineCheck(
   'retry-too-often',
-  'recipes.md',
+  'jobs.md',
   'After `maxRetries`, or at once for a `FinalError`, it moves to the topic `TOPIC-SUBSCRIPTION-DLQ`.',
 );
 const counted = defineCheck('redelivery-count', 'differences.md', 'A message that keeps failing must reach its dead-letter topic.');
-const prompt = defineCheck('job-waits', 'recipes.md', 'For long jobs, turn batching and prefetching off, so that each goes to an idle worker.');
+const prompt = defineCheck('job-waits', 'jobs.md', 'For long jobs, turn batching and prefetching off, so that each goes to an idle worker.');
 
 /** A message that is due reaches an idle consumer within this time. */
 const promptMs = 4000;

@@ -5,7 +5,7 @@ import { type Stage, sceneKind } from './scenes.js';
 
 /* An attempt outlasts its timeout, and speaks up when the next one is running. */
 
-const leavesAlone = defineCheck('late-answer', 'recipes.md', 'A job that is not finished within `ackTimeoutMs` goes to another worker.');
+const leavesAlone = defineCheck('late-answer', 'jobs.md', 'A job that is not finished within `ackTimeoutMs` goes to another worker.');
 
 const answers = {
   nack: (late) => late.nack({ delayMs: 0 }),

@@ -10,8 +10,8 @@ import { Workers } from './workers.js';
 
 /* What an operator does to a subscription. */
 
-const pendingCount = defineCheck('letters-pending', 'recipes.md', 'Dead letters are kept until a consumer acknowledges them or you redrive them.');
-const movesBack = defineCheck('redrive-ends', 'recipes.md', '# moves them back to orders, and waits');
+const pendingCount = defineCheck('letters-pending', 'jobs.md', 'Dead letters are kept until a consumer acknowledges them or you redrive them.');
+const movesBack = defineCheck('redrive-ends', 'jobs.md', '# moves them back to orders, and waits');
 
 interface Request {
   readonly tenant: Tenant;

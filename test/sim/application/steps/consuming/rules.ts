@@ -10,7 +10,7 @@ const otherFilter = defineCheck(
   'Another filter gets 409 while consumers are connected, and 412 if it would reject a message of the backlog.',
 );
 const refuses = defineCheck('consumer-bad-argument', 'client.md', 'invalid argument, option name or option value');
-const upToADay = defineCheck('job-extend-limit', 'recipes.md', '`extend` takes up to a day');
+const upToADay = defineCheck('job-extend-limit', 'jobs.md', '`extend` takes up to a day');
 const waits = defineCheck('consumer-receive-waits', 'client.md', '`receive` waits without a limit, or returns `undefined` after its `timeoutMs`.');
 const first = defineCheck(
   'consumer-first',
@@ -22,7 +22,7 @@ const waitsAgain = defineCheck(
   'retention.md',
   'Passes over its backlog. If it was the last one, the backlog waits for the next.',
 );
-const lettersKept = defineCheck('letters-consumed', 'recipes.md', 'Dead letters are kept until a consumer acknowledges them or you redrive them.');
+const lettersKept = defineCheck('letters-consumed', 'jobs.md', 'Dead letters are kept until a consumer acknowledges them or you redrive them.');
 const pattern = defineCheck(
   'consumer-pattern',
   'websocket-api.md',

@@ -13,7 +13,7 @@ import { drawFilter, drawWho, printFilter } from './choices.js';
 import { take, type Way } from './taking.js';
 
 const sharesMarks = defineCheck('inbox-marks', 'client.md', "with read marks that the user's devices share");
-const waitsForDelay = defineCheck('inbox-early', 'recipes.md', 'never early, also across restarts');
+const waitsForDelay = defineCheck('inbox-early', 'jobs.md', 'never early, also across restarts');
 const countsUnread = defineCheck('inbox-unread', 'client.md', '`unread()` counts up to 1,000, and beyond that `isRead` is false for all older ones.');
 const tellsChanges = defineCheck(
   'inbox-change',

@@ -2,7 +2,7 @@ import type { Position } from '@daybook/proto';
 import { cutReason } from '../../../common/payloads/letter-format.js';
 import { PositionMap } from '../base/position-map.js';
 
-/** The reasons that no consumer has given. docs/recipes.md#retries-and-dead-letters lists them. */
+/** The reasons that no consumer has given. docs/jobs.md#retries-and-dead-letters lists them. */
 export const ownReasons = {
   none: 'the consumer gave no reason',
   timeout: 'the acknowledgement timeout passed',

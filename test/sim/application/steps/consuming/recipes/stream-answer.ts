@@ -7,10 +7,10 @@ import type { StepKind, Tenant } from '../../../program.js';
 import type { World } from '../../../world.js';
 import { eventually, keepRunning, mayHaveLost, trySend } from './services.js';
 
-const whole = defineCheck('answer-whole', 'recipes.md', 'Readers then get all parts, whenever they come, and their loops end.');
+const whole = defineCheck('answer-whole', 'jobs.md', 'Readers then get all parts, whenever they come, and their loops end.');
 const complete = defineCheck(
   'answer-complete',
-  'recipes.md',
+  'jobs.md',
   'A send to a terminated topic fails with `REFUSED` and status 412, which tells that job that the answer is complete.',
 );
 
