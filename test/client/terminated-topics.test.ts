@@ -37,7 +37,8 @@ for (const shape of shapes)
         .producer('t', { name: 'late' })
         .send('more', { timeoutMs: 5000 })
         .catch((error) => error);
-      t.match(refusal, { code: /^(REFUSED|SEND_FAILED)$/, message: /was terminated/ });
+      t.match(refusal, { code: 'REFUSED', status: 412, message: /was terminated/ });
+      await t.rejects(producer.send('more'), { code: 'REFUSED', status: 412 }, 'a connected producer');
     });
 
 t.test('a partitioned topic becomes scalable → its readers go on', async (t) => {

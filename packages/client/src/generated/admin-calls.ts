@@ -434,6 +434,8 @@ export interface AdminCalls {
     "scalable/{tenant}/{namespace}/{topic}/subscriptions/{subscription}": { query: "type"; body: undefined; answer: undefined };
     /** Creates a topic */
     "persistent/{tenant}/{namespace}/{topic}": { query: never; body: Record<string, string | number | boolean> | null | undefined; answer: undefined };
+    /** Terminates a topic of any shape for its exclusive producer, unless another has replaced it */
+    "persistent/{tenant}/{namespace}/{topic}/terminate/exclusive": { query: "topicEpochs"; body: undefined; answer: undefined };
     /** Starts compaction, which lets readers fetch only the latest message of each key */
     "persistent/{tenant}/{namespace}/{topic}/compaction": { query: never; body: undefined; answer: undefined };
     /** Unloads a topic, so that the next broker to open it serves it */

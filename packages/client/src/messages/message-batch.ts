@@ -7,6 +7,8 @@ const frameBytesMax = 256 * 1024;
 const messagesMax = 5_000;
 const sizeBytes = 4;
 const idempotencyKeyLengthMax = 256;
+/** The end of the reason that brokers give for a terminated topic. Pulsar's receipts have no code for it. */
+const terminated = ' was terminated: it accepts no more messages';
 
 /** An answer of the broker to one message. */
 export interface Answer {
@@ -184,5 +186,6 @@ function checkDate(name: string, value: Date | undefined): void {
 
 /** Why the broker did not store a message. */
 export function failureOf({ result, errorMsg }: Answer): ClientError {
-  return new ClientError('SEND_FAILED', `the message was not stored: ${errorMsg ?? result}`);
+  const text = `the message was not stored: ${errorMsg ?? result}`;
+  return text.endsWith(terminated) ? new ClientError('REFUSED', text, 412) : new ClientError('SEND_FAILED', text);
 }

@@ -1,6 +1,9 @@
+import { AdminClient } from '../admin/admin.js';
 import { ClientError } from '../base/errors.js';
 import { checkOptions } from '../base/options.js';
+import { within } from '../base/time-limit.js';
 import type { CallOptions, Payload, ProducerOptions, Schema, SendOptions, SendResult } from '../base/types.js';
+import { queryText, topicPath } from '../base/url.js';
 import type { TaggedSendOptions } from '../messages/message-batch.js';
 import type { Brokers } from '../sockets/brokers.js';
 import { SendQueue } from './send-queue.js';
@@ -81,6 +84,19 @@ export class Producer<T = Payload> {
     const shared = this.#shared;
     shared?.hold(1);
     return await queue.sendAll(payloads, options).finally(() => shared?.hold(-1));
+  }
+
+  /**
+   * Waits for pending sends, then terminates the topic for good: readers' loops end, and later sends fail with `REFUSED` and status 412.
+   * It needs an exclusive `accessMode`, and fails without effect if another producer has replaced this one. Unless the token is a tenant
+   * admin's, the topic must have no subscription, and no other role may have published to it.
+   */
+  async terminate(options: CallOptions = {}): Promise<void> {
+    if (this.#isClosed) throw this.#closedError();
+    const limits = { timeoutMs: this.#brokers.timeoutMs, ...options };
+    const topicEpochs = await within(this.#queue.finalEpochs(), limits, () => `the producer of ${this.topic} has pending sends or no access yet`);
+    const path = `/admin/v2/${topicPath(this.topic)}/terminate/exclusive${queryText({ topicEpochs })}`;
+    await new AdminClient(this.#brokers).call('PUT', path, undefined, limits);
   }
 
   /** Waits until everything is stored or has failed, then closes. */

@@ -70,6 +70,8 @@ export class SendQueue<T = Payload> {
   readonly #sequenceIds = new SequenceIds();
   #timer: ReturnType<typeof setTimeout> | undefined;
   #cluster: string | undefined;
+  /** Of an exclusive producer. With the epochs of its last connection, one that was replaced meanwhile is refused. */
+  #topicEpochs: string | undefined;
   #isClosing = false;
   #end: ClientError | undefined;
   #waiting: (() => void)[] = [];
@@ -84,11 +86,10 @@ export class SendQueue<T = Payload> {
     this.#queueBytesMax = options.queueBytesMax ?? queueBytesDefault;
     this.#schema = options.schema;
     this.#schemaVersion = options.schemaVersion;
+    this.#topicEpochs = (options.accessMode ?? 'Shared') === 'Shared' ? undefined : 'new';
     const parameters = {
       producerName: this.name,
       accessMode: options.accessMode,
-      // With the epochs of its last connection, a producer that was replaced meanwhile is refused.
-      topicEpochs: (options.accessMode ?? 'Shared') === 'Shared' ? undefined : 'new',
       messageRoutingMode: options.routing ?? 'RoundRobinPartition',
       // Calls have limits of their own.
       sendTimeoutMillis: 0,
@@ -99,7 +100,8 @@ export class SendQueue<T = Payload> {
     this.#connection = new Connection(brokers, {
       name: `producer of ${topic}`,
       topics: [topic],
-      path: () => `/ws/v2/producer/${path}${queryText({ ...parameters, schemaVersion: this.#schemaVersion, resends: this.#resends() })}`,
+      path: () =>
+        `/ws/v2/producer/${path}${queryText({ ...parameters, topicEpochs: this.#topicEpochs, schemaVersion: this.#schemaVersion, resends: this.#resends() })}`,
       prepare: (signal) => {
         const { record } = options.schema ?? {};
         if (record === undefined || this.#schemaVersion !== undefined) return undefined;
@@ -111,7 +113,7 @@ export class SendQueue<T = Payload> {
       opened: () => this.#sendAgain(),
       message: (data) => {
         const frame = JSON.parse(String(data)) as Answer | Answer[] | { topicEpochs: string } | { cluster: string };
-        if ('topicEpochs' in frame) parameters.topicEpochs = frame.topicEpochs;
+        if ('topicEpochs' in frame) this.#granted(frame.topicEpochs);
         else if ('cluster' in frame) this.#connectedTo(frame.cluster);
         else this.#answered(frame);
       },
@@ -240,6 +242,20 @@ export class SendQueue<T = Payload> {
     this.#failAll(this.#end);
     await this.#connection.close();
     this.#brokers.sending.delete(this);
+  }
+
+  /** The epochs of an exclusive producer, once it has access and none of its messages is pending. */
+  async finalEpochs(): Promise<string> {
+    if (this.#topicEpochs === undefined)
+      throw badArgument("only a producer with an exclusive accessMode, such as 'ExclusiveWithFencing', can terminate its topic");
+    while (this.#end === undefined && (this.#topicEpochs === 'new' || !this.isEmpty)) await this.#answer();
+    if (this.#end !== undefined) throw this.#end;
+    return this.#topicEpochs;
+  }
+
+  #granted(topicEpochs: string): void {
+    this.#topicEpochs = topicEpochs;
+    this.#wake();
   }
 
   async #drained(): Promise<void> {
@@ -409,6 +425,7 @@ export class SendQueue<T = Payload> {
     }
     clearTimeout(this.#timer);
     this.#timer = undefined;
+    this.#wake();
   }
 
   /** One timer, for the earliest deadline. No later send can have a deadline before it fires. */

@@ -1,6 +1,6 @@
 import { comparePositions, type Position, partitionedTopicOf } from '@daybook/proto';
 import type { Random } from '@daybook/runtime';
-import type { Action, Mark } from '../../common/contract/admin-calls.js';
+import type { Action, ExclusiveProducer, Mark } from '../../common/contract/admin-calls.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import { scalableErrors } from '../../common/contract/scalable-topics.js';
 import type { Caller, Topic } from '../../common/contract/topic.js';
@@ -12,6 +12,7 @@ import { startInView } from '../../topics/base/start-position.js';
 import { hasExpired } from '../../topics/parts/subscriptions.js';
 import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
 import { checkLoss } from './loss-checks.js';
+import { checkEpoch, checkProducer } from './producer-termination.js';
 
 /* What an action does to one topic or partition that this broker serves. */
 
@@ -35,6 +36,8 @@ export async function checkAction(topic: PersistentTopic, action: Action): Promi
     if (action.subscription !== undefined) topic.backlogOf(action.subscription);
   } else if (action.kind === 'truncate') {
     mark = await topic.storage.prepareTruncation();
+  } else if (action.kind === 'terminate') {
+    if (action.producer !== undefined) checkProducer(topic, action.producer);
   } else if (action.kind === 'seek') {
     if (!topic.subscriptions.get(action.subscription).cursor.isDurable && topic.isSegment)
       throw scalableErrors.NOT_APPLICABLE('Seeking a NonDurable subscription', partitionedTopicOf(topic.name).full);
@@ -85,7 +88,7 @@ function cursorOf(topic: PersistentTopic, action: Action): Cursor | undefined {
   return name === undefined ? undefined : (topic.subscriptions.find(name)?.cursor ?? topic.log.cursors.get(name));
 }
 
-/** With a `mark`, the action has passed its check on every partition. It is then not refused. */
+/** With a `mark`, the action has passed its check on every partition. It is then not refused, except for a replaced producer's termination. */
 export async function applyAction(topic: Topic, action: Action, caller: Caller, mark?: Mark): Promise<Position | null> {
   const position = mark && { ledgerId: mark[0], entryId: mark[1] };
   const afterMark = position && { position, isInclusive: false };
@@ -131,9 +134,16 @@ export async function applyAction(topic: Topic, action: Action, caller: Caller, 
       await topic.storage.truncate(caller, position);
       break;
     case 'terminate':
-      return topic.terminate(caller);
+      return terminate(topic as PersistentTopic, action.producer, caller, mark !== undefined);
   }
   return null;
+}
+
+/** Publishing stops in the turn of the check. A step that is repeated succeeds again. */
+function terminate(topic: PersistentTopic, producer: ExclusiveProducer | undefined, caller: Caller, isStep: boolean): Promise<Position> {
+  if (producer !== undefined && !isStep) checkProducer(topic, producer);
+  else if (producer !== undefined && topic.log.terminatedAt === undefined) checkEpoch(topic, producer);
+  return topic.terminate(caller);
 }
 
 /** Rejects with `TOPIC_NOTHING_TO_EXPIRE` only if that holds for every subscription. */

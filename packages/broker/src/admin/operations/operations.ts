@@ -15,6 +15,7 @@ import type { AdminParts } from './admin-parts.js';
 import { checkTag, requireTags } from './incarnation-tags.js';
 import { NamespaceOperations, type NamespacePlan } from './namespace-operations.js';
 import { isAlreadyDone, settled } from './outcomes.js';
+import { producerOf, replaced, withLock } from './producer-termination.js';
 
 /** An operation that has passed its check. Persisted, under its id. */
 interface Plan {
@@ -112,10 +113,11 @@ export class Operations {
   }
 
   /** Undefined if the topic has changed since the check. */
-  async #attempt({ name, incarnation }: TopicRef, action: Action, requester: Requester): Promise<Results | undefined> {
+  async #attempt({ name, incarnation }: TopicRef, asked: Action, requester: Requester): Promise<Results | undefined> {
     const { store, random, broker } = this.#parts;
     const topic = await this.complete(name);
     if (topic === undefined || topic.incarnation !== incarnation) throw topicErrors.NOT_FOUND(name.full);
+    const action = withLock(asked, topic);
     const partitions = partitionRefs(name, topic);
     const outcomes = await broker.cluster.atEach(partitions, requester).call('check', () => ({ action }));
     if (freesSpace(action) && outcomes.some((one) => 'error' in one && mayPass(one.error))) return this.#runUnstored(name, topic, action, requester);
@@ -128,7 +130,7 @@ export class Operations {
     const plan: Plan = { topic: name.full, action, marks };
     const id = uuid(random);
     await createRecord(store, paths.operation(id), plan);
-    if (await broker.partitionedTopics.beginOperation(name, topic, id, action.kind === 'terminate'))
+    if (await broker.partitionedTopics.beginOperation(name, topic, id, action.kind === 'terminate' && action.producer === undefined))
       return settled(await this.#execute(name, id, plan, requester));
     await deleteKey(store, paths.operation(id));
     return undefined;
@@ -169,8 +171,22 @@ export class Operations {
   async #execute(name: TopicName, operationId: string, { action, marks }: Plan, requester: Requester): Promise<Outcome<Position | null>[]> {
     const { broker } = this.#parts;
     const stepOf = ({ partition }: TopicName) => ({ action, step: { operationId, mark: marks[partition as number] as Mark } });
-    const outcomes = await broker.cluster.atEach(markedPartitions(name, marks), requester).call('apply', stepOf);
-    resultsOf(outcomes.filter((outcome) => 'error' in outcome && mayPass(outcome.error)));
+    const applyAt = async (partitions: TopicRef[]): Promise<Outcome<Position | null>[]> => {
+      const outcomes = await broker.cluster.atEach(partitions, requester).call('apply', stepOf);
+      resultsOf(outcomes.filter((outcome) => 'error' in outcome && mayPass(outcome.error)));
+      return outcomes;
+    };
+    const lock = producerOf(action)?.lock;
+    if (lock !== undefined) {
+      // The lock decides: it has either admitted the producer's successor, or will admit none.
+      const [first] = await applyAt([{ name: partitionOf(name, lock) }]);
+      if (first === undefined || 'error' in first || first.result === null) {
+        await broker.partitionedTopics.endOperation(name, operationId);
+        return [first !== undefined && 'error' in first ? first : { error: replaced() }];
+      }
+      await broker.partitionedTopics.terminateLayout(name, operationId);
+    }
+    const outcomes = await applyAt(markedPartitions(name, marks));
     await broker.partitionedTopics.endOperation(name, operationId);
     return outcomes;
   }

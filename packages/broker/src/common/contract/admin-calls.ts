@@ -62,7 +62,18 @@ export type Action =
   | { readonly kind: 'skip'; readonly subscription: string }
   /** Without a subscription, on all. */
   | { readonly kind: 'expire'; readonly subscription: string | undefined; readonly publishTimeMs: number }
-  | { readonly kind: 'truncate' | 'terminate' };
+  | { readonly kind: 'truncate' }
+  /** `producer` needs the feature `producerTermination`. */
+  | { readonly kind: 'terminate'; readonly producer?: ExclusiveProducer };
+
+/** A producer that terminates its topic, unless another one has had exclusive access since. */
+export interface ExclusiveProducer {
+  readonly epoch: number;
+  /** The partition or segment that has this epoch. */
+  readonly lock?: number;
+  /** Set unless it is an admin. The topic must then be in use by this role alone. */
+  readonly role: string | undefined;
+}
 
 /** Where a subscription is to continue, and which one. It is fixed in advance, so that a late step drops no later message. */
 export type Mark = readonly [LedgerId, EntryId, subscriptionId: number];

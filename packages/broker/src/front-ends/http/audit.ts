@@ -10,8 +10,8 @@ const readMethods = ['GET', 'HEAD', 'OPTIONS'];
 
 /** Records the outcome of a request, whether or not its client still waits. Reading and publishing are no changes. */
 export function auditRequest(audit: Audit, request: FastifyRequest, { status, code, error, audited }: Answer): void {
-  const { rule, isRead } = request.routeOptions.config;
-  const isChange = rule !== undefined && rule !== 'producer' && !isRead && !readMethods.includes(request.method);
+  const { rule, isRead, isClientUse } = request.routeOptions.config;
+  const isChange = rule !== undefined && !(rule === 'producer' && isClientUse) && !isRead && !readMethods.includes(request.method);
   if (status < 400 && !isChange) return;
   const attempt = { caller: callerOfRequest(request), action: request.method, target: { ...targetOf(request, status), ...audited } };
   if (status < 400) audit.changed(attempt);

@@ -186,7 +186,7 @@ class ProducerRoute<Tag> implements Route, Partition<Tag>, ProducerListener<Tag>
     // A conversion seals the partitions, which is no reason to fail a message.
     isConverted().then(
       (isSealed) => (isSealed ? routes.lost(this, converted) : client.failed(tag, error)),
-      () => client.failed(tag, error),
+      (cause: Error) => routes.lost(this, { kind: 'serviceRestart', reason: cause.message }),
     );
   }
 

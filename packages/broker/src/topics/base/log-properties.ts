@@ -14,6 +14,8 @@ export const policiesKey = '#policies';
 export const policyRevisionsKey = '#policyRevisions';
 /** How often a producer has taken exclusive access, counted from 0. Pulsar uses the same name. */
 export const epochKey = 'pulsar.topic.epoch';
+/** The only role that has published, if it began with exclusive access. It needs the feature `producerTermination`. */
+export const soleRoleKey = '#soleRole';
 /** The creation time in ms since 1970. */
 export const createdKey = '#created';
 /** Tells a plain topic from earlier and later ones with its name. Releases before 0.5.0 set none. */
@@ -35,6 +37,7 @@ const internalKeys: readonly string[] = [
   policiesKey,
   policyRevisionsKey,
   epochKey,
+  soleRoleKey,
   compactionKey,
   compactionWantedKey,
   createdKey,

@@ -148,6 +148,14 @@ export class StoredPartitions implements PartitionedTopics {
     });
   }
 
+  /** For a termination that was uncertain when it began. Does nothing after the operation has ended, or without a layout. */
+  async terminateLayout(name: TopicName, id: string): Promise<void> {
+    await changeRecord(this.#parts.store, paths.partitionedTopic(name), (record) => {
+      const { layout, operationId } = topicOfRecord(record);
+      return layout !== undefined && operationId === id ? { ...record, layout: { ...layout, isTerminated: true } } : undefined;
+    });
+  }
+
   /** Deletes the plan first. For a growth, that refuses its further writes. */
   async endOperation(name: TopicName, id: string): Promise<void> {
     await deleteKey(this.#parts.store, paths.operation(id));

@@ -27,8 +27,8 @@ export interface ExclusiveAccessParts {
   producers(): readonly Producer[];
   /** How often the topic has been taken so far. */
   epoch(): number;
-  /** Counts one more; durable when it resolves, with the new number. */
-  raiseEpoch(): Promise<number>;
+  /** Stores that a producer of this role has the topic, and counts one more unless it returns. Resolves with the epoch. */
+  record(role: string | undefined, isReturn: boolean): Promise<number>;
 }
 
 /**
@@ -66,8 +66,11 @@ export class ExclusiveAccess {
   }
 
   /** `join` is called when the topic is this producer's, in the same turn. `TOPIC_PRODUCER_FENCED`. */
-  async take({ accessMode, producerName, topicEpoch, giveUp, queued }: ProducerOptions, join: (epoch: number) => Producer): Promise<Producer> {
-    const { producers, epoch, raiseEpoch } = this.#parts;
+  async take(
+    { accessMode, producerName, topicEpoch, giveUp, queued, caller }: ProducerOptions,
+    join: (epoch: number) => Producer,
+  ): Promise<Producer> {
+    const { producers, epoch, record } = this.#parts;
     if (giveUp?.aborted) throw topicErrors.PRODUCER_FENCED(gaveUp);
     if (topicEpoch !== undefined && topicEpoch < epoch()) {
       throw topicErrors.PRODUCER_FENCED(`Topic epoch has already moved. Current epoch: ${epoch()}, Producer epoch: ${topicEpoch}`);
@@ -81,7 +84,7 @@ export class ExclusiveAccess {
       await this.#wait(turn, giveUp);
     } else throw topicErrors.PRODUCER_FENCED(this.#refusalText);
     try {
-      const taken = topicEpoch === epoch() ? topicEpoch : await raiseEpoch();
+      const taken = await record(caller?.role, topicEpoch === epoch());
       if (this.#turn !== turn) throw topicErrors.PRODUCER_FENCED('Another producer has taken exclusive access to the topic');
       turn.producer = join(taken);
       return turn.producer;

@@ -27,7 +27,7 @@ import { fingerprintOf } from '../../features/transactions/participant-state.js'
 import type { TopicParticipant } from '../../features/transactions/topic-participant.js';
 import { type Cursor, type ManagedAppendListener, type ManagedLedger, sourcePositionsCursor } from '../../storage/managed-ledger-api.js';
 import { admitProducer } from '../base/admission.js';
-import { epochKey } from '../base/log-properties.js';
+import { epochKey, soleRoleKey } from '../base/log-properties.js';
 import type { OldestMessages } from '../base/oldest-messages.js';
 import type { SharedPolicies } from '../base/own-policies.js';
 import type { TopicHost } from '../base/topic-host.js';
@@ -42,6 +42,7 @@ import { type Producer, Producers } from './producers.js';
 import type { HeldPublish } from './publish-control.js';
 import { type PublishControl, type PublishPolicies, publishControl, publishRates, sharedPublishRates } from './publish-control.js';
 import { Repeats } from './repeats.js';
+import { soleRoleWith } from './sole-role.js';
 
 /** The position in the receipt of a duplicate, as in Pulsar, and of a dropped marker. */
 const storedBefore: Position = { ledgerId: -1 as LedgerId, entryId: noEntry };
@@ -103,7 +104,7 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
       producers: () => this.producers.list(),
       clock: host.clock,
       epoch: () => Number(log.properties.get(epochKey) ?? -1),
-      raiseEpoch: () => this.#raiseEpoch(),
+      record: (role, isReturn) => this.#recordAccess(role, isReturn),
     });
     this.deduplication = new DeduplicationLog({
       clock,
@@ -221,18 +222,21 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
     const mayBeDeadLetters = isChecked && (role === undefined || (await this.#host.mayBeDeadLetters?.(name, role)) !== false);
     const join = (topicEpoch: number | undefined): Producer => {
       this.#assertAdmitting();
+      this.#assertNotTerminated();
       const producer = this.producers.add(this, options, session, topicEpoch, this.#topic.isSegment);
       if (isChecked) producer.mayBeDeadLetters = mayBeDeadLetters;
       if (mayResend) producer.sent = this.repeats.openSends().join(producer.producerName);
       return producer;
     };
-    if (options.replicatesFrom !== undefined) {
-      this.markerListener?.replicatorConnected(options.replicatesFrom);
+    const isReplicator = options.replicatesFrom !== undefined;
+    if (!isReplicator && (options.accessMode ?? 'Shared') !== 'Shared') return this.access.take(options, join);
+    for (;;) {
       // Exclusive access is a matter of each cluster.
-      return join(undefined);
+      if (!isReplicator) this.access.checkShared();
+      if (this.#log.properties.get(soleRoleKey) === soleRoleWith(this.#log, role, false)) break;
+      await this.#log.setProperties((all) => all.delete(soleRoleKey));
     }
-    if ((options.accessMode ?? 'Shared') !== 'Shared') return this.access.take(options, join);
-    this.access.checkShared();
+    if (options.replicatesFrom !== undefined) this.markerListener?.replicatorConnected(options.replicatesFrom);
     return join(undefined);
   }
 
@@ -364,9 +368,17 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
     this.#checkDrained();
   }
 
-  async #raiseEpoch(): Promise<number> {
-    await this.#log.setProperties((all) => all.set(epochKey, String(Number(all.get(epochKey) ?? -1) + 1)));
-    return Number(this.#log.properties.get(epochKey));
+  async #recordAccess(role: string | undefined, isReturn: boolean): Promise<number> {
+    const log = this.#log;
+    const mayBeSole = (): boolean => this.#runs.count === 0 && this.producers.replicators.size === 0 && log.mayWrite('producerTermination');
+    if (!isReturn || log.properties.get(soleRoleKey) !== soleRoleWith(log, role, mayBeSole()))
+      await log.setProperties((all) => {
+        const soleRole = soleRoleWith(log, role, mayBeSole());
+        if (soleRole === undefined) all.delete(soleRoleKey);
+        else all.set(soleRoleKey, soleRole);
+        if (!isReturn) all.set(epochKey, String(Number(all.get(epochKey) ?? -1) + 1));
+      });
+    return Number(log.properties.get(epochKey));
   }
 
   /** What is under way is answered first: nothing is published after this began, unless it fails. */

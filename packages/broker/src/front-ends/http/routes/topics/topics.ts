@@ -13,6 +13,7 @@ import { deletionOf, deletionQuery } from '../base/incarnations.js';
 import { askPartitions, partitionsOf, type RouteContext, requireNamespace, requireTopic, requireUnreplicated } from '../base/route-context.js';
 import { namesAnswer } from '../base/topic-names.js';
 import { addTopicProperties, propertiesOf, propertiesSchema } from '../base/topic-properties.js';
+import { addExclusiveTerminationRoute } from './exclusive-termination.js';
 import { lastMessageId, statsFlags, statsOptions } from './partitioned-topics.js';
 import { addTopicBacklogRoute } from './topic-backlog.js';
 
@@ -98,6 +99,7 @@ function addTopicActs(routes: Routes, context: RouteContext): void {
   const { broker } = context;
   // As in Pulsar, a partitioned topic is not found here.
   const load = (call: Call): Promise<Topic> => broker.topics.load(call.topic(), { create: false }, call.caller);
+  addExclusiveTerminationRoute(routes, context);
   routes
     .add('POST', `${one}/terminate`, 'topic admin', tells('Terminates a topic: it permanently stops accepting messages', messageId), async (call) => {
       const name = call.topic();

@@ -1,0 +1,39 @@
+import { partitionedTopicOf } from '@daybook/proto';
+import type { Action, ExclusiveProducer } from '../../common/contract/admin-calls.js';
+import { authErrors } from '../../common/contract/auth-errors.js';
+import type { PartitionedTopic } from '../../common/contract/broker.js';
+import { topicErrors } from '../../common/contract/errors.js';
+import { hasDeadLetterName } from '../../common/payloads/letter-format.js';
+import { activeSegments } from '../../common/rules/segment-layout.js';
+import { epochKey } from '../../topics/base/log-properties.js';
+import { isOnlyOf } from '../../topics/publish/sole-role.js';
+import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
+
+/* The conditions under which an exclusive producer terminates its topic: docs/internals/administration.md. */
+
+export function producerOf(action: Action): ExclusiveProducer | undefined {
+  return action.kind === 'terminate' ? action.producer : undefined;
+}
+
+/** Names the partition or segment that exclusive producers take first. */
+export function withLock(action: Action, { layout }: PartitionedTopic): Action {
+  const producer = producerOf(action);
+  if (producer === undefined) return action;
+  return { kind: 'terminate', producer: { ...producer, lock: (layout && activeSegments(layout)[0]?.segmentId) ?? 0 } };
+}
+
+export function checkProducer(topic: PersistentTopic, producer: ExclusiveProducer): void {
+  const { name, log, subscriptions } = topic;
+  const { role } = producer;
+  if (role !== undefined && (!isOnlyOf(log, role) || subscriptions.listDurable().length > 0 || hasDeadLetterName(name)))
+    throw authErrors.FORBIDDEN(role, `admins of the tenant, because others may use ${partitionedTopicOf(name).full}`);
+  checkEpoch(topic, producer);
+}
+
+export function checkEpoch({ name, log }: PersistentTopic, { epoch, lock }: ExclusiveProducer): void {
+  if (name.partition === lock && log.properties.get(epochKey) !== String(epoch)) throw replaced();
+}
+
+export function replaced(): Error {
+  return topicErrors.PRODUCER_FENCED('Another producer has taken exclusive access to the topic');
+}

@@ -1,0 +1,39 @@
+import { isSystemTopic } from '../../../../cluster/policies/names.js';
+import { authErrors } from '../../../../common/contract/auth-errors.js';
+import type { Identity } from '../../../../common/contract/gate.js';
+import { Refused } from '../../../shared/error-mapping.js';
+import { parseTopicEpochs } from '../../../websocket/topic-epochs.js';
+import { type Answer, noContent } from '../../answer.js';
+import type { Call } from '../../call.js';
+import { does, query, type Routes, text } from '../../route.js';
+import type { RouteContext } from '../base/route-context.js';
+
+export function addExclusiveTerminationRoute(routes: Routes, context: RouteContext): void {
+  routes.add(
+    'PUT',
+    '/admin/v2/persistent/:tenant/:namespace/:topic/terminate/exclusive',
+    'producer',
+    does('Terminates a topic of any shape for its exclusive producer, unless another has replaced it', { querystring: query({ topicEpochs: text }) }),
+    (call) => terminate(call, context),
+  );
+}
+
+async function terminate(call: Call, { broker }: RouteContext): Promise<Answer> {
+  const topic = call.topic();
+  if (topic.domain === 'non-persistent') throw new Refused(406, 'Need to provide a persistent topic name');
+  if (isSystemTopic(topic) || topic.partition !== undefined) throw new Refused(405, 'A producer cannot terminate a system topic or one partition');
+  const epoch = parseTopicEpochs(call.query.topicEpochs ?? '')?.(0) ?? -1;
+  if (epoch < 0) throw new Refused(400, 'topicEpochs must be the last value that the broker sent to the exclusive producer');
+  const refusal = broker.features.refusal('producerTermination');
+  // Its usual status, 412, tells a producer that the topic is terminated.
+  if (refusal !== undefined) throw new Refused(503, refusal.message);
+  const identity = call.identity as Identity;
+  const isAdmin = await broker.gate
+    .check('topic admin', identity, () => ({ tenant: topic.tenant, namespaceName: topic.namespaceName, topic }))
+    .then(
+      () => true,
+      (error: unknown) => (authErrors.FORBIDDEN.is(error) ? false : Promise.reject(error)),
+    );
+  await broker.admin.apply(topic, { kind: 'terminate', producer: { epoch, role: isAdmin ? undefined : (identity.role ?? '') } }, call);
+  return noContent;
+}
