@@ -79,7 +79,7 @@ export class Faults {
 }
 
 /** The same object, but for what is given. */
-function withOwn<T extends object>(target: T, own: Partial<T>): T {
+export function withOwn<T extends object>(target: T, own: Partial<T>): T {
   return new Proxy(target, {
     get: (_, key) => {
       if (Object.hasOwn(own, key)) return own[key as keyof T];

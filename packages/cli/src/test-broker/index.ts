@@ -4,6 +4,7 @@ import { loadConfig } from '@daybook/runtime';
 import { cliErrors } from '../common/errors.js';
 import { chosenPort } from '../common/free-port.js';
 import { issuerPublicKey, newIssuerKey } from '../common/issuer-keys.js';
+import { newToken } from '../common/key-folder.js';
 import { withKeysRead } from '../members/broker-keys.js';
 import { durationMs } from './duration.js';
 import { Faults } from './faults.js';
@@ -95,6 +96,14 @@ class RunningDaybook implements TestDaybook {
     return this.#config.adminToken;
   }
 
+  async tokenFor(role: string): Promise<string> {
+    this.#checkOpen();
+    const key = /^(?:data:[^,]*;base64,)?([^,]+)/.exec(this.#config.tokenSecretKey ?? '')?.[1];
+    if (key === undefined) throw cliErrors.USAGE('tokenFor needs startDaybook({ authentication: true })');
+    if (typeof role !== 'string') throw cliErrors.USAGE("tokenFor takes the name of a role: tokenFor('billing')");
+    return await newToken(role, Buffer.from(key, 'base64'), undefined);
+  }
+
   async issuerKey(tenant: string): Promise<string> {
     this.#checkOpen();
     if (this.adminToken === undefined) throw cliErrors.USAGE('issuerKey needs startDaybook({ authentication: true })');
@@ -110,12 +119,13 @@ class RunningDaybook implements TestDaybook {
     const ms = durationMs(duration);
     this.#checkOpen();
     await this.#restarting;
-    const { time } = this.#world;
+    const { time, transactions } = this.#world;
+    const activityCount = (): number => this.#faults.deliveredCount + transactions.changesCount;
     let seenCount = -1;
     await time.advance(ms, async () => {
       await time.quiet();
-      while (seenCount !== this.#faults.deliveredCount) {
-        seenCount = this.#faults.deliveredCount;
+      while (transactions.isAnyRecent || seenCount !== activityCount()) {
+        seenCount = activityCount();
         await time.real.sleep(answerMs);
         await time.quiet();
       }

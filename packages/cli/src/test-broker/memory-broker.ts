@@ -5,8 +5,9 @@ import { MemoryTree } from '@daybook/metadata';
 import { type Clock, type Logger, silentLogger } from '@daybook/runtime';
 import { RealRandom } from '@daybook/runtime/real';
 import { version } from '../package-files.js';
-import type { Faults } from './faults.js';
+import { type Faults, withOwn } from './faults.js';
 import { MovableTime } from './movable-time.js';
+import { OpenTransactions } from './open-transactions.js';
 
 const host = '127.0.0.1';
 const garbageMs = 60_000;
@@ -14,6 +15,7 @@ const garbageMs = 60_000;
 /** What outlives a broker: metadata and a bookie, in memory. */
 export class MemoryWorld {
   readonly time = new MovableTime();
+  readonly transactions: OpenTransactions = new OpenTransactions(this.time.real);
   readonly random = new RealRandom();
   readonly tree = new MemoryTree();
   readonly #clock = this.time.clock();
@@ -64,7 +66,7 @@ export async function openMemoryBroker(world: MemoryWorld, config: BrokerConfig,
     clock.stop();
   };
   const frontEnd = await startFrontEnd({
-    broker: faults.between(broker),
+    broker: withOwn(faults.between(broker), { transactions: world.transactions.watching(broker.transactions) }),
     clock: connectionClock(time),
     random,
     logger,

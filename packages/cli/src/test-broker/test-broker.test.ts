@@ -1,5 +1,6 @@
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { Client } from '@daybook/client';
 import { issueUserToken } from '@daybook/client/tokens';
 import t, { type Test } from 'tap';
@@ -207,4 +208,43 @@ t.test('authentication and an apply file → a user returns after a day; a bad f
   t.match(await admin.get('persistent/acme/app/room/partitions'), { partitions: 2 });
   writeFileSync(apply, '\ntenants: {acme: {namespace: {}}}');
   await t.rejects(startDaybook({ apply }), /line 2/);
+});
+
+t.test('tokenFor → a token with the permissions of its role; without authentication → an error', async (t) => {
+  const daybook = await startDaybook({ authentication: true });
+  const shop = new Client({ url: daybook.url, token: await daybook.tokenFor('shop') });
+  t.teardown(() => shop.close().then(() => daybook.close()));
+  const { admin } = new Client({ url: daybook.url, token: String(daybook.adminToken) });
+  await admin.post('namespaces/public/default/permissions/shop', ['produce']);
+  await shop.producer('orders').send('allowed');
+  await t.rejects(shop.reader('orders').ready(), { status: 403 });
+  await t.rejects(daybook.tokenFor(''), /must not be empty/);
+  await t.rejects((await started(t)).daybook.tokenFor('shop'), /authentication: true/);
+});
+
+t.test('advance → a handler commits its short transaction, and an abandoned one times out', async (t) => {
+  const daybook = await startDaybook();
+  const client = new Client(daybook.url);
+  t.teardown(() => client.close().then(() => daybook.close()));
+  const nightly = await client.producer('nightly');
+  const worker = await client.consumer('nightly', 'workers', { type: 'Shared' });
+  const outcomes: string[] = [];
+  void worker.run(
+    async (job) => {
+      await client.transaction(async (tx) => {
+        await tx.send(nightly, 'run', { deliverAfterMs: 86_400_000 });
+        await sleep(50);
+        tx.ack(job);
+      });
+      outcomes.push('committed');
+    },
+    { onError: (error) => outcomes.push(String(error)) },
+  );
+  await nightly.send('run', { deliverAfterMs: 43_200_000 });
+  await daybook.advance('3 days');
+  t.same(outcomes, ['committed', 'committed', 'committed']);
+  await t.rejects(
+    client.transaction(() => daybook.advance('1 hour')),
+    { code: 'REFUSED' },
+  );
 });

@@ -23,7 +23,7 @@ export interface StartOptions {
   port?: number;
   /** Settings of a broker, by their names in docs/configuration.md: `{ brokerDeduplicationEnabled: true }`. */
   settings?: Readonly<Record<string, string | number | boolean | readonly string[]>>;
-  /** Requires tokens: {@link TestDaybook.adminToken}, or user tokens from {@link TestDaybook.issuerKey}. */
+  /** Requires tokens: {@link TestDaybook.adminToken}, a role's from {@link TestDaybook.tokenFor}, or user tokens from {@link TestDaybook.issuerKey}. */
   authentication?: boolean;
   /** The path of a file for `daybook apply`, which is applied before the start resolves. */
   apply?: string;
@@ -38,11 +38,13 @@ export interface TestDaybook {
   readonly port: number;
   /** A superuser's token, if the broker was started with `authentication`. */
   readonly adminToken: string | undefined;
+  /** Signs a token for a role, which has only the permissions that it is granted. It needs `authentication`. */
+  tokenFor(role: string): Promise<string>;
   /** Registers an issuer for a tenant, and returns its key for `issueUserToken`. A second call returns the same key. */
   issuerKey(tenant: string): Promise<string>;
   /**
    * Moves the broker's time on: delayed messages come, old ones expire, time-outs pass, in their order. Consumers get a moment for what comes to them meanwhile.
-   * Clients stay connected, and tokens expire by the real time.
+   * A transaction gets a second of real time from its start. Clients stay connected, and tokens expire by the real time.
    */
   advance(duration: Duration): Promise<void>;
   /** The next message meets this fault. What a broker that dies has stored is still there when it is back. */
