@@ -12,7 +12,7 @@ import { startInView } from '../../topics/base/start-position.js';
 import { hasExpired } from '../../topics/parts/subscriptions.js';
 import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
 import { checkLoss } from './loss-checks.js';
-import { checkEpoch, checkProducer } from './producer-termination.js';
+import { checkEpoch, checkProducer, producerOf } from './producer-termination.js';
 
 /* What an action does to one topic or partition that this broker serves. */
 
@@ -36,13 +36,12 @@ export async function checkAction(topic: PersistentTopic, action: Action): Promi
     if (action.subscription !== undefined) topic.backlogOf(action.subscription);
   } else if (action.kind === 'truncate') {
     mark = await topic.storage.prepareTruncation();
-  } else if (action.kind === 'terminate') {
-    if (action.producer !== undefined) checkProducer(topic, action.producer);
   } else if (action.kind === 'seek') {
     if (!topic.subscriptions.get(action.subscription).cursor.isDurable && topic.isSegment)
       throw scalableErrors.NOT_APPLICABLE('Seeking a NonDurable subscription', partitionedTopicOf(topic.name).full);
     mark = startInView(topic.log, await topic.storage.startOf({ publishTimeMs: action.publishTimeMs }));
   }
+  checkProducer(topic, producerOf(action));
   await checkLoss(topic, action);
   return [mark.ledgerId, mark.entryId, subscriptionIdOf(cursorOf(topic, action) ?? { properties: new Map() })];
 }
@@ -141,7 +140,7 @@ export async function applyAction(topic: Topic, action: Action, caller: Caller, 
 
 /** Publishing stops in the turn of the check. A step that is repeated succeeds again. */
 function terminate(topic: PersistentTopic, producer: ExclusiveProducer | undefined, caller: Caller, isStep: boolean): Promise<Position> {
-  if (producer !== undefined && !isStep) checkProducer(topic, producer);
+  if (!isStep) checkProducer(topic, producer);
   else if (producer !== undefined && topic.log.terminatedAt === undefined) checkEpoch(topic, producer);
   return topic.terminate(caller);
 }

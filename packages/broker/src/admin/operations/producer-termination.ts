@@ -22,7 +22,8 @@ export function withLock(action: Action, { layout }: PartitionedTopic): Action {
   return { kind: 'terminate', producer: { ...producer, lock: (layout && activeSegments(layout)[0]?.segmentId) ?? 0 } };
 }
 
-export function checkProducer(topic: PersistentTopic, producer: ExclusiveProducer): void {
+export function checkProducer(topic: PersistentTopic, producer: ExclusiveProducer | undefined): void {
+  if (producer === undefined) return;
   const { name, log, subscriptions } = topic;
   const { role } = producer;
   if (role !== undefined && (!isOnlyOf(log, role) || subscriptions.listDurable().length > 0 || hasDeadLetterName(name)))
