@@ -14,7 +14,7 @@ import type {
   TableViewOptions,
   Topics,
 } from './base/types.js';
-import { fullTopicName, topicPath } from './base/url.js';
+import { fullTopicName, topicPath, urlPart } from './base/url.js';
 import { Consumer } from './consuming/consumer.js';
 import { type HistoryOptions, type HistoryPage, readHistory } from './consuming/history.js';
 import { Presence, type PresenceOptions } from './consuming/presence.js';
@@ -58,7 +58,7 @@ export class Client {
     // Programs without types: the name would be "undefined", and the subscription durable.
     if (typeof subscription !== 'string' || subscription === '')
       throw badArgument("a subscription name is required: consumer('my-topic', 'my-subscription')");
-    const name = encodeURIComponent(subscription);
+    const name = urlPart('the subscription name', subscription);
     const common = { subscription, options };
     if (typeof topics === 'string') {
       const path = `/ws/v2/consumer/${topicPath(topics)}/${name}`;

@@ -45,7 +45,7 @@ export {
 } from './entry.js';
 export { protoErrors } from './errors.js';
 export * from './ids.js';
-export { parseJson, stringifyJson } from './json.js';
+export { hasLoneSurrogate, parseJson, stringifyJson } from './json.js';
 export { javaStringHash, mixed, murmur3 } from './key-hash.js';
 export type * from './ledger-metadata.js';
 export { decodeLedgerMetadata, encodeLedgerMetadata } from './ledger-metadata.js';

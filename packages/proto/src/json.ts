@@ -88,3 +88,13 @@ function printed(value: unknown): string | undefined {
   }
   return `{${fields.join(',')}}`;
 }
+
+/** An escaped backslash, an escaped surrogate pair, or else the start of an escaped half, which is captured. */
+const surrogateEscapes = /\\(?:\\|u[dD][89abAB]\w\w\\u[dD][c-fC-F]|(u[dD][89a-fA-F]))/g;
+
+/** Whether a JSON text escapes half a surrogate pair. UTF-8 cannot hold such a string. */
+export function hasLoneSurrogate(json: string): boolean {
+  if (!/\\u[dD]/.test(json)) return false;
+  for (const [, half] of json.matchAll(surrogateEscapes)) if (half !== undefined) return true;
+  return false;
+}

@@ -1,6 +1,6 @@
 import { badArgument } from '../base/errors.js';
 import type { CallOptions } from '../base/types.js';
-import { queryText, topicPath } from '../base/url.js';
+import { queryText, topicPath, urlPart } from '../base/url.js';
 import type { AdminCalls } from '../generated/admin-calls.js';
 
 type Scalar = string | number | boolean;
@@ -41,7 +41,7 @@ export function completePath(path: string, options: CallOptions & Readonly<Recor
       const topic = topicPath(take('topic'));
       return domain === undefined ? topic.slice(topic.indexOf('/') + 1) : topic;
     })
-    .replace(/\{(\w+)\}/g, (_all, name: string) => encodeURIComponent(take(name)));
+    .replace(/\{(\w+)\}/g, (_all, name: string) => urlPart(name, take(name)));
   return {
     path: complete + queryText(values as Record<string, Scalar | undefined>),
     limits: { ...(timeoutMs !== undefined && { timeoutMs }), ...(signal !== undefined && { signal }) },

@@ -1,4 +1,4 @@
-import { ClientError, unreachable } from '../base/errors.js';
+import { ClientError, unreachable, wellFormed } from '../base/errors.js';
 import { timerMsMax, within } from '../base/time-limit.js';
 import type { CallOptions, PlainRequest } from '../base/types.js';
 import type { AdminCalls } from '../generated/admin-calls.js';
@@ -24,6 +24,7 @@ export class AdminClient {
    * Rejects with `REFUSED` and the broker's reason. Unreachable brokers are skipped.
    */
   async call(method: string, path: string, body?: unknown, options: CallOptions = {}): Promise<unknown> {
+    wellFormed('the path', path);
     const { timeoutMs = this.#brokers.timeoutMs, signal } = options;
     const limit = AbortSignal.timeout(Math.min(timerMsMax, timeoutMs));
     const signals = signal === undefined ? limit : AbortSignal.any([signal, limit]);

@@ -38,6 +38,12 @@ export function unreachable(url: string, why: string, cause: unknown): ClientErr
   return new ClientError('UNREACHABLE', `${url} cannot be reached (${why}): ${hint}`, undefined, { cause });
 }
 
+/** UTF-8 cannot hold half a surrogate pair, and encoders replace it silently. */
+export function wellFormed(what: string, text: string): string {
+  if (text.isWellFormed()) return text;
+  throw badArgument(`${what} contains half a surrogate pair, as from cutting an emoji: cut between characters, or call toWellFormed()`);
+}
+
 export function badArgument(text: string): ClientError {
   return new ClientError('BAD_ARGUMENT', text);
 }

@@ -1,4 +1,4 @@
-import { badArgument } from './errors.js';
+import { badArgument, wellFormed } from './errors.js';
 import type {
   ClientOptions,
   ConsumerOptions,
@@ -91,6 +91,8 @@ export function checkAgainst(kinds: Readonly<Record<string, Kind>>, of: string, 
   for (const [name, value] of Object.entries(options)) {
     const kind = kinds[name];
     if (kind === undefined) throw badArgument(`${of} has no option "${name}"; valid options: ${Object.keys(kinds).join(', ')}`);
+    // A failure must be reported whatever its text is.
+    if (typeof value === 'string' && name !== 'reason') wellFormed(`the option ${name} of ${of}`, value);
     if (value !== undefined && !isOf(kind, value)) {
       throw badArgument(
         `the option ${name} of ${of} must be ${textOf(kind)}, not ${typeof value === 'string' ? JSON.stringify(value) : String(value)}`,

@@ -1,4 +1,4 @@
-import { badArgument, type ClientError } from './errors.js';
+import { badArgument, type ClientError, wellFormed } from './errors.js';
 
 /** Returns `domain/tenant/namespace/topic` with each part percent-encoded, for WebSocket and REST paths. */
 export function topicPath(name: string): string {
@@ -10,7 +10,11 @@ export function topicPath(name: string): string {
   if (full.length !== 3 || full.some((part) => part === '')) {
     throw notTopic(`"${name}"`);
   }
-  return [domain, ...full].map(encodeURIComponent).join('/');
+  return [domain, ...full].map((part) => urlPart('the topic name', part)).join('/');
+}
+
+export function urlPart(what: string, text: string): string {
+  return encodeURIComponent(wellFormed(what, text));
 }
 
 function notTopic(given: unknown): ClientError {
@@ -26,5 +30,5 @@ export function fullTopicName(name: string): string {
 /** What is undefined is left out. */
 export function queryText(parameters: Readonly<Record<string, string | number | boolean | undefined>>): string {
   const given = Object.entries(parameters).filter(([, value]) => value !== undefined);
-  return given.length === 0 ? '' : `?${given.map(([name, value]) => `${name}=${encodeURIComponent(String(value))}`).join('&')}`;
+  return given.length === 0 ? '' : `?${given.map(([name, value]) => `${name}=${urlPart(name, String(value))}`).join('&')}`;
 }

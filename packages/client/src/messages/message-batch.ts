@@ -1,4 +1,4 @@
-import { badArgument, ClientError } from '../base/errors.js';
+import { badArgument, ClientError, wellFormed } from '../base/errors.js';
 import { stringifyExact } from '../base/exact-json.js';
 import type { Payload, SendOptions } from '../base/types.js';
 
@@ -43,7 +43,7 @@ export type TaggedSendOptions = SendOptions & { readonly txnId?: string };
 const encoder = new TextEncoder();
 
 export function bytesOf(payload: Payload): Uint8Array {
-  if (typeof payload === 'string') return encoder.encode(payload);
+  if (typeof payload === 'string') return encoder.encode(wellFormed('the payload', payload));
   if (payload instanceof Uint8Array) return payload;
   if (typeof payload !== 'object' || payload === null) {
     throw badArgument(`a payload must be a string, bytes or an object, not ${payload === null ? 'null' : typeof payload}`);
@@ -161,8 +161,11 @@ export function membersOf(options: TaggedSendOptions): string {
   )
     return numbered;
   if (idempotencyKey !== undefined) checkIdempotencyKey(options);
+  if (typeof key === 'string') wellFormed('the key', key);
   for (const [name, value] of Object.entries(properties ?? {})) {
     if (typeof value !== 'string') throw badArgument(`property ${name} must be a string: put structured data in the payload`);
+    wellFormed('the name of a property', name);
+    wellFormed('a property', value);
   }
   if (deliverAfterMs !== undefined && deliverAt !== undefined) throw badArgument('a message takes either deliverAfterMs or deliverAt');
   checkDate('eventTime', eventTime);
@@ -175,6 +178,7 @@ export function membersOf(options: TaggedSendOptions): string {
 function checkIdempotencyKey({ idempotencyKey, sequenceId, txnId }: TaggedSendOptions): void {
   if (typeof idempotencyKey !== 'string' || idempotencyKey === '' || idempotencyKey.length > idempotencyKeyLengthMax)
     throw badArgument(`idempotencyKey must be a string of 1 to ${idempotencyKeyLengthMax} characters`);
+  wellFormed('the idempotencyKey', idempotencyKey);
   if (sequenceId !== undefined) throw badArgument('a message takes either an idempotencyKey or a sequenceId');
   if (txnId !== undefined) throw badArgument('a transaction cannot use idempotencyKey: the retry of an aborted send would be dropped');
 }

@@ -14,6 +14,7 @@ export const storedFilterLimits: FilterLimits = { lengthMax: 20_000, depthMax: 4
 export function parseFilter(text: string, { role, limits = givenFilterLimits }: { role?: string; limits?: FilterLimits } = {}): MessageFilter {
   const tooLong = (): Error => topicErrors.FILTER_INVALID(`it is longer than ${limits.lengthMax} characters`);
   if (text.length > limits.lengthMax) throw tooLong();
+  if (!text.isWellFormed()) throw topicErrors.FILTER_INVALID('it contains half a surrogate pair');
   const filter = new MessageFilter(new Parser(text, role, limits.depthMax).whole());
   if (filter.text.length > 2 * limits.lengthMax) throw tooLong();
   return filter;

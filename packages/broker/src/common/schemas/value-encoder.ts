@@ -1,3 +1,4 @@
+import { hasLoneSurrogate } from '@daybook/proto';
 import { DaybookError } from '@daybook/runtime';
 import type { Schema } from '../contract/schemas.js';
 import { parseAvro } from './avro/definition.js';
@@ -67,7 +68,10 @@ async function encoderOf(schema: Schema): Promise<ValueEncoder> {
   }
   if (type === 'AVRO') {
     const avro = parseAvro(data);
-    return checked(type, (text) => encodeAvro(avro, text));
+    return checked(type, (text) => {
+      if (hasLoneSurrogate(text)) throw new Error('a string contains half a surrogate pair');
+      return encodeAvro(avro, text);
+    });
   }
   const plain = encoders[type];
   if (plain === undefined) throw schemaErrors.UNWRITABLE(type);

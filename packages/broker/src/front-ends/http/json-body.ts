@@ -1,4 +1,4 @@
-import { parseJson, protoErrors } from '@daybook/proto';
+import { hasLoneSurrogate, parseJson, protoErrors } from '@daybook/proto';
 import { decodeText, unquotedScalar } from '@daybook/runtime/text';
 import { Refused } from '../shared/error-mapping.js';
 import { Unreadable } from './answer.js';
@@ -33,6 +33,7 @@ export function jsonBodyText(contentType: string | undefined, body: Buffer): str
       `${contentType === undefined ? 'A body without' : contentType.slice(0, 80)} Content-Type is not supported: send application/json`,
     );
   }
+  if (hasLoneSurrogate(text)) throw new Unreadable('a string in the request body contains half a surrogate pair: send well-formed Unicode');
   return text;
 }
 

@@ -45,6 +45,7 @@ function formBlanks(text: string): string {
 
 /** Undefined for what stands for no text: two names must never become one. */
 function percentDecode(text: string): string | undefined {
+  if (!text.isWellFormed()) return undefined;
   if (!text.includes('%')) return text;
   try {
     const decoded = decodeURIComponent(text);

@@ -119,6 +119,14 @@ export function readListedMessage(
   }
 }
 
+/** JSON can escape half a surrogate pair, which would be stored as another character. */
+export function textFault({ partitionKey, idempotencyKey, properties, replicateTo }: PublishRequest): string | undefined {
+  let isWellFormed = partitionKey?.isWellFormed() !== false && idempotencyKey?.isWellFormed() !== false;
+  for (const name in properties) isWellFormed &&= name.isWellFormed() && properties[name]?.isWellFormed() !== false;
+  isWellFormed &&= replicateTo?.every((cluster) => cluster.isWellFormed()) !== false;
+  return isWellFormed ? undefined : 'A key, property or cluster name contains half a surrogate pair: send well-formed Unicode';
+}
+
 /** The context of a message that cannot be read as a whole: known when it comes last in the frame, as Daybook's client has it. */
 export function contextAtEnd(frame: Buffer): string | undefined {
   return /,"context":"([^"\\]*)"\}$/.exec(frame.toString('utf8', Math.max(0, frame.length - 1024)))?.[1];

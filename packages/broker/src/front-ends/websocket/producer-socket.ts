@@ -19,7 +19,7 @@ import type { WebSocketLimits } from './limits.js';
 import { isMessageList, type ListedMessage, readBinaryList, readTextList } from './message-list.js';
 import { type PlainList, scanPlainList } from './plain-list.js';
 import { type Echo, ListAnswer, ProducerAnswers } from './producer-answers.js';
-import { contextAtEnd, type PublishRefusal, readProducerFrame } from './producer-frame.js';
+import { contextAtEnd, type PublishRefusal, readProducerFrame, textFault } from './producer-frame.js';
 import { findResent } from './resent-messages.js';
 import { closeWith, type SessionParts } from './session-parts.js';
 import type { ProducerParameters } from './session-request.js';
@@ -318,7 +318,7 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
       this.#auditRefusal(error);
       return { code: 8, text: error.message, context };
     }
-    const fault = parameters.encryptionKeys === undefined ? undefined : encryptionFault(message);
+    const fault = textFault(message) ?? (parameters.encryptionKeys === undefined ? undefined : encryptionFault(message));
     return fault === undefined ? undefined : { code: 7, text: fault, context };
   }
 
