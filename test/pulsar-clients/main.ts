@@ -1,11 +1,16 @@
-// node test/dist/pulsar-clients/main.js [java] [python] [go] [go-http] [transactions]
+// node test/dist/pulsar-clients/main.js [java] [python] [go] [go-http] [transactions] [jobs]
 // Runs programs on Pulsar's own clients against standalone and against a cluster. Needs Maven, Python and Go.
 import { ChildProgram, DaybookProcess, temporaryFolder, until } from '../chaos/processes.js';
 import { RealCluster } from '../chaos/real-cluster.js';
 import { toolchains } from './toolchains.js';
 
 const wanted = process.argv.slice(2);
-const programs = Object.entries({ ...toolchains, 'go-http': toolchains.go, transactions: () => toolchains.java('Transactions.java') })
+const variants = {
+  'go-http': toolchains.go,
+  transactions: () => toolchains.java('Transactions.java'),
+  jobs: () => toolchains.python('jobs_page.py'),
+};
+const programs = Object.entries({ ...toolchains, ...variants })
   .filter(([name]) => wanted.length === 0 || wanted.includes(name))
   .map(([name, install]) => ({ name, command: install() }));
 const total = { passed: 0, failed: 0 };

@@ -22,10 +22,10 @@ export const toolchains = {
   java(program = 'Clients.java'): string[] {
     return ['java', '-XX:TieredStopAtLevel=1', '-cp', mavenClassPath('java', `${cache}/classpath`), join(sources, 'java', program)];
   },
-  python(): string[] {
+  python(program = 'clients.py'): string[] {
     run('python', 'python3', '-m', 'venv', `${cache}/python`);
     run('python', `${cache}/python/bin/pip`, 'install', '-q', '--disable-pip-version-check', '-r', 'requirements.txt');
-    return [`${cache}/python/bin/python`, join(sources, 'python/clients.py')];
+    return [`${cache}/python/bin/python`, join(sources, 'python', program)];
   },
   go(): string[] {
     run('go', 'go', 'build', '-buildvcs=false', '-o', `${cache}/go-clients`, '.');
