@@ -11,6 +11,10 @@ export function program(shape: Shape, steps: readonly Step[], setUp: Partial<Pro
 
 const sendOf = (keys: string[], afterMs: number): Step => step('send', { device: 'server', keys, color: 'red' }, afterMs);
 
+function answer(variant: string, wording: string): Program {
+  return program('plain', [step('stream-answer', { variant, name: 'answer', pauseMs: 0, wording })]);
+}
+
 /** Programs that showed a fault which needs a certain timing. */
 export const fixedFaults: Readonly<Record<string, Program>> = {
   'a tab that gives up on a paused broker counts as gone': program(
@@ -24,6 +28,12 @@ export const fixedFaults: Readonly<Record<string, Program>> = {
     ],
     { seed: 1002914, brokersCount: 3, latencyMaxMs: 40, shapes: { acme: 'scalable', beta: 'scalable' } },
   ),
+  'a retried answer has the start of one attempt and the end of another': answer('dies', 'different'),
+  'a part that ends inside an emoji is stored as another text': answer('succeeds', 'cut inside an emoji'),
+  'a connected producer of a terminated topic gets SEND_FAILED instead of 412': answer('is stopped', 'the same'),
+  'a filter with half an emoji looks like an outage, or throws a URIError': program('plain', [
+    step('read-wrongly', { device: 'web1', what: "half an emoji in a page's filter" }),
+  ]),
   'a dead letter without a key gets the key of its batch': program('plain', [
     step('send-otherwise', { device: 'server', variant: 'batch', number: 0, messages: [{ key: 'ann', color: 'red' }, { color: 'red' }] }),
     step('consume', {

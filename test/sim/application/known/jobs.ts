@@ -1,4 +1,4 @@
-import type { Program, Step } from '../program.js';
+import type { Step } from '../program.js';
 import { program, step } from './fixed.js';
 import type { KnownFailure } from './known-failure.js';
 
@@ -11,11 +11,7 @@ function worker(settings: object, habit: string, concurrency: number = 1): Step 
   return step('consume', { worker: 'worker', service, concurrency });
 }
 
-function answer(variant: string, wording: string): Program {
-  return program('plain', [step('stream-answer', { variant, name: 'answer', pauseMs: 0, wording, isKept: true })]);
-}
-
-/** Faults of long jobs, deployments and streamed answers. */
+/** Faults of long jobs and deployments. */
 export const jobFailures: readonly KnownFailure[] = [
   {
     title: 'The only worker is refused more time for its job after the topic has moved',
@@ -77,24 +73,6 @@ export const jobFailures: readonly KnownFailure[] = [
     check: 'seek-wrong-clock',
     detail: /on a scalable topic.* by 3600000 ms/,
     program: program('scalable', [step('seek-wrong-clock', { variant: 'ahead' })]),
-  },
-  {
-    title: 'A retried answer has the start of one attempt and the end of another',
-    check: 'answer-whole',
-    detail: /worded different.*\["1 of attempt (\d+)"[^\]]* of attempt (?!\1")/,
-    program: answer('dies', 'different'),
-  },
-  {
-    title: 'A part that ends inside an emoji is stored as another text',
-    check: 'answer-whole',
-    detail: /Done \ufffd/,
-    program: answer('succeeds', 'cut inside an emoji'),
-  },
-  {
-    title: 'A connected producer of a terminated topic gets SEND_FAILED instead of 412',
-    check: 'answer-complete',
-    detail: /after the termination got SEND_FAILED|attempts: SEND_FAILED.* was terminated/,
-    program: answer('is stopped', 'the same'),
   },
   {
     title: 'A pattern misses the messages of a topic that appears while its worker restarts',

@@ -161,12 +161,6 @@ export const readingFailures: readonly KnownFailure[] = [
     ]),
   },
   {
-    title: 'A filter with half an emoji looks like an outage, or throws a URIError',
-    check: 'reading-bad-argument',
-    detail: /^half an emoji in a \w+'s filter/,
-    program: program('plain', [step('read-wrongly', { device: 'web1', what: "half an emoji in a page's filter" })]),
-  },
-  {
     title: "A page of history waits until other users' markAllRead has walked the topic",
     check: 'work-grows',
     detail: /more entries are read: a page while eight inboxes are marked/,

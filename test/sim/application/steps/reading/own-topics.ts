@@ -68,7 +68,7 @@ function printView(view: View): string {
   return `${view.device} opens ${view.name}, a ${view.variant} with { ${printFrom({ ...view, variant: view.start }).join(', ')} }`;
 }
 
-/** The recipe "Stream an answer". */
+/** A topic that an admin terminates while it is read. */
 export const answer: StepKind<View & { readonly opensAfterMs: number; readonly partsApartMs: number }> = {
   name: 'answer',
   role: 'feature',

@@ -79,7 +79,8 @@ export class Senders {
     this.#world.check(errorsAreClientErrors, isKnown, () => `a send failed with ${error.stack}`);
     const code = error.name === 'ClientError' ? (error as ClientError).code : error.name;
     const byFault = code === 'TIMEOUT' || code === 'UNREACHABLE' ? 'fault' : undefined;
-    return { reason: `${code}: ${error.message}`, isFinal: finalCodes.includes(code), excuse: ownCodes.includes(code) ? 'own' : byFault };
+    const isFinal = finalCodes.includes(code) || error.message.startsWith('the message was not stored');
+    return { reason: `${code}: ${error.message}`, isFinal, excuse: ownCodes.includes(code) ? 'own' : byFault };
   }
 
   async byRest(topic: Topic, device: Device, brokerNumber: number, outgoing: readonly Outgoing[]): Promise<void> {

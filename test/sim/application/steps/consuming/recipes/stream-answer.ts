@@ -1,6 +1,7 @@
-import type { Client, ClientError, Producer } from '@daybook/client';
+import type { Client, ClientError, Message, Producer } from '@daybook/client';
 import { defineCheck } from '../../../checks.js';
 import type { Device } from '../../../machines/device.js';
+import { signToken } from '../../../machines/tokens.js';
 import { aftermathMs } from '../../../model/consuming/subscription.js';
 import { type Topic, Topics } from '../../../model/topics.js';
 import type { StepKind, Tenant } from '../../../program.js';
@@ -14,7 +15,10 @@ const complete = defineCheck(
   'A send to a terminated topic fails with `REFUSED` and status 412, which tells that job that the answer is complete.',
 );
 
-const variants = ['succeeds', 'throws', 'dies', 'throws at the end', 'is stopped'] as const;
+/** It may only produce, and only to answers. */
+const botRole = 'bot';
+
+const variants = ['succeeds', 'throws', 'dies', 'throws at the end', 'is stopped', 'is overtaken', 'is overtaken at the end'] as const;
 
 /** The four parts of an attempt. */
 const wordings = {
@@ -30,8 +34,6 @@ interface Answer {
   readonly name: string;
   readonly pauseMs: number;
   readonly wording: keyof typeof wordings;
-  /** The job keeps one producer for all parts. */
-  readonly isKept: boolean;
 }
 
 class Bot {
@@ -39,7 +41,7 @@ class Bot {
   isTerminating: boolean = false;
   isDone: boolean = false;
   lastError: string = '';
-  /** The parts of each attempt. */
+  /** The parts of each attempt that has sent them all. */
   readonly answers: string[][] = [];
   readonly #world: World;
   readonly #args: Answer;
@@ -51,32 +53,44 @@ class Bot {
     this.#topic = topic;
   }
 
-  async answer(client: Client, device: Device): Promise<void> {
-    const { name, path, shape } = this.#topic;
+  async answer(device: Device): Promise<void> {
     const variant = ++this.attemptsCount === 1 ? this.#args.variant : 'succeeds';
-    const parts = wordings[this.#args.wording](this.attemptsCount).slice(0, this.#args.variant === 'is stopped' ? 2 : 4);
-    const terminate = `${path}/terminate${shape === 'plain' ? '' : '/partitions'}`;
-    const kept = this.#args.isKept ? client.producer(name) : undefined;
-    this.answers.push(parts);
+    const words = wordings[this.#args.wording](this.attemptsCount).slice(0, this.#args.variant === 'is stopped' ? 2 : 4);
+    const parts: string[] = [];
+    const client = device.client({ token: signToken({ sub: botRole }) });
+    const answer = client.producer(this.#topic.name, { accessMode: 'ExclusiveWithFencing' });
     try {
-      for (const [index, part] of parts.entries()) {
-        // Only a key keeps the parts in order on several partitions.
-        await (kept ?? client.producer(name)).send(part, { idempotencyKey: `${index}`, ...(shape !== 'plain' && { key: 'ann' }) });
+      await answer.send('', { key: 'ann', properties: { start: 'true' } });
+      for (const [index, word] of words.entries()) {
+        await this.#send(answer, word, parts);
         if (index === 1 && variant === 'dies') device.kill();
         if (index === 1 && variant === 'throws') throw new Error('the model is overloaded');
+        if (index === 1 && variant === 'is overtaken') void this.answer(device).catch(() => {});
         await device.clock.sleep(this.#args.pauseMs);
       }
+      this.answers.push(parts);
       this.isTerminating = true;
-      await client.admin.post(terminate);
-      if (variant === 'is stopped') await this.#sendTooLate(kept ?? client.producer(name));
+      if (variant === 'is overtaken at the end') void this.answer(device).catch(() => {});
+      await answer.terminate();
+      if (variant === 'is stopped') await this.#sendTooLate(answer);
     } catch (error) {
       const { code, status, message } = error as ClientError;
       this.lastError = `${code}: ${message}`;
       if (code !== 'REFUSED' || status !== 412) throw error;
       this.#world.check(complete, this.isTerminating, () => `a part of an unfinished answer got 412: ${message}`);
+    } finally {
+      await client.close();
     }
     if (variant === 'throws at the end') throw new Error('the log is full');
     this.isDone = true;
+  }
+
+  /** A part that is not well-formed must be refused. The bot then repairs it. */
+  async #send(answer: Pick<Producer, 'send'>, word: string, parts: string[]): Promise<void> {
+    await answer.send(word, { key: 'ann' }).then(
+      () => parts.push(word),
+      (error: ClientError) => (word.isWellFormed() ? Promise.reject(error) : this.#send(answer, word.toWellFormed(), parts)),
+    );
   }
 
   async #sendTooLate(producer: Pick<Producer, 'send'>): Promise<void> {
@@ -88,6 +102,13 @@ class Bot {
     const isRight = got === 'REFUSED 412' || (got !== 'a receipt' && !this.#world.isCalm(calledMs - aftermathMs));
     this.#world.check(complete, isRight, () => `a part after the termination got ${got}`);
   }
+}
+
+/** Added partitions change the order in which the parts are read, so their times tell the attempts apart. */
+function partsOfLastAttempt(all: readonly Message[]): string[] {
+  const byTime = all.toSorted((a, b) => Number(a.publishTime) - Number(b.publishTime));
+  const startMs = Number(byTime.findLast(({ properties }) => properties.start)?.publishTime);
+  return byTime.filter(({ properties, publishTime }) => !properties.start && Number(publishTime) >= startMs).map(({ text }) => text);
 }
 
 export const streamAnswer: StepKind<Answer> = {
@@ -102,24 +123,28 @@ export const streamAnswer: StepKind<Answer> = {
           variant: pick(variants),
           name: name('answer'),
           pauseMs: pick([0, 100, 1000]),
-          wording: pick(['the same', 'the same', 'the same', 'different', 'cut inside an emoji'] as const),
-          isKept: pick([true, false]),
+          wording: pick(['the same', 'different', 'different', 'cut inside an emoji'] as const),
         }
       : undefined,
   async run(world, args) {
     const { tenant, name } = args;
     const begunMs = world.nowMs;
     const [questions, topic] = await Promise.all([world.part(Topics).add(tenant, `${name}-questions`), world.part(Topics).add(tenant, name)]);
+    await world.persist(() => world.admin.post(`${topic.path}/permissions/${botRole}`, ['produce']));
     if (!(await trySend(world, questions, 'why?'))) return;
     const bot = new Bot(world, args, topic);
     const texts: string[][] = [];
     const read = async (client: Client): Promise<void> => {
-      const got: string[] = [];
-      for await (const part of client.reader(topic.name, { startAfter: 'earliest' })) got.push(part.text);
-      texts.push(got);
+      let got: string[] = [];
+      const all: Message[] = [];
+      for await (const part of client.reader(topic.name, { startAfter: 'earliest' })) {
+        got = part.properties.start ? [] : [...got, part.text];
+        all.push(part);
+      }
+      texts.push(topic.hasGrown ? partsOfLastAttempt(all) : got);
     };
     const serve = (client: Client, device: Device): Promise<void> =>
-      client.consumer(questions.name, 'bot', { type: 'Shared', start: 'earliest' }).run(() => bot.answer(client, device), { onError: () => {} });
+      client.consumer(questions.name, 'bot', { type: 'Shared', start: 'earliest' }).run(() => bot.answer(device), { onError: () => {} });
     const stops = [keepRunning(world, tenant, `${name}Bot`, serve), keepRunning(world, tenant, `tabOf${name}`, read)];
     const mayBeLost = (): boolean => mayHaveLost(world, tenant, begunMs);
     await eventually(world, () => bot.isDone || mayBeLost());
@@ -135,7 +160,7 @@ export const streamAnswer: StepKind<Answer> = {
     );
     await Promise.all(stops.map((stop) => stop()));
   },
-  print: ({ tenant, variant, name, pauseMs, wording, isKept }) =>
+  print: ({ tenant, variant, name, pauseMs, wording }) =>
     `// A job streams four parts to ${tenant}/shop/${name}, ${pauseMs} ms apart, and terminates it. Its first attempt ${variant}. ` +
-    `Each is worded ${wording}${isKept ? ', and keeps its producer' : ''}. Two pages read it.`,
+    `Each is worded ${wording}. Two pages read it.`,
 };
