@@ -14,6 +14,7 @@ import type { Ending } from '../routing/topic-owner.js';
 import { encryptedEntry, encryptionFault } from '../shared/encryption.js';
 import { PublishRequest } from '../shared/entry-codec.js';
 import { groupIntoEntries } from '../shared/shared-entries.js';
+import { topicEpochsText } from '../shared/topic-epochs.js';
 import { holds } from './holds.js';
 import type { WebSocketLimits } from './limits.js';
 import { isMessageList, type ListedMessage, readBinaryList, readTextList } from './message-list.js';
@@ -24,7 +25,6 @@ import { findResent } from './resent-messages.js';
 import { closeWith, type SessionParts } from './session-parts.js';
 import type { ProducerParameters } from './session-request.js';
 import type { ClientSession, SessionHandler, TooLargeMessage } from './session-socket.js';
-import { topicEpochsText } from './topic-epochs.js';
 
 export interface ProducerSocketOptions extends SessionParts {
   parameters: ProducerParameters;

@@ -20,7 +20,7 @@ import { isOrigin } from '../routing/topic-origin.js';
 import { readEncryptionKeys } from '../shared/encryption.js';
 import { Refused } from '../shared/error-mapping.js';
 import { parseRequestTarget, type RequestTarget } from '../shared/request-target.js';
-import { parseTopicEpochs, type TopicEpochs } from './topic-epochs.js';
+import { parseTopicEpochs, type TopicEpochs } from '../shared/topic-epochs.js';
 
 /** A path or parameter that cannot be taken, in Pulsar's words. */
 export class InvalidParameter extends Refused {

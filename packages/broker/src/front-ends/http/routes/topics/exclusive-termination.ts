@@ -2,7 +2,7 @@ import { isSystemTopic } from '../../../../cluster/policies/names.js';
 import { authErrors } from '../../../../common/contract/auth-errors.js';
 import type { Identity } from '../../../../common/contract/gate.js';
 import { Refused } from '../../../shared/error-mapping.js';
-import { parseTopicEpochs } from '../../../websocket/topic-epochs.js';
+import { parseTopicEpochs } from '../../../shared/topic-epochs.js';
 import { type Answer, noContent } from '../../answer.js';
 import type { Call } from '../../call.js';
 import { does, query, type Routes, text } from '../../route.js';
