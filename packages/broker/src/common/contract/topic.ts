@@ -5,10 +5,10 @@ import type { MigrationTarget } from './cluster-migration.js';
 import type { Failure, TopicDeadLetters } from './dead-letters.js';
 import type { SubscriptionExplanation, TopicExplanation } from './explanation.js';
 import type { StoredId } from './idempotency.js';
+import type { Attempt, WorkerNotice, WorkerReport } from './jobs.js';
 import type { LogIndex } from './log-index.js';
 import type { TopicStats } from './topic-stats.js';
 import type { User } from './users.js';
-import type { Attempt, WorkerNotice, WorkerReport } from './workers.js';
 
 /** Who asks: part of every call that a client causes. */
 export interface Caller {
@@ -225,7 +225,7 @@ export interface ProducerOptions extends SessionOrigin {
   replicatesFrom?: string | undefined;
   /** A replicator that connects only to exchange markers is admitted beyond a quota. Its entries are still refused. */
   isForMarkers?: boolean;
-  /** The client publishes its own dead letters, and its role may also consume the topic: docs/recipes.md#retries-and-dead-letters. */
+  /** The client publishes its own dead letters, and its role may also consume the topic: docs/jobs.md#retries-and-dead-letters. */
   publishesDeadLetters?: boolean;
   /** A durable subscription to create first, at the earliest message. `TOPIC_INITIAL_SUBSCRIPTION_REFUSED`. */
   initialSubscription?: string | undefined;

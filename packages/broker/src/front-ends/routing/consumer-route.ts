@@ -1,7 +1,7 @@
 import { comparePositions, type Position, type TopicName } from '@daybook/proto';
 import type { Failure } from '../../common/contract/dead-letters.js';
+import type { WorkerNotice, WorkerReport } from '../../common/contract/jobs.js';
 import type { Delivery, InitialPosition, MessageIds, SeekTarget, SubscribeOptions } from '../../common/contract/topic.js';
-import type { WorkerNotice, WorkerReport } from '../../common/contract/workers.js';
 import type { MemoryAccount } from '../../common/memory/fair-budget.js';
 import { smallMessageBytes } from '../../common/memory/message-memory.js';
 import { ChunkJoiner } from '../../common/payloads/chunks.js';

@@ -2,6 +2,7 @@ import type { Position, TopicName } from '@daybook/proto';
 import type { BrokerApi } from '../../common/contract/broker.js';
 import type { Failure } from '../../common/contract/dead-letters.js';
 import { topicErrors } from '../../common/contract/errors.js';
+import type { Attempt, WorkerNotice, WorkerReport } from '../../common/contract/jobs.js';
 import type {
   Caller,
   ConsumerSession,
@@ -16,7 +17,6 @@ import type {
   TopicConsumer,
   UndeliverableReport,
 } from '../../common/contract/topic.js';
-import type { Attempt, WorkerNotice, WorkerReport } from '../../common/contract/workers.js';
 import type { ResizableWindow } from '../../common/memory/resizable-window.js';
 import { positionText } from '../../storage/managed-ledger-api.js';
 import type { TopicOrigin } from './topic-origin.js';

@@ -1,8 +1,8 @@
 import { comparePositions, type Position } from '@daybook/proto';
 import type { Clock, Timer } from '@daybook/runtime';
 import type { MessageRef } from '../../common/contract/dead-letters.js';
+import type { WorkerReport } from '../../common/contract/jobs.js';
 import type { CreditPool, Delivery, SubscribeOptions } from '../../common/contract/topic.js';
-import type { WorkerReport } from '../../common/contract/workers.js';
 import { indexesExcept } from '../../features/subscriptions/books/split-batches.js';
 import type { ConsumerListener } from './topic-owner.js';
 
@@ -114,7 +114,9 @@ export class Prefetch {
     this.#source.permit(missingCount);
     if (!this.#pool.needsBacklog) return;
     this.#isExpecting = true;
-    const answered = (hasBacklog: boolean): void => void (this.#isExpecting &&= hasBacklog);
+    const answered = (hasBacklog: boolean): void => {
+      this.#isExpecting &&= hasBacklog;
+    };
     this.#source.query('hasBacklog').then(answered, () => answered(false));
   }
 

@@ -1,6 +1,7 @@
 import type { EntryId, LedgerId, Position, TopicName } from '@daybook/proto';
 import type { Failure } from '../../common/contract/dead-letters.js';
 import type { StoredId } from '../../common/contract/idempotency.js';
+import type { Attempt, WorkerNotice } from '../../common/contract/jobs.js';
 import type {
   Delivery,
   InitialPosition,
@@ -13,7 +14,6 @@ import type {
   TopicConsumer,
   TopicProducer,
 } from '../../common/contract/topic.js';
-import type { Attempt, WorkerNotice } from '../../common/contract/workers.js';
 import { type closeCodes, ownerLostReason } from '../shared/close-codes.js';
 import type { DepartureSignal } from './departure.js';
 

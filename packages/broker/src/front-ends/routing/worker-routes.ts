@@ -1,5 +1,5 @@
 import { partitionedTopicOf } from '@daybook/proto';
-import type { Attempt, WorkerReport } from '../../common/contract/workers.js';
+import type { Attempt, WorkerReport } from '../../common/contract/jobs.js';
 import type { ConsumerRoute } from './consumer-route.js';
 import type { MessageSources } from './message-sources.js';
 

@@ -1,8 +1,8 @@
 import { JsonSyntaxError, type LiteralJson, NumberText, parseLiteralJson } from '@daybook/proto';
 import { parseOffsetTime } from '../../common/codecs/iso-time.js';
 import type { Failure } from '../../common/contract/dead-letters.js';
+import type { Attempt } from '../../common/contract/jobs.js';
 import type { SeekTarget } from '../../common/contract/topic.js';
-import type { Attempt } from '../../common/contract/workers.js';
 import { cutReason } from '../../common/payloads/letter-format.js';
 import type { ClientReport, Source } from '../routing/worker-routes.js';
 import { closeCodes } from '../shared/close-codes.js';

@@ -1,9 +1,9 @@
 import type { Position, TopicName } from '@daybook/proto';
 import { DaybookError } from '@daybook/runtime';
 import { takeTurn } from '@daybook/runtime/internal';
+import type { WorkerNotice } from '../../common/contract/jobs.js';
 import type { Delivery, MessageIds } from '../../common/contract/topic.js';
 import { workOwner } from '../../common/contract/work.js';
-import type { WorkerNotice } from '../../common/contract/workers.js';
 import { smallMessageBytes } from '../../common/memory/message-memory.js';
 import { type ConsumerClient, RoutedConsumer, type RoutedConsumerOptions, type TopicStart } from '../routing/routed-consumer.js';
 import type { Opening } from '../routing/routes.js';

@@ -1,8 +1,8 @@
 import { type EntryId, encodeSharedBatch, encodeSharedPlainBatch, inTransaction, type LedgerId, plainBatchBytesMax } from '@daybook/proto';
 import { needingDeduplication, withIdempotencyDigest } from '@daybook/proto/internal';
 import { topicErrors } from '../../common/contract/errors.js';
+import type { Resends } from '../../common/contract/idempotency.js';
 import { idempotencyDigest, idempotencyKeyFault, routingKeyOf, type StoredId } from '../../common/contract/idempotency.js';
-import type { Resends } from '../../common/contract/resends.js';
 import { transactionIdFault, transactionIdParts } from '../../common/contract/transactions.js';
 import { factsIn } from '../../common/payloads/message-facts.js';
 import { PartitionRouter } from '../routing/partition-router.js';
@@ -14,17 +14,17 @@ import type { Ending } from '../routing/topic-owner.js';
 import { encryptedEntry, encryptionFault } from '../shared/encryption.js';
 import { PublishRequest } from '../shared/entry-codec.js';
 import { groupIntoEntries } from '../shared/shared-entries.js';
+import { topicEpochsText } from '../shared/topic-epochs.js';
 import { holds } from './holds.js';
 import type { WebSocketLimits } from './limits.js';
 import { isMessageList, type ListedMessage, readBinaryList, readTextList } from './message-list.js';
 import { type PlainList, scanPlainList } from './plain-list.js';
 import { type Echo, ListAnswer, ProducerAnswers } from './producer-answers.js';
-import { contextAtEnd, type PublishRefusal, readProducerFrame } from './producer-frame.js';
+import { contextAtEnd, type PublishRefusal, readProducerFrame, textFault } from './producer-frame.js';
 import { findResent } from './resent-messages.js';
 import { closeWith, type SessionParts } from './session-parts.js';
 import type { ProducerParameters } from './session-request.js';
 import type { ClientSession, SessionHandler, TooLargeMessage } from './session-socket.js';
-import { topicEpochsText } from './topic-epochs.js';
 
 export interface ProducerSocketOptions extends SessionParts {
   parameters: ProducerParameters;
@@ -318,7 +318,7 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
       this.#auditRefusal(error);
       return { code: 8, text: error.message, context };
     }
-    const fault = parameters.encryptionKeys === undefined ? undefined : encryptionFault(message);
+    const fault = textFault(message) ?? (parameters.encryptionKeys === undefined ? undefined : encryptionFault(message));
     return fault === undefined ? undefined : { code: 7, text: fault, context };
   }
 

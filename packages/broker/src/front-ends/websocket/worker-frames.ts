@@ -1,6 +1,6 @@
 import { messageIdText, partitionedTopicOf, type TopicName } from '@daybook/proto';
 import { z } from 'zod';
-import { type Attempt, jobKeyLengthMax, type WorkerNotice } from '../../common/contract/workers.js';
+import { type Attempt, jobKeyLengthMax, type WorkerNotice } from '../../common/contract/jobs.js';
 import { cutReason } from '../../common/payloads/letter-format.js';
 import type { ClientReport, Source } from '../routing/worker-routes.js';
 import { parseMessageId } from '../shared/message-id-text.js';

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import type { Position } from '@daybook/proto';
 import { topicErrors } from '../../common/contract/errors.js';
-import type { Resends, StoredSends } from '../../common/contract/resends.js';
+import type { Resends, StoredSends } from '../../common/contract/idempotency.js';
 import { EntryDelivery } from '../../features/subscriptions/base/consumer.js';
 import { type StoredEntry, sendsCursor, sendsLogName } from '../../storage/managed-ledger-api.js';
 import { entriesOf } from '../../storage/read/entries-of.js';

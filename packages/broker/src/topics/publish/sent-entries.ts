@@ -1,5 +1,5 @@
 import { batchIn, decodeMessage, type EntryId, type LedgerId } from '@daybook/proto';
-import type { StoredSends } from '../../common/contract/resends.js';
+import type { StoredSends } from '../../common/contract/idempotency.js';
 import type { MessageFacts } from '../../common/contract/topic.js';
 
 /** The number of an entry's messages if their sequence ids are consecutive, or else the distance of each id from the first. */

@@ -3,6 +3,7 @@ import type { Random } from '@daybook/runtime';
 import { backoffMs } from '@daybook/runtime/internal';
 import type { Failure } from '../../../common/contract/dead-letters.js';
 import { topicErrors } from '../../../common/contract/errors.js';
+import type { Attempt, WorkerReport } from '../../../common/contract/jobs.js';
 import type {
   Caller,
   CondensedBatch,
@@ -18,7 +19,6 @@ import type {
   UndeliverableReport,
 } from '../../../common/contract/topic.js';
 import { Traffic } from '../../../common/contract/traffic.js';
-import type { Attempt, WorkerReport } from '../../../common/contract/workers.js';
 import type { MessageFilter } from '../../../common/filters/message-filter.js';
 import type { ResizableWindow } from '../../../common/memory/resizable-window.js';
 import type { Cursor, StoredEntry } from '../../../storage/managed-ledger-api.js';

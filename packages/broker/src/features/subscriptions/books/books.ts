@@ -2,8 +2,8 @@ import type { Position } from '@daybook/proto';
 import { comparePositions } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
 import type { MessageRef } from '../../../common/contract/dead-letters.js';
+import type { Attempt } from '../../../common/contract/jobs.js';
 import type { Delivery, MessageIds, NextAttempt } from '../../../common/contract/topic.js';
-import type { Attempt } from '../../../common/contract/workers.js';
 import { isLeadingChunk } from '../../../common/payloads/chunks.js';
 import { refText } from '../../../common/payloads/letter-format.js';
 import type { BatchPart } from '../../../storage/cursors/batch-acks.js';
@@ -76,7 +76,7 @@ export class Books {
     this.#cursor = cursor;
     this.#clock = clock;
     this.attempts = new StoredAttempts(cursor, (ref, { key }) => this.lanes.unblock(key, refText(ref)));
-    this.attempts.forEach((ref, record) => this.#restore(ref, record));
+    this.attempts.forEach((ref, record) => void this.#restore(ref, record));
   }
 
   #restore(ref: MessageRef, { count = 0, key }: AttemptsRecord): void {

@@ -1,8 +1,7 @@
 import { comparePositions, type Position } from '@daybook/proto';
 import type { Failure, MessageRef } from '../../../common/contract/dead-letters.js';
-import type { CancelledJob, KnownJob } from '../../../common/contract/jobs.js';
+import type { Attempt, CancelledJob, KnownJob, WorkerReport } from '../../../common/contract/jobs.js';
 import type { MessageIds, NextAttempt } from '../../../common/contract/topic.js';
-import type { Attempt, WorkerReport } from '../../../common/contract/workers.js';
 import { idsOf } from '../../../common/payloads/letter-format.js';
 import { justBefore } from '../../../storage/managed-ledger-api.js';
 import { isPassed, lastStable } from '../../../storage/visibility.js';

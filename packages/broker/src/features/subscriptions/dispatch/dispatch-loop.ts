@@ -5,19 +5,15 @@ import { countDelivered } from '../../../common/contract/traffic.js';
 import { userOf } from '../../../common/contract/work.js';
 import type { MessageFilter, Term } from '../../../common/filters/message-filter.js';
 import type { StoredEntry } from '../../../storage/managed-ledger-api.js';
-import { justBefore, positionText } from '../../../storage/managed-ledger-api.js';
-import { latestOf } from '../../../storage/position-order.js';
-import { isHeld, isPassed, lastStable } from '../../../storage/visibility.js';
-import { type Consumer, EntryDelivery } from '../base/consumer.js';
-import { DecodedEntry, messageIn } from '../base/decoded-entry.js';
+import { positionText } from '../../../storage/managed-ledger-api.js';
+import { isPassed, lastStable } from '../../../storage/visibility.js';
+import type { Consumer } from '../base/consumer.js';
+import type { DecodedEntry } from '../base/decoded-entry.js';
 import { DueTimer, earliest } from '../base/due-timer.js';
 import type { RedeliveryRun } from '../base/ready-messages.js';
 import type { Throttle } from '../base/throttle.js';
 import type { Books } from '../books/books.js';
-import { missingOf } from '../books/redelivery.js';
-import { splitMessagesMax } from '../books/split-batches.js';
 import type { Dispatcher } from '../dispatchers/dispatcher.js';
-import { awaitsCodec, isInKeyRanges } from '../dispatchers/key-shared.js';
 import { CompactedReads } from '../reading/compacted-reads.js';
 import { EntryReader } from '../reading/entry-reader.js';
 import { type SubscriptionParts, workOf } from '../reading/subscription-parts.js';
@@ -25,9 +21,10 @@ import type { Follower, TailReader } from '../reading/tail-feed.js';
 import { leaveView } from '../reading/view-position.js';
 import { DelayedDelivery } from './delayed-delivery.js';
 import type { Deliveries } from './deliveries.js';
+import { HandOut } from './hand-out.js';
 import { KeyGate } from './key-gate.js';
 import type { FeedPlace } from './resting-reader.js';
-import { type Redaction, ScreenedEntry, screen, verdictOn } from './screening.js';
+import { type Redaction, screen } from './screening.js';
 import type { Settlement } from './settlement.js';
 import { Workers } from './workers.js';
 
@@ -36,7 +33,6 @@ const attemptsBeforeWarning = 4;
 const handoverMaxMs = 1000;
 /** Entries that a filter rejects need no room. */
 const filteredReadMin = 100;
-const unreadable = 'a filter cannot be applied to an encrypted or corrupt batch';
 
 export interface LoopOwner {
   readonly throttle: Throttle;
@@ -59,11 +55,10 @@ export class DispatchLoop implements TailReader {
   readonly #settlement: Settlement;
   readonly #owner: LoopOwner;
   readonly delayed: DelayedDelivery;
-  /** Up to here what is read may be in the books already. */
-  #readUpTo: Position;
+  readonly #handOut: HandOut;
   readonly reader: EntryReader;
   readonly workers: Workers;
-  readonly #gate: KeyGate;
+  readonly gate: KeyGate;
   readonly #timer: DueTimer;
   /** Where keys take turns, reads of new entries alternate with the others. */
   #isScanDue = true;
@@ -71,11 +66,9 @@ export class DispatchLoop implements TailReader {
   /** Until when one consumer waits for what this one holds. A worker keeps the jobs that it has begun. */
   #handover: { readonly from: Consumer; readonly dueMs: number | undefined } | undefined;
   /** The consumer that the read position was set for. */
-  #served: Consumer | undefined;
+  served: Consumer | undefined;
   #filter: MessageFilter | undefined;
   #follower: Follower | undefined;
-  /** The last read has brought entries that do not match. */
-  #hasRejected = false;
   #missedCount = 0;
   #isWakeScheduled = false;
   #isClosed = false;
@@ -86,7 +79,7 @@ export class DispatchLoop implements TailReader {
     this.#deliveries = deliveries;
     this.#settlement = settlement;
     this.#owner = owner;
-    this.#readUpTo = [parts.cursor.markDelete, ...(this.#deliveries.deadLetters?.positions ?? [])].sort(comparePositions).at(-1) as Position;
+    this.#handOut = new HandOut(parts, books, deliveries, settlement, this);
     this.throttle = owner.throttle;
     this.delayed = new DelayedDelivery({
       clock: parts.clock,
@@ -95,7 +88,7 @@ export class DispatchLoop implements TailReader {
       readAgainFrom: (position) => this.readAgainFrom(position),
     });
     this.workers = new Workers(parts, books, () => this.#changed());
-    this.#gate = new KeyGate(parts, books, () => this.wake());
+    this.gate = new KeyGate(parts, books, () => this.wake());
     this.#timer = new DueTimer(parts.clock, () => this.#onTimer());
     this.reader = new EntryReader({
       clock: parts.clock,
@@ -109,7 +102,7 @@ export class DispatchLoop implements TailReader {
       received: (entries, run, upTo) => this.#received(entries, run, upTo),
       follow: (after) => this.#follow(after),
       wake: () => this.wake(),
-      missed: (count) => this.#missed(count),
+      missed: (count) => this.missed(count),
       failed: () => this.#readFailed(),
     });
   }
@@ -126,7 +119,7 @@ export class DispatchLoop implements TailReader {
     return (
       this.#books.redelivery.readyCount > 0 ||
       this.#books.lanes.hasOpen ||
-      this.#gate.isRefilling ||
+      this.gate.isRefilling ||
       this.delayed.isDue ||
       (!this.reader.isFollowing && comparePositions(this.reader.position, lastStable(log)) < 0)
     );
@@ -146,7 +139,7 @@ export class DispatchLoop implements TailReader {
   }
 
   #select(): void {
-    this.reader.selection = this.#filter && { filter: this.#filter, user: userOf(this.#served?.caller) };
+    this.reader.selection = this.#filter && { filter: this.#filter, user: userOf(this.served?.caller) };
   }
 
   get #redaction(): Redaction {
@@ -198,7 +191,7 @@ export class DispatchLoop implements TailReader {
   takeOver({ follower, position, ordinal }: FeedPlace): void {
     follower.reader = this;
     this.#follower = follower;
-    this.#readUpTo = position;
+    this.#handOut.readUpTo = position;
     this.reader.followFrom(position, ordinal, { stop: () => this.#leaveFeed() });
     this.wake();
   }
@@ -234,7 +227,7 @@ export class DispatchLoop implements TailReader {
 
   /** Forgets what was delivered, and reads everything unacknowledged again in order. */
   rewind(): void {
-    const consumer = this.#served;
+    const consumer = this.served;
     this.#books.forgetDelivered();
     this.reader.compacted?.close();
     this.reader.compacted = consumer?.readsView
@@ -271,10 +264,10 @@ export class DispatchLoop implements TailReader {
   followActiveConsumer(): boolean {
     const active = this.#dispatcher?.activeConsumer ?? this.#consumers[0];
     if (active === undefined || this.#dispatcher?.handingOver !== undefined) return false;
-    if (active === this.#served && this.reader.isFollowing) return false;
+    if (active === this.served && this.reader.isFollowing) return false;
     if (!active.readsView) leaveView(this.#parts.cursor);
-    const before = this.#served;
-    this.#served = active;
+    const before = this.served;
+    this.served = active;
     if (active !== before) this.#select();
     // Of the ordered consumers, only workers get a delayed message at its time.
     const endsDelays = this.#dispatcher?.isOrdered === true && active.worker === undefined && this.delayed.nextDueMs !== undefined;
@@ -309,7 +302,7 @@ export class DispatchLoop implements TailReader {
   close(): void {
     this.#isClosed = true;
     this.workers.close();
-    this.#gate.close();
+    this.gate.close();
     this.reader.close();
     this.reader.compacted?.close();
     this.#timer.arm(undefined);
@@ -323,7 +316,11 @@ export class DispatchLoop implements TailReader {
     return this.#dispatcher?.consumers ?? [];
   }
 
-  #missed(count: number): void {
+  reportUndeliverable(report: UndeliverableReport): void {
+    this.#owner.reportUndeliverable(report);
+  }
+
+  missed(count: number): void {
     if (this.#parts.cursor.isDurable) return;
     this.#missedCount += count;
     const { topicName, logger } = this.#parts;
@@ -395,7 +392,7 @@ export class DispatchLoop implements TailReader {
     // Entries without a turn go to their lanes, and need no room.
     const run = redelivery.firstRun(lanes.isFair && lanes.hasOpen ? this.reader.entriesMax : countMax);
     if (run !== undefined || !lanes.hasOpen) return run;
-    this.#gate.call(Math.min(countMax, Math.max(Number(redelivery.readyCount === 0), this.#deliveries.newEntriesMax)));
+    this.gate.call(Math.min(countMax, Math.max(Number(redelivery.readyCount === 0), this.#deliveries.newEntriesMax)));
     return redelivery.firstRun(countMax);
   }
 
@@ -407,7 +404,7 @@ export class DispatchLoop implements TailReader {
 
   /** A rate limit counts on reads that bring no more than was asked for. */
   get #isSparse(): boolean {
-    return this.#filter !== undefined && (this.#hasRejected || this.#filter.terms === undefined) && this.throttle.rates.length === 0;
+    return this.#filter !== undefined && (this.#handOut.hasRejected || this.#filter.terms === undefined) && this.throttle.rates.length === 0;
   }
 
   /** In entries. */
@@ -431,8 +428,8 @@ export class DispatchLoop implements TailReader {
     if (this.#wouldOvertake(run) || this.workers.holdsDeliveries || (entries.length > 0 && this.workers.store())) return void this.#flush([]);
     const touched: Consumer[] = [];
     this.#deliveries.splitCount = 0;
-    if (run === undefined) this.#handOutNew(entries, touched, upTo);
-    else this.#handOutAgain(entries, run, touched);
+    if (run === undefined) this.#handOut.newEntries(entries, touched, upTo);
+    else this.#handOut.again(entries, run, touched);
     this.#flush(touched);
   }
 
@@ -440,135 +437,6 @@ export class DispatchLoop implements TailReader {
   #wouldOvertake(run: RedeliveryRun | undefined): boolean {
     const ready = this.#dispatcher?.isOrdered ? this.#books.redelivery.firstRun(1) : undefined;
     return ready !== undefined && (run === undefined || comparePositions(ready.first, run.first) < 0);
-  }
-
-  /** What finds no room is forgotten: the position stays before it, and it is read again. */
-  #handOutNew(entries: readonly StoredEntry[], touched: Consumer[], upTo: Position | undefined): void {
-    const isSecondTime = comparePositions(this.reader.position, latestOf(this.#readUpTo, this.#books.lastEntered)) < 0;
-    this.#hasRejected = false;
-    for (const entry of entries) {
-      if (upTo !== undefined) this.#passUnmatched(this.#parts.log.previous(entry.position));
-      if (isHeld(this.#parts.log, entry.position) || this.#deliveries.splitCount >= splitMessagesMax) break;
-      const isKnown = isSecondTime && this.#books.has(entry.position);
-      if (isKnown) this.#noteChunk(entry);
-      else if (!this.#handOut(entry, touched)) break;
-      this.reader.position = entry.position;
-    }
-    if (upTo !== undefined && (entries.length === 0 || this.reader.position === entries.at(-1)?.position)) this.#passUnmatched(upTo);
-    if (comparePositions(this.reader.position, this.#readUpTo) > 0) this.#readUpTo = this.reader.position;
-  }
-
-  /** A reclaimed or restored job may be the last chunk of a message. */
-  #noteChunk(entry: StoredEntry): void {
-    const { chunks } = this.#deliveries;
-    const facts = chunks === undefined || chunks.groupOf(entry.position) !== undefined ? undefined : messageIn(entry)?.metadata;
-    if (facts?.chunkId !== undefined) this.#deliveries.note(entry, facts);
-  }
-
-  /** False if the entry finds no room. */
-  #handOut(entry: StoredEntry, touched: Consumer[]): boolean {
-    if (isPassed(this.#parts.log, this.#parts.cursor, entry.position) || !this.#passesFilter(entry)) return true;
-    const delivery = new EntryDelivery(entry);
-    if (this.#passIfForOthers(delivery) || this.#isDelayed(delivery, this.reader.position)) return true;
-    const consumer = this.#consumerFor(delivery, true);
-    if (consumer === 'later') this.#books.redelivery.putAside(entry.position);
-    else if (typeof consumer === 'object') this.#give(consumer, delivery, touched);
-    return consumer !== undefined;
-  }
-
-  /** Stops before the entries that an open transaction holds back. */
-  #passUnmatched(upTo: Position): void {
-    const last = isHeld(this.#parts.log, upTo) ? lastStable(this.#parts.log) : upTo;
-    if (comparePositions(this.reader.position, last) >= 0) return;
-    this.#settlement.passUnmatched(this.reader.position, last);
-    this.reader.position = last;
-  }
-
-  #handOutAgain(entries: readonly StoredEntry[], run: RedeliveryRun, touched: Consumer[]): void {
-    const missing = missingOf(run, entries).filter((position) => this.#books.redelivery.isReady(position));
-    // The compacted view has later values of their keys.
-    const areSuperseded = this.reader.compacted?.covers(justBefore(run.first)) === true;
-    for (const position of missing) {
-      if (areSuperseded) this.#settlement.settle(position);
-      else this.#books.forget(position);
-    }
-    if (missing.length > 0 && !areSuperseded) this.#missed(missing.length);
-    for (const entry of entries) {
-      if (this.#deliveries.splitCount >= splitMessagesMax) return;
-      if (!this.#books.redelivery.isReady(entry.position)) continue;
-      if (this.#parts.cursor.isAcknowledged(entry.position) || !this.#passesFilter(entry)) {
-        this.#books.forget(entry.position);
-        continue;
-      }
-      // It was ready before its first read, which keeps the order.
-      if (comparePositions(entry.position, this.reader.position) > 0) {
-        this.#books.unread(entry.position);
-        continue;
-      }
-      const delivery = new EntryDelivery(entry);
-      if (this.#passIfForOthers(delivery)) continue;
-      // Consumers of another type may have had it before.
-      if (!this.#books.isSplit(entry.position) && this.#isDelayed(delivery, undefined)) {
-        this.#books.redelivery.take(entry.position);
-        continue;
-      }
-      const consumer = this.#consumerFor(delivery, false);
-      if (consumer === undefined) return;
-      if (typeof consumer === 'string') continue;
-      this.#books.redelivery.take(entry.position);
-      this.#give(consumer, delivery, touched);
-    }
-  }
-
-  /** Acknowledges what does not match. An entry that cannot be judged stays in a durable backlog. */
-  #passesFilter(entry: StoredEntry): boolean {
-    if (this.#filter === undefined) return true;
-    const { cursor } = this.#parts;
-    const decoded = entry instanceof DecodedEntry ? entry : new DecodedEntry(entry);
-    const verdict = entry instanceof ScreenedEntry ? entry.verdict : (verdictOn(this.#filter, decoded) ?? 'unreadable');
-    this.#hasRejected ||= verdict === 'none';
-    if (verdict === 'unreadable') this.#owner.reportUndeliverable({ positions: [entry.position], cause: unreadable, isSkipped: !cursor.isDurable });
-    this.#settlement.pass(decoded, verdict === 'unreadable' && !cursor.isDurable ? 'none' : verdict);
-    return verdict !== 'unreadable' && verdict !== 'none' && !cursor.isAcknowledged(entry.position);
-  }
-
-  /** A redriven message is only for the subscription that failed on it. */
-  #passIfForOthers({ entry, message }: EntryDelivery): boolean {
-    const onlyFor = message?.metadata.onlyForSubscription;
-    if (onlyFor === undefined || onlyFor === this.#parts.name) return false;
-    this.#settlement.pass({ position: entry.position, message }, 'none');
-    return true;
-  }
-
-  /** `shelved`: the entry waits in the lanes of its keys. A scan reads more than a rate allows, so it then delivers nothing itself. */
-  #consumerFor(delivery: EntryDelivery, isNew: boolean): Consumer | 'later' | 'shelved' | undefined {
-    const { lanes } = this.#books;
-    if (lanes.isActive && awaitsCodec(delivery)) return undefined;
-    const isAdmitted = !lanes.isActive || (!(isNew && lanes.isFair && this.throttle.rates.length > 0) && this.#gate.admits(delivery));
-    const next = !isAdmitted || this.#deliveries.awaitsEarlierChunks(delivery) ? undefined : this.#dispatcher?.next(delivery);
-    const consumer = typeof next === 'object' && this.#deliveries.awaitsIdleConsumer(delivery, next) ? undefined : next;
-    if (consumer !== undefined || (isAdmitted && !(isNew && lanes.isFair))) return consumer;
-    if (lanes.isFair) this.#gate.shelve(delivery);
-    this.#books.unread(delivery.entry.position);
-    return 'shelved';
-  }
-
-  /** An entry outside the key ranges of an Exclusive consumer stays in a durable backlog for the next consumer. */
-  #give(consumer: Consumer, delivery: EntryDelivery, touched: Consumer[]): void {
-    if (!consumer.filtersKeys || isInKeyRanges(delivery, consumer.keyRanges)) this.#deliveries.give(consumer, delivery, touched);
-    else if (!this.#parts.cursor.isDurable) this.#settlement.settle(delivery.entry.position);
-    else {
-      this.#books.forget(delivery.entry.position);
-      consumer.filteredCount++;
-    }
-  }
-
-  /** True when its time is still to come, and this type waits for it. */
-  #isDelayed({ entry, message }: EntryDelivery, after: Position | undefined): boolean {
-    const dueMs = message?.metadata.deliverAtMs;
-    if (dueMs === undefined || (this.#dispatcher?.isOrdered && this.#served?.worker === undefined) || !this.#parts.host.limits.isDelaying)
-      return false;
-    return this.delayed.holds(entry.position, dueMs, after);
   }
 
   #due(positions: readonly Position[]): void {

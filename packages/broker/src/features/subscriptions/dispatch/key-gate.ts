@@ -1,7 +1,7 @@
 import { comparePositions, type Position, type StoredMessage } from '@daybook/proto';
 import { isPlainBatch } from '../../../common/codecs/decompress.js';
 import type { MessageRef } from '../../../common/contract/dead-letters.js';
-import { jobKeyLengthMax } from '../../../common/contract/workers.js';
+import { jobKeyLengthMax } from '../../../common/contract/jobs.js';
 import { MessageFilter } from '../../../common/filters/message-filter.js';
 import type { StoredEntry } from '../../../storage/managed-ledger-api.js';
 import { isPassed } from '../../../storage/visibility.js';

@@ -1,6 +1,6 @@
 import { within } from '@daybook/runtime/internal';
 import type { MessageRef } from '../../../common/contract/dead-letters.js';
-import type { LossCause } from '../../../common/contract/workers.js';
+import type { LossCause } from '../../../common/contract/jobs.js';
 import { idsOf, refText } from '../../../common/payloads/letter-format.js';
 import type { Consumer } from '../base/consumer.js';
 import { DueTimer, earliest } from '../base/due-timer.js';

@@ -1,8 +1,8 @@
 import type { Position } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
 import type { Failure } from '../../../common/contract/dead-letters.js';
+import type { Attempt, WorkerReport } from '../../../common/contract/jobs.js';
 import type { Delivery, MessageIds, NextAttempt, SeekTarget, SubscribeOptions, UndeliverableReport } from '../../../common/contract/topic.js';
-import type { Attempt, WorkerReport } from '../../../common/contract/workers.js';
 import { Prefetch } from '../prefetch.js';
 import type { ConsumerListener, PartitionConsumer, Question } from '../topic-owner.js';
 import type { ClientChannel } from './client-channel.js';

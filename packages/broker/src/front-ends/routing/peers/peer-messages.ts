@@ -3,6 +3,7 @@ import { DaybookError, type Retry } from '@daybook/runtime';
 import type { CallRequest } from '../../../common/contract/calls.js';
 import type { Failure } from '../../../common/contract/dead-letters.js';
 import type { StoredId } from '../../../common/contract/idempotency.js';
+import type { Attempt, WorkerNotice, WorkerReport } from '../../../common/contract/jobs.js';
 import type { PresenceReceipt, PresenceUpdate } from '../../../common/contract/presence.js';
 import type {
   Caller,
@@ -14,7 +15,6 @@ import type {
   SubscribeOptions,
   UndeliverableReport,
 } from '../../../common/contract/topic.js';
-import type { Attempt, WorkerNotice, WorkerReport } from '../../../common/contract/workers.js';
 import { EntryDelivery } from '../../../features/subscriptions/base/consumer.js';
 import type { StoredEntry } from '../../../storage/managed-ledger-api.js';
 import type { Turn } from '../../shared/earlier-sessions.js';

@@ -1,6 +1,6 @@
 import type { Position, TopicName } from '@daybook/proto';
+import type { WorkerNotice } from '../../../common/contract/jobs.js';
 import type { Delivery, InitialPosition, SubscribeOptions } from '../../../common/contract/topic.js';
-import type { WorkerNotice } from '../../../common/contract/workers.js';
 import { ClientOrigins } from '../client-origins.js';
 import { type ConsumerClient, RoutedConsumer, type TopicStart } from '../routed-consumer.js';
 import type { Opening, RoutesOptions } from '../routes.js';

@@ -1,0 +1,190 @@
+import type { Position } from '@daybook/proto';
+import { comparePositions } from '@daybook/proto';
+import type { UndeliverableReport } from '../../../common/contract/topic.js';
+import type { MessageFilter } from '../../../common/filters/message-filter.js';
+import type { StoredEntry } from '../../../storage/managed-ledger-api.js';
+import { justBefore } from '../../../storage/managed-ledger-api.js';
+import { latestOf } from '../../../storage/position-order.js';
+import { isHeld, isPassed, lastStable } from '../../../storage/visibility.js';
+import { type Consumer, EntryDelivery } from '../base/consumer.js';
+import { DecodedEntry, messageIn } from '../base/decoded-entry.js';
+import type { RedeliveryRun } from '../base/ready-messages.js';
+import type { Throttle } from '../base/throttle.js';
+import type { Books } from '../books/books.js';
+import { missingOf } from '../books/redelivery.js';
+import { splitMessagesMax } from '../books/split-batches.js';
+import { awaitsCodec, isInKeyRanges } from '../dispatchers/key-shared.js';
+import type { EntryReader } from '../reading/entry-reader.js';
+import type { SubscriptionParts } from '../reading/subscription-parts.js';
+import type { DelayedDelivery } from './delayed-delivery.js';
+import type { Deliveries } from './deliveries.js';
+import type { KeyGate } from './key-gate.js';
+import { ScreenedEntry, verdictOn } from './screening.js';
+import type { Settlement } from './settlement.js';
+
+const unreadable = 'a filter cannot be applied to an encrypted or corrupt batch';
+
+/** The dispatch loop, as far as handing out needs it. */
+export interface HandOutOwner {
+  readonly reader: EntryReader;
+  readonly delayed: DelayedDelivery;
+  readonly gate: KeyGate;
+  readonly throttle: Throttle;
+  readonly filter: MessageFilter | undefined;
+  /** The consumer that the read position was set for. */
+  readonly served: Consumer | undefined;
+  missed(count: number): void;
+  reportUndeliverable(report: UndeliverableReport): void;
+}
+
+/** Decides what becomes of each entry that was read: it is passed over, waits, or goes to a consumer. */
+export class HandOut {
+  /** Up to here what is read may be in the books already. */
+  readUpTo: Position;
+  /** The last read has brought entries that do not match. */
+  hasRejected: boolean = false;
+  readonly #parts: SubscriptionParts;
+  readonly #books: Books;
+  readonly #deliveries: Deliveries;
+  readonly #settlement: Settlement;
+  readonly #loop: HandOutOwner;
+
+  constructor(parts: SubscriptionParts, books: Books, deliveries: Deliveries, settlement: Settlement, loop: HandOutOwner) {
+    this.#parts = parts;
+    this.#books = books;
+    this.#deliveries = deliveries;
+    this.#settlement = settlement;
+    this.#loop = loop;
+    this.readUpTo = [parts.cursor.markDelete, ...(deliveries.deadLetters?.positions ?? [])].sort(comparePositions).at(-1) as Position;
+  }
+
+  /** What finds no room is forgotten: the position stays before it, and it is read again. */
+  newEntries(entries: readonly StoredEntry[], touched: Consumer[], upTo: Position | undefined): void {
+    const isSecondTime = comparePositions(this.#loop.reader.position, latestOf(this.readUpTo, this.#books.lastEntered)) < 0;
+    this.hasRejected = false;
+    for (const entry of entries) {
+      if (upTo !== undefined) this.#passUnmatched(this.#parts.log.previous(entry.position));
+      if (isHeld(this.#parts.log, entry.position) || this.#deliveries.splitCount >= splitMessagesMax) break;
+      const isKnown = isSecondTime && this.#books.has(entry.position);
+      if (isKnown) this.#noteChunk(entry);
+      else if (!this.#handOut(entry, touched)) break;
+      this.#loop.reader.position = entry.position;
+    }
+    if (upTo !== undefined && (entries.length === 0 || this.#loop.reader.position === entries.at(-1)?.position)) this.#passUnmatched(upTo);
+    if (comparePositions(this.#loop.reader.position, this.readUpTo) > 0) this.readUpTo = this.#loop.reader.position;
+  }
+
+  /** A reclaimed or restored job may be the last chunk of a message. */
+  #noteChunk(entry: StoredEntry): void {
+    const { chunks } = this.#deliveries;
+    const facts = chunks === undefined || chunks.groupOf(entry.position) !== undefined ? undefined : messageIn(entry)?.metadata;
+    if (facts?.chunkId !== undefined) this.#deliveries.note(entry, facts);
+  }
+
+  /** False if the entry finds no room. */
+  #handOut(entry: StoredEntry, touched: Consumer[]): boolean {
+    if (isPassed(this.#parts.log, this.#parts.cursor, entry.position) || !this.#passesFilter(entry)) return true;
+    const delivery = new EntryDelivery(entry);
+    if (this.#passIfForOthers(delivery) || this.#isDelayed(delivery, this.#loop.reader.position)) return true;
+    const consumer = this.#consumerFor(delivery, true);
+    if (consumer === 'later') this.#books.redelivery.putAside(entry.position);
+    else if (typeof consumer === 'object') this.#give(consumer, delivery, touched);
+    return consumer !== undefined;
+  }
+
+  /** Stops before the entries that an open transaction holds back. */
+  #passUnmatched(upTo: Position): void {
+    const last = isHeld(this.#parts.log, upTo) ? lastStable(this.#parts.log) : upTo;
+    if (comparePositions(this.#loop.reader.position, last) >= 0) return;
+    this.#settlement.passUnmatched(this.#loop.reader.position, last);
+    this.#loop.reader.position = last;
+  }
+
+  again(entries: readonly StoredEntry[], run: RedeliveryRun, touched: Consumer[]): void {
+    const missing = missingOf(run, entries).filter((position) => this.#books.redelivery.isReady(position));
+    // The compacted view has later values of their keys.
+    const areSuperseded = this.#loop.reader.compacted?.covers(justBefore(run.first)) === true;
+    for (const position of missing) {
+      if (areSuperseded) this.#settlement.settle(position);
+      else this.#books.forget(position);
+    }
+    if (missing.length > 0 && !areSuperseded) this.#loop.missed(missing.length);
+    for (const entry of entries) {
+      if (this.#deliveries.splitCount >= splitMessagesMax) return;
+      if (!this.#books.redelivery.isReady(entry.position)) continue;
+      if (this.#parts.cursor.isAcknowledged(entry.position) || !this.#passesFilter(entry)) {
+        this.#books.forget(entry.position);
+        continue;
+      }
+      // It was ready before its first read, which keeps the order.
+      if (comparePositions(entry.position, this.#loop.reader.position) > 0) {
+        this.#books.unread(entry.position);
+        continue;
+      }
+      const delivery = new EntryDelivery(entry);
+      if (this.#passIfForOthers(delivery)) continue;
+      // Consumers of another type may have had it before.
+      if (!this.#books.isSplit(entry.position) && this.#isDelayed(delivery, undefined)) {
+        this.#books.redelivery.take(entry.position);
+        continue;
+      }
+      const consumer = this.#consumerFor(delivery, false);
+      if (consumer === undefined) return;
+      if (typeof consumer === 'string') continue;
+      this.#books.redelivery.take(entry.position);
+      this.#give(consumer, delivery, touched);
+    }
+  }
+
+  /** Acknowledges what does not match. An entry that cannot be judged stays in a durable backlog. */
+  #passesFilter(entry: StoredEntry): boolean {
+    const { filter } = this.#loop;
+    if (filter === undefined) return true;
+    const { cursor } = this.#parts;
+    const decoded = entry instanceof DecodedEntry ? entry : new DecodedEntry(entry);
+    const verdict = entry instanceof ScreenedEntry ? entry.verdict : (verdictOn(filter, decoded) ?? 'unreadable');
+    this.hasRejected ||= verdict === 'none';
+    if (verdict === 'unreadable') this.#loop.reportUndeliverable({ positions: [entry.position], cause: unreadable, isSkipped: !cursor.isDurable });
+    this.#settlement.pass(decoded, verdict === 'unreadable' && !cursor.isDurable ? 'none' : verdict);
+    return verdict !== 'unreadable' && verdict !== 'none' && !cursor.isAcknowledged(entry.position);
+  }
+
+  /** A redriven message is only for the subscription that failed on it. */
+  #passIfForOthers({ entry, message }: EntryDelivery): boolean {
+    const onlyFor = message?.metadata.onlyForSubscription;
+    if (onlyFor === undefined || onlyFor === this.#parts.name) return false;
+    this.#settlement.pass({ position: entry.position, message }, 'none');
+    return true;
+  }
+
+  /** `shelved`: the entry waits in the lanes of its keys. A scan reads more than a rate allows, so it then delivers nothing itself. */
+  #consumerFor(delivery: EntryDelivery, isNew: boolean): Consumer | 'later' | 'shelved' | undefined {
+    const { lanes } = this.#books;
+    if (lanes.isActive && awaitsCodec(delivery)) return undefined;
+    const isAdmitted = !lanes.isActive || (!(isNew && lanes.isFair && this.#loop.throttle.rates.length > 0) && this.#loop.gate.admits(delivery));
+    const next = !isAdmitted || this.#deliveries.awaitsEarlierChunks(delivery) ? undefined : this.#books.dispatcher?.next(delivery);
+    const consumer = typeof next === 'object' && this.#deliveries.awaitsIdleConsumer(delivery, next) ? undefined : next;
+    if (consumer !== undefined || (isAdmitted && !(isNew && lanes.isFair))) return consumer;
+    if (lanes.isFair) this.#loop.gate.shelve(delivery);
+    this.#books.unread(delivery.entry.position);
+    return 'shelved';
+  }
+
+  /** An entry outside the key ranges of an Exclusive consumer stays in a durable backlog for the next consumer. */
+  #give(consumer: Consumer, delivery: EntryDelivery, touched: Consumer[]): void {
+    if (!consumer.filtersKeys || isInKeyRanges(delivery, consumer.keyRanges)) this.#deliveries.give(consumer, delivery, touched);
+    else if (!this.#parts.cursor.isDurable) this.#settlement.settle(delivery.entry.position);
+    else {
+      this.#books.forget(delivery.entry.position);
+      consumer.filteredCount++;
+    }
+  }
+
+  /** True when its time is still to come, and this type waits for it. */
+  #isDelayed({ entry, message }: EntryDelivery, after: Position | undefined): boolean {
+    const dueMs = message?.metadata.deliverAtMs;
+    if (dueMs === undefined || (this.#books.dispatcher?.isOrdered && this.#loop.served?.worker === undefined) || !this.#parts.host.limits.isDelaying)
+      return false;
+    return this.#loop.delayed.holds(entry.position, dueMs, after);
+  }
+}
