@@ -74,7 +74,6 @@ export const jobFailures: readonly KnownFailure[] = [
     detail: /on a scalable topic.* by 3600000 ms/,
     program: program('scalable', [step('seek-wrong-clock', { variant: 'ahead' })]),
   },
-  {},
   {
     title: 'The retry delay of one message postpones the timeouts of all others in a consumer that keeps keys in order',
     check: 'job-waits',

@@ -82,7 +82,7 @@ export function historyCalls(parts: ReadParts, topic: PersistentTopic, caller: C
       return entry === undefined ? null : finite(storedAtMs(log, entry));
     },
     async gapAt({ storedAtMs: timeMs }) {
-      await confirmedBefore(clock, log, timeMs);
+      await confirmedBefore(parts.clock, log, timeMs);
       return cursorAfter(await lastStoredBefore(log, timeMs));
     },
     async startFor({ to }) {

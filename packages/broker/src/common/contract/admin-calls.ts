@@ -6,10 +6,9 @@ import type { MessageRef, RedriveRequest, RedriveStatus, Sender } from './dead-l
 import type { History, NamespaceMetrics, Survey, SurveyRequest, TopicRow } from './diagnosis.js';
 import type { Identity } from './gate.js';
 import type { HistoryCalls } from './history.js';
-import type { FoundKeys } from './idempotency.js';
+import type { FoundKeys, Resends, StoredSends } from './idempotency.js';
 import type { JobCalls } from './jobs.js';
 import type { QuotaValues } from './quotas.js';
-import type { Resends, StoredSends } from './resends.js';
 import type { ScanRequest, ScanResult } from './scan.js';
 import type { InitialPosition } from './topic.js';
 import type { TopicStats } from './topic-stats.js';

@@ -73,8 +73,6 @@ function hashOf(value: unknown, length: number): string {
   return createHash('sha256').update(JSON.stringify(value)).digest('base64url').slice(0, length);
 }
 
-import type { EntryId, LedgerId } from '@daybook/proto';
-
 /** The messages that a producer has sent on an earlier connection without getting their receipts. */
 export interface Resends {
   readonly producerName: string;
