@@ -1,11 +1,10 @@
 import type { Failure } from '../checks.js';
 import type { Program } from '../program.js';
 import { consumingFailures } from './consuming.js';
-import { jobFailures } from './jobs.js';
 import type { KnownFailure } from './known-failure.js';
 import { readingFailures } from './reading.js';
 
-export const knownFailures: readonly KnownFailure[] = [...consumingFailures, ...jobFailures, ...readingFailures];
+export const knownFailures: readonly KnownFailure[] = [...consumingFailures, ...readingFailures];
 
 export function explains({ check, alsoFails = [], detail, kinds = [] }: KnownFailure, failure: Failure, { steps }: Program): boolean {
   return (

@@ -1,0 +1,170 @@
+import type { Program, Step } from '../program.js';
+import { program, step } from './fixed.js';
+
+const job = step('send-jobs', { variant: 'now', keys: ['ann'] });
+const deploy = step('deploy', { worker: 'worker', number: 1 });
+const queue = { type: 'Shared', ackTimeoutMs: 3000 };
+
+function worker(settings: object, habit: string, concurrency: number = 1): Step {
+  const service = { subscription: 'billing', settings: { start: 'earliest', ...settings }, style: 'run', habits: [habit] };
+  return step('consume', { worker: 'worker', service, concurrency });
+}
+
+/** Programs that showed a fault of long jobs or deployments. */
+export const fixedJobFaults: Readonly<Record<string, Program>> = {
+  'the only worker is refused more time for its job after the topic has moved': program('plain', [
+    job,
+    worker(queue, 'extends-often'),
+    step('unload', { number: 0 }, 1000),
+  ]),
+  'a lost connection ends an extension, so a job that succeeds is a dead letter too': program('plain', [
+    worker({ ...queue, deadLetters: { maxRetries: 3 } }, 'extends-long', 4),
+    job,
+    step('reset-connections', { number: 0, durationMs: 0 }, 1000),
+  ]),
+  'a consumer that keeps keys in order forgets its retry delays when it closes': program('plain', [
+    job,
+    worker({ type: 'Key_Shared', retryDelayMs: 7000 }, 'throws'),
+    deploy,
+  ]),
+  'close() abandons an extended job after 30 s': program('plain', [job, worker(queue, 'extends-long'), deploy]),
+  'client.close() quietly ends the reader of a running handler, and the job is acknowledged': program('plain', [
+    job,
+    worker({ type: 'Shared' }, 'reads'),
+    deploy,
+  ]),
+  'a worker whose jobs each block for a second acknowledges nothing, and is cut off': program('plain', [
+    step('big-backlog', { variant: 'blocking jobs on Shared' }),
+  ]),
+  'a late nack of an attempt that has timed out takes the job from the current attempt': program('plain', [
+    step('late-answer', { variant: 'nack of another consumer' }),
+  ]),
+  'a late extend() of an attempt that has timed out extends the current attempt of the same consumer': program('plain', [
+    step('late-answer', { variant: 'extend of the same consumer' }),
+  ]),
+  'a dead letter says only "fetch failed", without the cause of that error': program('plain', [
+    job,
+    worker({ type: 'Shared', deadLetters: { maxRetries: 1 } }, 'fetch-fails'),
+  ]),
+  'the retry delay of one message postpones the timeouts of all others in a consumer that keeps keys in order': program(
+    'plain',
+    [
+      step(
+        'consume',
+        {
+          variant: 'Key_Shared',
+          worker: 'worker6',
+          service: {
+            subscription: 'billing5',
+            settings: { type: 'Key_Shared', ackTimeoutMs: 30000, deadLetters: { maxRetries: 1 }, retryDelayMs: 7000 },
+            style: 'for-await',
+            habits: ['quick', 'postpones', 'quick', 'forgets'],
+          },
+          isMultiplexed: false,
+        },
+        9174,
+      ),
+      step('send', { device: 'acmeServer2', keys: ['bob', 'cy'], color: 'red' }, 12),
+      step('send', { device: 'acmeServer1', keys: ['ann', 'ann'], color: 'blue' }, 50),
+    ],
+    { seed: 2000963, brokersCount: 3, latencyMaxMs: 5 },
+  ),
+  'an ackUpToHere that is under way when an operator resets the subscription cancels the replay': program(
+    'plain',
+    [
+      step(
+        'consume',
+        {
+          variant: 'Failover',
+          worker: 'worker2',
+          service: {
+            subscription: 'billing1',
+            settings: { type: 'Failover', start: 'earliest', retryDelayMs: 0 },
+            style: 'ack-up-to-here',
+            habits: ['quick'],
+          },
+          prefetchCount: 0,
+        },
+        0,
+      ),
+      step('send', { device: 'acmeServer1', keys: ['cy', 'cy', 'bob', 'ann', 'bob', 'cy'], color: 'blue' }, 51),
+      step('change-if-match', { variant: 'revocation', number: 10000, pauseMs: 200 }, 300),
+      step('kill-broker-at-write', { writesCount: 3 }, 100),
+      step('send', { device: 'acmeServer1', keys: ['ann'], color: 'blue' }, 2),
+      step('reset-subscription', { subscription: 'billing1', variant: 'resetcursor/0' }, 3000),
+      step('event-source', { device: 'web1', variant: 'id', number: 0, name: 'source3', movesOn: true }, 20),
+      step('send', { device: 'acmeServer2', keys: ['cy', 'ann', 'ann', 'ann', 'ann', 'cy'], color: 'blue' }, 50),
+      step('event-source', { tenant: 'beta', device: 'web1', variant: 'latest', number: 0, name: 'source6', movesOn: true }, 300),
+    ],
+    { seed: 3004527, metadataLagMaxMs: 100 },
+  ),
+  "another consumer's ackUpToHere that is under way during a seek cancels the replay": program(
+    'scalable',
+    [
+      step(
+        'consume',
+        {
+          variant: 'Exclusive',
+          worker: 'worker2',
+          service: {
+            subscription: 'billing1',
+            settings: { type: 'Exclusive', start: 'latest', deadLetters: { maxRetries: 1 } },
+            style: 'run',
+            habits: ['quick'],
+          },
+          prefetchCount: 0,
+          isMultiplexed: false,
+        },
+        3000,
+      ),
+      step(
+        'send-delayed',
+        {
+          device: 'acmeServer2',
+          variant: 'deliverAt',
+          number: 5,
+          messages: [
+            { key: 'ann', color: 'blue', delayMs: 0 },
+            { color: 'blue', delayMs: 0 },
+            { key: 'cy', color: 'red', delayMs: 1 },
+            { key: 'ann', color: 'red', delayMs: 1 },
+            { key: 'ann', color: 'red', delayMs: 3000 },
+            { key: 'ann', color: 'blue', delayMs: 1 },
+          ],
+        },
+        0,
+      ),
+      step(
+        'consume',
+        {
+          variant: 'Failover',
+          worker: 'worker4',
+          service: {
+            subscription: 'billing3',
+            settings: { type: 'Failover', start: 'earliest', ackTimeoutMs: 30000, deadLetters: { maxRetries: 3 }, retryDelayMs: 0 },
+            style: 'ack-up-to-here',
+            habits: ['slow', 'slow', 'slow', 'quick'],
+          },
+        },
+        2,
+      ),
+      step(
+        'consume',
+        {
+          variant: 'Failover',
+          worker: 'worker6',
+          service: {
+            subscription: 'billing3',
+            settings: { type: 'Failover', start: 'earliest', ackTimeoutMs: 30000, deadLetters: { maxRetries: 3 }, retryDelayMs: 0 },
+            style: 'ack-up-to-here',
+            habits: ['slow', 'slow', 'slow', 'quick'],
+          },
+          prefetchCount: 5,
+        },
+        2352,
+      ),
+      step('seek', { worker: 'worker4', variant: 'date', number: 3001 }, 1),
+    ],
+    { seed: 78, latencyMaxMs: 40 },
+  ),
+};
