@@ -34,7 +34,7 @@ export class World {
   readonly #parts: Map<unknown, Part> = new Map();
   readonly #devices: Map<string, Device> = new Map();
   readonly #clients: WeakMap<Device, Client> = new WeakMap();
-  readonly #faults: { readonly fromMs: number; untilMs: number }[] = [];
+  readonly #faults: { readonly fromMs: number; untilMs: number; readonly cutsOff: boolean }[] = [];
   #devicesCount: number = 0;
 
   constructor(program: Program, print: ((line: string) => void) | undefined) {
@@ -139,9 +139,9 @@ export class World {
     return isDone();
   }
 
-  /** Runs an event that may break connections or delay calls. */
-  async fault(work: () => Promise<unknown>): Promise<void> {
-    const fault = { fromMs: this.nowMs, untilMs: Number.POSITIVE_INFINITY };
+  /** Runs an event that may break connections or delay calls. With `cutsOff`, a client may not reach a broker again for seconds. */
+  async fault(work: () => Promise<unknown>, cutsOff: boolean = false): Promise<void> {
+    const fault = { fromMs: this.nowMs, untilMs: Number.POSITIVE_INFINITY, cutsOff };
     this.#faults.push(fault);
     try {
       await work();
@@ -153,5 +153,10 @@ export class World {
   /** Whether no such event has run in this period. Its effects may outlast it, so allow for that in `fromMs`. */
   isCalm(fromMs: number, untilMs: number = this.nowMs): boolean {
     return this.#faults.every((fault) => fault.untilMs < fromMs || fault.fromMs > untilMs);
+  }
+
+  /** Whether every client could reconnect at once in this period. */
+  isReachable(fromMs: number, untilMs: number = this.nowMs): boolean {
+    return this.#faults.every((fault) => !fault.cutsOff || fault.untilMs < fromMs || fault.fromMs > untilMs);
   }
 }

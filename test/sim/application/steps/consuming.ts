@@ -3,6 +3,7 @@ import { bigBacklog } from './consuming/backlogs.js';
 import { cancelKinds } from './consuming/cancel.js';
 import { binaryConsumer, consume, workQueue } from './consuming/consume.js';
 import { controlKinds } from './consuming/controls.js';
+import { fairQueues } from './consuming/fair-queues.js';
 import { lateAnswers } from './consuming/late-answers.js';
 import { operatorKinds } from './consuming/operator.js';
 import { streamAnswer } from './consuming/recipes/stream-answer.js';
@@ -24,5 +25,6 @@ export const consumingKinds: readonly StepKind[] = [
   consumerRules,
   bigBacklog,
   lateAnswers,
+  fairQueues,
   wrongClockSeek,
 ];

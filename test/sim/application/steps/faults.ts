@@ -15,6 +15,8 @@ interface Fault extends Arguments {
 interface FaultText<T> {
   readonly name: string;
   readonly durationsMs: readonly number[];
+  /** A client may not reach a broker again for seconds. */
+  readonly cutsOff?: boolean;
   /** Follows the name of its target. */
   text(seconds: number): string;
   strike(world: World, target: T, durationMs: number): Promise<void>;
@@ -23,7 +25,7 @@ interface FaultText<T> {
 const dayMs = 86_400_000;
 
 function fault<T>(
-  { name, durationsMs, text, strike }: FaultText<T>,
+  { name, durationsMs, cutsOff, text, strike }: FaultText<T>,
   noun: string,
   choose: (world: World, number: number) => T | undefined,
 ): StepKind<Fault> {
@@ -34,7 +36,7 @@ function fault<T>(
     draw: ({ integer, pick }) => ({ number: integer(0, 5), durationMs: pick(durationsMs) }),
     async run(world, { number, durationMs }) {
       const target = choose(world, number);
-      if (target !== undefined) await world.fault(() => strike(world, target, durationMs));
+      if (target !== undefined) await world.fault(() => strike(world, target, durationMs), cutsOff);
     },
     print: ({ durationMs }) => `// A ${noun} ${text(durationMs / 1000)}.`,
   };
@@ -111,6 +113,7 @@ const killAtWrite: StepKind<Arguments & { readonly writesCount: number }> = {
 
 const pause = ofBroker({
   name: 'pause-broker',
+  cutsOff: true,
   durationsMs: [300, 4000, 15_000],
   text: (seconds) => `is paused for ${seconds} s`,
   strike: (world, broker, durationMs) => broker.pause(world.clock.sleep(durationMs)),
@@ -144,6 +147,7 @@ const reset = ofDevice({
 
 const loseResponses = ofDevice({
   name: 'lose-responses',
+  cutsOff: true,
   durationsMs: [100, 2000],
   text: (seconds) => `gets no responses for ${seconds} s, and then loses its connections`,
   async strike({ network, clock }, device, durationMs) {
@@ -156,6 +160,7 @@ const loseResponses = ofDevice({
 
 const silence = ofDevice({
   name: 'silent-network',
+  cutsOff: true,
   durationsMs: [45_000],
   text: () => 'changes its network, so that its connections carry nothing any more',
   async strike({ network, clock }, device, durationMs) {
@@ -168,6 +173,7 @@ const silence = ofDevice({
 
 const sleep = ofDevice({
   name: 'device-sleeps',
+  cutsOff: true,
   durationsMs: [2000, 15_000, 90_000],
   text: (seconds) => `sleeps for ${seconds} s`,
   async strike({ clock }, device, durationMs) {
@@ -208,7 +214,7 @@ const passDays: StepKind<Arguments & { readonly days: number }> = {
       await Promise.all(world.brokers.map((broker) => broker.start()));
       for (const device of devices()) device.wake();
       await world.clock.sleep(housekeepingMs);
-    });
+    }, true);
   },
   print: ({ days }) => `// ${days} days pass, in which the brokers restart and the devices sleep.`,
 };

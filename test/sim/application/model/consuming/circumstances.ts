@@ -20,6 +20,8 @@ export function circumstancesOf(subscription: Subscription): string {
     'several topics': topics.length > 1,
     'several consumers': members.length > 1,
     'dead letters': settings.deadLetters !== undefined,
+    'a limit per key': settings.concurrencyPerKey !== undefined,
+    priorities: settings.isPrioritized === true,
     'a timeout': settings.ackTimeoutMs !== undefined,
     'a busy or paused consumer': wasHeldUp(subscription),
     'a delayed message': topics.some(({ sent }) => sent.some(({ dueMs }) => dueMs !== undefined)),

@@ -43,7 +43,7 @@ function checkLetter(subscription: Subscription, topic: Topic, sent: Sent, { key
   const attempts = subscription.attemptsAt(sent);
   const isKept = key === sent.key && Object.entries(sent.properties).every(([name, value]) => properties[name] === value);
   subscription.check(intact, isKept, () => `the dead letter ${sent.name} has the key ${key} and ${JSON.stringify(properties)}`);
-  const failures = attempts.filter((one) => !['done', 'running'].includes(one.outcome) || isOverdue(one, world.nowMs));
+  const failures = attempts.filter((one) => !['done', 'running', 'stopped'].includes(one.outcome) || isOverdue(one, world.nowMs));
   const isSpent = failures.length > (settings.deadLetters?.maxRetries ?? 0) || failures.some(({ outcome }) => outcome === 'final');
   const extended = attempts.find((one) => one.extendedMs !== undefined && ['running', 'done'].includes(one.outcome) && !isOverdue(one, world.nowMs));
   const isSole = attempts.length === 1 && subscription.members.length === 1;

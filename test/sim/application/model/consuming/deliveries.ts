@@ -78,7 +78,7 @@ function checkRepeat(subscription: Subscription, { sent, topic, member }: Attemp
   // A seek replays both a message and its redriven copy.
   const hasCopy = subscription.wasRedriven(sent, topic) && subscription.movesOf(sent, topic).length > 1;
   if (hasCopy || before.some((one) => isOverdue(one, world.nowMs))) return;
-  const done = before.find(({ outcome, begunMs, endedMs }) => outcome === 'done' && subscription.isCalm(begunMs, endedMs + storedMs));
+  const done = before.find((one) => one.outcome === 'done' && subscription.isReported(one, storedMs));
   const agoMs = Math.round(world.nowMs - (done?.endedMs ?? 0));
   subscription.check(
     noRepeat,
@@ -103,7 +103,7 @@ function checkOverlap(subscription: Subscription, { sent, topic, member }: Attem
     if (!keepsKeyOrder || other.topic !== topic || topic.mayBeDiscarded(other.sent) || isOverdue(other, world.nowMs)) continue;
     if (subscription.wasCancelled(other.sent, topic)) continue;
     const isUndisturbed =
-      subscription.isCalm(other.begunMs) && moves.every(({ kind, untilMs }) => kind === 'start' || kind === 'cancel' || untilMs < other.begunMs);
+      subscription.isKept(other) && moves.every(({ kind, untilMs }) => kind === 'start' || kind === 'cancel' || untilMs < other.begunMs);
     const text = (): string => `${member.name} got ${sent.name} while ${other.member.name} was handling ${other.sent.name}`;
     const isSameKey = sent.key !== undefined && sent.key === other.sent.key && !topic.hasGrown;
     if (isSameKey) subscription.check(oneAtATime, other.member !== member && !isUndisturbed, () => `${text()}, which has the same key`);

@@ -45,8 +45,8 @@ export interface Attempt {
   extendedMs?: number;
   /** Infinite while it runs. */
   endedMs: number;
-  /** An `open` one has ended without `ack` or `nack`. */
-  outcome: 'running' | 'done' | 'failed' | 'final' | 'open' | 'died';
+  /** An `open` one has ended without `ack` or `nack`, and a `stopped` one at its signal. */
+  outcome: 'running' | 'done' | 'failed' | 'final' | 'open' | 'stopped' | 'died';
   /** Of a failure. */
   reason?: string;
   /** The message of the error's `cause`. */
@@ -66,6 +66,8 @@ export interface Move {
   readonly fromMs: number;
   /** Infinite while it may still take effect. */
   untilMs: number;
+  /** Of a cancellation: it has met a running job. */
+  isCertain?: boolean;
   /** It no longer finds the messages that were sent before this time. */
   trimmedUntilMs: number;
   fate(sent: Sent, topic: Topic): Fate;
@@ -85,7 +87,7 @@ export class Subscription {
   /** The messages are in the order of their first attempts. */
   readonly attempts: Map<Sent, Attempt[]> = new Map();
   /** The periods in which a consumer has died, blocked or given up on its handlers. */
-  readonly upsets: { readonly fromMs: number; readonly untilMs: number }[] = [];
+  readonly upsets: { readonly member: Member; readonly fromMs: number; readonly untilMs: number }[] = [];
 
   #hasFailed: boolean = false;
 
@@ -158,6 +160,28 @@ export class Subscription {
   isCalm(fromMs: number, untilMs: number = this.world.nowMs): boolean {
     const sinceMs = fromMs - aftermathMs;
     return this.world.isCalm(sinceMs, untilMs) && this.upsets.every((upset) => upset.untilMs < sinceMs || upset.fromMs > untilMs);
+  }
+
+  /** Whether the attempt's worker must have kept its job until then, whatever has happened to the brokers and to other workers. */
+  isKept({ member, begunMs }: Attempt, untilMs: number = this.world.nowMs): boolean {
+    if (this.isCalm(begunMs, untilMs)) return true;
+    const sinceMs = begunMs - aftermathMs;
+    const reclaims = ['run', 'for-await'].includes(member.style) || this.settings.ackTimeoutMs !== undefined;
+    const wasUpset = this.upsets.some((upset) => upset.member === member && upset.untilMs >= sinceMs && upset.fromMs <= untilMs);
+    return reclaims && !wasUpset && this.settings.isDurable !== false && this.world.isReachable(sinceMs, untilMs);
+  }
+
+  /** Whether the broker must know how the attempt has ended. A worker repeats that after a fault, unless it has left. */
+  isReported(attempt: Attempt, withinMs: number): boolean {
+    const { member, begunMs, endedMs } = attempt;
+    if (this.isCalm(begunMs, endedMs + withinMs)) return true;
+    return (member.leavingMs ?? Number.POSITIVE_INFINITY) > endedMs + aftermathMs && this.isKept(attempt, endedMs + aftermathMs);
+  }
+
+  /** Whether no seek or cancellation can have ended the attempt. */
+  isUnmoved({ sent, topic, begunMs }: Attempt): boolean {
+    const mayEnd = ({ kind, untilMs }: Move): boolean => (kind === 'seek' || kind === 'unsubscribe') && untilMs >= begunMs;
+    return !this.moves.some(mayEnd) && !this.wasCancelled(sent, topic) && !this.wasDeleted && !topic.mayBeDiscarded(sent);
   }
 
   /** The move since which the message has to be handled, if it has to. */

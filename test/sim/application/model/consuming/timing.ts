@@ -11,7 +11,12 @@ const extendRefuses = defineCheck(
   'jobs.md',
   'It rejects with `REFUSED` if the worker no longer holds the job, so that the work can stop.',
 );
-const keepsJob = defineCheck('job-extend-sole-worker', 'jobs.md', 'this one may take ten minutes');
+const keepsJob = defineCheck(
+  'job-kept',
+  'jobs.md',
+  'A worker keeps its running jobs when it reconnects, when its topic moves and when a broker restarts or crashes.',
+);
+const noRetryUsed = defineCheck('retry-used-up', 'jobs.md', "A reconnect, a deployment or a broker's crash uses up no retry.");
 const backoff = defineCheck(
   'retry-early',
   'jobs.md',
@@ -22,14 +27,11 @@ const givesUp = defineCheck(
   'jobs.md',
   'After `maxRetries`, or at once for a `FinalError`, it moves to the topic `TOPIC-SUBSCRIPTION-DLQ`.',
 );
-const counted = defineCheck('redelivery-count', 'differences.md', 'A message that keeps failing must reach its dead-letter topic.');
+const counted = defineCheck('redelivery-count', 'jobs.md', "The broker stores each job's count, reason, retry time and extension, so they survive moves, restarts and crashes.");
 const prompt = defineCheck('job-waits', 'jobs.md', 'For long jobs, turn batching and prefetching off, so that each goes to an idle worker.');
 
 /** A message that is due reaches an idle consumer within this time. */
 const promptMs = 4000;
-
-/** After these events the broker cannot tell a worker from one that has crashed. */
-const workerFaults = ['reset-connections', 'lose-responses', 'silent-network', 'device-sleeps', 'days-pass', 'disconnect-consumers'];
 
 /** The attempt is not recorded yet. */
 export function checkTiming(subscription: Subscription, attempt: Attempt, message: ConsumerMessage): void {
@@ -39,18 +41,18 @@ export function checkTiming(subscription: Subscription, attempt: Attempt, messag
   const before = subscription.recentAttemptsAt(sent, topic);
   for (const holder of before) if (holder.outcome === 'running') checkLease(subscription, attempt, holder);
   checkRetry(subscription, attempt, before, message.redeliveryCount);
+  checkNoExtraCount(subscription, attempt, message.redeliveryCount);
   checkPromptness(subscription, attempt, before);
 }
 
 function checkLease(subscription: Subscription, { member, sent }: Attempt, holder: Attempt): void {
-  const { world, wasUpset, settings } = subscription;
+  const { world } = subscription;
   if (subscription.attemptsAt(sent).some((one) => isOverdue(one, world.nowMs))) return;
-  const isCalm = subscription.isCalm(holder.begunMs);
-  const mayLookDead = settings.ackTimeoutMs === undefined || wasUpset || world.program.steps.some(({ kind }) => workerFaults.includes(kind));
-  if (!isCalm && mayLookDead && member !== holder.member) return;
+  if (!subscription.isKept(holder) && member !== holder.member) return;
   const who = member === holder.member ? 'it' : holder.member.name;
   const text = (): string => `${member.name} got ${sent.name} while ${who} was still handling it`;
-  subscription.check(holder.extendedMs === undefined || member === holder.member ? oneWorker : extendHolds, false, text);
+  const inCalm = holder.extendedMs === undefined || member === holder.member ? oneWorker : extendHolds;
+  subscription.check(subscription.isCalm(holder.begunMs) ? inCalm : keepsJob, false, text);
 }
 
 /** `isRefused` is the result of a call of `extend` that began at `calledMs`. */
@@ -64,8 +66,8 @@ export function checkExtension(subscription: Subscription, attempt: Attempt, cal
     const holds = !recent.some((one) => isOverdue(one, world.nowMs));
     if (subscription.isCalm(begunMs))
       subscription.check(extendRefuses, !holds, () => `${member.name} was refused more time for ${sent.name}, which it held`);
-    else if (subscription.members.length === 1 && subscription.hasMemory && !subscription.wasUpset)
-      subscription.check(keepsJob, !holds, () => `${member.name}, the only worker, was refused more time for ${sent.name}`);
+    else if (subscription.isKept(attempt))
+      subscription.check(keepsJob, !holds, () => `${member.name} was refused more time for ${sent.name}`);
   } else if (last !== undefined && last.member !== member && last.outcome !== 'died' && !isOverdue(last, world.nowMs))
     subscription.check(
       extendRefuses,
@@ -84,9 +86,7 @@ function checkRetry(subscription: Subscription, { member, sent, topic }: Attempt
   const { world, settings } = subscription;
   if (before.some((one) => isOverdue(one, world.nowMs))) return;
   // The broker has heard of these failures.
-  const failures = before.filter(
-    ({ outcome, begunMs, endedMs }) => ['failed', 'final'].includes(outcome) && subscription.isCalm(begunMs, endedMs + transitMs),
-  );
+  const failures = before.filter((one) => ['failed', 'final'].includes(one.outcome) && subscription.isReported(one, transitMs));
   const last = failures.at(-1);
   const got = `${member.name} got ${sent.name}`;
   const isFirst = subscription.attemptsAt(sent).length === 0 && subscription.movesOf(sent, topic).length === 0 && subscription.isCalm(0);
@@ -102,6 +102,17 @@ function checkRetry(subscription: Subscription, { member, sent, topic }: Attempt
   subscription.check(backoff, waitedMs >= delayMs - 2, () => `${got} again after ${Math.round(waitedMs)} ms instead of ${delayMs} ms`);
 }
 
+function checkNoExtraCount(subscription: Subscription, { member, sent, topic }: Attempt, redeliveryCount: number): void {
+  const { world, wasUpset } = subscription;
+  // A worker that does not return in time looks like one that its job has killed.
+  if (member.style === 'binary' || wasUpset || !world.isReachable(0) || subscription.movesOf(sent, topic).length > 0) return;
+  // A handler that runs on may outlast several timeouts.
+  if (subscription.attemptsAt(sent).some((one) => isOverdue(one, world.nowMs))) return;
+  const { length } = subscription.attemptsAt(sent).filter(({ outcome }) => outcome === 'failed' || outcome === 'final');
+  const text = (): string => `${member.name} got ${sent.name} with the redeliveryCount ${redeliveryCount} after ${length} failures`;
+  subscription.check(noRetryUsed, redeliveryCount <= length, text);
+}
+
 /** Since when the consumer could have taken a message. */
 function idleSinceMs({ allAttempts: attempts, keepsKeyOrder, settings }: Subscription, member: Member): number {
   if (member.leavingMs !== undefined || member.readyMs === undefined) return Number.POSITIVE_INFINITY;
@@ -114,13 +125,15 @@ function idleSinceMs({ allAttempts: attempts, keepsKeyOrder, settings }: Subscri
 function checkPromptness(subscription: Subscription, { member, sent, topic }: Attempt, before: readonly Attempt[]): void {
   const { world, members, moves, keepsKeyOrder, settings } = subscription;
   const all = subscription.allAttempts;
+  const isLimited = settings.concurrencyPerKey !== undefined;
   // A failure during a move may belong to either side of it.
   const own = subscription.attemptsAt(sent).filter((one) => one.outcome !== 'done' || before.includes(one));
   const last = own.at(-1);
   const retryMs = last?.outcome === 'failed' || last?.outcome === 'final' ? last.endedMs + retryDelayMs(subscription, own) : last?.leaseEndMs;
   // An open transaction holds back the messages after it.
   const storedMs = topic.sent.filter(({ begunMs }) => begunMs <= (sent.endedMs ?? world.nowMs)).map(({ endedMs = world.nowMs }) => endedMs);
-  const isHeldBy = (other: Attempt): boolean => keepsKeyOrder && !before.includes(other) && (other.sent.key === sent.key || other.member !== member);
+  const isHeldBy = (other: Attempt): boolean =>
+    !before.includes(other) && (other.sent.key === sent.key ? keepsKeyOrder || isLimited : keepsKeyOrder && other.member !== member);
   const heldMs = all.filter(isHeldBy).map(({ endedMs }) => endedMs);
   const changesMs = members.flatMap(({ leavingMs, goneMs = world.nowMs, resumedMs }) => [resumedMs, leavingMs === undefined ? 0 : goneMs]);
   const dueMs = Math.max(sent.dueMs ?? 0, retryMs ?? 0, ...storedMs, ...heldMs, ...changesMs, ...moves.map(({ untilMs }) => untilMs));

@@ -8,8 +8,8 @@ import { drawEarlier } from './consume.js';
 import { type Stage, sceneKind } from './scenes.js';
 import { Workers } from './workers.js';
 
-const saysState = defineCheck('cancel-answer', 'recipes.md', '`cancel` says whether the job was `waiting`, `running` or already `finished`.');
-const staysCancelled = defineCheck('cancel-holds', 'recipes.md', 'The subscription does not deliver a cancelled job again');
+const saysState = defineCheck('cancel-answer', 'jobs.md', '`cancel` says whether the job was `waiting`, `running` or already `finished`.');
+const staysCancelled = defineCheck('cancel-holds', 'jobs.md', 'The subscription does not deliver a cancelled job again');
 
 interface Cancellation {
   readonly tenant: Tenant;
@@ -41,6 +41,7 @@ async function cancelOne(subscription: Subscription, age: number): Promise<void>
   const expected = isKnown ? isFinished(subscription, job, move.fromMs) : undefined;
   const isRight = expected === undefined || (typeof answer === 'string' && expected === (answer === 'finished'));
   subscription.check(saysState, isRight, () => `cancelling ${job.name}, which was ${expected ? '' : 'not '}finished, gave ${answer}`);
+  if (answer === 'running') move.isCertain = true;
   endMove(subscription, move, typeof answer === 'string' ? transitMs : 2 * aftermathMs);
 }
 

@@ -24,7 +24,7 @@ function drawService(draft: Draft, isQueue: boolean): Service {
   const { pick, random, integer, tenant } = draft;
   const subscription = draft.name('billing');
   const type = isQueue ? 'Shared' : pick(types);
-  const topics = maybe(draft, 0.15, 'topics', ['list', 'pattern'] as const);
+  const topics = maybe(draft, 0.2, 'topics', ['list', 'list', 'pattern'] as const);
   const isCumulative = (type === 'Exclusive' || type === 'Failover') && random.chance(0.2);
   const style = isCumulative ? 'ack-up-to-here' : pick<Style>(['run', 'run', 'run', 'run', 'for-await', 'receive', 'abort']);
   const letterTopic = topics.topics !== undefined || random.chance(0.2) ? { topic: `${tenant}/shop/failed-${subscription}` } : {};
@@ -36,12 +36,15 @@ function drawService(draft: Draft, isQueue: boolean): Service {
     ...maybe(draft, 0.4, 'retryDelayMs', [0, 100, 100, 7000]),
     ...maybe(draft, 0.2, 'retryDelayMaxMs', [7000]),
     ...maybe(draft, 0.15, 'filter', [redOnly]),
+    ...maybe(draft, type === 'Shared' ? 0.35 : 0, 'concurrencyPerKey', [1, 1, 2]),
+    ...maybe(draft, topics.topics === 'list' ? 0.6 : 0, 'isPrioritized', [true]),
     ...maybe(draft, 0.04, 'isDurable', [false]),
   };
   const suitable = (Object.keys(habits) as Habit[]).filter(
     (one) => suits(one, style, settings) && (!costlyHabits.includes(one) || random.chance(0.3)),
   );
   const few: Habit[] = ['quick', pick(suitable), pick(suitable)];
+  if (suitable.includes('heeds') && random.chance(0.25)) few.push('heeds', 'heeds-long');
   return { subscription, settings, ...topics, style, habits: Array.from({ length: integer(0, 6) }, () => pick(few)) };
 }
 

@@ -1,6 +1,7 @@
 import type { Client, ConsumerMessage } from '@daybook/client';
 import { defineCheck } from '../../checks.js';
 import type { Device } from '../../machines/device.js';
+import { checkSignal, checkSilence } from '../../model/consuming/signals.js';
 import type { Attempt, Subscription } from '../../model/consuming/subscription.js';
 import { checkExtension } from '../../model/consuming/timing.js';
 
@@ -25,10 +26,23 @@ async function work({ device, number }: Job, durationMs: number): Promise<Outcom
   return 'done';
 }
 
+/** Works until its signal fires, and then returns without an error. */
+async function heed({ subscription, device, message: { signal }, attempt, number }: Job, durationMs: number): Promise<Outcome> {
+  if (number > 1) return 'done';
+  await new Promise<void>((resolve) => {
+    device.clock.after(signal.aborted ? 0 : durationMs, resolve);
+    signal.addEventListener('abort', () => resolve());
+  });
+  if (!device.isAlive) return 'died';
+  if (signal.aborted) checkSignal(subscription, attempt, signal.reason);
+  else checkSilence(subscription, attempt);
+  return signal.aborted ? 'stopped' : 'done';
+}
+
 /** No timer fires and no socket is read meanwhile. */
-async function block({ device, number, subscription: { world, upsets } }: Job, durationMs: number): Promise<Outcome> {
+async function block({ device, number, attempt, subscription: { world, upsets } }: Job, durationMs: number): Promise<Outcome> {
   if (number > 1 || device.clock.state !== 'running') return 'done';
-  upsets.push({ fromMs: world.nowMs, untilMs: world.nowMs + durationMs });
+  upsets.push({ member: attempt.member, fromMs: world.nowMs, untilMs: world.nowMs + durationMs });
   device.clock.pause();
   await world.clock.sleep(durationMs);
   await world.standstill;
@@ -89,6 +103,8 @@ const all = {
   slow: (job) => work(job, 700),
   long: (job) => work(job, 8000),
   'very-long': (job) => work(job, 50_000),
+  heeds: (job) => heed(job, 4000),
+  'heeds-long': (job) => heed(job, 25_000),
   blocks: (job) => block(job, 3000),
   'blocks-long': (job) => block(job, 70_000),
   throws: (job) => fail(job, 1),

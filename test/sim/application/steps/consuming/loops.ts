@@ -29,7 +29,7 @@ async function settle({ handle, subscription }: Loop, message: ConsumerMessage):
   const { outcome = 'done', reason, delayMs } = (await handle(message)) ?? {};
   const isFinal = outcome === 'final' && subscription.settings.deadLetters !== undefined;
   if (outcome === 'done') message.ack();
-  else if (outcome !== 'open') message.nack({ reason, delayMs, isFinal });
+  else if (outcome !== 'open' && outcome !== 'stopped') message.nack({ reason, delayMs, isFinal });
 }
 
 async function iterate(loop: Loop): Promise<void> {
@@ -62,15 +62,7 @@ async function acknowledgeCumulatively({ consumer, handle, subscription, isClosi
       taken.set(message, attempt && Object.assign(attempt, { outcome: 'open' }));
       message = taken.size < 3 ? await consumer.receive({ timeoutMs: 50 }) : undefined;
     }
-    for (const topic of new Set(Array.from(taken.keys(), (message) => message.topic))) {
-      const messages = [...taken.keys()].filter((message) => message.topic === topic);
-      try {
-        messages.at(-1)?.ackUpToHere();
-      } catch (error) {
-        if (!subscription.topics.some(({ sent }) => sent.some(({ dueMs }) => dueMs !== undefined))) throw error;
-        for (const message of messages) message.ack();
-      }
-    }
+    for (const last of new Map(Array.from(taken.keys(), (message) => [message.topic, message])).values()) last.ackUpToHere();
     for (const attempt of taken.values()) Object.assign(attempt ?? {}, { outcome: 'done', endedMs: subscription.world.nowMs });
   }
 }

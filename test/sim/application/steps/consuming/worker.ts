@@ -4,6 +4,7 @@ import type { Device } from '../../machines/device.js';
 import { PulsarConsumer } from '../../machines/pulsar-consumer.js';
 import { checkDelivery, identify } from '../../model/consuming/deliveries.js';
 import { type Attempt, isOverdue, type Member, type Settings, type Subscription } from '../../model/consuming/subscription.js';
+import { checkFairness } from '../../model/consuming/fairness.js';
 import { checkTiming } from '../../model/consuming/timing.js';
 import type { Tenant } from '../../program.js';
 import { type Habit, habits } from './handlers.js';
@@ -58,7 +59,9 @@ export class Worker {
     this.args = args;
     this.subscription = subscription;
     this.device = world.device(name);
-    this.member = { name, style: args.service.style, openedMs: world.nowMs, concurrency, prefetchCount, resumedMs: 0, pausedMs: 0 };
+    const isChoosy = settings.concurrencyPerKey !== undefined || settings.isPrioritized;
+    const intake = { concurrency, prefetchCount: prefetchCount ?? (isChoosy ? 0 : undefined) };
+    this.member = { name, style: args.service.style, openedMs: world.nowMs, ...intake, resumedMs: 0, pausedMs: 0 };
     subscription.members.push(this.member);
     const [token, options] = [world.serviceToken(args.tenant), { ...settings, name, ...(prefetchCount !== undefined && { prefetchCount }) }];
     if (args.service.style === 'binary') {
@@ -108,7 +111,7 @@ export class Worker {
     this.#closedMs = Math.min(this.#closedMs, world.nowMs);
     // Only `run` and `for await` know of the work in progress.
     const waitsMs = ['run', 'for-await'].includes(this.args.service.style) || this.#running().length === 0 ? (timeoutMs ?? 30_000) : 0;
-    const upset = { fromMs: calledMs + waitsMs, untilMs: Number.POSITIVE_INFINITY };
+    const upset = { member, fromMs: calledMs + waitsMs, untilMs: Number.POSITIVE_INFINITY };
     subscription.upsets.push(upset);
     await world.whileAlive(this.device, this[what].close(timeoutMs === undefined ? {} : { timeoutMs }));
     member.goneMs ??= world.nowMs;
@@ -146,6 +149,7 @@ export class Worker {
     subscription.check(stops, state === undefined, () => `${member.name} got ${known.sent.name}, although it was ${state}`);
     checkDelivery(subscription, attempt);
     checkTiming(subscription, attempt, message);
+    checkFairness(subscription, attempt);
     this.received.set(message, attempt);
     attempts.set(known.sent, [...subscription.attemptsAt(known.sent), attempt]);
     const number = subscription.attemptsAt(known.sent).length;
@@ -160,7 +164,7 @@ export class Worker {
   #died(): void {
     const { world, upsets } = this.subscription;
     for (const attempt of this.#running()) if (attempt.outcome === 'running') Object.assign(attempt, { outcome: 'died', endedMs: world.nowMs });
-    upsets.push({ fromMs: world.nowMs, untilMs: world.nowMs });
+    upsets.push({ member: this.member, fromMs: world.nowMs, untilMs: world.nowMs });
     this.member.hasDied = true;
     this.member.leavingMs ??= world.nowMs;
     this.member.goneMs ??= world.nowMs;

@@ -1,0 +1,49 @@
+import { defineCheck } from '../../checks.js';
+import { type Attempt, isOverdue, type Move, type Subscription } from './subscription.js';
+
+/* A job's signal fires if the attempt is over, and only then. */
+
+const sentence =
+  'The signal fires when the attempt has timed out, the job was cancelled or has gone to another worker, the subscription was reset, or `close` has given up.';
+const hasCause = defineCheck('signal-false', 'jobs.md', sentence);
+const fires = defineCheck('signal-missing', 'jobs.md', sentence);
+
+/** A connected worker learns of a loss within this time. */
+const noticeMs = 2000;
+/** A worker has reconnected so long after the end of a fault. */
+const reconnectMs = 15_000;
+
+/** The signal has just fired. */
+export function checkSignal(subscription: Subscription, attempt: Attempt, reason: Error): void {
+  const { world } = subscription;
+  const { member, sent } = attempt;
+  const isContested = subscription.attemptsAt(sent).some((one) => isOverdue(one, world.nowMs) || (one !== attempt && one.outcome === 'done'));
+  const hasGivenUp = subscription.upsets.some((upset) => upset.member === member && upset.fromMs <= world.nowMs + 1);
+  const mayBeOver = isContested || hasGivenUp || !subscription.hasMemory || !subscription.isUnmoved(attempt) || !subscription.isKept(attempt);
+  subscription.check(hasCause, mayBeOver, () => `the signal of ${sent.name} has fired in ${member.name}: ${reason.message}`);
+}
+
+/** The handler ends, and its signal has not fired. */
+export function checkSilence(subscription: Subscription, attempt: Attempt): void {
+  const cause = lossOf(subscription, attempt);
+  subscription.check(fires, cause === undefined, () => `the signal of ${attempt.sent.name} has not fired in ${attempt.member.name}, although ${cause}`);
+}
+
+function lossOf(subscription: Subscription, attempt: Attempt): string | undefined {
+  const { world, settings } = subscription;
+  const { member, sent, topic, begunMs, leaseEndMs } = attempt;
+  const knownMs = world.nowMs - noticeMs;
+  if ((member.goneMs ?? world.nowMs) < knownMs) return 'its consumer has closed';
+  const isReclaimed = ['run', 'for-await'].includes(member.style) || settings.ackTimeoutMs !== undefined;
+  const isConnected = subscription.isCalm(begunMs) || (isReclaimed && !subscription.wasUpset && world.isCalm(world.nowMs - reconnectMs));
+  if (!isConnected || subscription.wasDeleted || topic.mayBeDiscarded(sent) || !subscription.hasMemory) return undefined;
+  const moves = subscription.movesOf(sent, topic);
+  const hasEnded = ({ kind, fromMs, untilMs, isCertain, fate }: Move): boolean =>
+    fromMs > begunMs && untilMs < knownMs && (kind === 'seek' ? fate(sent, topic) === 'owed' && subscription.isCalm(begunMs) : isCertain === true);
+  const move = moves.find(hasEnded);
+  if (move !== undefined) return `a ${move.kind} has ended it`;
+  if (moves.length > 0) return undefined;
+  if (leaseEndMs < knownMs) return 'it has timed out';
+  const next = subscription.attemptsAt(sent).find((one) => one.begunMs > begunMs && one.begunMs < knownMs);
+  return next && `it has gone to ${next.member.name}`;
+}
