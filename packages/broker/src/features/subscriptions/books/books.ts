@@ -2,7 +2,6 @@ import type { Position } from '@daybook/proto';
 import { comparePositions } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
 import type { MessageRef } from '../../../common/contract/dead-letters.js';
-import type { Attempt } from '../../../common/contract/jobs.js';
 import type { Delivery, MessageIds, NextAttempt } from '../../../common/contract/topic.js';
 import { isLeadingChunk } from '../../../common/payloads/chunks.js';
 import { refText } from '../../../common/payloads/letter-format.js';
@@ -16,9 +15,10 @@ import { PositionMap } from '../base/position-map.js';
 import type { Dispatcher } from '../dispatchers/dispatcher.js';
 import type { ChunkGroup } from './chunk-groups.js';
 import { CutConnections } from './cut-connections.js';
+import { Holds } from './holds.js';
 import { KeyLanes } from './key-lanes.js';
-import { indexesExcept, keyOf, messageKey, type SplitBatch, SplitBatches, splitMessagesMax } from './split-batches.js';
-import { type AttemptsRecord, ownReasons, StoredAttempts } from './stored-attempts.js';
+import { indexesExcept, messageKey, type SplitBatch, SplitBatches, splitMessagesMax } from './split-batches.js';
+import { ownReasons, StoredAttempts } from './stored-attempts.js';
 import { type Rejection, Unacked } from './unacked.js';
 
 /** While consumers hold so many messages of split batches, a negative acknowledgement returns its whole batch. */
@@ -43,6 +43,7 @@ function indexesOf(part: BatchPart, known: Iterable<number>): readonly number[] 
  */
 export class Books {
   readonly attempts: StoredAttempts;
+  readonly holds: Holds;
   readonly lanes: KeyLanes = new KeyLanes();
   /** Is told of each attempt that has passed its acknowledgement timeout. */
   timedOut: ((ref: MessageRef, holder: Consumer, key: string | undefined) => void) | undefined;
@@ -76,19 +77,11 @@ export class Books {
     this.#cursor = cursor;
     this.#clock = clock;
     this.attempts = new StoredAttempts(cursor, (ref, { key }) => this.lanes.unblock(key, refText(ref)));
-    this.attempts.forEach((ref, record) => void this.#restore(ref, record));
-  }
-
-  #restore(ref: MessageRef, { count = 0, key }: AttemptsRecord): void {
-    const level = this.#cursor.isAcknowledged(ref) ? undefined : this.#enter(ref);
-    if (level === undefined) return void this.attempts.forgetMessage(ref, ref.batch?.index ?? -1);
-    if (count > 0) level.redelivery.setCount(keyOf(ref), count);
-    if (key !== undefined) this.lanes.block(key, refText(ref), ref);
-    this.defer(ref);
+    this.holds = new Holds(this, cursor, clock);
   }
 
   /** The level that tracks a message. A batch is split for this, without being read. Undefined if the message is acknowledged. */
-  #enter(ref: MessageRef): Unacked | undefined {
+  enter(ref: MessageRef): Unacked | undefined {
     this.lastEntered = latestOf(ref, this.lastEntered);
     if (ref.batch === undefined) return this.#entries;
     const { batches, messages } = this.#splitBatches();
@@ -98,15 +91,6 @@ export class Books {
 
   levelOf({ batch }: MessageRef): Unacked {
     return batch === undefined ? this.#entries : this.#splitBatches().messages;
-  }
-
-  /** Lets a message that nobody holds wait for its stored time. False if that has passed. */
-  defer(ref: MessageRef): boolean {
-    const leftMs = (this.attempts.get(ref)?.untilMs ?? 0) - this.#clock.wallMs();
-    if (leftMs <= 0) return false;
-    this.levelOf(ref).withdraw(keyOf(ref));
-    this.levelOf(ref).redelivery.waitUntil(keyOf(ref), this.#clock.monoMs() + leftMs, undefined);
-    return true;
   }
 
   #released(ref: MessageRef): void {
@@ -268,36 +252,6 @@ export class Books {
     if (indexes === undefined || this.#split?.readyIndexes(position).length === 0) this.redelivery.take(position);
   }
 
-  /** A worker takes a message that it has got earlier, perhaps from another owner of the topic. False if it is no longer its own. */
-  claim({ ref, count, key }: Attempt, consumer: Consumer): boolean {
-    const position: Position = { ledgerId: ref.ledgerId, entryId: ref.entryId };
-    if (ref.batch !== undefined && this.pending.holderOf(position) === consumer) this.#splitHeld(position);
-    // A batch that cannot be split is held as a whole.
-    if (this.pending.has(position)) return this.pending.holderOf(position) === consumer && count === this.redelivery.countOf(position);
-    const isOtherShape = ref.batch === undefined ? this.isSplit(position) : ref.batch.size > splitMessagesMax || this.redelivery.isWaiting(position);
-    const level = isOtherShape || this.isLeaving(ref) || (consumer.deadLetters && this.attempts.get(ref)?.isFinal) ? undefined : this.#enter(ref);
-    if (level === undefined) return false;
-    const own = keyOf(ref);
-    const [holder, knownCount] = [level.pending.holderOf(own), level.redelivery.countOf(own)];
-    if (holder !== undefined) return holder === consumer && count === knownCount;
-    if (count < knownCount || this.#dispatcher?.admits?.(position, consumer, key) === false) return false;
-    level.withdraw(own);
-    if (count > knownCount) level.redelivery.setCount(own, count);
-    consumer.heldCount++;
-    level.pending.add(own, level.pending.open(consumer, undefined));
-    this.#dispatcher?.gave?.(position, consumer);
-    this.lanes.took(ref, key);
-    return true;
-  }
-
-  /** The later messages of this key wait until the message is acknowledged. */
-  block(ref: MessageRef, key: string): void {
-    const known = this.attempts.get(ref)?.key;
-    if (known !== key) this.attempts.update(ref, { key });
-    this.lanes.unblock(known, refText(ref));
-    this.lanes.block(key, refText(ref), ref);
-  }
-
   /** False for a leading chunk, and for a message that its consumer could not pass on. */
   takesSlot(ref: MessageRef): boolean {
     return ref.batch !== undefined || this.#batches.get(ref)?.outstandingCount !== 0;
@@ -320,23 +274,6 @@ export class Books {
   refsHeldBy(consumer: Consumer): MessageRef[] {
     const split = this.#split;
     return [...this.pending.heldBy(consumer), ...(split?.messages.pending.heldBy(consumer).map((key) => split.refOf(key)) ?? [])];
-  }
-
-  /** A held message becomes ready without a failure. */
-  release(ref: MessageRef): void {
-    this.levelOf(ref).release(keyOf(ref));
-    this.levelOf(ref).redelivery.putAside(keyOf(ref));
-    this.#endLease(ref);
-  }
-
-  /** The same if its consumer has gone silent. */
-  cut(ref: MessageRef, consumer: Consumer, wasAlone: boolean, reason: string = ownReasons.cut): void {
-    this.levelOf(ref).cut(keyOf(ref), consumer, wasAlone, reason);
-    this.#endLease(ref);
-  }
-
-  #endLease(ref: MessageRef): void {
-    if ((this.attempts.get(ref)?.untilMs ?? 0) > this.#clock.wallMs()) this.attempts.update(ref, { untilMs: undefined });
   }
 
   /** Messages of a split batch go out. The entry stays ready as long as any other of its messages is. */
@@ -365,21 +302,12 @@ export class Books {
   /** The named messages that the consumer holds. A batch is split for this; one that cannot be appears as its whole entry. */
   heldOf(id: MessageIds, consumer: Consumer): MessageRef[] {
     const position: Position = { ledgerId: id.ledgerId, entryId: id.entryId };
-    this.#splitHeld(position);
+    this.splitHeld(position);
     const batch = this.#split?.batches.get(position);
     if (batch === undefined) return this.pending.holderOf(position) === consumer ? [position] : [];
     return [...(id.batchIndexes ?? batch.open)]
       .filter((index) => batch.open.has(index) && this.#split?.messages.pending.holderOf(messageKey(position, index)) === consumer)
       .map((index) => ({ ...position, batch: { index, size: batch.size } }));
-  }
-
-  /** A held message does not time out before then, also under the topic's next owner. */
-  extend(ref: MessageRef, timeoutMs: number): void {
-    const { pending } = this.levelOf(ref);
-    pending.extend(keyOf(ref), this.#clock.monoMs() + timeoutMs);
-    const deadlineMs = pending.deadlineOf(keyOf(ref));
-    if (deadlineMs !== undefined)
-      this.attempts.update(ref, { untilMs: Math.ceil(this.#clock.wallMs() + deadlineMs - this.#clock.monoMs()), isExtended: true });
   }
 
   /** Parks a batch that is too large to split until its inherited dead letters have moved. False if it need not wait. */
@@ -399,7 +327,7 @@ export class Books {
   /** The transaction has aborted: its messages are redelivered, whether they are parked or still held. */
   restore(id: MessageIds): void {
     const position: Position = { ledgerId: id.ledgerId, entryId: id.entryId };
-    if (id.batchIndexes !== undefined) this.#splitHeld(position);
+    if (id.batchIndexes !== undefined) this.splitHeld(position);
     const open = this.#split?.batches.get(position)?.open;
     if (open === undefined && (this.#parked?.delete(position) || this.pending.has(position))) this.#entries.returnNow(position, ownReasons.aborted);
     for (const index of id.batchIndexes ?? open ?? [])
@@ -442,7 +370,7 @@ export class Books {
   /** A negative acknowledgement. Messages of a batch that it does not name stay with their consumer. */
   giveBack(id: MessageIds, consumer: Consumer, nowMs: number, rejection: Rejection): void {
     const position: Position = { ledgerId: id.ledgerId, entryId: id.entryId };
-    if (id.batchIndexes !== undefined) this.#splitHeld(position);
+    if (id.batchIndexes !== undefined) this.splitHeld(position);
     const open = this.#split?.batches.get(position)?.open;
     if (open === undefined) this.#entries.giveBack(position, consumer, nowMs, rejection);
     else
@@ -452,15 +380,6 @@ export class Books {
 
   giveBackAll(consumer: Consumer, nowMs: number, rejection: Rejection): void {
     for (const level of this.#levels) for (const position of level.pending.heldBy(consumer)) level.giveBack(position, consumer, nowMs, rejection);
-  }
-
-  /** Everything that the consumer holds becomes ready. Only a failure raises the redelivery count. */
-  takeBack(consumer: Consumer, { isFailure }: { isFailure: boolean }): void {
-    const wasAlone = consumer.heldCount <= 1 || consumer.isolation === 'holds-suspect';
-    for (const ref of this.refsHeldBy(consumer)) {
-      if (isFailure) this.cut(ref, consumer, wasAlone);
-      else this.release(ref);
-    }
   }
 
   get hasCuts(): boolean {
@@ -481,7 +400,7 @@ export class Books {
   retry(id: MessageIds, consumer: Consumer, nowMs: number, rejection: Rejection): NextAttempt | undefined {
     const position: Position = { ledgerId: id.ledgerId, entryId: id.entryId };
     const index = id.batchIndexes?.[0];
-    if (index !== undefined) this.#splitHeld(position);
+    if (index !== undefined) this.splitHeld(position);
     const isSplit = index !== undefined && this.#split?.batches.get(position)?.open.has(index);
     const retry = isSplit
       ? this.#split?.messages.retry(messageKey(position, index), consumer, rejection)
@@ -581,7 +500,7 @@ export class Books {
   }
 
   /** The holder of a whole batch holds its messages one by one from now on, with the same deadline. */
-  #splitHeld(position: Position): void {
+  splitHeld(position: Position): void {
     const batch = this.#batches.get(position);
     const holder = this.pending.holderOf(position);
     if (batch === undefined || batch.isOpaque || holder === undefined || (this.#split?.messages.pending.count ?? 0) >= splitHeldMax) return;

@@ -67,7 +67,7 @@ export class Attempts implements AttemptReports {
     const begun = attempt && consumer.worker?.asked?.why !== 'reset' ? this.#begin(consumer, attempt) : undefined;
     const held = attempt !== undefined && begun === undefined ? [] : this.#books.heldOf(id, consumer);
     if (held.length === 0) return false;
-    for (const ref of [...(this.#deliveries.chunks?.groupOf(id)?.leading ?? []), ...held]) this.#books.extend(ref, timeoutMs);
+    for (const ref of [...(this.#deliveries.chunks?.groupOf(id)?.leading ?? []), ...held]) this.#books.holds.extend(ref, timeoutMs);
     if (begun !== undefined && attempt?.key !== undefined && this.#books.dispatcher?.type !== 'Shared')
       this.#books.attempts.update(begun, { key: attempt.key });
     this.#changed();
@@ -132,7 +132,7 @@ export class Attempts implements AttemptReports {
   #startOver(consumer: Consumer, worker: Worker, isLeaving: boolean): void {
     const { workers } = this.#loop;
     workers.returned(consumer, worker.id);
-    if (isLeaving || worker.asked?.why === 'handover') this.#books.takeBack(consumer, { isFailure: false });
+    if (isLeaving || worker.asked?.why === 'handover') this.#books.holds.takeBack(consumer, { isFailure: false });
     if (isLeaving) worker.isLeaving = true;
     else worker.asked = undefined;
   }
@@ -160,8 +160,8 @@ export class Attempts implements AttemptReports {
     // A command may precede the worker's answer to `reclaim`.
     for (const earlier of consumer.worker.asked === undefined ? [] : this.#books.holdersOf(idsOf(attempt.ref)))
       if (earlier !== consumer && earlier.worker?.id === consumer.worker.id)
-        for (const one of this.#books.heldOf(idsOf(attempt.ref), earlier)) this.#books.release(one);
-    const [ref] = this.#books.claim(attempt, consumer) ? this.#books.heldOf(idsOf(attempt.ref), consumer) : [];
+        for (const one of this.#books.heldOf(idsOf(attempt.ref), earlier)) this.#books.holds.release(one);
+    const [ref] = this.#books.holds.claim(attempt, consumer) ? this.#books.heldOf(idsOf(attempt.ref), consumer) : [];
     if (ref === undefined) return undefined;
     if (attempt.isAlone) consumer.worker.alone = ref;
     const { pending } = this.#books.levelOf(ref);
@@ -169,7 +169,7 @@ export class Attempts implements AttemptReports {
     if (consumer.ackTimeoutMs === 0 || attempt.failure !== undefined || (knownMs !== undefined && attempt.leftMs === undefined)) return ref;
     const leftMs = Math.max(attempt.leftMs ?? consumer.ackTimeoutMs, leftMsMin);
     pending.setDeadline(keyOf(ref), Math.max(knownMs ?? 0, clock.monoMs() + leftMs), attempt.key);
-    if (leftMs > consumer.ackTimeoutMs) this.#books.extend(ref, leftMs);
+    if (leftMs > consumer.ackTimeoutMs) this.#books.holds.extend(ref, leftMs);
     return ref;
   }
 
@@ -177,13 +177,14 @@ export class Attempts implements AttemptReports {
     for (const id of this.#withChunks([idsOf(ref)])) {
       this.track(id);
       for (const held of this.#books.heldOf(id, consumer))
-        if (comparePositions(held, ref) !== 0 || this.#books.levelOf(held).redelivery.countOf(keyOf(held)) === count) this.#books.release(held);
+        if (comparePositions(held, ref) !== 0 || this.#books.levelOf(held).redelivery.countOf(keyOf(held)) === count) this.#books.holds.release(held);
     }
   }
 
   #timedOut(ref: MessageRef, holder: Consumer, key: string | undefined): void {
     if (holder.worker === undefined) return;
-    for (const chunk of this.#withChunks([idsOf(ref)]).slice(0, -1)) if (this.#books.pending.holderOf(chunk) === holder) this.#books.release(chunk);
+    for (const chunk of this.#withChunks([idsOf(ref)]).slice(0, -1))
+      if (this.#books.pending.holderOf(chunk) === holder) this.#books.holds.release(chunk);
     this.#loop.workers.lose(holder, ref, this.#books.levelOf(ref).redelivery.countOf(keyOf(ref)) - 1, 'timeout', key);
   }
 

@@ -276,7 +276,7 @@ export class DispatchLoop implements TailReader {
     if (mustRewind) this.rewind();
     // A handover does not wait for entries without a slot, such as the chunks of an incomplete message.
     else if (before !== undefined && active !== before && this.#dispatcher?.isOrdered && !before.worker?.isAbsent)
-      this.#books.takeBack(before, { isFailure: false });
+      this.#books.holds.takeBack(before, { isFailure: false });
     return mustRewind;
   }
 
@@ -468,7 +468,7 @@ export class DispatchLoop implements TailReader {
   #onTimer(): void {
     const nowMs = this.#parts.clock.monoMs();
     this.#books.tick(nowMs);
-    if (this.#handover?.dueMs !== undefined && this.#handover.dueMs <= nowMs) this.#books.takeBack(this.#handover.from, { isFailure: false });
+    if (this.#handover?.dueMs !== undefined && this.#handover.dueMs <= nowMs) this.#books.holds.takeBack(this.#handover.from, { isFailure: false });
     this.reader.retry(nowMs);
     this.throttle.untilMs = undefined;
     this.delayed.timerFired();

@@ -58,7 +58,7 @@ export class Machinery {
   }
 
   left(consumer: Consumer, isClean: boolean): void {
-    if (consumer.worker === undefined) this.books.takeBack(consumer, { isFailure: !isClean });
+    if (consumer.worker === undefined) this.books.holds.takeBack(consumer, { isFailure: !isClean });
     else this.loop.workers.left(consumer, consumer.worker, isClean);
     this.books.disown(consumer);
     this.loop.consumersChanged();

@@ -73,7 +73,7 @@ export class Workers {
     for (const earlier of [...this.#absent.keys(), ...this.#present]) {
       if (earlier === consumer || earlier.worker?.id !== id) continue;
       this.#absent.delete(earlier);
-      this.#books.takeBack(earlier, { isFailure: false });
+      this.#books.holds.takeBack(earlier, { isFailure: false });
     }
     this.#expected.delete(id);
   }
@@ -108,7 +108,7 @@ export class Workers {
       if (!worker.isAbsent) session.notice?.({ kind: 'lost', ref, count, cause });
       return;
     }
-    this.#books.block(ref, key);
+    this.#books.holds.block(ref, key);
     if (worker.isAbsent) return;
     const serial = this.#parts.random.u32();
     worker.blockedKeys.set(serial, key);
@@ -130,7 +130,7 @@ export class Workers {
     this.#unstored.delete(consumer);
     this.unblock(worker);
     if (consumer.heldCount === 0) {
-      this.#books.takeBack(consumer, { isFailure: false });
+      this.#books.holds.takeBack(consumer, { isFailure: false });
       return void this.#dropRecord(worker.id);
     }
     worker.isAbsent = true;
@@ -177,8 +177,8 @@ export class Workers {
   #giveUp(consumer: Consumer, worker: Worker, isCut: boolean): void {
     const wasAlone = aloneTest(consumer, worker);
     for (const ref of this.#books.refsHeldBy(consumer)) {
-      if (isCut) this.#books.cut(ref, consumer, wasAlone(ref));
-      else if (!this.#books.defer(ref)) this.#books.release(ref);
+      if (isCut) this.#books.holds.cut(ref, consumer, wasAlone(ref));
+      else if (!this.#books.holds.defer(ref)) this.#books.holds.release(ref);
     }
     this.#absent.delete(consumer);
     this.#dropRecord(worker.id);
@@ -192,7 +192,7 @@ export class Workers {
       const { pending, redelivery } = this.#books.levelOf(ref);
       if (pending.deadlineOf(keyOf(ref)) !== undefined || !this.#books.takesSlot(ref)) continue;
       const count = redelivery.countOf(keyOf(ref));
-      this.#books.cut(ref, consumer, wasAlone(ref), ownReasons.timeout);
+      this.#books.holds.cut(ref, consumer, wasAlone(ref), ownReasons.timeout);
       this.lose(consumer, ref, count, 'timeout');
     }
   }
