@@ -146,13 +146,15 @@ export class Deliveries {
       ({ index, redeliveryCount }) =>
         !this.#isReserved(position, index) && !this.#divert({ ...position, batch: { index, size } }, redeliveryCount, consumer),
     );
-    const runs: { redeliveryCount: number; indexes: number[] }[] = [];
-    const suspectAt = wanted.findIndex(({ index }) => this.#books.isSuspect(position, consumer, index));
+    const runs: { redeliveryCount: number; isSuspect: boolean; indexes: number[] }[] = [];
+    // A worker isolates a suspect by itself, so later entries would overtake a rest that stayed behind.
+    const suspectAt = consumer.worker === undefined ? wanted.findIndex(({ index }) => this.#books.isSuspect(position, consumer, index)) : -1;
     const countMax = Math.min(consumer.batchRoomCount, suspectAt < 0 ? wanted.length : Math.max(1, suspectAt));
     for (const { index, redeliveryCount } of wanted.slice(0, countMax)) {
       const last = runs.at(-1);
-      if (last?.redeliveryCount === redeliveryCount) last.indexes.push(index);
-      else runs.push({ redeliveryCount, indexes: [index] });
+      const isSuspect = this.#books.isSuspect(position, consumer, index);
+      if (last?.redeliveryCount === redeliveryCount && !last.isSuspect && !isSuspect) last.indexes.push(index);
+      else runs.push({ redeliveryCount, isSuspect, indexes: [index] });
     }
     this.#books.giveMessages(
       position,
@@ -160,11 +162,11 @@ export class Deliveries {
       consumer,
       this.#deadlineMs(consumer),
     );
-    for (const { redeliveryCount, indexes } of runs) {
+    for (const { redeliveryCount, isSuspect, indexes } of runs) {
       const part = { redeliveryCount, messagesCount: indexes.length, acknowledgedIndexes: indexesExcept(size, indexes) };
       const delivery = Object.assign(new EntryDelivery(entry), part);
       turnOf(consumer, touched).deliveries.push(delivery);
-      if (suspectAt === 0) isolate(consumer, delivery);
+      if (isSuspect) isolate(consumer, delivery);
       for (const index of admitted === undefined ? [] : indexes)
         this.#books.lanes.took({ ...position, batch: { index, size } }, admitted?.get(index));
     }
