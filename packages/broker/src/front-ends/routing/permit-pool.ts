@@ -1,12 +1,15 @@
 import type { Clock, Timer } from '@daybook/runtime';
-import type { CreditPool, TopicConsumer } from '../../common/contract/topic.js';
+import type { CreditPool } from '../../common/contract/topic.js';
+import type { PartitionConsumer } from './topic-owner.js';
 
 export interface PermitUser {
-  readonly consumer: Pick<TopicConsumer, 'hasBacklog'> | undefined;
+  readonly consumer: Pick<PartitionConsumer, 'hasBacklog' | 'roundTripMs'> | undefined;
 }
 
 const reservationMs = 50;
-/** Follows an unused reservation, so that a topic that cannot deliver costs the client at most 5 % of its time. */
+/** A topic on another broker gets up to this much more, to fetch its message. */
+const fetchMaxMs = 250;
+/** Follows an unused reservation, so that a topic that cannot deliver costs the client little of its time. */
 const pauseMs = 1000;
 
 /**
@@ -41,7 +44,8 @@ export class PermitPool implements CreditPool {
     for (let i = 0; i < users.length; i++) {
       const user = users[this.#nextIndex++ % users.length];
       if (!user?.consumer?.hasBacklog) continue;
-      this.#reservation = { user, timer: this.#clock.after(reservationMs, () => this.#expire()) };
+      const fetchMs = Math.min(3 * (user.consumer.roundTripMs ?? 0), fetchMaxMs);
+      this.#reservation = { user, timer: this.#clock.after(reservationMs + fetchMs, () => this.#expire()) };
       return user;
     }
     return undefined;

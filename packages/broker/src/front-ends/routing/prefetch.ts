@@ -23,6 +23,8 @@ export interface PrefetchSource {
  * wait here until the pool has permits for them. Only a worker's timeouts ignore that wait, so other consumers get one at a time.
  */
 export class Prefetch {
+  /** To the owner and back, as measured when jobs were last given back. */
+  roundTripMs: number = 0;
   readonly #clock: Clock;
   readonly #options: SubscribeOptions;
   readonly #pool: CreditPool | undefined;
@@ -35,6 +37,8 @@ export class Prefetch {
   #isStarted: boolean = false;
   /** The owner has a backlog for its new permits, or has not said so yet. */
   #isExpecting: boolean = false;
+  /** It has given jobs back and lent no permit since, so the owner cannot show its backlog. */
+  #hasGivenBack: boolean = false;
   #timer: Timer | undefined;
 
   constructor(clock: Clock, options: SubscribeOptions, listener: ConsumerListener, source: PrefetchSource) {
@@ -50,7 +54,7 @@ export class Prefetch {
   }
 
   get hasBacklog(): boolean {
-    return this.#isExpecting || !this.isEmpty;
+    return this.#isExpecting || this.#hasGivenBack || !this.isEmpty;
   }
 
   start(): void {
@@ -111,6 +115,7 @@ export class Prefetch {
     const missingCount = wantedCount - this.#lentCount;
     if (missingCount <= 0 || missingCount < wantedCount / 2) return;
     this.#lentCount = wantedCount;
+    this.#hasGivenBack &&= wantedCount === 0;
     this.#source.permit(missingCount);
     if (!this.#pool.needsBacklog) return;
     this.#isExpecting = true;
@@ -128,9 +133,20 @@ export class Prefetch {
       if (this.#kept.some(({ message }) => message?.metadata.chunkId !== undefined)) return;
       const kept = this.#kept.splice(0);
       for (const { messagesCount } of kept) this.#lentCount -= messagesCount;
+      this.#hasGivenBack = this.#lentCount <= 0;
       const attempts = kept.flatMap((delivery) => refsOf(delivery).map((ref) => ({ ref, count: delivery.redeliveryCount })));
-      if (attempts.length > 0) this.#source.report({ kind: 'release', attempts });
+      if (attempts.length === 0) return;
+      this.#source.report({ kind: 'release', attempts });
+      this.#measureRoundTrip();
     });
+  }
+
+  #measureRoundTrip(): void {
+    const askedMs = this.#clock.monoMs();
+    const answered = (): void => {
+      this.roundTripMs = this.#clock.monoMs() - askedMs;
+    };
+    this.#source.query('hasBacklog').then(answered, () => {});
   }
 }
 

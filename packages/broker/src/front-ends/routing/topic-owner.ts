@@ -77,6 +77,8 @@ export interface ProducerListener<Tag> {
 /** A `TopicConsumer` that may be on another broker. There, queries return promises. */
 export interface PartitionConsumer
   extends Pick<TopicConsumer, 'hasBacklog' | 'permit' | 'writable' | 'reportUndeliverable' | 'report' | 'unsubscribe' | 'close'> {
+  /** To an owner on another broker and back, if known. */
+  readonly roundTripMs?: number;
   acknowledge(ids: readonly MessageIds[], options?: { readonly isCumulative?: boolean }): void;
   negativeAcknowledge(ids: readonly MessageIds[], delayMs?: number, failure?: Failure): void;
   /** See `TopicConsumer.retry`. Absent for owners of old releases. */

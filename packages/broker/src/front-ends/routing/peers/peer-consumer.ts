@@ -58,6 +58,10 @@ export class PeerConsumer implements PartitionConsumer {
     return this.#prefetch.hasBacklog;
   }
 
+  get roundTripMs(): number {
+    return this.#prefetch.roundTripMs;
+  }
+
   delivered(deliveries: readonly Delivery[]): void {
     for (const { entry } of deliveries) this.#receivedBytes += entry.payload.length;
     this.#prefetch.add(deliveries);
