@@ -83,6 +83,11 @@ export class KeyLanes {
     return this.#called.delete(position) === true || !this.isFair || !this.hasOpen;
   }
 
+  /** The entry has come back before its job began, so its key has not had its turn. */
+  keepTurn({ ledgerId, entryId }: Position): void {
+    if (this.isFair) this.#called.set({ ledgerId, entryId }, true);
+  }
+
   /** `takenCount` messages of this key and entry have been admitted before. */
   admits(key: LaneKey, ref: MessageRef, takenCount: number): boolean {
     const lane = this.#lanes.get(key);

@@ -176,8 +176,11 @@ export class Attempts implements AttemptReports {
   #release(consumer: Consumer, { ref, count }: Attempt): void {
     for (const id of this.#withChunks([idsOf(ref)])) {
       this.track(id);
-      for (const held of this.#books.heldOf(id, consumer))
-        if (comparePositions(held, ref) !== 0 || this.#books.levelOf(held).redelivery.countOf(keyOf(held)) === count) this.#books.holds.release(held);
+      for (const held of this.#books.heldOf(id, consumer)) {
+        if (comparePositions(held, ref) === 0 && this.#books.levelOf(held).redelivery.countOf(keyOf(held)) !== count) continue;
+        this.#books.holds.release(held);
+        this.#books.lanes.keepTurn(held);
+      }
     }
   }
 
