@@ -72,13 +72,17 @@ function checkId(subscription: Subscription, { sent, topic, id }: Attempt, other
   subscription.check(sameId, clash === undefined, () => `${sent.name} has the id ${id}, and ${clash?.sent.name} had ${clash?.id}`);
 }
 
-function checkRepeat(subscription: Subscription, { sent, topic, member }: Attempt): void {
+function checkRepeat(subscription: Subscription, attempt: Attempt): void {
   const { world } = subscription;
+  const { sent, topic, member } = attempt;
   const before = subscription.recentAttemptsAt(sent, topic);
   // A seek replays both a message and its redriven copy.
   const hasCopy = subscription.wasRedriven(sent, topic) && subscription.movesOf(sent, topic).length > 1;
   if (hasCopy || before.some((one) => isOverdue(one, world.nowMs))) return;
-  const done = before.find((one) => one.outcome === 'done' && subscription.isReported(one, storedMs));
+  // A worker that was blocked or cut off handles what it has prefetched before it learns that others have.
+  const isKnown = (one: Attempt): boolean =>
+    subscription.isKept(attempt) ? subscription.isReported(one, storedMs) : subscription.isCalm(one.begunMs, one.endedMs + storedMs);
+  const done = before.find((one) => one.outcome === 'done' && isKnown(one));
   const agoMs = Math.round(world.nowMs - (done?.endedMs ?? 0));
   subscription.check(
     noRepeat,

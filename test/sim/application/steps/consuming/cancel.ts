@@ -38,7 +38,8 @@ async function cancelOne(subscription: Subscription, age: number): Promise<void>
   const answer = await world.operator.cancel(topic.name, name, job.id as string).catch((error: Error) => error);
   world.note(`the cancellation of ${job.name} in ${name} gave ${answer}`);
   const isKnown = wasOwed && moves.at(-1) === move && subscription.isCalm(0) && !subscription.wasDeleted && !topic.mayBeDiscarded(job);
-  const expected = isKnown ? isFinished(subscription, job, move.fromMs) : undefined;
+  const mayBeGone = moves.some(({ kind }) => kind === 'unsubscribe');
+  const expected = isKnown && !mayBeGone ? isFinished(subscription, job, move.fromMs) : undefined;
   const isRight = expected === undefined || (typeof answer === 'string' && expected === (answer === 'finished'));
   subscription.check(saysState, isRight, () => `cancelling ${job.name}, which was ${expected ? '' : 'not '}finished, gave ${answer}`);
   if (answer === 'running') move.isCertain = true;
