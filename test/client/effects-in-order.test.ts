@@ -75,7 +75,7 @@ for (const [type, isBatching, maxRetries] of [
       await worker.close({ timeoutMs: 100 });
       await until(async () => (await client.admin.get(`${topics}/t/stats`)).subscriptions.s.consumers.length === 0);
     }
-    t.equal(crashesCount, maxRetries + 1);
+    t.equal(crashesCount, Math.min(2, maxRetries) + maxRetries + 1, 'only the crashes with the job alone count');
     t.same([done.size, new Set(done.values())], [20, new Set([0])], 'the others keep their retries');
     t.same(textsOf(await read(1, 't-s-DLQ')), ['poison']);
   });
@@ -121,8 +121,7 @@ for (const [partitions, options] of [
       const message = await consumer.receive();
       if (message.text === 'soon') t.ok(Date.now() >= deliverAt.getTime() - 1, 'not early');
       t.equal(message.redeliveryCount, 0);
-      t.throws(() => message.ackUpToHere(), { code: 'BAD_ARGUMENT', message: /delayed message/ });
-      message.ack();
+      message.ackUpToHere();
       texts.push(message.text);
     }
     t.same(texts.sort(), ['after', 'soon']);

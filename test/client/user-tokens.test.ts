@@ -64,6 +64,7 @@ t.test('a user token with the name of a superuser → no REST route but those of
     'get /admin/v2/schemas/T/schema/{version}',
     'get /lookup/v2/topic/{domain}/T',
     'get /topics/{domain}/T',
+    'post /admin/v2/persistent/T/subscription/{subscription}/jobs/{id}/cancel',
     'post /admin/v2/schemas/T/version',
     'post /topics/{domain}/T',
     'post /topics/{domain}/T/partitions/{partition}',

@@ -167,7 +167,6 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     try {
       for (let message = await this.#take(undefined, claim); message !== undefined; message = await this.#take(undefined, claim)) {
         try {
-          if (message.isSuspect) await nextTurn();
           yield message as ConsumerMessage<T>;
         } finally {
           this.#done(message);
@@ -228,8 +227,6 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     const { tracing } = this.#brokers;
     const call = (): unknown => handler(message as ConsumerMessage<T>);
     try {
-      // The broker has to know of the job before it can kill this process.
-      if (message.isSuspect) await nextTurn();
       await (tracing === undefined ? call() : tracing.process(message, this.subscription, call));
       if (!message.job?.mayBeCutShort) message.ack();
     } catch (error) {
@@ -349,7 +346,10 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
   async #take(options: CallOptions | undefined, claim: Claim): Promise<ReceivedMessage | undefined> {
     if (performance.now() - (this.#turnBeganMs ?? Number.POSITIVE_INFINITY) > turnMsMax) await nextTurn();
     this.#flushSoon();
-    return await this.#inbox.take(options, claim);
+    const message = await this.#inbox.take(options, claim);
+    // The broker has to know of the job before it can kill this process.
+    if (message?.isSuspect) await this.#confirm(message.job as Job, 1).catch(() => {});
+    return message;
   }
 
   #claimOf(isInWork: boolean, keys?: BusyKeys): Claim {
@@ -547,15 +547,19 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
       try {
         await this.ready({ timeoutMs: limitMs - performance.now() });
         if (job.loss !== undefined) throw job.loss;
-        this.#flush();
-        await this.#commands.send({ type: 'extendAckTimeout', ...this.#jobs.attemptOf(job), timeoutMs }, this.#brokers.timeoutMs);
-        return;
+        return await this.#confirm(job, timeoutMs);
       } catch (error) {
         const { code } = error as ClientError;
         if ((code !== 'UNREACHABLE' && code !== 'TIMEOUT') || performance.now() >= limitMs) throw error;
         await pause(extendRetryMs);
       }
     }
+  }
+
+  /** Resolves when the broker has this attempt as the current one, for at least so long. */
+  async #confirm(job: Job, timeoutMs: number): Promise<void> {
+    this.#flush();
+    await this.#commands.send({ type: 'extendAckTimeout', ...this.#jobs.attemptOf(job), timeoutMs }, this.#brokers.timeoutMs);
   }
 
   #settled(message: ReceivedMessage): void {

@@ -17,9 +17,9 @@ async function partitions(...others) {
   local.consumer = near.consumer;
   const far = await world.consumer({ subscription: 'R', flow: { kind: 'credit' }, ackTimeoutMs: 1000, isPrefetching: true });
   const listener = { deliver: () => (received += 'R'), expired() {} };
-  const prefetch = new Prefetch({ kind: 'credit', pool: pool.viewOf(remote) }, listener, (count) =>
-    world.clock.after(2, () => far.consumer.permit(count)),
-  );
+  const prefetch = new Prefetch(world.clock, { flow: { kind: 'credit', pool: pool.viewOf(remote) } }, listener, {
+    permit: (count) => world.clock.after(2, () => far.consumer.permit(count)),
+  });
   far.onDeliver = (deliveries) => prefetch.add(deliveries);
   far.prefetchExpired = (position) => prefetch.expire(position);
   remote.consumer = { hasBacklog: true, writable: () => prefetch.release() };

@@ -11,7 +11,7 @@ async function prefetching(type) {
   const pool = { available: 0, take: (count) => (pool.available -= count) };
   const received = [];
   const listener = { deliver: (deliveries) => received.push(...deliveries), expired() {} };
-  const prefetch = new Prefetch({ kind: 'credit', pool }, listener, (count) => owner.consumer.permit(count));
+  const prefetch = new Prefetch(world.clock, { type, flow: { kind: 'credit', pool } }, listener, owner.consumer);
   owner.onDeliver = (deliveries) => prefetch.add(deliveries);
   owner.prefetchExpired = (position) => prefetch.expire(position);
   prefetch.start();

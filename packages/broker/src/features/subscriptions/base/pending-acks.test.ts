@@ -12,7 +12,7 @@ function give(pending: PendingAcks<string>, holder: string, deadlineMs: number |
 
 function due(pending: PendingAcks<string>, nowMs: number): string[] {
   const found: string[] = [];
-  pending.removeDue(nowMs, (position, holder) => found.push(`${holder}${position.entryId}`));
+  pending.removeDue(nowMs, (position, { holder }) => found.push(`${holder}${position.entryId}`));
   return found;
 }
 

@@ -50,7 +50,7 @@ t.test('Shared: acked on another connection → frees the slot of its holder', a
   await world.settle();
   t.same(a.texts, ['m0', 'm1']);
   b.consumer.negativeAcknowledge([a.positionOf('m1')]);
-  t.equal(world.topic.stats().subscriptions.s!.consumers[0]!.unackedMessages, 0);
+  t.equal(world.topic.stats().subscriptions.s!.consumers[0]!.unackedMessages, 1, 'only the holder can give a message back');
 });
 
 t.test('Shared: unacked limit of a consumer → it gets no more, the others do', async (t) => {
