@@ -133,7 +133,7 @@ export class Client {
   async close(options: Pick<CallOptions, 'timeoutMs'> = {}): Promise<void> {
     const { consumers, receiving, sending } = this.#brokers;
     // A loop that is younger than a running handler may be a part of it, so it ends last.
-    const oldestTurn = [...consumers].reduce((oldest, one) => Math.min(oldest, one.oldestTurn), Number.POSITIVE_INFINITY);
+    const oldestTurn = [...consumers].reduce((oldest, one) => Math.min(oldest, one.oldestTurn()), Number.POSITIVE_INFINITY);
     for (const turn of [oldestTurn, Number.POSITIVE_INFINITY]) await Promise.all([...consumers].map((one) => one.drain(turn, options.timeoutMs)));
     if (this.#running.size > 0)
       await within(Promise.allSettled(this.#running), { timeoutMs: this.#brokers.timeoutMs, ...options }, () => 'transactions are still open').catch(

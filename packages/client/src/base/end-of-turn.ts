@@ -13,3 +13,16 @@ function afterMessage(task: () => void): void {
 
 /** Runs a task when everything that is due now has run, so that what comes in one turn goes out together. */
 export const endOfTurn: (task: () => void) => void = setImmediate ?? afterMessage;
+
+/** However often the result is called in a turn, the task runs once at its end. */
+export function oncePerTurn(task: () => void): () => void {
+  let isDue = false;
+  return () => {
+    if (isDue) return;
+    isDue = true;
+    endOfTurn(() => {
+      isDue = false;
+      task();
+    });
+  };
+}

@@ -1,4 +1,4 @@
-import { endOfTurn } from '../base/end-of-turn.js';
+import { endOfTurn, oncePerTurn } from '../base/end-of-turn.js';
 import { badArgument, ClientError, FinalError } from '../base/errors.js';
 import { checkOptions } from '../base/options.js';
 import { pause, within } from '../base/time-limit.js';
@@ -6,7 +6,7 @@ import type { CallOptions, ConsumerMessage, ConsumerOptions, RunOptions } from '
 import { queryText } from '../base/url.js';
 import type { Job } from '../messages/job.js';
 import { type MessageOwner, messagesIn, ReceivedMessage } from '../messages/message.js';
-import type { Brokers } from '../sockets/brokers.js';
+import type { Brokers, Worker } from '../sockets/brokers.js';
 import type { Socket } from '../sockets/channel.js';
 import { Commands } from '../sockets/commands.js';
 import { Connection } from '../sockets/connection.js';
@@ -18,6 +18,7 @@ import type { Claim } from './inbox.js';
 import { Inbox } from './inbox.js';
 import { Permits } from './permits.js';
 import { type ResetNotice, Resets } from './resets.js';
+import { runHandlers } from './run-handlers.js';
 
 /** Close codes of the broker. */
 const commandRefused = 4008;
@@ -71,7 +72,10 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
   #spareCount = 0;
   /** When this turn's first message was handed out. */
   #turnBeganMs: number | undefined;
-  #isFlushDue = false;
+  readonly #flushSoon = oncePerTurn(() => {
+    this.#turnBeganMs = undefined;
+    this.#flush();
+  });
   /** Tells the broker that the messages which have not begun are not stuck. */
   #pulse: ReturnType<typeof setTimeout> | undefined;
   #idle: (() => void)[] = [];
@@ -143,7 +147,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     this.#commands = new Commands(this.#connection);
     this.#acknowledgements = new Acknowledgements(socket);
     this.#owner = this.#newOwner();
-    brokers.consumers.add(this);
+    brokers.consumers.add(this.#asWorker);
   }
 
   /** Resolves once the consumer is connected and its subscription exists. Messages published later are delivered. */
@@ -188,52 +192,26 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     const { concurrency = 1, onError = (error, { id }) => this.#printError(error, id) } = options;
     // Shared subscriptions promise no order.
     const keys = concurrency > 1 && this.#options.type !== 'Shared' ? new BusyKeys() : undefined;
-    const [loop, claim, thrown]: [{ turn: number }, Claim, unknown[]] = [{ turn: 0 }, this.#claimOf(true, keys), []];
-    let runningCount = 0;
-    let freed: (() => void) | undefined;
-    const work = async (message: ReceivedMessage): Promise<void> => {
-      await this.#handle(message, handler, onError).catch((error: unknown) => thrown.push(error));
-      keys?.release(message);
-      runningCount--;
-      this.#spareCount++;
-      this.#done(message);
-      freed?.();
-    };
-    const oneEnds = (): Promise<void> => new Promise((resolve) => (freed = resolve));
+    const [loop, claim] = [{ turn: 0 }, this.#claimOf(true, keys)];
     this.#loops.add(loop);
-    this.#spareCount += concurrency - 1;
-    try {
-      while (thrown.length === 0) {
-        const message = await this.#take(undefined, claim);
-        if (message === undefined) break;
-        runningCount++;
-        this.#spareCount--;
-        void work(message);
-        while (runningCount >= concurrency) await oneEnds();
-      }
-    } finally {
-      this.#loops.delete(loop);
-      this.#spareCount -= concurrency - 1;
-    }
-    while (runningCount > 0) await oneEnds();
-    if (thrown.length > 0) throw thrown[0];
+    await runHandlers({
+      concurrency,
+      handler: (message) => this.#call(handler, message),
+      onError,
+      take: () => this.#take(undefined, claim),
+      addSpare: (count) => {
+        this.#spareCount += count;
+      },
+      done: (message) => {
+        keys?.release(message);
+        this.#done(message);
+      },
+    }).finally(() => this.#loops.delete(loop));
   }
 
-  async #handle(
-    message: ReceivedMessage,
-    handler: (message: ConsumerMessage<T>) => unknown,
-    onError: NonNullable<RunOptions['onError']>,
-  ): Promise<void> {
-    const { tracing } = this.#brokers;
+  #call(handler: (message: ConsumerMessage<T>) => unknown, message: ReceivedMessage): unknown {
     const call = (): unknown => handler(message as ConsumerMessage<T>);
-    try {
-      await (tracing === undefined ? call() : tracing.process(message, this.subscription, call));
-      if (!message.job?.mayBeCutShort) message.ack();
-    } catch (error) {
-      const isLost = message.job?.mayBeCutShort;
-      message.fail(error);
-      if (!isLost) onError(error, message);
-    }
+    return this.#brokers.tracing === undefined ? call() : this.#brokers.tracing.process(message, this.subscription, call);
   }
 
   #printError(error: unknown, id: string): void {
@@ -303,19 +281,18 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     this.#jobs.leave(false);
     this.#finish();
     await this.#connection.close();
-    this.#brokers.consumers.delete(this);
+    this.#brokers.consumers.delete(this.#asWorker);
   }
 
-  /** @internal For the client's `close`, as is the next one. */
-  get oldestTurn(): number {
-    return this.#working.reduce((oldest, { turn }) => Math.min(oldest, turn), Number.POSITIVE_INFINITY);
-  }
-
-  /** @internal */
-  async drain(beforeTurn: number, timeoutMs: number | undefined): Promise<void> {
-    const isLast = beforeTurn === Number.POSITIVE_INFINITY;
-    if (isLast || this.#isEnded || [...this.#loops].some(({ turn }) => turn < beforeTurn)) await this.#stop(timeoutMs);
-  }
+  /** What the client's `close` needs. */
+  readonly #asWorker: Worker = {
+    oldestTurn: () => this.#working.reduce((oldest, { turn }) => Math.min(oldest, turn), Number.POSITIVE_INFINITY),
+    drain: async (beforeTurn, timeoutMs) => {
+      const isLast = beforeTurn === Number.POSITIVE_INFINITY;
+      if (isLast || this.#isEnded || [...this.#loops].some(({ turn }) => turn < beforeTurn)) await this.#stop(timeoutMs);
+    },
+    close: (options) => this.close(options),
+  };
 
   get #working(): Job[] {
     return [...this.#jobs.inWork.values()].filter(({ isAbandoned }) => !isAbandoned);
@@ -455,16 +432,6 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     this.#unsubscribe = undefined;
     this.#seek = undefined;
     return true;
-  }
-
-  #flushSoon(): void {
-    if (this.#isFlushDue) return;
-    this.#isFlushDue = true;
-    endOfTurn(() => {
-      this.#isFlushDue = false;
-      this.#turnBeganMs = undefined;
-      this.#flush();
-    });
   }
 
   /** Sends acknowledgements, reports and permits. */

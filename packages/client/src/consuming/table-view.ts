@@ -1,3 +1,4 @@
+import { oncePerTurn } from '../base/end-of-turn.js';
 import { badArgument, ClientError } from '../base/errors.js';
 import { checkOptions } from '../base/options.js';
 import type { CallOptions, TableChange, TableViewOptions } from '../base/types.js';
@@ -28,6 +29,7 @@ export class TableView<T> implements Iterable<[key: string, value: T]> {
   readonly #brokers: Brokers;
   readonly #connection: Connection;
   readonly #acknowledgements: Acknowledgements;
+  readonly #flushSoon = oncePerTurn(() => this.#acknowledgements.flush());
   readonly #changes = new Set<TableChanges<T>>();
   /** Undefined until all was read for the first time. */
   #rows: Map<string, Row<T>> | undefined;
@@ -169,6 +171,7 @@ export class TableView<T> implements Iterable<[key: string, value: T]> {
 
   #arrived(message: ReceivedMessage): void {
     this.#acknowledgements.add(message.id);
+    this.#flushSoon();
     const { key } = message;
     if (key === undefined) return;
     if (this.#isOutdated(key, message)) return;

@@ -19,9 +19,9 @@ interface Closable {
   close(options?: { timeoutMs?: number }): Promise<void>;
 }
 
-interface Worker extends Closable {
+export interface Worker extends Closable {
   /** The turn of its oldest running handler. */
-  readonly oldestTurn: number;
+  oldestTurn(): number;
   /** Ends `run`, and the loops that began before this turn, and waits for their handlers. */
   drain(beforeTurn: number, timeoutMs: number | undefined): Promise<void>;
 }
