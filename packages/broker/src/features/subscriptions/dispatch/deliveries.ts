@@ -149,7 +149,9 @@ export class Deliveries {
     const runs: { redeliveryCount: number; isSuspect: boolean; indexes: number[] }[] = [];
     // A worker isolates a suspect by itself, so later entries would overtake a rest that stayed behind.
     const suspectAt = consumer.worker === undefined ? wanted.findIndex(({ index }) => this.#books.isSuspect(position, consumer, index)) : -1;
-    const countMax = Math.min(consumer.batchRoomCount, suspectAt < 0 ? wanted.length : Math.max(1, suspectAt));
+    // Where keys take turns, a job without a permit would wait in a busy worker ahead of other keys.
+    const roomCount = this.#books.lanes.isFair ? consumer.roomCount : consumer.batchRoomCount;
+    const countMax = Math.min(roomCount, suspectAt < 0 ? wanted.length : Math.max(1, suspectAt));
     for (const { index, redeliveryCount } of wanted.slice(0, countMax)) {
       const last = runs.at(-1);
       const isSuspect = this.#books.isSuspect(position, consumer, index);
