@@ -14,6 +14,11 @@ const keep = (...list: string[]): Step => step('keep', { list: list.map((operati
 const daysPass = step('days-pass', { days: 9 });
 const traffic = (variant: string, pauseMs: number, round: number): Step =>
   step('scale-under-traffic', { device: 'server', variant, pauseMs, workMs: 150, changes: [round] });
+const jobs = (...keys: string[]): Step => step('send-jobs', { variant: 'now', keys });
+const worker = (name: string, settings: object, habits: string[]): Step => {
+  const service = { subscription: 'billing', settings: { type: 'Shared', start: 'earliest', ...settings }, style: 'run', habits };
+  return step('consume', { worker: name, service, concurrency: 2 });
+};
 
 /** For each defect, the check that finds it, and a program. Where the timing decides, there are several to try in turn. */
 const finders: Readonly<Record<string, readonly [string, ...Program[]]>> = {
@@ -58,6 +63,14 @@ const finders: Readonly<Record<string, readonly [string, ...Program[]]>> = {
       step('resume-import', { device: 'server', topic: 'lines', variant: 'keyed', pauseMs: 300 }),
       step('split', { number: 0 }, 200),
     ]),
+  ],
+  'a running job takes no slot of its key': ['key-limit', program('plain', [worker('worker', { concurrencyPerKey: 1 }, ['long']), jobs('ann'), jobs('ann')])],
+  'a worker is not told that it has lost a job': ['signal-missing', program('plain', [worker('worker', { ackTimeoutMs: 1000 }, ['heeds']), jobs('ann')])],
+  'a worker cannot reclaim its jobs': [
+    'job-kept',
+    ...[1, 2, 3, 4, 5, 6].map((seed) =>
+      program('plain', [worker('worker1', {}, ['long', 'long']), jobs('ann', 'bob'), worker('worker2', {}, []), step('unload', {}, 1000)], { seed, latencyMaxMs: 40 }),
+    ),
   ],
   'nobody completes an interrupted change': [
     'send-fails',

@@ -4,6 +4,9 @@ import { LaterKeySearch } from '../admin/scalable/later-keys.js';
 import { SiblingKeys } from '../admin/scalable/sibling-keys.js';
 import { RevokedUsers } from '../cluster/auth/revoked-users.js';
 import { TenantQuotas } from '../cluster/quotas/tenant-quotas.js';
+import { KeyLanes } from '../features/subscriptions/books/key-lanes.js';
+import { Attempts } from '../features/subscriptions/dispatch/attempts.js';
+import { Workers } from '../features/subscriptions/dispatch/workers.js';
 import { Subscription } from '../features/subscriptions/subscription.js';
 import { SegmentRouter } from '../front-ends/routing/segment-router.js';
 import { WaitingMessages } from '../topics/base/waiting-messages.js';
@@ -25,7 +28,7 @@ function always<T extends object, K extends keyof T>(name: string, { prototype }
   };
 }
 
-/** Faults of release 0.6.0 that are put back, and three of scalable topics. The world `application` must find them. */
+/** Faults of release 0.6.0 that are put back, and some of scalable topics and jobs. The world `application` must find them. */
 export const applicationDefects: readonly BrokerDefect[] = [
   instead(
     'an idempotency key is known only to its partition',
@@ -84,6 +87,17 @@ export const applicationDefects: readonly BrokerDefect[] = [
   always('a terminated topic is never deleted', PersistentTopic, 'isFinished', false),
   instead('children are read before their parents have been received', Subscription, 'hasDeliveredAllTo', () => () => true),
   instead('a message that a sealed segment has counts as new', SegmentRouter, 'isInSealedSegment', () => () => false),
+  instead('a running job takes no slot of its key', KeyLanes, 'took', () => () => {}),
+  instead('a worker is not told that it has lost a job', Workers, 'lose', () => () => {}),
+  instead(
+    'a worker cannot reclaim its jobs',
+    Attempts,
+    'report',
+    (original) =>
+      function (this: Attempts, consumer, report) {
+        original.call(this, consumer, report.kind === 'reclaim' ? { ...report, attempts: [] } : report);
+      },
+  ),
   together(
     'nobody completes an interrupted change',
     instead('', Operations, 'notice', () => () => {}),

@@ -1,7 +1,7 @@
 import type { Message } from '@daybook/client';
 import { defineCheck } from '../../checks.js';
 import type { Sent, Topic } from '../topics.js';
-import { isOverdue, type Subscription } from './subscription.js';
+import { type Attempt, isOverdue, type Subscription, transitMs } from './subscription.js';
 
 const deserved = defineCheck('letter-undeserved', 'jobs.md', 'A job that kills its worker is retried alone, and takes no other with it.');
 const intact = defineCheck(
@@ -44,7 +44,11 @@ function checkLetter(subscription: Subscription, topic: Topic, sent: Sent, { key
   const isKept = key === sent.key && Object.entries(sent.properties).every(([name, value]) => properties[name] === value);
   subscription.check(intact, isKept, () => `the dead letter ${sent.name} has the key ${key} and ${JSON.stringify(properties)}`);
   const failures = attempts.filter((one) => !['done', 'running', 'stopped'].includes(one.outcome) || isOverdue(one, world.nowMs));
-  const isSpent = failures.length > (settings.deadLetters?.maxRetries ?? 0) || failures.some(({ outcome }) => outcome === 'final');
+  // A retry that comes to a worker whose handler still runs the job times out there.
+  const outlasted = ({ endedMs, leaseEndMs }: Attempt): number =>
+    Math.max(0, Math.floor((Math.min(endedMs, world.nowMs) + transitMs - leaseEndMs) / (settings.ackTimeoutMs ?? 1)));
+  const failuresCount = failures.reduce((sum, one) => sum + 1 + outlasted(one), 0);
+  const isSpent = failuresCount > (settings.deadLetters?.maxRetries ?? 0) || failures.some(({ outcome }) => outcome === 'final');
   const extended = attempts.find((one) => one.extendedMs !== undefined && ['running', 'done'].includes(one.outcome) && !isOverdue(one, world.nowMs));
   const isSole = attempts.length === 1 && subscription.members.length === 1;
   subscription.check(

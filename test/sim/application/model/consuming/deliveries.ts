@@ -81,7 +81,7 @@ function checkRepeat(subscription: Subscription, attempt: Attempt): void {
   if (hasCopy || before.some((one) => isOverdue(one, world.nowMs))) return;
   // A worker that was blocked or cut off handles what it has prefetched before it learns that others have.
   const isKnown = (one: Attempt): boolean =>
-    subscription.isKept(attempt) ? subscription.isReported(one, storedMs) : subscription.isCalm(one.begunMs, one.endedMs + storedMs);
+    subscription.isReported(one, storedMs) && (subscription.isKept(attempt) || subscription.isCalm(one.begunMs, one.endedMs + storedMs));
   const done = before.find((one) => one.outcome === 'done' && isKnown(one));
   const agoMs = Math.round(world.nowMs - (done?.endedMs ?? 0));
   subscription.check(

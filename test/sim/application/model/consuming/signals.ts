@@ -30,12 +30,12 @@ export function checkSilence(subscription: Subscription, attempt: Attempt): void
 }
 
 function lossOf(subscription: Subscription, attempt: Attempt): string | undefined {
-  const { world, settings } = subscription;
+  const { world } = subscription;
   const { member, sent, topic, begunMs, leaseEndMs } = attempt;
   const knownMs = world.nowMs - noticeMs;
   if ((member.goneMs ?? world.nowMs) < knownMs) return 'its consumer has closed';
-  const isReclaimed = ['run', 'for-await'].includes(member.style) || settings.ackTimeoutMs !== undefined;
-  const isConnected = subscription.isCalm(begunMs) || (isReclaimed && !subscription.wasUpset && world.isCalm(world.nowMs - reconnectMs));
+  if (subscription.mayBeHandedOver(attempt)) return undefined;
+  const isConnected = subscription.isCalm(begunMs) || (subscription.reportsJobs(member) && !subscription.wasUpset && world.isCalm(world.nowMs - reconnectMs));
   if (!isConnected || subscription.wasDeleted || topic.mayBeDiscarded(sent) || !subscription.hasMemory) return undefined;
   const moves = subscription.movesOf(sent, topic);
   const hasEnded = ({ kind, fromMs, untilMs, isCertain, fate }: Move): boolean =>

@@ -162,19 +162,34 @@ export class Subscription {
     return this.world.isCalm(sinceMs, untilMs) && this.upsets.every((upset) => upset.untilMs < sinceMs || upset.fromMs > untilMs);
   }
 
+  /** Whether the messages that the consumer has handed out count as running jobs. */
+  reportsJobs({ style }: Member): boolean {
+    return style === 'run' || style === 'for-await' || this.settings.ackTimeoutMs !== undefined;
+  }
+
+  /** Failover spreads partitions anew when a consumer comes or goes, and waits only for running jobs. */
+  mayBeHandedOver({ member, topic, begunMs, endedMs }: Attempt): boolean {
+    if (this.settings.type !== 'Failover' || topic.shape === 'plain' || this.reportsJobs(member)) return false;
+    const overlaps = (fromMs: number, untilMs: number = this.world.nowMs): boolean => fromMs <= endedMs + transitMs && untilMs >= begunMs - 4 * transitMs;
+    return this.members.some(
+      (one) => one !== member && (overlaps(one.openedMs, one.readyMs) || (one.leavingMs !== undefined && overlaps(one.leavingMs, one.goneMs))),
+    );
+  }
+
   /** Whether the attempt's worker must have kept its job until then, whatever has happened to the brokers and to other workers. */
-  isKept({ member, begunMs }: Attempt, untilMs: number = this.world.nowMs): boolean {
+  isKept(attempt: Attempt, untilMs: number = this.world.nowMs): boolean {
+    const { member, begunMs } = attempt;
+    if (this.mayBeHandedOver(attempt)) return false;
     if (this.isCalm(begunMs, untilMs)) return true;
     const sinceMs = begunMs - aftermathMs;
-    const reclaims = ['run', 'for-await'].includes(member.style) || this.settings.ackTimeoutMs !== undefined;
     const wasUpset = this.upsets.some((upset) => upset.member === member && upset.untilMs >= sinceMs && upset.fromMs <= untilMs);
-    return reclaims && !wasUpset && this.settings.isDurable !== false && this.world.isReachable(sinceMs, untilMs);
+    return this.reportsJobs(member) && !wasUpset && this.settings.isDurable !== false && this.world.isReachable(sinceMs, untilMs);
   }
 
   /** Whether the broker must know how the attempt has ended. A worker repeats that after a fault, unless it has left. */
   isReported(attempt: Attempt, withinMs: number): boolean {
     const { member, begunMs, endedMs } = attempt;
-    if (this.isCalm(begunMs, endedMs + withinMs)) return true;
+    if (this.isCalm(begunMs, endedMs + withinMs)) return !this.mayBeHandedOver(attempt);
     return (member.leavingMs ?? Number.POSITIVE_INFINITY) > endedMs + aftermathMs && this.isKept(attempt, endedMs + aftermathMs);
   }
 
