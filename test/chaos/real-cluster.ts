@@ -111,6 +111,16 @@ export class RealCluster extends ChaosCluster {
     return performance.now();
   }
 
+  /** Shuts a broker down gracefully, and starts it again. */
+  async restartBroker(index: number): Promise<void> {
+    const member = this.brokers[index] as ClusterMember;
+    const pid = this.#restarted.get(member.address)?.pid ?? member.pid;
+    this.#dead.push({ name: `broker ${index + 1}`, member, command: this.#commandAfter(member.pid) });
+    process.kill(pid, 'SIGTERM');
+    await until('the broker has stopped', 60_000, () => !existsSync(`/proc/${pid}`));
+    await this.restartDead();
+  }
+
   /** kill -9 of every member, for good. */
   killAll(): void {
     for (const { pid, address } of this.#members) process.kill(this.#restarted.get(address)?.pid ?? pid, 'SIGKILL');
@@ -161,7 +171,7 @@ export class RealCluster extends ChaosCluster {
   async #commandAfter(pid: number): Promise<string> {
     const known = this.#commands.get(pid);
     if (known !== undefined) return known;
-    const pattern = new RegExp(`\\(pid ${pid}\\) was ended by SIGKILL.*\\n +to start it again: (.*)\\n`);
+    const pattern = new RegExp(`\\(pid ${pid}\\) .*; the other members keep running.*\\n +to start it again: (.*)\\n`);
     await until(`the cluster tells that ${pid} was killed`, 10_000, () => pattern.test(this.#cluster.output));
     const command = pattern.exec(this.#cluster.output)?.[1] as string;
     this.#commands.set(pid, command);

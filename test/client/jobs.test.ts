@@ -1,90 +1,166 @@
-import { type Client, type ConsumerMessage, FinalError, type Message } from '@daybook/client';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Client } from '@daybook/client';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { numbers, take, topics, twoBrokers } from './two-brokers.js';
+import { createTopic, shapes } from './shapes.js';
+import { numbers, topics, twoBrokers } from './two-brokers.js';
 
-const quiet = { onError() {} };
-const failuresOf = (letters: readonly Message[]) =>
-  Object.fromEntries(letters.map(({ text, properties }) => [text, [properties.FAILURE_REASON, properties.FAILED_MESSAGE_ID]]));
-const pending = (client: Client, count: number) =>
-  until(async () => ((await client.admin.get(`${topics}/t-s-DLQ/redrive`).catch(() => ({}))) as { pending?: number }).pending === count);
+/** The other broker owns the topic `t`. `move` gives it to the broker that does not have it. */
+async function setUp(t, shape = 'plain') {
+  const cluster = await twoBrokers(t);
+  await createTopic(cluster.admin, 't', shape);
+  let owner = cluster.first;
+  const move = () => {
+    owner = owner === cluster.first ? cluster.second : cluster.first;
+    return cluster.moveTo(owner);
+  };
+  await move();
+  const other = (options = {}) => {
+    const client = new Client({ url: `http://${cluster.second.base}`, ...options });
+    t.teardown(() => client.close({ timeoutMs: 100 }));
+    return client;
+  };
+  return { ...cluster, move, other };
+}
 
-const shapes = [
-  ['plain', 'Shared', `${topics}/t`, undefined],
-  ['partitioned', 'Key_Shared', `${topics}/t/partitions`, 2],
-  ['scalable', 'Failover', 'scalable/public/default/t', undefined],
-] as const;
+const quiet = { onError: () => {} };
+const aborted = ({ signal }) => new Promise((resolve) => signal.addEventListener('abort', resolve));
 
-for (const [shape, type, path, body] of shapes) {
-  t.test(`${shape} topic of another broker, ${type} → each dead letter has its last reason and the id that its handler saw`, async (t) => {
-    const { client, admin, second, moveTo, read } = await twoBrokers(t);
-    await admin.put(path, body);
-    await moveTo(second);
-    const consumer = client.consumer('t', 's', { type, start: 'earliest', retryDelayMs: 1, deadLetters: { maxRetries: 2 } });
-    await consumer.ready();
-    await client.producer('t').sendAll(['good', 'final', 'flaky', 'long', 'plain'], { key: 'k' });
-    await client.producer('t', { isBatching: false }).send('alone');
-    const ids: Record<string, string> = {};
-    const calls: string[] = [];
-    void consumer.run((message) => {
-      const { text, id, redeliveryCount } = message;
-      ids[text] = id;
-      calls.push(text);
-      if (text === 'final' || text === 'alone') throw new FinalError(`no such ${text}`);
-      if (text === 'flaky') throw new Error(`attempt ${redeliveryCount}`);
-      if (text === 'long') message.nack({ reason: `${'x'.repeat(998)}${'😀'.repeat(100_000)}`, isFinal: true });
-      if (text === 'plain') message.nack();
-    }, quiet);
-    await pending(client, 5);
-    t.same(failuresOf(await read(5, 't-s-DLQ')), {
-      final: ['no such final', ids.final],
-      alone: ['no such alone', ids.alone],
-      flaky: ['attempt 2', ids.flaky],
-      long: [`${'x'.repeat(998)}…`, ids.long],
-      plain: ['the consumer gave no reason', ids.plain],
-    });
-    t.same(calls.sort(), ['alone', 'final', 'flaky', 'flaky', 'flaky', 'good', 'long', 'plain', 'plain', 'plain']);
-    await consumer.close();
-    await admin.post(`${topics}/t-s-DLQ/redrive`);
-    const again = await take(5, client.consumer('t', 's'));
-    t.same(new Set(again.flatMap(({ properties }) => Object.keys(properties))), new Set(['REDRIVEN_FROM']));
+for (const [index, type] of ['Shared', 'Key_Shared', 'Exclusive', 'Failover'].entries()) {
+  const shape = shapes[index % shapes.length];
+  t.test(`${type} on a ${shape} topic: a failure in a batch, a move and a new worker → its delay, count and reason hold`, async (t) => {
+    const { client, move, other, read } = await setUp(t, shape);
+    const options = { type, start: 'earliest', deadLetters: { maxRetries: 1 } };
+    await client.producer('t').sendAll(['fails', 'later'], { key: 'k' });
+    const first = client.consumer('t', 's', options);
+    (await first.receive()).nack({ delayMs: 1500, reason: 'first' });
+    const dueMs = Date.now() + 1500;
+    await first.close();
+    await move();
+    const seen = [];
+    const handler = ({ text, redeliveryCount }) => {
+      seen.push(`${text} ${redeliveryCount}`);
+      if (text !== 'fails') return;
+      t.ok(Date.now() >= dueMs - 5, 'not early');
+      throw new Error('fetch failed', { cause: new AggregateError([new Error('connect ECONNREFUSED')]) });
+    };
+    void other().consumer('t', 's', options).run(handler, quiet);
+    t.equal((await read(1, 't-s-DLQ'))[0].properties.FAILURE_REASON, 'fetch failed: connect ECONNREFUSED');
+    await until(() => seen.length === 2);
+    t.same(seen, type === 'Shared' ? ['later 0', 'fails 1'] : ['fails 1', 'later 0']);
   });
 }
 
-t.test('FinalError in a transaction → a dead letter with its reason; without deadLetters → retried, and isFinal is refused', async (t) => {
-  const { client, read } = await twoBrokers(t);
-  await client.producer('t').send('job');
-  const consumer = client.consumer('t', 's', { start: 'earliest', deadLetters: { maxRetries: 5 } });
-  const work = (message: ConsumerMessage) =>
-    client.transaction((transaction) => {
-      transaction.ack(message);
-      throw new FinalError('overdrawn');
-    });
-  void consumer.run(work, quiet);
-  await pending(client, 1);
-  t.match(failuresOf(await read(1, 't-s-DLQ')), { job: ['overdrawn'] });
-
-  const counts: number[] = [];
-  void client.consumer('t', 'other', { start: 'earliest', retryDelayMs: 1 }).run((message) => {
-    if (counts.push(message.redeliveryCount) > 1) return;
-    t.throws(() => message.nack({ isFinal: true }), { code: 'BAD_ARGUMENT' });
-    throw new FinalError('overdrawn');
-  }, quiet);
-  await until(() => counts.length === 2);
-  t.same(counts, [0, 1]);
+t.test('a failing key with more messages than a lane keeps → other keys pass, and its own follow in order', async (t) => {
+  const { client, move } = await setUp(t);
+  await client.producer('t', { isBatching: false }).sendAll(numbers(300), { key: 'down' });
+  await client.producer('t').send('other', { key: 'up' });
+  const done = [];
+  const handler = ({ text, key }) => {
+    if (key === 'down' && done.length === 0) throw new Error('503');
+    done.push(text);
+  };
+  void client.consumer('t', 's', { retryDelayMs: 200, prefetchCount: 10 }).run(handler, quiet);
+  await until(() => done.length > 100);
+  await move();
+  await until(() => done.length >= 301);
+  t.same(done, ['other', ...numbers(300)]);
 });
 
-t.test('extend through another broker → only the rest of the batch times out; a bad or late extension fails alone', async (t) => {
-  const { client, second, moveTo } = await twoBrokers(t);
-  await moveTo(second);
-  await client.producer('t').sendAll(numbers(2));
-  const consumer = client.consumer('t', 's', { type: 'Shared', start: 'earliest', ackTimeoutMs: 1000 });
-  const long = (await consumer.receive()) as ConsumerMessage;
-  await long.extend(60_000);
-  for (const ms of [0, 1e12, Number.NaN]) await t.rejects(long.extend(ms), { code: 'REFUSED', message: /from 1 to 86400000 ms/ });
-  t.match(await consumer.receive(), { text: '1', redeliveryCount: 0 });
-  t.match(await consumer.receive(), { text: '1', redeliveryCount: 1 });
-  await long.extend(1);
-  long.nack({ delayMs: 60_000 });
-  await t.rejects(long.extend(1000), { code: 'REFUSED', message: /no longer holds/ });
+for (const [shape, isBatching] of [
+  ['plain', false],
+  ['partitioned', true],
+]) {
+  t.test(
+    `concurrencyPerKey on a ${shape} topic, batching ${isBatching} → two workers keep the limit through a move, and every job runs once`,
+    async (t) => {
+      const { client, move, other } = await setUp(t, shape);
+      for (const key of ['big', 'small']) await client.producer('t', { isBatching }).sendAll(numbers(key === 'big' ? 200 : 5), { key });
+      const [running, done] = [{ big: 0, small: 0 }, []];
+      let runningMax = 0;
+      const handler = async ({ key, text }) => {
+        runningMax = Math.max(runningMax, ++running[key]);
+        await sleep(5);
+        running[key]--;
+        done.push(`${key} ${text}`);
+      };
+      for (const one of [client, other()])
+        void one.consumer('t', 's', { type: 'Shared', start: 'earliest', concurrencyPerKey: 2 }).run(handler, { concurrency: 3 });
+      await until(() => done.length > 50);
+      await move();
+      await until(() => done.length >= 205);
+      t.same([runningMax, done.length, new Set(done).size], [2, 205, 205]);
+      t.ok(done.indexOf('small 4') < 100, 'the small key does not wait for the big one');
+    },
+  );
+}
+
+t.test('isPrioritized, with topics on another broker → the later topic waits until the earlier one is empty', async (t) => {
+  const { client } = await setUp(t, 'partitioned');
+  for (const topic of ['low', 't']) await client.producer(topic, { isBatching: false }).sendAll(Array(8).fill(topic));
+  const done = [];
+  void client.consumer(['t', 'low'], 's', { type: 'Shared', start: 'earliest', isPrioritized: true }).run(({ text }) => done.push(text));
+  await until(() => done.length === 16);
+  t.same(done, [...Array(8).fill('t'), ...Array(8).fill('low')]);
+});
+
+t.test('a job that times out or is cancelled → its signal fires, and its return acknowledges nothing', async (t) => {
+  const { client } = await setUp(t);
+  const id = await client.producer('t').send('job');
+  const [counts, reasons] = [[], []];
+  void client.consumer('t', 's', { type: 'Shared', ackTimeoutMs: 1000 }).run(async (job) => {
+    counts.push(job.redeliveryCount);
+    await aborted(job);
+    reasons.push(job.signal.reason.message);
+    await t.rejects(job.extend(1000), { code: 'REFUSED' });
+  });
+  await until(() => counts.length === 2);
+  t.equal(await client.cancel('t', 's', id), 'running');
+  await until(() => reasons.length === 2);
+  t.same(counts, [0, 1]);
+  t.match(reasons, [/timeout has passed/, /cancelled/]);
+});
+
+t.test('close gives up on a handler → it says so, and the job stays without a failure', async (t) => {
+  const { client, admin, other } = await setUp(t);
+  t.capture(console, 'error');
+  const events = [];
+  const worker = other({ onConnection: ({ kind }) => events.push(kind) });
+  await client.producer('t').send('job');
+  let isBegun = false;
+  const running = worker.consumer('t', 's').run((job) => {
+    isBegun = true;
+    return aborted(job);
+  });
+  await until(() => isBegun);
+  await worker.close({ timeoutMs: 50 });
+  await running;
+  t.ok(events.includes('abandoned'));
+  t.equal((await admin.get(`${topics}/t/stats`)).subscriptions.s.msgBacklog, 1);
+  t.match(await client.consumer('t', 's').receive(), { text: 'job', redeliveryCount: 0 });
+});
+
+t.test('close during a handler that waits for a reply → the handler gets it, and takes no further job', async (t) => {
+  const { client, other } = await setUp(t);
+  const worker = other();
+  await client.producer('t').sendAll(['first', 'second']);
+  const replies = await worker.consumer('replies', 's');
+  const seen = [];
+  void worker.consumer('t', 's').run(async ({ text }) => {
+    seen.push(text);
+    for await (const reply of replies) return seen.push(reply.text);
+  });
+  await until(() => seen.length === 1);
+  const closed = worker.close();
+  await client.producer('replies').send('reply');
+  await closed;
+  t.same(seen, ['first', 'reply']);
+  t.equal((await client.consumer('t', 's').receive()).text, 'second');
+});
+
+t.test('job options that cannot apply → refused', async (t) => {
+  const client = new Client('http://127.0.0.1:1');
+  t.throws(() => client.consumer('t', 's', { concurrencyPerKey: 1 }), { code: 'BAD_ARGUMENT', message: /Shared/ });
+  t.throws(() => client.consumer('t', 's', { type: 'Shared', concurrencyPerKey: 0 }), { code: 'BAD_ARGUMENT' });
+  t.throws(() => client.consumer('t', 's', { isPrioritized: true }), { code: 'BAD_ARGUMENT', message: /list of topics/ });
 });

@@ -94,6 +94,7 @@ export class SendQueue<T = Payload> {
       // Calls have limits of their own.
       sendTimeoutMillis: 0,
       batchReceipts: true,
+      separateEntries: this.#isBatching ? undefined : true,
       // No other process can have used a generated name.
       tellCluster: options.name === undefined ? undefined : true,
     };
@@ -277,11 +278,12 @@ export class SendQueue<T = Payload> {
     const sequenceId = this.#sequenceIds.take(options.sequenceId);
     // A shorter limit applies to the call only.
     const timeoutMs = Math.max(this.#brokers.timeoutMs, options.timeoutMs || 0);
-    if (this.#batch.senders.length > 0 && !(this.#isBatching && timeoutMs === this.#batchTimeoutMs && this.#batch.hasRoomFor(bytes))) this.#seal();
+    if (this.#batch.senders.length > 0 && !(timeoutMs === this.#batchTimeoutMs && this.#batch.hasRoomFor(bytes))) this.#seal();
     this.#batchTimeoutMs = timeoutMs;
     this.#queuedBytes += bytes;
     if (this.#batch.senders.length === 0) this.#batchDeadlineMs = performance.now() + timeoutMs;
-    this.#batch.add({ payload, members, sequenceId, isOwnSequence: this.#sequenceIds.hasOwn }, sender);
+    // Messages that state their ids are spread over the partitions one by one.
+    this.#batch.add({ payload, members, sequenceId, isOwnSequence: this.#sequenceIds.hasOwn || !this.#isBatching }, sender);
     if (this.#isFlushDue) return;
     this.#isFlushDue = true;
     endOfTurn(() => {

@@ -259,7 +259,7 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
   #batchBytesMax({ producer }: Partition<Echo>): number {
     const { parameters, limits } = this.#options;
     // Clients encrypt message by message.
-    const mayBatch = parameters.encryptionKeys === undefined;
+    const mayBatch = parameters.encryptionKeys === undefined && !parameters.hasSeparateEntries;
     return mayBatch ? Math.min(limits.messageBytesMax, producer.batchBytesMax) : 0;
   }
 

@@ -43,6 +43,8 @@ export interface ProducerParameters {
   schemaVersion?: Uint8Array | undefined;
   /** One receipt may stand for all messages of a batch. */
   hasBatchReceipts?: boolean;
+  /** The messages of a list are not stored as a batch. */
+  hasSeparateEntries?: boolean;
   /** The client is told the cluster's identity. */
   isClusterTold?: boolean;
   /** The messages that the client has sent before, and how long ago it sent the first. Only a broker on the previous release uses that. */
@@ -235,6 +237,7 @@ function producerParameters(query: Query): ProducerParameters {
     sendTimeoutMs,
     schemaVersion: query.has('schemaVersion') ? schemaVersionBytes(long(query, 'schemaVersion')) : undefined,
     ...(bool(query, 'batchReceipts') && { hasBatchReceipts: true }),
+    ...(bool(query, 'separateEntries') && { hasSeparateEntries: true }),
     ...(bool(query, 'tellCluster') && { isClusterTold: true }),
     ...(query.has('resends') && { resends: resendsIn(query.get('resends') as string, producerName) }),
     hashingScheme,
