@@ -1,3 +1,4 @@
+import { endOfTurn } from '../base/end-of-turn.js';
 import { ClientError } from '../base/errors.js';
 import type { ConsumerOptions, NackOptions } from '../base/types.js';
 import { Job, jobKeyOf } from '../messages/job.js';
@@ -128,7 +129,14 @@ export class HeldJobs {
 
   settled(job: Job): void {
     for (const jobs of [this.#open, this.#former]) if (jobs.get(job.id) === job) jobs.delete(job.id);
-    if (this.#isolation === job) this.#isolation = undefined;
+    // Its acknowledgement leaves at the end of this turn. The next job may kill the process, and this one would be blamed.
+    if (this.#isolation === job) endOfTurn(() => endOfTurn(() => this.#endIsolation(job)));
+  }
+
+  #endIsolation(job: Job): void {
+    if (this.#isolation !== job) return;
+    this.#isolation = undefined;
+    this.#parts.inbox.serve();
   }
 
   /** An acknowledgement also ends a later attempt that has not begun. */
