@@ -214,6 +214,7 @@ export class Subscription implements ConsumerOwner {
 
   #serve(consumer: Consumer, type: SubscriptionType): void {
     const dispatcher = this.#dispatcherFor(type);
+    if (type === 'Exclusive' && dispatcher.activeConsumer !== undefined) this.#loop.workers.makeWay(consumer, dispatcher.activeConsumer);
     dispatcher.add(consumer);
     if (consumer.worker !== undefined) this.#loop.workers.joined(consumer, consumer.worker);
     this.#loop.serve(dispatcher);

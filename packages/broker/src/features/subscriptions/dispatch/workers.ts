@@ -51,6 +51,19 @@ export class Workers {
     return this.#isStoring || this.#expected.size > 0 || (this.#absent.size > 0 && this.#books.dispatcher?.isOrdered === true);
   }
 
+  /**
+   * A worker that returns for its jobs gets its Exclusive place back from a consumer that has got nothing meanwhile. With several
+   * partitions, each of the two could keep the other out of one.
+   */
+  makeWay({ worker }: Consumer, occupant: Consumer): void {
+    if (worker === undefined || worker.isOneOfSeveral || occupant.heldCount > 0 || !this.#parts.cursor.isDurable) return;
+    if (this.#isAwaited(worker.id) && (occupant.worker === undefined || !this.#isAwaited(occupant.worker.id))) occupant.end('unloaded');
+  }
+
+  #isAwaited(id: string): boolean {
+    return this.#expected.has(id) || [...this.#absent.keys()].some(({ worker }) => worker?.id === id);
+  }
+
   joined(consumer: Consumer, { id }: Worker): void {
     this.#present.add(consumer);
     if (this.#parts.cursor.isDurable && !this.#expected.has(id)) this.#unstored.add(consumer);
