@@ -64,12 +64,21 @@ const finders: Readonly<Record<string, readonly [string, ...Program[]]>> = {
       step('split', { number: 0 }, 200),
     ]),
   ],
-  'a running job takes no slot of its key': ['key-limit', program('plain', [worker('worker', { concurrencyPerKey: 1 }, ['long']), jobs('ann'), jobs('ann')])],
-  'a worker is not told that it has lost a job': ['signal-missing', program('plain', [worker('worker', { ackTimeoutMs: 1000 }, ['heeds']), jobs('ann')])],
+  'a running job takes no slot of its key': [
+    'key-limit',
+    program('plain', [worker('worker', { concurrencyPerKey: 1 }, ['long']), jobs('ann'), jobs('ann')]),
+  ],
+  'a worker is not told that it has lost a job': [
+    'signal-missing',
+    program('plain', [worker('worker', { ackTimeoutMs: 1000 }, ['heeds']), jobs('ann')]),
+  ],
   'a worker cannot reclaim its jobs': [
     'job-kept',
     ...[1, 2, 3, 4, 5, 6].map((seed) =>
-      program('plain', [worker('worker1', {}, ['long', 'long']), jobs('ann', 'bob'), worker('worker2', {}, []), step('unload', {}, 1000)], { seed, latencyMaxMs: 40 }),
+      program('plain', [worker('worker1', {}, ['long', 'long']), jobs('ann', 'bob'), worker('worker2', {}, []), step('unload', {}, 1000)], {
+        seed,
+        latencyMaxMs: 40,
+      }),
     ),
   ],
   'nobody completes an interrupted change': [

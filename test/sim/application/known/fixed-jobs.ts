@@ -3,6 +3,7 @@ import { program, step } from './fixed.js';
 
 const job = step('send-jobs', { variant: 'now', keys: ['ann'] });
 const deploy = step('deploy', { worker: 'worker', number: 1 });
+const behindBacklog = step('fair-queue', { variant: 'keys arrive behind a backlog' }, 0);
 const queue = { type: 'Shared', ackTimeoutMs: 3000 };
 
 function worker(settings: object, habit: string, concurrency: number = 1): Step {
@@ -167,4 +168,91 @@ export const fixedJobFaults: Readonly<Record<string, Program>> = {
     ],
     { seed: 78, latencyMaxMs: 40 },
   ),
+  'later entries overtake the rest of a batch whose messages run alone': program(
+    'plain',
+    [
+      step(
+        'consume',
+        {
+          variant: 'Failover',
+          worker: 'worker2',
+          service: {
+            subscription: 'billing1',
+            settings: { type: 'Failover', deadLetters: { maxRetries: 1 } },
+            style: 'run',
+            habits: ['quick', 'heeds-long', 'keeps-dying', 'heeds-long'],
+          },
+          concurrency: 4,
+        },
+        5,
+      ),
+      step('send', { device: 'acmeServer1', keys: ['bob', 'ann', 'cy', 'cy', 'cy', 'cy'], color: 'red' }, 300),
+      step('send', { device: 'acmeServer2', keys: ['cy', 'bob', 'cy', 'cy', 'ann', 'ann'], color: 'blue' }, 312),
+    ],
+    { seed: 1028, brokersCount: 2, latencyMaxMs: 5 },
+  ),
+  'a second Exclusive consumer keeps a worker from reclaiming its jobs': program(
+    'plain',
+    [
+      step(
+        'consume',
+        {
+          variant: 'Exclusive',
+          worker: 'worker2',
+          service: {
+            subscription: 'billing1',
+            settings: { type: 'Exclusive', deadLetters: { maxRetries: 3, topic: 'acme/shop/failed-billing1' } },
+            style: 'run',
+            habits: ['long', 'long', 'fetch-fails', 'long'],
+          },
+          concurrency: 4,
+        },
+        1000,
+      ),
+      step('send', { device: 'acmeServer1', keys: ['cy', 'ann'], color: 'red' }, 0),
+      step('kill-broker', { number: 5, durationMs: 500 }, 625),
+      step(
+        'consume',
+        {
+          variant: 'Exclusive',
+          worker: 'worker6',
+          service: {
+            subscription: 'billing1',
+            settings: { type: 'Exclusive', deadLetters: { maxRetries: 3, topic: 'acme/shop/failed-billing1' } },
+            style: 'run',
+            habits: ['long', 'long', 'fetch-fails', 'long'],
+          },
+          concurrency: 4,
+        },
+        5,
+      ),
+    ],
+    { seed: 4088, brokersCount: 2, latencyMaxMs: 40 },
+  ),
+  'a job that ran alone is blamed when the next one kills the worker': program(
+    'plain',
+    [
+      step('send-jobs', { variant: 'delayed', keys: ['ann'], deliverAfterMs: 200 }, 745),
+      step('send', { device: 'acmeServer1', keys: ['cy', 'bob'], color: 'blue' }, 1000),
+      step(
+        'consume',
+        {
+          variant: 'Exclusive',
+          worker: 'worker11',
+          service: {
+            subscription: 'billing10',
+            settings: { type: 'Exclusive', start: 'earliest', ackTimeoutMs: 1000, deadLetters: { maxRetries: 1 } },
+            style: 'ack-up-to-here',
+            habits: ['dies', 'dies', 'dies', 'dies', 'quick'],
+          },
+        },
+        301,
+      ),
+      step('send-jobs', { variant: 'second-topic', keys: ['bob'] }, 1000),
+    ],
+    { seed: 4178, brokersCount: 2, latencyMaxMs: 1 },
+  ),
+  'a partition on another broker never gets the permit of a busy worker': program('partitioned', [behindBacklog], { seed: 2 }),
+  'a distant partition misses each reservation of a permit': program('partitioned', [behindBacklog], { latencyMaxMs: 40 }),
+  'a key loses its turn when its prefetched job is given back': program('scalable', [behindBacklog], { seed: 2 }),
 };

@@ -26,7 +26,11 @@ export function checkSignal(subscription: Subscription, attempt: Attempt, reason
 /** The handler ends, and its signal has not fired. */
 export function checkSilence(subscription: Subscription, attempt: Attempt): void {
   const cause = lossOf(subscription, attempt);
-  subscription.check(fires, cause === undefined, () => `the signal of ${attempt.sent.name} has not fired in ${attempt.member.name}, although ${cause}`);
+  subscription.check(
+    fires,
+    cause === undefined,
+    () => `the signal of ${attempt.sent.name} has not fired in ${attempt.member.name}, although ${cause}`,
+  );
 }
 
 function lossOf(subscription: Subscription, attempt: Attempt): string | undefined {
@@ -35,7 +39,8 @@ function lossOf(subscription: Subscription, attempt: Attempt): string | undefine
   const knownMs = world.nowMs - noticeMs;
   if ((member.goneMs ?? world.nowMs) < knownMs) return 'its consumer has closed';
   if (subscription.mayBeHandedOver(attempt)) return undefined;
-  const isConnected = subscription.isCalm(begunMs) || (subscription.reportsJobs(member) && !subscription.wasUpset && world.isCalm(world.nowMs - reconnectMs));
+  const isConnected =
+    subscription.isCalm(begunMs) || (subscription.reportsJobs(member) && !subscription.wasUpset && world.isCalm(world.nowMs - reconnectMs));
   if (!isConnected || subscription.wasDeleted || topic.mayBeDiscarded(sent) || !subscription.hasMemory) return undefined;
   const moves = subscription.movesOf(sent, topic);
   const hasEnded = ({ kind, fromMs, untilMs, isCertain, fate }: Move): boolean =>

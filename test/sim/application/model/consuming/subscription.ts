@@ -167,10 +167,17 @@ export class Subscription {
     return style === 'run' || style === 'for-await' || this.settings.ackTimeoutMs !== undefined;
   }
 
+  /** While an Exclusive consumer of several partitions reconnects, another can take its place. */
+  #mayBeDisplaced({ member, topic, begunMs }: Attempt): boolean {
+    if (this.settings.type !== 'Exclusive' || (topic.shape === 'plain' && this.topics.length === 1)) return false;
+    return this.members.some((one) => one !== member && (one.goneMs ?? this.world.nowMs) >= begunMs);
+  }
+
   /** Failover spreads partitions anew when a consumer comes or goes, and waits only for running jobs. */
   mayBeHandedOver({ member, topic, begunMs, endedMs }: Attempt): boolean {
     if (this.settings.type !== 'Failover' || topic.shape === 'plain' || this.reportsJobs(member)) return false;
-    const overlaps = (fromMs: number, untilMs: number = this.world.nowMs): boolean => fromMs <= endedMs + transitMs && untilMs >= begunMs - 4 * transitMs;
+    const overlaps = (fromMs: number, untilMs: number = this.world.nowMs): boolean =>
+      fromMs <= endedMs + transitMs && untilMs >= begunMs - 4 * transitMs;
     return this.members.some(
       (one) => one !== member && (overlaps(one.openedMs, one.readyMs) || (one.leavingMs !== undefined && overlaps(one.leavingMs, one.goneMs))),
     );
@@ -181,6 +188,7 @@ export class Subscription {
     const { member, begunMs } = attempt;
     if (this.mayBeHandedOver(attempt)) return false;
     if (this.isCalm(begunMs, untilMs)) return true;
+    if (this.#mayBeDisplaced(attempt)) return false;
     const sinceMs = begunMs - aftermathMs;
     const wasUpset = this.upsets.some((upset) => upset.member === member && upset.untilMs >= sinceMs && upset.fromMs <= untilMs);
     return this.reportsJobs(member) && !wasUpset && this.settings.isDurable !== false && this.world.isReachable(sinceMs, untilMs);
