@@ -67,6 +67,38 @@ t.test('a failing key with more messages than a lane keeps → other keys pass, 
   t.same(done, ['other', ...numbers(300)]);
 });
 
+for (const isRestarted of [false, true]) {
+  t.test(
+    `a key fails in a segment that splits${isRestarted ? ', and its worker is replaced' : ''} → only that key waits in the children`,
+    async (t) => {
+      const { client, admin } = await setUp(t, 'scalable');
+      const producer = client.producer('t', { isBatching: false });
+      await producer.sendAll(['a', 'b'], { key: 'down' });
+      const done = [];
+      let failuresCount = 0;
+      const handler = ({ text }) => {
+        if (text === 'a' && !done.includes('other')) throw new Error(`failure ${++failuresCount}`);
+        done.push(text);
+      };
+      const options = { start: 'earliest', retryDelayMs: 300, retryDelayMaxMs: 300, prefetchCount: 5 };
+      const first = client.consumer('t', 's', options);
+      void first.run(handler, quiet);
+      await until(() => failuresCount > 0);
+      if (isRestarted) await first.close();
+      await admin.post('scalable/public/default/t/split/0');
+      await producer.sendAll(numbers(100), { key: 'down' });
+      for (const key of numbers(8)) await producer.send('-', { key });
+      await producer.send('other', { key: 'up' });
+      if (isRestarted) void client.consumer('t', 's', options).run(handler, quiet);
+      await until(() => done.length === 111);
+      t.same(
+        done.filter((text) => text !== '-'),
+        ['other', 'a', 'b', ...numbers(100)],
+      );
+    },
+  );
+}
+
 for (const [shape, isBatching] of [
   ['plain', false],
   ['partitioned', true],

@@ -359,6 +359,8 @@ export interface Cursor {
   /** Texts that are durable like acknowledgements. A write costs what has changed, however many there are. */
   readonly records: Iterable<readonly [key: string, value: string]>;
   setRecord(key: string, value: string | undefined): void;
+  /** Resolves once only deleted ledgers have the records that were removed. */
+  dropHistory(): Promise<void>;
   /** Stores the properties and the mark in one write. Trimming keeps the entries after the old mark until that write is durable. */
   checkpoint(properties: ReadonlyMap<string, bigint>, upTo: Position): Promise<void>;
   /** Set if the properties are a snapshot. A trim that would stop at this cursor calls `release` first, and then ignores an advisory one. */

@@ -19,6 +19,7 @@ import { Inbox } from './inbox.js';
 import { Permits } from './permits.js';
 import { type ResetNotice, Resets } from './resets.js';
 import { runHandlers } from './run-handlers.js';
+import type { KeysNotice } from './segment-keys.js';
 
 /** Close codes of the broker. */
 const commandRefused = 4008;
@@ -397,8 +398,9 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
   /** A text frame is a response or a notice. */
   #answered(text: string): void {
     if (this.#commands.received(text)) return;
-    const { reset, redelivering, reclaim, lost } = JSON.parse(text) as Notices;
+    const { reset, redelivering, reclaim, lost, keys } = JSON.parse(text) as Notices;
     if (reset) this.#reset(reset);
+    else if (keys) this.#jobs.keysChanged(keys);
     else if (lost) this.#jobs.lost(lost);
     else if (reclaim) {
       this.#acknowledgements.flush();
@@ -547,6 +549,7 @@ interface Notices {
   readonly redelivering?: ResetNotice;
   readonly reclaim?: ResetNotice & { readonly serial: number };
   readonly lost?: LostNotice;
+  readonly keys?: KeysNotice;
 }
 
 function nextTurn(): Promise<void> {

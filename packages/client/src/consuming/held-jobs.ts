@@ -7,6 +7,7 @@ import type { Socket } from '../sockets/channel.js';
 import type { Inbox } from './inbox.js';
 import { type Attempt, RecentFailures, type Report, sendReport } from './reports.js';
 import type { ResetNotice, Resets } from './resets.js';
+import { type KeysNotice, SegmentKeys } from './segment-keys.js';
 
 /** Beyond it, the oldest unsettled message is forgotten. */
 const openMax = 100_000;
@@ -58,6 +59,7 @@ export class HeldJobs {
   /** Their keys are not handed out until the broker has answered. */
   readonly #failing: Map<Job, string> = new Map();
   readonly #failures: RecentFailures = new RecentFailures();
+  readonly #segmentKeys: SegmentKeys;
   #begun: Job[] = [];
   #updates: Attempt[] = [];
   /** A message that has to run alone waits for the others, or runs. */
@@ -66,6 +68,7 @@ export class HeldJobs {
 
   constructor(parts: HeldJobsParts) {
     this.#parts = parts;
+    this.#segmentKeys = new SegmentKeys(parts.hasSeveralTopics);
     this.#timeoutMs = parts.options.ackTimeoutMs ?? 0;
   }
 
@@ -89,12 +92,25 @@ export class HeldJobs {
 
   /** Whether the message may be handed out now. */
   admits(message: ReceivedMessage): boolean {
+    if (!this.#segmentKeys.isEmpty && this.#waitsForAncestor(message)) return false;
     if (this.#isolation === 'waits' && this.#open.size === 0 && this.inWork.size === 0) this.#isolation = undefined;
     if (this.#isolation !== undefined) return false;
     if (message.isSuspect && this.#open.size + this.inWork.size > 0) this.#isolation = 'waits';
     const key = this.#failing.size > 0 ? jobKeyOf(message) : undefined;
     if (key !== undefined) for (const failing of this.#failing.values()) if (failing === key) return false;
     return this.#isolation === undefined;
+  }
+
+  #waitsForAncestor(message: ReceivedMessage): boolean {
+    const key = jobKeyOf(message);
+    const state = key === undefined ? 'free' : this.#segmentKeys.check(message, key);
+    if (state === 'new') this.#send({ report: 'hold' }, [this.attemptOf(new Job(message, 0))]);
+    return state !== 'free';
+  }
+
+  keysChanged(notice: KeysNotice): void {
+    for (const hold of this.#segmentKeys.change(notice))
+      if (hold.serial !== undefined) this.#send({ report: 'release', from: this.#sourceOf(hold), serial: hold.serial }, []);
   }
 
   begin(message: ReceivedMessage, turn: number, isInWork: boolean): Job {
@@ -194,6 +210,7 @@ export class HeldJobs {
     const matches = (message: { id: string; topic: string }): boolean => from === undefined || this.#parts.resets.isFrom(message, from);
     if (from === undefined) this.#connectionsCount++;
     this.#failures.doubt(matches);
+    this.#segmentKeys.interrupted(from);
     for (const job of this.#failing.keys()) if (matches(job)) this.#failing.delete(job);
     for (const message of this.#next.values()) if (matches(message)) this.#next.delete(message.id);
     for (const job of this.#open.values()) {
@@ -241,7 +258,8 @@ export class HeldJobs {
       const isReleased = isStuck || (key !== undefined && jobKeyOf(message) === key && resets.isFrom(message, notice));
       return isReleased && released.push(this.attemptOf(new Job(message, 0))) > 0;
     });
-    if (serial !== undefined) this.#send({ report: 'release', from: this.#sourceOf(notice), serial }, released);
+    const isAnswered = serial !== undefined && !this.#segmentKeys.defers(notice, key ?? '', serial);
+    if (isAnswered) this.#send({ report: 'release', from: this.#sourceOf(notice), serial }, released);
     else if (released.length > 0) this.#send({ report: 'release' }, released);
     if (isRunning) job.lose(lossOf(job, cause));
   }

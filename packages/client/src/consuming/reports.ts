@@ -21,7 +21,7 @@ export interface Attempt {
 }
 
 export interface Report {
-  readonly report: 'update' | 'release' | 'reclaim' | 'leave';
+  readonly report: 'update' | 'release' | 'hold' | 'reclaim' | 'leave';
   readonly from?: ResetNotice | undefined;
   readonly serial?: number | undefined;
 }

@@ -70,6 +70,8 @@ async function sweep(parts: AdminParts, topic: PersistentTopic, search: LaterKey
   const erasure = isCompacted ? await compact(parts, topic, search) : undefined;
   await topic.applyLimitsNow();
   await log.trimIfConsumed();
+  // The records of failed jobs have their keys and reasons.
+  for (const cursor of topic.subscriptions.durableCursors()) await cursor.dropHistory();
   if (log.properties.has(indexKey)) await topic.subscriptions.index.dropTrimmed();
   return erasure;
 }

@@ -82,11 +82,12 @@ export interface Attempt {
 /**
  * - `update`: these attempts have begun or failed. Without any, it is a sign of life.
  * - `release`: the worker has not begun these jobs, and has dropped them. `serial` answers a `lost` notice.
+ * - `hold`: the keys of these jobs wait for an earlier segment. The broker answers with `lost` notices, and blocks each key until their answers.
  * - `reclaim`: the answer to the notice with this `serial`. The worker has only these attempts.
  * - `leave`: the same without a notice, and the worker takes no more jobs.
  */
 export interface WorkerReport<A = Attempt> {
-  readonly kind: 'update' | 'release' | 'reclaim' | 'leave';
+  readonly kind: 'update' | 'release' | 'hold' | 'reclaim' | 'leave';
   readonly attempts: readonly A[];
   readonly serial?: number | undefined;
 }
@@ -96,6 +97,8 @@ export type LossCause = 'timeout' | 'cancelled' | 'taken' | 'failed';
 /** With `key`, a `lost` notice asks the worker to release the jobs of that key that it has not begun. */
 export type WorkerNotice =
   | { readonly kind: 'reclaim'; readonly serial: number }
+  /** The keys that wait for a retry in a sealed segment, as changes. With `isFirst`, no others do. */
+  | { readonly kind: 'keys'; readonly isFirst: boolean; readonly added: readonly string[]; readonly removed: readonly string[] }
   | {
       readonly kind: 'lost';
       readonly ref: MessageRef;

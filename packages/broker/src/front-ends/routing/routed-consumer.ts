@@ -151,6 +151,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
   removed(route: ConsumerRoute): void {
     const { topic } = route;
     this.#sources?.forget(route);
+    if (this.subscribe.worker !== undefined) this.notice(route, { kind: 'keys', isFirst: true, added: [], removed: [] });
     this.#order?.forget(topic, { isAfresh: this.#topics?.segmentsOf(topic)?.isWaiting(topic.partition ?? -1) !== true });
   }
 

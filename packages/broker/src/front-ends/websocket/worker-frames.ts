@@ -33,7 +33,7 @@ const attemptShape = z.object({
 });
 
 const reportShape = z.object({
-  report: z.enum(['update', 'release', 'reclaim', 'leave']),
+  report: z.enum(['update', 'release', 'hold', 'reclaim', 'leave']),
   attempts: z.array(attemptShape),
   serial: z.uint32().optional(),
   from: z.object({ topic: z.string().optional(), partition: z.int32() }).optional(),
@@ -68,10 +68,10 @@ function attemptOf({ id, ...rest }: z.infer<typeof attemptShape>): Attempt & Sou
   return { ...rest, partition, ref: index === undefined ? { ledgerId, entryId } : { ledgerId, entryId, batch: { index, size: batchSize } } };
 }
 
-/** A `lost` notice for a whole batch has the id of its entry. */
 export function workerNoticeText(topic: TopicName, notice: WorkerNotice): string {
   const from = { topic: partitionedTopicOf(topic).full, partition: topic.partition ?? -1 };
   if (notice.kind === 'reclaim') return octets(JSON.stringify({ reclaim: { ...from, serial: notice.serial } }));
+  if (notice.kind === 'keys') return octets(JSON.stringify({ keys: { ...from, ...notice, kind: undefined } }));
   const { ref, count, cause, key, serial } = notice;
   const id = messageIdText(ref.ledgerId, ref.entryId, from.partition, ref.batch?.index ?? -1, ref.batch?.size ?? 0);
   return octets(JSON.stringify({ lost: { ...from, id, count, cause, key, serial } }));

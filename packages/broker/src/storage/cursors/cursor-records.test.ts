@@ -48,3 +48,16 @@ t.test('one change among many records → one more entry, not all of them again'
   }
   t.equal(cursor.stats().cursorLedgerLastEntryId, before + 10);
 });
+
+t.test('dropHistory → the ledger with the removed records is replaced, and the others stay', async (t) => {
+  const world = new LogWorld();
+  const { broker, cursor } = await open(world);
+  for (const key of ['erased', 'kept']) cursor.setRecord(key, 'reason');
+  await world.settle(cursor.flush());
+  cursor.setRecord('erased', undefined);
+  const { cursorLedgerId } = cursor.stats();
+  await world.settle(cursor.dropHistory());
+  t.not(cursor.stats().cursorLedgerId, cursorLedgerId);
+  broker.crash();
+  t.same([...(await open(world)).cursor.records], [['kept', 'reason']]);
+});

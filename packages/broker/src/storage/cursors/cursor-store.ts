@@ -39,6 +39,8 @@ export class CursorStore {
   #ledger: CursorLedger | undefined;
   /** Where all records were last written. Undefined after a failed write, whose changes may be missing. */
   #allRecordsAt: { readonly writer: LedgerWriter; readonly entryId: number; readonly offset: number } | undefined;
+  /** Nothing more is written to it. */
+  #spentLedgerId: LedgerId | undefined;
   #movedMonoMs = Number.NEGATIVE_INFINITY;
   /** Counts changes; what is durable trails behind. */
   #changes = 0;
@@ -104,6 +106,14 @@ export class CursorStore {
       this.#timer = undefined;
       this.#start();
     });
+  }
+
+  /** Replaces the cursor's ledger, whose earlier entries may have records that were deleted since. */
+  async dropHistory(): Promise<void> {
+    if (this.#record.info.cursorLedgerId === undefined) return;
+    this.#spentLedgerId = this.#record.info.cursorLedgerId;
+    this.changed();
+    await this.flush();
   }
 
   /** Puts the state into the record where it fits, so that the next opener reads one value only. Never rejects. */
@@ -362,6 +372,7 @@ export class CursorStore {
 
   #isLedgerFull({ writer, createdMonoMs }: CursorLedger): boolean {
     const { cursorEntriesPerLedgerMax, cursorBytesPerLedgerMax, cursorRolloverTimeMs } = this.#context.settings;
+    if (writer.ledgerId === this.#spentLedgerId) return true;
     if (writer.lastAddPushed + 1 >= cursorEntriesPerLedgerMax || writer.length >= cursorBytesPerLedgerMax) return true;
     return this.#context.clock.monoMs() - createdMonoMs >= cursorRolloverTimeMs;
   }

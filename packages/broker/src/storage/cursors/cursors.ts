@@ -308,6 +308,10 @@ export class LogCursor implements Cursor {
     this.store.changed();
   }
 
+  async dropHistory(): Promise<void> {
+    await this.store?.dropHistory();
+  }
+
   async checkpoint(properties: ReadonlyMap<string, bigint>, upTo: Position): Promise<void> {
     this.#durableMark ??= this.markDelete;
     this.setProperties(properties);

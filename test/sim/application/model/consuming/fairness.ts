@@ -61,7 +61,8 @@ function waitingIn(subscription: Subscription, topic: Topic): { sent: Sent; sinc
 function checkTurns(subscription: Subscription, { member, sent, topic }: Attempt): void {
   if (topic.shape !== 'plain') return;
   const firsts = [...subscription.attempts.values()].flatMap((attempts) => attempts.slice(0, 1));
-  const turnsSince = (sinceMs: number): number => firsts.filter((one) => one.topic === topic && one.sent.key === sent.key && one.begunMs > sinceMs).length;
+  const turnsSince = (sinceMs: number): number =>
+    firsts.filter((one) => one.topic === topic && one.sent.key === sent.key && one.begunMs > sinceMs).length;
   const passed = waitingIn(subscription, topic).find((one) => one.sent.key !== sent.key && turnsSince(one.sinceMs) >= 2);
   subscription.check(keyTurns, passed === undefined, () => `${member.name} got a third job of ${sent.key} while ${passed?.sent.name} was waiting`);
 }
@@ -70,5 +71,9 @@ function checkPriority(subscription: Subscription, { member, sent, topic }: Atte
   const { world, topics } = subscription;
   const earlier = topics.slice(0, topics.indexOf(topic)).flatMap((one) => waitingIn(subscription, one));
   const passed = earlier.find(({ sinceMs }) => sinceMs < world.nowMs);
-  subscription.check(priorities, passed === undefined, () => `${member.name} got ${sent.name} while ${passed?.sent.name} of an earlier topic was waiting`);
+  subscription.check(
+    priorities,
+    passed === undefined,
+    () => `${member.name} got ${sent.name} while ${passed?.sent.name} of an earlier topic was waiting`,
+  );
 }

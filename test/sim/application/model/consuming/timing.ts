@@ -27,7 +27,11 @@ const givesUp = defineCheck(
   'jobs.md',
   'After `maxRetries`, or at once for a `FinalError`, it moves to the topic `TOPIC-SUBSCRIPTION-DLQ`.',
 );
-const counted = defineCheck('redelivery-count', 'jobs.md', "The broker stores each job's count, reason, retry time and extension, so they survive moves, restarts and crashes.");
+const counted = defineCheck(
+  'redelivery-count',
+  'jobs.md',
+  "The broker stores each job's count, reason, retry time and extension, so they survive moves, restarts and crashes.",
+);
 const prompt = defineCheck('job-waits', 'jobs.md', 'For long jobs, turn batching and prefetching off, so that each goes to an idle worker.');
 
 /** A message that is due reaches an idle consumer within this time. */
@@ -66,8 +70,7 @@ export function checkExtension(subscription: Subscription, attempt: Attempt, cal
     const holds = !recent.some((one) => isOverdue(one, world.nowMs));
     if (subscription.isCalm(begunMs))
       subscription.check(extendRefuses, !holds, () => `${member.name} was refused more time for ${sent.name}, which it held`);
-    else if (subscription.isKept(attempt))
-      subscription.check(keepsJob, !holds, () => `${member.name} was refused more time for ${sent.name}`);
+    else if (subscription.isKept(attempt)) subscription.check(keepsJob, !holds, () => `${member.name} was refused more time for ${sent.name}`);
   } else if (last !== undefined && last.member !== member && last.outcome !== 'died' && !isOverdue(last, world.nowMs))
     subscription.check(
       extendRefuses,

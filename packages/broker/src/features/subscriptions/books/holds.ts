@@ -13,6 +13,9 @@ import { keyOf, splitMessagesMax } from './split-batches.js';
 import { type AttemptsRecord, ownReasons, type StoredAttempts } from './stored-attempts.js';
 import type { Unacked } from './unacked.js';
 
+/** Workers may claim so many messages that this owner has not read, which bounds the memory that they can cause. */
+const unreadClaimsMax = 2_000_000;
+
 /** The part of `Books` that holds need. */
 export interface HeldBooks {
   readonly attempts: StoredAttempts;
@@ -23,6 +26,7 @@ export interface HeldBooks {
   enter(ref: MessageRef): Unacked | undefined;
   levelOf(ref: MessageRef): Unacked;
   splitHeld(position: Position): void;
+  has(position: Position): boolean;
   isSplit(position: Position): boolean;
   isLeaving(ref: MessageRef): boolean;
   refsHeldBy(consumer: Consumer): MessageRef[];
@@ -33,6 +37,7 @@ export class Holds {
   readonly #books: HeldBooks;
   readonly #cursor: Cursor;
   readonly #clock: Clock;
+  #unreadClaimsCount: number = 0;
 
   constructor(books: HeldBooks, cursor: Cursor, clock: Clock) {
     this.#books = books;
@@ -65,6 +70,10 @@ export class Holds {
     // A batch that cannot be split is held as a whole.
     if (this.#books.pending.has(position))
       return this.#books.pending.holderOf(position) === consumer && count === this.#books.redelivery.countOf(position);
+    if (!this.#books.has(position) && !this.#books.isSplit(position)) {
+      this.#unreadClaimsCount += Math.min(ref.batch?.size ?? 1, splitMessagesMax);
+      if (this.#unreadClaimsCount > unreadClaimsMax) return false;
+    }
     const isOtherShape =
       ref.batch === undefined ? this.#books.isSplit(position) : ref.batch.size > splitMessagesMax || this.#books.redelivery.isWaiting(position);
     const level =

@@ -61,6 +61,14 @@ export class KeyLanes {
     return { blockedKeysCount: lanes.filter(({ blocks }) => this.#keepsOrder && blocks?.size).length, limitedKeysCount };
   }
 
+  keys(): string[] {
+    return [...this.#lanes.keys()].filter((key) => key !== undefined);
+  }
+
+  has(key: string): boolean {
+    return this.#lanes.has(key);
+  }
+
   configure(heldMax: number | undefined, keepsOrder: boolean): void {
     if (heldMax === this.#heldMax && keepsOrder === this.#keepsOrder) return;
     this.#heldMax = heldMax;

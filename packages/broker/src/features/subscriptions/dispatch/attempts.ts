@@ -80,7 +80,9 @@ export class Attempts implements AttemptReports {
     const { workers } = this.#loop;
     if (worker === undefined || (kind === 'reclaim' ? serial !== worker.asked?.serial : kind !== 'leave' && worker.asked?.why === 'reset')) return;
     worker.heard(this.#parts.clock.monoMs());
-    if (kind === 'release') {
+    if (kind === 'hold') {
+      for (const { ref, key } of attempts) if (key !== undefined) workers.hold(consumer, worker, ref, key);
+    } else if (kind === 'release') {
       for (const attempt of attempts) this.#release(consumer, attempt);
       if (serial !== undefined) workers.unblock(worker, serial);
     } else {

@@ -397,6 +397,7 @@ export class DispatchLoop implements TailReader {
   }
 
   #tellEnd(): void {
+    this.workers.tellSealedKeys();
     const isAcknowledged = this.#parts.cursor.backlog === 0 && !this.isInView;
     for (const consumer of this.#consumers)
       if (isAcknowledged || (consumer.hasEndNotice && consumer.hasReceivedAll())) consumer.session.reachedEnd?.();

@@ -81,10 +81,13 @@ export class Machinery {
   }
 
   hasDeliveredAllTo(consumer: Consumer): boolean {
+    this.loop.workers.tellSealedKeys();
+    // A worker holds back the keys that wait here.
+    const waits = consumer.worker === undefined ? this.books.lanes.isWaiting : this.books.lanes.hasOpen;
     if (this.isAtEnd(consumer)) return true;
     const { activeConsumer = consumer, consumers = [] } = this.books.dispatcher ?? {};
     const isAlone = activeConsumer === consumer && consumers.every((one) => one === consumer || one.heldCount === 0);
-    return isAlone && this.books.redelivery.readyCount === 0 && !this.books.lanes.isWaiting && this.#hasReadAll;
+    return isAlone && this.books.redelivery.readyCount === 0 && !waits && this.#hasReadAll;
   }
 
   get #hasReadAll(): boolean {

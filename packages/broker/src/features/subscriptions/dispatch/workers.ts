@@ -2,6 +2,7 @@ import { within } from '@daybook/runtime/internal';
 import type { MessageRef } from '../../../common/contract/dead-letters.js';
 import type { LossCause } from '../../../common/contract/jobs.js';
 import { idsOf, refText } from '../../../common/payloads/letter-format.js';
+import { beforeAll } from '../../../storage/managed-ledger-api.js';
 import type { Consumer } from '../base/consumer.js';
 import { DueTimer, earliest } from '../base/due-timer.js';
 import type { Worker } from '../base/worker.js';
@@ -9,11 +10,14 @@ import type { Books } from '../books/books.js';
 import { keyOf } from '../books/split-batches.js';
 import { ownReasons } from '../books/stored-attempts.js';
 import type { SubscriptionParts } from '../reading/subscription-parts.js';
+import { SealedKeys } from './sealed-keys.js';
 
 /** How long a worker has to return for its jobs. One with an acknowledgement timeout expects its jobs to be its own for a while. */
 const returnMs = { cut: { plain: 1000, timed: 5000 }, interrupted: { plain: 3000, timed: 10_000 } };
 /** Deliveries do not wait longer for a worker's record. */
 const storeWaitMaxMs = 1000;
+/** A worker that leaves more notices unanswered loses the oldest block. */
+const blockedKeysMax = 10_000;
 /** The cursor's record `@ID` says that this worker may hold jobs. Its value is how long the next owner waits for it. Persisted. */
 const recordPrefix = '@';
 
@@ -30,6 +34,7 @@ export class Workers {
   /** The previous owner's workers by id, with the end of the wait. */
   readonly #expected: Map<string, number> = new Map();
   #isStoring: boolean = false;
+  #sealedKeys: SealedKeys | undefined;
 
   constructor(parts: SubscriptionParts, books: Books, wake: () => void) {
     this.#parts = parts;
@@ -122,11 +127,29 @@ export class Workers {
       return;
     }
     this.#books.holds.block(ref, key);
-    if (worker.isAbsent) return;
+    this.#sealedKeys?.add(key);
+    if (!worker.isAbsent) session.notice?.({ kind: 'lost', ref, count, cause, key, serial: this.#block(worker, key, ref) });
+  }
+
+  /** The worker cannot take any message of this key yet. */
+  hold({ session }: Consumer, worker: Worker, ref: MessageRef, key: string): void {
+    session.notice?.({ kind: 'lost', ref, count: -1, cause: 'failed', key, serial: this.#block(worker, key, beforeAll) });
+  }
+
+  /** Call it while the topic is terminated, before a worker can learn that it has received everything. */
+  tellSealedKeys(): void {
+    if (this.#present.size === 0 || this.#parts.partition === undefined || this.#books.dispatcher?.type === 'Shared') return;
+    this.#sealedKeys ??= new SealedKeys(this.#books);
+    this.#sealedKeys.update();
+  }
+
+  /** Returns the serial whose answer ends the block. */
+  #block(worker: Worker, key: string, after: MessageRef): number {
     const serial = this.#parts.random.u32();
+    if (worker.blockedKeys.size >= blockedKeysMax) this.unblock(worker, worker.blockedKeys.keys().next().value);
     worker.blockedKeys.set(serial, key);
-    this.#books.lanes.block(key, `${serial}`, ref);
-    session.notice?.({ kind: 'lost', ref, count, cause, key, serial });
+    this.#books.lanes.block(key, `${serial}`, after);
+    return serial;
   }
 
   /** The worker has answered one notice of {@link lose}, or without a serial all. */

@@ -75,7 +75,10 @@ export class PeerServer {
     );
     connection.channels.set(channelId, {
       handlers: { ...session.handlers, close: ({ isClean }) => (session.drain === undefined ? close(isClean) : session.drain(() => close(isClean))) },
-      lost: (isClean) => close(isClean, ownerLost),
+      lost: (isClean) => {
+        session.peerLost?.();
+        close(isClean, ownerLost);
+      },
     });
     if (turn !== undefined) this.#earlier.add(turn, place);
     try {

@@ -20,4 +20,6 @@ export interface ServedSession {
   /** Calls `done` when the topic has taken all that the client has sent. */
   drain?(done: () => void): void;
   close(isClean: boolean): void;
+  /** The other broker is gone, which says nothing about its client. {@link close} follows. */
+  peerLost?(): void;
 }

@@ -22,6 +22,8 @@ export class ServedConsumer implements ServedSession, ConsumerClient {
     ),
   );
   #unconsumedBytes = 0;
+  /** It is a worker that will come back through another broker. */
+  #mayReturn = false;
 
   readonly handlers: Handlers = {
     permit: (count) => this.#consumer.permit(count),
@@ -56,8 +58,12 @@ export class ServedConsumer implements ServedSession, ConsumerClient {
     return elsewhere;
   }
 
+  peerLost(): void {
+    this.#mayReturn = this.#consumer.subscribe.worker !== undefined;
+  }
+
   close(isClean: boolean): void {
-    this.#consumer.close({ isClean });
+    this.#consumer.close({ isClean: isClean || this.#mayReturn });
   }
 
   get isWritable(): boolean {
