@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Client } from '@daybook/client';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
+import { TcpProxy } from '../chaos/tcp-proxy.js';
 import { createTopic, shapes } from './shapes.js';
 import { numbers, topics, twoBrokers } from './two-brokers.js';
 
@@ -151,6 +152,67 @@ t.test('a job that times out or is cancelled → its signal fires, and its retur
   await until(() => reasons.length === 2);
   t.same(counts, [0, 1]);
   t.match(reasons, [/timeout has passed/, /cancelled/]);
+});
+
+for (const type of ['Shared', 'Exclusive']) {
+  t.test(`${type}: a handler hangs and ignores its signal → the next attempt and the key's next job run beside it`, async (t) => {
+    const { client } = await setUp(t);
+    t.capture(console, 'error');
+    await client.producer('t').sendAll(['hangs', 'next'], { key: 'k' });
+    const done = [];
+    const handler = ({ text, redeliveryCount }) =>
+      text === 'hangs' && redeliveryCount === 0 ? new Promise(() => {}) : done.push(`${text} ${redeliveryCount}`);
+    void client.consumer('t', 's', { type, ackTimeoutMs: 1000, deadLetters: { maxRetries: 1 } }).run(handler, { concurrency: 2 });
+    await until(() => done.length === 2);
+    t.same(done.sort(), ['hangs 1', 'next 0']);
+  });
+}
+
+t.test('a worker is cut off → its signal fires at the timeout', async (t) => {
+  const { client, first } = await setUp(t);
+  const proxy = await TcpProxy.start(() => first.frontEnd.port);
+  const worker = new Client(`http://127.0.0.1:${proxy.port}`);
+  t.teardown(() => worker.close({ timeoutMs: 100 }));
+  await client.producer('t').send('job');
+  const job = await worker.consumer('t', 's', { ackTimeoutMs: 1000 }).receive();
+  await proxy.close();
+  await until(() => job.signal.aborted);
+  t.match(job.signal.reason.message, /timeout has passed/);
+});
+
+t.test('close while the topic moves → the last acknowledgement holds', async (t) => {
+  const { client, admin, move } = await setUp(t, 'partitioned');
+  for (const text of numbers(5)) {
+    await client.producer('t').send(text);
+    const consumer = client.consumer('t', 's', { type: 'Shared' });
+    const job = await consumer.receive();
+    t.equal(job.text, text);
+    const moved = move();
+    await sleep(3 * Number(text));
+    job.ack();
+    await consumer.close();
+    await moved;
+  }
+  t.equal((await admin.get(`${topics}/t/partitioned-stats`)).subscriptions.s.msgBacklog, 0);
+});
+
+t.test('batched and delayed jobs → they take turns with other keys, and yield to an earlier topic', async (t) => {
+  const { client } = await setUp(t);
+  const deliverAt = new Date(Date.now() + 500);
+  await client.producer('t').sendAll(Array(200).fill('a'), { key: 'a', deliverAt });
+  await client.producer('t').send('b', { key: 'b', deliverAt });
+  const keys = [];
+  void client.consumer('t', 's', { type: 'Shared', concurrencyPerKey: 2 }).run(({ key }) => keys.push(key), { concurrency: 2 });
+  await until(() => keys.length === 201);
+  t.ok(keys.indexOf('b') < 10, `b is number ${keys.indexOf('b')}`);
+
+  await client.producer('bulk').sendAll(Array(200).fill('bulk'));
+  const texts = [];
+  void client.consumer(['urgent', 'bulk'], 's', { type: 'Shared', start: 'earliest', isPrioritized: true }).run(async ({ text }) => {
+    if (texts.push(text) === 1) await client.producer('urgent').send('urgent');
+  });
+  await until(() => texts.length === 201);
+  t.ok(texts.indexOf('urgent') < 5, `the urgent job is number ${texts.indexOf('urgent')}`);
 });
 
 t.test('close gives up on a handler → it says so, and the job stays without a failure', async (t) => {

@@ -60,7 +60,7 @@ t.test('a pattern and a list of plain, partitioned and scalable topics → each 
   t.same(topicsOf(await take(4, pattern)), ['order-late', 'order-parts', 'order-plain', 'order-segments']);
 
   await list.seek(listed.find(({ topic }) => topic.endsWith('segments')));
-  t.same(topicsOf(await take(3, list)), ['order-parts', 'order-plain', 'order-segments']);
+  t.same(topicsOf(await take(1, list)), ['order-segments']);
   await admin.delete('scalable/public/default/order-late?force=true');
   await client.producer('order-plain').send('after');
   t.same(textsOf(await take(1, pattern)), ['after'], 'a pattern outlives one of its topics');

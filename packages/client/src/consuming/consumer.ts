@@ -12,7 +12,6 @@ import { Commands } from '../sockets/commands.js';
 import { Connection } from '../sockets/connection.js';
 import { randomName } from '../sockets/multiplexer.js';
 import { Acknowledgements } from './acknowledgements.js';
-import { BusyKeys } from './busy-keys.js';
 import { HeldJobs, isPersistent, type LostNotice, lossOf } from './held-jobs.js';
 import type { Claim } from './inbox.js';
 import { Inbox } from './inbox.js';
@@ -28,9 +27,10 @@ const subscriptionDeleted = 4405;
 
 /** After so long in one turn of the event loop, acknowledgements and heartbeats go before the next message. */
 const turnMsMax = 10;
-/** How long `close` waits for a connection, to acknowledge the jobs that it has waited for. */
-const lastWordMsMax = 10_000;
-const extendRetryMs = 200;
+/** How long `close` tries to hand over the last acknowledgements. */
+const lastWordMs = { usual: 2_000, afterHandlers: 10_000 };
+const retryMs = 200;
+const pulseMsMax = 2_000;
 
 /** A command whose end the broker tells. */
 interface Asked {
@@ -86,6 +86,11 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
   /** Replaced at each reset, so a message's owner knows which resets followed its arrival. */
   #owner: MessageOwner;
   #isEnded = false;
+  #isFinished = false;
+  #lastWordMs = lastWordMs.usual;
+  /** Counts the deliveries, and the losses of the connection or of a partition's owner. */
+  #arrivalsCount = 0;
+  #interruptionsCount = 0;
   #originsCount = 0;
 
   /** @internal Made by `client.consumer()`. */
@@ -192,8 +197,8 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     checkOptions('run', options);
     const { concurrency = 1, onError = (error, { id }) => this.#printError(error, id) } = options;
     // Shared subscriptions promise no order.
-    const keys = concurrency > 1 && this.#options.type !== 'Shared' ? new BusyKeys() : undefined;
-    const [loop, claim] = [{ turn: 0 }, this.#claimOf(true, keys)];
+    const isSerial = concurrency > 1 && this.#options.type !== 'Shared';
+    const [loop, claim] = [{ turn: 0 }, this.#claimOf(true, isSerial)];
     this.#loops.add(loop);
     await runHandlers({
       concurrency,
@@ -204,7 +209,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
         this.#spareCount += count;
       },
       done: (message) => {
-        keys?.release(message);
+        this.#jobs.freeKey(message.job as Job);
         this.#done(message);
       },
     }).finally(() => this.#loops.delete(loop));
@@ -278,8 +283,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
    */
   async close({ timeoutMs }: Pick<CallOptions, 'timeoutMs'> = {}): Promise<void> {
     await this.#stop(timeoutMs);
-    this.#flush();
-    this.#jobs.leave(false);
+    if (this.#arrivalsCount > 0) await this.#leave(Math.min(timeoutMs ?? Number.POSITIVE_INFINITY, this.#lastWordMs));
     this.#finish();
     await this.#connection.close();
     this.#brokers.consumers.delete(this.#asWorker);
@@ -318,7 +322,19 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     }
     const text = `close gave up on ${abandoned.length} running handlers of ${this.subscription}: their messages will be redelivered`;
     if (abandoned.length > 0) this.#connection.abandoned(new ClientError('TIMEOUT', text));
-    if (!this.#acknowledgements.isEmpty) await this.ready({ timeoutMs: Math.min(timeoutMs ?? lastWordMsMax, lastWordMsMax) }).catch(() => {});
+    this.#lastWordMs = lastWordMs.afterHandlers;
+  }
+
+  /** Makes sure that the owners have the acknowledgements and failures, also if a topic is moving. */
+  async #leave(timeoutMs: number): Promise<void> {
+    for (const limitMs = performance.now() + timeoutMs; !this.#isFinished; await pause(retryMs)) {
+      const before = this.#interruptionsCount;
+      this.#flush();
+      if (this.#connection.socket === undefined && this.#acknowledgements.isEmpty && !this.#jobs.hasUnsentFailures) return;
+      this.#jobs.leave(false);
+      const synced = this.#commands.send({ type: 'sync' }, Math.max(1, limitMs - performance.now()));
+      if (((await synced.catch(() => undefined)) && before === this.#interruptionsCount) || performance.now() + retryMs >= limitMs) return;
+    }
   }
 
   async #take(options: CallOptions | undefined, claim: Claim): Promise<ReceivedMessage | undefined> {
@@ -330,10 +346,10 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     return message;
   }
 
-  #claimOf(isInWork: boolean, keys?: BusyKeys): Claim {
+  #claimOf(isInWork: boolean, isSerial = false): Claim {
     return (message) => {
-      if (!this.#jobs.admits(message) || keys?.claim(message) === false) return false;
-      message.job = this.#jobs.begin(message, ++this.#brokers.turnsCount, isInWork);
+      if (!this.#jobs.admits(message, isSerial)) return false;
+      message.job = this.#jobs.begin(message, ++this.#brokers.turnsCount, isInWork, isSerial);
       this.#turnBeganMs ??= performance.now();
       this.#flushSoon();
       return true;
@@ -347,6 +363,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
 
   /** No attempt can be settled any more. */
   #finish(): void {
+    this.#isFinished = true;
     clearTimeout(this.#pulse);
     this.#jobs.discard(() => true, 'closed');
   }
@@ -388,6 +405,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
   }
 
   #arrived(messages: readonly ReceivedMessage[], frameBytes: number): void {
+    this.#arrivalsCount++;
     for (const message of messages) {
       this.#permits.used(frameBytes / messages.length);
       if (!this.#isEnded && this.#jobs.arrived(message)) this.#inbox.put(message);
@@ -408,6 +426,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     } else if (redelivering) {
       this.#jobs.flush();
       this.#acknowledgements.lost();
+      this.#interruptionsCount++;
       this.#jobs.interrupted(redelivering);
     } else {
       this.#seek?.resolve();
@@ -419,6 +438,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
 
   #lost(error: ClientError): boolean {
     this.#jobs.flush();
+    this.#interruptionsCount++;
     this.#jobs.interrupted();
     this.#acknowledgements.lost();
     this.#commands.lost(error);
@@ -441,8 +461,8 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     const { socket } = this.#connection;
     this.#acknowledgements.flush();
     this.#jobs.flush();
-    if (socket === undefined || this.#seek !== undefined || this.#isEnded) return;
     this.#keepPulse();
+    if (socket === undefined || this.#seek !== undefined || this.#isEnded || this.#jobs.isStuck) return;
     const { count: waitingCount, takersCount } = this.#inbox;
     const count = this.#permits.next({ waitingCount, takersCount: takersCount > 0 ? takersCount + Math.max(0, this.#spareCount) : 0 });
     if (count > 0) socket.send(`{"type":"permit","permitMessages":${count}}`);
@@ -450,15 +470,15 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
 
   #keepPulse(): void {
     const { ackTimeoutMs } = this.#options;
-    if (ackTimeoutMs === undefined || (this.#inbox.count === 0 && this.#inbox.takersCount > 0 && this.#jobs.isIdle)) return;
-    this.#pulse ??= setTimeout(
-      () => {
-        this.#pulse = undefined;
-        this.#jobs.flush(true);
-        this.#flush();
-      },
-      Math.min(ackTimeoutMs / 3, 60_000),
-    );
+    const isWaiting = this.#inbox.count === 0 && (this.#inbox.takersCount > 0 || this.#isEnded);
+    if (ackTimeoutMs === undefined || this.#isFinished || (isWaiting && this.#jobs.isIdle)) return;
+    const beat = (): void => {
+      this.#pulse = undefined;
+      this.#jobs.expire();
+      this.#jobs.flush(true);
+      this.#flush();
+    };
+    this.#pulse ??= setTimeout(beat, Math.min(ackTimeoutMs / 3, pulseMsMax));
   }
 
   #newOwner(): MessageOwner {
@@ -488,6 +508,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
       },
       reserve: async (message, txnId) => {
         const job = message.job as Job;
+        if (job.mayBeCutShort) throw job.loss;
         job.isReserved = true;
         if (!job.isInWork) this.#jobs.settled(job);
         // The next connection may lead to another origin.
@@ -514,13 +535,13 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     job.deadlineMs = Math.max(job.deadlineMs, nowMs + timeoutMs);
     while (this.#options.ackTimeoutMs !== undefined && isPersistent(job)) {
       try {
-        await this.ready({ timeoutMs: limitMs - performance.now() });
+        await this.ready({ timeoutMs: Math.max(1, limitMs - performance.now()) });
         if (job.loss !== undefined) throw job.loss;
         return await this.#confirm(job, timeoutMs);
       } catch (error) {
         const { code } = error as ClientError;
         if ((code !== 'UNREACHABLE' && code !== 'TIMEOUT') || performance.now() >= limitMs) throw error;
-        await pause(extendRetryMs);
+        await pause(retryMs);
       }
     }
   }

@@ -12,6 +12,9 @@ import { type KeysNotice, SegmentKeys } from './segment-keys.js';
 /** Beyond it, the oldest unsettled message is forgotten. */
 const openMax = 100_000;
 
+/** The broker's notice of a timeout takes no longer, if it comes. */
+const noticeMs = 1_000;
+
 const losses = {
   timeout: 'its acknowledgement timeout has passed',
   cancelled: 'it was cancelled, or finished elsewhere',
@@ -60,11 +63,13 @@ export class HeldJobs {
   readonly #failing: Map<Job, string> = new Map();
   readonly #failures: RecentFailures = new RecentFailures();
   readonly #segmentKeys: SegmentKeys;
+  readonly #busyKeys: Set<string | undefined> = new Set();
   #begun: Job[] = [];
   #updates: Attempt[] = [];
   /** A message that has to run alone waits for the others, or runs. */
   #isolation: 'waits' | Job | undefined;
   #connectionsCount: number = 0;
+  #hasLost: boolean = false;
 
   constructor(parts: HeldJobsParts) {
     this.#parts = parts;
@@ -72,8 +77,12 @@ export class HeldJobs {
     this.#timeoutMs = parts.options.ackTimeoutMs ?? 0;
   }
 
+  get hasUnsentFailures(): boolean {
+    return this.#failures.hasDoubted;
+  }
+
   get isIdle(): boolean {
-    return this.#open.size + this.#next.size === 0;
+    return this.#open.size + this.inWork.size === 0;
   }
 
   /** False if the delivery is not for the inbox. */
@@ -83,22 +92,20 @@ export class HeldJobs {
     if (message.redeliveryCount > 0) this.#failures.forget(id);
     if (job === undefined || !this.#isKept(job)) return true;
     if (job.loss === undefined && job.count === message.redeliveryCount && this.#open.get(id) === job) return false;
-    if (!job.isInWork) return true;
+    if (this.inWork.get(id) !== job) return true;
     this.#next.set(id, message);
-    // Its timeout runs, or a handler that never returns would keep the job for ever.
-    if (this.#timeoutMs > 0) this.#updates.push(this.attemptOf(new Job(message, 0)));
     return false;
   }
 
-  /** Whether the message may be handed out now. */
-  admits(message: ReceivedMessage): boolean {
+  /** Whether the message may be handed out now. `isSerial`: not while a handler has another one of its key. */
+  admits(message: ReceivedMessage, isSerial: boolean): boolean {
     if (!this.#segmentKeys.isEmpty && this.#waitsForAncestor(message)) return false;
-    if (this.#isolation === 'waits' && this.#open.size === 0 && this.inWork.size === 0) this.#isolation = undefined;
+    if (this.#isolation === 'waits' && this.#open.size === 0) this.#isolation = undefined;
     if (this.#isolation !== undefined) return false;
-    if (message.isSuspect && this.#open.size + this.inWork.size > 0) this.#isolation = 'waits';
+    if (message.isSuspect && this.#open.size > 0) this.#isolation = 'waits';
     const key = this.#failing.size > 0 ? jobKeyOf(message) : undefined;
     if (key !== undefined) for (const failing of this.#failing.values()) if (failing === key) return false;
-    return this.#isolation === undefined;
+    return this.#isolation === undefined && !(isSerial && this.#busyKeys.has(message.key));
   }
 
   #waitsForAncestor(message: ReceivedMessage): boolean {
@@ -113,12 +120,16 @@ export class HeldJobs {
       if (hold.serial !== undefined) this.#send({ report: 'release', from: this.#sourceOf(hold), serial: hold.serial }, []);
   }
 
-  begin(message: ReceivedMessage, turn: number, isInWork: boolean): Job {
+  begin(message: ReceivedMessage, turn: number, isInWork: boolean, isSerial: boolean): Job {
     const job = new Job(message, turn);
     const { id } = job;
     job.connection = this.#connectionsCount;
     job.isInWork = isInWork;
     if (isInWork) this.inWork.set(isPersistent(job) ? id : job, job);
+    if (isSerial && message.key !== undefined) {
+      job.busyKey = message.key;
+      this.#busyKeys.add(message.key);
+    }
     if (!isPersistent(job)) return job;
     job.firstTurn = this.#open.get(id)?.firstTurn ?? turn;
     this.#former.delete(id);
@@ -133,14 +144,59 @@ export class HeldJobs {
     return job;
   }
 
-  /** Its handler has returned, or the application has settled it. */
+  /** The application has settled it, or its handler has returned. */
   done(job: Job): void {
     if (!job.isInWork) return;
     job.isInWork = false;
-    this.inWork.delete(this.inWork.get(job.id) === job ? job.id : job);
+    this.#freeId(job);
+    this.inWork.delete(job);
     if (job.isReserved) this.settled(job);
+  }
+
+  /** Its handler has returned, or is given up. */
+  freeKey(job: Job): void {
+    this.#busyKeys.delete(job.busyKey);
+    job.busyKey = undefined;
+  }
+
+  /** `close` still waits for the job, but the next attempt does not. */
+  #freeId(job: Job): void {
+    if (this.inWork.get(job.id) !== job) return;
+    this.inWork.delete(job.id);
+    this.inWork.set(job, job);
     const next = this.#next.get(job.id);
     if (next !== undefined && this.#next.delete(job.id)) this.#parts.inbox.putFirst(next);
+  }
+
+  /** Ends the attempts that have timed out without a word from the broker. A handler that ignores that holds nothing back after one more timeout. */
+  expire(): void {
+    const nowMs = performance.now();
+    for (const job of [...this.#open.values(), ...this.inWork.values()]) {
+      if (job.loss === undefined && isPersistent(job) && !job.isReserved && nowMs > job.deadlineMs + noticeMs) this.#lose(job, 'timeout');
+      if (nowMs < job.lostMs + this.#timeoutMs) continue;
+      this.#freeId(job);
+      this.freeKey(job);
+    }
+    this.#parts.inbox.serve();
+    if (this.isStuck) this.#releaseWaiting();
+  }
+
+  /** No handler is free, and one has outlived its attempt, so other workers should get the jobs. */
+  get isStuck(): boolean {
+    const { inbox, options } = this.#parts;
+    return this.#hasLost && options.type === 'Shared' && inbox.takersCount === 0 && [...this.inWork.values()].some(({ loss }) => loss !== undefined);
+  }
+
+  #releaseWaiting(): void {
+    const released: Attempt[] = [];
+    this.#parts.inbox.discard((message) => released.push(this.attemptOf(new Job(message, 0))) > 0);
+    if (released.length > 0) this.#send({ report: 'release' }, released);
+  }
+
+  #lose(job: Job, cause: keyof typeof losses): void {
+    this.#hasLost = true;
+    this.settled(job);
+    job.lose(lossOf(job, cause));
   }
 
   settled(job: Job): void {
@@ -155,8 +211,10 @@ export class HeldJobs {
     this.#parts.inbox.serve();
   }
 
-  /** An acknowledgement also ends a later attempt that has not begun. */
+  /** An acknowledgement also ends a later attempt. */
   acknowledged(job: Job): void {
+    const later = this.#open.get(job.id);
+    if (later !== undefined && later.count > job.count) this.#lose(later, 'cancelled');
     this.#next.delete(job.id);
     if (job.loss !== undefined || job.connection !== this.#connectionsCount) this.#parts.inbox.discard(({ id }) => id === job.id);
     this.settled(job);
@@ -243,40 +301,34 @@ export class HeldJobs {
 
   lost(notice: LostNotice): void {
     const { id, count, cause, key, serial } = notice;
-    const { inbox, resets, options } = this.#parts;
+    const { inbox, resets } = this.#parts;
     const isMeant = (other: string, otherCount: number): boolean => other === id && (otherCount === count || cause === 'cancelled');
     const job = this.#open.get(id) ?? this.#former.get(id);
     const isRunning = job !== undefined && isMeant(id, job.count) && !job.isReserved;
-    if (isRunning) this.settled(job);
     if (isMeant(id, this.#next.get(id)?.redeliveryCount ?? -1)) this.#next.delete(id);
     for (const failing of this.#failing.keys()) if (isMeant(failing.id, failing.count)) this.#failing.delete(failing);
-    // Other workers can take what waits behind a stuck handler.
-    const isStuck = isRunning && cause === 'timeout' && options.type === 'Shared';
     const released: Attempt[] = [];
     inbox.discard((message) => {
       if (isMeant(message.id, message.redeliveryCount)) return true;
-      const isReleased = isStuck || (key !== undefined && jobKeyOf(message) === key && resets.isFrom(message, notice));
+      const isReleased = key !== undefined && jobKeyOf(message) === key && resets.isFrom(message, notice);
       return isReleased && released.push(this.attemptOf(new Job(message, 0))) > 0;
     });
     const isAnswered = serial !== undefined && !this.#segmentKeys.defers(notice, key ?? '', serial);
     if (isAnswered) this.#send({ report: 'release', from: this.#sourceOf(notice), serial }, released);
     else if (released.length > 0) this.#send({ report: 'release' }, released);
-    if (isRunning) job.lose(lossOf(job, cause));
+    if (isRunning) this.#lose(job, cause);
+    if (isRunning && cause === 'timeout' && this.isStuck) this.#releaseWaiting();
   }
 
   /** These attempts are over, and their ids may come again. */
   discard(matches: (message: { id: string; topic: string }) => boolean, cause: 'reset' | 'closed'): void {
     const jobs = [...this.#open.values(), ...this.#former.values(), ...this.inWork.values()].filter(matches);
-    for (const job of jobs) {
-      this.settled(job);
-      // `close` still waits for it, but its id no longer holds back the replay.
-      if (this.inWork.get(job.id) === job && this.inWork.delete(job.id)) this.inWork.set(job, job);
-    }
     for (const message of this.#next.values()) if (matches(message)) this.#next.delete(message.id);
     for (const job of this.#failing.keys()) if (matches(job)) this.#failing.delete(job);
     this.#failures.discard(matches);
     this.#parts.inbox.discard(matches);
-    for (const job of jobs) job.lose(lossOf(job, cause));
+    for (const job of jobs) this.#freeId(job);
+    for (const job of jobs) this.#lose(job, cause);
   }
 
   /** Without a timeout, a message that the application has only received may never be settled, so it is not reclaimed. */

@@ -60,6 +60,10 @@ export class RecentFailures {
     }
   }
 
+  get hasDoubted(): boolean {
+    return [...this.#byId.values()].some(({ sentMs }) => sentMs === Number.POSITIVE_INFINITY);
+  }
+
   /** The message is back, so the broker knows of its failure. */
   forget(id: string): void {
     this.#byId.delete(id);

@@ -30,6 +30,9 @@ export class Job {
   isAbandoned: boolean = false;
   /** Why it is over, although the application has not settled it. */
   loss: ClientError | undefined;
+  lostMs: number = Number.POSITIVE_INFINITY;
+  /** No other handler gets this key meanwhile. */
+  busyKey: string | undefined;
   #stop: AbortController | undefined;
 
   constructor(message: { id: string; topic: string; key: string | undefined; redeliveryCount: number }, turn: number) {
@@ -53,6 +56,7 @@ export class Job {
 
   lose(error: ClientError): void {
     this.loss ??= error;
+    this.lostMs = Math.min(this.lostMs, performance.now());
     this.#stop?.abort(error);
   }
 }

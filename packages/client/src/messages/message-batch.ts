@@ -170,7 +170,8 @@ export function membersOf(options: TaggedSendOptions): string {
   if (deliverAfterMs !== undefined && deliverAt !== undefined) throw badArgument('a message takes either deliverAfterMs or deliverAt');
   checkDate('eventTime', eventTime);
   checkDate('deliverAt', deliverAt);
-  if (Number.isNaN(deliverAfterMs)) throw badArgument('deliverAfterMs must be a number of milliseconds, not NaN');
+  if (typeof deliverAfterMs === 'number' && !Number.isFinite(deliverAfterMs))
+    throw badArgument(`deliverAfterMs must be a number of milliseconds, not ${deliverAfterMs}`);
   const members = JSON.stringify({ key, properties, eventTime, deliverAfterMs, deliverAt: deliverAt?.getTime(), txnId, idempotencyKey });
   return members === '{}' ? numbered : `${numbered},${members.slice(1, -1)}`;
 }

@@ -380,6 +380,8 @@ export interface SubscribeOptions extends SessionOrigin {
   worker?: string | undefined;
   /** The client also consumes other topics or partitions. */
   isOneOfSeveral?: boolean | undefined;
+  /** The client prefers some of its topics to others. */
+  isPrioritized?: boolean | undefined;
   /** Shared: so many messages of one key may be held at once, and keys take turns. The lowest value among the consumers holds. */
   heldPerKeyMax?: number | undefined;
   /** Of what was compacted, only the last message of each key. For Exclusive and Failover. */

@@ -291,7 +291,7 @@ export class Subscription implements ConsumerOwner {
       this.lastMarkDeleteAdvancedMs = this.traffic.lastAckedMs;
       return;
     }
-    consumer.worker?.heard(this.#parts.clock.monoMs());
+    if (consumer.worker !== undefined) this.#machinery.attempts.acknowledging(consumer, ids);
     const markBefore = this.cursor.markDelete;
     let count = 0;
     // Not delivered here is fine: whoever knows an id of this topic may acknowledge it, and it never comes.
@@ -475,6 +475,8 @@ export class Subscription implements ConsumerOwner {
 
   /** Acknowledges one message with its chunks, and tells the worker that runs it. Durable when it resolves. */
   async cancel(id: MessageIds): Promise<CancelledJob> {
+    await this.#loop.workers.whenKnown();
+    if (this.#isClosed) throw topicErrors.UNAVAILABLE(this.#parts.topicName, 'it is being closed');
     const state = this.#machinery.attempts.revoke(id);
     for (const chunk of this.withChunks([id]).slice(0, -1)) this.settlement.settle(chunk);
     return (await this.skip(id)) === 0 ? 'finished' : state;

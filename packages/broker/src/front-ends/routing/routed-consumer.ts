@@ -321,6 +321,11 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
     return (await route?.call((consumer) => consumer.extend?.(id, timeoutMs, attempt))) === true;
   }
 
+  /** Resolves when every owner has handled the commands so far. */
+  async sync(): Promise<void> {
+    await this.#onAll((consumer) => consumer.query('hasBacklog'));
+  }
+
   report(report: ClientReport): void {
     new WorkerRoutes(this.#routes.all, this.#sources).report(report);
   }

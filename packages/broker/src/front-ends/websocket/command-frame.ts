@@ -17,6 +17,8 @@ export type Command =
   | { kind: 'retry'; ids: readonly ClientMessageId[]; delayMs?: number; failure?: Failure; context: string }
   | { kind: 'extend'; ids: readonly [ClientMessageId]; timeoutMs: number; context: string; attempt?: Attempt & Source }
   | { kind: 'report'; report: ClientReport & { readonly hasMore: boolean } }
+  /** Answered when every owner has handled the commands so far. */
+  | { kind: 'sync'; context: string }
   /** Only this command fails. */
   | { kind: 'refused'; context: string; reason: string }
   | {
@@ -126,6 +128,8 @@ function consumerCommand(members: Map<string, LiteralJson>): Command {
     // A plain topic is attached without waiting for it.
     case 'resume':
       return { kind: 'nothing' };
+    case 'sync':
+      return { kind: 'sync', context: String(members.get('context')) };
     case 'confirmReset':
       return { kind: 'confirm-reset' };
     case 'isEndOfTopic':

@@ -236,6 +236,7 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
         break;
       case 'retry':
       case 'extend':
+      case 'sync':
       case 'refused':
         this.#responder ??= new Responder(this.#options);
         void this.#responder.run(command.context, () => this.#resultOf(command));
@@ -268,7 +269,8 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
     }
   }
 
-  async #resultOf(command: Extract<Command, { kind: 'retry' | 'extend' | 'refused' }>): Promise<object> {
+  async #resultOf(command: Extract<Command, { kind: 'retry' | 'extend' | 'sync' | 'refused' }>): Promise<object> {
+    if (command.kind === 'sync') return await this.#consumer.sync().then(() => ({}));
     if (command.kind === 'refused') throw new Refused(400, command.reason);
     const id = command.ids[0] as ClientMessageId;
     if (command.kind === 'retry') return { retry: await this.#consumer.retry(id, command.delayMs, command.failure) };

@@ -237,6 +237,7 @@ export class SessionOpener {
       flow: given.flow,
       worker: given.worker,
       heldPerKeyMax: given.heldPerKeyMax,
+      isPrioritized: given.isPrioritized,
       isCompacted: given.isCompacted,
       needsDeletions: given.needsDeletions,
       hasGapNotices: given.hasGapNotices,

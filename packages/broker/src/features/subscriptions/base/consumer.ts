@@ -154,6 +154,7 @@ export class Consumer implements TopicConsumer, ResizableWindow {
   readonly #owner: ConsumerOwner;
   readonly session: ConsumerSession;
   readonly #isInOrder: boolean;
+  readonly #isPrioritized: boolean;
   #isClosed = false;
 
   constructor(parts: ConsumerParts) {
@@ -179,6 +180,7 @@ export class Consumer implements TopicConsumer, ResizableWindow {
     this.worker = options.worker === undefined ? undefined : new Worker(options.worker, options.isOneOfSeveral === true);
     this.isPrefetching = options.isPrefetching === true && this.worker === undefined;
     this.heldPerKeyMax = options.heldPerKeyMax;
+    this.#isPrioritized = options.isPrioritized === true;
     this.caller = options.caller;
     this.connectedSinceMs = parts.connectedSinceMs;
     this.traffic = parts.isOnlyOne ? parts.owner.traffic : new Traffic();
@@ -208,9 +210,11 @@ export class Consumer implements TopicConsumer, ResizableWindow {
     return Math.max(0, Math.min(this.permits.available, this.unackedMax - this.heldCount));
   }
 
-  /** A batch normally goes out whole. But messages that wait for permits would run into the acknowledgement timeout unseen. */
+  /** A batch normally goes out whole. But messages that wait for permits would time out unseen, or be ahead of other keys and topics. */
   get batchRoomCount(): number {
-    return this.ackTimeoutMs > 0 && this.permits.flow.kind === 'credit' ? this.roomCount : Number.POSITIVE_INFINITY;
+    return (this.ackTimeoutMs > 0 || this.heldPerKeyMax !== undefined || this.#isPrioritized) && this.permits.flow.kind === 'credit'
+      ? this.roomCount
+      : Number.POSITIVE_INFINITY;
   }
 
   get hasBacklog(): boolean {

@@ -217,8 +217,13 @@ export class Books {
     return this.#split?.batches.has(position) === true || this.#leaving.has(position);
   }
 
-  /** Splits a batch if necessary, and returns its messages that can be delivered now. */
-  readyMessages(position: Position, size: number): { index: number; redeliveryCount: number }[] {
+  /** Splits a batch if necessary, and returns its first messages that can be delivered now. Those outside `only` count as unread. */
+  readyMessages(
+    position: Position,
+    size: number,
+    countMax: number,
+    only?: ReadonlyMap<number, unknown>,
+  ): { index: number; redeliveryCount: number }[] {
     const split = this.#splitBatches();
     const { redelivery, pending } = split.messages;
     // A worker may have stated a wrong size.
@@ -227,29 +232,34 @@ export class Books {
       this.#splitUp(position, size, true);
     }
     const batch = split.batches.get(position) as SplitBatch;
-    for (const index of batch.hasUnread ? batch.open : []) {
+    for (const index of only === undefined ? [] : split.readyIndexes(position)) if (!only?.has(index)) redelivery.take(messageKey(position, index));
+    for (const index of only?.keys() ?? (batch.hasUnread ? batch.open : [])) {
       const key = messageKey(position, index);
       if (!pending.has(key) && !redelivery.has(key) && !this.#leaving.get(position)?.has(index)) redelivery.putAside(key);
     }
-    batch.hasUnread = false;
-    return split.readyIndexes(position).map((index) => ({ index, redeliveryCount: redelivery.countOf(messageKey(position, index)) }));
+    batch.hasUnread = only !== undefined;
+    return split.readyIndexes(position, countMax).map((index) => ({ index, redeliveryCount: redelivery.countOf(messageKey(position, index)) }));
   }
 
   /** The messages of a batch that nobody holds and that wait for no time, ascending. */
-  freeIndexes(position: Position, size: number): number[] {
+  *freeIndexes(position: Position, size: number): Generator<number> {
     const [split, leaving] = [this.#split, this.#leaving.get(position)];
     const open = split?.batches.get(position)?.open ?? indexesExcept(size, this.#cursor.acknowledgedPart(position, size));
     const isFree = (key: Position): boolean =>
       !split?.messages.pending.has(key) && (!split?.messages.redelivery.has(key) || split.messages.redelivery.isReady(key));
-    return [...open].filter((index) => !leaving?.has(index) && isFree(messageKey(position, index)));
+    for (const index of open) if (!leaving?.has(index) && isFree(messageKey(position, index))) yield index;
   }
 
-  /** What is ready of this entry counts as unread, and keeps its counts. With `indexes`, only those messages do. */
-  unread(position: Position, indexes?: readonly number[]): void {
-    const batch = this.#split?.batches.get(position);
+  splitBatchAt(position: Position): SplitBatch | undefined {
+    return this.#split?.batches.get(position);
+  }
+
+  /** What is ready of this entry counts as unread, and keeps its counts. */
+  unread(position: Position): void {
+    const batch = this.splitBatchAt(position);
     if (batch !== undefined) batch.hasUnread = true;
-    for (const index of indexes ?? batch?.open ?? []) this.#split?.messages.redelivery.take(messageKey(position, index));
-    if (indexes === undefined || this.#split?.readyIndexes(position).length === 0) this.redelivery.take(position);
+    for (const index of this.#split?.readyIndexes(position) ?? []) this.#split?.messages.redelivery.take(messageKey(position, index));
+    this.redelivery.take(position);
   }
 
   /** False for a leading chunk, and for a message that its consumer could not pass on. */
@@ -284,7 +294,7 @@ export class Books {
       consumer.take(indexes.length);
       this.#hold(position, indexes, consumer, deadlineMs);
     }
-    if (split.readyIndexes(position).length > 0) this.#makeReady(position);
+    if (split.readyIndexes(position, 1).length > 0) this.#makeReady(position);
     else this.redelivery.take(position);
   }
 

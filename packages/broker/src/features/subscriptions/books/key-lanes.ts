@@ -86,9 +86,9 @@ export class KeyLanes {
     if (lane?.blocks?.delete(name)) this.#update(lane);
   }
 
-  /** Whether the entry may go out before those of the open lanes. Call it once for each read of the entry. */
+  /** Whether the entry has been called. Call it once for each read of the entry. */
   takeTurn(position: Position): boolean {
-    return this.#called.delete(position) === true || !this.isFair || !this.hasOpen;
+    return this.#called.delete(position) === true;
   }
 
   /** The entry has come back before its job began, so its key has not had its turn. */

@@ -38,6 +38,8 @@ export interface SplitBatch {
   readonly open: Set<number>;
   /** Some of them are in no such state, so the entry has to be read again. */
   hasUnread: boolean;
+  /** The key gate keeps the messages' keys here, or only one if they are all the same. */
+  keys?: readonly (string | undefined)[];
 }
 
 export interface SplitBatchesOwner {
@@ -84,8 +86,14 @@ export class SplitBatches {
     if (redeliveryCount > 0) for (const index of batch.open) this.messages.redelivery.setCount(messageKey(position, index), redeliveryCount);
   }
 
-  readyIndexes(position: Position): number[] {
-    return [...(this.batches.get(position)?.open ?? [])].filter((index) => this.messages.redelivery.isReady(messageKey(position, index)));
+  readyIndexes(position: Position, countMax = Number.POSITIVE_INFINITY): number[] {
+    const { redelivery } = this.messages;
+    const indexes: number[] = [];
+    for (const index of this.batches.get(position)?.open ?? []) {
+      if (indexes.length >= Math.min(countMax, redelivery.readyCount)) break;
+      if (redelivery.isReady(messageKey(position, index))) indexes.push(index);
+    }
+    return indexes;
   }
 
   forgetMessage(position: Position, index: number): void {

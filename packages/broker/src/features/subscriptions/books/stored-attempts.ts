@@ -53,6 +53,15 @@ export class StoredAttempts {
     }
   }
 
+  get isEmpty(): boolean {
+    return this.#byEntry.size === 0;
+  }
+
+  /** Whether any message of the entry has a record. */
+  has(position: Position): boolean {
+    return this.#byEntry.has(position);
+  }
+
   get(ref: MessageRef): AttemptsRecord | undefined {
     return this.#byEntry.size === 0 ? undefined : this.#byEntry.get(ref)?.get(ref.batch?.index ?? wholeEntry);
   }

@@ -118,6 +118,13 @@ export class Attempts implements AttemptReports {
     return refs.map(jobOf);
   }
 
+  /** A worker's late acknowledgement ends the attempts of others. */
+  acknowledging(consumer: Consumer, ids: readonly MessageIds[]): void {
+    consumer.worker?.heard(this.#parts.clock.monoMs());
+    if (this.#books.attempts.isEmpty) return;
+    for (const id of ids) if (this.#books.attempts.has(id) && this.#books.holdersOf(id).some((holder) => holder !== consumer)) this.revoke(id);
+  }
+
   /** Tells the workers that run this job. The caller then acknowledges it. */
   revoke(id: MessageIds): Exclude<CancelledJob, 'finished'> {
     let isRunning = false;
@@ -169,7 +176,8 @@ export class Attempts implements AttemptReports {
     const { pending } = this.#books.levelOf(ref);
     const knownMs = pending.deadlineOf(keyOf(ref));
     if (consumer.ackTimeoutMs === 0 || attempt.failure !== undefined || (knownMs !== undefined && attempt.leftMs === undefined)) return ref;
-    const leftMs = Math.max(attempt.leftMs ?? consumer.ackTimeoutMs, leftMsMin);
+    const { isExtended, untilMs = 0 } = (knownMs === undefined && this.#books.attempts.get(ref)) || {};
+    const leftMs = Math.max(isExtended && untilMs > clock.wallMs() ? untilMs - clock.wallMs() : (attempt.leftMs ?? consumer.ackTimeoutMs), leftMsMin);
     pending.setDeadline(keyOf(ref), Math.max(knownMs ?? 0, clock.monoMs() + leftMs), attempt.key);
     if (leftMs > consumer.ackTimeoutMs) this.#books.holds.extend(ref, leftMs);
     return ref;

@@ -133,14 +133,8 @@ export class Deliveries {
   /** Delivers the ready messages of a split batch: one delivery for each run with the same redelivery count. */
   #giveMessages(consumer: Consumer, { entry, admitted }: EntryDelivery, size: number, touched: Consumer[]): void {
     const { position } = entry;
-    const all = this.#books.readyMessages(position, size);
-    const ready = admitted === undefined ? all : all.filter(({ index }) => admitted.has(index));
-    if (ready.length < all.length)
-      this.#books.unread(
-        position,
-        all.flatMap(({ index }) => (admitted?.has(index) ? [] : index)),
-      );
-    this.splitCount += all.length + size / 32;
+    const ready = this.#books.readyMessages(position, size, consumer.batchRoomCount, admitted);
+    this.splitCount += ready.length + size / 32;
     for (const { index } of ready) if (this.#isReserved(position, index)) this.#books.park(position, index);
     const wanted = ready.filter(
       ({ index, redeliveryCount }) =>
@@ -149,9 +143,7 @@ export class Deliveries {
     const runs: { redeliveryCount: number; isSuspect: boolean; indexes: number[] }[] = [];
     // A worker isolates a suspect by itself, so later entries would overtake a rest that stayed behind.
     const suspectAt = consumer.worker === undefined ? wanted.findIndex(({ index }) => this.#books.isSuspect(position, consumer, index)) : -1;
-    // Where keys take turns, a job without a permit would wait in a busy worker ahead of other keys.
-    const roomCount = this.#books.lanes.isFair ? consumer.roomCount : consumer.batchRoomCount;
-    const countMax = Math.min(roomCount, suspectAt < 0 ? wanted.length : Math.max(1, suspectAt));
+    const countMax = suspectAt < 0 ? wanted.length : Math.max(1, suspectAt);
     for (const { index, redeliveryCount } of wanted.slice(0, countMax)) {
       const last = runs.at(-1);
       const isSuspect = this.#books.isSuspect(position, consumer, index);

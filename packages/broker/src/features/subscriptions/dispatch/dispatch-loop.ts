@@ -390,7 +390,7 @@ export class DispatchLoop implements TailReader {
   #nextRun(countMax: number): RedeliveryRun | undefined {
     const { redelivery, lanes } = this.#books;
     // Entries without a turn go to their lanes, and need no room.
-    const run = redelivery.firstRun(lanes.isFair && lanes.hasOpen ? this.reader.entriesMax : countMax);
+    const run = redelivery.firstRun(lanes.isFair && this.throttle.rates.length === 0 ? this.reader.entriesMax : countMax);
     if (run !== undefined || !lanes.hasOpen) return run;
     this.gate.call(Math.min(countMax, Math.max(Number(redelivery.readyCount === 0), this.#deliveries.newEntriesMax)));
     return redelivery.firstRun(countMax);

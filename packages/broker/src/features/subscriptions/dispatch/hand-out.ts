@@ -161,7 +161,8 @@ export class HandOut {
   #consumerFor(delivery: EntryDelivery, isNew: boolean): Consumer | 'later' | 'shelved' | undefined {
     const { lanes } = this.#books;
     if (lanes.isActive && awaitsCodec(delivery)) return undefined;
-    const isAdmitted = !lanes.isActive || (!(isNew && lanes.isFair && this.#loop.throttle.rates.length > 0) && this.#loop.gate.admits(delivery));
+    const isAdmitted =
+      !lanes.isActive || (!(isNew && lanes.isFair && this.#loop.throttle.rates.length > 0) && this.#loop.gate.admits(delivery, isNew));
     const next = !isAdmitted || this.#deliveries.awaitsEarlierChunks(delivery) ? undefined : this.#books.dispatcher?.next(delivery);
     const consumer = typeof next === 'object' && this.#deliveries.awaitsIdleConsumer(delivery, next) ? undefined : next;
     if (consumer !== undefined || (isAdmitted && !(isNew && lanes.isFair))) return consumer;

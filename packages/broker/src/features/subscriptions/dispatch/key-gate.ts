@@ -36,13 +36,17 @@ export class KeyGate {
   }
 
   /** False if all of the entry waits. Otherwise it sets `admitted`, unless nothing restricts the entry. */
-  admits(delivery: EntryDelivery): boolean {
-    return this.#sort(delivery, this.#books.lanes.takeTurn(delivery.entry.position));
+  admits(delivery: EntryDelivery, isNew: boolean): boolean {
+    const { lanes, dispatcher } = this.#books;
+    // Many retries or delayed messages may be due at once, so they too queue up in their lanes.
+    const hasTurn = lanes.takeTurn(delivery.entry.position) || !lanes.isFair || (isNew && !lanes.hasOpen);
+    const countMax = lanes.isFair ? Math.max(1, dispatcher?.countRoom(splitMessagesMax) ?? 0) : Number.POSITIVE_INFINITY;
+    return this.#sort(delivery, hasTurn ? countMax : 0);
   }
 
   /** All of the entry waits for its turn. */
   shelve(delivery: EntryDelivery): void {
-    this.#sort(delivery, false);
+    this.#sort(delivery, 0);
   }
 
   /** Makes the entries ready whose turn has come. */
@@ -57,34 +61,45 @@ export class KeyGate {
     this.#isClosed = true;
   }
 
-  #sort(delivery: EntryDelivery, hasTurn: boolean): boolean {
+  #sort(delivery: EntryDelivery, countMax: number): boolean {
     const { lanes } = this.#books;
     const admitted = new Map<number, LaneKey>();
     const takenCounts = new Map<LaneKey, number>();
     const waiting = new Map<LaneKey, MessageRef>();
-    for (const [ref, key] of this.#messagesOf(delivery)) {
+    const keys = this.#keysOf(delivery);
+    for (const [ref, key] of this.#messagesOf(delivery, keys)) {
       const takenCount = takenCounts.get(key) ?? 0;
       if (waiting.has(key)) continue;
-      if (hasTurn && lanes.admits(key, ref, takenCount)) {
+      if (admitted.size < countMax && lanes.admits(key, ref, takenCount)) {
         admitted.set(ref.batch?.index ?? -1, key);
         takenCounts.set(key, takenCount + 1);
       } else waiting.set(key, ref);
+      if (waiting.size > 0 && keys.length === 1) break;
     }
     for (const [key, ref] of waiting) lanes.add(key, ref);
     if (waiting.size > 0 || lanes.isFair) delivery.admitted = admitted;
     return admitted.size > 0;
   }
 
-  /** The messages that nobody holds. A batch that cannot be split, or read in time, goes by the key of its entry. */
-  #messagesOf({ entry, message }: EntryDelivery): (readonly [MessageRef, LaneKey])[] {
+  /** The keys of a batch's messages, or one for all. A batch that cannot be read in time goes by the key of its entry. */
+  #keysOf({ entry, message }: EntryDelivery): readonly LaneKey[] {
+    const split = this.#books.splitBatchAt(entry.position);
+    if (split?.keys !== undefined) return split.keys;
+    const batch = message && isSplittable(message) ? messagesInSmallBatch(message) : undefined;
+    const all = batch?.map(({ metadata }) => laneKeyOf(metadata)) ?? [message && laneKeyOf(message.metadata)];
+    const keys = all.every((key) => key === all[0]) ? all.slice(0, 1) : all;
+    if (split !== undefined) split.keys = keys;
+    return keys;
+  }
+
+  /** The messages that nobody holds. */
+  *#messagesOf({ entry, message }: EntryDelivery, keys: readonly LaneKey[]): Generator<readonly [MessageRef, LaneKey]> {
     const { ledgerId, entryId } = entry.position;
-    const size = message?.metadata.messagesInBatch;
-    if (message === undefined || size === undefined || size > splitMessagesMax || !isPlainBatch(message))
-      return [[{ ledgerId, entryId }, message && laneKeyOf(message.metadata)]];
-    const batch = messagesInSmallBatch(message);
-    return this.#books
-      .freeIndexes(entry.position, size)
-      .map((index) => [{ ledgerId, entryId, batch: { index, size } }, laneKeyOf((batch?.[index] ?? message).metadata)]);
+    const size = message?.metadata.messagesInBatch ?? 0;
+    if (message === undefined || !isSplittable(message)) yield [{ ledgerId, entryId }, keys[0]];
+    else
+      for (const index of this.#books.freeIndexes(entry.position, size))
+        yield [{ ledgerId, entryId, batch: { index, size } }, keys[keys.length === 1 ? 0 : index]];
   }
 
   #isUnread(position: Position): boolean {
@@ -128,8 +143,14 @@ export class KeyGate {
   #firstWaiting(entry: StoredEntry, key: LaneKey): MessageRef | undefined {
     const delivery = new EntryDelivery(entry);
     const isDelayed = this.#parts.host.limits.isDelaying && (delivery.message?.metadata.deliverAtMs ?? 0) > this.#parts.clock.wallMs();
-    return isDelayed || !this.#isUnread(entry.position) ? undefined : this.#messagesOf(delivery).find(([, its]) => its === key)?.[0];
+    if (isDelayed || !this.#isUnread(entry.position)) return undefined;
+    for (const [ref, its] of this.#messagesOf(delivery, this.#keysOf(delivery))) if (its === key) return ref;
+    return undefined;
   }
+}
+
+function isSplittable(message: StoredMessage): boolean {
+  return isPlainBatch(message) && (message.metadata.messagesInBatch ?? 0) <= splitMessagesMax;
 }
 
 function laneKeyOf({ partitionKey }: Pick<StoredMessage['metadata'], 'partitionKey'>): LaneKey {

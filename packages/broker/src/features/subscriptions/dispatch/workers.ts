@@ -34,6 +34,7 @@ export class Workers {
   /** The previous owner's workers by id, with the end of the wait. */
   readonly #expected: Map<string, number> = new Map();
   #isStoring: boolean = false;
+  #isClosed: boolean = false;
   #sealedKeys: SealedKeys | undefined;
 
   constructor(parts: SubscriptionParts, books: Books, wake: () => void) {
@@ -49,6 +50,11 @@ export class Workers {
   /** The workers that may still return for their jobs. */
   get awaitedCount(): number {
     return this.#expected.size + this.#absent.size;
+  }
+
+  /** Resolves when the previous owner's workers have said which jobs they run, or their time has passed. */
+  async whenKnown(): Promise<void> {
+    while (this.#expected.size > 0 && !this.#isClosed) await this.#parts.clock.sleep(20);
   }
 
   /** Nothing may be delivered, because it might be running or overtake a job that is. */
@@ -184,6 +190,7 @@ export class Workers {
 
   /** The next owner need not wait for idle workers. */
   close(): void {
+    this.#isClosed = true;
     this.#timer.arm(undefined);
     const idle = [...this.#present].filter(({ heldCount }) => heldCount === 0);
     for (const consumer of idle) this.#present.delete(consumer);
