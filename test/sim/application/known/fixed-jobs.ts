@@ -255,4 +255,30 @@ export const fixedJobFaults: Readonly<Record<string, Program>> = {
   'a partition on another broker never gets the permit of a busy worker': program('partitioned', [behindBacklog], { seed: 2 }),
   'a distant partition misses each reservation of a permit': program('partitioned', [behindBacklog], { latencyMaxMs: 40 }),
   'a key loses its turn when its prefetched job is given back': program('scalable', [behindBacklog], { seed: 2 }),
+  'a message in a child segment overtakes the retry of its key in the parent': program(
+    'scalable',
+    [
+      step('send', { device: 'acmeServer2', keys: ['cy', 'bob'], color: 'blue' }, 3231),
+      step('merge', { number: 2 }, 10),
+      step(
+        'consume',
+        {
+          variant: 'Failover',
+          worker: 'worker5',
+          service: {
+            subscription: 'billing1',
+            settings: { type: 'Failover', start: 'latest', deadLetters: { maxRetries: 3 } },
+            style: 'run',
+            habits: ['throws-late', 'quick', 'heeds', 'heeds-long', 'throws-late', 'quick'],
+          },
+          prefetchCount: 1,
+        },
+        10,
+      ),
+      step('send', { device: 'acmeServer2', keys: ['ann'], color: 'blue' }, 140),
+      step('split', { number: 2 }, 300),
+      step('send', { device: 'acmeServer1', keys: ['ann', 'cy'], color: 'red' }, 50),
+    ],
+    { seed: 6072, brokersCount: 3, latencyMaxMs: 1 },
+  ),
 };
