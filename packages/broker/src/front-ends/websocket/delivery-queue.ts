@@ -1,10 +1,11 @@
 import type { StoredMessage, TopicName } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
-import { inOneSlice } from '@daybook/runtime/internal';
+import { inOneSlice, recentValues } from '@daybook/runtime/internal';
 import { codecOf, isPlainBatch } from '../../common/codecs/decompress.js';
 import type { Delivery } from '../../common/contract/topic.js';
 import type { FairBudget } from '../../common/memory/fair-budget.js';
 import { isSmall, type Unpacked, unpack } from '../../common/payloads/unpack.js';
+import { positionText } from '../../storage/managed-ledger-api.js';
 import type { DeliveryWriter, Progress } from './delivery-writer.js';
 import type { ClientSession } from './session-socket.js';
 
@@ -166,7 +167,7 @@ export class DeliveryQueue {
     const { message, messagesCount } = delivery;
     let values = 0;
     if (messagesCount > 0 && message !== undefined && next.current === undefined && isPacked(message)) {
-      const unpacked = unpack({ clock, owner: topic.tenant, memory }, message);
+      const unpacked = unpackedFor({ clock, owner: topic.tenant, memory }, delivery, message);
       if (unpacked instanceof Promise)
         return unpacked.then((late) => {
           next.current = { unpacked: late };
@@ -214,6 +215,26 @@ export class DeliveryQueue {
     if (change > 0) this.#parts.session.memory.take(change);
     else if (change < 0) this.#parts.session.memory.release(-change);
   }
+}
+
+/** Small batches that go out a few messages at a time, which would otherwise be unpacked for each of them. */
+const partlySent = recentValues<{ readonly stored: Buffer; readonly unpacked: Unpacked }>(16 * 1024 * 1024);
+
+function unpackedFor(
+  work: Parameters<typeof unpack>[0],
+  { entry, acknowledgedIndexes }: Delivery,
+  message: StoredMessage,
+): ReturnType<typeof unpack> {
+  if (acknowledgedIndexes.length === 0 || !isSmall(message)) return unpack(work, message);
+  const key = positionText(entry.position);
+  const known = partlySent.get(key);
+  // A filter gives each of its subscriptions another version of an entry.
+  if (known?.stored.equals(entry.payload)) return known.unpacked;
+  const unpacked = unpack(work, message);
+  if (unpacked === undefined || unpacked instanceof Promise) return unpacked;
+  const size = entry.payload.buffer.byteLength + unpacked.message.payload.length + (unpacked.batch?.length ?? 0) * batchedMessageBytes;
+  partlySent.set(key, { stored: entry.payload, unpacked }, { size });
+  return unpacked;
 }
 
 /** The entry of a reassembled message is only its last chunk. */

@@ -150,7 +150,8 @@ export class KeyLanes {
       if (position !== undefined) {
         positions.push({ ledgerId: position.ledgerId, entryId: position.entryId });
         this.#called.set(position, true);
-        counts.set(lane, count + 1);
+        // A batch is expensive to read, and may use all of the lane's room.
+        counts.set(lane, position.batch === undefined ? count + 1 : Number.POSITIVE_INFINITY);
         this.#open.set(lane, true);
       } else if (lane.waiting.length === 0 && lane.overflow !== undefined) empty.push(lane);
       else counts.set(lane, count);
