@@ -102,11 +102,11 @@ export class Reader<T = unknown> implements AsyncIterable<Message<T>> {
     if (!this.#isAtEnd) await this.#connection.ready(options);
   }
 
-  /** Returns the next message, or undefined on timeout, when the reader is closed, or after the last message of a terminated topic. */
+  /** Returns the next message, or undefined after `timeoutMs`, when the reader is closed, or after the last message of a terminated topic. */
   async receive(options: CallOptions = {}): Promise<Message<T> | undefined> {
-    const { tracing, timeoutMs } = this.#brokers;
+    const { tracing } = this.#brokers;
     const begun = new Date();
-    const message = await this.#take({ timeoutMs, ...options });
+    const message = await this.#take(options);
     if (message !== undefined) tracing?.received(message, begun);
     return message as Message<T> | undefined;
   }

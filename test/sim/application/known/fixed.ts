@@ -28,6 +28,10 @@ export const fixedFaults: Readonly<Record<string, Program>> = {
     ],
     { seed: 1002914, brokersCount: 3, latencyMaxMs: 40, shapes: { acme: 'scalable', beta: 'scalable' } },
   ),
+  "a reader's receive() without a timeout returns undefined after 30 s": program('plain', [
+    step('read', { name: 'reader1', device: 'web1', variant: 'earliest', number: 0, way: 'receive', restMs: 0 }),
+    sendOf(['ann', 'cy'], 31_000),
+  ]),
   'a retried answer has the start of one attempt and the end of another': answer('dies', 'different'),
   'a part that ends inside an emoji is stored as another text': answer('succeeds', 'cut inside an emoji'),
   'a connected producer of a terminated topic gets SEND_FAILED instead of 412': answer('is stopped', 'the same'),

@@ -7,12 +7,6 @@ const message = { device: 'acmeServer2', keys: ['ann', 'cy'], color: 'red' };
 
 export const readingFailures: readonly KnownFailure[] = [
   {
-    title: "A reader's receive() without a timeout returns undefined after 30 s",
-    check: 'receive-timeout',
-    detail: /without a timeoutMs returned undefined/,
-    program: program('plain', [step('read', { ...reader, way: 'receive' }), step('send', message, 31_000)]),
-  },
-  {
     title: "An inbox's receive() waits up to twice its timeout while the inbox connects",
     check: 'receive-timeout',
     detail: /of inbox\d+ took/,
