@@ -172,7 +172,10 @@ export class HeldJobs {
   expire(): void {
     const nowMs = performance.now();
     for (const job of [...this.#open.values(), ...this.inWork.values()]) {
-      if (job.loss === undefined && isPersistent(job) && !job.isReserved && nowMs > job.deadlineMs + noticeMs) this.#lose(job, 'timeout');
+      if (this.#open.get(job.id) === job && !job.isReserved && nowMs > job.deadlineMs + noticeMs) {
+        this.#awaitNotice(job);
+        this.#lose(job, 'timeout');
+      }
       if (nowMs < job.lostMs + this.#timeoutMs) continue;
       this.#freeId(job);
       this.freeKey(job);
@@ -245,6 +248,10 @@ export class HeldJobs {
     this.#failures.add(job, failure, isConnected);
     if (!isConnected) return;
     this.#updates.push({ ...this.attemptOf(job), failure });
+    this.#awaitNotice(job);
+  }
+
+  #awaitNotice(job: Job): void {
     if (job.key !== undefined && this.#parts.options.type !== 'Shared') this.#failing.set(job, job.key);
   }
 

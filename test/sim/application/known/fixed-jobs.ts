@@ -281,4 +281,10 @@ export const fixedJobFaults: Readonly<Record<string, Program>> = {
     ],
     { seed: 6072, brokersCount: 3, latencyMaxMs: 1 },
   ),
+  'a prefetched job is blamed for a crash once the running one has timed out': JSON.parse(
+    `{"seed":8100068,"brokersCount":2,"latencyMaxMs":5,"shapes":{"acme":"plain","beta":"plain"},"metadataLagMaxMs":0,"steps":[{"kind":"send","afterMs":1265,"args":{"tenant":"acme","device":"acmeServer1","keys":["bob","ann"],"color":"red"}},{"kind":"consume","afterMs":3001,"args":{"tenant":"acme","variant":"Failover","worker":"worker2","service":{"subscription":"billing1","settings":{"type":"Failover","start":"earliest","ackTimeoutMs":5000,"deadLetters":{"maxRetries":1}},"style":"run","habits":["keeps-dying","keeps-dying","long"]},"concurrency":2,"prefetchCount":1}}]}`,
+  ),
+  'a job that times out without a connection lets the next one of its key pass': JSON.parse(
+    `{"seed":8101562,"brokersCount":2,"latencyMaxMs":40,"shapes":{"acme":"plain","beta":"plain"},"steps":[{"kind":"consume","afterMs":0,"args":{"tenant":"acme","variant":"Exclusive","worker":"worker2","service":{"subscription":"billing1","settings":{"type":"Exclusive","start":"latest","deadLetters":{"maxRetries":1},"retryDelayMs":100},"style":"abort","habits":["postpones"]}}},{"kind":"send","afterMs":0,"args":{"tenant":"acme","device":"acmeServer1","keys":["bob"],"color":"blue"}},{"kind":"consume","afterMs":3300,"args":{"tenant":"acme","variant":"Key_Shared","worker":"worker6","service":{"subscription":"billing5","settings":{"type":"Key_Shared","ackTimeoutMs":1000},"style":"run","habits":["heeds-long","heeds-long","quick","heeds-long","quick"]},"concurrency":10,"prefetchCount":0}},{"kind":"send","afterMs":101,"args":{"tenant":"acme","device":"acmeServer2","keys":["cy","ann","cy","ann","bob","cy"],"color":"blue"}},{"kind":"silent-network","afterMs":401,"args":{"number":2,"durationMs":45000}}]}`,
+  ),
 };

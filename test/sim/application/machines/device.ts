@@ -158,6 +158,7 @@ export class Device implements Host {
       setImmediate: (task: () => void): void => clock.endOfTurn(task),
       performance: { now: (): number => (this.#asleepSinceMs ?? clock.monoMs()) - this.#sleptMs },
       Date: DeviceDate,
+      console: { error: (): void => {} },
     };
   }
 

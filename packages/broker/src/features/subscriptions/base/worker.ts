@@ -14,6 +14,8 @@ export class Worker {
   quietSinceMs: number | undefined;
   /** It has said something since its last delivery. */
   isHeard: boolean = true;
+  /** It has lost an attempt since it last said something, and may still be running that. */
+  hasLost: boolean = false;
   /** The job that it handles alone. */
   alone: MessageRef | undefined;
   /** The keys that are blocked until it has answered the `lost` notice with this serial. */
@@ -30,6 +32,7 @@ export class Worker {
 
   heard(nowMs: number): void {
     this.isHeard = true;
+    this.hasLost = false;
     if (this.quietSinceMs !== undefined) this.quietSinceMs = nowMs;
   }
 }

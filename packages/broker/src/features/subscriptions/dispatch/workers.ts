@@ -128,6 +128,7 @@ export class Workers {
   lose(consumer: Consumer, ref: MessageRef, count: number, cause: LossCause, key?: string): void {
     const { worker, session } = consumer;
     if (worker === undefined) return;
+    worker.hasLost ||= cause !== 'failed';
     if (key === undefined || this.#books.dispatcher?.type === 'Shared') {
       if (!worker.isAbsent) session.notice?.({ kind: 'lost', ref, count, cause });
       return;
@@ -258,6 +259,6 @@ function quietUntilMs({ worker, ackTimeoutMs }: Consumer): number | undefined {
 }
 
 /** Tells whether a job is the only one that can have stopped its worker. */
-function aloneTest({ heldCount }: Consumer, { alone, isOneOfSeveral }: Worker): (ref: MessageRef) => boolean {
-  return (ref) => (heldCount === 1 && !isOneOfSeveral) || (alone !== undefined && refText(alone) === refText(ref));
+function aloneTest({ heldCount }: Consumer, { alone, isOneOfSeveral, hasLost }: Worker): (ref: MessageRef) => boolean {
+  return (ref) => (heldCount === 1 && !isOneOfSeveral && !hasLost) || (alone !== undefined && refText(alone) === refText(ref));
 }
