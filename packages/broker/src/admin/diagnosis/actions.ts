@@ -36,7 +36,7 @@ export function deleteSubscription(viewer: Viewer, target: Target): Action[] {
 export const heldByConsumers: readonly string[] = ['all-delivered', 'no-permits', 'not-reading', 'key-waits'] satisfies Obstacle['kind'][];
 
 function releaseMessages(viewer: Viewer, { topic, subscription }: Target): Action[] {
-  const redelivered = 'Unacknowledged messages are delivered again, and none is lost.';
+  const redelivered = 'Unacknowledged messages are delivered again, and none is lost. A worker that reconnects keeps the jobs that it is running.';
   const closes = `The connections of the consumers of ${subscription} are closed, with all else that uses them. Clients may reconnect. ${redelivered}`;
   const disconnect: Action = { label: 'Disconnect consumers', method: 'DELETE', path: '/connections', destructive: true, effect: closes };
   const unloads = `The topic is unloaded, which pauses its clients briefly. ${redelivered}`;
