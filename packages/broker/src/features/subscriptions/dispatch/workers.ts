@@ -129,6 +129,8 @@ export class Workers {
     const { worker, session } = consumer;
     if (worker === undefined) return;
     worker.hasLost ||= cause !== 'failed';
+    // The worker may never begin the job's next attempt.
+    if (worker.alone !== undefined && refText(worker.alone) === refText(ref)) worker.alone = undefined;
     if (key === undefined || this.#books.dispatcher?.type === 'Shared') {
       if (!worker.isAbsent) session.notice?.({ kind: 'lost', ref, count, cause });
       return;
