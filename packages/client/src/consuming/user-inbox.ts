@@ -72,19 +72,19 @@ export class UserInbox<T = unknown> implements AsyncIterable<Message<T>> {
   }
 
   /** Returns the next notification, or undefined on timeout or when the inbox is closed. */
-  async receive(options: CallOptions = {}): Promise<Message<T> | undefined> {
+  async receive({ timeoutMs = Number.POSITIVE_INFINITY, ...options }: CallOptions = {}): Promise<Message<T> | undefined> {
+    const deadlineMs = performance.now() + timeoutMs;
     // The first notification must not look unread because the marks are still on their way.
-    const isKnown = this.#marks !== undefined || (await this.#connection.ready(options).then(() => true, isPassing));
-    const message = isKnown ? await this.#reader.receive(options) : undefined;
+    const isKnown = this.#marks !== undefined || (await this.#connection.ready({ ...options, timeoutMs }).then(() => true, isPassing));
+    const message = isKnown ? await this.#reader.receive({ ...options, timeoutMs: Math.max(0, deadlineMs - performance.now()) }) : undefined;
     if (message === undefined && this.#failure !== undefined) throw this.#failure;
     if (message !== undefined) this.#changed();
     return message;
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<Message<T>, void, undefined> {
-    const next = (): Promise<Message<T> | undefined> => this.receive({ timeoutMs: Number.POSITIVE_INFINITY });
     try {
-      for (let message = await next(); message !== undefined; message = await next()) yield message;
+      for (let message = await this.receive(); message !== undefined; message = await this.receive()) yield message;
     } finally {
       await this.close();
     }

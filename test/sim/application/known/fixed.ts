@@ -17,6 +17,11 @@ function answer(variant: string, wording: string): Program {
 
 /** Programs that showed a fault which needs a certain timing. */
 export const fixedFaults: Readonly<Record<string, Program>> = {
+  "an inbox's receive() keeps its timeout while the inbox connects": program(
+    'plain',
+    [step('inbox', { name: 'inbox1', device: 'tabAnn1', way: 'timeout' })],
+    { latencyMaxMs: 40 },
+  ),
   'a tab that gives up on a paused broker counts as gone': program(
     'scalable',
     [

@@ -7,12 +7,6 @@ const message = { device: 'acmeServer2', keys: ['ann', 'cy'], color: 'red' };
 
 export const readingFailures: readonly KnownFailure[] = [
   {
-    title: "An inbox's receive() waits up to twice its timeout while the inbox connects",
-    check: 'receive-timeout',
-    detail: /of inbox\d+ took/,
-    program: program('plain', [step('inbox', { ...inbox, way: 'timeout' })], { latencyMaxMs: 40 }),
-  },
-  {
     title: 'A reader with `last` that opens during a split misses the messages of the parent',
     check: 'start-last',
     detail: /missed m|messages, and not/,
