@@ -7,7 +7,7 @@ import { root } from './steps.mjs';
 
 const file = join(root, 'test/dist/sim/application/machines/load-client.mjs');
 const modifiedMs = (path) => statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0;
-const globals = 'setTimeout, clearTimeout, performance, Date, Math, crypto, fetch';
+const globals = 'setTimeout, clearTimeout, performance, Date, Math, crypto, fetch, console';
 
 const socketOfDevice = {
   name: 'the WebSocket of the device',

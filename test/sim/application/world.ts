@@ -116,13 +116,13 @@ export class World {
   }
 
   /** Repeats a call for up to two minutes while it fails for a reason that passes. */
-  async persist<T>(call: () => PromiseLike<T>): Promise<T> {
+  async persist<T>(call: () => PromiseLike<T>, isPassing?: (error: Error) => boolean): Promise<T> {
     for (let attempt = 0; ; attempt++) {
       try {
         return await call();
       } catch (error) {
         const { code, status = 0 } = error as { code?: string; status?: number };
-        if (attempt === 120 || !(code === 'TIMEOUT' || code === 'UNREACHABLE' || status >= 500)) throw error;
+        if (attempt === 120 || !(code === 'TIMEOUT' || code === 'UNREACHABLE' || status >= 500 || isPassing?.(error as Error))) throw error;
       }
       // The operator sleeps while days pass.
       await this.device('operator').clock.sleep(1000);

@@ -184,14 +184,18 @@ export class Keeper {
     const permission = { topic, actions: ['consume'], subscriptions: ['{role}'], filter: 'key = $role' };
     const token = isUser(subscription) ? userToken(subscription, permission) : world.serviceToken(tenant);
     const client = world.device('operator').client({ token });
-    const consumer = await client.consumer(topic, subscription, { type: 'Shared', ...options });
     const names: string[] = [];
-    while (consumes) {
-      const message = await consumer.receive({ timeoutMs: 3000 });
-      if (message === undefined) break;
-      names.push(message.text);
-      message.ack();
-    }
+    const receiveAll = async (): Promise<void> => {
+      const consumer = await client.consumer(topic, subscription, { type: 'Shared', ...options });
+      while (consumes) {
+        const message = await consumer.receive({ timeoutMs: 3000 });
+        if (message === undefined) break;
+        names.push(message.text);
+        message.ack();
+      }
+    };
+    // Another step may revoke the user for a while.
+    await world.persist(receiveAll, ({ message }) => message.includes('has been revoked'));
     await client.close();
     return names;
   }
