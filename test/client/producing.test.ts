@@ -75,7 +75,7 @@ t.test('nothing is answered → calls end in time, the queue has a bound, and al
   const sizes: unknown[] = [];
   while (sizes.length < 3) sizes.push((await reader.receive({ timeoutMs: 20_000 }))?.payload.length);
   t.same(sizes, [1, 90_000, 1]);
-  t.equal(await reader.receive(), undefined);
+  t.equal(await reader.receive({ timeoutMs: 300 }), undefined);
 });
 
 t.test('a topic is moved while messages are under way → none is lost, none comes twice, and their order stays; in partitions too', async (t) => {

@@ -118,7 +118,7 @@ export const deliberateDifferences: readonly DeliberateDifference[] = [
     },
   },
   {
-    situation: 'Redelivery counts after the last consumer disconnects, or of a partly acknowledged batch',
+    situation: 'Redelivery counts after the last consumer disconnects or the topic moves, or of a partly acknowledged batch',
     pulsar: 'Start again at 0, or can miss a redelivery',
     daybook: 'Keep counting',
     reason: 'A message that keeps failing must reach its dead-letter topic.',

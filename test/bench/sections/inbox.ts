@@ -53,7 +53,7 @@ async function lastMs(client: Client, how: 'reader' | 'page', key?: string): Pro
   const startMs = performance.now();
   const reader = how === 'reader' ? client.reader('inbox', { ...only, last: lastCount }) : undefined;
   let count = reader === undefined ? (await client.history('inbox', { ...only, count: lastCount })).messages.length : 0;
-  while (count < lastCount && (await reader?.receive()) !== undefined) count++;
+  while (count < lastCount && (await reader?.receive({ timeoutMs: 30_000 })) !== undefined) count++;
   const tookMs = performance.now() - startMs;
   await reader?.close();
   if (count !== lastCount) throw new Error(`${key ?? 'the topic'} lacks a message`);
