@@ -70,7 +70,7 @@ const finders: Readonly<Record<string, readonly [string, ...Program[]]>> = {
   ],
   'a worker is not told that it has lost a job': [
     'signal-missing',
-    program('plain', [worker('worker', { ackTimeoutMs: 1000 }, ['heeds']), jobs('ann')]),
+    program('plain', [worker('worker', {}, ['heeds-long']), jobs('ann'), step('cancel-job', { subscription: 'billing', age: 0 }, 1000)]),
   ],
   'a worker cannot reclaim its jobs': [
     'job-kept',
