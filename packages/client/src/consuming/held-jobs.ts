@@ -174,6 +174,8 @@ export class HeldJobs {
     for (const job of [...this.#open.values(), ...this.inWork.values()]) {
       if (this.#open.get(job.id) === job && !job.isReserved && nowMs > job.deadlineMs + noticeMs) {
         this.#awaitNotice(job);
+        // The broker has no timeout for a job that was skipped or has expired, but it answers a report of one.
+        if (this.#failing.has(job)) this.#updates.push({ ...this.attemptOf(job), leftMs: 0 });
         this.#lose(job, 'timeout');
       }
       if (nowMs < job.lostMs + this.#timeoutMs) continue;
