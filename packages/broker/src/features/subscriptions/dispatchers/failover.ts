@@ -12,13 +12,15 @@ export class FailoverDispatcher implements Dispatcher {
   readonly isOrdered = true;
   readonly ready = new ReadyQueue();
   readonly #partition: number | undefined;
+  readonly #isTerminated: () => boolean;
   #consumers: readonly Consumer[] = [];
   #active: Consumer | undefined;
   /** Was active and still holds messages: what comes after them waits, so that two consumers never work on them at once. */
   #former: Consumer | undefined;
 
-  constructor(partition: number | undefined) {
+  constructor(partition: number | undefined, isTerminated: () => boolean) {
     this.#partition = partition;
+    this.#isTerminated = isTerminated;
   }
 
   get consumers(): readonly Consumer[] {
@@ -67,6 +69,8 @@ export class FailoverDispatcher implements Dispatcher {
     const level = Math.min(...this.#consumers.map((consumer) => consumer.priorityLevel));
     const first = this.#consumers.filter((consumer) => consumer.priorityLevel === level);
     if (this.#partition === undefined) return first[0];
+    // A worker that has received a sealed segment goes on to its children, which would overtake the jobs that it gave back.
+    if (this.#active?.worker !== undefined && this.#isTerminated() && this.#consumers.includes(this.#active)) return this.#active;
     first.sort((a, b) => (a.consumerName < b.consumerName ? -1 : 1));
     return first[this.#partition % first.length];
   }
