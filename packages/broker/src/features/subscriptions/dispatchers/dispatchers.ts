@@ -1,12 +1,20 @@
+import type { Position } from '@daybook/proto';
+import type { Clock } from '@daybook/runtime';
 import type { SubscriptionType } from '../../../common/contract/topic.js';
-import type { SubscriptionParts } from '../reading/subscription-parts.js';
 import type { Dispatcher } from './dispatcher.js';
 import { ExclusiveDispatcher } from './exclusive.js';
 import { FailoverDispatcher } from './failover.js';
 import { KeySharedDispatcher } from './key-shared.js';
 import { SharedDispatcher } from './shared.js';
 
-export function newDispatcher(type: SubscriptionType, { partition, clock, log }: SubscriptionParts): Dispatcher {
+interface DispatcherParts {
+  /** Of a partitioned topic. */
+  readonly partition: number | undefined;
+  readonly clock: Clock;
+  readonly log: { readonly terminatedAt: Position | undefined };
+}
+
+export function newDispatcher(type: SubscriptionType, { partition, clock, log }: DispatcherParts): Dispatcher {
   switch (type) {
     case 'Exclusive':
       return new ExclusiveDispatcher();
