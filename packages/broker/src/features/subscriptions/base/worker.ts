@@ -4,7 +4,7 @@ import type { MessageRef } from '../../../common/contract/dead-letters.js';
 export class Worker {
   readonly id: string;
   readonly isOneOfSeveral: boolean;
-  /** The `reclaim` notice that it has not answered yet. After a `reset`, its acknowledgements are ignored until then. */
+  /** The `reclaim` notice that it has not answered yet. After a `reset`, it gets no jobs and its reports are ignored until then. */
   asked: { readonly serial: number; readonly why: 'join' | 'handover' | 'reset' } | undefined;
   /** It takes no more jobs. */
   isLeaving: boolean = false;
@@ -27,7 +27,7 @@ export class Worker {
   }
 
   get takesJobs(): boolean {
-    return !this.isLeaving && this.asked?.why !== 'handover';
+    return !this.isLeaving && (this.asked === undefined || this.asked.why === 'join');
   }
 
   heard(nowMs: number): void {
