@@ -174,7 +174,7 @@ export class Worker {
     const { world, wasDeleted, moves, settings } = this.subscription;
     world.note(`${this.member.name}: ${kind} ${error?.message ?? ''}`);
     if (kind === 'reset' || kind === 'ended') this.member.wasEnded = true;
-    const mayBeNew = wasDeleted || settings.isDurable === false || moves.some((move) => move.kind === 'unsubscribe');
+    const mayBeNew = wasDeleted || settings.isDurable === false || moves.some((move) => ['unsubscribe', 'seek'].includes(move.kind));
     this.subscription.check(trueNotice, kind !== 'gap' && (kind !== 'reset' || mayBeNew), () => `${this.member.name} got the event ${kind}`);
   }
 
