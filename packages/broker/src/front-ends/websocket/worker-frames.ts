@@ -40,22 +40,24 @@ const reportShape = z.object({
   hasMore: z.boolean().optional(),
 });
 
-/** A text says what is wrong. `hasMore`: the next report continues this one. */
+/** A string result says what is wrong. `hasMore`: the next report continues this one. */
 export function readReport(frame: Buffer): (ClientReport & { readonly hasMore: boolean }) | string {
-  try {
-    const { report: kind, attempts, serial, from, hasMore = false } = reportShape.parse(JSON.parse(frame.toString('utf8')));
+  return readJson(frame, 'report', (json) => {
+    const { report: kind, attempts, serial, from, hasMore = false } = reportShape.parse(json);
     return { kind, attempts: attempts.map(attemptOf), serial, from, hasMore };
-  } catch (error) {
-    return `the report cannot be read: ${error instanceof z.ZodError ? z.prettifyError(error) : (error as Error).message}`;
-  }
+  });
 }
 
-/** The attempt that an `extendAckTimeout` command names. A text says what is wrong. */
+/** Reads the attempt that an `extendAckTimeout` command names. A string result says what is wrong. */
 export function readAttempt(frame: Buffer): (Attempt & Source) | string {
+  return readJson(frame, 'attempt', (json) => attemptOf(attemptShape.parse(json)));
+}
+
+function readJson<T>(frame: Buffer, subject: string, read: (json: unknown) => T): T | string {
   try {
-    return attemptOf(attemptShape.parse(JSON.parse(frame.toString('utf8'))));
+    return read(JSON.parse(frame.toString('utf8')));
   } catch (error) {
-    return `the attempt cannot be read: ${error instanceof z.ZodError ? z.prettifyError(error) : (error as Error).message}`;
+    return `the ${subject} cannot be read: ${error instanceof z.ZodError ? z.prettifyError(error) : (error as Error).message}`;
   }
 }
 

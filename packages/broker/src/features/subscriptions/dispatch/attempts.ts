@@ -45,7 +45,7 @@ export class Attempts implements AttemptReports {
       }
     } else if (consumer === this.#books.dispatcher?.activeConsumer && consumer.needsRewind) this.#loop.rewind();
     else this.#books.giveBackAll(consumer, nowMs, rejection);
-    this.#changed();
+    this.#loop.changed();
   }
 
   /** See `TopicConsumer.retry`. */
@@ -70,7 +70,7 @@ export class Attempts implements AttemptReports {
     for (const ref of [...(this.#deliveries.chunks?.groupOf(id)?.leading ?? []), ...held]) this.#books.holds.extend(ref, timeoutMs);
     if (begun !== undefined && attempt?.key !== undefined && this.#books.dispatcher?.type !== 'Shared')
       this.#books.attempts.update(begun, { key: attempt.key });
-    this.#changed();
+    this.#loop.changed();
     return true;
   }
 
@@ -89,7 +89,7 @@ export class Attempts implements AttemptReports {
       if (kind !== 'update') this.#startOver(consumer, worker, kind === 'leave');
       for (const attempt of worker.asked?.why === 'reset' ? [] : attempts) this.#apply(consumer, attempt);
     }
-    this.#changed();
+    this.#loop.changed();
   }
 
   /** The messages that consumers hold, and those that have a record. */
@@ -199,11 +199,6 @@ export class Attempts implements AttemptReports {
     for (const chunk of this.#withChunks([idsOf(ref)]).slice(0, -1))
       if (this.#books.pending.holderOf(chunk) === holder) this.#books.holds.release(chunk);
     this.#loop.workers.lose(holder, ref, this.#books.levelOf(ref).redelivery.countOf(keyOf(ref)) - 1, 'timeout', key);
-  }
-
-  #changed(): void {
-    this.#loop.arm();
-    this.#loop.wake();
   }
 
   /** Enters a message in the books that was delivered without them, so that it can be redelivered alone. */

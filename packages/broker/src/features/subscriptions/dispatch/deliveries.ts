@@ -172,9 +172,13 @@ export class Deliveries {
     return this.#divert(entry.position, redeliveryCount, consumer, isPlainBatch(message) ? message.metadata.messagesInBatch : undefined);
   }
 
+  #isExhausted(ref: MessageRef, redeliveryCount: number, maxRedeliverCount: number): boolean {
+    return redeliveryCount > maxRedeliverCount || this.#books.attempts.get(ref)?.isFinal === true;
+  }
+
   /** Sends the message to the dead-letter topic if it is over the consumer's limit; true if so. */
   #divert(position: MessageRef, redeliveryCount: number, { deadLetters }: Consumer, batchSize?: number): boolean {
-    if (deadLetters === undefined || (redeliveryCount <= deadLetters.maxRedeliverCount && !this.#books.attempts.get(position)?.isFinal)) return false;
+    if (deadLetters === undefined || !this.#isExhausted(position, redeliveryCount, deadLetters.maxRedeliverCount)) return false;
     this.#books.leave(position);
     this.#deadLetters().add({ position, target: deadLetters.topic, batchSize });
     return true;
@@ -186,7 +190,7 @@ export class Deliveries {
    */
   #divertChunks(group: ChunkGroup, { deadLetters }: Consumer): boolean {
     if (deadLetters === undefined) return false;
-    if (this.#books.redelivery.countOf(group.last) <= deadLetters.maxRedeliverCount && !this.#books.attempts.get(group.last)?.isFinal) return false;
+    if (!this.#isExhausted(group.last, this.#books.redelivery.countOf(group.last), deadLetters.maxRedeliverCount)) return false;
     this.#leaveTogether(group, deadLetters.topic, this.#books.reasonOf(group.last));
     return true;
   }

@@ -87,7 +87,7 @@ export class DispatchLoop implements TailReader {
       due: (positions) => this.#due(positions),
       readAgainFrom: (position) => this.readAgainFrom(position),
     });
-    this.workers = new Workers(parts, books, () => this.#changed());
+    this.workers = new Workers(parts, books, () => this.changed());
     this.gate = new KeyGate(parts, books, () => this.wake());
     this.#timer = new DueTimer(parts.clock, () => this.#onTimer());
     this.reader = new EntryReader({
@@ -214,7 +214,7 @@ export class DispatchLoop implements TailReader {
     });
   }
 
-  #changed(): void {
+  changed(): void {
     this.arm();
     this.wake();
   }
