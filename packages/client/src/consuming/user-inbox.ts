@@ -1,4 +1,4 @@
-import { endOfTurn } from '../base/end-of-turn.js';
+import { oncePerTurn } from '../base/end-of-turn.js';
 import { badArgument, ClientError } from '../base/errors.js';
 import { checkOptions } from '../base/options.js';
 import type { CallOptions, Message, ReaderOptions } from '../base/types.js';
@@ -29,7 +29,10 @@ export class UserInbox<T = unknown> implements AsyncIterable<Message<T>> {
   readonly #commands: Commands;
   readonly #listeners = new Set<() => void>();
   #marks: Marks | undefined;
-  #isChangeDue = false;
+  /** The listeners run after the program has handled the notifications of this turn. */
+  readonly #changed = oncePerTurn(() => {
+    for (const listener of this.#listeners) queueMicrotask(listener);
+  });
   #failure: ClientError | undefined;
 
   /** @internal Made by `client.inbox()`. */
@@ -147,16 +150,6 @@ export class UserInbox<T = unknown> implements AsyncIterable<Message<T>> {
     this.#marks = { from: placesIn(marks.from), to: placesIn(marks.to), unread: new Set(marks.unread) };
     this.#connection.release();
     if (isChanged) this.#changed();
-  }
-
-  #changed(): void {
-    if (this.#isChangeDue) return;
-    this.#isChangeDue = true;
-    // By then the program has handled the notifications of this turn.
-    endOfTurn(() => {
-      this.#isChangeDue = false;
-      for (const listener of this.#listeners) queueMicrotask(listener);
-    });
   }
 }
 
