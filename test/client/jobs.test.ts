@@ -258,3 +258,13 @@ t.test('job options that cannot apply → refused', async (t) => {
   t.throws(() => client.consumer('t', 's', { type: 'Shared', concurrencyPerKey: 0 }), { code: 'BAD_ARGUMENT' });
   t.throws(() => client.consumer('t', 's', { isPrioritized: true }), { code: 'BAD_ARGUMENT', message: /list of topics/ });
 });
+
+t.test('a scalable topic under its name topic:// → a limit per key is accepted, and a failure keeps its reason and delay', async (t) => {
+  const client = (await setUp(t, 'scalable')).other();
+  const consumer = client.consumer('topic://public/default/t', 's', { type: 'Shared', start: 'earliest', concurrencyPerKey: 1 });
+  await client.producer('t').send('a');
+  (await consumer.receive({ timeoutMs: 20_000 })).nack({ delayMs: 60_000, reason: 'busy' });
+  t.equal(await consumer.receive({ timeoutMs: 1500 }), undefined);
+  const { jobs } = await client.admin.get('persistent/public/default/t/subscription/s/jobs');
+  t.match(jobs, [{ state: 'retrying', reason: 'busy' }]);
+});

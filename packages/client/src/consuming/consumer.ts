@@ -101,7 +101,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     if (deadLetters !== undefined) checkOptions('deadLetters', { ...deadLetters, maxRetries: deadLetters.maxRetries ?? 0 });
     if (given.topic.startsWith('non-persistent') && (deadLetters ?? options.ackTimeoutMs) !== undefined)
       throw badArgument('deadLetters and ackTimeoutMs have no effect on a non-persistent topic, which never redelivers');
-    if (options.concurrencyPerKey !== undefined && (options.type !== 'Shared' || !isPersistent({ topic: given.topic || 'p' })))
+    if (options.concurrencyPerKey !== undefined && (options.type !== 'Shared' || !isPersistent(given)))
       throw badArgument("concurrencyPerKey requires the type 'Shared' and a persistent topic");
     if (options.isPrioritized && !given.topics?.length) throw badArgument('isPrioritized requires a list of topics');
     this.subscription = given.subscription;

@@ -366,5 +366,5 @@ export class HeldJobs {
 }
 
 export function isPersistent({ topic }: { readonly topic: string }): boolean {
-  return topic[0] === 'p';
+  return !topic.startsWith('non-persistent');
 }
