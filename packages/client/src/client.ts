@@ -103,8 +103,8 @@ export class Client {
   }
 
   /** The newest value of each key, in memory and kept up to date. Values are JSON; a message without a payload deletes its key. */
-  tableView<T = unknown>(topic: string, options: TableViewOptions<T> = {}): TableView<T> {
-    return new TableView(this.#brokers, topic, topicPath(topic), options);
+  tableView<T = unknown>(topic: string, options: TableViewOptions<T> = {}): Awaitable<TableView<T>> {
+    return awaitable(new TableView(this.#brokers, topic, topicPath(topic), options));
   }
 
   /** Cancels a job by the id from `send` or `message.id`, and says what it was. A delayed or retrying job is `waiting`. */

@@ -1,14 +1,15 @@
 export { AdminClient } from './admin/admin.js';
 export type { Awaitable } from './awaitable.js';
 export { ClientError, type ClientErrorCode, FinalError } from './base/errors.js';
+export type { Handle, HandleEvents, HandleState, ReceiverEvents } from './base/handle.js';
 export type * from './base/types.js';
 export { topicPath } from './base/url.js';
 export { Client } from './client.js';
-export { Consumer } from './consuming/consumer.js';
+export { Consumer, type ConsumerEvents } from './consuming/consumer.js';
 export type { HistoryOptions, HistoryPage } from './consuming/history.js';
-export type { Presence, PresenceChange, PresenceOptions } from './consuming/presence.js';
+export type { Presence, PresenceChange, PresenceEvents, PresenceOptions } from './consuming/presence.js';
 export { Reader } from './consuming/reader.js';
-export type { TableView } from './consuming/table-view.js';
+export type { TableView, TableViewEvents } from './consuming/table-view.js';
 export type { InboxOptions, UserInbox as Inbox } from './consuming/user-inbox.js';
 export type * from './generated/admin-calls.js';
 export { compareIds } from './messages/message-ids.js';

@@ -8,6 +8,14 @@ export interface CallOptions {
   signal?: AbortSignal;
 }
 
+/** How long `receive` waits. */
+export interface ReceiveOptions {
+  /** Time after which `receive` returns undefined. Default: it waits without a limit, whatever the client's `timeoutMs` is. */
+  timeoutMs?: number;
+  /** Cancels the call, which rejects with the signal's reason, as `fetch` does. */
+  signal?: AbortSignal;
+}
+
 /** A request to the REST API. */
 export interface PlainRequest {
   readonly method: string;
@@ -42,7 +50,7 @@ export interface ClientOptions {
   connectTimeoutMs?: number;
   /** Whether all producers, consumers and readers share one WebSocket. Default true. */
   isMultiplexed?: boolean;
-  /** Called for every connection event. What it throws is logged. */
+  /** Called for the connection events of all handles, as for a log. What it throws is logged. To act on one, use the handle's `on`. */
   onConnection?: (event: ConnectionEvent) => void;
   /**
    * The `@opentelemetry/api` module, to propagate traces through messages. It is passed in because bundlers cannot

@@ -1,8 +1,9 @@
 import { endOfTurn, oncePerTurn } from '../base/end-of-turn.js';
 import { badArgument, ClientError, FinalError } from '../base/errors.js';
+import { Handle, HandleStatus, type ReceiverEvents } from '../base/handle.js';
 import { checkOptions } from '../base/options.js';
 import { pause, within } from '../base/time-limit.js';
-import type { CallOptions, ConsumerMessage, ConsumerOptions, RunOptions } from '../base/types.js';
+import type { CallOptions, ConsumerMessage, ConsumerOptions, ReceiveOptions, RunOptions } from '../base/types.js';
 import { queryText } from '../base/url.js';
 import type { Job } from '../messages/job.js';
 import { type MessageOwner, messagesIn, ReceivedMessage } from '../messages/message.js';
@@ -40,6 +41,11 @@ interface Asked {
   reject(error: ClientError): void;
 }
 
+export interface ConsumerEvents extends Omit<ReceiverEvents, 'gap'> {
+  /** `close` gave up on running handlers. Their messages are not acknowledged. */
+  abandoned: ClientError;
+}
+
 export interface ConsumerTarget {
   readonly name: string;
   readonly subscription: string;
@@ -56,7 +62,7 @@ export interface ConsumerTarget {
  * Receives the messages of a subscription. Connects and reconnects automatically. Unacknowledged messages are
  * redelivered to this or another consumer.
  */
-export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> {
+export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements AsyncIterable<ConsumerMessage<T>> {
   readonly subscription: string;
   readonly #brokers: Brokers;
   readonly #topic: string;
@@ -95,6 +101,8 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
 
   /** @internal Made by `client.consumer()`. */
   constructor(brokers: Brokers, given: ConsumerTarget) {
+    const status = new HandleStatus('reset', 'abandoned');
+    super(status);
     const { options } = given;
     const { retryDelayMs = 1_000, deadLetters } = options;
     checkOptions('consumer', options);
@@ -132,6 +140,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     };
     this.#connection = new Connection(brokers, {
       name: given.name,
+      status,
       topics: given.topics ?? [given.topic],
       path: () => given.path + queryText(parameters),
       receiver: { forgetIds: () => this.#forgetIds() },
@@ -161,8 +170,8 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     await this.#connection.ready(options);
   }
 
-  /** Returns the next message, or undefined after `timeoutMs` or when the consumer is closed. */
-  async receive(options: CallOptions = {}): Promise<ConsumerMessage<T> | undefined> {
+  /** Waits for the next message. Returns undefined only after `timeoutMs`, or once the consumer is closed. */
+  async receive(options: ReceiveOptions = {}): Promise<ConsumerMessage<T> | undefined> {
     const { tracing } = this.#brokers;
     const begun = new Date();
     const message = await this.#take(options, this.#claimOf(false));
@@ -170,8 +179,8 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     return message as ConsumerMessage<T> | undefined;
   }
 
-  /** Yields messages until the consumer is closed. Acknowledge each one, or it is redelivered. */
-  async *[Symbol.asyncIterator](): AsyncGenerator<ConsumerMessage<T>, void, undefined> {
+  /** Yields messages until the consumer is closed. Acknowledge each one, or it is redelivered. Leaving the loop leaves the consumer open. */
+  async *messages(): AsyncGenerator<ConsumerMessage<T>, void, undefined> {
     const [loop, claim] = [{ turn: this.#brokers.turnsCount }, this.#claimOf(true)];
     this.#loops.add(loop);
     try {
@@ -185,6 +194,10 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     } finally {
       this.#loops.delete(loop);
     }
+  }
+
+  [Symbol.asyncIterator](): AsyncGenerator<ConsumerMessage<T>, void, undefined> {
+    return this.messages();
   }
 
   /**

@@ -1,4 +1,5 @@
 import { badArgument, type ClientError } from '../base/errors.js';
+import { Handle, type HandleEvents, HandleStatus } from '../base/handle.js';
 import { checkAgainst } from '../base/options.js';
 import { within } from '../base/time-limit.js';
 import type { CallOptions } from '../base/types.js';
@@ -20,6 +21,13 @@ export interface PresenceChange {
   readonly count: number;
 }
 
+export interface PresenceEvents extends HandleEvents {
+  /** `members` or `count` has changed. */
+  change: PresenceChange;
+}
+
+type Snapshot = Pick<Presence, 'members' | 'count'>;
+
 type Entries<T> = readonly { user: string; state: T }[];
 
 interface Frame<T> {
@@ -38,7 +46,7 @@ const stateBytesMax = 1024;
 const absenceMsMax = 30_000;
 
 /** Makes the token's user a member of a topic, and keeps the list of its members up to date. */
-export class Presence<T = unknown> {
+export class Presence<T = unknown> extends Handle<PresenceEvents> {
   readonly topic: string;
   /** This user's name, as the broker knows it. Empty until it is ready. */
   user = '';
@@ -47,6 +55,7 @@ export class Presence<T = unknown> {
   /** The number of all users. */
   count = 0;
   readonly #brokers: Brokers;
+  readonly #status: HandleStatus;
   readonly #connection: Connection;
   /** The broker's list and count. */
   #told = new Map<string, T | null>();
@@ -67,14 +76,18 @@ export class Presence<T = unknown> {
 
   /** @internal Made by `client.presence()`. */
   constructor(brokers: Brokers, topic: string, options: PresenceOptions<T>) {
+    const status = new HandleStatus('change');
+    super(status);
     const path = topicPath(topic);
     checkAgainst({ state: 'any' }, 'presence', options);
     this.topic = topic;
     this.#brokers = brokers;
+    this.#status = status;
     this.#state = options.state === undefined ? undefined : stateText(options.state);
     brokers.receiving.add(this);
     this.#connection = new Connection(brokers, {
       name: `presence of ${topic}`,
+      status,
       topics: [topic],
       path: () =>
         `/ws/v2/presence/${path}${queryText({ state: this.#state, ageMs: Math.round(performance.now() - this.#calledAtMs), setAtMs: this.#setAtMs })}`,
@@ -112,17 +125,12 @@ export class Presence<T = unknown> {
 
   /** Yields first all members as `joined`, and then what has changed since the last item, until it is closed. */
   async *changes(): AsyncGenerator<PresenceChange, void, undefined> {
-    let before: Pick<Presence<T>, 'members' | 'count'> = { members: new Map(), count: 0 };
+    let before: Snapshot = { members: new Map(), count: 0 };
     while (this.#end === undefined) {
-      const [{ members, count }, old] = [this, before.members];
-      const users = [...members.keys()];
-      const joined = users.filter((user) => !old.has(user));
-      const left = [...old.keys()].filter((user) => !members.has(user));
-      const changed = users.filter((user) => old.has(user) && old.get(user) !== members.get(user));
-      const isSame = joined.length + left.length + changed.length === 0 && count === before.count;
-      before = { members, count };
-      if (isSame) await this.#changed.promise;
-      else yield { joined, left, changed, count };
+      const change = changeBetween(before, this);
+      before = { members: this.members, count: this.count };
+      if (change === undefined) await this.#changed.promise;
+      else yield change;
     }
     if (this.#end !== 'closed') throw this.#end;
   }
@@ -183,11 +191,14 @@ export class Presence<T = unknown> {
       if (members.has(user)) missing.delete(user);
       else members.set(user, this.members.get(user) as T);
     }
+    const before = { members: this.members, count: this.count };
     this.members = members;
     this.count = this.#toldCount + missing.size;
     this.#connection.release();
     this.#changed.resolve();
     this.#changed = signal();
+    const change = changeBetween(before, this);
+    if (change !== undefined) this.#status.emit('change', change);
   }
 
   #finish(end: ClientError | 'closed'): void {
@@ -196,6 +207,14 @@ export class Presence<T = unknown> {
     this.#brokers.receiving.delete(this);
     for (const waiting of [this.#changed, this.#sent, this.#unsent]) waiting?.resolve();
   }
+}
+
+function changeBetween({ members: old, count: oldCount }: Snapshot, { members, count }: Snapshot): PresenceChange | undefined {
+  const users = [...members.keys()];
+  const joined = users.filter((user) => !old.has(user));
+  const left = [...old.keys()].filter((user) => !members.has(user));
+  const changed = users.filter((user) => old.has(user) && old.get(user) !== members.get(user));
+  return joined.length + left.length + changed.length === 0 && count === oldCount ? undefined : { joined, left, changed, count };
 }
 
 interface Signal {

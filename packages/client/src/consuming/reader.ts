@@ -1,6 +1,7 @@
 import { badArgument } from '../base/errors.js';
+import { Handle, HandleStatus, type ReceiverEvents } from '../base/handle.js';
 import { checkOptions } from '../base/options.js';
-import type { CallOptions, Message, ReaderOptions } from '../base/types.js';
+import type { CallOptions, Message, ReaderOptions, ReceiveOptions } from '../base/types.js';
 import { fullTopicName, queryText, topicPath } from '../base/url.js';
 import { type MessageOwner, messagesIn, type ReceivedMessage, withoutSubscription } from '../messages/message.js';
 import { partitionIn } from '../messages/message-ids.js';
@@ -16,7 +17,7 @@ const ackDelayMs = 60_000;
  * Reads a topic from any position, without a subscription. After reconnecting, it resumes after the last message that
  * the application received.
  */
-export class Reader<T = unknown> implements AsyncIterable<Message<T>> {
+export class Reader<T = unknown> extends Handle<ReceiverEvents> implements AsyncIterable<Message<T>> {
   readonly topic: string;
   readonly #brokers: Brokers;
   readonly #connection: Connection;
@@ -29,6 +30,8 @@ export class Reader<T = unknown> implements AsyncIterable<Message<T>> {
 
   /** @internal Made by `client.reader()`. */
   constructor(brokers: Brokers, topic: string, options: ReaderOptions) {
+    const status = new HandleStatus('gap', 'reset');
+    super(status);
     const path = topicPath(topic);
     checkOptions('reader', options);
     const { startAfter, last, startTime, prefetchCount = 100, isCompacted, filter, schema } = options;
@@ -53,6 +56,7 @@ export class Reader<T = unknown> implements AsyncIterable<Message<T>> {
     };
     this.#connection = new Connection(brokers, {
       name: `reader of ${topic}`,
+      status,
       topics: [topic],
       path: () => `/ws/v2/reader/${path}${queryText({ ...parameters, ...(!this.#place.isKnown && search), tellStart: !this.#place.isFixed })}`,
       receiver: {
@@ -102,8 +106,8 @@ export class Reader<T = unknown> implements AsyncIterable<Message<T>> {
     if (!this.#isAtEnd) await this.#connection.ready(options);
   }
 
-  /** Returns the next message, or undefined after `timeoutMs`, when the reader is closed, or after the last message of a terminated topic. */
-  async receive(options: CallOptions = {}): Promise<Message<T> | undefined> {
+  /** Waits for the next message. Returns undefined only after `timeoutMs`, once the reader is closed, or at the end of a terminated topic. */
+  async receive(options: ReceiveOptions = {}): Promise<Message<T> | undefined> {
     const { tracing } = this.#brokers;
     const begun = new Date();
     const message = await this.#take(options);
@@ -111,7 +115,12 @@ export class Reader<T = unknown> implements AsyncIterable<Message<T>> {
     return message as Message<T> | undefined;
   }
 
-  /** Leaving the loop closes the reader. */
+  /** Yields messages until the reader is closed or a terminated topic ends. Leaving the loop leaves the reader open. */
+  async *messages(): AsyncGenerator<Message<T>, void, undefined> {
+    for (let message = await this.#take(); message !== undefined; message = await this.#take()) yield message as Message<T>;
+  }
+
+  /** As {@link messages}, but leaving the loop closes the reader. */
   async *[Symbol.asyncIterator](): AsyncGenerator<Message<T>, void, undefined> {
     try {
       for (let message = await this.#take(); message !== undefined; message = await this.#take()) yield message as Message<T>;

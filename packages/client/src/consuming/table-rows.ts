@@ -31,7 +31,7 @@ export class Row<T> {
 }
 
 /** One that cannot be read fails for who looks at its value: a loop over the changes can go on. */
-function changeOf<T>(key: string, row: Row<T> | undefined): TableChange<T> {
+export function changeOf<T>(key: string, row: Row<T> | undefined): TableChange<T> {
   if (row?.isReadable !== false) return { key, value: row?.value };
   return {
     key,

@@ -1,5 +1,6 @@
 import { oncePerTurn } from '../base/end-of-turn.js';
 import { badArgument, ClientError } from '../base/errors.js';
+import { Handle, type HandleEvents, HandleStatus } from '../base/handle.js';
 import { checkOptions } from '../base/options.js';
 import type { CallOptions, TableChange, TableViewOptions } from '../base/types.js';
 import { fullTopicName, queryText } from '../base/url.js';
@@ -10,7 +11,7 @@ import { Connection } from '../sockets/connection.js';
 import { claimsOf } from '../sockets/token-source.js';
 import { Acknowledgements } from './acknowledgements.js';
 import { ReadingPlace } from './reading-place.js';
-import { Row, TableChanges } from './table-rows.js';
+import { changeOf, Row, TableChanges } from './table-rows.js';
 
 /** Whether this reader has all that was there when it began. */
 const question = '{"type":"isCaughtUp"}';
@@ -18,15 +19,21 @@ const askAgainMs = 20;
 /** The broker closes with it when messages are gone that this reader has not got, or when the whole topic is compacted to less than they are. */
 const outrun = 1013;
 
+export interface TableViewEvents<T> extends HandleEvents {
+  /** A row was set or deleted. The view already shows it. */
+  change: TableChange<T>;
+}
+
 /**
  * The latest value of each key of a topic, kept up to date in memory. After reconnecting, the view resumes after its
  * last message. If the broker no longer has all later messages, or compaction has made a full read shorter, the view
  * rereads the topic while serving its current rows: a key may have been deleted without leaving a tombstone. It also
  * rereads when its token has other permissions, and first drops all rows if the token is another user's.
  */
-export class TableView<T> implements Iterable<[key: string, value: T]> {
+export class TableView<T> extends Handle<TableViewEvents<T>> implements Iterable<[key: string, value: T]> {
   readonly topic: string;
   readonly #brokers: Brokers;
+  readonly #status: HandleStatus;
   readonly #connection: Connection;
   readonly #acknowledgements: Acknowledgements;
   readonly #flushSoon = oncePerTurn(() => this.#acknowledgements.flush());
@@ -47,15 +54,19 @@ export class TableView<T> implements Iterable<[key: string, value: T]> {
 
   /** @internal Made by `client.tableView()`. */
   constructor(brokers: Brokers, topic: string, path: string, options: TableViewOptions) {
+    const status = new HandleStatus('change');
+    super(status);
     checkOptions('tableView', options);
     const { schema } = options;
     this.topic = topic;
     this.#brokers = brokers;
+    this.#status = status;
     brokers.receiving.add(this);
     const owner: MessageOwner = { topic: fullTopicName(topic), schema, ...withoutSubscription };
     const parameters = { binary: true, receiverQueueSize: 1_000, readCompacted: true, deletions: true };
     this.#connection = new Connection(brokers, {
       name: `table view of ${topic}`,
+      status,
       topics: [topic],
       path: () => `/ws/v2/reader/${path}${queryText(parameters)}`,
       opening: (token) => this.#readAs(token),
@@ -147,7 +158,7 @@ export class TableView<T> implements Iterable<[key: string, value: T]> {
   get #current(): ReadonlyMap<string, Row<T>> {
     // What is no longer kept up to date must not pass for the newest.
     if (this.#end !== undefined && !this.#isClosed) throw this.#end;
-    if (this.#rows === undefined) throw badArgument(`the table view of ${this.topic} is still loading: wait for ready() first`);
+    if (this.#rows === undefined) throw badArgument(`the table view of ${this.topic} is still loading: await it first`);
     return this.#rows;
   }
 
@@ -194,6 +205,7 @@ export class TableView<T> implements Iterable<[key: string, value: T]> {
     if (row !== undefined) this.#rows?.set(key, row);
     else if (!this.#rows?.delete(key)) return;
     for (const changes of this.#changes) changes.put(key, row);
+    this.#status.emit('change', changeOf(key, row));
   }
 
   /** The broker knows one question only. */

@@ -1,4 +1,5 @@
 import { ClientError } from '../base/errors.js';
+import type { HandleStatus } from '../base/handle.js';
 import { type Attachment, Origins, originNoticeIn } from '../base/origins.js';
 import { refusalOf } from '../base/refusal.js';
 import { within } from '../base/time-limit.js';
@@ -22,6 +23,8 @@ export interface Receiver {
 export interface ConnectionUser {
   /** As `producer of orders`. */
   readonly name: string;
+  /** Gets the connection's state, and the events `gap` and `reset`. */
+  readonly status?: HandleStatus;
   /** What its token has to grant. */
   readonly topics: readonly string[];
   /** What the socket is for, from `/ws/` on, with a query; asked for each new one. */
@@ -140,11 +143,14 @@ export class Connection {
 
   /** Whoever waits in {@link ready} may go on, if it is. */
   release(): void {
-    if (this.#isReady) for (const { resolve } of this.#waiting.splice(0)) resolve();
+    if (!this.#isReady) return;
+    for (const { resolve } of this.#waiting.splice(0)) resolve();
+    this.#user.status?.enter('connected');
   }
 
   abandoned(error: ClientError): void {
     console.error(error.message);
+    this.#user.status?.emit('abandoned', error);
     this.#tell('abandoned', this.#multiplexer.nextUrl(0), error);
   }
 
@@ -154,6 +160,7 @@ export class Connection {
     this.#isRestarting ||= socket !== undefined;
     this.#socket = undefined;
     socket?.close();
+    this.#user.status?.enter('reconnecting');
   }
 
   /** Resolves when the socket is gone. What was handed to it before is sent, and an attempt in progress is given up. */
@@ -163,6 +170,7 @@ export class Connection {
     this.#socket = undefined;
     this.#closing.abort();
     this.#channel?.close();
+    this.#user.status?.enter('closed');
     if (this.#channel !== undefined) await this.#over;
   }
 
@@ -181,6 +189,7 @@ export class Connection {
       this.#lastError = error;
       const goesOn = wasOpen ? this.#user.lost(error) || !isFinal(error) : this.#isPassing(error);
       if (!goesOn) return this.#ended(error, url);
+      this.#user.status?.enter('reconnecting', error);
       this.#tell(wasOpen ? 'lost' : 'failed', url, error);
       // After a timeout or during a failover somebody is there, and calls have their own limits.
       if (!wasOpen && error.code !== 'TIMEOUT' && !needsNewToken && !brokerWaits.test(error.message)) this.#failed(error);
@@ -307,6 +316,7 @@ export class Connection {
     this.#end = error;
     this.#rejectWaiting(error);
     this.#user.ended(error);
+    this.#user.status?.enter('failed', error);
     this.#tell('ended', url, error);
   }
 
@@ -346,6 +356,7 @@ export class Connection {
   }
 
   #tell(kind: ConnectionEvent['kind'], url: string, error?: ClientError): void {
+    if (kind === 'gap' || kind === 'reset') this.#user.status?.notify(kind);
     try {
       this.#brokers.options.onConnection?.({ kind, of: this.#user.name, url, ...(error && { error }) });
     } catch (thrown) {
