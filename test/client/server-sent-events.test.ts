@@ -68,6 +68,20 @@ t.test('messages are deleted before a resume, or the id is of another topic → 
     t.same(shown(await (await listen(t, first.base, 't', { 'last-event-id': String(id) })).take(2)), ['gap', 'kept']);
 });
 
+for (const shape of shapes)
+  t.test(`an id of an earlier ${shape} topic of this name → one gap, and all messages`, async (t) => {
+    const { first, client, admin } = await twoBrokers(t);
+    await createTopic(admin, 't', shape);
+    const earlier = await listen(t, first.base, 't');
+    await client.producer('t').send('old');
+    await earlier.take(1);
+    earlier.response.destroy();
+    await admin.delete(`${{ plain: `${topics}/t`, partitioned: `${topics}/t/partitions`, scalable: 'scalable/public/default/t' }[shape]}?force=true`);
+    await createTopic(admin, 't', shape);
+    await client.producer('t', { name: 'next' }).send('new');
+    t.same(shown(await (await listen(t, first.base, 't', { 'last-event-id': earlier.id })).take(2)), ['gap', 'new']);
+  });
+
 t.test('a client stops reading → the broker stops too, and later goes on in order', async (t) => {
   const { first, client, admin } = await twoBrokers(t);
   const stream = await listen(t, first.base, 't');

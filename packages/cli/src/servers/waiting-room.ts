@@ -39,6 +39,7 @@ export class WaitingRoom {
     this.#server = createHttpServer(options.httpCertificates, (request, response) => {
       if (request.url === '/healthz') response.writeHead(200, plainText).end('ok\n');
       else if (request.url?.split('?')[0] === '/admin/v2/broker-stats/cluster/problems') void this.#diagnose(response);
+      else if (request.url?.startsWith('/topics/') && request.headers.accept?.includes(eventsType)) askToReconnect(response);
       else response.writeHead(503, { ...plainText, 'retry-after': '1' }).end(`not ready: ${this.#reason}\n`);
     });
   }
@@ -133,4 +134,12 @@ async function isReadyAt(httpAddress: string): Promise<boolean> {
   }
 }
 
+/** An `EventSource` gives up after any status but 200. The allowed origins are not known here, so the body says nothing about the cluster. */
+function askToReconnect(response: ServerResponse): void {
+  response
+    .writeHead(200, { 'content-type': eventsType, 'cache-control': 'no-store', 'access-control-allow-origin': '*' })
+    .end('retry: 1000\nevent: closed\ndata: {"reason":"the broker is not ready"}\n\n');
+}
+
+const eventsType = 'text/event-stream';
 const plainText = { 'content-type': 'text/plain; charset=utf-8' };

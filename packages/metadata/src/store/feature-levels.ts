@@ -10,7 +10,14 @@ export const ownFeatureLevel: number = 7;
 export const previousRelease: { readonly version: string; readonly featureLevel: number } = { version: '0.6.0', featureLevel: 6 };
 
 /** The formats and calls that the previous release does not know. List each new format in docs/internals/stored-formats.md. */
-export type Feature = 'retentionCursors' | 'conditionalPolicies' | 'storedKeys' | 'deduplicationRecords' | 'jobCalls' | 'producerTermination';
+export type Feature =
+  | 'retentionCursors'
+  | 'conditionalPolicies'
+  | 'storedKeys'
+  | 'deduplicationRecords'
+  | 'jobCalls'
+  | 'producerTermination'
+  | 'readerPositions';
 
 /** Whether a rolling upgrade is complete. It is cheap enough to ask for each message. */
 export interface Features {

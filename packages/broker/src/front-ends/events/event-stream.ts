@@ -11,8 +11,6 @@ import type { UserConnection } from '../shared/connected-users.js';
 import { closedEvent, retryField } from '../shared/event-request.js';
 import { octets } from '../websocket/answer-frames.js';
 import type { WebSocketLimits } from '../websocket/limits.js';
-import type { ClientSession, SessionHandler } from '../websocket/session-socket.js';
-import { EventTexts } from './event-texts.js';
 
 export interface StreamHost {
   readonly clock: Clock;
@@ -22,27 +20,32 @@ export interface StreamHost {
 }
 
 const heartbeat = ':\n\n';
-/** A command may have 64 KiB. */
-const idsPerCommandMax = 1000;
+const gapEvent = 'event: gap\ndata: {}\n\n';
 /** What waits for a client is written in pieces, so that the memory budget sees it move. */
 const pieceBytes = 256 * 1024;
 
-/** One response with server-sent events. It is the client of an ordinary reader, and acknowledges what it has written. */
-export class EventStream implements ClientSession, UserConnection {
+/** What writes a stream's events. */
+export interface StreamReader {
+  /** The connection has taken all events so far. */
+  written(): void;
+  /** The stream has room again. */
+  writable(): void;
+  close(): void;
+}
+
+/** The body of one response with server-sent events: one write for each turn, back-pressure, heartbeats and one end. */
+export class EventStream implements UserConnection {
   readonly caller: Caller;
   readonly memory: MemoryAccount;
-  readonly wasCut = false;
   isEnded = false;
   /** Called once, when it ends. */
   onEnded: (() => void) | undefined;
-  handler: SessionHandler | undefined;
+  reader: StreamReader | undefined;
   readonly #host: StreamHost;
   readonly #socket: Socket;
-  readonly #texts = new EventTexts();
   #response: ServerResponse | undefined;
   #unwritten = retryField;
   #chargedBytes = 0;
-  #unacknowledged: string[] = [];
   #isScheduled = false;
   /** The connection has not taken the last write yet. */
   #isFull = false;
@@ -79,33 +82,19 @@ export class EventStream implements ClientSession, UserConnection {
     return isWritable;
   }
 
-  send(frame: string): void {
-    if (this.isEnded) return;
-    const messageId = EventTexts.messageIdOf(frame);
-    if (messageId !== undefined) this.#unacknowledged.push(messageId);
-    this.#write(this.#texts.of(frame));
-    if (this.#texts.isIdTooLong) this.close(0, 'the topic has gained many partitions or segments: connect again');
-    else if (this.#texts.isAtEnd) this.#end();
-  }
-
-  /** Its reader has text frames. */
-  sendBinary(): void {}
-
-  /** Acknowledgements wait for as long as the handler is not ready. */
-  hold(): void {}
-
-  release(): void {
-    if (this.#unacknowledged.length > 0) this.#write('');
+  /** Several partitions may report the same gap. */
+  sendGap(): void {
+    if (!this.#unwritten.endsWith(gapEvent)) this.send(gapEvent);
   }
 
   /** A client that has gone answers with a reset. */
   probe(): void {
-    if (this.#unwritten === '') this.#write(heartbeat);
+    if (this.#unwritten === '') this.send(heartbeat);
   }
 
   close(_code: number, reason: string): void {
-    this.#write(octets(closedEvent(reason)));
-    this.#end();
+    this.send(octets(closedEvent(reason)));
+    this.end();
   }
 
   /** For a stream that is refused: the connection carries the refusal, and perhaps further requests. */
@@ -116,10 +105,11 @@ export class EventStream implements ClientSession, UserConnection {
 
   #beat(): void {
     this.#timer = this.#host.clock.after(this.#host.limits.pingMs, () => this.#beat());
-    this.#write(this.#unwritten === '' ? heartbeat : '');
+    this.send(this.#unwritten === '' ? heartbeat : '');
   }
 
-  #write(text: string): void {
+  /** Takes octets: see answer-frames.ts. */
+  send(text: string): void {
     if (this.isEnded) return;
     this.#unwritten += text;
     if (this.#isScheduled) return;
@@ -140,11 +130,10 @@ export class EventStream implements ClientSession, UserConnection {
     this.#charge(this.#unwritten.length + (this.#isFull ? response.writableLength : 0));
     if (this.isEnded) return void this.#finish(response);
     if (this.#unwritten !== '') return;
-    while (this.#unacknowledged.length > 0 && this.handler?.isReady)
-      this.handler.message(Buffer.from(JSON.stringify({ messageIds: this.#unacknowledged.splice(0, idsPerCommandMax) })));
+    this.reader?.written();
     if (!this.#isWriteRefused) return;
     this.#isWriteRefused = false;
-    this.handler?.writable();
+    this.reader?.writable();
   }
 
   #charge(bytes: number): void {
@@ -154,13 +143,12 @@ export class EventStream implements ClientSession, UserConnection {
     else if (change < 0) this.memory.release(-change);
   }
 
-  #end(): void {
+  end(): void {
     if (this.isEnded) return;
     this.isEnded = true;
     this.#timer?.cancel();
-    this.#unacknowledged = [];
     // The reader may be in the middle of a delivery.
-    this.#host.clock.endOfTurn(() => this.handler?.closed());
+    this.#host.clock.endOfTurn(() => this.reader?.close());
     this.onEnded?.();
   }
 
@@ -173,7 +161,7 @@ export class EventStream implements ClientSession, UserConnection {
   }
 
   readonly #gone = (): void => {
-    this.#end();
+    this.end();
     this.#timer?.cancel();
     this.#unwritten = '';
     this.memory.close();

@@ -31,6 +31,20 @@ t.test('bad requests and foreign pages → refused with the cause', async (t) =>
   t.equal(response.headers['access-control-allow-origin'], 'https://app.example');
 });
 
+t.test('a new stream → its first id has data, which the npm package eventsource needs', async (t) => {
+  const { base } = await frontEndUnderTest(t);
+  const stream = await listen(t, base, 't');
+  await stream.started();
+  t.match(stream.raw, /event: position\nid: .+\ndata: {}\n\n/);
+});
+
+t.test('the permissions cannot be read → an EventSource is told to retry', async (t) => {
+  const { base, broker } = await frontEndUnderTest(t);
+  broker.gate.check = () => Promise.reject(new DaybookError('METADATA_UNAVAILABLE', 'later', 'it is away'));
+  const source = await listen(t, base, 't', { accept: 'text/event-stream' });
+  t.match([source.status, await source.all()], [200, [{ event: 'closed' }]]);
+});
+
 t.test('the topic has no owner for now → an EventSource is told to retry, and others get 503', async (t) => {
   const { base, broker } = await frontEndUnderTest(t);
   broker.owner = () => Promise.reject(new DaybookError('TOPIC_UNAVAILABLE', 'never', 'it is moving'));

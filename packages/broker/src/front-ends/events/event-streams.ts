@@ -1,29 +1,50 @@
 import type { Watch } from '@daybook/metadata';
 import type { TopicName } from '@daybook/proto';
+import { authErrors } from '../../common/contract/auth-errors.js';
+import { topicErrors } from '../../common/contract/errors.js';
+import type { SubscribeOptions } from '../../common/contract/topic.js';
 import { allOf } from '../../common/contract/watches.js';
+import { parseFilter } from '../../common/filters/parse-filter.js';
 import { activeSegments } from '../../common/rules/segment-layout.js';
+import { ClientOrigins } from '../routing/client-origins.js';
+import { parseReaderStart } from '../routing/history/reader-start.js';
+import { PeerOwner } from '../routing/peers/peer-owner.js';
+import { isOrigin } from '../routing/topic-origin.js';
+import { topicSetOf } from '../routing/topic-sets.js';
 import type { ClientConnections } from '../shared/client-connections.js';
 import { closeCodes } from '../shared/close-codes.js';
 import { Refused } from '../shared/error-mapping.js';
 import type { BodyWriter, EventRequest, EventService } from '../shared/event-request.js';
-import { findPartitioned } from '../shared/scalable-for-client.js';
-import { clientHasLeft } from '../websocket/abandoned-handshakes.js';
-import { GuestPass } from '../websocket/guest-pass.js';
+import { onceMoreWithoutOwner } from '../shared/forward.js';
+import { findPartitioned, layoutForClient } from '../shared/scalable-for-client.js';
 import { awaitHandshakeTurn } from '../websocket/handshake.js';
-import type { OpenedSession, SessionOpener, SessionOpenerParts } from '../websocket/session-opener.js';
+import type { SessionOpenerParts } from '../websocket/session-opener.js';
 import { SessionRights } from '../websocket/session-rights.js';
+import { readerRules } from '../websocket/session-rules.js';
+import { EventReader } from './event-reader.js';
 import { EventStream, type StreamHost } from './event-stream.js';
-import { partitionsMax } from './event-texts.js';
 
-export interface EventStreamsParts extends Pick<SessionOpenerParts, 'broker' | 'clock' | 'logger' | 'limits' | 'users'> {
-  readonly opener: SessionOpener;
+export interface EventStreamsParts extends Pick<SessionOpenerParts, 'broker' | 'clock' | 'random' | 'logger' | 'limits' | 'peers' | 'users'> {
   readonly clients: ClientConnections;
 }
 
-const readerParameters = 'receiverQueueSize=200&tellStart=true&gapNotices=true&positionNotices=true&endNotice=true';
+/** Each has a place in every event's id, and a reconnect brings that back in a header. */
+const partitionsMax = 128;
+const readerOptions = {
+  type: 'Exclusive',
+  isDurable: false,
+  consumerName: undefined,
+  priorityLevel: 0,
+  negativeAckDelayMs: 0,
+  ackTimeoutMs: 0,
+  flow: { kind: 'window', size: 200 },
+  hasGapNotices: true,
+  hasPositionNotices: true,
+  hasEndNotice: true,
+} satisfies Partial<SubscribeOptions>;
 const shuttingDown = 'the broker is shutting down: connect again';
 
-/** Serves server-sent events from the readers of the WebSocket front end, under the same rights and limits. */
+/** Serves server-sent events from readers, under the rights and limits of a WebSocket. */
 export class EventStreams implements EventService {
   readonly #parts: EventStreamsParts;
   readonly #host: StreamHost;
@@ -36,11 +57,11 @@ export class EventStreams implements EventService {
   }
 
   async open(request: EventRequest): Promise<BodyWriter> {
-    const { opener, users, clock, limits } = this.#parts;
+    const { users, clock, limits } = this.#parts;
     const { topic, identity, caller, socket } = request;
-    const url = readerUrlOf(request);
+    if (request.parameters.filter?.trim()) parseFilter(request.parameters.filter);
     await awaitHandshakeTurn(users, clock, identity, limits.handshakeMs);
-    if (socket.destroyed) throw clientHasLeft();
+    if (socket.destroyed) throw new Refused(400, 'the client has left');
     const stream = new EventStream(this.#host, socket, caller, topic.tenant);
     const held: Watch[] = [];
     stream.onEnded = () => {
@@ -52,16 +73,17 @@ export class EventStreams implements EventService {
       users.add(identity, stream);
       held.push(users.occupy(identity, 'sessions'));
       await this.#checkPartitions(topic);
-      await opener.open({
-        ...{ url, identity, isFromBroker: false, tracksOrigins: false },
-        sessionFor: () => stream,
-        hasLeft: () => socket.destroyed || this.#isClosed,
-        onLeft: () => ({ stop: () => {} }),
-        opened: (_, opened) => held.push(...this.#opened(request, stream, opened)),
-      });
+      const reader = await onceMoreWithoutOwner(() => this.#attach(request, stream));
+      if (this.#isClosed) stream.close(closeCodes.goingAway, shuttingDown);
+      if (stream.isEnded) reader.close();
+      else {
+        stream.reader = reader;
+        held.push(...this.#register(request, stream));
+        reader.begin(request);
+      }
     } catch (error) {
       stream.abandon();
-      throw opener.refusalOf(error, url);
+      throw topicErrors.BEING_LOADED.is(error) ? new Refused(503, error.message, error.code) : error;
     }
     return (response) => stream.begin(response);
   }
@@ -72,35 +94,67 @@ export class EventStreams implements EventService {
   }
 
   async #checkPartitions(topic: TopicName): Promise<void> {
-    const { layout, partitions = 0 } = (topic.partition === undefined && (await findPartitioned(this.#parts.broker, topic))) || {};
+    const { broker } = this.#parts;
+    if (topic.partition !== undefined && !(await broker.topics.exists(topic))) throw topicErrors.NOT_FOUND(topic.full);
+    const { layout, partitions = 0 } = (topic.partition === undefined && (await findPartitioned(broker, topic))) || {};
     if ((layout === undefined ? partitions : activeSegments(layout).length) > partitionsMax)
       throw new Refused(400, `An event stream can follow at most ${partitionsMax} partitions or segments: read this topic over WebSocket`);
   }
 
-  /** Returns what has to be stopped with the stream. */
-  #opened({ identity, caller, socket }: EventRequest, stream: EventStream, { handler, rules, uses }: OpenedSession): Watch[] {
-    const { broker, logger, clients } = this.#parts;
-    if (this.#isClosed) stream.close(closeCodes.goingAway, shuttingDown);
-    // An empty topic that is terminated has ended it already.
-    if (stream.isEnded) {
-      handler.closed();
-      return [];
+  async #attach(request: EventRequest, stream: EventStream): Promise<EventReader> {
+    const { broker, clock, random, logger, limits, peers } = this.#parts;
+    const { topic, caller, parameters } = request;
+    const given = parameters.messageId?.split(',') ?? [];
+    const presented = given.filter(isOrigin);
+    const messageId = presented.length === 0 ? parameters.messageId : given.filter((part) => !isOrigin(part)).join(',');
+    const { initial, partitionStarts, search } = parseReaderStart({ ...parameters, messageId });
+    const isScalable = (await layoutForClient(broker, topic, caller)) !== undefined;
+    const topics = await topicSetOf(broker, { topic, deadLetterTopic: undefined });
+    const subscription = `reader-${Buffer.from(random.bytes(5)).toString('hex')}`;
+    const reader = new EventReader(
+      {
+        broker,
+        clock,
+        logger,
+        topic,
+        spread: topics && { topics, isScalable },
+        ownerAt: async (brokerId) => new PeerOwner(await peers.connectionTo(brokerId), undefined),
+        subscribe: { ...readerOptions, subscription, caller, initial, filter: parameters.filter, hasHadTurn: topics === undefined },
+        partitionStarts,
+        search,
+        // A broker of the previous release would refuse an id with an origin.
+        origins: presented.length > 0 || broker.features.supports('readerPositions') ? new ClientOrigins(presented) : undefined,
+        isReader: true,
+      },
+      stream,
+    );
+    try {
+      const likelyOwner = topics === undefined ? peers.brokerServing(topic) : undefined;
+      await reader.consumer.open({ create: true, patienceMs: limits.handshakeMs, likelyOwner, isOver: () => stream.isEnded || this.#isClosed });
+    } catch (error) {
+      // It has been created in this very moment.
+      if (topicErrors.IS_PARTITIONED.is(error) && topics === undefined) return this.#attach(request, stream);
+      throw error;
     }
-    stream.handler = handler;
+    if (!reader.consumer.isOriginReset) return reader;
+    reader.close();
+    stream.sendGap();
+    return this.#attach({ ...request, parameters: { ...parameters, messageId: 'earliest' } }, stream);
+  }
+
+  /** Returns what has to be stopped with the stream. */
+  #register({ topic, identity, caller, socket }: EventRequest, stream: EventStream): Watch[] {
+    const { broker, clients } = this.#parts;
     this.#streams.add(stream);
     clients.add(socket, {
       caller,
-      uses: () => uses,
+      uses: () => [{ kind: 'reader', topic: topic.full, subscription: undefined, name: undefined }],
       disconnect: () => stream.close(closeCodes.serviceRestart, 'an operator has closed this connection'),
     });
-    const pass = new GuestPass({ gate: broker.gate, session: stream, logger, identity, renewed: () => {} });
-    return [new SessionRights(broker.gate, stream, identity, rules), { stop: () => pass.end() }];
+    const token = broker.gate.watch(identity, (why) => {
+      broker.gate.audit.refused({ caller, action: 'stay-connected' }, authErrors.REFUSED);
+      stream.close(closeCodes.policyViolation, why);
+    });
+    return [token, new SessionRights(broker.gate, stream, identity, readerRules(topic))];
   }
-}
-
-/** It has no token, because it may be logged. */
-function readerUrlOf({ topic, parameters }: EventRequest): string {
-  const path = [topic.isScalable ? 'topic' : topic.domain, topic.tenant, topic.namespace, topic.local].map(encodeURIComponent).join('/');
-  const given = Object.entries(parameters).flatMap(([name, value]) => (value === undefined ? [] : `&${name}=${encodeURIComponent(value)}`));
-  return `/ws/v2/reader/${path}?${readerParameters}${given.join('')}`;
 }

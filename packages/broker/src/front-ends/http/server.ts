@@ -13,6 +13,7 @@ import type { ClientConnections } from '../shared/client-connections.js';
 import { type ConnectionLimits, listenBacklog } from '../shared/connection-limits.js';
 import { withoutQuery } from '../shared/credentials.js';
 import { type Refused, statusOf } from '../shared/error-mapping.js';
+import { closedEvent, eventHeaders, isEventSource, retryField } from '../shared/event-request.js';
 import { clientHeaders, clientOf } from '../shared/forward.js';
 import { parseQuery, parseRequestTarget } from '../shared/request-target.js';
 import { admit } from './admit.js';
@@ -79,8 +80,9 @@ export function createHttpServer(options: HttpServerOptions): HttpServer {
   };
   const settings = { IncomingMessage: Request, requestTimeout: requestMs, keepAliveTimeout: keepAliveMs };
   const server = createServer(settings, (request, response) => {
-    const inTurn = (): void =>
-      void takeTurn(options.clock, `address ${request.socket.remoteAddress}`, requestCpuMs).then(() => answer(request, response));
+    // While it closes, Fastify responds with 503 by itself.
+    const serve = (): unknown => (!server.listening && isEventSource(request) ? request.socket.destroy() : answer(request, response));
+    const inTurn = (): void => void takeTurn(options.clock, `address ${request.socket.remoteAddress}`, requestCpuMs).then(serve);
     // A pipelined request waits for the response before it, so a connection holds one response at a time.
     if (response.socket === null) response.once('socket', inTurn);
     else inTurn();
@@ -252,7 +254,7 @@ function clientFault(error: unknown): Answer | undefined {
 
 function send(reply: FastifyReply, answer: Answer, { access, memory, gate }: HttpServerOptions): FastifyReply {
   auditRequest(gate.audit, reply.request, answer);
-  const { status, headers, body } = forUserAgent(answer, reply.request.headers['user-agent']);
+  const { status, headers, body } = forUserAgent(forEventSource(answer, reply.request.raw), reply.request.headers['user-agent']);
   const allHeaders = { ...headers, ...access.headers(reply.request.headers) };
   if (answer.writeBody !== undefined) {
     answer.writeBody(reply.hijack().raw.writeHead(status, { ...allHeaders, connection: 'close' }));
@@ -266,6 +268,13 @@ function send(reply: FastifyReply, answer: Answer, { access, memory, gate }: Htt
   if (body !== undefined && !(body instanceof IncomingMessage)) chargeResponse(reply.request, reply.raw, memory, body.length);
   // With a body Fastify would add a content type: an empty one has none.
   return reply.code(status).send(body === '' ? undefined : body);
+}
+
+/** An outage must not end an `EventSource`. One that resumes can also meet its own dead connection, or many others, at a limit. */
+function forEventSource(answer: Answer, request: IncomingMessage): Answer {
+  const isPassing = answer.status >= 500 || (answer.status === 429 && request.headers['last-event-id'] !== undefined);
+  if (!isPassing || !isEventSource(request)) return answer;
+  return { status: 200, headers: eventHeaders, body: retryField + closedEvent(answer.error?.message ?? 'see the log of the broker') };
 }
 
 /** Bytes that are no HTTP request. */

@@ -1,21 +1,21 @@
 import type { TopicName } from '@daybook/proto';
 import { LazyMap } from '@daybook/runtime/internal';
-import { originKey } from './topic-origin.js';
+import { identityIn, originKey } from './topic-origin.js';
 
 /** The origins that a client has presented or been told on one connection. See `topic-origin.ts`. */
 export class ClientOrigins {
   /** Most clients have one topic, which needs no map. */
   #last = '';
   readonly #earlier = new LazyMap<string, string>();
-  /** The name hashes of the presented origins: one, or a set. */
-  readonly #names: ReadonlySet<string> | string | undefined;
+  /** The topics of the presented origins: see {@link topicIn}. */
+  readonly #topics: readonly string[];
   #toldCount = 0;
-  #confirmedCount = 0;
-  #changedCount = 0;
+  #isConfirmed = false;
+  #isChanged = false;
 
   constructor(presented: readonly string[]) {
     for (const origin of presented) this.#set(origin);
-    this.#names = presented.length > 1 ? new Set(presented.map(nameIn)) : presented.map(nameIn)[0];
+    this.#topics = presented.length > 1 ? [...new Set(presented.map(topicIn))] : presented.map(topicIn);
   }
 
   /** Empty if the client has none for this topic. */
@@ -25,8 +25,8 @@ export class ClientOrigins {
 
   /** Whether the client has consumed this topic before, but not this partition of it. */
   isNewPartition(topic: TopicName): boolean {
-    const [names, key] = [this.#names, originKey(topic)];
-    return this.#get(key) === '' && (typeof names === 'object' ? names.has(nameIn(key)) : names === nameIn(key));
+    const key = originKey(topic);
+    return this.#get(key) === '' && this.#topics.some((one) => one.startsWith(nameIn(key)));
   }
 
   forget(topic: TopicName): void {
@@ -37,17 +37,17 @@ export class ClientOrigins {
 
   told(origin: string, isChanged: boolean): void {
     this.#toldCount++;
-    if (isChanged) this.#changedCount++;
-    else if (this.#get(keyIn(origin)) !== '') this.#confirmedCount++;
+    this.#isChanged ||= isChanged;
+    this.#isConfirmed ||= this.#get(keyIn(origin)) !== '' || this.#topics.includes(topicIn(origin));
     this.#set(origin);
   }
 
   /**
    * Whether the client's message ids are foreign, once all `topicsCount` topics are attached. One confirmed origin
-   * vouches for topics that are gone, because a cluster never reuses a ledger id.
+   * vouches for topics and segments that are gone, because a cluster never reuses a ledger id.
    */
   isReset(topicsCount: number): boolean {
-    return this.#changedCount > 0 || (this.#names !== undefined && this.#confirmedCount === 0 && this.#toldCount >= topicsCount);
+    return this.#isChanged || (this.#topics.length > 0 && !this.#isConfirmed && this.#toldCount >= topicsCount);
   }
 
   #get(key: string): string {
@@ -63,6 +63,11 @@ export class ClientOrigins {
 
 function keyIn(origin: string): string {
   return origin.slice(0, origin.indexOf('~'));
+}
+
+/** The name and the identity of the origin's topic. */
+function topicIn(origin: string): string {
+  return nameIn(origin) + identityIn(origin);
 }
 
 function nameIn(originOrKey: string): string {

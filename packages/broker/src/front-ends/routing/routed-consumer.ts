@@ -22,6 +22,7 @@ import { acrossPartitions, findStart, type ReaderStart, type StartSearch } from 
 import { StoredTopic } from './history/stored-topic.js';
 import { MessageSources } from './message-sources.js';
 import { PermitPool } from './permit-pool.js';
+import type { TopicStart } from './reader-position.js';
 import { type Opening, Routes, type RoutesOptions, type RoutesUser } from './routes.js';
 import type { SegmentConsumer } from './segment-set.js';
 import { SubscriptionCommands } from './subscription-commands.js';
@@ -56,11 +57,7 @@ export interface RoutedConsumerOptions extends RoutesOptions {
   readonly isForPeer?: boolean;
 }
 
-export interface TopicStart {
-  readonly topic: TopicName;
-  readonly start: InitialPosition;
-}
-
+/** The events of a consumer or reader. Each front end encodes them, and so does a connection to another broker. */
 export interface ConsumerClient {
   /** Deliveries from other brokers that are already in flight still arrive while this is false. */
   readonly isWritable: boolean;
@@ -80,7 +77,7 @@ export interface ConsumerClient {
   /** The whole topic is terminated, and all of it was delivered. */
   reachedEnd?(): void;
   /** {@link RoutedConsumer.isReady} may have turned true. */
-  resume(): void;
+  resume?(): void;
   ended(ending: Ending): void;
 }
 
@@ -419,6 +416,11 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
     else within(this.#options.clock, unsubscribeWaitMaxMs, this.#pendingUnsubscribe).then(closeRoutes, closeRoutes);
   }
 
+  /** Ends it because of an error. */
+  fail(error: unknown): void {
+    this.#routes.fail(error);
+  }
+
   /** @internal For the routes, as are the public members below. */
   get isWritable(): boolean {
     return !this.#isClosed && this.#client.isWritable;
@@ -464,7 +466,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
 
   attached(consumer: PartitionConsumer): void {
     if (this.#sources === undefined && this.#pool !== undefined && this.#pool.available > 0) consumer.permit(this.#pool.available);
-    this.#client.resume();
+    this.#client.resume?.();
   }
 
   deliver(route: ConsumerRoute, deliveries: readonly Delivery[]): void {
@@ -573,7 +575,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
     this.#pendingCount += count;
     return work.finally(() => {
       this.#pendingCount -= count;
-      this.#client.resume();
+      this.#client.resume?.();
     });
   }
 }

@@ -106,7 +106,7 @@ export class Routes<R extends Route> {
   lost(route: R, ending: Ending): void {
     if (this.#isClosed || !this.all.includes(route)) return;
     const isDeleted = ending.kind === 'topicDeleted' || ending.kind === 'subscriptionDeleted';
-    if (ending.kind === 'moved') this.#reattach(route).catch((error: unknown) => this.#fail(error));
+    if (ending.kind === 'moved') this.#reattach(route).catch((error: unknown) => this.fail(error));
     else if (isDeleted && !this.#user.needsEveryTopic) this.#drop(route, ending);
     else this.#end(ending);
   }
@@ -177,7 +177,7 @@ export class Routes<R extends Route> {
     this.close(true);
   }
 
-  #fail(error: unknown): void {
+  fail(error: unknown): void {
     const { logger, topic } = this.#options;
     const isExpected = error instanceof DaybookError || error instanceof Refused;
     if (!isExpected) logger.error({ error, topic: topic.full }, 'a session could not be attached to its topic');
@@ -212,14 +212,14 @@ export class Routes<R extends Route> {
   }
 
   #notAdded(route: R, error: unknown): void {
-    if (this.#user.needsEveryTopic) return void this.#fail(error);
+    if (this.#user.needsEveryTopic) return void this.fail(error);
     this.#remove(route);
     this.#refreshFailed(error);
   }
 
   #refreshFailed(error: unknown): void {
     if (error instanceof DaybookError && error.retry === 'later') void this.#refreshLater();
-    else this.#fail(error);
+    else this.fail(error);
   }
 
   async #refreshLater(): Promise<void> {
@@ -241,7 +241,7 @@ export class Routes<R extends Route> {
   }
 
   #afterGrant(attach: () => Promise<unknown>): void {
-    this.#user.firstTopicGranted?.then(attach).catch((error: unknown) => this.#fail(error));
+    this.#user.firstTopicGranted?.then(attach).catch((error: unknown) => this.fail(error));
   }
 
   async #attachAll(routes: readonly R[], how: Opening): Promise<string | undefined> {

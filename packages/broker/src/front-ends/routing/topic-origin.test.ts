@@ -5,17 +5,25 @@ import { TopicOrigin } from './topic-origin.js';
 const at = (entryId: number) => ({ ledgerId: 7, entryId });
 
 /** An owner of a topic whose only ledger was created at the time 5,000, and written at 6,000. */
-function ownerWith({ wallMs = 7000, markDelete = at(0), storedMark = markDelete }): Promise<TopicOrigin> {
+function ownerWith({ wallMs = 7000, markDelete = at(0), storedMark = markDelete, subscribedMs = 0 }): Promise<TopicOrigin> {
   const ledger = { ledgerId: 7, lastStamp: { storedAtMs: 6000 } };
   const log = {
     properties: new Map(),
     cursors: new Map([['s', { storedMark }]]),
     ledger: () => ledger,
+    previous: () => at(9),
     ledgers: () => [ledger],
     countBetween: (after, upTo) => Math.max(0, upTo.entryId - after.entryId),
   };
-  const topic = { name: parseTopicName('t'), lastPosition: at(9), storage: { log }, markDeleteOf: () => markDelete };
-  return TopicOrigin.of({ broker: { ledgerMetadata: async () => ({ createdAtMs: 5000 }) }, clock: { wallMs: () => wallMs } }, topic);
+  const topic = {
+    name: parseTopicName('t'),
+    lastPosition: at(9),
+    storage: { log },
+    markDeleteOf: () => markDelete,
+    subscriptionCreatedMs: () => subscribedMs,
+  };
+  const broker = { ledgerMetadata: async () => ({ createdAtMs: 5000 }), features: { supports: () => true } };
+  return TopicOrigin.of({ broker, clock: { wallMs: () => wallMs } }, topic);
 }
 
 t.test('a subscription that has lost its last acknowledgements is the same, and one that was moved back is not', async (t) => {
@@ -25,6 +33,7 @@ t.test('a subscription that has lost its last acknowledgements is the same, and 
 });
 
 t.test('the origin of an owner whose clock is behind stays valid', async (t) => {
-  const origin = (await ownerWith({ wallMs: 1000 })).issue('s');
-  t.ok(await (await ownerWith({})).continues(origin));
+  const origin = (await ownerWith({ wallMs: 1000, subscribedMs: 6500 })).issue('s');
+  const next = await ownerWith({ subscribedMs: 6500 });
+  t.same([await next.continues(origin), next.isSubscriptionReplaced('s', origin)], [true, false]);
 });

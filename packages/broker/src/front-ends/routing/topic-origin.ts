@@ -1,19 +1,21 @@
 import { createHash } from 'node:crypto';
 import { ledgerErrors } from '@daybook/ledger';
-import { type LedgerId, type Position, partitionedTopicOf, type TopicName } from '@daybook/proto';
+import { type EntryId, type LedgerId, type Position, partitionedTopicOf, type TopicName } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
 import type { BrokerApi } from '../../common/contract/broker.js';
 import type { Topic } from '../../common/contract/topic.js';
 import { beforeAll } from '../../storage/managed-ledger-api.js';
-import { createdKey } from '../../topics/base/log-properties.js';
+import { createdKey, incarnationKey } from '../../topics/base/log-properties.js';
 
 /*
  * Message ids are unique only within one history of one cluster. An origin identifies that history for one topic or
  * partition, as `NAME.PARTITION~INCARNATION.LEDGER.TIME.MARK`:
  *
- * - NAME and INCARNATION are hashes: of the topic's name, and of the cluster's identity with the topic's creation time.
- * - LEDGER is the newest ledger that the client may have messages from, and TIME is when the owner said so. A copy of the
- *   cluster's files has the same incarnation and reuses ledger ids, but creates those ledgers after that time.
+ * - NAME is a hash of the topic's name. INCARNATION is the topic's identity, which all partitions share, and a hash of the log's
+ *   creation time, which tells a restored or recreated partition from the earlier one.
+ * - LEDGER is the newest ledger that the client may have messages from. TIME is the owner's, or any later one that the log and the
+ *   subscription have recorded, so a clock that is behind causes no reset. A copy of the cluster's files has the same incarnation
+ *   and reuses ledger ids, but creates those ledgers after that time.
  * - MARK is the subscription's stored mark-delete position, in two fields. The client may never have seen the messages before it.
  *   A crash loses recent acknowledgements, but never moves the subscription behind this position.
  */
@@ -24,6 +26,7 @@ export function isOrigin(text: unknown): text is string {
   return typeof text === 'string' && originPattern.test(text);
 }
 
+const identityLength = 6;
 const keys = new WeakMap<TopicName, string>();
 const ofTopics = new WeakMap<Topic, TopicOrigin>();
 
@@ -39,15 +42,28 @@ export async function clusterIdentity(broker: BrokerApi): Promise<string> {
   return hash(JSON.stringify([await broker.instanceId?.(), broker.clusterName]), 11);
 }
 
+/** Names one incarnation of a topic in one cluster. */
+export async function topicIdentity(broker: BrokerApi, incarnation: string | undefined): Promise<string> {
+  return hash(JSON.stringify([await clusterIdentity(broker), incarnation]), identityLength);
+}
+
+export function identityIn(origin: string): string {
+  return origin.slice(origin.indexOf('~') + 1).slice(0, identityLength);
+}
+
+/** The text before LEDGER. `previous` is the previous release's, whose INCARNATION differs between partitions. */
+type Prefixes = Readonly<Record<'current' | 'previous', string>>;
+
 /** Issues and checks the origins of a persistent topic on its owner. All of its consumers share one. */
 export class TopicOrigin {
-  readonly #broker: Pick<BrokerApi, 'ledgerMetadata'>;
+  readonly #broker: BrokerApi;
   readonly #clock: Clock;
   readonly #topic: Topic;
   readonly #cluster: string;
-  /** The creation time that {@link #prefix} was made from. */
+  readonly #identity: string;
+  /** The creation time that {@link #prefixes} were made from. */
   #created: string | undefined;
-  #knownPrefix: string | undefined;
+  #knownPrefixes: Prefixes | undefined;
   /** Of the ledger that was last asked for, so that a crowd of returning clients costs one read. */
   #creation: { readonly ledgerId: LedgerId; readonly atMs: Promise<number> } | undefined;
 
@@ -56,40 +72,47 @@ export class TopicOrigin {
   }
 
   static async of(parts: { broker: BrokerApi; clock: Clock }, topic: Topic): Promise<TopicOrigin> {
-    const cluster = await clusterIdentity(parts.broker);
-    const origin = ofTopics.get(topic) ?? new TopicOrigin(parts, topic, cluster);
+    const { broker } = parts;
+    const whole = topic.name.partition === undefined ? undefined : await broker.partitionedTopics.find(partitionedTopicOf(topic.name));
+    const identity = await topicIdentity(broker, whole?.incarnation ?? topic.storage.log.properties.get(incarnationKey));
+    const cluster = await clusterIdentity(broker);
+    const origin = ofTopics.get(topic) ?? new TopicOrigin(parts, topic, cluster, identity);
     ofTopics.set(topic, origin);
     return origin;
   }
 
-  private constructor({ broker, clock }: { broker: BrokerApi; clock: Clock }, topic: Topic, cluster: string) {
+  private constructor({ broker, clock }: { broker: BrokerApi; clock: Clock }, topic: Topic, cluster: string, identity: string) {
     this.#broker = broker;
     this.#clock = clock;
     this.#topic = topic;
     this.#cluster = cluster;
+    this.#identity = identity;
   }
 
-  get #prefix(): string {
+  get #prefixes(): Prefixes {
     const created = this.#topic.storage.log.properties.get(createdKey);
-    if (created !== this.#created) this.#knownPrefix = undefined;
+    if (created === this.#created && this.#knownPrefixes !== undefined) return this.#knownPrefixes;
+    const [key, ofLog] = [originKey(this.#topic.name), hash(JSON.stringify([this.#cluster, created]), 11)];
     this.#created = created;
-    this.#knownPrefix ??= `${originKey(this.#topic.name)}~${hash(JSON.stringify([this.#cluster, created]), 11)}.`;
-    return this.#knownPrefix;
+    this.#knownPrefixes = { current: `${key}~${this.#identity}${ofLog.slice(identityLength)}.`, previous: `${key}~${ofLog}.` };
+    return this.#knownPrefixes;
   }
 
   /** Covers every message up to the end of the newest ledger. */
   issue(subscription: string): string {
-    const { ledgerId } = this.#topic.lastPosition;
+    const { ledgerId, entryId } = this.#topic.lastPosition;
     const { log } = this.#topic.storage;
     const mark = log.cursors.get(subscription)?.storedMark ?? beforeAll;
-    // An earlier owner, whose clock may be ahead, can have created that ledger.
-    const issuedMs = Math.max(Math.ceil(this.#clock.wallMs()), log.ledger(ledgerId)?.lastStamp?.storedAtMs ?? 0);
-    return `${this.#prefix}${ledgerId.toString(36)}.${issuedMs.toString(36)}.${mark.ledgerId.toString(36)}.${mark.entryId.toString(36)}`;
+    const { lastStamp } = log.ledger(log.previous({ ledgerId, entryId: (entryId + 1) as EntryId }).ledgerId) ?? {};
+    const recordedMs = Math.max(lastStamp?.storedAtMs ?? 0, this.#topic.subscriptionCreatedMs?.(subscription) ?? 0);
+    const issuedMs = Math.ceil(Math.max(this.#clock.wallMs(), recordedMs));
+    const prefix = this.#prefixes[this.#broker.features.supports('readerPositions') ? 'current' : 'previous'];
+    return `${prefix}${ledgerId.toString(36)}.${issuedMs.toString(36)}.${mark.ledgerId.toString(36)}.${mark.entryId.toString(36)}`;
   }
 
   /** Whether the message ids of an earlier origin mean the same messages here. */
   async continues(origin: string): Promise<boolean> {
-    if (!origin.startsWith(this.#prefix)) return false;
+    if (!origin.startsWith(this.#prefixes.current) && !origin.startsWith(this.#prefixes.previous)) return false;
     const { ledgerId, issuedMs } = fieldsOf(origin);
     const ledgers = this.#topic.storage.log.ledgers();
     if (ledgerId > (ledgers.at(-1)?.ledgerId ?? ledgerId)) return false;

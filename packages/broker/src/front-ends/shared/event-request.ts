@@ -1,4 +1,4 @@
-import type { ServerResponse } from 'node:http';
+import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { TopicName } from '@daybook/proto';
 import type { Identity } from '../../common/contract/gate.js';
@@ -10,8 +10,10 @@ export interface EventRequest {
   readonly identity: Identity;
   readonly caller: Caller;
   readonly socket: Socket;
+  /** The client has sent `Last-Event-ID`. */
+  readonly isResumed: boolean;
   /** As the query of a WebSocket reader has them. */
-  readonly parameters: Readonly<Record<'messageId' | 'last' | 'startTime' | 'filter', string | undefined>>;
+  readonly parameters: Partial<Record<'messageId' | 'last' | 'startTime' | 'filter', string | undefined>>;
 }
 
 /** Writes the body of a response whose head is complete. */
@@ -27,6 +29,18 @@ export const endId = 'end';
 
 /** How soon an `EventSource` reconnects. */
 export const retryField = 'retry: 1000\n';
+export const eventsType = 'text/event-stream';
+/** The last header stops nginx from buffering. */
+export const eventHeaders: Readonly<Record<string, string>> = {
+  'content-type': `${eventsType}; charset=utf-8`,
+  'cache-control': 'no-store, no-transform',
+  'x-accel-buffering': 'no',
+};
+
+/** Such a client gives up after any status but 200. */
+export function isEventSource({ method, url, headers }: IncomingMessage): boolean {
+  return method === 'GET' && headers.accept?.includes(eventsType) === true && url?.startsWith('/topics/') === true;
+}
 
 /** Says why the broker ends a stream. */
 export function closedEvent(reason: string): string {

@@ -1,8 +1,8 @@
-import { batchMessagesMax, decodeMessageIdText, messageIdText, type Position, positionOf, protoErrors, type TopicName } from '@daybook/proto';
+import { batchMessagesMax, decodeMessageIdText, messageIdText, type Position, positionOf, protoErrors } from '@daybook/proto';
 import { type AnyMessageId, messageIdForms, parseAnyMessageId } from '@daybook/proto/browser';
 import { scanMessageId } from '@daybook/proto/internal';
 import type { ScanCursor } from '../../common/contract/scan.js';
-import type { InitialPosition, MessageIds } from '../../common/contract/topic.js';
+import type { MessageIds } from '../../common/contract/topic.js';
 import { base64Fault } from './strict-base64.js';
 
 /** A message as a client names it. */
@@ -53,12 +53,6 @@ function idOf({ ledgerId, entryId }: Position, partition: number, batchIndex: nu
 export function scanClientMessageId(frame: Buffer, from: number, to: number): ClientMessageId | undefined {
   const id = scanMessageId(frame, from, to);
   return id && idOf(id, id.partition, id.batchIndex, id.batchSize);
-}
-
-/** A reader's start, as its `messageId` parameter. */
-export function startText(start: InitialPosition, { partition = -1 }: TopicName): string {
-  if (typeof start !== 'object') return start;
-  return idText(start.position, partition);
 }
 
 export function idText({ ledgerId, entryId, batchIndexes: [batchIndex = -1] = [], batchSize = 0 }: MessageIds, partition: number): string {

@@ -1,5 +1,6 @@
-import { type EntryId, type KeyValue, type LedgerId, type MessageMetadata, messageIdText, partitionedTopicOf, type TopicName } from '@daybook/proto';
+import { type EntryId, type KeyValue, type LedgerId, messageIdText, partitionedTopicOf, type TopicName } from '@daybook/proto';
 import { isoTime } from '../../common/codecs/iso-time.js';
+import type { DeliveredMessage } from '../routing/delivery/delivery-writer.js';
 import { encryptionContext } from '../shared/encryption.js';
 import type { PublishRefusal } from './producer-frame.js';
 
@@ -85,19 +86,6 @@ export function startAnswer(place: string): string {
 
 /** The subscription begins where the client wanted. */
 export const seekAnswer = '{"seek":"done"}';
-
-/** What consumers and readers get of a message beside its payload. */
-export interface DeliveredMessage {
-  readonly messageId: string;
-  readonly properties: readonly KeyValue[];
-  readonly publishTimeMs: number;
-  readonly redeliveryCount: number;
-  /** 0: none. */
-  readonly eventTimeMs: number;
-  readonly partitionKey: string | undefined;
-  /** Of the entry. */
-  readonly metadata: MessageMetadata;
-}
 
 /** The order of the members is Pulsar's; `payload` is the second one, with its name. */
 export function deliveryText(message: DeliveredMessage, payload: string): string {

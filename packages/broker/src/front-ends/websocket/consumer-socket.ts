@@ -5,14 +5,15 @@ import type { WorkerNotice } from '../../common/contract/jobs.js';
 import type { Delivery, MessageIds } from '../../common/contract/topic.js';
 import { workOwner } from '../../common/contract/work.js';
 import { smallMessageBytes } from '../../common/memory/message-memory.js';
-import { type ConsumerClient, RoutedConsumer, type RoutedConsumerOptions, type TopicStart } from '../routing/routed-consumer.js';
+import { DeliveryQueue, isPacked } from '../routing/delivery/delivery-queue.js';
+import { ReaderPosition, type TopicStart } from '../routing/reader-position.js';
+import { type ConsumerClient, RoutedConsumer, type RoutedConsumerOptions } from '../routing/routed-consumer.js';
 import type { Opening } from '../routing/routes.js';
 import type { Ending, Question } from '../routing/topic-owner.js';
 import type { ClientReport } from '../routing/worker-routes.js';
 import { closeCodes } from '../shared/close-codes.js';
 import { Refused, statusOf } from '../shared/error-mapping.js';
-import type { ClientMessageId } from '../shared/message-id-text.js';
-import { startText } from '../shared/message-id-text.js';
+import { type ClientMessageId, idText } from '../shared/message-id-text.js';
 import {
   attachedNotice,
   caughtUpAnswer,
@@ -26,8 +27,7 @@ import {
   startAnswer,
 } from './answer-frames.js';
 import { type Command, scanAcknowledgements } from './command-frame.js';
-import { DeliveryQueue, isPacked } from './delivery-queue.js';
-import { DeliveryWriter } from './delivery-writer.js';
+import { FrameWriter } from './frame-writer.js';
 import { hasWrittenIds, withCompleteIds } from './history/written-ids.js';
 import { holds } from './holds.js';
 import { Responder } from './responder.js';
@@ -41,7 +41,6 @@ const directMax = 8;
 const reportedMax = 200_000;
 const foreignId = 'the message id is from another cluster, or from an earlier topic or subscription of this name';
 const notHeld = 'the consumer no longer holds the message: it was settled, has timed out, or came on an earlier connection';
-const unreadable = 'it is corrupt, or larger than 64 MiB when decompressed';
 
 export interface ConsumerSocketOptions extends SessionParts, RoutedConsumerOptions {
   /** Messages go out in binary frames. */
@@ -60,7 +59,7 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
   readonly #options: ConsumerSocketOptions;
   readonly #session: ClientSession;
   readonly #consumer: RoutedConsumer;
-  readonly #writer: DeliveryWriter;
+  readonly #writer: FrameWriter;
   /** Created when a delivery first needs it. */
   #unsent: DeliveryQueue | undefined;
   readonly #isWindowed: boolean;
@@ -75,27 +74,19 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
     this.#options = options;
     this.#session = options.session;
     this.#consumer = new RoutedConsumer(options, this);
-    this.#writer = new DeliveryWriter(options.session, options);
+    this.#writer = new FrameWriter(options.session, options);
     this.#isWindowed = options.subscribe.flow.kind === 'window';
   }
 
   get #queue(): DeliveryQueue {
-    const consumer = this.#consumer;
-    this.#unsent ??= new DeliveryQueue(
-      {
-        clock: this.#options.clock,
-        session: this.#session,
-        writer: this.#writer,
-        memory: this.#options.broker.memory.delivering,
-        drained: () => {
-          consumer.writable();
-          if (this.#isEndNoticeDue) this.reachedEnd();
-        },
-        unreadable: (topic, { entry, messagesCount }) => consumer.undeliverable(topic, [entry.position], unreadable, messagesCount),
-        failed: (error) => this.#commandFailed('delivery', error),
-      },
-      this.#isWindowed ? Number.POSITIVE_INFINITY : 0,
-    );
+    if (this.#unsent !== undefined) return this.#unsent;
+    const drained = (): void => {
+      this.#consumer.writable();
+      if (this.#isEndNoticeDue) this.reachedEnd();
+    };
+    const failed = (error: unknown): void => this.#commandFailed('delivery', error);
+    const parts = { consumer: this.#consumer, session: this.#session, writer: this.#writer, drained, failed };
+    this.#unsent = new DeliveryQueue(this.#options, parts, this.#isWindowed ? Number.POSITIVE_INFINITY : 0);
     return this.#unsent;
   }
 
@@ -152,11 +143,7 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
   }
 
   started(starts: readonly TopicStart[]): void {
-    if (!this.#options.isStartTold) return;
-    const places = starts.map(({ start, topic }) => startText(start, topic));
-    // Partitions that are added later are read from their beginning.
-    const all = this.#options.spread === undefined ? places : ['earliest', ...places.filter((place) => place !== 'earliest')];
-    this.#session.send(startAnswer(all.join(',')));
+    if (this.#options.isStartTold) this.#session.send(startAnswer(new ReaderPosition(starts, this.#options.spread !== undefined).text));
   }
 
   missed(): void {
@@ -165,7 +152,7 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
 
   /** After a move of the topic, the notice may cover messages that are still waiting here. */
   passed(topic: TopicName, position: Position): void {
-    if (this.#unsent?.isEmpty !== false) this.#session.send(positionNotice(startText({ position, isInclusive: false }, topic)));
+    if (this.#unsent?.isEmpty !== false) this.#session.send(positionNotice(idText(position, topic.partition ?? -1)));
   }
 
   reachedEnd(): void {

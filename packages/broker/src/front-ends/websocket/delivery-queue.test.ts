@@ -3,8 +3,8 @@ import { encodeMessage, joinBatch, parseTopicName } from '@daybook/proto';
 import { takeTurn } from '@daybook/runtime/internal';
 import t from 'tap';
 import { RawClient } from '../binary/testing/raw-client.js';
+import { DeliveryQueue } from '../routing/delivery/delivery-queue.js';
 import { frontEndUnderTest, rest, TestClient } from '../shared/testing/front-end-under-test.js';
-import { DeliveryQueue } from './delivery-queue.js';
 
 const topic = 'persistent/public/default/dense';
 const count = 12_000;
@@ -47,7 +47,7 @@ t.test('a batch waits for its slice → the queue has room; it waits for its cli
   const clock = { monoMs: () => 0, endOfTurn: (task) => turns.push(task) };
   let chargedBytes = 0;
   const session = { isWritable: false, memory: { take: (bytes) => (chargedBytes += bytes) } };
-  const queue = new DeliveryQueue({ clock, session, writer: { flush() {} }, failed: t.threw }, Number.POSITIVE_INFINITY);
+  const queue = new DeliveryQueue({ clock }, { session, writer: { flush() {} }, failed: t.threw }, Number.POSITIVE_INFINITY);
   await takeTurn(clock, 'other', 10);
   const message = { metadata: { messagesInBatch: 2, encryptionKeys: [] }, payload: Buffer.alloc(90) };
   queue.add(parseTopicName('t'), [{ entry: { payload: Buffer.alloc(100) }, message, messagesCount: 2 }]);
@@ -62,7 +62,7 @@ t.test('deliveries need a second step, whose slice is free → the queue reports
   let drainedCount = 0;
   const session = { isWritable: true, memory: { take() {}, release() {} } };
   const writer = { write: () => 400, flush() {} };
-  const queue = new DeliveryQueue({ clock, session, writer, drained: () => drainedCount++, failed: t.threw }, Number.POSITIVE_INFINITY);
+  const queue = new DeliveryQueue({ clock }, { session, writer, drained: () => drainedCount++, failed: t.threw }, Number.POSITIVE_INFINITY);
   const message = { metadata: { encryptionKeys: [] }, payload: Buffer.alloc(1) };
   queue.add(parseTopicName('t'), Array(3).fill({ entry: message, message, messagesCount: 1 }));
   t.same([queue.hasRoom, drainedCount], [false, 0]);

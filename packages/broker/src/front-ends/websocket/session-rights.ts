@@ -9,12 +9,12 @@ import type { ClientSession } from './session-socket.js';
 
 /** Closes a session when the permissions with which it was opened no longer hold. */
 export class SessionRights {
-  readonly #session: ClientSession;
+  readonly #session: Pick<ClientSession, 'caller' | 'close'>;
   readonly #identity: Identity;
   readonly #rules: readonly SessionRule[];
   readonly #watches: readonly Watch[];
 
-  constructor(gate: Gate, session: ClientSession, identity: Identity, rules: readonly SessionRule[]) {
+  constructor(gate: Gate, session: Pick<ClientSession, 'caller' | 'close'>, identity: Identity, rules: readonly SessionRule[]) {
     this.#session = session;
     this.#identity = identity;
     this.#rules = rules;

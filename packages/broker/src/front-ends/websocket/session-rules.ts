@@ -61,7 +61,7 @@ async function isOwnDefault(
   return true;
 }
 
-function readerRules(topic: TopicName): readonly SessionRule[] {
+export function readerRules(topic: TopicName): readonly SessionRule[] {
   const rules = ofReaders.get(topic) ?? [['consumer', { ...targetOf(topic), isReader: true }]];
   ofReaders.set(topic, rules);
   return rules;

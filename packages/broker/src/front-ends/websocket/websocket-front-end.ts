@@ -88,8 +88,8 @@ export class WebSocketFrontEnd implements SessionHost {
     };
   }
 
-  /** For server-sent events, which share the readers and the users' limits. */
-  get sessionParts(): Pick<MultiplexParts, 'opener' | 'users'> {
+  /** For server-sent events, which share the users' limits. */
+  get sessionParts(): Pick<MultiplexParts, 'users'> {
     return this.#multiplexParts;
   }
 

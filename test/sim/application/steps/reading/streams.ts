@@ -71,7 +71,7 @@ export class Stream {
       const { messageId: id, text, payload, key, properties } = JSON.parse(data);
       this.#trail.show(leg, { id, text: text ?? Buffer.from(payload, 'base64').toString(), key, properties }, true);
     } else if (type === 'end') this.#reachEnd();
-    else this.#session.notice(type === 'gap' ? 'gap' : 'lost', leg.of, data);
+    else if (type !== 'position') this.#session.notice(type === 'gap' ? 'gap' : 'lost', leg.of, data);
   }
 
   #failed(leg: Leg, status: number | undefined): void {

@@ -2,7 +2,8 @@ import type { Position, TopicName } from '@daybook/proto';
 import type { WorkerNotice } from '../../../common/contract/jobs.js';
 import type { Delivery, InitialPosition, SubscribeOptions } from '../../../common/contract/topic.js';
 import { ClientOrigins } from '../client-origins.js';
-import { type ConsumerClient, RoutedConsumer, type TopicStart } from '../routed-consumer.js';
+import type { TopicStart } from '../reader-position.js';
+import { type ConsumerClient, RoutedConsumer } from '../routed-consumer.js';
 import type { Opening, RoutesOptions } from '../routes.js';
 import { isOrigin } from '../topic-origin.js';
 import type { Ending } from '../topic-owner.js';
@@ -115,9 +116,6 @@ export class ServedConsumer implements ServedSession, ConsumerClient {
   repositioned(start: InitialPosition): void {
     this.#channel.send('starting', start);
   }
-
-  /** The other broker bounds the commands in flight. */
-  resume(): void {}
 
   ended(ending: Ending): void {
     this.#channel.end(ending);

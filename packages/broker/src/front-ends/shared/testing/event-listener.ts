@@ -41,7 +41,8 @@ export async function listen(
     for (const block of blocks) {
       const fields = Object.fromEntries(block.split(/\r\n|\r|\n/).map((line) => line.split(/: ?(.*)/s)));
       stream.id = fields.id ?? stream.id;
-      if (fields.data !== undefined) stream.events.push({ event: fields.event ?? 'message', id: stream.id, data: JSON.parse(fields.data) });
+      if (fields.data !== undefined && fields.event !== 'position')
+        stream.events.push({ event: fields.event ?? 'message', id: stream.id, data: JSON.parse(fields.data) });
     }
   });
   response.on('error', () => {}).once('close', () => Object.assign(stream, { isEnded: true }));

@@ -1,13 +1,10 @@
 import { Refused } from '../../../shared/error-mapping.js';
-import { closedEvent, endId, retryField } from '../../../shared/event-request.js';
+import { endId, eventHeaders, eventsType } from '../../../shared/event-request.js';
 import { type Answer, noContent } from '../../answer.js';
 import type { Call } from '../../call.js';
 import { type JsonSchema, query, type RouteSchema, type Routes, text } from '../../route.js';
 import type { RouteContext } from '../base/route-context.js';
 
-const type = 'text/event-stream';
-/** The last header stops nginx from buffering. */
-const headers = { 'content-type': `${type}; charset=utf-8`, 'cache-control': 'no-store, no-transform', 'x-accel-buffering': 'no' };
 const idLengthMax = 8192;
 
 const described = (description: string): JsonSchema => ({ ...text, description });
@@ -23,18 +20,12 @@ const schema: RouteSchema = {
     startTime: described('starts at this time'),
     filter: text,
   }),
-  response: { 200: { type: 'string', contentMediaType: type }, 204: { type: 'null', description: 'the client has seen the end of the topic' } },
+  response: { 200: { type: 'string', contentMediaType: eventsType }, 204: { type: 'null', description: 'the client has seen the end of the topic' } },
 };
 
 /** Reading by plain HTTP: docs/rest-api.md#server-sent-events. */
 export function addEventRoute(routes: Routes, context: RouteContext): void {
-  routes.add('GET', '/topics/:domain/:tenant/:namespace/:topic', 'consumer', schema, (call) =>
-    stream(context, call).catch((error: unknown) => {
-      // An EventSource gives up after any status but 200, also while a topic changes its owner.
-      if (!(error instanceof Refused) || error.status !== 503 || !call.headers.accept?.includes(type)) throw error;
-      return { status: 200, headers, body: retryField + closedEvent(error.message) };
-    }),
-  );
+  routes.add('GET', '/topics/:domain/:tenant/:namespace/:topic', 'consumer', schema, (call) => stream(context, call));
 }
 
 async function stream({ events }: RouteContext, call: Call): Promise<Answer> {
@@ -47,8 +38,9 @@ async function stream({ events }: RouteContext, call: Call): Promise<Answer> {
   const messageId = resumed ?? startAfter;
   if (messageId === endId) return noContent;
   if (messageId !== undefined && messageId.length > idLengthMax) throw new Refused(400, `An event's id has at most ${idLengthMax} characters`);
-  if (call.method === 'HEAD' || identity === null) return { status: 200, headers, body: undefined };
-  const parameters = { messageId, filter, ...(resumed === undefined ? { last, startTime } : { last: undefined, startTime: undefined }) };
-  const writeBody = await events.open({ topic: call.topic(call.parameter('domain')), identity, caller, socket, parameters });
-  return { status: 200, headers, body: undefined, writeBody };
+  if (call.method === 'HEAD' || identity === null) return { status: 200, headers: eventHeaders, body: undefined };
+  const isResumed = resumed !== undefined;
+  const parameters = isResumed ? { messageId, filter } : { messageId, filter, last, startTime };
+  const writeBody = await events.open({ topic: call.topic(call.parameter('domain')), identity, caller, socket, isResumed, parameters });
+  return { status: 200, headers: eventHeaders, body: undefined, writeBody };
 }

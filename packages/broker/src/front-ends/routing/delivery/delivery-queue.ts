@@ -1,13 +1,13 @@
 import type { StoredMessage, TopicName } from '@daybook/proto';
-import type { Clock } from '@daybook/runtime';
 import { inOneSlice, recentValues } from '@daybook/runtime/internal';
-import { codecOf, isPlainBatch } from '../../common/codecs/decompress.js';
-import type { Delivery } from '../../common/contract/topic.js';
-import type { FairBudget } from '../../common/memory/fair-budget.js';
-import { isSmall, type Unpacked, unpack } from '../../common/payloads/unpack.js';
-import { positionText } from '../../storage/managed-ledger-api.js';
+import { codecOf, isPlainBatch } from '../../../common/codecs/decompress.js';
+import type { Delivery } from '../../../common/contract/topic.js';
+import type { MemoryAccount } from '../../../common/memory/fair-budget.js';
+import { isSmall, type Unpacked, unpack } from '../../../common/payloads/unpack.js';
+import { positionText } from '../../../storage/managed-ledger-api.js';
+import type { RoutingParts } from '../local-owner.js';
+import type { RoutedConsumer } from '../routed-consumer.js';
 import type { DeliveryWriter, Progress } from './delivery-writer.js';
-import type { ClientSession } from './session-socket.js';
 
 /** What takes about a millisecond to write as JSON: so many properties, or messages of a batch. */
 const valuesAtOnceMax = 500;
@@ -16,15 +16,14 @@ const unpackedBytesPerValue = 256;
 /** The estimated memory of a decoded message of a batch. */
 const batchedMessageBytes = 256;
 const untriedBytesMax = 1024 * 1024;
+const unreadable = 'it is corrupt, or larger than 64 MiB when decompressed';
 
 export interface DeliveryQueueParts {
-  readonly clock: Clock;
-  readonly session: ClientSession;
+  readonly consumer: RoutedConsumer;
+  readonly session: { readonly isWritable: boolean; readonly memory: MemoryAccount; send(text: string): void };
   readonly writer: DeliveryWriter;
-  readonly memory: FairBudget;
   /** The queue has become empty after a wait. */
   drained(): void;
-  unreadable(topic: TopicName, delivery: Delivery): void;
   failed(error: unknown): void;
 }
 
@@ -40,10 +39,11 @@ interface Unsent extends Progress {
 }
 
 /**
- * The deliveries of a WebSocket consumer that are not written yet. Batches and compressed messages can grow a thousandfold, so
+ * The deliveries of a consumer that are not written yet. Batches and compressed messages can grow a thousandfold, so
  * they are unpacked in slices, and only as fast as the client reads.
  */
 export class DeliveryQueue {
+  readonly #host: RoutingParts;
   readonly #parts: DeliveryQueueParts;
   #unsent: Unsent[] = [];
   /** How many more messages the client has asked for. */
@@ -54,7 +54,8 @@ export class DeliveryQueue {
   #isUntried = false;
   #chargedBytes = 0;
 
-  constructor(parts: DeliveryQueueParts, permits: number) {
+  constructor(host: RoutingParts, parts: DeliveryQueueParts, permits: number) {
+    this.#host = host;
     this.#parts = parts;
     this.#permits = permits;
   }
@@ -132,14 +133,13 @@ export class DeliveryQueue {
 
   /** The slice may run at once. Unless that is within `add`, a dispatcher may have found no room, and waits for `drained`. */
   #stepInTurn({ hasWaited } = { hasWaited: true }): void {
-    const { clock, failed } = this.#parts;
     this.#isBusy = true;
-    inOneSlice(clock, this.#unsent[0]?.topic.tenant ?? '', () => this.#step({ hasWaited })).catch(failed);
+    inOneSlice(this.#host.clock, this.#unsent[0]?.topic.tenant ?? '', () => this.#step({ hasWaited })).catch(this.#parts.failed);
     hasWaited = true;
   }
 
   #step({ hasWaited }: { hasWaited: boolean }): void {
-    const { clock, writer, drained, failed } = this.#parts;
+    const { writer, drained, failed } = this.#parts;
     let unpacking: Promise<void> | undefined;
     this.#isUntried = false;
     this.#isBusy = true;
@@ -154,20 +154,20 @@ export class DeliveryQueue {
     if (next !== undefined && message !== undefined && !isSmall(message)) next.current = undefined;
     this.#charge();
     if (unpacking !== undefined) unpacking.then(() => this.#stepInTurn(), failed);
-    else if (this.#canSend) clock.endOfTurn(() => this.#stepInTurn());
+    else if (this.#canSend) this.#host.clock.endOfTurn(() => this.#stepInTurn());
     else this.#isBusy = false;
     if (next === undefined && hasWaited) drained();
   }
 
   /** Returns the cost in values, or a promise if the entry has to be unpacked first. */
   #writeNext(next: Unsent, valuesMax: number): number | Promise<void> {
-    const { clock, memory, writer } = this.#parts;
+    const { consumer, writer } = this.#parts;
     const { topic, sentCount } = next;
     const delivery = next.deliveries[next.index] as Delivery;
     const { message, messagesCount } = delivery;
     let values = 0;
     if (messagesCount > 0 && message !== undefined && next.current === undefined && isPacked(message)) {
-      const unpacked = unpackedFor({ clock, owner: topic.tenant, memory }, delivery, message);
+      const unpacked = unpackedFor({ clock: this.#host.clock, owner: topic.tenant, memory: this.#host.broker.memory.delivering }, delivery, message);
       if (unpacked instanceof Promise)
         return unpacked.then((late) => {
           next.current = { unpacked: late };
@@ -183,7 +183,7 @@ export class DeliveryQueue {
       this.#permits -= next.sentCount - sentCount;
     } else if (messagesCount > 0) {
       // Of an encrypted batch only its readers can tell the messages apart.
-      if (plain === undefined || isPlainBatch(plain)) this.#parts.unreadable(topic, delivery);
+      if (plain === undefined || isPlainBatch(plain)) consumer.undeliverable(topic, [delivery.entry.position], unreadable, messagesCount);
       else {
         values += writer.write(topic, delivery, plain);
         this.#permits = Math.max(Math.min(0, this.#permits - 1), this.#permits - messagesCount);
