@@ -69,6 +69,7 @@ interface RestApp {
  */
 export function createHttpServer(options: HttpServerOptions): HttpServer {
   let app: Promise<RestApp> | undefined;
+  let isClosing = false;
   let answer: RequestHandler = (request, response) => {
     const made = createRestApp(options);
     app = made;
@@ -81,7 +82,7 @@ export function createHttpServer(options: HttpServerOptions): HttpServer {
   const settings = { IncomingMessage: Request, requestTimeout: requestMs, keepAliveTimeout: keepAliveMs };
   const server = createServer(settings, (request, response) => {
     // While it closes, Fastify responds with 503 by itself.
-    const serve = (): unknown => (!server.listening && isEventSource(request) ? request.socket.destroy() : answer(request, response));
+    const serve = (): unknown => (isClosing && isEventSource(request) ? request.socket.destroy() : answer(request, response));
     const inTurn = (): void => void takeTurn(options.clock, `address ${request.socket.remoteAddress}`, requestCpuMs).then(serve);
     // A pipelined request waits for the response before it, so a connection holds one response at a time.
     if (response.socket === null) response.once('socket', inTurn);
@@ -97,6 +98,7 @@ export function createHttpServer(options: HttpServerOptions): HttpServer {
     listen: ({ host, port }) =>
       new Promise((resolve, reject) => server.once('error', reject).listen({ port, host, backlog: listenBacklog }, resolve)),
     close: async () => {
+      isClosing = true;
       const closed = new Promise<void>((resolve) => server.close(() => resolve()));
       server.closeIdleConnections();
       await (await app)?.close();
