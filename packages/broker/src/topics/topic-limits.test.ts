@@ -1,5 +1,6 @@
 import t from 'tap';
 import { names, TopicWorld } from '../features/subscriptions/testing/topic-world.js';
+import { removeUnused } from './parts/unused-subscriptions.js';
 
 t.test('limits: a topic that has as many producers, consumers or subscriptions as it may → refuses one more, until one goes', async (t) => {
   const world = await TopicWorld.open();
@@ -74,7 +75,7 @@ t.test('limits: a subscription that nobody uses for too long → deleted; one wi
   world.setPolicies({ subscription_expiration_time_minutes: 10 });
   const namesAfter = async (minutes: number) => {
     await world.advance(minutes * 60_000);
-    await world.complete(world.topic.subscriptions.removeUnused(world.topic.deletionRules));
+    await world.complete(removeUnused(world.topic, { info: () => {} }));
     return world.topic.subscriptionNames;
   };
   t.same(await namesAfter(9), ['used', 'left']);
@@ -90,7 +91,7 @@ t.test('limits: a replicated subscription without consumers does not expire', as
   await world.complete(world.topic.storage.setNotes('standby', { isReplicated: true }));
   world.setPolicies({ subscription_expiration_time_minutes: 1 });
   await world.advance(120_000);
-  await world.complete(world.topic.subscriptions.removeUnused(world.topic.deletionRules));
+  await world.complete(removeUnused(world.topic, { info: () => {} }));
   t.same(world.topic.subscriptionNames, ['standby']);
 });
 
@@ -105,7 +106,7 @@ async function expireTwo(world: TopicWorld, during: () => Promise<unknown>) {
     if (name === 'first') await during();
     await deleteCursor(name);
   };
-  await world.complete(topic.subscriptions.removeUnused(topic.deletionRules));
+  await world.complete(removeUnused(topic, { info: () => {} }));
 }
 
 t.test('limits: an expired subscription is recreated while another is being deleted → the new one stays', async (t) => {

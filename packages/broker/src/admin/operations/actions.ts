@@ -5,11 +5,11 @@ import { topicErrors } from '../../common/contract/errors.js';
 import { scalableErrors } from '../../common/contract/scalable-topics.js';
 import type { Caller, Topic } from '../../common/contract/topic.js';
 import { subscriptionIdOf, withNewSubscriptionId } from '../../features/subscriptions/base/subscription-id.js';
-import type { Subscription } from '../../features/subscriptions/subscription.js';
+import type { ListedSubscription } from '../../features/subscriptions/reading/listed-subscription.js';
 import type { Cursor } from '../../storage/managed-ledger-api.js';
 import { admitSubscription } from '../../topics/base/admission.js';
 import { startInView } from '../../topics/base/start-position.js';
-import { hasExpired } from '../../topics/parts/subscriptions.js';
+import { hasExpired } from '../../topics/parts/unused-subscriptions.js';
 import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
 import { checkLoss } from './loss-checks.js';
 import { checkEpoch, checkProducer, producerOf } from './producer-termination.js';
@@ -26,18 +26,19 @@ export async function checkAction(topic: PersistentTopic, action: Action): Promi
     if (topic.subscriptionNames.includes(action.subscription)) throw topicErrors.SUBSCRIPTION_EXISTS();
     admitSubscription(topic.name, topic.subscriptions, action.subscription);
   } else if (action.kind === 'unsubscribe') {
-    const subscription = topic.subscriptions.get(action.subscription);
-    const isInUse = action.isExpiry ? !hasExpired(subscription, topic.deletionRules) : hasOtherConsumers(subscription, action.consumerName);
+    const subscription = topic.subscriptions.listed(action.subscription);
+    const isInUse = action.isExpiry
+      ? !hasExpired(topic.subscriptions.get(action.subscription), topic.deletionRules)
+      : hasOtherConsumers(subscription, action.consumerName);
     if (isInUse && !action.isForced) throw topicErrors.SUBSCRIPTION_IN_USE();
   } else if (action.kind === 'annotate') {
-    if (!topic.subscriptions.get(action.subscription).cursor.isDurable)
-      throw topicErrors.UNSUPPORTED('Storing properties on a non-durable subscription');
+    if (!topic.subscriptions.listed(action.subscription).isDurable) throw topicErrors.UNSUPPORTED('Storing properties on a non-durable subscription');
   } else if (action.kind === 'skip' || action.kind === 'expire') {
     if (action.subscription !== undefined) topic.backlogOf(action.subscription);
   } else if (action.kind === 'truncate') {
     mark = await topic.storage.prepareTruncation();
   } else if (action.kind === 'seek') {
-    if (!topic.subscriptions.get(action.subscription).cursor.isDurable && topic.isSegment)
+    if (!topic.subscriptions.listed(action.subscription).isDurable && topic.isSegment)
       throw scalableErrors.NOT_APPLICABLE('Seeking a NonDurable subscription', partitionedTopicOf(topic.name).full);
     mark = startInView(topic.log, await topic.storage.startOf({ publishTimeMs: action.publishTimeMs }));
   }
@@ -46,7 +47,7 @@ export async function checkAction(topic: PersistentTopic, action: Action): Promi
   return [mark.ledgerId, mark.entryId, subscriptionIdOf(cursorOf(topic, action) ?? { properties: new Map() })];
 }
 
-function hasOtherConsumers({ consumers }: Subscription, consumerName: string | undefined): boolean {
+function hasOtherConsumers({ consumers }: ListedSubscription, consumerName: string | undefined): boolean {
   return consumers.length > 1 || consumers.some((one) => one.consumerName !== consumerName);
 }
 

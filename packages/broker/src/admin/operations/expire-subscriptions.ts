@@ -2,7 +2,7 @@ import { partitionedTopicOf, type TopicName } from '@daybook/proto';
 import type { Admin } from '../../common/contract/admin.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import { attemptEach } from '../../common/rules/attempt-each.js';
-import { hasExpired } from '../../topics/parts/subscriptions.js';
+import { hasExpired, removeUnused, storeUnusedTimes } from '../../topics/parts/unused-subscriptions.js';
 import type { AdminParts } from './admin-parts.js';
 
 /** A crash forgets at most this share of the expiry time. */
@@ -15,10 +15,10 @@ export async function expireSubscriptions({ broker, logger }: AdminParts, admin:
   const expiring = broker.topics.loaded().filter(({ effectivePolicies }) => Number(effectivePolicies?.subscription_expiration_time_minutes) > 0);
   await attemptEach(expiring, async (topic) => {
     const { subscriptions, deletionRules } = topic;
-    subscriptions.storeUnusedTimes(deletionRules, crashLossShare);
+    storeUnusedTimes(topic, crashLossShare);
     const name = partitionedTopicOf(topic.name);
     // A partition never decides alone. A segment, for one, has no consumer while its ancestors are being read.
-    if (topic.name.partition === undefined) return subscriptions.removeUnused(deletionRules);
+    if (topic.name.partition === undefined) return removeUnused(topic, logger);
     for (const one of subscriptions.listDurable())
       if (hasExpired(one, deletionRules)) candidates.set(JSON.stringify([name.full, one.name]), { name, subscription: one.name });
   });

@@ -24,7 +24,7 @@ export async function checkLoss(topic: Topic, action: Action): Promise<void> {
     checkOwnId(log, name.full, action.initial.position);
   } else if (action.kind === 'unsubscribe' && action.ifConsumed) {
     subscriptions.applyFilters();
-    const { backlog, backlogMessages } = subscriptions.get(action.subscription).cursor;
+    const { backlog, backlogMessages } = subscriptions.listed(action.subscription).cursor;
     if (backlog > 0) throw topicErrors.UNCONSUMED(`Subscription ${action.subscription} of ${name.full}`, backlogMessages);
   } else if (action.kind === 'annotate' && action.properties !== undefined && !action.mayDiscard) {
     const change = { filter: filterIn(new Map(action.properties)), imposed: filterOf(action.imposedFilter) };

@@ -11,7 +11,7 @@ export interface MeteredTopic {
   readonly meteredBytes?: number;
   /** It keeps messages for a remote cluster that is over a quota. */
   readonly isHeldByRemoteQuota?: boolean;
-  listSubscriptions(): readonly { readonly traffic: Traffic; readonly cursor?: { readonly isDurable: boolean } }[];
+  listSubscriptions(): readonly { readonly traffic: Traffic; readonly isDurable: boolean }[];
   freeAcknowledged?(quota: { isReached: boolean }): Promise<void>;
 }
 
@@ -27,7 +27,7 @@ export function liveCounts(topics: readonly MeteredTopic[]): { maxConnections: n
   const counts = { maxConnections: 0, maxSubscriptions: 0, maxTopics: 0 };
   for (const topic of topics) {
     counts.maxConnections += topic.connectionsCount;
-    for (const { cursor } of topic.listSubscriptions()) if (cursor?.isDurable !== true) counts.maxSubscriptions++;
+    for (const { isDurable } of topic.listSubscriptions()) if (!isDurable || topic.name.domain === 'non-persistent') counts.maxSubscriptions++;
     if (topic.name.domain === 'non-persistent' && topic.name.partition === undefined) counts.maxTopics++;
   }
   return counts;

@@ -43,6 +43,8 @@ export interface Topic extends TopicAdministration {
   addProducer(options: ProducerOptions, session: ProducerSession): Promise<TopicProducer>;
   /** `TOPIC_CONSUMER_BUSY` (Exclusive taken, other type connected), `TOPIC_TYPE_DISABLED`, `TOPIC_TOO_MANY_...`. Creates the subscription when it is new. */
   subscribe(options: SubscribeOptions, session: ConsumerSession): Promise<TopicConsumer>;
+  /** The same for a reader with a window that reads every key of the log. A non-persistent topic lacks it. */
+  openReader?(options: SubscribeOptions, session: ConsumerSession): Promise<TopicReader>;
 }
 
 export interface NewSubscription {
@@ -353,6 +355,8 @@ export interface SubscribeOptions extends SessionOrigin {
   type: SubscriptionType;
   /** False: lives in memory, ends with its last consumer, holds nothing back (readers). */
   isDurable: boolean;
+  /** It comes from a WebSocket or an event stream, and only acknowledges. */
+  isReader?: boolean | undefined;
   /** Only for a new subscription. */
   initial: InitialPosition;
   /** The caller has named no position, so the topic's first durable subscription starts at the earliest message instead. */
@@ -392,7 +396,7 @@ export interface SubscribeOptions extends SessionOrigin {
   hasSought?: boolean | undefined;
   /** For routing: the client is told when it has missed messages, so `earliest` is resolved to a position as `latest` is. */
   hasGapNotices?: boolean | undefined;
-  /** A filtered reader is told its position now and then. */
+  /** A reader that passes entries which are not for it is told its position now and then. */
   hasPositionNotices?: boolean | undefined;
   /** A reader is told when it has received all of a terminated topic, whatever it has acknowledged. */
   hasEndNotice?: boolean | undefined;
@@ -435,7 +439,7 @@ export interface ConsumerSession {
   notice?(notice: WorkerNotice): void;
   /** Messages were deleted before this non-durable subscription received them. It continues after them. */
   missed?(): void;
-  /** This filtered reader has acknowledged all of its messages up to here. It may be told the same position again. */
+  /** This reader has been given all of its messages up to here. */
   passed?(position: Position): void;
   /** Failover: whether this consumer is the active one; on joining and on each change. */
   activeChanged?(isActive: boolean): void;
@@ -547,3 +551,9 @@ export interface TopicConsumer {
   /** Frees the place at once. Unacknowledged messages are redelivered; their count rises unless the close is clean. */
   close(how?: { readonly isClean: boolean }): void;
 }
+
+/** A reader's acknowledgements only make room in its window. */
+export type TopicReader = Pick<
+  TopicConsumer,
+  'consumerName' | 'markDelete' | 'writable' | 'acknowledge' | 'reportUndeliverable' | 'isEndOfTopic' | 'hasReceivedAll' | 'hasPassed' | 'close'
+>;

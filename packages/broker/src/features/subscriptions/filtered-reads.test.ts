@@ -125,7 +125,7 @@ t.test('a reader that resumes before trimmed messages is told of a gap only if i
   const reader = async (key: string, initial) => {
     const session = Object.assign(new TestConsumer(() => 0), { gapsCount: 0, missed: () => session.gapsCount++ });
     const options = { ...testSubscription, subscription: key, type: 'Exclusive', isDurable: false, filter: `key = '${key}'`, initial };
-    session.consumer = await world.complete(world.topic.subscribe(options, session));
+    session.consumer = await world.complete(world.topic.openReader(options, session));
     await world.settle();
     return session;
   };
@@ -142,22 +142,23 @@ t.test('a reader that resumes before trimmed messages is told of a gap only if i
   t.same([quiet.gapsCount, quiet.deliveries.length, busy.gapsCount, busy.deliveries.length], [0, 1, 1, 1]);
 });
 
-t.test('a filtered reader is told its position once a minute, which passes no unacknowledged message', async (t) => {
+t.test('a filtered reader is told its position a minute after it has passed entries, and when a new ledger begins', async (t) => {
   const world = await keeping();
   const told = [];
   const session = Object.assign(new TestConsumer(() => 0), { passed: (position) => told.push(position) });
   const options = { ...testSubscription, type: 'Exclusive', isDurable: false, filter: "key = 'a'", hasPositionNotices: true };
-  const consumer = await world.complete(world.topic.subscribe(options, session));
+  await world.complete(world.topic.openReader(options, session));
   const positions = await publish(
     world,
     ['b', 'a', 'b'].map((key) => single(keyed(key))),
   );
   await world.advance(60_000);
-  consumer.acknowledge([positions[1]]);
-  await world.advance(60_000);
-  consumer.close();
+  t.same(told.splice(0), [positions[2]]);
   await world.advance(120_000);
-  t.same(told, [positions[0], positions[2]]);
+  await world.complete(world.log.roll());
+  const later = await publish(world, [single(keyed('b'))]);
+  await world.advance(10);
+  t.same(told, later);
 });
 
 t.test('a compacted view is read by its index, and the last message is the last that matches', async (t) => {
@@ -207,7 +208,7 @@ t.test('a filtered reader is told its position before its topic is unloaded', as
   const told = [];
   const session = Object.assign(new TestConsumer(() => 0), { passed: (position) => told.push(position) });
   const options = { ...testSubscription, type: 'Exclusive', isDurable: false, filter: "key = 'a'", hasPositionNotices: true };
-  await world.complete(world.topic.subscribe(options, session));
+  await world.complete(world.topic.openReader(options, session));
   const positions = await publish(world, [single(keyed('b')), single(keyed('b'))]);
   await world.advance(10);
   world.topic.subscriptions.close('unloaded');

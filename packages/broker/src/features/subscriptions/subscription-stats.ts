@@ -1,10 +1,9 @@
 import { isoTime } from '@daybook/runtime';
 import { type ConsumerStats, noConsumerStats, noSubscriptionStats, type SubscriptionStats } from '../../common/contract/topic-stats.js';
 import type { Traffic } from '../../common/contract/traffic.js';
-import type { Consumer } from './base/consumer.js';
+import type { ListedConsumer, ListedSubscription } from './reading/listed-subscription.js';
 import { reasonOf } from './reasons.js';
 import { isReplicated } from './replication-role.js';
-import type { Subscription } from './subscription.js';
 
 /** What the log knows: bytes behind the mark, and when the first message there was published. */
 export interface Behind {
@@ -13,13 +12,12 @@ export interface Behind {
 }
 
 /** What the figures of a consumer are made from; those of a non-persistent topic have no limit, and get nothing back. */
-export type MeasuredConsumer = Pick<Consumer, 'traffic' | 'caller' | 'consumerName' | 'permits' | 'heldCount' | 'connectedSinceMs'> &
-  Partial<Pick<Consumer, 'waitingCount' | 'unackedMax'>>;
+export type MeasuredConsumer = Omit<ListedConsumer, 'session' | 'end'>;
 
 /** `monoMs`: now. */
-export function subscriptionStats(subscription: Subscription, monoMs: number, { backlogBytes, earliestMs = 0 }: Behind): SubscriptionStats {
+export function subscriptionStats(subscription: ListedSubscription, monoMs: number, { backlogBytes, earliestMs = 0 }: Behind): SubscriptionStats {
   const { cursor, traffic, consumers } = subscription;
-  const delayedCount = Math.min(subscription.delayed.count, cursor.backlog);
+  const delayedCount = Math.min(subscription.delayed?.count ?? 0, cursor.backlog);
   return {
     ...noSubscriptionStats,
     ...trafficStats(traffic, monoMs),
@@ -29,9 +27,9 @@ export function subscriptionStats(subscription: Subscription, monoMs: number, { 
     earliestMsgPublishTimeInBacklog: cursor.backlog === 0 ? 0 : earliestMs,
     msgBacklogNoDelayed: cursor.backlog - delayedCount,
     msgDelayed: delayedCount,
-    delayedMessageIndexSizeInBytes: subscription.delayed.bytesCount,
-    blockedSubscriptionOnUnackedMsgs: subscription.isBlockedOnUnacked,
-    msgInReplay: subscription.replayCount,
+    delayedMessageIndexSizeInBytes: subscription.delayed?.bytesCount ?? 0,
+    blockedSubscriptionOnUnackedMsgs: subscription.isBlockedOnUnacked ?? false,
+    msgInReplay: subscription.replayCount ?? 0,
     unackedMessages: subscription.unackedCount,
     type: consumers.length === 0 ? 'None' : (subscription.type ?? 'None'),
     activeConsumerName: subscription.activeConsumer?.consumerName,
@@ -48,13 +46,13 @@ export function subscriptionStats(subscription: Subscription, monoMs: number, { 
     subscriptionProperties: Object.fromEntries(cursor.notes),
     ...subscription.throttle.waits,
     msgRateExpired: subscription.expireRate?.read(monoMs).countPerSecond ?? 0,
-    totalMsgExpired: subscription.expiredCount,
-    lastExpireTimestamp: subscription.lastExpiredMs,
+    totalMsgExpired: subscription.expiredCount ?? 0,
+    lastExpireTimestamp: subscription.lastExpiredMs ?? 0,
     nonContiguousDeletedMessagesRanges: cursor.stats().individuallyDeletedRangesCount,
   };
 }
 
-function keySharedMode(consumers: readonly Consumer[]): 'AUTO_SPLIT' | 'STICKY' {
+function keySharedMode(consumers: readonly ListedConsumer[]): 'AUTO_SPLIT' | 'STICKY' {
   return consumers.some(({ keyRanges, entryBuckets }) => (keyRanges ?? entryBuckets) !== undefined) ? 'STICKY' : 'AUTO_SPLIT';
 }
 

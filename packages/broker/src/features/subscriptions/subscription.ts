@@ -19,22 +19,22 @@ import { justBefore, keepsTrimmedKey, precedesTrimmed, storesAllBatchesKey } fro
 import { Consumer, type ConsumerOwner, randomConsumerName } from './base/consumer.js';
 import type { Obstacle } from './base/explain.js';
 import { Throttle } from './base/throttle.js';
-import type { Books } from './books/books.js';
-import type { Attempts } from './dispatch/attempts.js';
+import { Books } from './books/books.js';
+import { Attempts } from './dispatch/attempts.js';
 import type { DelayedDelivery } from './dispatch/delayed-delivery.js';
-import type { Deliveries } from './dispatch/deliveries.js';
-import type { DispatchLoop } from './dispatch/dispatch-loop.js';
+import { Deliveries } from './dispatch/deliveries.js';
+import { DispatchLoop } from './dispatch/dispatch-loop.js';
 import { FilterSweep } from './dispatch/filter-sweep.js';
 import { beginFilterTrial, filterTrialStart } from './dispatch/filter-trial.js';
-import { Machinery } from './dispatch/machinery.js';
-import { RestingReader } from './dispatch/resting-reader.js';
-import type { Settlement } from './dispatch/settlement.js';
+import { Progress } from './dispatch/progress.js';
+import { Settlement } from './dispatch/settlement.js';
 import { TrimmedAcks } from './dispatch/trimmed-acks.js';
 import { Undeliverable } from './dispatch/undeliverable.js';
 import { UnreadCumulativeAcks } from './dispatch/unread-cumulative-acks.js';
 import type { Dispatcher } from './dispatchers/dispatcher.js';
 import { newDispatcher } from './dispatchers/dispatchers.js';
 import type { EntryReader } from './reading/entry-reader.js';
+import type { ListedSubscription } from './reading/listed-subscription.js';
 import { SeekTargets } from './reading/seek-targets.js';
 import type { SubscriptionParts } from './reading/subscription-parts.js';
 import { baselineOf } from './reading/view-position.js';
@@ -46,8 +46,10 @@ import { storedUnusedMs, storeUnusedMs } from './unused-time.js';
  * A read position in a topic (cursor), its consumers (dispatcher), and the books between them: every unacknowledged message is either not yet read,
  * held by exactly one consumer, waiting for its redelivery time, or ready to go out again.
  */
-export class Subscription implements ConsumerOwner {
+export class Subscription implements ConsumerOwner, ListedSubscription {
   readonly name: string;
+  readonly cursor: Cursor;
+  readonly settlement: Settlement;
   readonly traffic = new Traffic();
   readonly throttle: Throttle;
   lastMarkDeleteAdvancedMs = 0;
@@ -59,14 +61,11 @@ export class Subscription implements ConsumerOwner {
   expireRate: RateWindow | undefined;
   lastExpiredMs = 0;
   readonly #parts: SubscriptionParts;
-  /** At most one of these two is set. A new reader has neither. */
-  #running: Machinery | undefined;
-  #resting: RestingReader | undefined;
-  /** Work in progress may refer to its machinery. */
-  #isRestless = false;
-  #filter: MessageFilter | undefined;
-  /** By machinery that has ended. */
-  #missedCount = 0;
+  readonly #books: Books;
+  readonly #deliveries: Deliveries;
+  readonly #loop: DispatchLoop;
+  readonly #attempts: Attempts;
+  readonly #progress: Progress;
   /** These are created on first use. */
   #unreadAcks: UnreadCumulativeAcks | undefined;
   #undeliverable: Undeliverable | undefined;
@@ -83,16 +82,17 @@ export class Subscription implements ConsumerOwner {
     this.#parts = parts;
     this.#unusedSinceMs = parts.clock.monoMs() - storedUnusedMs(parts.cursor);
     this.throttle = new Throttle(parts.clock);
-    if (parts.cursor.isDurable) this.rouse();
+    this.cursor = parts.cursor;
+    this.#books = new Books(parts.cursor, parts.clock);
+    this.settlement = new Settlement(parts, this.#books, this);
+    this.#deliveries = new Deliveries(parts, this.#books, this.settlement);
+    this.#loop = new DispatchLoop(parts, this.#books, this.#deliveries, this.settlement, this);
+    this.#attempts = new Attempts(parts, this.#books, this.#deliveries, this.#loop);
+    this.#progress = new Progress(parts, this.#books, this.#deliveries, this.#loop);
   }
 
-  get cursor(): Cursor {
-    this.#resting?.updateCursor();
-    return this.#parts.cursor;
-  }
-
-  get settlement(): Settlement {
-    return this.#machinery.settlement;
+  get isDurable(): boolean {
+    return this.cursor.isDurable;
   }
 
   get isClosed(): boolean {
@@ -101,25 +101,25 @@ export class Subscription implements ConsumerOwner {
 
   /** The type of the connected consumers, or of the last ones; undefined before the first. */
   get type(): SubscriptionType | undefined {
-    return this.#resting === undefined ? this.#dispatcher?.type : 'Exclusive';
+    return this.#dispatcher?.type;
   }
 
   get consumers(): readonly Consumer[] {
-    return this.#resting === undefined ? (this.#dispatcher?.consumers ?? []) : [this.#resting.consumer];
+    return this.#dispatcher?.consumers ?? [];
   }
 
   get activeConsumer(): Consumer | undefined {
-    return this.#resting?.consumer ?? this.#dispatcher?.activeConsumer;
+    return this.#dispatcher?.activeConsumer;
   }
 
   /** Ready to go out again. */
   get replayCount(): number {
-    return this.#running?.books.redelivery.readyCount ?? 0;
+    return this.#books.redelivery.readyCount;
   }
 
   /** Read, and not to be delivered before their time. */
   get delayed(): Pick<DelayedDelivery, 'count' | 'bytesCount'> {
-    return this.#running?.loop.delayed ?? { count: 0, bytesCount: 0 };
+    return this.#loop.delayed;
   }
 
   /** Delivered by a connected consumer's count: held, or given back and not yet due. */
@@ -134,7 +134,7 @@ export class Subscription implements ConsumerOwner {
   }
 
   get missedCount(): number {
-    return this.#missedCount + (this.#running?.loop.missedCount ?? 0);
+    return this.#loop.missedCount;
   }
 
   get undeliverableCount(): number {
@@ -143,13 +143,13 @@ export class Subscription implements ConsumerOwner {
 
   /** How many unacknowledged messages one consumer may hold. */
   get unackedPerConsumerMax(): number {
-    if (this.#resting !== undefined || this.#dispatcher?.isOrdered) return Number.POSITIVE_INFINITY;
+    if (this.#dispatcher?.isOrdered) return Number.POSITIVE_INFINITY;
     const { unackedPerConsumerMax, unackedPerSubscriptionMax } = this.#parts.host.limits;
     return Math.min(unackedPerConsumerMax, unackedPerSubscriptionMax);
   }
 
   get isBlockedOnUnacked(): boolean {
-    return this.#resting === undefined && this.consumers.length > 0 && this.#books.count >= this.#deliveries.unackedMax;
+    return this.consumers.length > 0 && this.#books.count >= this.#deliveries.unackedMax;
   }
 
   /** True until it has acknowledged the compacted view that it started with. Expiry would cost it keys that never expire. */
@@ -163,7 +163,7 @@ export class Subscription implements ConsumerOwner {
     return this.consumers.length > 0 ? 0 : this.#parts.clock.monoMs() - this.#unusedSinceMs;
   }
 
-  get reader(): Pick<EntryReader, 'position' | 'isReading' | 'isReadingAgain' | 'isWaitingForAppend'> {
+  get reader(): Pick<EntryReader, 'position' | 'isReading' | 'isReadingAgain' | 'isWaitingForAppend' | 'isFollowing'> {
     return this.#loop.reader;
   }
 
@@ -173,14 +173,13 @@ export class Subscription implements ConsumerOwner {
   }
 
   get filter(): MessageFilter | undefined {
-    return this.#filter;
+    return this.#loop.filter;
   }
 
   /** Connected consumers attach again, so that the filters of their tokens still apply. `appliedUpTo`: the filter has been applied that far. */
   setFilter(filter: MessageFilter | undefined, appliedUpTo = this.cursor.markDelete): void {
     if (this.#isClosed || filter?.text === this.filter?.text) return;
-    if ((this.#running ?? this.#resting) !== undefined) this.#loop.filter = filter;
-    this.#filter = filter;
+    this.#loop.filter = filter;
     if (filter?.terms !== undefined) this.#parts.host.index.follow();
     this.#sweepFrom(appliedUpTo);
     for (const consumer of [...this.consumers]) consumer.end('unloaded');
@@ -204,72 +203,19 @@ export class Subscription implements ConsumerOwner {
       // A non-durable subscription ends with its consumer.
       isOnlyOne: options.type === 'Exclusive' && !options.isDurable,
     });
-    const isNew = (this.#running ?? this.#resting) === undefined;
-    const resting = isNew && options.type === 'Exclusive' && this.#mayRest(consumer) ? new RestingReader(this.#parts, this, consumer, []) : undefined;
-    if (resting?.place !== undefined) this.#resting = resting;
-    else this.#serve(consumer, options.type);
-    if (options.flow.kind === 'window') this.traffic.lastFlowMs = consumer.traffic.lastFlowMs = nowMs;
-    return consumer;
-  }
-
-  #serve(consumer: Consumer, type: SubscriptionType): void {
+    const { type } = options;
     const dispatcher = this.#dispatcherFor(type);
     if (type === 'Exclusive' && dispatcher.activeConsumer !== undefined) this.#loop.workers.makeWay(consumer, dispatcher.activeConsumer);
     dispatcher.add(consumer);
     if (consumer.worker !== undefined) this.#loop.workers.joined(consumer, consumer.worker);
     this.#loop.serve(dispatcher);
-    this.#loop.arm();
-    this.wake();
+    this.#loop.changed();
+    if (options.flow.kind === 'window') this.traffic.lastFlowMs = consumer.traffic.lastFlowMs = nowMs;
+    return consumer;
   }
 
   wake(): void {
-    if (this.#resting === undefined) this.#running?.loop.wake();
-    else if (!this.#mayRest(this.#resting.consumer)) this.rouse();
-  }
-
-  /** @internal For a resting reader. Whatever needs the machinery rouses it too. */
-  rouse(): DispatchLoop {
-    return this.#machinery.loop;
-  }
-
-  /** @internal For the dispatch loop, which waits in the feed. */
-  idle(): void {
-    const consumer = this.type === 'Exclusive' ? this.activeConsumer : undefined;
-    const state = consumer !== undefined && this.#mayRest(consumer) ? this.#running?.handOver(consumer) : undefined;
-    if (consumer === undefined || state === undefined) return;
-    this.#missedCount = this.missedCount;
-    this.#running = undefined;
-    this.#resting = new RestingReader(this.#parts, this, consumer, state.held, state.place);
-  }
-
-  #mayRest(consumer: Consumer): boolean {
-    const { cursor, host } = this.#parts;
-    if (cursor.isDurable || this.#isRestless || this.#undeliverable !== undefined || this.throttle.rates.length > 0) return false;
-    return cursor.properties.size === 0 && consumer.worker === undefined && RestingReader.suits(consumer) && host.feed.isUsable;
-  }
-
-  get #machinery(): Machinery {
-    if (this.#running !== undefined) return this.#running;
-    const resting = this.#resting;
-    const place = resting?.place;
-    resting?.updateCursor();
-    this.#resting = undefined;
-    this.#running = new Machinery(this.#parts, this, this.#filter);
-    if (resting !== undefined && place !== undefined) this.#running.takeOver(resting, place);
-    if (this.#isClosed) this.#running.loop.close();
-    return this.#running;
-  }
-
-  get #books(): Books {
-    return this.#machinery.books;
-  }
-
-  get #deliveries(): Deliveries {
-    return this.#machinery.deliveries;
-  }
-
-  get #loop(): DispatchLoop {
-    return this.#machinery.loop;
+    this.#loop.wake();
   }
 
   settled(): void {
@@ -286,12 +232,7 @@ export class Subscription implements ConsumerOwner {
 
   acknowledge(consumer: Consumer, ids: readonly MessageIds[]): void {
     if (this.#isClosed) return;
-    if (this.#resting?.acknowledge(ids)) {
-      countAcknowledged(ids.length, this.#parts.clock, consumer.traffics);
-      this.lastMarkDeleteAdvancedMs = this.traffic.lastAckedMs;
-      return;
-    }
-    if (consumer.worker !== undefined) this.#machinery.attempts.acknowledging(consumer, ids);
+    if (consumer.worker !== undefined) this.#attempts.acknowledging(consumer, ids);
     const markBefore = this.cursor.markDelete;
     let count = 0;
     // Not delivered here is fine: whoever knows an id of this topic may acknowledge it, and it never comes.
@@ -314,7 +255,7 @@ export class Subscription implements ConsumerOwner {
   /** Everything up to and including this message. An id that is none here has no effect. */
   acknowledgeUpTo(consumer: Consumer, position: MessageIds): void {
     if (this.#isClosed || !this.#isOwn(position)) return;
-    const held = consumer.worker && this.#machinery.heldUpTo(consumer, position);
+    const held = consumer.worker && this.#progress.heldUpTo(consumer, position);
     if (held !== undefined) return void this.acknowledge(consumer, held);
     const apply = (): void => {
       const count = this.#passDelivered(position);
@@ -367,7 +308,7 @@ export class Subscription implements ConsumerOwner {
   /** The transaction that acknowledged these messages has aborted. */
   redeliver(ids: readonly MessageIds[]): void {
     for (const id of ids) {
-      this.#machinery.attempts.track(id);
+      this.#attempts.track(id);
       this.#books.restore(id);
       this.#deliveries.chunks?.reopen(id);
     }
@@ -453,7 +394,6 @@ export class Subscription implements ConsumerOwner {
 
   /** Acknowledges messages on an operator's request. Durable when it resolves, with how many were skipped. */
   async skip(what: SkipTarget): Promise<number> {
-    this.#isRestless = true;
     if (this.cursor.backlog > 0) this.replicationRole.resign();
     let skippedCount: number;
     if (what === 'all') skippedCount = this.#passUpTo(this.#parts.log.lastConfirmed);
@@ -477,13 +417,13 @@ export class Subscription implements ConsumerOwner {
   async cancel(id: MessageIds): Promise<CancelledJob> {
     await this.#loop.workers.whenKnown();
     if (this.#isClosed) throw topicErrors.UNAVAILABLE(this.#parts.topicName, 'it is being closed');
-    const state = this.#machinery.attempts.revoke(id);
+    const state = this.#attempts.revoke(id);
     for (const chunk of this.withChunks([id]).slice(0, -1)) this.settlement.settle(chunk);
     return (await this.skip(id)) === 0 ? 'finished' : state;
   }
 
   get attempts(): Attempts | undefined {
-    return this.#isClosed ? undefined : this.#machinery.attempts;
+    return this.#isClosed ? undefined : this.#attempts;
   }
 
   async unsubscribe(consumer: Consumer): Promise<void> {
@@ -494,11 +434,13 @@ export class Subscription implements ConsumerOwner {
   }
 
   isAtEnd(consumer: Consumer): boolean {
-    return this.#parts.log.terminatedAt !== undefined && this.#machinery.isAtEnd(consumer);
+    return this.#parts.log.terminatedAt !== undefined && this.#progress.isAtEnd(consumer);
   }
 
   hasDeliveredAllTo(consumer: Consumer): boolean {
-    return this.#parts.log.terminatedAt !== undefined && this.#machinery.hasDeliveredAllTo(consumer);
+    if (this.#parts.log.terminatedAt === undefined) return false;
+    this.#loop.workers.tellSealedKeys();
+    return this.#progress.hasDeliveredAllTo(consumer);
   }
 
   hasBacklogFor(consumer: Consumer): boolean {
@@ -517,18 +459,18 @@ export class Subscription implements ConsumerOwner {
 
   closed(consumer: Consumer, isClean: boolean): void {
     this.#dispatcher?.remove(consumer);
-    this.#resting?.leave();
-    this.#resting = undefined;
     if (this.#isClosed) return;
-    this.#running?.left(consumer, isClean);
+    if (consumer.worker === undefined) this.#books.holds.takeBack(consumer, { isFailure: !isClean });
+    else this.#loop.workers.left(consumer, consumer.worker, isClean);
+    this.#books.disown(consumer);
+    this.#loop.consumersChanged();
     if (this.consumers.length === 0) this.#unusedSinceMs = this.#parts.clock.monoMs();
     if (this.consumers.length === 0 && !this.cursor.isDurable) {
       this.#shutDown();
       this.#parts.host.abandoned(this.name);
       return;
     }
-    this.#loop.arm();
-    this.wake();
+    this.#loop.changed();
   }
 
   /** Ends all sessions; nothing moves any more. The cursor is left to the topic. */
@@ -541,11 +483,11 @@ export class Subscription implements ConsumerOwner {
   /** What blocks it right now; empty when it moves. */
   explain(): Obstacle[] {
     const earlierCount = this.traffic.messagesOutCount + this.expiredCount === 0 ? this.earlierCount : 0;
-    return this.#resting?.explain(earlierCount) ?? this.#machinery.explain(this.#undeliverable?.explain() ?? [], earlierCount);
+    return this.#progress.explain(this.#undeliverable?.explain() ?? [], earlierCount);
   }
 
   get #dispatcher(): Dispatcher | undefined {
-    return this.#running?.books.dispatcher;
+    return this.#books.dispatcher;
   }
 
   #dispatcherFor(type: SubscriptionType): Dispatcher {
@@ -578,11 +520,10 @@ export class Subscription implements ConsumerOwner {
 
   #shutDown(): void {
     this.#isClosed = true;
-    this.#resting?.leave();
-    this.#running?.loop.close();
+    this.#loop.close();
     this.#sweep?.close();
     this.#trimmedAcks?.clear();
     this.#unreadAcks?.clear();
-    this.#running?.deliveries.deadLetters?.close();
+    this.#deliveries.deadLetters?.close();
   }
 }

@@ -17,7 +17,7 @@ import type { StateLog } from './state-log.js';
 import type { HostingTopic, TransactionHost } from './transaction-host.js';
 
 export interface ParticipatingTopic extends HostingTopic {
-  readonly subscriptions: { get(name: string): Subscription; list(): readonly Subscription[] };
+  readonly subscriptions: { get(name: string): Subscription; list(): readonly Subscription[]; wake(how: { sparesFollowers: boolean }): void };
   readonly replication?: { wake(): void } | undefined;
 }
 
@@ -200,7 +200,7 @@ export class TopicParticipant {
     if (positions.length > 0) this.counts[outcome]++;
     this.stateLog.add({ type: 'ended', id, outcome });
     if (outcome === 'aborted') this.#undo(positions, acks);
-    for (const subscription of this.#topic.subscriptions.list()) subscription.wake();
+    this.#topic.subscriptions.wake({ sparesFollowers: true });
     this.#topic.replication?.wake();
     await this.stateLog.flush();
   }

@@ -142,6 +142,7 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
   passed(position: Position): void {
     const start = this.#start;
     if (typeof start === 'object' && comparePositions(position, start.position) <= 0) return;
+    if (this.#chunks?.bytes || this.#parent.holdsBack(this)) return;
     this.#lastDelivered = position;
     this.#parent.passed(this, position);
   }

@@ -15,6 +15,7 @@ import type {
   SubscribeOptions,
   Topic,
   TopicConsumer,
+  TopicReader,
   UndeliverableReport,
 } from '../../common/contract/topic.js';
 import type { ResizableWindow } from '../../common/memory/resizable-window.js';
@@ -48,7 +49,7 @@ export class LocalConsumer implements PartitionConsumer, ConsumerSession {
   readonly #caller: Caller;
   readonly #origin: PresentedOrigin | undefined;
   readonly #initialEnd: Position;
-  #consumer!: TopicConsumer & Partial<ResizableWindow>;
+  #consumer!: TopicReader & Partial<TopicConsumer & ResizableWindow>;
   /** The newest ledger that the last told origin covers. */
   #toldLedgerId: number | undefined;
   #isEnded = false;
@@ -72,7 +73,9 @@ export class LocalConsumer implements PartitionConsumer, ConsumerSession {
     const wanted = this.#origin?.isForeign || isStartUnknown ? 'earliest' : options.initial;
     const initial = options.isDurable ? wanted : this.#fixed(wanted, options);
     this.#listener.starting(initial);
-    this.#consumer = await this.#topic.subscribe({ ...options, initial }, this);
+    const started = { ...options, initial };
+    const readsAll = options.isReader && !options.isCompacted && options.keyRanges === undefined;
+    this.#consumer = await ((readsAll && this.#topic.openReader?.(started, this)) || this.#topic.subscribe(started, this));
     if (this.#isEnded) return;
     if (isStartUnknown) this.missed();
     this.#tellOrigin(false);
@@ -121,7 +124,7 @@ export class LocalConsumer implements PartitionConsumer, ConsumerSession {
   }
 
   permit(count: number): void {
-    this.#consumer.permit(count);
+    this.#consumer.permit?.(count);
   }
 
   writable(): void {
@@ -133,7 +136,7 @@ export class LocalConsumer implements PartitionConsumer, ConsumerSession {
   }
 
   negativeAcknowledge(ids: readonly MessageIds[], delayMs?: number, failure?: Failure): void {
-    this.#consumer.negativeAcknowledge(ids, delayMs, failure);
+    this.#consumer.negativeAcknowledge?.(ids, delayMs, failure);
   }
 
   retry(id: MessageIds, delayMs?: number, failure?: Failure): NextAttempt | undefined {
@@ -159,7 +162,7 @@ export class LocalConsumer implements PartitionConsumer, ConsumerSession {
   }
 
   async seek(to: SeekTarget): Promise<Position> {
-    await this.#audited('seek', this.#consumer.seek(to));
+    await this.#audited('seek', this.#consumer.seek?.(to));
     return this.#consumer.markDelete;
   }
 
@@ -181,7 +184,7 @@ export class LocalConsumer implements PartitionConsumer, ConsumerSession {
   }
 
   unsubscribe(): Promise<void> {
-    return this.#audited('unsubscribe', this.#consumer.unsubscribe());
+    return this.#audited('unsubscribe', this.#consumer.unsubscribe?.());
   }
 
   close(how?: { readonly isClean: boolean }): void {
@@ -216,7 +219,7 @@ export class LocalConsumer implements PartitionConsumer, ConsumerSession {
   }
 
   /** A reader changes nothing that is stored. */
-  #audited(action: string, work: Promise<void>): Promise<void> {
+  #audited(action: string, work = Promise.resolve()): Promise<void> {
     const target = { topic: this.#topic.name.full, subscription: this.#subscription };
     return this.#isDurable ? this.#broker.gate.audit.change({ caller: this.#caller, action, target }, work) : work;
   }

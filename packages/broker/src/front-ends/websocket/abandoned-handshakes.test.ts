@@ -120,14 +120,15 @@ t.test('a consumer leaves while its subscription is created → its retry is adm
   t.equal(owner.frontEnd.sessionsCount, 2);
 });
 
-/** Abandons a handshake that stays in `subscribe` until the test ends. */
+/** Abandons a handshake that stays in the topic until the test ends. */
 async function abandonStuck(t, owner, path) {
   const loaded = await owner.broker.topics.load(parseTopicName('t'), { create: true });
-  const { subscribe } = loaded;
-  const held = holdCalls(loaded, 'subscribe');
+  const method = path.startsWith('reader') ? 'openReader' : 'subscribe';
+  const original = loaded[method];
+  const held = holdCalls(loaded, method);
   const first = startHandshake(owner.base, path);
   await until(() => held.count > 0, 'the first attempt attaches');
-  loaded.subscribe = subscribe;
+  loaded[method] = original;
   t.teardown(held.release);
   await once(first.destroy(), 'close');
   await roundTrip(owner.base);

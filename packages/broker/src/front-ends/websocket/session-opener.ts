@@ -225,6 +225,7 @@ export class SessionOpener {
       caller,
       type: given.type,
       isDurable: given.isDurable,
+      isReader,
       initial: given.initial,
       isStartUnnamed: given.isStartUnnamed,
       priorityLevel: given.priorityLevel,

@@ -1,5 +1,5 @@
 import type { Clock, Metrics } from '@daybook/runtime';
-import type { Subscription } from '../../features/subscriptions/subscription.js';
+import type { ListedSubscription } from '../../features/subscriptions/reading/listed-subscription.js';
 import type { ServedTopics } from '../registry/topics.js';
 import { totalBacklog } from '../upkeep/idle-backlogs.js';
 import { type LabelledMetricsOptions, type RankedTopic, type Selection, selection } from './metrics-selection.js';
@@ -37,12 +37,12 @@ export function addLabelledMetrics(metrics: Metrics, topics: ServedTopics, optio
 }
 
 function addSubscriptionMetrics(metrics: Metrics, select: Selection): void {
-  const add = (name: string, help: string, ofLoaded: (one: Subscription) => number): void => {
+  const add = (name: string, help: string, ofLoaded: (one: ListedSubscription) => number): void => {
     metrics[name.endsWith('_total') ? 'computedCounter' : 'computedGauge']({
       ...{ name: `daybook_subscription_${name}`, help, labels: ['topic', 'subscription'] },
       collect: (set, scrape) => {
         for (const { topic, loaded, idle } of select(scrape).reported) {
-          for (const one of loaded?.subscriptions.list() ?? []) set(ofLoaded(one), { topic, subscription: one.name });
+          for (const one of loaded?.subscriptions.listAll() ?? []) set(ofLoaded(one), { topic, subscription: one.name });
           for (const one of idle) set(0, { topic, subscription: one.name });
         }
       },
@@ -71,7 +71,7 @@ function addBacklogMetrics(metrics: Metrics, select: Selection, clock: Clock): v
       const { reported, backlogs } = select(scrape);
       await backlogs();
       for (const { topic, loaded, idle } of reported) {
-        for (const { name, cursor } of loaded?.subscriptions.list() ?? []) set(cursor.backlogMessages, { topic, subscription: name });
+        for (const { name, cursor } of loaded?.subscriptions.listAll() ?? []) set(cursor.backlogMessages, { topic, subscription: name });
         for (const { name, backlog } of idle) set(backlog, { topic, subscription: name });
       }
     },

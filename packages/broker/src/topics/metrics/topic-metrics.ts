@@ -32,7 +32,7 @@ export function addTopicMetrics(metrics: Metrics, topics: ServedTopics, clock: C
       let out = 0;
       for (const topic of topics.loaded()) {
         into += topic.inflow.rate(nowMs).countPerSecond;
-        for (const subscription of topic.subscriptions.list()) out += subscription.traffic.outRate.read(nowMs).countPerSecond;
+        for (const subscription of topic.subscriptions.listAll()) out += subscription.traffic.outRate.read(nowMs).countPerSecond;
       }
       set(into, { direction: 'in' });
       set(out, { direction: 'out' });

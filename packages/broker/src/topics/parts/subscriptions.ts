@@ -1,7 +1,6 @@
 import { comparePositions, type Position, type TopicName } from '@daybook/proto';
 import type { Logger, Random } from '@daybook/runtime';
 import { LazyMap, OneAtATime } from '@daybook/runtime/internal';
-import type { DeletionRules } from '../../cluster/policies/deletion-rules.js';
 import { noRates } from '../../cluster/policies/message-rate.js';
 import type { Policies } from '../../cluster/policies/namespace-policies.js';
 import { type TopicLimits, topicLimits } from '../../cluster/policies/topic-limits.js';
@@ -17,13 +16,13 @@ import type {
   NewSubscription,
   SeekTarget,
   SubscribeOptions,
+  TopicReader,
 } from '../../common/contract/topic.js';
 import type { TopicFeature } from '../../common/contract/topic-feature.js';
-import type { Inflow } from '../../common/contract/traffic.js';
+import type { Inflow, Traffic } from '../../common/contract/traffic.js';
 import { userOf } from '../../common/contract/work.js';
 import type { MessageFilter } from '../../common/filters/message-filter.js';
 import type { FairBudget } from '../../common/memory/fair-budget.js';
-import { attemptEach } from '../../common/rules/attempt-each.js';
 import { deletedGeneration, recordDeletion } from '../../features/replication/deleted-subscriptions.js';
 import { type Consumer, readsView } from '../../features/subscriptions/base/consumer.js';
 import {
@@ -35,33 +34,31 @@ import {
 } from '../../features/subscriptions/base/subscription-id.js';
 import { recordRole, withRole } from '../../features/subscriptions/base/subscription-roles.js';
 import { checkFilterChange, type FilterChange, type FilterSearch } from '../../features/subscriptions/filter-changes.js';
-import { PositionNotices } from '../../features/subscriptions/position-notices.js';
-import type { CursorChoice } from '../../features/subscriptions/reading/backlog-size.js';
 import type { CompactedView } from '../../features/subscriptions/reading/compacted-view.js';
 import { indexKey } from '../../features/subscriptions/reading/index-store.js';
+import type { ListedSubscription } from '../../features/subscriptions/reading/listed-subscription.js';
 import type { DispatchLimits, OpenTransactions, SubscriptionHost } from '../../features/subscriptions/reading/subscription-parts.js';
 import { TailFeed } from '../../features/subscriptions/reading/tail-feed.js';
-import { type MatchingEntries, TopicIndex } from '../../features/subscriptions/reading/topic-index.js';
+import { TopicIndex } from '../../features/subscriptions/reading/topic-index.js';
 import { baselineOf, migrateViewPosition, withBaseline } from '../../features/subscriptions/reading/view-position.js';
-import { copyProperties, generationOf, isReplicated, replicatedMark } from '../../features/subscriptions/replication-role.js';
+import { copyProperties, generationOf, replicatedMark } from '../../features/subscriptions/replication-role.js';
 import { Subscription } from '../../features/subscriptions/subscription.js';
 import { storedFilter, supersedes, sweptUpTo, wantedFilter } from '../../features/subscriptions/subscription-filter.js';
-import { storedUnusedMs, storeUnusedMs } from '../../features/subscriptions/unused-time.js';
-import { withheldCursorOf } from '../../features/subscriptions/withheld-messages.js';
+import { storeUnusedMs } from '../../features/subscriptions/unused-time.js';
 import { ParticipantState } from '../../features/transactions/participant-state.js';
 import { isSubscriptionCursor } from '../../storage/cursor-kinds.js';
 import { type Cursor, deadLetterCursor, isBrokersCursor, type ManagedLedger, withheldPrefix } from '../../storage/managed-ledger-api.js';
-import type { ReadLimits } from '../../storage/read/read-ahead-cache.js';
 import { skipAborted } from '../../storage/visibility.js';
 import { admitConsumer, admitSubscription, SubscribeRate } from '../base/admission.js';
 import { endsWaiting } from '../base/retention-rule.js';
 import type { SiblingFilters } from '../base/sibling-filters.js';
-import { begun, resolvedStart, startInTrimmed } from '../base/start-position.js';
+import { begun, resolvedStart } from '../base/start-position.js';
 import { Tombstones } from '../base/tombstones.js';
 import { admitUserSubscription } from '../base/user-limits.js';
 import type { WaitingMessages } from '../base/waiting-messages.js';
 import { changeFilter } from './consumer-filters.js';
 import { type DispatchRates, type DispatchRatesHost, dispatchRates } from './dispatch-rates.js';
+import { Readers } from './readers.js';
 import { type NewCursor, type StartsParts, SubscriptionStarts } from './subscription-starts.js';
 
 /** Subscriptions may be created without a pause. */
@@ -89,15 +86,11 @@ export interface SubscriptionsParts extends StartsParts {
   readonly inflow: Inflow;
 }
 
-/** A closed one may have passed its name on, and the consumers of a replicated one may be connected to another cluster. */
-export function hasExpired({ cursor, unusedMs, isClosed }: Subscription, { unusedSubscriptionMaxMs }: DeletionRules): boolean {
-  return !isClosed && cursor.isDurable && unusedMs >= unusedSubscriptionMaxMs && !isReplicated(cursor);
-}
-
 /** The subscriptions of one topic, by name: those with a durable cursor from the start, transient ones while their consumers live. */
 export class Subscriptions implements SubscriptionHost {
   limits: TopicLimits;
   readonly starts: SubscriptionStarts;
+  readonly readers: Readers;
   /** Undefined until the policies are known. */
   #ratesOf: DispatchRates | undefined;
   readonly #host: SubscriptionsHost;
@@ -114,7 +107,6 @@ export class Subscriptions implements SubscriptionHost {
   readonly #subscribeRate = new SubscribeRate();
   #feed: TailFeed | undefined;
   #index: TopicIndex | undefined;
-  #notices: PositionNotices | undefined;
   #sweeps: OneAtATime | undefined;
   #isClosed = false;
   /** Of subscriptions that are gone. */
@@ -129,6 +121,7 @@ export class Subscriptions implements SubscriptionHost {
     this.#topic = parts.name;
     this.#log = log;
     this.#tombstones = new Tombstones(host.clock);
+    this.readers = new Readers(host, parts, this);
     this.limits = topicLimits(host.brokerPolicies);
     if (log.properties.has(indexKey)) this.#index = this.#newIndex();
     for (const cursor of log.cursors.values()) if (isSubscriptionCursor(cursor)) this.#add(cursor);
@@ -144,12 +137,8 @@ export class Subscriptions implements SubscriptionHost {
   }
 
   get feed(): TailFeed {
-    this.#feed ??= new TailFeed({ clock: this.#host.clock, owner: this.#topic.tenant }, this.#log);
+    this.#feed ??= new TailFeed({ clock: this.#host.clock, owner: this.#topic.tenant }, this.#log, this.readers);
     return this.#feed;
-  }
-
-  readMatching(filter: MessageFilter, after: Position, limits: ReadLimits): Promise<MatchingEntries> {
-    return this.index.read(filter, after, limits);
   }
 
   get index(): TopicIndex {
@@ -169,13 +158,8 @@ export class Subscriptions implements SubscriptionHost {
     return { close: () => this.#index?.close() };
   }
 
-  get notices(): PositionNotices {
-    this.#notices ??= new PositionNotices({ clock: this.#host.clock, owner: this.#topic.tenant }, () => this.#byName.values());
-    return this.#notices;
-  }
-
   get hasFanOut(): boolean {
-    return this.#byName.size >= fanOutMin;
+    return this.subscriptionsCount >= fanOutMin;
   }
 
   get sweeps(): OneAtATime {
@@ -205,7 +189,12 @@ export class Subscriptions implements SubscriptionHost {
   }
 
   get names(): string[] {
-    return [...this.#byName.keys()];
+    return [...this.#byName.keys(), ...this.readers.list().map(({ name }) => name)];
+  }
+
+  /** Including the readers. */
+  listAll(): ListedSubscription[] {
+    return [...this.#byName.values(), ...this.readers.list()];
   }
 
   list(): Subscription[] {
@@ -220,10 +209,15 @@ export class Subscriptions implements SubscriptionHost {
   limit(limits: TopicLimits, policies: Readonly<Policies>): void {
     this.limits = limits;
     this.#ratesOf = dispatchRates(this.#host, this.#topic.tenant, this.#parts.inflow, policies);
-    for (const subscription of this.#byName.values()) {
-      subscription.throttle.rates = this.#ratesOf(subscription.name);
-      subscription.wake();
-    }
+    for (const { name, throttle } of this.listAll()) throttle.rates = this.#ratesOf(name);
+    this.wake();
+  }
+
+  /** `sparesFollowers`: only a transaction has ended, which the feed handles for those that follow it. */
+  wake({ sparesFollowers = false } = {}): void {
+    this.#feed?.wake();
+    for (const subscription of this.#byName.values()) if (!(sparesFollowers && subscription.reader.isFollowing)) subscription.wake();
+    this.readers.wake();
   }
 
   get hasDurable(): boolean {
@@ -240,36 +234,19 @@ export class Subscriptions implements SubscriptionHost {
     return [...[...this.#log.cursors.values()].filter(expires), ...this.waiting.backlogs];
   }
 
-  /** Expires everything up to here, for durable subscriptions. */
-  evict(upTo: Position, isChosen: CursorChoice): void {
-    for (const subscription of this.#durable.values()) {
-      const { cursor } = subscription;
-      if (!isChosen(cursor)) continue;
-      withheldCursorOf(this.#log, cursor.name)?.acknowledgeUpTo(upTo);
-      if (comparePositions(cursor.markDelete, upTo) >= 0) continue;
-      if (subscription.isLoadingView) {
-        cursor.releasedUpTo = upTo;
-        continue;
-      }
-      subscription.expire(upTo).catch((error: unknown) => {
-        this.#host.logger.info({ topic: this.#topic.full, subscription: cursor.name, error }, 'an eviction is not durable yet');
-      });
-    }
-  }
-
   get consumersCount(): number {
-    let count = 0;
+    let count = this.readers.count;
     for (const subscription of this.#byName.values()) count += subscription.consumers.length;
     return count;
   }
 
   get subscriptionsCount(): number {
-    return this.#byName.size + this.#openingCount;
+    return this.#byName.size + this.#openingCount + this.readers.count;
   }
 
   outTotals(): { messages: number; bytes: number } {
     const total = { messages: this.#goneMessagesOut, bytes: this.#goneBytesOut };
-    for (const subscription of this.#byName.values()) {
+    for (const subscription of this.listAll()) {
       total.messages += subscription.traffic.messagesOutCount;
       total.bytes += subscription.traffic.bytesOutCount;
     }
@@ -280,24 +257,55 @@ export class Subscriptions implements SubscriptionHost {
     return this.#byName.get(name);
   }
 
-  /** `TOPIC_SUBSCRIPTION_NOT_FOUND`. */
+  /** `TOPIC_SUBSCRIPTION_NOT_FOUND`, or `TOPIC_UNSUPPORTED` for a reader. */
   get(name: string): Subscription {
-    if (!this.#byName.has(name)) throw topicErrors.SUBSCRIPTION_NOT_FOUND(name, this.#topic.full);
-    return this.#byName.get(name) as Subscription;
+    const found = this.listed(name);
+    if (found instanceof Subscription) return found;
+    throw topicErrors.UNSUPPORTED('This operation on a reader');
   }
 
-  async subscribe(options: SubscribeOptions, session: ConsumerSession): Promise<Consumer> {
-    this.#subscribeRate.count(this.#host.clock, this.limits, options);
-    const join = async (): Promise<Consumer> => {
+  findListed(name: string): ListedSubscription | undefined {
+    return this.#byName.get(name) ?? this.readers.find(name);
+  }
+
+  /** A subscription or a reader. `TOPIC_SUBSCRIPTION_NOT_FOUND`. */
+  listed(name: string): ListedSubscription {
+    const found = this.findListed(name);
+    if (found === undefined) throw topicErrors.SUBSCRIPTION_NOT_FOUND(name, this.#topic.full);
+    return found;
+  }
+
+  subscribe(options: SubscribeOptions, session: ConsumerSession): Promise<Consumer> {
+    return this.#join(options, async () => {
       const consumer = await this.#subscribe(options, session);
       const isInView = readsView(options) && this.compactedView !== undefined;
-      const trimmedAfter = options.isDurable || isInView ? undefined : startInTrimmed(this.#log, options.initial);
-      const filter = this.find(options.subscription)?.filter;
-      if (trimmedAfter !== undefined && (filter === undefined || this.index.hasMissed(filter, trimmedAfter))) session.missed?.();
+      if (!options.isDurable && !isInView && this.readers.hasMissed(options.initial, this.find(options.subscription)?.filter)) session.missed?.();
       return consumer;
-    };
+    });
+  }
+
+  openReader(options: SubscribeOptions, session: ConsumerSession): Promise<TopicReader> {
+    return this.#join(options, async () => {
+      this.#assertOpen();
+      this.#admitNew(options);
+      const reader = this.readers.open(options, session);
+      reader.throttle.rates = this.#ratesOf?.(reader.name) ?? noRates;
+      this.#account?.joined(session);
+      return reader;
+    });
+  }
+
+  #join<T>(options: SubscribeOptions, join: () => Promise<T>): Promise<T> {
+    this.#subscribeRate.count(this.#host.clock, this.limits, options);
     // A reader's subscription ends with an unload.
     return options.isAdmitted && !options.isDurable ? join() : this.#withinQuota(options.subscription, join);
+  }
+
+  #admitNew(options: SubscribeOptions): void {
+    const name = options.subscription;
+    if (this.#tombstones.has(name)) throw topicErrors.RECENTLY_DELETED(`subscription ${name} of ${this.#topic.full}`);
+    if (this.findListed(name) !== undefined) throw topicErrors.CONSUMER_BUSY('Exclusive consumer is already connected');
+    admitConsumer(this.#topic, this, options, undefined);
   }
 
   /** Runs `use`, which creates the subscription if it is missing, within the tenant's `maxSubscriptions`. */
@@ -330,8 +338,7 @@ export class Subscriptions implements SubscriptionHost {
   /** Creates a consumer's subscription, at once unless it is durable. */
   #createFor(options: SubscribeOptions, isFiltered: boolean): Promise<void> | undefined {
     const { subscription: name, caller, initial, isStartUnnamed } = options;
-    if (this.#tombstones.has(name)) throw topicErrors.RECENTLY_DELETED(`subscription ${name} of ${this.#topic.full}`);
-    admitConsumer(this.#topic, this, options, undefined);
+    this.#admitNew(options);
     admitUserSubscription(this.#topic, options.caller, name, () => new Set([...this.#byName.keys(), ...(this.#busy?.keys() ?? [])]));
     if (options.isDurable) {
       const own = new Map(withRole(new Map(), caller?.role));
@@ -395,7 +402,7 @@ export class Subscriptions implements SubscriptionHost {
   async #create(name: string, wanted: NewCursor): Promise<void> {
     while (this.#busy?.has(name)) await this.#busy.get(name);
     this.#assertOpen();
-    if (this.#byName.has(name)) throw topicErrors.SUBSCRIPTION_EXISTS();
+    if (this.findListed(name) !== undefined) throw topicErrors.SUBSCRIPTION_EXISTS();
     if (!wanted.isCopy) admitSubscription(this.#topic, this, name);
     this.#tombstones.lift(name);
     await this.#whileBusy(name, () => this.#open(name, wanted));
@@ -404,7 +411,7 @@ export class Subscriptions implements SubscriptionHost {
   /** If `id` is given, the subscription is deleted only if it still has that id. */
   async delete(name: string, force: boolean, id?: number): Promise<void> {
     while (this.#busy?.has(name)) await this.#busy.get(name);
-    const subscription = this.get(name);
+    const subscription = this.listed(name);
     if (id !== undefined && id !== subscriptionIdOf(subscription.cursor)) throw topicErrors.SUBSCRIPTION_NOT_FOUND(name, this.#topic.full);
     if (subscription.consumers.length > 0) {
       if (!force) throw topicErrors.SUBSCRIPTION_IN_USE();
@@ -415,6 +422,7 @@ export class Subscriptions implements SubscriptionHost {
   }
 
   async remove(name: string): Promise<void> {
+    this.readers.find(name)?.activeConsumer.end('subscription-deleted');
     const subscription = this.#byName.get(name);
     if (subscription === undefined) return;
     const { cursor } = subscription;
@@ -452,24 +460,8 @@ export class Subscriptions implements SubscriptionHost {
     if (reason === 'unloaded') this.applyFilters();
     this.#feed?.close();
     this.#index?.stop();
-    this.#notices?.stop({ isMoving: reason === 'unloaded' });
+    this.readers.close(reason);
     for (const subscription of this.list()) subscription.close(reason);
-  }
-
-  /** Stores for how long each subscription has been unused, if the stored time lags by this share of the expiry time. */
-  storeUnusedTimes({ unusedSubscriptionMaxMs: maxMs }: DeletionRules, share: number): void {
-    if (maxMs === Number.POSITIVE_INFINITY) return;
-    for (const { cursor, unusedMs } of this.#durable.values()) if (unusedMs - storedUnusedMs(cursor) > share * maxMs) storeUnusedMs(cursor, unusedMs);
-  }
-
-  /** Deletes the durable subscriptions that have been inactive for longer than the policies allow. */
-  async removeUnused(rules: DeletionRules): Promise<void> {
-    await attemptEach(this.listDurable(), async (subscription) => {
-      const { name, unusedMs } = subscription;
-      if (!hasExpired(subscription, rules)) return;
-      await this.remove(name);
-      this.#host.logger.info({ topic: this.#topic.full, subscription: name, unusedMs }, 'deleted an inactive subscription');
-    });
   }
 
   #attach(subscription: Subscription, options: SubscribeOptions, session: ConsumerSession): Consumer {
@@ -481,7 +473,6 @@ export class Subscriptions implements SubscriptionHost {
     recordRole(cursor, options.caller?.role);
     if (cursor.properties.has(awaitsFilterKey)) cursor.setProperties(new Map([...cursor.properties].filter(([key]) => key !== awaitsFilterKey)));
     storeUnusedMs(cursor, 0);
-    if (options.hasPositionNotices && subscription.filter !== undefined) this.notices.start();
     return subscription.addConsumer(options, session);
   }
 
@@ -574,8 +565,12 @@ export class Subscriptions implements SubscriptionHost {
   #forget(subscription: Subscription): void {
     this.#byName.delete(subscription.name);
     this.#durable.delete(subscription.name);
-    this.#goneMessagesOut += subscription.traffic.messagesOutCount;
-    this.#goneBytesOut += subscription.traffic.bytesOutCount;
+    this.countGone(subscription.traffic);
+  }
+
+  countGone({ messagesOutCount, bytesOutCount }: Traffic): void {
+    this.#goneMessagesOut += messagesOutCount;
+    this.#goneBytesOut += bytesOutCount;
   }
 
   async #whileBusy<T>(name: string, work: () => Promise<T>): Promise<T> {

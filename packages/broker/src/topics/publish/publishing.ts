@@ -391,7 +391,7 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
     this.#topic.assertOpen();
     const isNew = this.#log.terminatedAt === undefined;
     const last = await this.#log.terminate();
-    for (const subscription of this.#topic.subscriptions.list()) subscription.wake();
+    this.#topic.subscriptions.wake();
     if (isNew)
       this.#host.logger.info(
         { topic: this.#topic.name.full, last, caller: caller?.address },

@@ -40,7 +40,7 @@ export function explainTopic(topic: ExplainedTopic): TopicExplanation {
 
 /** `layout` is that of the scalable topic to which a segment belongs. */
 export function explainSubscription(topic: ExplainedTopic, name: string, layout: Layout | undefined): SubscriptionExplanation {
-  const subscription = topic.subscriptions.get(name);
+  const subscription = topic.subscriptions.listed(name);
   const reasons = topic.isLoading ? [beingLoaded(topic.log)] : reasonsOf(subscription.explain());
   const hasParents = layout?.segments.some(({ segmentId, parentIds }) => segmentId === topic.name.partition && parentIds.length > 0);
   const ofSegment = (reason: Reason): Reason => (hasParents && reason.code === 'no-consumers' ? segmentWithoutConsumers : reason);

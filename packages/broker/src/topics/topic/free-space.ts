@@ -1,8 +1,13 @@
+import { comparePositions, type Position } from '@daybook/proto';
+import type { Logger } from '@daybook/runtime';
+import type { CursorChoice } from '../../features/subscriptions/reading/backlog-size.js';
+import { withheldCursorOf } from '../../features/subscriptions/withheld-messages.js';
 import { type Cursor, type ManagedLedger, snapshotCursors } from '../../storage/managed-ledger-api.js';
 import type { Subscriptions } from '../parts/subscriptions.js';
 import type { Publishing } from '../publish/publishing.js';
 
 interface LoadedTopic {
+  readonly name: { readonly full: string };
   readonly log: ManagedLedger;
   readonly subscriptions: Subscriptions;
   readonly publishing: Publishing;
@@ -21,7 +26,7 @@ export async function freeForQuota(topic: LoadedTopic, { isReached }: { isReache
   await topic.checkAges();
   await log.trim({ isSpaceShort: true });
   const durable = topic.backlogCursors();
-  const cursors = durable.length > 0 ? durable : subscriptions.list().map(({ cursor }) => cursor);
+  const cursors = durable.length > 0 ? durable : subscriptions.listAll().map(({ cursor }) => cursor);
   if (!isReached || cursors.some(({ backlog }) => backlog > 0)) return;
   if (snapshotCursors.some((name) => log.cursors.get(name)?.backlog)) await publishing.takeSnapshots();
   await log.trimIfConsumed({ isSpaceShort: true });
@@ -35,4 +40,21 @@ export async function applyLimitsNow(topic: LoadedTopic): Promise<void> {
   await publishing.takeSnapshots();
   await Promise.all(subscriptions.durableCursors().map((cursor) => cursor.flush()));
   await log.trim();
+}
+
+/** Expires everything up to here, for the chosen durable subscriptions. */
+export function evictBacklogs({ name, log, subscriptions }: LoadedTopic, upTo: Position, isChosen: CursorChoice, logger: Pick<Logger, 'info'>): void {
+  for (const subscription of subscriptions.listDurable()) {
+    const { cursor } = subscription;
+    if (!isChosen(cursor)) continue;
+    withheldCursorOf(log, cursor.name)?.acknowledgeUpTo(upTo);
+    if (comparePositions(cursor.markDelete, upTo) >= 0) continue;
+    if (subscription.isLoadingView) {
+      cursor.releasedUpTo = upTo;
+      continue;
+    }
+    subscription.expire(upTo).catch((error: unknown) => {
+      logger.info({ topic: name.full, subscription: cursor.name, error }, 'an eviction is not durable yet');
+    });
+  }
 }

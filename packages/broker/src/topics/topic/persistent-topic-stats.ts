@@ -1,5 +1,6 @@
 import { comparePositions } from '@daybook/proto';
-import { isoTime } from '@daybook/runtime';
+import { type Clock, forEachOf, isoTime } from '@daybook/runtime';
+import { within } from '@daybook/runtime/internal';
 import type { SubscriptionReading, TopicInternalStats } from '../../common/contract/topic.js';
 import {
   noPublisherStats,
@@ -15,7 +16,7 @@ import type { Compaction } from '../../features/compaction/compaction.js';
 import { replicatorReading } from '../../features/replication/replicator-status.js';
 import type { TopicReplication } from '../../features/replication/topic-replication.js';
 import { backlogBytesOf } from '../../features/subscriptions/reading/backlog-size.js';
-import type { Subscription } from '../../features/subscriptions/subscription.js';
+import type { ListedSubscription } from '../../features/subscriptions/reading/listed-subscription.js';
 import { subscriptionStats } from '../../features/subscriptions/subscription-stats.js';
 import { type Cursor, compactionCursor, type ManagedLedger } from '../../storage/managed-ledger-api.js';
 import { createdKey } from '../base/log-properties.js';
@@ -26,9 +27,11 @@ import type { TopicTransactions } from '../parts/topic-transactions.js';
 import type { Producer } from '../publish/producers.js';
 import type { Publishing } from '../publish/publishing.js';
 
+const countedAtOnceMax = 4;
+
 /** What the figures are made from. */
 export interface MeasuredTopic {
-  readonly subscriptions: Pick<Subscriptions, 'list' | 'outTotals'>;
+  readonly subscriptions: Pick<Subscriptions, 'listAll' | 'outTotals'>;
   readonly publishing: Publishing;
   readonly transactions: TopicTransactions;
   readonly inflow: Inflow;
@@ -37,6 +40,20 @@ export interface MeasuredTopic {
   readonly oldest: OldestMessages;
   readonly brokerId: string;
   readonly compaction: Pick<Compaction, 'last' | 'failedMs'>;
+  policiesApplied(): Promise<void>;
+}
+
+/** See `Topic.lookAtAges`. */
+export async function lookAtAges(topic: MeasuredTopic, clock: Clock, waitMaxMs: number, ofAll: boolean): Promise<void> {
+  if (waitMaxMs <= 0) return;
+  let isWanted = true;
+  const look = async (): Promise<void> => {
+    await topic.policiesApplied();
+    const counting = forEachOf(topic.subscriptions.listAll(), countedAtOnceMax, ({ cursor }) => cursor.countBacklog(() => isWanted));
+    await Promise.allSettled([counting, ofAll ? topic.oldest.readAll() : topic.oldest.storedAtMs()]);
+  };
+  await within(clock, waitMaxMs, look()).catch(() => {});
+  isWanted = false;
 }
 
 export function persistentTopicStats(topic: MeasuredTopic, log: ManagedLedger, { monoMs, wallMs }: { monoMs: number; wallMs: number }): TopicStats {
@@ -47,7 +64,7 @@ export function persistentTopicStats(topic: MeasuredTopic, log: ManagedLedger, {
   let rangesCount = 0;
   let delayedBytes = 0;
   let oldest: { readonly name: string; readonly times: MessageTimes } | undefined;
-  for (const subscription of topic.subscriptions.list()) {
+  for (const subscription of topic.subscriptions.listAll()) {
     const times = topic.oldest.known(subscription.cursor);
     const stats = subscriptionStats(subscription, monoMs, {
       backlogBytes: backlogBytesOf(log, subscription.cursor),
@@ -177,12 +194,12 @@ export function inflowStats(inflow: Inflow, monoMs: number) {
 }
 
 export function persistentTopicInternalStats({ subscriptions, replication }: MeasuredTopic, log: ManagedLedger): TopicInternalStats {
-  const reading = new Map(subscriptions.list().map((one) => [one.name, readingOf(one, log)]));
+  const reading = new Map(subscriptions.listAll().map((one) => [one.name, readingOf(one, log)]));
   for (const replicator of replication?.replicators.values() ?? []) reading.set(replicator.cursor.name, replicatorReading(replicator, log));
   return { log: log.internalStats(), reading };
 }
 
-function readingOf({ cursor, reader, traffic, consumers }: Subscription, log: ManagedLedger): SubscriptionReading {
+function readingOf({ cursor, reader, traffic, consumers }: ListedSubscription, log: ManagedLedger): SubscriptionReading {
   return {
     position: reader.position,
     entriesSinceMarkDelete: comparePositions(reader.position, cursor.markDelete) > 0 ? log.countBetween(cursor.markDelete, reader.position) : 0,

@@ -1,5 +1,5 @@
 import type { Position, TopicName } from '@daybook/proto';
-import { forEachOf, type Timer } from '@daybook/runtime';
+import type { Timer } from '@daybook/runtime';
 import { takeTurn, within } from '@daybook/runtime/internal';
 import { isUsersTopic } from '../../cluster/ownership/lookup.js';
 import { defaultRetention } from '../../cluster/policies/ageing.js';
@@ -33,6 +33,7 @@ import type {
   TopicConsumer,
   TopicInternalStats,
   TopicProducer,
+  TopicReader,
 } from '../../common/contract/topic.js';
 import type { TopicFeature } from '../../common/contract/topic-feature.js';
 import type { TopicStats } from '../../common/contract/topic-stats.js';
@@ -47,7 +48,7 @@ import { type ReplicationHost, remoteClustersOf } from '../../features/replicati
 import { TopicReplication } from '../../features/replication/topic-replication.js';
 import { EntryDelivery } from '../../features/subscriptions/base/consumer.js';
 import type { CursorChoice } from '../../features/subscriptions/reading/backlog-size.js';
-import type { Subscription } from '../../features/subscriptions/subscription.js';
+import type { ListedSubscription } from '../../features/subscriptions/reading/listed-subscription.js';
 import type { RecoveredParticipant } from '../../features/transactions/participant-recovery.js';
 import { isReplicatorCursor } from '../../storage/cursor-kinds.js';
 import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.js';
@@ -64,13 +65,14 @@ import { subscribeForDeletions } from '../parts/subscribe-compacted.js';
 import { Subscriptions } from '../parts/subscriptions.js';
 import { offloadOwner } from '../parts/topic-offload.js';
 import { TopicTransactions } from '../parts/topic-transactions.js';
+import { storeUnusedTimes } from '../parts/unused-subscriptions.js';
 import type { TopicState } from '../publish/publishing.js';
 import { Publishing } from '../publish/publishing.js';
 import { Ageing } from '../upkeep/ageing.js';
 import { whenHoldsLapse } from '../upkeep/backup-holds.js';
 import { explainSubscription, explainTopic } from './explain-topic.js';
-import { applyLimitsNow, freeForQuota } from './free-space.js';
-import { persistentTopicInternalStats, persistentTopicStats } from './persistent-topic-stats.js';
+import { applyLimitsNow, evictBacklogs, freeForQuota } from './free-space.js';
+import { lookAtAges, persistentTopicInternalStats, persistentTopicStats } from './persistent-topic-stats.js';
 import { StoredMessages } from './stored-messages.js';
 import { followMigration } from './topic-migration.js';
 
@@ -78,7 +80,6 @@ const subscribingCpuMs = 0.5;
 
 /** How long a request waits for a running expiry check, so that it sees no expired messages. */
 const expiryWaitMaxMs = 2000;
-const countedAtOnceMax = 4;
 
 /**
  * A topic over a managed ledger: producers append to it, subscriptions read from it.
@@ -196,7 +197,7 @@ export class PersistentTopic implements Topic {
   }
 
   markDeleteOf(subscription: string): Position | undefined {
-    return this.subscriptions.find(subscription)?.cursor.markDelete;
+    return this.subscriptions.findListed(subscription)?.cursor.markDelete;
   }
 
   subscriptionCreatedMs(subscription: string): number | undefined {
@@ -220,8 +221,8 @@ export class PersistentTopic implements Topic {
     return this.replication?.hasBacklogHeldByQuota === true;
   }
 
-  listSubscriptions(): readonly Subscription[] {
-    return this.subscriptions.list();
+  listSubscriptions(): readonly ListedSubscription[] {
+    return this.subscriptions.listAll();
   }
 
   /** The cursors of durable subscriptions, replicators and waiting messages, whose backlogs count towards quotas. */
@@ -237,7 +238,7 @@ export class PersistentTopic implements Topic {
 
   /** Expires the chosen backlogs up to here. Features have no filters, so they follow the subscriptions without one. */
   evict(upTo: Position, isChosen: CursorChoice = () => true): void {
-    this.subscriptions.evict(upTo, isChosen);
+    evictBacklogs(this, upTo, isChosen, this.#host.logger);
     if (!isChosen({ notes: new Map() })) return;
     this.subscriptions.waiting.evict(upTo);
     for (const feature of this.features) feature.evict?.(upTo);
@@ -257,12 +258,11 @@ export class PersistentTopic implements Topic {
   }
 
   get usage(): Usage {
-    const all = this.subscriptions.list();
     return {
       producersCount: this.publishing.producers.connectedCount,
       consumersCount: this.subscriptions.consumersCount,
-      subscriptionsCount: all.length,
-      hasBacklog: all.some(({ cursor }) => cursor.backlog > 0),
+      subscriptionsCount: this.subscriptions.subscriptionsCount,
+      hasBacklog: this.subscriptions.list().some(({ cursor }) => cursor.backlog > 0),
       publishedCount: this.inflow.messagesCount,
     };
   }
@@ -390,16 +390,8 @@ export class PersistentTopic implements Topic {
     this.features.push(this.replication);
   }
 
-  async lookAtAges(waitMaxMs: number, { ofAll }: { ofAll: boolean }): Promise<void> {
-    if (waitMaxMs <= 0) return;
-    let isWanted = true;
-    const look = async (): Promise<void> => {
-      await this.policiesApplied();
-      const counting = forEachOf(this.subscriptions.list(), countedAtOnceMax, ({ cursor }) => cursor.countBacklog(() => isWanted));
-      await Promise.allSettled([counting, ofAll ? this.oldest.readAll() : this.oldest.storedAtMs()]);
-    };
-    await within(this.#host.clock, waitMaxMs, look()).catch(() => {});
-    isWanted = false;
+  lookAtAges(waitMaxMs: number, { ofAll }: { ofAll: boolean }): Promise<void> {
+    return lookAtAges(this, this.#host.clock, waitMaxMs, ofAll);
   }
 
   /** Resolves once the policies are known and overdue messages have expired, as after downtime. */
@@ -440,16 +432,24 @@ export class PersistentTopic implements Topic {
     return joinWithoutLetters(this, options.caller, 'produce', () => this.publishing.addProducer(options, session));
   }
 
-  async subscribe(options: SubscribeOptions, session: ConsumerSession): Promise<TopicConsumer> {
-    if (!options.hasHadTurn) await takeTurn(this.#host.clock, this.name.tenant, subscribingCpuMs / (options.isDurable ? 1 : 5));
-    await this.policiesApplied();
-    const isNew = options.isDurable && this.subscriptions.find(options.subscription) === undefined;
-    if (isNew && !isSubscriptionCreated(this.effectivePolicies ?? {})) throw topicErrors.SUBSCRIPTION_NOT_FOUND(options.subscription, this.name.full);
-    const { isCompacted, needsDeletions, initial: start } = options;
-    const join = (): Promise<TopicConsumer> =>
-      isCompacted && needsDeletions && typeof start === 'object'
+  subscribe(options: SubscribeOptions, session: ConsumerSession): Promise<TopicConsumer> {
+    return this.#join(options, session, async () => {
+      const { subscription, isCompacted, needsDeletions, initial: start } = options;
+      const isNew = options.isDurable && this.subscriptions.find(subscription) === undefined;
+      if (isNew && !isSubscriptionCreated(this.effectivePolicies ?? {})) throw topicErrors.SUBSCRIPTION_NOT_FOUND(subscription, this.name.full);
+      return isCompacted && needsDeletions && typeof start === 'object'
         ? subscribeForDeletions(this, { options, start: start.position, session, clock: this.#host.clock })
         : this.subscriptions.subscribe(isNew ? afterReconciliation(this.effectivePolicies, options) : options, session);
+    });
+  }
+
+  openReader(options: SubscribeOptions, session: ConsumerSession): Promise<TopicReader> {
+    return this.#join(options, session, () => this.subscriptions.openReader(options, session));
+  }
+
+  async #join<T extends TopicReader>(options: SubscribeOptions, session: ConsumerSession, join: () => Promise<T>): Promise<T> {
+    if (!options.hasHadTurn) await takeTurn(this.#host.clock, this.name.tenant, subscribingCpuMs / (options.isDurable ? 1 : 5));
+    await this.policiesApplied();
     const account = this.#host.accountOf(this.name.tenant);
     return joinWithoutLetters(this, options.caller, 'consume', () => account?.connect(session, options, join) ?? join());
   }
@@ -477,7 +477,7 @@ export class PersistentTopic implements Topic {
 
   async seek(subscription: string, to: SeekTarget, caller?: Caller): Promise<void> {
     this.assertOpen();
-    await this.subscriptions.get(subscription).seek(to);
+    await this.subscriptions.listed(subscription).seek(to);
     this.#host.logger.info({ topic: this.name.full, subscription, to, caller: caller?.address }, 'subscription reset on request');
   }
 
@@ -487,8 +487,8 @@ export class PersistentTopic implements Topic {
   }
 
   /** A subscription, or a replicator by the name of its cursor. Throws `TOPIC_SUBSCRIPTION_NOT_FOUND`. */
-  backlogOf(name: string): Pick<Subscription, 'cursor' | 'skip' | 'expire'> {
-    return this.replication?.backlogNamed(name) ?? this.subscriptions.get(name);
+  backlogOf(name: string): Pick<ListedSubscription, 'cursor' | 'skip' | 'expire'> {
+    return this.replication?.backlogNamed(name) ?? this.subscriptions.listed(name);
   }
 
   async skip(subscription: string, what: SkipTarget, caller?: Caller): Promise<void> {
@@ -548,7 +548,7 @@ export class PersistentTopic implements Topic {
     if (this.#state === 'open') {
       this.#state = 'closing';
       await this.publishing.drain();
-      if (this.#state === 'closing') this.subscriptions.storeUnusedTimes(this.deletionRules, 0);
+      if (this.#state === 'closing') storeUnusedTimes(this, 0);
       this.#end('unloaded', this.#unavailable());
     }
     await this.#closeFeatures();

@@ -23,8 +23,8 @@ import { indexesExcept } from '../../features/subscriptions/books/split-batches.
 import { lastMatch } from '../../features/subscriptions/dispatch/last-match.js';
 import { storeNotes } from '../../features/subscriptions/filter-changes.js';
 import { beforeFirstPublished, lastStoredBefore } from '../../features/subscriptions/reading/entry-times.js';
+import type { ListedSubscription } from '../../features/subscriptions/reading/listed-subscription.js';
 import { isReplicated, replicatedMark } from '../../features/subscriptions/replication-role.js';
-import type { Subscription } from '../../features/subscriptions/subscription.js';
 import { isSubscriptionCursor } from '../../storage/cursor-kinds.js';
 import type { ManagedLedger, StoredEntry } from '../../storage/managed-ledger-api.js';
 import { deadLetterCursor, waitingCursor } from '../../storage/managed-ledger-api.js';
@@ -41,14 +41,14 @@ import type { DeduplicationLog } from '../publish/deduplication-log.js';
 interface StoredTopic {
   readonly isLoading: boolean;
   readonly name: TopicName;
-  readonly subscriptions: Pick<Subscriptions, 'get' | 'find' | 'list' | 'applyFilters' | 'skipAll' | 'waiting' | 'index'>;
+  readonly subscriptions: Pick<Subscriptions, 'get' | 'find' | 'listed' | 'applyFilters' | 'skipAll' | 'waiting' | 'index'>;
   readonly compaction: Compaction;
   readonly transactions: TopicTransactions;
   readonly publishing: { readonly deduplication: DeduplicationLog; takeSnapshots(): Promise<void> };
   readonly deadLetters: TopicDeadLetters;
   readonly features: readonly TopicFeature[];
   readonly replication: Pick<TopicReplication, 'subscriptions'> | undefined;
-  backlogOf(name: string): Pick<Subscription, 'cursor' | 'skip' | 'expire'>;
+  backlogOf(name: string): Pick<ListedSubscription, 'cursor' | 'skip' | 'expire'>;
   policiesApplied(): Promise<void>;
   checkAges(): Promise<void>;
   read(position: Position): Promise<ReadEntry | undefined>;
@@ -101,7 +101,7 @@ export class StoredMessages implements TopicStorage {
 
   async replay(subscription: string, to: SeekTarget, caller: Caller): Promise<void> {
     if (typeof to === 'object' && 'position' in to) checkOwnMessageId(this.#log, this.#topic.name.full, to.position);
-    await this.#topic.subscriptions.get(subscription).seek(to, { isReplay: true });
+    await this.#topic.subscriptions.listed(subscription).seek(to, { isReplay: true });
     this.#host.logger.info({ topic: this.#topic.name.full, subscription, to, caller: caller.address }, 'subscription replayed on request');
   }
 
@@ -306,7 +306,7 @@ export class StoredMessages implements TopicStorage {
   }
 
   notesOf(subscription: string): SubscriptionNotes {
-    const { cursor } = this.#topic.subscriptions.get(subscription);
+    const { cursor } = this.#topic.subscriptions.listed(subscription);
     return { properties: cursor.notes, isReplicated: isReplicated(cursor) };
   }
 

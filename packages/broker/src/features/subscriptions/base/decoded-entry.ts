@@ -1,5 +1,5 @@
 import { decodeMessage, type Position, protoErrors, type StoredMessage } from '@daybook/proto';
-import type { CondensedBatch } from '../../../common/contract/topic.js';
+import type { CondensedBatch, Delivery } from '../../../common/contract/topic.js';
 import { Subject } from '../../../common/filters/message-filter.js';
 import type { StoredEntry } from '../../../storage/managed-ledger-api.js';
 
@@ -21,6 +21,8 @@ export class DecodedEntry implements StoredEntry {
   readonly message: StoredMessage | undefined;
   /** Set if it goes to many consumers. */
   encodings: string[] | undefined;
+  /** What all readers get of it, once the first has. */
+  delivery: Delivery | undefined;
   condensed: CondensedBatch | undefined;
   #subject: Subject | undefined;
 

@@ -13,29 +13,29 @@ export interface SubscriptionCounters {
   earlierCount: number;
   /** Entries that are delivered and held by a consumer. */
   heldCount: number;
-  readyCount: number;
-  waitingCount: number;
+  readyCount?: number;
+  waitingCount?: number;
   /** When the first waiting message is due, from now. */
-  nextDueInMs: number | undefined;
-  unackedMax: number;
+  nextDueInMs?: number | undefined;
+  unackedMax?: number;
   consumers: readonly ConsumerCounters[];
   /** Failover: was active and still holds messages. */
-  handingOver: string | undefined;
+  handingOver?: string | undefined;
   /** Key_Shared: messages that wait for one consumer, as their keys are in its hands. */
-  keyWaits: readonly { readonly consumer: string; readonly messagesCount: number; readonly sinceMs: number }[];
+  keyWaits?: readonly { readonly consumer: string; readonly messagesCount: number; readonly sinceMs: number }[];
   /** Workers that may return for the jobs that they were running. */
   awaitedWorkersCount?: number;
   /** Keys whose messages wait behind a failed one, and keys that have as many running jobs as they may. */
   blockedKeysCount?: number;
   limitedKeysCount?: number;
   /** Messages that wait for the time their producer set; the first one does until then or longer. */
-  delayedCount: number;
-  delayedUntilMs: number | undefined;
+  delayedCount?: number;
+  delayedUntilMs?: number | undefined;
   /** On their way to another topic, and why that does not take them. */
-  deadLetters: { readonly count: number; readonly failure: Error | undefined };
+  deadLetters?: { readonly count: number; readonly failure: Error | undefined };
   /** What of the log cannot be read right now, and why. */
   readFailure: { readonly position: Position; readonly error: Error } | undefined;
-  isWaitingForMemory: boolean;
+  isWaitingForMemory: boolean | undefined;
   /** The open transaction that has published the next entry or an earlier one. */
   heldBy?: string | undefined;
   /** An open transaction that has acknowledged messages. */
@@ -49,7 +49,7 @@ export interface ConsumerCounters {
   permitsAvailable: number;
   isWritable: boolean;
   heldCount: number;
-  unackedMax: number;
+  unackedMax?: number;
 }
 
 export function countersOf({ consumerName: name, permits, isWritable, heldCount, unackedMax }: Consumer): ConsumerCounters {
@@ -83,11 +83,11 @@ export type Obstacle =
 /** What blocks a subscription: computed, never remembered. Empty when it moves. */
 export function explain(counters: SubscriptionCounters): Obstacle[] {
   const obstacles: Obstacle[] = [];
-  const deliveredCount = counters.heldCount + counters.readyCount + counters.waitingCount + counters.deadLetters.count;
-  const newCount = Math.max(0, counters.backlogCount - deliveredCount - counters.delayedCount);
-  const { readFailure } = counters;
+  const { readyCount = 0, waitingCount = 0, delayedCount = 0, unackedMax = Number.POSITIVE_INFINITY, keyWaits = [], readFailure } = counters;
+  const { count = 0, failure } = counters.deadLetters ?? {};
+  const deliveredCount = counters.heldCount + readyCount + waitingCount + count;
+  const newCount = Math.max(0, counters.backlogCount - deliveredCount - delayedCount);
   if (readFailure !== undefined) obstacles.push(unreadable(readFailure.position, readFailure.error));
-  const { count, failure } = counters.deadLetters;
   if (failure !== undefined) obstacles.push({ kind: 'dead-letters', count, detail: failure.message });
   if (counters.heldBy !== undefined) obstacles.push({ kind: 'open-transaction', transaction: counters.heldBy });
   if (counters.reservedBy !== undefined) obstacles.push({ kind: 'pending-acknowledgement', transaction: counters.reservedBy });
@@ -95,19 +95,19 @@ export function explain(counters: SubscriptionCounters): Obstacle[] {
   if (counters.awaitedWorkersCount) obstacles.push({ kind: 'worker-away', count: counters.awaitedWorkersCount });
   if (counters.blockedKeysCount) obstacles.push({ kind: 'key-retrying', count: counters.blockedKeysCount });
   if (counters.limitedKeysCount) obstacles.push({ kind: 'key-limit', count: counters.limitedKeysCount });
-  if (counters.waitingCount > 0) {
-    obstacles.push({ kind: 'waiting-for-redelivery', count: counters.waitingCount, nextDueInMs: counters.nextDueInMs ?? 0 });
+  if (waitingCount > 0) {
+    obstacles.push({ kind: 'waiting-for-redelivery', count: waitingCount, nextDueInMs: counters.nextDueInMs ?? 0 });
   }
-  if (counters.delayedCount > 0) obstacles.push({ kind: 'delayed', count: counters.delayedCount, untilMs: counters.delayedUntilMs ?? 0 });
-  if (newCount + counters.readyCount === 0) {
-    if (counters.waitingCount + counters.delayedCount === 0) obstacles.push(nothingNew(counters));
+  if (delayedCount > 0) obstacles.push({ kind: 'delayed', count: delayedCount, untilMs: counters.delayedUntilMs ?? 0 });
+  if (newCount + readyCount === 0) {
+    if (waitingCount + delayedCount === 0) obstacles.push(nothingNew(counters));
     return obstacles;
   }
   if (counters.consumers.length === 0) return [...obstacles, { kind: 'no-consumers' }];
-  if (newCount > 0 && deliveredCount >= counters.unackedMax) {
-    obstacles.push({ kind: 'subscription-unacked-limit', unackedCount: deliveredCount, unackedMax: counters.unackedMax });
+  if (newCount > 0 && deliveredCount >= unackedMax) {
+    obstacles.push({ kind: 'subscription-unacked-limit', unackedCount: deliveredCount, unackedMax });
   }
-  for (const wait of counters.keyWaits) obstacles.push({ kind: 'key-waits', ...wait });
+  for (const wait of keyWaits) obstacles.push({ kind: 'key-waits', ...wait });
   if (counters.handingOver !== undefined) {
     return [...obstacles, { kind: 'handing-over', consumer: counters.handingOver, heldCount: heldMessagesCount(counters) }];
   }
@@ -138,7 +138,7 @@ function nothingNew(counters: SubscriptionCounters): Obstacle {
 
 function blockedBy(consumer: ConsumerCounters): Obstacle | undefined {
   if (!consumer.isWritable) return { kind: 'not-reading', consumer: consumer.name };
-  if (consumer.heldCount >= consumer.unackedMax) {
+  if (consumer.unackedMax !== undefined && consumer.heldCount >= consumer.unackedMax) {
     return { kind: 'consumer-unacked-limit', consumer: consumer.name, heldCount: consumer.heldCount, unackedMax: consumer.unackedMax };
   }
   return consumer.permitsAvailable <= 0 ? { kind: 'no-permits', consumer: consumer.name } : undefined;

@@ -118,11 +118,6 @@ export class Books {
   }
 
   /** Nothing is known of any entry except who holds it, and each takes one slot. */
-  get hasOnlyHeldEntries(): boolean {
-    const { pending, redelivery } = this;
-    return this.count === pending.count && !redelivery.isTracking && this.#batches.size === 0 && !this.#parked?.size;
-  }
-
   get heldCount(): number {
     return this.#levels.reduce((sum, { pending }) => sum + pending.count, 0);
   }
@@ -176,12 +171,6 @@ export class Books {
     holder.take(size === undefined && isFree ? 0 : messagesCount, messagesCount);
     this.pending.add(position, handout);
     this.#dispatcher?.gave?.(position, holder, message?.metadata);
-  }
-
-  /** The handout's holder has this entry already, and has acknowledged so many messages of its batch. */
-  adopt(position: Position, size: number | undefined, acknowledgedCount: number, handout: Handout<Consumer>): void {
-    if (size !== undefined) this.#batches.set(position, { size, isOpaque: false, outstandingCount: size - acknowledgedCount });
-    this.pending.add(position, handout);
   }
 
   /** Gives the held leading chunks the deadline and the redelivery count of the last one, so that all return together. */

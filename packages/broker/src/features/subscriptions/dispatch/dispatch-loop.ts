@@ -15,7 +15,7 @@ import type { Throttle } from '../base/throttle.js';
 import type { Books } from '../books/books.js';
 import type { Dispatcher } from '../dispatchers/dispatcher.js';
 import { CompactedReads } from '../reading/compacted-reads.js';
-import { EntryReader } from '../reading/entry-reader.js';
+import { EntryReader, filteredReadMin } from '../reading/entry-reader.js';
 import { type SubscriptionParts, workOf } from '../reading/subscription-parts.js';
 import type { Follower, TailReader } from '../reading/tail-feed.js';
 import { leaveView } from '../reading/view-position.js';
@@ -23,7 +23,6 @@ import { DelayedDelivery } from './delayed-delivery.js';
 import type { Deliveries } from './deliveries.js';
 import { HandOut } from './hand-out.js';
 import { KeyGate } from './key-gate.js';
-import type { FeedPlace } from './resting-reader.js';
 import { type Redaction, screen } from './screening.js';
 import type { Settlement } from './settlement.js';
 import { Workers } from './workers.js';
@@ -31,13 +30,9 @@ import { Workers } from './workers.js';
 const attemptsBeforeWarning = 4;
 /** How long the next active consumer waits for what the former one holds; then it gets that, too. */
 const handoverMaxMs = 1000;
-/** Entries that a filter rejects need no room. */
-const filteredReadMin = 100;
 
 export interface LoopOwner {
   readonly throttle: Throttle;
-  /** The loop waits in the feed, with nothing else to do. */
-  idle(): void;
   reportUndeliverable(report: UndeliverableReport): void;
 }
 
@@ -143,16 +138,12 @@ export class DispatchLoop implements TailReader {
   }
 
   get #redaction(): Redaction {
-    return this.isDurable && this.#consumers.some(({ caller }) => caller.protocol === 'binary') ? 'condense' : 'empty';
+    return this.#parts.cursor.isDurable && this.#consumers.some(({ caller }) => caller.protocol === 'binary') ? 'condense' : 'empty';
   }
 
-  /** @internal For the feed, as are the four below. */
+  /** @internal For the feed, as are the three below. */
   get terms(): readonly Term[] | undefined {
     return this.#filter?.terms;
-  }
-
-  get isDurable(): boolean {
-    return this.#parts.cursor.isDurable;
   }
 
   skip(after: Position, upTo: Position, ordinal: number): void {
@@ -185,24 +176,6 @@ export class DispatchLoop implements TailReader {
   #leaveFeed(): void {
     if (this.#follower !== undefined) this.#parts.host.feed.leave(this.#follower);
     this.#follower = undefined;
-  }
-
-  /** Takes the place of a resting reader. */
-  takeOver({ follower, position, ordinal }: FeedPlace): void {
-    follower.reader = this;
-    this.#follower = follower;
-    this.#handOut.readUpTo = position;
-    this.reader.followFrom(position, ordinal, { stop: () => this.#leaveFeed() });
-    this.wake();
-  }
-
-  /** Closes the loop, but keeps its place in the feed for a resting reader. Undefined unless it has one. */
-  handOver(): FeedPlace | undefined {
-    const follower = this.#follower;
-    if (follower === undefined || !this.reader.canRead) return undefined;
-    this.#follower = undefined;
-    this.close();
-    return { follower, position: this.reader.position, ordinal: this.reader.ordinal };
   }
 
   wake(): void {
@@ -358,7 +331,8 @@ export class DispatchLoop implements TailReader {
   /** Starts the next read if there is room for what it brings: given-back messages first, then new ones. */
   #step(): void {
     if (this.#isClosed || !this.reader.canRead) return;
-    if (this.#follower !== undefined && this.reader.isFollowing && !this.#parts.host.feed.isUsable) this.#parts.host.feed.drop(this.#follower);
+    if (this.#follower !== undefined && this.reader.isFollowing && this.#parts.log.terminatedAt !== undefined)
+      this.#parts.host.feed.drop(this.#follower);
     this.followActiveConsumer();
     if (this.#parts.log.terminatedAt !== undefined) this.#tellEnd();
     const roomCount = this.#roomCount();
@@ -375,7 +349,6 @@ export class DispatchLoop implements TailReader {
     }
     const newCount = Math.min(this.#isSparse ? Math.max(roomCount, filteredReadMin) : roomCount, this.#deliveries.newEntriesMax);
     if (newCount > 0) this.reader.readNew(newCount);
-    if (this.reader.isFollowing) this.#owner.idle();
   }
 
   /** Where keys take turns, new entries are read without room too, so that every key is known. True if such a read has begun. */

@@ -19,10 +19,8 @@ import type { SubscriptionParts } from '../reading/subscription-parts.js';
 import type { DelayedDelivery } from './delayed-delivery.js';
 import type { Deliveries } from './deliveries.js';
 import type { KeyGate } from './key-gate.js';
-import { ScreenedEntry, verdictOn } from './screening.js';
+import { ScreenedEntry, unreadableBatch, verdictOn } from './screening.js';
 import type { Settlement } from './settlement.js';
-
-const unreadable = 'a filter cannot be applied to an encrypted or corrupt batch';
 
 /** The dispatch loop, as far as handing out needs it. */
 export interface HandOutOwner {
@@ -144,7 +142,8 @@ export class HandOut {
     const decoded = entry instanceof DecodedEntry ? entry : new DecodedEntry(entry);
     const verdict = entry instanceof ScreenedEntry ? entry.verdict : (verdictOn(filter, decoded) ?? 'unreadable');
     this.hasRejected ||= verdict === 'none';
-    if (verdict === 'unreadable') this.#loop.reportUndeliverable({ positions: [entry.position], cause: unreadable, isSkipped: !cursor.isDurable });
+    if (verdict === 'unreadable')
+      this.#loop.reportUndeliverable({ positions: [entry.position], cause: unreadableBatch, isSkipped: !cursor.isDurable });
     this.#settlement.pass(decoded, verdict === 'unreadable' && !cursor.isDurable ? 'none' : verdict);
     return verdict !== 'unreadable' && verdict !== 'none' && !cursor.isAcknowledged(entry.position);
   }

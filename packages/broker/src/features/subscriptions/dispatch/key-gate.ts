@@ -126,7 +126,7 @@ export class KeyGate {
     if (overflow === undefined) return this.#books.lanes.refill(lane, undefined, [], cursor.markDelete);
     const { ledgerId, entryId } = comparePositions(cursor.markDelete, overflow.after) > 0 ? cursor.markDelete : overflow.after;
     try {
-      const { entries, upTo } = await host.readMatching(
+      const { entries, upTo } = await host.index.read(
         filterFor(key),
         { ledgerId, entryId },
         { entriesMax: laneEntriesMax, bytesMax: limits.readBytesMax },

@@ -16,6 +16,8 @@ export type Verdict = 'all' | 'none' | 'unreadable' | readonly number[];
 /** What leaves the broker of a batch that matches in part: nothing, the batch with the other messages emptied, or also one without them. */
 export type Redaction = false | 'empty' | 'condense';
 
+export const unreadableBatch = 'a filter cannot be applied to an encrypted or corrupt batch';
+
 /** Bounds what compressed batches grow to in one read. */
 const screenedBytesMax = 4 * 1024 * 1024;
 const uncompressedBytesMax = 256 * 1024;

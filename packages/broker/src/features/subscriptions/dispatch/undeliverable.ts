@@ -10,12 +10,13 @@ const listedMax = 1000;
 export class Undeliverable {
   /** Since the topic was loaded. A message counts again each time a delivery fails. */
   count = 0;
-  readonly #cursor: Cursor;
+  readonly #cursor: Cursor | undefined;
   /** Those that stay in the backlog, with the cause of each. */
   readonly #waiting = new PositionMap<string>();
   #skipped: Extract<Obstacle, { kind: 'skipped-messages' }> | undefined;
 
-  constructor(cursor: Cursor) {
+  /** A reader has no cursor, and skips every such message. */
+  constructor(cursor?: Cursor) {
     this.#cursor = cursor;
   }
 
@@ -41,7 +42,7 @@ export class Undeliverable {
   #prune(): void {
     const acknowledged: Position[] = [];
     this.#waiting.forEach((position) => {
-      if (this.#cursor.isAcknowledged(position)) acknowledged.push(position);
+      if (this.#cursor?.isAcknowledged(position)) acknowledged.push(position);
     });
     for (const position of acknowledged) this.#waiting.delete(position);
   }

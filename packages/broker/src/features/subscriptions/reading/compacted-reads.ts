@@ -118,7 +118,7 @@ export class CompactedReads {
 
   async #readLog(after: Position, limits: ReadLimits, only: Selection | undefined): Promise<ReadResult> {
     const { log, host } = this.#parts;
-    const found = only ? await host.readMatching(only.filter, after, limits) : { entries: await log.read(after, limits) };
+    const found = only ? await host.index.read(only.filter, after, limits) : { entries: await log.read(after, limits) };
     return { ...found, isFromView: false };
   }
 

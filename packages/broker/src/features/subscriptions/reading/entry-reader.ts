@@ -15,6 +15,8 @@ import type { MatchingEntries } from './topic-index.js';
 const entriesGrowthMax = 10;
 /** A user's filtered reads are short, because they lengthen the turns of the event loop. */
 const userEntriesMax = 200;
+/** Entries that a filter rejects need no room. */
+export const filteredReadMin = 100;
 /** An estimate of how fast entries are read and written to sockets. */
 const bytesPerMs = 256 * 1024;
 const retryDelayMinMs = 100;
@@ -56,7 +58,7 @@ export interface EntryReaderParts {
   isAcknowledged(position: Position): boolean;
   memory: MemoryAccount;
   /** Needed for a {@link EntryReader.selection}. */
-  host?: Pick<SubscriptionHost, 'index' | 'readMatching'>;
+  host?: Pick<SubscriptionHost, 'index'>;
   /** New entries, or those of a run that was asked for. With `upTo`, the new entries up to there that it leaves out do not match. */
   received(entries: readonly StoredEntry[], run: RedeliveryRun | undefined, upTo?: Position): void;
   /** Joins the topic's feed, unless the reader has to wait for appends by itself. */
@@ -100,10 +102,6 @@ export class EntryReader {
     this.position = parts.start;
     this.#ordinal = parts.log.ordinal(parts.start);
     this.#entriesMax = parts.entriesMax;
-  }
-
-  get ordinal(): number {
-    return this.#ordinal;
   }
 
   get isReading(): boolean {
@@ -170,8 +168,9 @@ export class EntryReader {
     else {
       const { log } = this.#parts;
       const stableCount = log.visibility?.heldFrom === undefined ? roomCount : log.countBetween(this.position, lastStable(log));
-      // The end of a transaction wakes the subscription.
       if (stableCount > 0) this.#read(this.position, Math.min(roomCount, stableCount, this.#entriesMax), undefined);
+      // Otherwise the end of the transaction wakes it.
+      else this.#follow(this.position);
     }
   }
 
@@ -188,12 +187,6 @@ export class EntryReader {
   skipTo(position: Position, ordinal: number): void {
     this.position = position;
     this.#ordinal = ordinal;
-  }
-
-  /** Continues in the feed, which it has joined by other means. */
-  followFrom(position: Position, ordinal: number, following: { stop(): void }): void {
-    this.skipTo(position, ordinal);
-    this.#following = following;
   }
 
   stopWaiting(): void {
@@ -268,7 +261,7 @@ export class EntryReader {
     const matching = (found: MatchingEntries): ReadResult => ({ ...found, isFromView: false });
     const startReading = (): Promise<StoredEntry[] | ReadResult> =>
       this.compacted?.read(after, limits, run !== undefined, only) ??
-      (only && host?.readMatching(only.filter, after, limits).then(matching)) ??
+      (only && host?.index.read(only.filter, after, limits).then(matching)) ??
       log.read(after, limits);
     const { prepare } = this;
     const prepared = async (result: StoredEntry[] | ReadResult): Promise<ReadResult> => {
@@ -285,11 +278,12 @@ export class EntryReader {
           this.#reading = 'nothing';
           if (this.#isClosed) return;
           this.#failure = undefined;
-          if (movesCount !== this.#movesCount) this.#parts.wake();
+          // What was trimmed during the read has to be reported first.
+          if (movesCount !== this.#movesCount || (run === undefined && this.removedCount > 0)) this.#parts.wake();
           else if (isEstimated && !this.#hasMemoryFor(entries, bytesTaken)) this.#discard(entries);
           else if (upTo !== undefined) this.#receiveMatching(entries, upTo);
           else if (run === undefined && entries.length === 0 && !isFromView) this.#watchAppends(confirmed);
-          else if (run === undefined) this.receiveNew(entries, isFromView);
+          else if (run === undefined) this.receiveNew(entries);
           else this.#parts.received(entries, run);
           // What became ready during the read of a run has not been looked at.
           if (this.isFollowing) this.#parts.wake();
@@ -313,10 +307,8 @@ export class EntryReader {
     this.#parts.wake();
   }
 
-  receiveNew(entries: readonly StoredEntry[], isFromView = false): void {
-    const { log, received, missed } = this.#parts;
-    const missedCount = isFromView ? 0 : log.ordinal((entries[0] as StoredEntry).position) - 1 - this.#ordinal;
-    if (missedCount > 0) missed(missedCount);
+  receiveNew(entries: readonly StoredEntry[]): void {
+    const { log, received } = this.#parts;
     received(entries, undefined);
     this.position = this.compacted?.past(this.position) ?? this.position;
     this.#ordinal = log.ordinal(this.position);
@@ -324,7 +316,6 @@ export class EntryReader {
 
   #receiveMatching(entries: readonly StoredEntry[], upTo: Position): void {
     const { log, received } = this.#parts;
-    this.#passRemoved();
     received(entries, undefined, upTo);
     this.#ordinal = log.ordinal(this.position);
     // By the next turn, a busy topic has further entries.
@@ -347,11 +338,15 @@ export class EntryReader {
     this.#parts.failed();
   }
 
+  #follow(after: Position): boolean {
+    if (this.compacted === undefined) this.#following = this.#parts.follow?.(after);
+    return this.isFollowing;
+  }
+
   #watchAppends(after: Position): void {
     this.#entriesMax = this.#parts.entriesMax;
     if (this.#appendWatch !== undefined) return;
-    if (this.compacted === undefined) this.#following = this.#parts.follow?.(after);
-    if (this.isFollowing) return;
+    if (this.#follow(after)) return;
     let isDone = false;
     const watch = this.#parts.log.onAppended(after, () => {
       isDone = true;

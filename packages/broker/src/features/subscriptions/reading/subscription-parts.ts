@@ -4,15 +4,14 @@ import type { OneAtATime } from '@daybook/runtime/internal';
 import type { TopicLimits } from '../../../cluster/policies/topic-limits.js';
 import type { DeadLetterPublisher } from '../../../common/contract/dead-letters.js';
 import type { InitialPosition, SeekTarget } from '../../../common/contract/topic.js';
+import type { Traffic } from '../../../common/contract/traffic.js';
 import type { TransactionId } from '../../../common/contract/transactions.js';
 import type { Work } from '../../../common/contract/work.js';
-import type { MessageFilter } from '../../../common/filters/message-filter.js';
-import type { MemoryAccount } from '../../../common/memory/fair-budget.js';
+import type { FairBudget, MemoryAccount } from '../../../common/memory/fair-budget.js';
 import type { Cursor, ManagedLedger } from '../../../storage/managed-ledger-api.js';
-import type { ReadLimits } from '../../../storage/read/read-ahead-cache.js';
 import type { CompactedView } from './compacted-view.js';
 import type { TailFeed } from './tail-feed.js';
-import type { MatchingEntries, TopicIndex } from './topic-index.js';
+import type { TopicIndex } from './topic-index.js';
 
 export interface DispatchLimits {
   /** Entries of a first read; a backlog raises it tenfold. */
@@ -41,8 +40,6 @@ export interface SubscriptionHost {
   /** Is told what a user's filter has matched: a whole entry, or a batch of `size` without the messages at these indexes. */
   readonly waiting: { matched(position: Position, verdict: 'all' | readonly number[], size: number): void };
   readonly feed: TailFeed;
-  /** Reads the entries after `after` that may match, in order. No other entry in (after, upTo] matches, and `upTo` is after `after` unless the log ends there. */
-  readMatching(filter: MessageFilter, after: Position, limits: ReadLimits): Promise<MatchingEntries>;
   readonly index: TopicIndex;
   /** The subscriptions are so many that they should wait in the feed. */
   readonly hasFanOut: boolean;
@@ -67,6 +64,26 @@ export interface SubscriptionParts {
   memory: MemoryAccount;
   host: SubscriptionHost;
   letterbox: DeadLetterPublisher;
+}
+
+/** What the readers of one topic share. */
+export interface ReaderParts extends Pick<SubscriptionParts, 'topicName' | 'clock' | 'random' | 'logger' | 'log' | 'limits' | 'host'> {
+  readonly tenant: string;
+  readonly memory: FairBudget;
+  readonly readers: ReaderHost;
+}
+
+export interface ReaderHost {
+  placeOf(start: InitialPosition): ReaderPlace;
+  /** A reader has passed entries that were not for it. */
+  tellPositionsLater(): void;
+  closed(reader: { readonly name: string; readonly traffic: Traffic }): void;
+}
+
+/** A reader starts after `position`, perhaps within the batch that follows. */
+export interface ReaderPlace {
+  readonly position: Position;
+  readonly batch: { readonly position: Position; readonly skippedCount: number } | undefined;
 }
 
 export function workOf({ clock, memory }: SubscriptionParts): Work {

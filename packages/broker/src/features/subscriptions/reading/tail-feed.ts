@@ -5,6 +5,7 @@ import type { Work } from '../../../common/contract/work.js';
 import { Subject, type Term } from '../../../common/filters/message-filter.js';
 import { eachMessage, readUnpacked } from '../../../common/payloads/unpack.js';
 import type { ManagedLedger, StoredEntry } from '../../../storage/managed-ledger-api.js';
+import { lastStable } from '../../../storage/visibility.js';
 import { DecodedEntry } from '../base/decoded-entry.js';
 import { TermIndex } from './term-index.js';
 
@@ -18,65 +19,69 @@ const skipPausePerCursorMs = 10;
 export interface TailReader {
   /** With these, it is offered only the entries that have one of them. */
   readonly terms: readonly Term[] | undefined;
-  readonly isDurable: boolean;
-  /** Nothing in (after, upTo] has its terms. `ordinal` is that of `upTo`. */
-  skip(after: Position, upTo: Position, ordinal: number): void;
-  /** Offers the next entries. False unless it has taken all of them. */
+  /** For one with a cursor: nothing in (after, upTo] has its terms. `ordinal` is that of `upTo`. */
+  skip?(after: Position, upTo: Position, ordinal: number): void;
+  /** Offers the next entries, including aborted ones. False if it has to be dropped, because it has not taken all of them. */
   take(entries: readonly DecodedEntry[]): boolean;
   /** It has to read the log by itself from now on. */
   dropped(): void;
 }
 
+export interface FeedListener {
+  /** Every follower has been offered the newest entries. */
+  advanced(isNewLedger: boolean): void;
+}
+
 /** A reader's place in the feed. */
 export interface Follower {
-  reader: TailReader;
+  readonly reader: TailReader;
   readonly terms: readonly Term[] | undefined;
   position: Position;
+  ordinal: number;
 }
 
 /**
- * Reads and decodes the new entries of a topic once, for all subscriptions that wait at its end. Those with terms are not visited for
- * the entries of others, and skip them later in one step. A reader that cannot keep up is dropped, and follows again when it has caught up.
+ * Reads and decodes the new entries of a topic once, for all readers and subscriptions that wait at its end or before an open transaction.
+ * Those with terms are not visited for the entries of others. One that cannot keep up is dropped, and follows again when it has caught up.
  */
 export class TailFeed {
   readonly #work: Work;
   readonly #log: ManagedLedger;
   readonly #unindexed = new Set<Follower>();
   readonly #indexed = new Set<Follower>();
+  /** Those of the indexed ones that have a cursor, which skips the entries of others in one step. */
+  readonly #skipping = new Set<Follower>();
+  readonly #listener: FeedListener;
   readonly #index = new TermIndex<Follower>();
   /** Every follower has been offered its entries up to here. */
   #position: Position;
   #ordinal = 0;
-  #durableCount = 0;
   #isRunning = false;
   #appendWatch: { stop(): void } | undefined;
   #skipTimer: Timer | undefined;
 
-  constructor(work: Work, log: ManagedLedger) {
+  constructor(work: Work, log: ManagedLedger, listener: FeedListener) {
     this.#work = work;
     this.#log = log;
+    this.#listener = listener;
     this.#position = log.lastConfirmed;
   }
 
-  /** Transactions hide and reveal entries out of turn, and the end of a topic has to be noticed at once. */
-  get isUsable(): boolean {
-    return this.#log.visibility === undefined && this.#log.terminatedAt === undefined;
-  }
-
-  /** Undefined if the reader has to wait for appends by itself. */
+  /** Undefined if the reader has to read by itself. It also does so in a terminated topic, whose end it has to notice. */
   follow(reader: TailReader, position: Position): Follower | undefined {
     const log = this.#log;
-    if (!this.isUsable || comparePositions(position, log.lastConfirmed) < 0) return undefined;
-    const follower = { reader, terms: reader.terms, position };
+    const end = lastStable(log);
+    if (log.terminatedAt !== undefined || comparePositions(position, end) < 0) return undefined;
+    if (this.#isEmpty && !this.#isRunning) {
+      [this.#position, this.#ordinal] = [end, log.ordinal(end)];
+      this.#watchAppends();
+    }
+    const follower = { reader, terms: reader.terms, position, ordinal: log.ordinal(position) };
     if (follower.terms === undefined) this.#unindexed.add(follower);
     else {
       this.#indexed.add(follower);
       this.#index.add(follower, follower.terms);
-      this.#durableCount += Number(reader.isDurable);
-    }
-    if (!this.#isRunning && this.#appendWatch === undefined) {
-      [this.#position, this.#ordinal] = [log.lastConfirmed, log.ordinal(log.lastConfirmed)];
-      this.#watchAppends();
+      if (reader.skip !== undefined) this.#skipping.add(follower);
     }
     return follower;
   }
@@ -85,7 +90,7 @@ export class TailFeed {
   leave(follower: Follower): void {
     if (!this.#indexed.delete(follower)) return void this.#unindexed.delete(follower);
     this.#index.delete(follower, follower.terms ?? []);
-    this.#durableCount -= Number(follower.reader.isDurable);
+    this.#skipping.delete(follower);
   }
 
   drop(follower: Follower): void {
@@ -95,6 +100,19 @@ export class TailFeed {
     follower.reader.dropped();
   }
 
+  /** Including the entries that it was not visited for. */
+  positionOf({ position }: Follower): Position {
+    return comparePositions(position, this.#position) < 0 ? this.#position : position;
+  }
+
+  /** There may be new entries: the log has grown, or a transaction has ended. */
+  wake(): void {
+    if (this.#isRunning) return;
+    this.#isRunning = true;
+    // The log is still in the middle of its bookkeeping.
+    this.#work.clock.endOfTurn(() => void this.#run());
+  }
+
   /** How many entries after this position a follower has been passed over for, or is about to be. */
   countAfter(position: Position): number {
     return this.#log.countBetween(position, this.#position);
@@ -102,13 +120,17 @@ export class TailFeed {
 
   /** Makes the backlogs exact. */
   skipAll(): void {
-    for (const follower of this.#indexed) this.#skip(follower, this.#position, this.#ordinal);
+    for (const follower of this.#skipping) this.#skip(follower, this.#position, this.#ordinal);
   }
 
   close(): void {
     this.#appendWatch?.stop();
     this.#skipTimer?.cancel();
     for (const follower of [...this.#unindexed, ...this.#indexed]) this.leave(follower);
+  }
+
+  get #isEmpty(): boolean {
+    return this.#unindexed.size + this.#indexed.size === 0;
   }
 
   #has(follower: Follower): boolean {
@@ -119,45 +141,42 @@ export class TailFeed {
     const after = follower.position;
     if (comparePositions(after, upTo) >= 0) return;
     follower.position = upTo;
-    follower.reader.skip(after, upTo, ordinal);
+    follower.ordinal = ordinal;
+    follower.reader.skip?.(after, upTo, ordinal);
   }
 
   #watchAppends(): void {
-    this.#appendWatch = this.#log.onAppended(this.#position, () => {
-      this.#isRunning = true;
-      this.#appendWatch = undefined;
-      // The log is still in the middle of its bookkeeping.
-      this.#work.clock.endOfTurn(() => void this.#run());
-    });
+    this.#appendWatch?.stop();
+    this.#appendWatch = this.#log.onAppended(this.#log.lastConfirmed, () => this.wake());
   }
 
   async #run(): Promise<void> {
     const log = this.#log;
-    while (this.#unindexed.size + this.#indexed.size > 0) {
-      if (comparePositions(this.#position, log.lastConfirmed) >= 0) {
-        this.#watchAppends();
-        break;
-      }
+    while (!this.#isEmpty && comparePositions(this.#position, lastStable(log)) < 0) {
+      const entriesMax = Math.min(readLimits.entriesMax, log.countBetween(this.#position, lastStable(log)));
       // Each reader meets a failure again in its own read, and reports it.
-      const entries = await log.read(this.#position, readLimits).catch((): StoredEntry[] => []);
-      const isNext = entries[0] !== undefined && log.ordinal(entries[0].position) === this.#ordinal + 1;
-      if (isNext && this.isUsable) await this.#offer(entries.map(sharedEntry));
+      const entries = entriesMax === 0 ? [] : await log.read(this.#position, { ...readLimits, entriesMax }).catch((): StoredEntry[] => []);
+      const isTrimmed = log.ordinal(log.beforeFirst) > this.#ordinal;
+      if (entries.length > 0 && !isTrimmed) await this.#offer(entries.map(sharedEntry));
       else for (const follower of [...this.#unindexed, ...this.#indexed]) this.drop(follower);
     }
     this.#isRunning = false;
+    if (!this.#isEmpty) this.#watchAppends();
   }
 
   async #offer(entries: readonly DecodedEntry[]): Promise<void> {
     const { clock, owner } = this.#work;
     const candidates = this.#index.isEmpty ? [] : await this.#candidatesOf(entries);
     await inSlices(clock, owner, this.#visit(entries, candidates));
+    const { ledgerId } = this.#position;
     this.#position = (entries.at(-1) as DecodedEntry).position;
     this.#ordinal += entries.length;
-    if (this.#indexed.size === 0) return;
-    this.#skipTimer ??= clock.after(Math.max(skipPauseMinMs, skipPausePerCursorMs * this.#durableCount), () => {
+    this.#listener.advanced(this.#position.ledgerId !== ledgerId);
+    if (this.#skipping.size === 0) return;
+    this.#skipTimer ??= clock.after(Math.max(skipPauseMinMs, skipPausePerCursorMs * this.#skipping.size), () => {
       this.#skipTimer = undefined;
       const skip = (follower: Follower): void => this.#skip(follower, this.#position, this.#ordinal);
-      void inSlices(clock, owner, eachInSteps(this.#indexed, readersPerStep, skip));
+      void inSlices(clock, owner, eachInSteps(this.#skipping, readersPerStep, skip));
     });
   }
 
@@ -187,8 +206,9 @@ export class TailFeed {
       const last = offered.at(-1)?.position as Position;
       if (comparePositions(follower.position, last) >= 0) return;
       const isBehind = comparePositions(follower.position, offered[0]?.position as Position) < 0;
-      if (!isLarge && isBehind && follower.reader.take(offered)) follower.position = last;
-      else this.drop(follower);
+      if (isLarge || !isBehind || !follower.reader.take(offered)) return void this.drop(follower);
+      follower.position = last;
+      follower.ordinal += offered.length;
     };
     yield* eachInSteps(this.#unindexed, readersPerStep, (follower) => give(follower, entries));
     for (const [index, found] of candidates.entries()) {

@@ -66,7 +66,7 @@ export class TopicIndex implements LogIndex {
     if (this.#following === undefined) this.#followAfter(this.#log.lastConfirmed);
   }
 
-  /** See `SubscriptionHost.readMatching`. */
+  /** Reads the entries after `after` that may match, in order. No other entry in (after, upTo] matches, and `upTo` is after `after` unless the log ends there. */
   async read(filter: Search['filter'], after: Position, limits: ReadLimits, user?: string): Promise<MatchingEntries> {
     const log = this.#log;
     const isShort = log.countBetween(after, log.lastConfirmed) <= plainMax.entries && log.bytesAfter(after) <= plainMax.bytes;

@@ -379,7 +379,8 @@ export class TopicWorld {
 
   async consumer(options: Partial<SubscribeOptions> = {}): Promise<TestConsumer> {
     const session = new TestConsumer(() => this.queue.nowMs);
-    session.consumer = await this.complete(this.topic.subscribe({ ...testSubscription, ...options }, session));
+    const joining = this.topic[options.isReader ? 'openReader' : 'subscribe']({ ...testSubscription, ...options }, session);
+    session.consumer = (await this.complete(joining)) as TopicConsumer;
     await this.settle();
     return session;
   }

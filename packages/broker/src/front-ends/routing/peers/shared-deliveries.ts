@@ -36,7 +36,8 @@ export class SharedDeliveriesOut {
 
   add(channelId: number, deliveries: readonly Delivery[]): void {
     if (this.#groups.length === 0) flushAtEndOfTurn(this.#clock, () => this.flush());
-    if (deliveries !== this.#lastDeliveries) {
+    const last = this.#lastDeliveries;
+    if (deliveries.length !== last?.length || deliveries.some((delivery, index) => delivery !== last[index])) {
       const serials = deliveries.map(({ entry }) => this.#serialOf(entry));
       this.#groups.push({ serials, deliveries: deliveries.map(toWireDelivery), channelIds: [] });
       this.#lastDeliveries = deliveries;

@@ -1,12 +1,9 @@
 import { encodeMessage, joinBatch } from '@daybook/proto';
 import t from 'tap';
 import type { Delivery, MessageIds } from '../../../common/contract/topic.js';
-import { parseFilter } from '../../../common/filters/parse-filter.js';
 import { names, type TestConsumer, TopicWorld } from '../testing/topic-world.js';
-import { Machinery } from './machinery.js';
-import { RestingReader } from './resting-reader.js';
 
-const reader = { type: 'Exclusive', isDurable: false, initial: 'latest' } as const;
+const reader = { type: 'Exclusive', isDurable: false, isReader: true, initial: 'latest' } as const;
 const metadata = { producerName: 'p', sequenceId: 0n, publishTimeMs: 1, properties: [], encryptionKeys: [], replicateTo: [] };
 const keys = ['a', 'b', 'c'];
 
@@ -22,46 +19,43 @@ function idsOf({ entry: { position }, message, acknowledgedIndexes }: Delivery):
   return indexes.map((index) => ({ ...position, batchIndexes: [index], batchSize }));
 }
 
-t.test('a batch is acknowledged in order → its reader goes on resting, and a later rousing knows the acknowledged part', async (t) => {
+t.test('a batch is acknowledged in part → its other messages keep their room, and the backlog is exact', async (t) => {
   const world = await TopicWorld.open();
-  const rousings = t.capture(Machinery.prototype, 'takeOver', Machinery.prototype.takeOver);
   const one = await world.consumer({ ...reader, subscription: 'r' });
   await world.publishEntries(batchOf('a', 'b'), batchOf('a', 'b', 'c'));
   const ids = one.deliveries.flatMap(idsOf);
-  one.consumer.acknowledge(ids.slice(0, 3));
+  one.consumer.acknowledge([...ids.slice(0, 3), ...ids.slice(0, 3)]);
   t.match(world.topic.stats().subscriptions.r, { msgBacklog: 1, unackedMessages: 2 });
-  t.equal(rousings().length, 0);
-  one.take();
-  one.consumer.negativeAcknowledge('all', 0);
-  await world.settle();
-  t.same(one.deliveries.flatMap(idsOf), ids.slice(3));
 });
 
-t.test('a reader keeps up → it needs no machinery and no read of its own, and its statistics are exact', async (t) => {
+t.test('readers keep up → they share one read, and their statistics are exact', async (t) => {
   const world = await TopicWorld.open();
-  const rousings = t.capture(Machinery.prototype, 'takeOver', Machinery.prototype.takeOver);
   const all = await world.consumer({ ...reader, subscription: 'all' });
   const own = await world.consumer({ ...reader, subscription: 'own', filter: "key = 'a'" });
   await world.publishMessages(...names('m', 6).map((text, index) => ({ text, key: keys[index % 3] })));
   all.ack('m0', 'm1');
   own.ack('m0');
   await world.settle();
-  t.same([all.texts, own.texts], [names('m', 6), ['m0', 'm3']]);
-  t.same([rousings().length, world.reads.length], [0, 1]);
+  t.same([all.texts, own.texts, world.reads.length], [names('m', 6), ['m0', 'm3'], 1]);
   t.match(world.topic.stats().subscriptions, {
     all: { msgBacklog: 4, unackedMessages: 4, msgOutCounter: 6, type: 'Exclusive', consumers: [{ availablePermits: 996, msgOutCounter: 6 }] },
     own: { msgBacklog: 1, unackedMessages: 1, msgOutCounter: 2 },
   });
-  t.equal(rousings().length, 0);
-  world.topic.internalStats();
-  await world.settle();
-  t.equal(rousings().length, 2, 'a look at its reads rouses it');
-  await world.publishMessages({ text: 'm6', key: 'a' });
-  world.topic.internalStats();
-  t.equal(rousings().length, 2, 'it has gone back to rest');
+  await t.rejects(world.consumer({ subscription: 'all' }), { code: 'TOPIC_CONSUMER_BUSY' });
 });
 
-t.test('a dispatch rate or the end of the topic → a resting reader notices', async (t) => {
+t.test('an operator skips what a reader has not got → it is told of the gap, and goes on', async (t) => {
+  const world = await TopicWorld.open();
+  const one = await world.consumer({ ...reader, subscription: 'r', flow: { kind: 'window', size: 1 } });
+  let gapsCount = 0;
+  Object.assign(one, { missed: () => gapsCount++ });
+  await world.publish('a', 'b', 'c');
+  await world.complete(world.topic.skip('r', 'all'));
+  await world.publish('d');
+  t.same([one.texts, gapsCount], [['a', 'd'], 1]);
+});
+
+t.test('a dispatch rate or the end of the topic → a reader notices', async (t) => {
   const world = await TopicWorld.open();
   const one = await world.consumer({ ...reader, subscription: 'r' });
   world.setPolicies({
@@ -78,17 +72,16 @@ t.test('a dispatch rate or the end of the topic → a resting reader notices', a
   t.ok(one.consumer.isEndOfTopic());
 });
 
-t.test('any history → a reader that may rest behaves like one that may not', async (t) => {
-  const takes = t.capture(RestingReader.prototype, 'take', RestingReader.prototype.take);
+t.test('any history → a reader gets what a non-durable subscription gets', async (t) => {
+  let deliveredCount = 0;
   for (let seed = 1; seed <= 40; seed++) {
     const world = await TopicWorld.open({}, seed);
     const random = world.queue.random.fork('history');
     const pick = <T>(items: readonly T[]): T => items[random.u32() % items.length] as T;
     const pairs: [TestConsumer, TestConsumer][] = [];
     for (const [index, filter] of [undefined, undefined, "key = 'a'", "key IN ('a', 'b')", "NOT key = 'a'"].entries()) {
-      const options = { ...reader, filter: filter && parseFilter(filter).text, flow: { kind: 'window', size: pick([2, 5, 100]) } } as const;
-      // An acknowledgement timeout prevents the rest.
-      const twin = await world.consumer({ ...options, subscription: `twin-${index}`, consumerName: 'c', ackTimeoutMs: 1e9 });
+      const options = { ...reader, filter, flow: { kind: 'window', size: pick([2, 5, 100]) } } as const;
+      const twin = await world.consumer({ ...options, subscription: `twin-${index}`, consumerName: 'c', isReader: false });
       pairs.push([await world.consumer({ ...options, subscription: `reader-${index}`, consumerName: 'c' }), twin]);
     }
     const ackedCounts = pairs.map(() => 0);
@@ -98,20 +91,17 @@ t.test('any history → a reader that may rest behaves like one that may not', a
       const pair = pairs[index] as [TestConsumer, TestConsumer];
       const positions = pair[0].deliveries.flatMap(idsOf);
       const onBoth = (act: (one: TestConsumer) => void) => pair.forEach(act);
-      const action = pick(['publish', 'publish', 'publish', 'ack', 'ack', 'ack', 'ack', 'batch', 'stray', 'stall', 'wait', 'stats', 'rouse']);
+      const action = pick(['publish', 'publish', 'publish', 'ack', 'ack', 'ack', 'ack', 'batch', 'stray', 'stall', 'wait', 'stats']);
       if (action === 'publish') await world.publishMessages(...names('m', pick([1, 1, 3])).map((text) => ({ text, key: pick(keys) })));
       else if (action === 'batch' && seed % 2 === 0) await world.publishEntries(batchOf(pick(keys), pick(keys), pick(keys)));
-      else if (action === 'rouse') world.topic.internalStats();
       else if (action === 'wait') await world.advance(1500);
       else if (action === 'ack') {
         const ids = positions.slice(ackedCounts[index], (ackedCounts[index] as number) + pick([1, 2, 10, 10]));
         (ackedCounts[index] as number) += ids.length;
         onBoth(({ consumer }) => consumer.acknowledge(ids));
       } else if (action === 'stray' && positions.length > 0) {
-        const [ids, how] = [positions.slice(-pick([1, 2]), undefined).slice(0, 1), pick(['alone', 'cumulative', 'negative'])];
-        onBoth(({ consumer }) =>
-          how === 'negative' ? consumer.negativeAcknowledge(ids, 0) : consumer.acknowledge(ids, { isCumulative: how !== 'alone' }),
-        );
+        const ids = positions.slice(-pick([1, 2])).slice(0, 1);
+        onBoth(({ consumer }) => consumer.acknowledge(ids));
       } else if (action === 'stall')
         onBoth((one) => {
           one.isWritable = !one.isWritable;
@@ -120,14 +110,14 @@ t.test('any history → a reader that may rest behaves like one that may not', a
       await world.settle();
       const views = pair.map((one, at) => {
         const stats = action === 'stats' ? world.topic.stats().subscriptions[`${at === 0 ? 'reader' : 'twin'}-${index}`] : undefined;
-        // Only a resting reader passes what its filter rejects while it has no room.
+        // Only a reader passes what its filter rejects while it has no room.
         const isExact = stats && (index < 2 || (one.isWritable && stats.consumers[0]?.availablePermits));
         const place = isExact && [stats.msgBacklog, stats.backlogMessages, stats.reason, one.consumer.markDelete.entryId];
         return JSON.stringify([seen(one), stats?.unackedMessages, stats?.msgOutCounter, place]);
       });
       if (views[0] !== views[1]) return void t.equal(views[0], views[1], `seed ${seed}, step ${step}`);
     }
+    deliveredCount += pairs.reduce((sum, [one]) => sum + one.deliveries.length, 0);
   }
-  const { length } = takes();
-  t.ok(length > 500, `resting readers have been offered entries ${length} times`);
+  t.ok(deliveredCount > 500, `the readers have got ${deliveredCount} entries`);
 });
