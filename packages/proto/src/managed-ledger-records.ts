@@ -44,6 +44,8 @@ export interface ManagedLedgerInfo {
   readonly firstLedgerId: LedgerId | undefined;
   /** The last entry that was trimmed; undefined: none was, as far as this record knows. */
   readonly lastTrimmed: Position | undefined;
+  /** The latest publish time up to the end of that ledger. It is outdated unless the ledger is that of `lastTrimmed`. */
+  readonly trimmedTime?: { readonly ledgerId: LedgerId; readonly publishTimeMaxMs: number } | undefined;
   readonly unknown?: Uint8Array;
 }
 

@@ -5,7 +5,7 @@ import { within } from '@daybook/runtime/internal';
 import { Appender } from './append/appender.js';
 import { PayloadQueue } from './append/payload-queue.js';
 import { RestoredLedgers } from './append/restored-ledgers.js';
-import type { ChainLedger, LedgerChain } from './chain/ledger-chain.js';
+import { type ChainLedger, type LedgerChain, publishedByMs } from './chain/ledger-chain.js';
 import { type LedgerList, propertiesOf, withProperties } from './chain/ledger-list.js';
 import { dropLedgers, type OwnedLog } from './chain/next-ledger.js';
 import { isLowOnSpace, isOutOfSpace } from './chain/space.js';
@@ -167,6 +167,11 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
 
   get hasAppendsInDoubt(): boolean {
     return this.#queue.failedCount > 0;
+  }
+
+  get trimmedPublishTimeMs(): number | undefined {
+    const { trimmedTime, lastTrimmed } = this.list.info;
+    return trimmedTime?.ledgerId === lastTrimmed?.ledgerId ? trimmedTime?.publishTimeMaxMs : undefined;
   }
 
   get lastTrimmed(): Position | undefined {
@@ -389,8 +394,13 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
     const gone = ledgers.slice(0, count).map((ledgerId) => this.chain.storageId(ledgerId));
     const first = ledgers[count] as LedgerId;
     const last = this.chain.previous({ ledgerId: first, entryId: 0 as EntryId });
+    const publishTimeMaxMs = this.chain
+      .ledgers()
+      .slice(0, count)
+      .reduce((max, one) => Math.max(max, publishedByMs(one)), this.list.info.trimmedTime?.publishTimeMaxMs ?? 0);
+    const trimmed = last.entryId === noEntry ? undefined : { lastTrimmed: last, trimmedTime: { ledgerId: last.ledgerId, publishTimeMaxMs } };
     // First nobody finds them any more, then they go.
-    await this.list.dropBefore(this.chain.storageId(first), last.entryId === noEntry ? undefined : last, this.#stop.signal);
+    await this.list.dropBefore(this.chain.storageId(first), trimmed, this.#stop.signal);
     this.chain.dropFirst(count);
     this.offload.trimmed();
     this.#queue.tail.dropBefore(this.chain.first.ledgerId);

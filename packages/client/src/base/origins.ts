@@ -35,6 +35,19 @@ export class Origins {
   /** By the text before `~`, which identifies the partition. */
   readonly #byPartition = new Map<string, string>();
 
+  /** Takes the origins out of a stored position or an event's id, and returns its message ids. */
+  takeFrom(position: string): string {
+    const parts = position.split(',');
+    // The `before` of a page ends with `~` and its topic's identity, which is no origin.
+    for (const part of parts) if (part.indexOf('~') > 0) this.add(part);
+    return parts.filter((part) => !part.includes('~')).join(',');
+  }
+
+  /** The opposite of {@link takeFrom}. */
+  addedTo(messageIds: string): string {
+    return [messageIds, ...this.#byPartition.values()].join(',');
+  }
+
   attached(attachment: Attachment | undefined): void {
     if (attachment === undefined || (attachment.origins.length === 0 && !attachment.isReset)) return;
     this.clear();

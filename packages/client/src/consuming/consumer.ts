@@ -41,7 +41,7 @@ interface Asked {
   reject(error: ClientError): void;
 }
 
-export interface ConsumerEvents extends Omit<ReceiverEvents, 'gap'> {
+export interface ConsumerEvents extends ReceiverEvents {
   /** `close` gave up on running handlers. Their messages are not acknowledged. */
   abandoned: ClientError;
 }
@@ -101,7 +101,7 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
 
   /** @internal Made by `client.consumer()`. */
   constructor(brokers: Brokers, given: ConsumerTarget) {
-    const status = new HandleStatus('reset', 'abandoned');
+    const status = new HandleStatus('gap', 'reset', 'abandoned');
     super(status);
     const { options } = given;
     const { retryDelayMs = 1_000, deadLetters } = options;

@@ -1,6 +1,7 @@
 import { badArgument } from '../base/errors.js';
 import { Handle, HandleStatus, type ReceiverEvents } from '../base/handle.js';
 import { checkOptions } from '../base/options.js';
+import { Origins } from '../base/origins.js';
 import type { CallOptions, Message, ReaderOptions, ReceiveOptions } from '../base/types.js';
 import { fullTopicName, queryText, topicPath } from '../base/url.js';
 import { type MessageOwner, messagesIn, type ReceivedMessage, withoutSubscription } from '../messages/message.js';
@@ -24,6 +25,7 @@ export class Reader<T = unknown> extends Handle<ReceiverEvents> implements Async
   readonly #inbox = new Inbox();
   readonly #acksMax: number;
   #acks: string[] = [];
+  readonly #origins = new Origins();
   #place: ReadingPlace;
   /** The topic is terminated, and its last message has arrived. */
   #isAtEnd = false;
@@ -42,7 +44,7 @@ export class Reader<T = unknown> extends Handle<ReceiverEvents> implements Async
     this.#brokers = brokers;
     // The broker's window is at most 1,000.
     this.#acksMax = Math.min(prefetchCount, 1000) / 2;
-    this.#place = new ReadingPlace(startAfter ?? ((last ?? startTime) ? byOption : 'latest'));
+    this.#place = new ReadingPlace((startAfter && this.#origins.takeFrom(startAfter)) ?? ((last ?? startTime) ? byOption : 'latest'));
     const owner: MessageOwner = { topic: fullTopicName(topic), schema, ...withoutSubscription };
     brokers.receiving.add(this);
     const parameters = {
@@ -60,6 +62,7 @@ export class Reader<T = unknown> extends Handle<ReceiverEvents> implements Async
       topics: [topic],
       path: () => `/ws/v2/reader/${path}${queryText({ ...parameters, ...(!this.#place.isKnown && search), tellStart: !this.#place.isFixed })}`,
       receiver: {
+        origins: this.#origins,
         position: () => `${this.#place}`,
         forgetIds: () => {
           this.#inbox.clear();
@@ -96,9 +99,9 @@ export class Reader<T = unknown> extends Handle<ReceiverEvents> implements Async
     });
   }
 
-  /** A `startAfter` that continues after the messages received so far, in all partitions. It is valid once the reader is ready. */
+  /** A `startAfter` that continues after the messages received so far, in all partitions. It is opaque, and valid once the reader is ready. */
   get position(): string {
-    return `${this.#place}`;
+    return this.#origins.addedTo(`${this.#place}`);
   }
 
   /** Resolves once the reader is connected. A reader that starts at `latest` receives messages published later. */

@@ -533,7 +533,7 @@ export interface AdminCalls {
     /** Expires messages older than the given age on all subscriptions */
     "persistent/{tenant}/{namespace}/{topic}/all_subscription/expireMessages/{seconds}": { query: never; body: undefined; answer: undefined };
     /** Delivers the messages from a publish time (ms since 1970) or from a message id on again, and skips none */
-    "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/replay": { query: "timestamp" | "messageId"; body: undefined; answer: undefined };
+    "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/replay": { query: "timestamp" | "messageId"; body: undefined; answer: Record<string, unknown> | undefined };
     /** Skips the message or entry with that id, or a number of entries; with exact=true a number of messages, also inside a batch */
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/skip/{what}": { query: "exact"; body: undefined; answer: undefined };
     /** Counts a subscription's backlog, optionally from a given message */

@@ -13,6 +13,8 @@ import type { Ending } from './web-socket.js';
 
 /** A consumer, reader or table view. Its message ids are valid only in their origin: one cluster, and one incarnation of a topic. */
 export interface Receiver {
+  /** Set if it has origins before its first connection. The connection keeps them up to date. */
+  readonly origins?: Origins;
   /** Where a reader resumes. A reader whose origin has changed gets a new connection. */
   position?(): string;
   /** Earlier message ids are invalid. Precedes {@link ConnectionUser.opened}. */
@@ -92,7 +94,7 @@ export class Connection {
   /** By which the broker knows that a new connection takes the place of the one before, which it may still hold for alive. */
   readonly #key = randomName();
   #number = 0;
-  readonly #origins = new Origins();
+  readonly #origins: Origins;
   /** Whom the last token was for, if it was a user token. */
   #tokenUser: string | undefined;
   #isRestarting = false;
@@ -104,6 +106,7 @@ export class Connection {
   constructor(brokers: Brokers, user: ConnectionUser) {
     this.#brokers = brokers;
     this.#user = user;
+    this.#origins = user.receiver?.origins ?? new Origins();
     this.#multiplexer = brokers.join();
     this.#topics = user.topics.map(fullTopicName);
     brokers.tokens.uses.add(this.#topics);

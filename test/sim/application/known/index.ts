@@ -2,11 +2,10 @@ import type { Failure } from '../checks.js';
 import type { Program } from '../program.js';
 import { inboxFailures } from './inbox.js';
 import type { KnownFailure } from './known-failure.js';
-import { positionFailures } from './position.js';
 import { presenceFailures } from './presence.js';
 import { readingFailures } from './reading.js';
 
-export const knownFailures: readonly KnownFailure[] = [...inboxFailures, ...positionFailures, ...presenceFailures, ...readingFailures];
+export const knownFailures: readonly KnownFailure[] = [...inboxFailures, ...presenceFailures, ...readingFailures];
 
 export function explains({ check, alsoFails = [], detail, kinds = [] }: KnownFailure, failure: Failure, { steps }: Program): boolean {
   return (

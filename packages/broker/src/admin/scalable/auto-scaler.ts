@@ -141,7 +141,8 @@ export class AutoScaler {
       const isOld = clock.monoMs() - (seenMs.get(segmentId) as number) >= sealedAgeMinMs;
       if (!isOld || !reports.get(segmentId)?.isPrunable || segmentOf(layout, segmentId).parentIds.length > 0) continue;
       const isSame = (stored: Layout): boolean => stored.segments.some((one) => one.segmentId === segmentId && one.sealedAtMs === sealedAtMs);
-      layout = await broker.partitionedTopics.changeLayout({ name, incarnation }, (stored) => (isSame(stored) ? pruned(stored, segmentId) : stored));
+      const prune = (stored: Layout): Layout => (isSame(stored) ? pruned(stored, segmentId, reports.get(segmentId)?.trimmed) : stored);
+      layout = await broker.partitionedTopics.changeLayout({ name, incarnation }, prune);
       logger.info({ topic: name.full, segmentId }, 'segment pruned');
     }
     const { prunedIds = [] } = layout;

@@ -28,6 +28,7 @@ export function segmentService(topic: PersistentTopic): Omit<SegmentCalls, 'remo
       isJustRestored: topic.isHeld && topic.log.properties.has(loadedKey),
       totals: { MsgRateIn: inflow.messagesCount, BytesRateIn: inflow.bytesCount, MsgRateOut: out.messages, BytesRateOut: out.bytes },
       isPrunable: isSealed && isEmptyAndUnused(topic) && !(await recognisesRepeats(topic)),
+      trimmed: { lastTrimmed: topic.log.lastTrimmed, publishTimeMaxMs: topic.log.trimmedPublishTimeMs },
       unreplicatedTo: topic.replication?.cursors.flatMap(({ name, backlog }) => (backlog > 0 ? clusterOfCursor(name) : [])) ?? [],
       subscriptions: topic.subscriptions.listDurable().map((one) => reportOf(topic, one)),
     };

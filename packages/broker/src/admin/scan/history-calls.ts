@@ -11,7 +11,7 @@ import {
   type Selection,
 } from '../../common/contract/history.js';
 import { type ScanCursor, scanLimits } from '../../common/contract/scan.js';
-import type { Caller, InitialPosition, MessageIds } from '../../common/contract/topic.js';
+import type { Caller, MessageIds } from '../../common/contract/topic.js';
 import { userOf, workOwner } from '../../common/contract/work.js';
 import { Subject } from '../../common/filters/message-filter.js';
 import { type MessageMemory, withReadMemory } from '../../common/memory/message-memory.js';
@@ -24,7 +24,7 @@ import { wantedFilter } from '../../features/subscriptions/subscription-filter.j
 import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.js';
 import { lastStable } from '../../storage/visibility.js';
 import { checkOwnId } from '../../topics/base/foreign-ids.js';
-import { withBatchSize } from '../../topics/base/start-position.js';
+import { partitionStart, withBatchSize } from '../../topics/base/start-position.js';
 import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
 import { idOf, matchOf } from './scan-formats.js';
 
@@ -85,12 +85,7 @@ export function historyCalls(parts: ReadParts, topic: PersistentTopic, caller: C
       await confirmedBefore(parts.clock, log, timeMs);
       return cursorAfter(await lastStoredBefore(log, timeMs));
     },
-    async startFor({ to }) {
-      const { position, isInclusive } = (await topic.storage.startOf(to)) as Exclude<InitialPosition, string>;
-      const after = isInclusive ? idBefore(gapBefore(position), position.batchSize) : position;
-      const isInBatch = (after.batchIndexes?.[0] ?? Number.POSITIVE_INFINITY) + 1 < (after.batchSize ?? 0);
-      return { after, hasLater: isInclusive || isInBatch || log.countBetween(after, log.lastConfirmed) > 0 };
-    },
+    startFor: async ({ to }) => partitionStart(log, to, await topic.storage.startOf(to)),
     async markRead({ subscription: unreadIn, id, filter }) {
       const subscription = topic.subscriptions.get(unreadIn);
       const mark = (ids: readonly MessageIds[]): Promise<void> => subscription.commit(ids.map((message) => ({ message, isCumulative: false })));

@@ -53,6 +53,15 @@ export interface HistoryStep {
   readonly scannedCount: number;
 }
 
+export interface PartitionStart {
+  /** The id after which a reader starts. */
+  readonly after: MessageIds;
+  /** Entries follow it. */
+  readonly hasLater: boolean;
+  /** Messages from the requested start on have been deleted. The previous release does not say. */
+  readonly hasMissed?: boolean;
+}
+
 /** The calls for history and inboxes at a topic's owner. They need the feature `history`. */
 export interface HistoryCalls {
   history(body: HistoryRequest): Promise<HistoryStep>;
@@ -62,8 +71,8 @@ export interface HistoryCalls {
   storedAtMs(body: Position): Promise<number | null>;
   /** The gap before the first entry that was stored then or later. It waits briefly for earlier entries that are still being written. */
   gapAt(body: { readonly storedAtMs: number }): Promise<ScanCursor>;
-  /** The id after which a reader starts, and whether entries follow it. */
-  startFor(body: { readonly to: Exclude<SeekTarget, string> }): Promise<{ readonly after: MessageIds; readonly hasLater: boolean }>;
+  /** `earliest` needs the feature `readerPositions`. */
+  startFor(body: { readonly to: Exclude<SeekTarget, 'latest'> }): Promise<PartitionStart>;
   /** Acknowledges one message, or else all that match. Durable when it resolves. */
   markRead(body: { readonly subscription: string; readonly id?: MessageIds | undefined; readonly filter?: string | undefined }): Promise<void>;
 }

@@ -52,9 +52,19 @@ export interface Layout {
   readonly changedAtMs?: Readonly<Partial<Record<LayoutChange['kind'], number>>> | undefined;
   /** Pruned segments whose logs may still exist. */
   readonly prunedIds?: readonly number[] | undefined;
+  /** The most recently pruned segments, in that order. They tell whether a reader has missed anything. */
+  readonly prunedSegments?: readonly PrunedSegment[] | undefined;
   /** The active segments take no more messages, and are never replaced. */
   readonly isTerminated?: boolean;
 }
+
+/** What retention has deleted from a segment. Both are absent if it has deleted nothing. */
+export interface Trimmed {
+  readonly lastTrimmed?: Position | undefined;
+  readonly publishTimeMaxMs?: number | undefined;
+}
+
+export type PrunedSegment = Pick<Segment, 'segmentId' | 'childIds'> & Trimmed;
 
 export type LayoutChange =
   | { readonly kind: 'split'; readonly segmentId: number; readonly childIds?: readonly number[] }
@@ -103,6 +113,8 @@ export interface SegmentReport extends Inheritance {
   readonly totals: Readonly<Record<'MsgRateIn' | 'MsgRateOut' | 'BytesRateIn' | 'BytesRateOut', number>>;
   /** It is sealed, retention has deleted its messages, and nothing else needs it. */
   readonly isPrunable: boolean;
+  /** The previous release does not report it. */
+  readonly trimmed?: Trimmed;
   /** The remote clusters that still lack some of its messages. */
   readonly unreplicatedTo?: readonly string[];
   /** The durable ones. */
@@ -128,7 +140,7 @@ export interface SegmentCalls {
   keysWithValues(body: { readonly keys: DeletedKeys }): Promise<string[]>;
   /** The keys of the messages that a compacted reader may get, one page at a time. A key may come again. Also for a partition. */
   storedKeys(body: { readonly from?: KeyCursor | undefined }): Promise<KeyPage>;
-  /** 0 for a trimmed entry, and null for one that this segment has never had. */
+  /** 0 for a trimmed entry, and null for one that this segment has never had. Only the previous release calls it. */
   publishTimeOf(body: Position): Promise<number | null>;
   /** Creates a subscription unless it exists, within the topic's limits. */
   subscribe(body: Omit<SpreadOptions, 'asOf'> & { readonly subscription: string; readonly initial: 'earliest' | 'latest' }): Promise<void>;

@@ -1,4 +1,4 @@
-import { type HashRange, type Layout, type LayoutChange, type Segment, scalableErrors } from '../contract/scalable-topics.js';
+import { type HashRange, type Layout, type LayoutChange, type Segment, scalableErrors, type Trimmed } from '../contract/scalable-topics.js';
 
 /* The layout of a scalable topic, and its changes. Pure. Each function throws `SCALABLE_...` for what is invalid. */
 
@@ -7,6 +7,7 @@ const allHashes: HashRange = { start: 0, end: hashesCount - 1 };
 export const activeSegmentsMax = 256;
 /** Sealed segments count until they are pruned. This bounds the topic's record to about 256 KiB. */
 export const segmentsMax = 1024;
+const prunedSegmentsMax = 256;
 export const bucketsMax = 1024;
 /** The buckets that the segments of a new topic share. */
 const bucketBudget = 4;
@@ -62,14 +63,15 @@ export function completed(layout: Layout, nowMs: number): Layout {
 }
 
 /** The layout without a sealed segment whose ancestors are gone. */
-export function pruned(layout: Layout, segmentId: number): Layout {
-  const { state, parentIds } = segmentOf(layout, segmentId);
+export function pruned(layout: Layout, segmentId: number, trimmed?: Trimmed): Layout {
+  const { state, parentIds, childIds } = segmentOf(layout, segmentId);
   if (state !== 'SEALED' || parentIds.length > 0) throw scalableErrors.INVALID(`segment ${segmentId} is active, or still has parents`);
   if (layout.pending !== undefined) throw scalableErrors.CHANGING();
   const segments = layout.segments
     .filter((segment) => segment.segmentId !== segmentId)
     .map((segment) => ({ ...segment, parentIds: segment.parentIds.filter((id) => id !== segmentId) }));
-  return { ...layout, epoch: layout.epoch + 1, segments, prunedIds: [...(layout.prunedIds ?? []), segmentId] };
+  const prunedSegments = (layout.prunedSegments ?? []).concat(trimmed ? { segmentId, childIds, ...trimmed } : []).slice(-prunedSegmentsMax);
+  return { ...layout, epoch: layout.epoch + 1, segments, prunedSegments, prunedIds: [...(layout.prunedIds ?? []), segmentId] };
 }
 
 /** A segment that a reconciliation has found on the bookies. Ledgers from before 0.7.0 do not tell its range. */

@@ -120,7 +120,11 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
       this.#routes = new Routes(options, this);
       return;
     }
-    if (options.isReader) this.#start = acrossPartitions(this.#readerStart);
+    if (options.isReader)
+      this.#start = acrossPartitions(
+        this.#readerStart,
+        spread.isScalable === true && this.#isDueAll && options.broker.features.supports('readerPositions'),
+      );
     const hasRoom = (): boolean => this.isWritable && (this.#pool?.available ?? 1) > 0;
     this.#sources = new MessageSources();
     if (options.preferred && this.#pool) this.#priorities = new TopicPriorities(clock, options.preferred, this.#pool, () => this.#routes.all);
@@ -168,22 +172,28 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
   async #findStart(search: StartSearch, { isOver }: Opening): Promise<void> {
     const { broker, clock, topic, subscribe } = this.#options;
     const { initial, partitionStarts } = this.#readerStart;
-    const { order, ...found } = await findStart({ broker, caller: subscribe.caller, isOver }, topic, search, subscribe.filter);
-    this.#start = { initial, partitionStarts: new Map([...found.partitionStarts, ...partitionStarts]) };
-    if (found.hasMissed) this.missed();
+    const { order, ids, hasMissed } = await findStart({ broker, caller: subscribe.caller, isOver }, topic, search, subscribe.filter);
+    const found = Array.from(ids, ([partition, position]) => [partition, { position, isInclusive: false }] as const);
+    this.#start = { initial, partitionStarts: new Map([...found, ...partitionStarts]) };
+    if (hasMissed && !(subscribe.isCompacted && 'to' in search)) this.missed();
     if (order === undefined) return;
     const released = (): void => clock.endOfTurn(() => this.writable());
     this.#opening = new OpeningOrder(clock, order, { deliver: (from, deliveries) => this.#client.deliver(from, deliveries), released });
   }
 
+  /** A compacted reader does not need every message. */
+  get #isDueAll(): boolean {
+    return this.subscribe.hasGapNotices === true && !this.subscribe.isCompacted;
+  }
+
   #startIn(topic: TopicName, isLate: boolean): InitialPosition {
-    const { subscribe, origins } = this.#options;
+    const { origins } = this.#options;
     const { initial, partitionStarts } = this.#readerStart;
     const isFromStart =
       isLate || this.#topics?.isLater(topic) || origins?.isNewPartition(topic) || this.#topics?.segmentsOf(topic)?.isFirstSubscription;
     const start = partitionStarts.get(topic.partition ?? -1) ?? (isFromStart ? 'earliest' : initial);
     // The partition is younger than the reader, which has therefore missed whatever was trimmed from it.
-    const isDueAll = start === 'earliest' && subscribe.hasGapNotices && !subscribe.isCompacted && (isLate || partitionStarts.size > 0);
+    const isDueAll = start === 'earliest' && this.#isDueAll && (isLate || partitionStarts.size > 0);
     return isDueAll ? { position: beforeAll, isInclusive: false } : start;
   }
 
@@ -193,7 +203,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
     return {
       ...subscribe,
       isReader,
-      startedIds: () => [...this.#readerStart.partitionStarts.keys()],
+      starts: () => this.#readerStart.partitionStarts,
       missed: () => this.missed(),
       attached: () => this.#routes.all.map(({ topic }) => topic),
       confirms: ({ full }, question) => {
@@ -348,14 +358,19 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
   /** See {@link StoredTopic.completeIds}. */
   async completeIds(ids: readonly ClientMessageId[]): Promise<ClientMessageId[]> {
     const { broker, subscribe, topic } = this.#options;
-    const asker = { broker, caller: subscribe.caller, isOver: () => this.#isClosed };
+    const context = { broker, caller: subscribe.caller, isOver: () => this.#isClosed };
     const attached = this.#routes.all.map((route) => ({ name: route.topic }));
-    return (this.#topics?.isMultiTopic ? new StoredTopic(asker, attached) : await StoredTopic.of(asker, topic)).completeIds(ids);
+    return (this.#topics?.isMultiTopic ? new StoredTopic(context, attached) : await StoredTopic.of(context, topic)).completeIds(ids);
   }
 
   /** See {@link SubscriptionCommands.seek}. */
   seek(to: SeekTarget, topicName?: string): Promise<Position | undefined> {
     return this.#pending(this.#routes.all.length, this.#commands.seek(to, topicName));
+  }
+
+  /** See {@link SubscriptionCommands.hasGapFrom}. */
+  hasGapFrom(to: SeekTarget, topicName?: string): Promise<boolean> {
+    return this.#commands.hasGapFrom(to, topicName);
   }
 
   /** For a single topic only. */

@@ -3,20 +3,21 @@ import { partitionedTopicOf, partitionOf, type TopicName } from '@daybook/proto'
 import { forEachOf, type Timer } from '@daybook/runtime';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { Layout, SubscriptionTemplate } from '../../common/contract/scalable-topics.js';
-import type { MessageIds, SubscribeOptions } from '../../common/contract/topic.js';
+import type { InitialPosition, MessageIds, SubscribeOptions } from '../../common/contract/topic.js';
 import { filterProperty } from '../../common/filters/message-filter.js';
 import { holdIn } from '../../common/rules/deletion-hold.js';
 import { ancestorsOf, descendantsOf, readableSegments } from '../../common/rules/segment-layout.js';
 import { comingFilter, wantedFilter } from '../../features/subscriptions/subscription-filter.js';
 import type { RoutingParts } from './local-owner.js';
+import { hasMissedPruned } from './pruned-segments.js';
 import type { Question } from './topic-owner.js';
 
 /** Who reads the segments. */
 export interface SegmentConsumer
   extends Pick<SubscribeOptions, 'subscription' | 'type' | 'isDurable' | 'initial' | 'isStartUnnamed' | 'isCompacted' | 'caller' | 'filter'> {
   readonly isReader: boolean;
-  /** The segments in which a reader that reconnects has a position. */
-  startedIds(): readonly number[];
+  /** A reader's positions, by segment. */
+  starts(): ReadonlyMap<number, InitialPosition>;
   /** A segment that the reader may not have finished has been deleted. */
   missed(): void;
   /** The topics that it has routes to. */
@@ -231,7 +232,7 @@ export class SegmentSet {
   /** A reader has finished the ancestors of every segment that it has begun, and needs all of their descendants. */
   async #begin(layout: Layout, incarnation: string): Promise<void> {
     const { subscription, isStartUnnamed, isDurable } = this.#consumer;
-    const startedIds = this.#consumer.startedIds();
+    const startedIds = [...this.#consumer.starts().keys()];
     if (isStartUnnamed && isDurable)
       this.isFirstSubscription = await this.#parts.broker.scalableTopics.isFirstSubscription(
         this.name,
@@ -245,10 +246,7 @@ export class SegmentSet {
       this.#startsAtEnd && state === 'SEALED' && !following.has(segmentId) && !startedIds.includes(segmentId);
     const skipped = layout.segments.filter(isSkipped).map(({ segmentId }) => segmentId);
     this.#drained = new Set([...skipped, ...ancestorsOf(layout, [...startedIds, ...skipped])]);
-    const ids = new Set(layout.segments.map(({ segmentId }) => segmentId));
-    const isUnbegunRoot = ({ segmentId, parentIds }: Layout['segments'][number]): boolean =>
-      parentIds.length === 0 && !startedIds.includes(segmentId) && !this.#drained.has(segmentId);
-    if (startedIds.some((id) => !ids.has(id)) && layout.segments.some(isUnbegunRoot)) this.#consumer.missed();
+    if (hasMissedPruned(layout, this.#consumer.starts())) this.#consumer.missed();
   }
 
   async #progressIn(layout: Layout): Promise<{ passed: Set<number>; drained: Set<number> }> {

@@ -1,6 +1,7 @@
-import { type Position, parseTopicName, partitionedTopicOf, partitionOf, type TopicName } from '@daybook/proto';
+import { type Position, parseTopicName, partitionedTopicOf, type TopicName } from '@daybook/proto';
 import type { Action } from '../../common/contract/admin-calls.js';
 import type { BrokerApi } from '../../common/contract/broker.js';
+import { idBefore } from '../../common/contract/history.js';
 import { scalableErrors } from '../../common/contract/scalable-topics.js';
 import type { InitialPosition, SeekTarget, SubscribeOptions } from '../../common/contract/topic.js';
 import { ancestorsOf, descendantsOf } from '../../common/rules/segment-layout.js';
@@ -8,7 +9,11 @@ import { Refused } from '../shared/error-mapping.js';
 import type { ClientMessageId } from '../shared/message-id-text.js';
 import type { ConsumedTopics } from './consumed-topics.js';
 import type { ConsumerRoute } from './consumer-route.js';
+import { hasGapFrom } from './history/reader-start.js';
+import { numberOf, type RequestContext, StoredTopic } from './history/stored-topic.js';
 import type { MessageSources } from './message-sources.js';
+
+type Targets = { wholes: readonly TopicName[]; routes: readonly ConsumerRoute[] };
 
 interface Consumed {
   routes(): readonly ConsumerRoute[];
@@ -22,12 +27,12 @@ interface Consumed {
  * on the whole topic. A NonDurable subscription exists only where it is attached.
  */
 export class SubscriptionCommands {
-  readonly #broker: BrokerApi;
+  readonly #context: RequestContext;
   readonly #subscribe: SubscribeOptions;
   readonly #consumed: Consumed;
 
   constructor({ broker, subscribe }: { broker: BrokerApi; subscribe: SubscribeOptions }, consumed: Consumed) {
-    this.#broker = broker;
+    this.#context = { broker, caller: subscribe.caller };
     this.#subscribe = subscribe;
     this.#consumed = consumed;
   }
@@ -35,26 +40,38 @@ export class SubscriptionCommands {
   /** A seek to a message moves only that message's topic or partition. `topicName` identifies it if this consumer did not deliver the message. */
   async seek(to: SeekTarget, topicName: string | undefined): Promise<Position | undefined> {
     const { subscription, isDurable } = this.#subscribe;
-    const { wholes, routes } = typeof to === 'object' && 'position' in to ? this.#holderOf(to.position, topicName) : this.#targets();
+    const { wholes, routes } = this.#movedBy(to, topicName);
     const [scalable] = this.#consumed.topics?.scalable ?? [];
     if (scalable !== undefined && !isDurable) throw scalableErrors.NOT_APPLICABLE('Seeking a NonDurable subscription', scalable.name.full);
     // Earlier acknowledgements must not follow an operation, and its reset notices must precede the response.
     if (wholes.length > 0) await this.#roundTrip();
-    for (const name of wholes) await this.#apply(name, () => seekAction(this.#broker, name, subscription, to));
+    for (const name of wholes) await this.#apply(name, await seekAction(this.#context, name, subscription, to));
     if (wholes.length > 0) await this.#roundTrip();
     const positions = await Promise.all(routes.map((route) => route.seek(to)));
     return positions.length === 1 ? positions[0] : undefined;
+  }
+
+  /** Whether a seek to this target lacks messages that have been deleted. */
+  async hasGapFrom(to: SeekTarget, topicName: string | undefined): Promise<boolean> {
+    if (typeof to === 'string') return false;
+    const { wholes, routes } = this.#movedBy(to, topicName);
+    const names = [...wholes, ...routes.map(({ topic }) => topic)];
+    return (await Promise.all(names.map((name) => hasGapFrom(this.#context, name, to)))).includes(true);
   }
 
   async unsubscribe(): Promise<void> {
     const { subscription, consumerName } = this.#subscribe;
     const { wholes, routes } = this.#targets();
     if (wholes.length > 0) await this.#roundTrip();
-    for (const name of wholes) await this.#apply(name, async () => ({ kind: 'unsubscribe', subscription, isForced: false, consumerName }));
+    for (const name of wholes) await this.#apply(name, { kind: 'unsubscribe', subscription, isForced: false, consumerName });
     await Promise.all(routes.map((route) => route.call((consumer) => consumer.unsubscribe())));
   }
 
-  #targets(): { wholes: readonly TopicName[]; routes: readonly ConsumerRoute[] } {
+  #movedBy(to: SeekTarget, topicName: string | undefined): Targets {
+    return typeof to === 'object' && 'position' in to ? this.#holderOf(to.position, topicName) : this.#targets();
+  }
+
+  #targets(): Targets {
     const { topics } = this.#consumed;
     const routes = this.#consumed.routes();
     if (topics === undefined || !this.#subscribe.isDurable) return { wholes: [], routes };
@@ -65,7 +82,7 @@ export class SubscriptionCommands {
     return { wholes: [...wholes.values()], routes: routes.filter(({ topic }) => !wholes.has(partitionedTopicOf(topic).full)) };
   }
 
-  #holderOf(id: ClientMessageId, topicName: string | undefined): { wholes: readonly TopicName[]; routes: readonly ConsumerRoute[] } {
+  #holderOf(id: ClientMessageId, topicName: string | undefined): Targets {
     const { topics, sources } = this.#consumed;
     const source = sources?.sourceOf(id);
     // Also for a single candidate: the message's topic may have been deleted.
@@ -78,9 +95,9 @@ export class SubscriptionCommands {
     return { wholes: scalable.map(({ name }) => name), routes };
   }
 
-  async #apply(name: TopicName, actionOf: () => Promise<Action>): Promise<void> {
-    const { gate, admin } = this.#broker;
-    const [action, caller] = [await actionOf(), this.#subscribe.caller];
+  async #apply(name: TopicName, action: Action): Promise<void> {
+    const { gate, admin } = this.#context.broker;
+    const { caller } = this.#context;
     const target = { topic: name.full, subscription: this.#subscribe.subscription };
     await gate.audit.change({ caller, action: action.kind, target }, admin.apply(name, action, { caller }));
   }
@@ -91,20 +108,27 @@ export class SubscriptionCommands {
   }
 }
 
-/** With a message as the target, unrelated segments go to its publish time. */
-async function seekAction({ scalableTopics }: BrokerApi, name: TopicName, subscription: string, to: SeekTarget): Promise<Action> {
-  const action = { kind: 'seek', subscription } as const;
-  if (typeof to === 'string') return { ...action, publishTimeMs: to === 'earliest' ? 0 : Number.MAX_SAFE_INTEGER };
+/** With a message as the target, unrelated segments go to the time at which its broker stored it. */
+async function seekAction(context: RequestContext, name: TopicName, subscription: string, to: SeekTarget): Promise<Action> {
+  const action = { kind: 'seek', subscription, publishTimeMs: 0 } as const;
+  if (typeof to === 'string') return to === 'earliest' ? action : { ...action, publishTimeMs: Number.MAX_SAFE_INTEGER };
   if ('publishTimeMs' in to) return { ...action, publishTimeMs: to.publishTimeMs };
-  const layout = await scalableTopics.layoutOf(name);
+  const topic = await StoredTopic.of(context, name);
+  const { layout = await context.broker.scalableTopics.layoutOf(name) } = topic;
   const { partition: id = -1, ledgerId, entryId } = to.position as ClientMessageId;
-  const isPruned = id >= 0 && id < layout.nextSegmentId && !layout.segments.some(({ segmentId }) => segmentId === id);
-  if (isPruned) return { ...action, publishTimeMs: 0 };
-  const isKnown = id >= 0 && id < layout.nextSegmentId;
-  const publishTimeMs = isKnown ? await scalableTopics.call(partitionOf(name, id), 'publishTimeOf', { ledgerId, entryId }) : null;
-  if (publishTimeMs === null) throw new Refused(400, `the message id does not belong to ${name.full}`);
+  const own = topic.partOf(to.position);
+  const isPruned = own === undefined && id >= 0 && id < layout.nextSegmentId;
+  if (isPruned) return action;
+  const storedAtMs = own && (await topic.call(own, 'storedAtMs', { ledgerId, entryId }));
+  const isKnown = typeof storedAtMs === 'number' || (own && (await topic.call(own, 'startFor', { to }))?.hasMissed !== false);
+  if (!isKnown) throw new Refused(400, `the message id does not belong to ${name.full}`);
   const starts: Record<number, InitialPosition> = { [id]: to };
   for (const ancestor of ancestorsOf(layout, [id])) starts[ancestor] = 'latest';
   for (const descendant of descendantsOf(layout, [id])) starts[descendant] = 'earliest';
-  return { ...action, publishTimeMs, starts };
+  await topic.each(topic.parts, async (part) => {
+    if (numberOf(part) in starts || typeof storedAtMs !== 'number') return;
+    const gap = await topic.call(part, 'gapAt', { storedAtMs });
+    if (gap !== undefined) starts[numberOf(part)] = { position: idBefore(gap), isInclusive: false };
+  });
+  return { ...action, starts };
 }

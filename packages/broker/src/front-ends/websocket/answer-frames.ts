@@ -84,8 +84,10 @@ export function startAnswer(place: string): string {
   return `{"start":"${place}"}`;
 }
 
-/** The subscription begins where the client wanted. */
-export const seekAnswer = '{"seek":"done"}';
+/** `hasGap`: messages from the target on have been deleted. */
+export function seekAnswer(hasGap: boolean): string {
+  return hasGap ? '{"seek":"done","gap":true}' : '{"seek":"done"}';
+}
 
 /** The order of the members is Pulsar's; `payload` is the second one, with its name. */
 export function deliveryText(message: DeliveredMessage, payload: string): string {

@@ -275,10 +275,15 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
   async #seek({ to, topic }: Extract<Command, { kind: 'seek' }>): Promise<void> {
     const session = this.#session;
     session.hold(holds.seek);
-    await this.#consumer.seek(to, topic).then(
-      () => session.send(seekAnswer),
-      (error: unknown) => this.#commandFailed('seek', error),
-    );
+    try {
+      const hasGap = await this.#consumer.hasGapFrom(to, topic);
+      await this.#consumer.seek(to, topic);
+      // The client library has a general way to report this notice.
+      if (hasGap && this.#options.origins !== undefined) this.missed();
+      session.send(seekAnswer(hasGap));
+    } catch (error) {
+      this.#commandFailed('seek', error);
+    }
     await takeTurn(this.#options.clock, workOwner(session.caller, this.#options.topic.tenant), 1);
     session.release(holds.seek);
   }

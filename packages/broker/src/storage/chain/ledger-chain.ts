@@ -267,3 +267,9 @@ function endOf(link: Link): Pick<Link, 'startCount' | 'startBytes' | 'startMessa
 export function messagesIn({ entries, lastStamp }: ChainLedger): number {
   return lastStamp?.messagesCount ?? entries;
 }
+
+/** The latest publish time in a closed ledger. A producer's clock counts as at most a minute ahead. */
+export function publishedByMs({ entries, lastStamp, closedAtMs }: ChainLedger): number {
+  if (entries === 0) return 0;
+  return lastStamp === undefined ? closedAtMs : Math.min(lastStamp.publishTimeMaxMs, lastStamp.storedAtMs + 60_000);
+}

@@ -8,7 +8,6 @@ import {
   type LedgerRange,
   type ManagedLedgerInfo,
   newLedgerInfo,
-  type Position,
 } from '@daybook/proto';
 import { errorCode } from '@daybook/runtime';
 import { managedLedgerErrors } from '../errors.js';
@@ -101,14 +100,18 @@ export class LedgerList {
     return result;
   }
 
-  /** Takes out everything before a ledger, `last` being the last entry of that if there is one; records of older ones that nobody needs then are removed. */
-  async dropBefore(ledgerId: LedgerId, last: Position | undefined, stop: AbortSignal): Promise<void> {
+  /** Takes out everything before a ledger, and notes what that had; records of older ones that nobody needs then are removed. */
+  async dropBefore(
+    ledgerId: LedgerId,
+    trimmed: Pick<ManagedLedgerInfo, 'lastTrimmed' | 'trimmedTime'> | undefined,
+    stop: AbortSignal,
+  ): Promise<void> {
     let dropped: LedgerRange[] = [];
     await this.update((info) => {
       const older = info.older.filter(({ last }) => last >= ledgerId);
       dropped = info.older.slice(0, info.older.length - older.length);
       const ledgers = info.ledgers.filter((ledger) => ledger.ledgerId >= ledgerId);
-      return { ...info, ledgers, older, firstLedgerId: older.length > 0 ? ledgerId : undefined, lastTrimmed: last ?? info.lastTrimmed };
+      return { ...info, ledgers, older, firstLedgerId: older.length > 0 ? ledgerId : undefined, ...trimmed };
     }, stop);
     // The caller must learn that the list has changed. A record that remains is deleted with the log.
     await Promise.allSettled(dropped.map((range) => deleteKey(this.#context.store, paths.olderLedgers(this.name, range))));

@@ -1,4 +1,5 @@
 import { comparePositions, type Position } from '@daybook/proto';
+import { gapBefore, idBefore, type PartitionStart } from '../../common/contract/history.js';
 import type { InitialPosition, MessageIds, SeekTarget } from '../../common/contract/topic.js';
 import type { Compaction } from '../../features/compaction/compaction.js';
 import { EntryDelivery } from '../../features/subscriptions/base/consumer.js';
@@ -27,7 +28,7 @@ export function startInView(log: ManagedLedger, initial: InitialPosition): Posit
 }
 
 /** The position after which this start reads, if an entry after it has been trimmed. */
-export function startInTrimmed(log: ManagedLedger, initial: InitialPosition): Position | undefined {
+export function startInTrimmed(log: Pick<ManagedLedger, 'lastTrimmed'>, initial: InitialPosition): Position | undefined {
   if (typeof initial === 'string') return undefined;
   const { position, isInclusive } = initial;
   const { batchIndexes: [index] = [], batchSize = 0 } = position;
@@ -70,6 +71,18 @@ export async function resolvedStart(log: ManagedLedger, start: SeekTarget, compa
   return inView !== undefined && precedesTrimmed(log, justBefore(inView))
     ? { position: inView, isInclusive: true }
     : { position, isInclusive: false };
+}
+
+/** `start` is the {@link resolvedStart} of `to`. */
+export function partitionStart(log: ManagedLedger, to: SeekTarget, start: InitialPosition): PartitionStart {
+  const { position, isInclusive } = typeof start === 'object' ? start : { position: startOf(log, start) as MessageIds, isInclusive: false };
+  const after = isInclusive ? idBefore(gapBefore(position), position.batchSize) : position;
+  const isInBatch = (after.batchIndexes?.[0] ?? Number.POSITIVE_INFINITY) + 1 < (after.batchSize ?? 0);
+  const hasLater = isInclusive || isInBatch || log.countBetween(after, log.lastConfirmed) > 0;
+  if (typeof to === 'string' || 'position' in to) return { after, hasLater, hasMissed: startInTrimmed(log, start) !== undefined };
+  // Without a record, only an older message that is still stored rules it out.
+  const trimmedMs = log.trimmedPublishTimeMs ?? (log.countBetween(log.beforeFirst, after) > 0 ? -1 : Number.POSITIVE_INFINITY);
+  return { after, hasLater, hasMissed: log.lastTrimmed !== undefined && trimmedMs >= to.publishTimeMs };
 }
 
 async function firstPublishedIn(view: CompactedView, timeMs: number): Promise<Position | undefined> {

@@ -1,19 +1,25 @@
 import type { TopicName } from '@daybook/proto';
 import { messageIdForms } from '@daybook/proto/browser';
+import { topicErrors } from '../../../common/contract/errors.js';
 import { gapBefore, type HistoryMatch } from '../../../common/contract/history.js';
 import { positionText } from '../../../storage/managed-ledger-api.js';
 import { Refused } from '../../shared/error-mapping.js';
 import { type ClientMessageId, cursorText, parseMessageId } from '../../shared/message-id-text.js';
+import { findPartitioned } from '../../shared/scalable-for-client.js';
+import { topicIdentity } from '../topic-origin.js';
 import { type Cursors, cursorsAt, HistoryWalk } from './history-walk.js';
 import { countIn, listIn } from './reader-start.js';
-import { type Asker, numberOf, StoredTopic } from './stored-topic.js';
+import { numberOf, type RequestContext, StoredTopic } from './stored-topic.js';
 
 const defaultCount = 50;
+const identityMark = ',~';
 
 export interface PageRequest {
   readonly count: number;
   /** One message id, or the cursors of an earlier page. */
   readonly before: readonly ClientMessageId[] | undefined;
+  /** Of the topic that the cursors are from. Those of 0.6.0 have none. */
+  readonly identity: string | undefined;
 }
 
 export interface Page {
@@ -25,7 +31,8 @@ export interface Page {
 
 /** Throws {@link Refused}. */
 export function parsePageRequest(query: ReadonlyMap<string, string>): PageRequest {
-  const [count, text] = [query.get('count'), query.get('before')];
+  const count = query.get('count');
+  const [text, identity] = query.get('before')?.split(identityMark) ?? [];
   const refusal = (): Error => new Refused(400, `Invalid query params: before must come from an earlier page, or be ${messageIdForms}`);
   const before = (text === undefined ? undefined : listIn(text))?.map((part) => {
     const id = parseMessageId(part);
@@ -33,18 +40,34 @@ export function parsePageRequest(query: ReadonlyMap<string, string>): PageReques
     return id.position;
   });
   if (before !== undefined && before.length > 1 && !before.every(isGap)) throw refusal();
-  return { count: count === undefined ? defaultCount : countIn('count', count), before };
+  return { count: count === undefined ? defaultCount : countIn('count', count), before, identity };
 }
 
 /** The newest messages before a message or cursor. A missing topic has none. */
-export async function readPage(asker: Asker, name: TopicName, { count, before }: PageRequest, filter: string | undefined): Promise<Page> {
-  const topic = await StoredTopic.of(asker, name);
+export async function readPage(
+  context: RequestContext,
+  name: TopicName,
+  { count, before, identity }: PageRequest,
+  filter: string | undefined,
+): Promise<Page> {
+  const topic = await StoredTopic.of(context, name);
+  if (identity !== undefined && identity !== ((await identityOf(context, name)) ?? identity))
+    throw new Refused(409, 'before is from another cluster, or from another topic or an earlier one of this name');
   const [first] = before ?? [];
   const gaps = before?.every(isGap) ? new Map(before.map((gap) => [partitionOfGap(topic, gap), gapBefore(gap)])) : undefined;
   const from = gaps ?? (first && (await cursorsBefore(topic, first)));
   const walk = new HistoryWalk(topic, { filter }, { withValues: true, from });
   const matches = await walk.take(count);
-  return { matches, before: cursorsText(walk.cursors) || undefined };
+  const cursors = cursorsText(walk.cursors) || undefined;
+  const own = cursors && context.broker.features.supports('readerPositions') && (identity ?? (await identityOf(context, name)));
+  return { matches, before: own ? cursors + identityMark + own : cursors };
+}
+
+/** Undefined if the topic does not exist. */
+async function identityOf({ broker }: RequestContext, name: TopicName): Promise<string | undefined> {
+  const missing = (error: unknown): undefined | Promise<never> => (topicErrors.NOT_FOUND.is(error) ? undefined : Promise.reject(error));
+  const topic = (await findPartitioned(broker, name)) ?? (await broker.topics.refTo(name).catch(missing));
+  return topic && topicIdentity(broker, topic.incarnation);
 }
 
 export function cursorsText(cursors: Cursors): string {

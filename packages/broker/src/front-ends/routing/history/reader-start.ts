@@ -1,5 +1,6 @@
 import { decodeMessageIdText, type TopicName } from '@daybook/proto';
 import { parseOffsetTime } from '../../../common/codecs/iso-time.js';
+import type { TopicRef } from '../../../common/contract/calls.js';
 import { gapBefore, historyLimits, idBefore } from '../../../common/contract/history.js';
 import type { InitialPosition, MessageIds, SeekTarget } from '../../../common/contract/topic.js';
 import { descendantsOf } from '../../../common/rules/segment-layout.js';
@@ -7,14 +8,15 @@ import { Refused } from '../../shared/error-mapping.js';
 import { type ClientMessageId, parseMessageId } from '../../shared/message-id-text.js';
 import { lastMessages, oldestBefore } from './last-messages.js';
 import type { Order } from './opening-order.js';
-import { type Asker, numberOf, StoredTopic } from './stored-topic.js';
+import { numberOf, type RequestContext, StoredTopic } from './stored-topic.js';
 
 /** A `messageId` that defers to `last` or `startTime`. A broker that would ignore those refuses it. */
 const byOption = 'by-option';
 const noStarts: ReadonlyMap<number, InitialPosition> = new Map();
 
 /** A start that only the topic's owners can turn into positions. */
-export type StartSearch = { readonly last: number } | { readonly publishTimeMs: number } | { readonly ids: readonly ClientMessageId[] };
+export type StartSearch = { readonly last: number } | { readonly to: SearchedTarget } | { readonly ids: readonly ClientMessageId[] };
+type SearchedTarget = 'earliest' | { readonly publishTimeMs: number };
 
 export interface ReaderStart {
   readonly initial: InitialPosition;
@@ -24,11 +26,14 @@ export interface ReaderStart {
 }
 
 export interface FoundStart {
-  readonly partitionStarts: ReadonlyMap<number, InitialPosition>;
-  /** Only for `last` on several partitions. */
-  readonly order?: Order;
+  /** The id after which each partition starts. One without an id is read from its beginning. */
+  readonly ids: Map<number, MessageIds>;
+  /** The partitions that have messages after their start. */
+  readonly unfinished: number[];
   /** The reader may lack messages that it has asked for. */
-  readonly hasMissed?: boolean;
+  hasMissed: boolean;
+  /** Only for `last` on several partitions. */
+  order?: Order;
 }
 
 /** Throws {@link Refused}. */
@@ -42,7 +47,7 @@ export function parseReaderStart({
     throw invalid('a reader starts at only one of messageId, last and startTime');
   const searched = (search: StartSearch, initial: InitialPosition = 'earliest'): ReaderStart => ({ initial, partitionStarts: noStarts, search });
   if (last !== undefined) return searched({ last: countIn('last', last) });
-  if (startTime !== undefined) return searched({ publishTimeMs: timeIn(startTime) });
+  if (startTime !== undefined) return searched({ to: { publishTimeMs: timeIn(startTime) } });
   const [first = '', ...others] = listIn(messageId ?? '');
   const initial = startAfter(first);
   if (!messageId?.includes(':')) {
@@ -53,49 +58,79 @@ export function parseReaderStart({
   return searched({ ids }, initial === 'latest' ? initial : 'earliest');
 }
 
-/** One id says nothing about the other partitions of a topic, so they are read from their beginning. */
-export function acrossPartitions(start: ReaderStart): ReaderStart {
+/**
+ * One id says nothing about the other partitions of a topic, so they are read from their beginning. `fixesEarliest`: segments that
+ * are attached later need their start now, or what was trimmed from them long ago would count as a gap.
+ */
+export function acrossPartitions(start: ReaderStart, fixesEarliest: boolean): ReaderStart {
+  if (fixesEarliest && start.initial === 'earliest' && start.partitionStarts.size === 0)
+    return { ...start, search: start.search ?? { to: 'earliest' } };
   if (typeof start.initial !== 'object') return start;
   const id: ClientMessageId = start.initial.position;
   if (id.partition === undefined) return { ...start, initial: 'earliest', search: { ids: [id] } };
   return { initial: 'earliest', partitionStarts: new Map([[id.partition, start.initial], ...start.partitionStarts]) };
 }
 
-/** A partition that gets no start here is read from its beginning. */
-export async function findStart(asker: Asker, name: TopicName, search: StartSearch, filter: string | undefined): Promise<FoundStart> {
-  const topic = await StoredTopic.of(asker, name);
-  const starts = new Map<number, MessageIds>();
-  const unfinished: number[] = [];
-  const place = async (partition: number, to: Exclude<SeekTarget, string>): Promise<void> => {
-    const part = topic.parts.find((one) => numberOf(one) === partition);
-    const found = part && (await topic.call(part, 'startFor', { to }));
-    if (found !== undefined) starts.set(partition, found.after);
-    if (found?.hasLater) unfinished.push(partition);
-  };
-  let more: Omit<FoundStart, 'partitionStarts'> = {};
-  if ('publishTimeMs' in search) await topic.each(topic.parts, (part) => place(numberOf(part), search));
-  else if ('ids' in search) {
-    const gaps = new Set<number>();
-    for (const [at, id] of (await topic.completeIds(search.ids.map(lastBefore))).entries()) {
-      const part = topic.partOf(id);
-      const partition = part === undefined ? id.partition : numberOf(part);
-      if (partition === undefined) more = { hasMissed: topic.parts.length > 0 };
-      else starts.set(partition, id);
-      if (partition !== undefined && topic.layout !== undefined && search.ids[at]?.written?.isGap) gaps.add(partition);
-    }
-    await topic.each([...gaps], (partition) => place(partition, { position: starts.get(partition) as MessageIds, isInclusive: false }));
-  } else {
-    const { order, ends, grown, isCutShort } = await lastMessages(topic, search.last, filter);
-    for (const [partition, end] of ends) starts.set(partition, idBefore(end));
-    for (const { partition, id, firstChunk } of order.toReversed()) starts.set(partition, idBefore(gapBefore(firstChunk ?? id), id.batchSize));
-    unfinished.push(...grown, ...new Set(order.map(({ partition }) => partition)));
-    const first: Order = async (partition, entry) => oldestBefore(await StoredTopic.of(asker, name), partition, entry, filter);
-    const hasMissed = order.length < search.last && isCutShort;
-    more = { hasMissed, ...(topic.parts.length > 1 && { order: order.length > 0 || hasMissed ? order : first }) };
-  }
+export async function findStart(context: RequestContext, name: TopicName, search: StartSearch, filter: string | undefined): Promise<FoundStart> {
+  const topic = await StoredTopic.of(context, name);
+  let found: FoundStart;
+  if ('ids' in search) found = await startAfterIds(topic, search.ids);
+  else if ('last' in search) found = await startAtLast(topic, search.last, filter, () => StoredTopic.of(context, name));
+  else found = await startAt(topic, search.to);
   // A position in a segment means that its ancestors have been read.
-  for (const id of topic.layout === undefined ? [] : descendantsOf(topic.layout, unfinished)) starts.delete(id);
-  return { ...more, partitionStarts: new Map(Array.from(starts, ([partition, position]) => [partition, { position, isInclusive: false }])) };
+  for (const id of topic.layout === undefined ? [] : descendantsOf(topic.layout, found.unfinished)) found.ids.delete(id);
+  for (const id of 'ids' in search ? [] : topic.pendingIds) found.ids.delete(id);
+  return found;
+}
+
+async function startAt(topic: StoredTopic, to: SearchedTarget): Promise<FoundStart> {
+  const isPruned = to !== 'earliest' && topic.layout?.prunedSegments?.some(({ publishTimeMaxMs = -1 }) => publishTimeMaxMs >= to.publishTimeMs);
+  const found: FoundStart = { ids: new Map(), unfinished: [], hasMissed: isPruned === true };
+  await topic.each(topic.parts, async (part) => {
+    const start = await topic.call(part, 'startFor', { to });
+    if (start !== undefined) found.ids.set(numberOf(part), start.after);
+    if (start?.hasLater) found.unfinished.push(numberOf(part));
+    if (start?.hasMissed) found.hasMissed = true;
+  });
+  return found;
+}
+
+async function startAfterIds(topic: StoredTopic, given: readonly ClientMessageId[]): Promise<FoundStart> {
+  const found: FoundStart = { ids: new Map(), unfinished: [], hasMissed: false };
+  const cursors = new Map<TopicRef, MessageIds>();
+  for (const [at, id] of (await topic.completeIds(given.map(lastBefore))).entries()) {
+    const part = topic.partOf(id);
+    const partition = part === undefined ? id.partition : numberOf(part);
+    if (partition === undefined) found.hasMissed = topic.parts.length > 0;
+    else found.ids.set(partition, id);
+    if (part !== undefined && topic.layout !== undefined && given[at]?.written?.isGap) cursors.set(part, id);
+  }
+  await topic.each([...cursors], async ([part, position]) => {
+    if ((await topic.call(part, 'startFor', { to: { position, isInclusive: false } }))?.hasLater) found.unfinished.push(numberOf(part));
+  });
+  return found;
+}
+
+async function startAtLast(topic: StoredTopic, count: number, filter: string | undefined, reread: () => Promise<StoredTopic>): Promise<FoundStart> {
+  const { order, ends, grown, isCutShort } = await lastMessages(topic, count, filter);
+  const ids = new Map(Array.from(ends, ([partition, end]) => [partition, idBefore(end)]));
+  for (const { partition, id, firstChunk } of order.toReversed()) ids.set(partition, idBefore(gapBefore(firstChunk ?? id), id.batchSize));
+  const hasMissed = order.length < count && isCutShort;
+  const found = { ids, unfinished: [...grown, ...new Set(order.map(({ partition }) => partition))], hasMissed };
+  const first: Order = async (partition, entry) => oldestBefore(await reread(), partition, entry, filter);
+  return topic.parts.length > 1 ? { ...found, order: order.length > 0 || hasMissed ? order : first } : found;
+}
+
+/** Whether messages from this time or id on have been deleted. It is true if that cannot be found out. */
+export async function hasGapFrom(context: RequestContext, name: TopicName, to: Exclude<SeekTarget, string>): Promise<boolean> {
+  try {
+    const topic = await StoredTopic.of(context, name);
+    if ('publishTimeMs' in to) return (await startAt(topic, to)).hasMissed;
+    const part = topic.partOf({ partition: name.partition ?? -1, ...to.position });
+    return part === undefined || (await topic.call(part, 'startFor', { to }))?.hasMissed === true;
+  } catch {
+    return true;
+  }
 }
 
 /** For a cursor, the id that precedes it. A message's id stays. */

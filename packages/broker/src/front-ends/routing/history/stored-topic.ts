@@ -7,6 +7,7 @@ import { type HistoryCalls, historyLimits } from '../../../common/contract/histo
 import type { Layout } from '../../../common/contract/scalable-topics.js';
 import type { Caller } from '../../../common/contract/topic.js';
 import { partitionRefs } from '../../../common/contract/topic-groups.js';
+import { completed } from '../../../common/rules/segment-layout.js';
 import { Refused } from '../../shared/error-mapping.js';
 import type { ClientMessageId } from '../../shared/message-id-text.js';
 import { findPartitioned } from '../../shared/scalable-for-client.js';
@@ -15,7 +16,7 @@ const callsAtOnceMax = 16;
 /** How long a call waits for a topic that is changing owners. Clients try again. */
 const patienceMs = 3000;
 
-export interface Asker {
+export interface RequestContext {
   readonly broker: BrokerApi;
   readonly caller: Caller;
   /** The client has left. */
@@ -31,25 +32,29 @@ export function numberOf({ name }: TopicRef): number {
 export class StoredTopic {
   /** Its partitions or segments in ascending order, or the topic itself. A non-persistent topic has none. */
   readonly parts: readonly TopicRef[];
+  /** A pending change counts as complete, because its children may have messages by now. */
   readonly layout: Layout | undefined;
-  readonly #asker: Asker;
+  /** The children of that change. Their parents may still get messages. */
+  readonly pendingIds: readonly number[];
+  readonly #context: RequestContext;
 
-  static async of(asker: Asker, name: TopicName): Promise<StoredTopic> {
-    const found = name.partition === undefined ? await findPartitioned(asker.broker, name) : undefined;
-    return new StoredTopic(asker, found === undefined ? [{ name }] : partitionRefs(name, found), found?.layout);
+  static async of(context: RequestContext, name: TopicName): Promise<StoredTopic> {
+    const found = name.partition === undefined ? await findPartitioned(context.broker, name) : undefined;
+    return new StoredTopic(context, found === undefined ? [{ name }] : partitionRefs(name, found), found?.layout);
   }
 
-  constructor(asker: Asker, parts: readonly TopicRef[], layout?: Layout) {
+  constructor(context: RequestContext, parts: readonly TopicRef[], layout?: Layout) {
     if (parts.length > historyLimits.partitions)
       throw new Refused(400, `This request covers at most ${historyLimits.partitions} partitions: name one, such as ${parts[0]?.name.full}`);
-    this.#asker = asker;
+    this.#context = context;
     this.parts = parts.filter(({ name }) => name.domain === 'persistent');
-    this.layout = layout;
+    this.layout = layout && completed(layout, 0);
+    this.pendingIds = layout?.pending?.children.map(({ segmentId }) => segmentId) ?? [];
   }
 
   /** Undefined if the topic or partition does not exist. */
   async call<N extends keyof HistoryCalls>(part: TopicRef, name: N, body: BodyOf<HistoryCalls[N]>): Promise<ResultOf<HistoryCalls[N]> | undefined> {
-    const { broker, caller, isOver } = this.#asker;
+    const { broker, caller, isOver } = this.#context;
     if (isOver?.()) throw new Refused(503, 'the client has left');
     try {
       return (await broker.cluster.at(part, { caller }, { patienceMs }).call('topic', name, body as never)) as ResultOf<HistoryCalls[N]>;
@@ -69,15 +74,15 @@ export class StoredTopic {
    */
   async completeIds(ids: readonly ClientMessageId[]): Promise<ClientMessageId[]> {
     const asked = ids.map(({ written, ...id }) => id);
-    const completed: ClientMessageId[] = [...asked];
+    const located: ClientMessageId[] = [...asked];
     const mayHave = (part: TopicRef): boolean =>
       this.parts.length === 1 || asked.some(({ partition }) => (partition ?? numberOf(part)) === numberOf(part));
     await this.each(this.parts.filter(mayHave), async (part) => {
       const { partition } = part.name;
       for (const [at, id] of ((await this.call(part, 'locate', { ids: asked })) ?? []).entries())
-        if (id !== null) completed[at] = partition === undefined ? id : { ...id, partition };
+        if (id !== null) located[at] = partition === undefined ? id : { ...id, partition };
     });
-    return completed;
+    return located;
   }
 
   /** The part that a completed id is from. */

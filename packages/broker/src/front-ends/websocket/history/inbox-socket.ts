@@ -6,7 +6,7 @@ import { topicErrors } from '../../../common/contract/errors.js';
 import { historyLimits } from '../../../common/contract/history.js';
 import { cursorsText } from '../../routing/history/history-page.js';
 import { HistoryWalk } from '../../routing/history/history-walk.js';
-import { type Asker, numberOf, StoredTopic } from '../../routing/history/stored-topic.js';
+import { numberOf, type RequestContext, StoredTopic } from '../../routing/history/stored-topic.js';
 import type { Opening } from '../../routing/routes.js';
 import { closeCodes } from '../../shared/close-codes.js';
 import { Refused } from '../../shared/error-mapping.js';
@@ -32,7 +32,7 @@ export interface InboxParts extends SessionParts {
 export class InboxSocket implements SessionHandler {
   readonly isReady = true;
   readonly #parts: InboxParts;
-  readonly #asker: Asker;
+  readonly #asker: RequestContext;
   readonly #responder: Responder;
   readonly #name: { readonly topic: string; readonly subscription: string };
   readonly #sendMarks = coalesced(() => this.#readAndSend());

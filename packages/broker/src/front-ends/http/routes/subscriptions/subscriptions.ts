@@ -2,7 +2,8 @@ import { entryId, ledgerId, type Position } from '@daybook/proto';
 import { messageIdForms, parseAnyMessageId } from '@daybook/proto/browser';
 import { topicErrors } from '../../../../common/contract/errors.js';
 import { idBefore } from '../../../../common/contract/history.js';
-import type { BacklogAnalysis, InitialPosition, MessageIds } from '../../../../common/contract/topic.js';
+import type { BacklogAnalysis, InitialPosition, MessageIds, SeekTarget } from '../../../../common/contract/topic.js';
+import { hasGapFrom } from '../../../routing/history/reader-start.js';
 import { Refused } from '../../../shared/error-mapping.js';
 import { type Answer, jsonAnswer, noContent, notSupported, Unreadable } from '../../answer.js';
 import type { Call } from '../../call.js';
@@ -127,21 +128,23 @@ function addPlaceRoutes(routes: Routes, context: RouteContext): void {
 
 function addReplayRoute(routes: Routes, context: RouteContext): void {
   const summary = 'Delivers the messages from a publish time (ms since 1970) or from a message id on again, and skips none';
+  const schema = does(summary, { ...atOwner, querystring: query({ timestamp: text, messageId: text }) });
   routes.add(
     'POST',
     `${one}/replay`,
     'consumer',
-    does(summary, { ...atOwner, querystring: query({ timestamp: text, messageId: text }) }),
+    { ...schema, response: { ...schema.response, 200: object('{"gap":true}: some of these messages have been deleted') } },
     async (call) => {
       const { timestamp, messageId } = call.query;
       const subscription = call.subscription();
-      if (messageId === undefined && /^\d{1,15}$/.test(timestamp ?? ''))
-        return applyTo(context, call, { kind: 'seek', subscription, publishTimeMs: Number(timestamp), isReplay: true });
       const position = timestamp === undefined ? messageNamed(messageId ?? '') : undefined;
-      if (position === undefined) throw new Refused(400, `Specify either timestamp, in ms since 1970, or messageId, as ${messageIdForms}`);
-      const { storage } = await singleTopic(context, call);
-      await storage.replay(subscription, { position, isInclusive: true }, call.caller);
-      return noContent;
+      const isByTime = messageId === undefined && /^\d{1,15}$/.test(timestamp ?? '');
+      if (position === undefined && !isByTime)
+        throw new Refused(400, `Specify either timestamp, in ms since 1970, or messageId, as ${messageIdForms}`);
+      const to: SeekTarget = position === undefined ? { publishTimeMs: Number(timestamp) } : { position, isInclusive: true };
+      if ('position' in to) await (await singleTopic(context, call)).storage.replay(subscription, to, call.caller);
+      else await applyTo(context, call, { kind: 'seek', subscription, ...to, isReplay: true });
+      return (await hasGapFrom({ broker: context.broker, caller: call.caller }, call.topic(), to)) ? jsonAnswer({ gap: true }) : noContent;
     },
   );
 }
