@@ -11,7 +11,7 @@ import { type SourceEvent, StandardEventSource } from './event-source.js';
 const staysOpen = defineCheck(
   'stream-gives-up',
   'rest-api.md',
-  'While a topic is unavailable, a request with `Accept: text/event-stream` therefore gets 200 and a `closed` event in place of 503.',
+  'During any outage, a request with `Accept: text/event-stream` therefore gets 200 and a `closed` event in place of a 5xx status.',
 );
 
 export interface Listen extends Who, From {
