@@ -151,6 +151,7 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
       },
       message: (data) => (typeof data === 'string' ? this.#answered(data) : this.#arrived(messagesIn(data, this.#owner), data.length)),
       lost: (error) => this.#lost(error),
+      refused: ({ status }) => this.#jobs.refused(status),
       unreachable: (error) => this.#inbox.failTakers(error),
       ended: (error) => {
         this.#unsubscribe?.reject(error);
@@ -257,7 +258,7 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
     if (to instanceof ReceivedMessage && to.owner.isForeign?.()) throw foreignMessage();
     if (this.#seek !== undefined) throw badArgument('a seek is already in progress: wait for it to finish');
     const target = typeof place === 'number' ? { publishTime: place } : { messageId: place, topic };
-    const text = JSON.stringify({ type: 'seek', ...target });
+    const text = JSON.stringify({ type: 'seek', ...target, staysOpen: true });
     const done = new Promise<void>((resolve, reject) => {
       this.#seek = { text, hasMessageId: id !== undefined, resolve, reject };
     });
@@ -297,6 +298,8 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
   async close({ timeoutMs }: Pick<CallOptions, 'timeoutMs'> = {}): Promise<void> {
     await this.#stop(timeoutMs);
     if (this.#arrivalsCount > 0) await this.#leave(Math.min(timeoutMs ?? Number.POSITIVE_INFINITY, this.#lastWordMs));
+    // The first messages may be on their way.
+    else this.#jobs.leave(false);
     this.#finish();
     await this.#connection.close();
     this.#brokers.consumers.delete(this.#asWorker);
@@ -429,7 +432,7 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
   /** A text frame is a response or a notice. */
   #answered(text: string): void {
     if (this.#commands.received(text)) return;
-    const { reset, redelivering, reclaim, lost, keys } = JSON.parse(text) as Notices;
+    const { reset, redelivering, reclaim, lost, keys, errorMsg } = JSON.parse(text) as Notices;
     if (reset) this.#reset(reset);
     else if (keys) this.#jobs.keysChanged(keys);
     else if (lost) this.#jobs.lost(lost);
@@ -442,7 +445,8 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
       this.#interruptionsCount++;
       this.#jobs.interrupted(redelivering);
     } else {
-      this.#seek?.resolve();
+      if (errorMsg) this.#seek?.reject(new ClientError('REFUSED', errorMsg, commandRefused));
+      else this.#seek?.resolve();
       this.#seek = undefined;
     }
     this.#inbox.serve();
@@ -584,6 +588,8 @@ interface Notices {
   readonly reclaim?: ResetNotice & { readonly serial: number };
   readonly lost?: LostNotice;
   readonly keys?: KeysNotice;
+  /** Of a refused seek. */
+  readonly errorMsg?: string;
 }
 
 function nextTurn(): Promise<void> {

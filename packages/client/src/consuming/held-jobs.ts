@@ -15,6 +15,9 @@ const openMax = 100_000;
 /** The broker's notice of a timeout takes no longer, if it comes. */
 const noticeMs = 1_000;
 
+/** How long a broker keeps a disconnected worker's jobs for it at most. */
+const returnMsMax = 10_000;
+
 const losses = {
   timeout: 'its acknowledgement timeout has passed',
   cancelled: 'it was cancelled, or finished elsewhere',
@@ -68,6 +71,7 @@ export class HeldJobs {
   #updates: Attempt[] = [];
   /** A message that has to run alone waits for the others, or runs. */
   #isolation: 'waits' | Job | undefined;
+  #disconnectedMs: number = 0;
   #connectionsCount: number = 0;
   #hasLost: boolean = false;
 
@@ -275,7 +279,10 @@ export class HeldJobs {
   /** The connection, or with `from` one partition's owner, is gone. The messages that are not kept come again. */
   interrupted(from?: ResetNotice): void {
     const matches = (message: { id: string; topic: string }): boolean => from === undefined || this.#parts.resets.isFrom(message, from);
-    if (from === undefined) this.#connectionsCount++;
+    if (from === undefined) {
+      this.#connectionsCount++;
+      this.#disconnectedMs = performance.now();
+    }
     this.#failures.doubt(matches);
     this.#segmentKeys.interrupted(from);
     for (const job of this.#failing.keys()) if (matches(job)) this.#failing.delete(job);
@@ -286,6 +293,11 @@ export class HeldJobs {
       if (this.#former.size < openMax) this.#former.set(job.id, job);
     }
     this.#parts.inbox.discard(matches);
+  }
+
+  /** With 409, another consumer has the subscription. It gets the jobs once the broker no longer waits for this one. */
+  refused(status: number | undefined): void {
+    if (status === 409 && performance.now() - this.#disconnectedMs > returnMsMax) this.discard(() => true, 'taken');
   }
 
   /** Answers the owner of a partition, which asks what this consumer still runs. */
@@ -330,7 +342,7 @@ export class HeldJobs {
   }
 
   /** These attempts are over, and their ids may come again. */
-  discard(matches: (message: { id: string; topic: string }) => boolean, cause: 'reset' | 'closed'): void {
+  discard(matches: (message: { id: string; topic: string }) => boolean, cause: keyof typeof losses): void {
     const jobs = [...this.#open.values(), ...this.#former.values(), ...this.inWork.values()].filter(matches);
     for (const message of this.#next.values()) if (matches(message)) this.#next.delete(message.id);
     for (const job of this.#failing.keys()) if (matches(job)) this.#failing.delete(job);

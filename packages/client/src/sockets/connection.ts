@@ -45,6 +45,8 @@ export interface ConnectionUser {
   message(data: string | Uint8Array): void;
   /** It broke, or the broker closed it. True: the user knows why, and goes on with a new one, whatever the reason was. */
   lost(error: ClientError): boolean;
+  /** An attempt to connect has failed, and another follows. */
+  refused?(error: ClientError): void;
   /** A try failed, and there was no connection yet for as long as calls wait for the first one. */
   unreachable(error: ClientError): void;
   /** There will be no other connection. */
@@ -194,6 +196,7 @@ export class Connection {
       if (!goesOn) return this.#ended(error, url);
       this.#user.status?.enter('reconnecting', error);
       this.#tell(wasOpen ? 'lost' : 'failed', url, error);
+      if (!wasOpen) this.#user.refused?.(error);
       // After a timeout or during a failover somebody is there, and calls have their own limits.
       if (!wasOpen && error.code !== 'TIMEOUT' && !needsNewToken && !brokerWaits.test(error.message)) this.#failed(error);
       if (this.#end === undefined) await this.#pause(spreadMs);

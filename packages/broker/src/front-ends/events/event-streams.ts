@@ -33,6 +33,7 @@ const partitionsMax = 128;
 const readerOptions = {
   type: 'Exclusive',
   isDurable: false,
+  isReader: true,
   consumerName: undefined,
   priorityLevel: 0,
   negativeAckDelayMs: 0,
@@ -124,7 +125,6 @@ export class EventStreams implements EventService {
         search,
         // A broker of the previous release would refuse an id with an origin.
         origins: presented.length > 0 || broker.features.supports('readerPositions') ? new ClientOrigins(presented) : undefined,
-        isReader: true,
       },
       stream,
     );

@@ -113,11 +113,14 @@ export class Prefetch {
     if (this.#pool === undefined || !this.#isStarted) return;
     const wantedCount = this.#options.worker === undefined ? 1 : Math.max(Number(isAhead), Math.min(this.#pool.available, lentMax));
     const missingCount = wantedCount - this.#lentCount;
-    if (missingCount <= 0 || missingCount < wantedCount / 2) return;
-    this.#lentCount = wantedCount;
-    this.#hasGivenBack &&= wantedCount === 0;
-    this.#source.permit(missingCount);
-    if (!this.#pool.needsBacklog) return;
+    const isLending = missingCount > 0 && missingCount >= wantedCount / 2;
+    if (isLending) {
+      this.#lentCount = wantedCount;
+      this.#hasGivenBack &&= wantedCount === 0;
+      this.#source.permit(missingCount);
+    }
+    // After a delivery, the owner may still have permits and a backlog for them.
+    if (!this.#pool.needsBacklog || !(isLending || (isAhead && !this.#isExpecting))) return;
     this.#isExpecting = true;
     const answered = (hasBacklog: boolean): void => {
       this.#isExpecting &&= hasBacklog;

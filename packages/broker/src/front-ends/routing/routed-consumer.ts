@@ -50,7 +50,6 @@ export interface RoutedConsumerOptions extends RoutesOptions {
   readonly search?: StartSearch | undefined;
   /** Set if the client tracks origins. */
   readonly origins?: ClientOrigins | undefined;
-  readonly isReader?: boolean;
   /** The topics in the order in which they get permits. */
   readonly preferred?: readonly TopicName[] | undefined;
   /** Entries go on to another broker as they are, which reassembles chunked messages. */
@@ -120,7 +119,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
       this.#routes = new Routes(options, this);
       return;
     }
-    if (options.isReader)
+    if (options.subscribe.isReader)
       this.#start = acrossPartitions(
         this.#readerStart,
         spread.isScalable === true && this.#isDueAll && options.broker.features.supports('readerPositions'),
@@ -129,7 +128,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
     this.#sources = new MessageSources();
     if (options.preferred && this.#pool) this.#priorities = new TopicPriorities(clock, options.preferred, this.#pool, () => this.#routes.all);
     this.#rotation = new WakeRotation(clock, () => this.#routes.all, hasRoom);
-    if (!options.isReader && (type === 'Exclusive' || type === 'Failover')) this.#order = new DeliveryOrder();
+    if (!options.subscribe.isReader && (type === 'Exclusive' || type === 'Failover')) this.#order = new DeliveryOrder();
     if (flow.kind === 'window') this.#shares = new WindowShares(flow.size, clock, () => this.#routes.all);
     this.#topics = new ConsumedTopics(options, spread.topics, this.#asSegmentConsumer());
     this.#routes = new Routes({ ...options, spread: { ...spread, topics: this.#topics } }, this);
@@ -198,11 +197,10 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
   }
 
   #asSegmentConsumer(): SegmentConsumer {
-    const { subscribe, isReader = false } = this.#options;
+    const { subscribe } = this.#options;
     const ask = async (route: ConsumerRoute, question: Question): Promise<boolean> => (await route.consumer?.query(question)) === true;
     return {
       ...subscribe,
-      isReader,
       starts: () => this.#readerStart.partitionStarts,
       missed: () => this.missed(),
       attached: () => this.#routes.all.map(({ topic }) => topic),

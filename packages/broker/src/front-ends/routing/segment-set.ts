@@ -14,8 +14,10 @@ import type { Question } from './topic-owner.js';
 
 /** Who reads the segments. */
 export interface SegmentConsumer
-  extends Pick<SubscribeOptions, 'subscription' | 'type' | 'isDurable' | 'initial' | 'isStartUnnamed' | 'isCompacted' | 'caller' | 'filter'> {
-  readonly isReader: boolean;
+  extends Pick<
+    SubscribeOptions,
+    'subscription' | 'type' | 'isDurable' | 'isReader' | 'initial' | 'isStartUnnamed' | 'isCompacted' | 'caller' | 'filter'
+  > {
   /** A reader's positions, by segment. */
   starts(): ReadonlyMap<number, InitialPosition>;
   /** A segment that the reader may not have finished has been deleted. */

@@ -29,7 +29,7 @@ export type Command =
       isPartitionOnly?: boolean;
       context: string | undefined;
     }
-  | { kind: 'seek'; to: SeekTarget; topic?: string }
+  | { kind: 'seek'; to: SeekTarget; topic?: string; staysOpen?: true }
   /** An id that no message of this cluster can have: nothing to do. */
   | { kind: 'nothing' }
   | { kind: 'permit'; count: number }
@@ -141,7 +141,7 @@ function consumerCommand(members: Map<string, LiteralJson>): Command {
     case 'acknowledgeCumulative':
       return acknowledgement('acknowledge-up-to', members);
     case 'seek':
-      return seek(members);
+      return { ...seek(members), ...(members.get('staysOpen') === true && { staysOpen: true }) };
     default:
       return acknowledgement('acknowledge', members);
   }

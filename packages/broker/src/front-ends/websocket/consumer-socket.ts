@@ -272,7 +272,7 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
   }
 
   /** The session's next command waits, because each seek writes a cursor and reads the log again. */
-  async #seek({ to, topic }: Extract<Command, { kind: 'seek' }>): Promise<void> {
+  async #seek({ to, topic, staysOpen }: Extract<Command, { kind: 'seek' }>): Promise<void> {
     const session = this.#session;
     session.hold(holds.seek);
     try {
@@ -282,7 +282,8 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
       if (hasGap && this.#options.origins !== undefined) this.missed();
       session.send(seekAnswer(hasGap));
     } catch (error) {
-      this.#commandFailed('seek', error);
+      if (!staysOpen || (statusOf(error) ?? 500) >= 500) this.#commandFailed('seek', error);
+      else session.send(octets(JSON.stringify({ seek: 'refused', errorMsg: `seek failed: ${(error as Error).message}` })));
     }
     await takeTurn(this.#options.clock, workOwner(session.caller, this.#options.topic.tenant), 1);
     session.release(holds.seek);

@@ -272,7 +272,6 @@ export class SessionOpener {
       readCommand: isReader ? readReaderCommand : readCommand,
       origins: presented && new ClientOrigins(presented),
       subscribe,
-      isReader,
     });
   }
 

@@ -118,7 +118,9 @@ const seek = control({
     if (result === 'done' && !hasOwnTimes) target = meant;
     // Messages from before may be under way to the other consumers.
     endMove(subscription, move, result !== 'done' ? aftermathMs : subscription.members.length > 1 ? transitMs : 0);
-    const mayFail = !worker.isOpen || !subscription.isCalm(move.fromMs) || subscription.wasDeleted || subscription.settings.isDurable === false;
+    const isShutOut = subscription.settings.type === 'Exclusive' && worker.member.readyMs === undefined;
+    const mayFail =
+      isShutOut || !worker.isOpen || !subscription.isCalm(move.fromMs) || subscription.wasDeleted || subscription.settings.isDurable === false;
     subscription.check(seeks, result === 'done' || mayFail, () => `the seek of ${args.worker} has failed: ${result}`);
   },
   print({ worker, variant, number }) {

@@ -88,7 +88,11 @@ async function read(job: Job): Promise<Outcome> {
   } catch {
     return fail(job, 1);
   }
-  subscription.check(wholeInput, isWhole, () => `the reader in the handler of ${attempt.sent.name} has ended early, and without an error`);
+  subscription.check(
+    wholeInput,
+    isWhole || job.message.signal.aborted,
+    () => `the reader in the handler of ${attempt.sent.name} has ended early, and without an error`,
+  );
   return 'done';
 }
 

@@ -113,9 +113,11 @@ export const read: StepKind<Read> = {
   }),
   async run(world, args) {
     const topic = world.part(Topics).of(args.tenant);
+    // The run may end during the survey, and tells only the parts that exist.
+    const trails = world.part(Trails);
     if (topic.sent.some((sent) => topic.mayBeGone(sent))) await world.part(Logs).survey(topic);
     const [start, options] = startOf(world, topic, args);
-    const trail = world.part(Trails).add(args.name, topic, start, args.filter);
+    const trail = trails.add(args.name, topic, start, args.filter);
     void new Reading(world, world.part(Sessions).of(args), trail, options, args);
   },
   print(args) {
