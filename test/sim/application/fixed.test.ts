@@ -3,11 +3,18 @@ import { fixedFaults } from './known/fixed.js';
 import { fixedConsumerFaults } from './known/fixed-consuming.js';
 import { fixedJobFaults } from './known/fixed-jobs.js';
 import { fixedPositionFaults } from './known/fixed-positions.js';
+import { fixedReaderFaults } from './known/fixed-readers.js';
 import { runProgram } from './run.js';
 
 t.setTimeout(300_000);
 
 t.test('faults that the world has found stay fixed', async (t) => {
-  for (const [title, program] of Object.entries({ ...fixedFaults, ...fixedConsumerFaults, ...fixedJobFaults, ...fixedPositionFaults }))
+  for (const [title, program] of Object.entries({
+    ...fixedFaults,
+    ...fixedConsumerFaults,
+    ...fixedJobFaults,
+    ...fixedPositionFaults,
+    ...fixedReaderFaults,
+  }))
     t.same((await runProgram(program)).failures, [], title);
 });

@@ -3,9 +3,8 @@ import type { Program } from '../program.js';
 import { inboxFailures } from './inbox.js';
 import type { KnownFailure } from './known-failure.js';
 import { presenceFailures } from './presence.js';
-import { readingFailures } from './reading.js';
 
-export const knownFailures: readonly KnownFailure[] = [...inboxFailures, ...presenceFailures, ...readingFailures];
+export const knownFailures: readonly KnownFailure[] = [...inboxFailures, ...presenceFailures];
 
 export function explains({ check, alsoFails = [], detail, kinds = [] }: KnownFailure, failure: Failure, { steps }: Program): boolean {
   return (

@@ -79,7 +79,10 @@ export function loadedTopicCalls({ broker, clock }: AdminParts, topic: Topic, ca
     },
     isExemptFromExpiry: async () => topic.storage.deadLetters.isExemptFromExpiry,
     compact: async () => topic.compact(caller),
-    trim: () => topic.storage.trim(),
+    async trim() {
+      await topic.storage.index.prepareTrim();
+      await topic.storage.trim();
+    },
     offload: (request) => topic.storage.startOffload(request, caller),
     offloadStatus: async () => ({ ...topic.storage.offload.status, isEnabled: topic.storage.offload.isEnabled }),
     async redrive({ change }) {

@@ -28,4 +28,5 @@ export interface Found {
 export interface LogIndex {
   /** One bounded step of a search. It makes progress, but may find nothing. */
   search(search: Search, limits: ReadLimits): Promise<Found>;
+  prepareTrim(): Promise<void>;
 }

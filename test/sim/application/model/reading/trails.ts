@@ -1,4 +1,5 @@
 import { callsEnd, defineCheck } from '../../checks.js';
+import type { Program } from '../../program.js';
 import type { Part, World } from '../../world.js';
 import { Sends } from '../sending/sends.js';
 import type { Sent, Topic } from '../topics.js';
@@ -65,6 +66,7 @@ export class Trails implements Part {
     await Promise.all(this.stops.map((stop) => stop()));
     await this.#world.part(Sessions).closeAll();
     const [gaps, resets] = [new Map<Notice, string | undefined>(), new Map<Notice, string | undefined>()];
+    const mayForget = mayForgetTrimmed(this.#world.program);
     // A notice does not name its reader, and is put down to the first one that it may concern. A filter is the likelier cause of a gap.
     for (const trail of this.all.toSorted((one, other) => Number(one.filter === undefined) - Number(other.filter === undefined))) {
       const verdict = new Verdict(this.#world, trail);
@@ -73,7 +75,7 @@ export class Trails implements Part {
       const mayStartInPast = trail.start.kind === 'time' || trail.start.kind === 'id';
       const unseen = verdict.unseen.filter(({ sent }) => sent.isChunked || trail.mayBeGone(sent));
       const missed = unseen.filter(({ sent }) => mayStartInPast || !this.#world.part(Logs).wasDeleted(sent, trail.openedMs));
-      const hasMissedMatch = wasDeleted || missed.some(({ sent }) => trail.maySelect(sent) || !mayBeIndexed(trail, sent));
+      const hasMissedMatch = wasDeleted || missed.some(({ sent }) => trail.maySelect(sent) || !mayBeIndexed(trail, sent) || mayForget);
       const innocence = unseen.length > 0 ? 'nothing was deleted since it began' : 'it has missed nothing';
       const gapFault = missed.length > 0 ? 'no deleted message matches its filter' : `${innocence}, on a ${trail.topic.shape} topic`;
       accuse(gaps, trail.notices('gap'), hasMissedMatch ? undefined : `${trail.name} had the event gap, though ${gapFault}`);
@@ -88,6 +90,28 @@ export class Trails implements Part {
 /** Only an index lets the broker rule out a match among deleted messages. */
 function mayBeIndexed({ filter, readyMs }: Trail, { begunMs }: Sent): boolean {
   return (filter === undefined || isIndexed(filter)) && begunMs > readyMs;
+}
+
+const cuts = ['reset-connections', 'lose-responses', 'silent-network', 'device-sleeps', 'device-dies'];
+const moves = [
+  'restart-broker',
+  'kill-broker',
+  'kill-broker-at-write',
+  'pause-broker',
+  'metadata-outage',
+  'unload',
+  'split',
+  'merge',
+  'add-partition',
+];
+const unloads = ['trim', 'days-pass', 'minutes-pass'];
+const deletions = ['ttl', 'backlog-quota', 'disks-fill', 'truncate'];
+
+/** "Unless the topic moved to another broker, or was split or merged, while the reader was away." A single trim spares a reader that is cut off. */
+function mayForgetTrimmed({ steps }: Program): boolean {
+  const countOf = (kinds: readonly string[]): number => steps.filter(({ kind }) => kinds.includes(kind)).length;
+  const isAway = countOf([...cuts, 'resume']) > 0;
+  return countOf(moves) > 0 || (isAway && countOf(unloads) > 0 && countOf([...unloads, ...deletions]) > 1);
 }
 
 /** A notice is false only if none of the trails that may have caused it has a reason for it. */

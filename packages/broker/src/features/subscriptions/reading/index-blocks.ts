@@ -33,6 +33,8 @@ export interface IndexBlocksParts {
 export class IndexBlocks {
   /** How many entries have been read for this. */
   indexedCount = 0;
+  /** False while it indexes entries that are about to be trimmed. */
+  isStoring = true;
   readonly #parts: IndexBlocksParts;
   /** It takes turns with its tenant's other work, and does not queue in front of that. */
   readonly #work: Work;
@@ -195,6 +197,6 @@ export class IndexBlocks {
     block.isOpen = false;
     for (const page of block.pages) page?.seal();
     this.#parts.cache.touch(block);
-    this.#parts.store?.save(block);
+    if (this.isStoring) this.#parts.store?.save(block);
   }
 }

@@ -19,6 +19,7 @@ const loadWaitMaxMs = 2000;
 const searchMax = { lookups: 256, indexed: 1000, builds: 4, skipped: 20_000 };
 /** Reading this much costs less than a search, and waits for no turn. */
 const plainMax = { entries: 2, bytes: 16 * 1024 };
+const beforeTrimBytes = 4 * 1024 * 1024;
 const pagesAtOnceMax = 16;
 const cpuMs = { search: 0.02, lookup: 0.005, entry: 0.004, skipped: 0.0002 };
 
@@ -64,6 +65,13 @@ export class TopicIndex implements LogIndex {
   /** Indexes new entries from now on, so that a reader which comes back later finds them indexed. */
   follow(): void {
     if (this.#following === undefined) this.#followAfter(this.#log.lastConfirmed);
+  }
+
+  /** An operator may trim before the readers are back after a move. The newest entries are indexed first, so that they get no false gap. */
+  async prepareTrim(): Promise<void> {
+    this.#blocks.isStoring = false;
+    await within(this.#work.clock, loadWaitMaxMs, this.#index(this.#log.positionBefore(beforeTrimBytes), this.#log.lastConfirmed));
+    this.#blocks.isStoring = true;
   }
 
   /** Reads the entries after `after` that may match, in order. No other entry in (after, upTo] matches, and `upTo` is after `after` unless the log ends there. */
@@ -116,21 +124,22 @@ export class TopicIndex implements LogIndex {
   #followAfter(position: Position): void {
     if (this.#isStopped) return;
     this.#following = this.#log.onAppended(position, () => {
-      this.#timer = this.#work.clock.after(followDelayMs, () => void this.#indexAfter(position));
+      this.#timer = this.#work.clock.after(followDelayMs, () => {
+        const end = this.#log.lastConfirmed;
+        void this.#index(position, end).then(() => this.#followAfter(end));
+      });
     });
   }
 
   /** What fails here is built when a reader needs it. */
-  async #indexAfter(position: Position): Promise<void> {
+  async #index(position: Position, end: Position): Promise<void> {
     const log = this.#log;
-    const end = log.lastConfirmed;
     await this.#loading;
     for (let at = position, buildsCount = 0; log.countBetween(at, end) > 0 && buildsCount < searchMax.builds && !this.#isStopped; ) {
       const block = this.#blocks.covering(log.next(at));
       if (block !== undefined) [at, buildsCount] = [block.last, 0];
       else buildsCount += (await this.#tryBuild(log.next(at))) ? 1 : searchMax.builds;
     }
-    this.#followAfter(end);
   }
 
   #tryBuild(position: Position): Promise<boolean> {
