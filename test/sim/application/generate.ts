@@ -28,7 +28,9 @@ export function programOf(seed: number, only?: readonly string[]): Program {
     const args = kind.shapes?.includes(draft.shape) === false ? undefined : kind.draw(draft);
     if (args !== undefined) steps.push({ kind: kind.name, afterMs: pick(pausesMs), args });
   }
-  return { ...setUp, ...(random.chance(0.3) && { metadataLagMaxMs: 100 }), steps };
+  const lag = random.chance(0.3) && { metadataLagMaxMs: 100 };
+  const domain = setUp.shapes.acme === 'scalable' && random.chance(0.4) && { usesTopicDomain: true };
+  return { ...setUp, ...lag, ...domain, steps };
 }
 
 function weighted(random: SimRandom, among: readonly StepKind[]): StepKind {

@@ -31,6 +31,8 @@ export interface Program {
   readonly latencyMaxMs: number;
   /** Some reads and watches of the metadata are late by up to this long; none by default. */
   readonly metadataLagMaxMs?: number;
+  /** Clients name the scalable topics with `topic://`. */
+  readonly usesTopicDomain?: boolean;
   readonly shapes: Readonly<Record<Tenant, Shape>>;
   readonly steps: readonly Step[];
 }

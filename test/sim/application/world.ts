@@ -84,6 +84,8 @@ export class World {
     const address = `127.0.${2 + (number >> 8)}.${number & 255}`;
     const urls = this.brokers.map(({ url }) => url);
     const device = new Device(this.network, urls, { name, address, isBrowser: name.startsWith('tab') });
+    const scalable = Object.entries(this.program.shapes).filter(([, shape]) => shape === 'scalable');
+    if (this.program.usesTopicDomain) device.topicDomainNames = scalable.map(([tenant]) => `${tenant}/shop/orders`);
     this.#devices.set(name, device);
     if (this.standstill !== undefined) device.sleep();
     return device;

@@ -8,6 +8,7 @@ import { SimClock, type SimRandom } from '@daybook/runtime/sim';
 import { WebSocket } from 'ws';
 import { loadClient } from '#load-client';
 import type { Host, Network, SimSocket } from './network.js';
+import { withTopicDomain } from './topic-domain.js';
 
 /** The library `ws` would otherwise end a socket by a real timer. */
 const neverMs = 2 ** 31 - 1;
@@ -21,6 +22,8 @@ export class Device implements Host {
   readonly library: ReturnType<typeof loadClient>;
   /** Resolves when the device has been killed. Its pending calls never end. */
   readonly died: Promise<void>;
+  /** The topics that its clients name with `topic://`. */
+  topicDomainNames: readonly string[] = [];
   readonly #network: Network;
   readonly #urls: readonly string[];
   readonly #random: SimRandom;
@@ -52,7 +55,9 @@ export class Device implements Host {
 
   /** A client that knows all brokers. */
   client(options: Omit<ClientOptions, 'url'>): Client {
-    return new this.library.Client({ url: [...this.#urls], ...options });
+    const all = { url: [...this.#urls], ...options };
+    const create = (given: ClientOptions): Client => new this.library.Client(given);
+    return this.topicDomainNames.length === 0 ? create(all) : withTopicDomain(this.topicDomainNames, all, create);
   }
 
   connect(address: string, port: number): SimSocket {

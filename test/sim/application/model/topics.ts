@@ -73,6 +73,11 @@ export class Topic {
     this.#trimmedUntilMs = Math.max(this.#trimmedUntilMs, untilMs);
   }
 
+  /** Whether a message's `topic` names it. */
+  isNamed(full: string): boolean {
+    return full === `persistent://${this.name}` || (this.#world.program.usesTopicDomain === true && full === `topic://${this.name}`);
+  }
+
   /** The message with this payload; undefined if none was sent to this topic. */
   find(text: string): Sent | undefined {
     const [name] = /^m\d+/.exec(text) ?? [];

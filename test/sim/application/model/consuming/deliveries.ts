@@ -31,7 +31,7 @@ const storedMs = 10_000;
 /** Checks what a consumer has got, and returns which message that is. */
 export function identify(subscription: Subscription, member: Member, message: ConsumerMessage): { sent: Sent; topic: Topic } | undefined {
   const { world } = subscription;
-  const topic = subscription.topics.find(({ name }) => message.topic === `persistent://${name}`);
+  const topic = subscription.topics.find((one) => one.isNamed(message.topic));
   const sent = topic?.find(message.text);
   // A tombstone has no name.
   if (topic !== undefined && message.payload.length === 0) return undefined;

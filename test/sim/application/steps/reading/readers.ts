@@ -64,7 +64,7 @@ export class Reading {
       this.position = reader.position;
     };
     const show = (message: Message): void => {
-      world.check(namesTopic, message.topic === `persistent://${trail.topic.name}`, () => `a message names the topic ${message.topic}`);
+      world.check(namesTopic, trail.topic.isNamed(message.topic), () => `a message names the topic ${message.topic}`);
       trail.show(leg, message, this.habits.restMs === 0);
       save();
     };
