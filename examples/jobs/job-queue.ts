@@ -80,9 +80,8 @@ export async function startWorker(client: Client, work: (job: Job) => Promise<vo
 
 /** Calls with every change of a job from now on. */
 export async function watchJobs(client: Client, changed: (job: JobState) => void): Promise<void> {
-  const states = client.reader(statesTopic);
-  await states.ready();
+  const states = await client.reader(statesTopic);
   void (async () => {
-    for await (const message of states) changed(message.json<JobState>());
+    for await (const message of states.messages()) changed(message.json<JobState>());
   })();
 }

@@ -32,3 +32,36 @@ t.test('awaiting without a broker → rejects and stops reconnecting', async (t)
   await t.rejects(producer.then(), { code: 'UNREACHABLE' });
   await t.rejects(producer.send('late'), { code: 'CLOSED' });
 });
+
+t.test('handles → a state, events, and loops that leave them open', async (t) => {
+  const client = await connect(t);
+  await client.producer('prices').send({ euro: 3 }, { key: 'apple' });
+  const table = await client.tableView('prices');
+  t.same([table.state, table.get('apple')], ['connected', { euro: 3 }]);
+  const changed = new Promise((resolve) => table.on('change', resolve));
+  await client.producer('prices').send({ euro: 4 }, { key: 'apple' });
+  t.same(await changed, { key: 'apple', value: { euro: 4 } });
+
+  const reader = client.reader('prices', { startAfter: 'earliest' });
+  const states: string[] = [];
+  reader.on('state', (state) => states.push(state));
+  for await (const _ of reader.messages()) break;
+  t.same((await reader.receive())?.value, { euro: 4 });
+  await client.admin.delete('persistent/public/default/prices?force=true');
+  await t.rejects(reader.receive(), { code: 'CLOSED' });
+  await reader.close();
+  t.same([states, reader.error?.code], [['connected', 'failed'], 'CLOSED']);
+  t.throws(() => reader.on('gaps' as never, () => {}), { code: 'BAD_ARGUMENT' });
+});
+
+t.test('a gap while the program awaits its reader → the first listener is told', async (t) => {
+  const client = await connect(t);
+  await client.producer('orders').send('first');
+  const startAfter = await client.producer('other').send('elsewhere');
+  const reader = await client.reader('orders', { startAfter });
+  t.equal((await reader.receive({ timeoutMs: 10_000 }))?.text, 'first');
+  let gapsCount = 0;
+  reader.on('gap', () => gapsCount++);
+  await client.producer('orders').send('second');
+  t.equal(gapsCount, 1);
+});

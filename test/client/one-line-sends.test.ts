@@ -30,6 +30,23 @@ t.test('client.producer(topic).send() in a loop → one producer, in order, and 
   await t.rejects(last.send('too late'), { code: 'CLOSED' });
 });
 
+t.test('producers that are awaited before they send → one connection, until the last one closes', async (t) => {
+  const { client, admin } = await twoBrokers(t);
+  const count = async () => ((await admin.get(`${topics}/t/stats`)) as { publishers: unknown[] }).publishers.length;
+  const producers = [];
+  for (const text of numbers(5)) {
+    producers.push(await client.producer('t'));
+    await producers.at(-1).send(text);
+  }
+  const [last, ...others] = producers;
+  await Promise.all(others.map((producer) => producer.close()));
+  t.same([await count(), last.state, others[0].state], [1, 'connected', 'closed']);
+  const id = await last.send('once', { idempotencyKey: 'k' });
+  t.same(await last.sendOnce('again', { idempotencyKey: 'k' }), { id, isDuplicate: true });
+  await last.close();
+  await until(async () => (await count()) === 0);
+});
+
 t.test('a one-line send right after the topic was moved or recreated → as with a new producer', async (t) => {
   const { client, admin, read, moveTo, first, second } = await twoBrokers(t);
   for (const round of numbers(6)) {

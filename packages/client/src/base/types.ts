@@ -192,7 +192,7 @@ export interface SendOptions extends CallOptions {
   deliverAt?: Date;
   /**
    * Identifies the message in 1 to 256 characters. The broker drops a message whose key it has stored for the same role within its
-   * window, one hour by default. The result is then the original's id, with `duplicate`.
+   * window, one hour by default. Use it with `sendOnce`, which tells whether it has.
    */
   idempotencyKey?: string;
   /**
@@ -202,11 +202,19 @@ export interface SendOptions extends CallOptions {
   sequenceId?: number;
 }
 
-/**
- * The id of the stored message. If the broker has dropped the message for its `idempotencyKey` or `sequenceId`, the result is a `String`
- * object with `duplicate: true`. For an `idempotencyKey`, `String(result)` is the id of the original; for a `sequenceId`, it identifies no message.
- */
-export type SendResult = string & { readonly duplicate?: true };
+/** The id of the stored message. */
+export type SendResult = string & {
+  /** @deprecated Use `sendOnce`. If `send` has dropped a duplicate, its result is a `String` object with this property. */
+  readonly duplicate?: true;
+};
+
+/** The result of `sendOnce`. */
+export interface Receipt<Id = string> {
+  /** The id of the stored message, which is the original for a duplicate. Undefined for a duplicate by `sequenceId`. */
+  readonly id: Id;
+  /** The broker had stored the message before, and has dropped this one. */
+  readonly isDuplicate: boolean;
+}
 
 export interface ConsumerOptions<T = unknown> {
   /** Gives messages a typed `value`. */

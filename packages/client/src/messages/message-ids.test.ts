@@ -14,10 +14,9 @@ t.test('compareIds: every form, in ascending order', async (t) => {
     ['@7:128:2:1'],
     [batched(1), '7:128:2:1'],
     ['9:0:2:-1', '9:0'],
+    ['10:0:1'],
   ].flatMap((forms, rank) => forms.map((id) => ({ id, rank })));
-  // Its third number reads as a partition beside an id of another ledger.
-  const isComparable = (a, b) => a.id !== '7:128:0' || !b.id.startsWith('9:');
-  const pairs = ascending.flatMap((a) => ascending.filter((b) => isComparable(a, b) && isComparable(b, a)).map((b) => [a, b]));
+  const pairs = ascending.flatMap((a) => ascending.map((b) => [a, b]));
   t.same(
     pairs.filter(([a, b]) => Math.sign(compareIds(a.id, b.id)) !== Math.sign(a.rank - b.rank)),
     [],
@@ -26,6 +25,6 @@ t.test('compareIds: every form, in ascending order', async (t) => {
 });
 
 t.test('compareIds: different partitions, and what is no id → BAD_ARGUMENT', async (t) => {
-  for (const other of ['8:1:3', '8:1:3:0', '@8:1:3:0', base64(8, 8, 16, 1, 24, 3), '', 'latest', 'earliest', '7:', '@7:5:0:0,@8:5:1:0', undefined])
+  for (const other of ['8:1:3:0', '@8:1:3:0', base64(8, 8, 16, 1, 24, 3), '', 'latest', 'earliest', '7:', '@7:5:0:0,@8:5:1:0', undefined])
     t.throws(() => compareIds(single, other), { code: 'BAD_ARGUMENT' }, String(other));
 });

@@ -7,8 +7,6 @@ export interface Place {
   readonly partition: number;
   /** A cursor lies half a step before its message. */
   readonly index: number;
-  /** The third of three numbers, which is a batch index or a partition. */
-  readonly either?: number;
 }
 
 const inNumbers = /^(@?)(\d+):(\d+)(?::(-?\d+))?(?::(-?\d+))?$/;
@@ -39,7 +37,8 @@ export function placeOf(id: string): Place {
   if (ledger !== undefined) {
     const position = { ledger: Number(ledger), entry: Number(entry) };
     if (fourth !== undefined) return { ...position, partition: Number(third), index: Number(fourth) - (gap ? 0.5 : 0) };
-    return { ...position, partition: -1, index: Number(third), either: Number(third) };
+    // The third of three numbers may also be a partition. It then compares equal within a ledger, which belongs to one partition.
+    return { ...position, partition: -1, index: Number(third) };
   }
   const [, first, second, partition = -1, index = -1] = decoded(id);
   if (first === undefined || second === undefined) throw badArgument(`${JSON.stringify(id)} is not a message id`);
@@ -67,9 +66,7 @@ export function comparePlaces(a: Place, b: Place): number {
  */
 export function compareIds(a: string, b: string): number {
   const [one, other] = [placeOf(a), placeOf(b)];
-  const [own, others] = [one.either ?? one.partition, other.either ?? other.partition];
-  // Each ledger belongs to one partition.
-  if (one.ledger !== other.ledger && own >= 0 && others >= 0 && own !== others)
+  if (one.partition >= 0 && other.partition >= 0 && one.partition !== other.partition)
     throw badArgument(`${a} and ${b} are from different partitions: compare the messages' publishTime instead`);
   return comparePlaces(one, other);
 }

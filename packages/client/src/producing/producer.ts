@@ -1,60 +1,86 @@
 import { AdminClient } from '../admin/admin.js';
-import { ClientError } from '../base/errors.js';
+import { badArgument, ClientError } from '../base/errors.js';
+import { Handle, type HandleEvents, type HandleState, HandleStatus } from '../base/handle.js';
 import { checkOptions } from '../base/options.js';
 import { within } from '../base/time-limit.js';
-import type { CallOptions, Payload, ProducerOptions, Schema, SendOptions, SendResult } from '../base/types.js';
+import type { CallOptions, Payload, Receipt, SendOptions, SendResult } from '../base/types.js';
 import { queryText, topicPath } from '../base/url.js';
 import type { TaggedSendOptions } from '../messages/message-batch.js';
 import type { Brokers } from '../sockets/brokers.js';
-import { SendQueue } from './send-queue.js';
-import { type SharedQueue, sharedQueue } from './shared-queues.js';
+import { isShareable, type QueueOptions, SharedQueue } from './shared-queues.js';
 
 const topicDeleted = 4404;
 
 /**
  * Publishes to one topic. Connects and reconnects automatically, and resends unconfirmed messages in order.
  *
- * Programs write `client.producer(topic).send(...)` and never close that producer. Producers that send in the turn of their creation therefore
- * share one connection per topic and options. It closes when it is idle, unless the program has used one of them again.
+ * Programs write `client.producer(topic).send(...)` and never close that producer. Producers without a `name` or an exclusive `accessMode`
+ * therefore share one connection per topic and options. It closes when it is idle, unless the program has kept one of them.
  */
-export class Producer<T = Payload> {
+export class Producer<T = Payload> extends Handle {
   readonly topic: string;
   /** @internal Resolves with the first connection. */
   readonly connected: Promise<void>;
   readonly #brokers: Brokers;
-  readonly #options: ProducerOptions & { schema?: Schema<unknown> };
+  readonly #options: QueueOptions;
+  readonly #status: HandleStatus;
   readonly #closesCount: number;
-  #queue: SendQueue<unknown>;
-  #shared: SharedQueue | undefined;
+  #shared: SharedQueue;
+  /** It has joined an earlier connection, which has not confirmed any of its messages yet and may be about to end. */
+  #isUnproven: boolean;
+  /** Set while it keeps the connection open. */
+  #release: (() => void) | undefined;
+  /** True in the turn of its creation. A producer that only sends in that turn does not keep the connection open. */
   #isNew = true;
-  #isUsed = false;
-  #isHolding = false;
+  #hasSent = false;
   #isClosed = false;
 
   /** @internal Made by `client.producer()`. */
-  constructor(brokers: Brokers, topic: string, options: ProducerOptions & { schema?: Schema<unknown> }) {
+  constructor(brokers: Brokers, topic: string, options: QueueOptions) {
+    const status = new HandleStatus();
+    super(status);
     checkOptions('producer', options);
     this.topic = topic;
     this.#brokers = brokers;
     this.#options = options;
+    this.#status = status;
     this.#closesCount = brokers.closesCount;
-    this.#queue = new SendQueue(brokers, topic, options);
-    this.connected = this.#queue.ready({ timeoutMs: Number.POSITIVE_INFINITY });
-    // Its calls report a failure. Nobody awaits a producer that repeats a send.
-    this.connected.catch(() => undefined);
-    queueMicrotask(() => {
+    this.#shared = SharedQueue.join(brokers, topic, options);
+    this.#isUnproven = this.#shared.producersCount > 1;
+    this.connected = Promise.resolve().then(() => {
       this.#isNew = false;
+      if (!this.#hasSent || !isShareable(options)) this.#hold();
+      return this.#shared.queue.ready({ timeoutMs: Number.POSITIVE_INFINITY });
     });
+    // Its calls report a failure.
+    this.connected.catch(() => undefined);
+  }
+
+  override get state(): HandleState {
+    if (this.#isClosed) return 'closed';
+    return this.#mayReopen ? 'connecting' : this.#shared.queue.status.state;
+  }
+
+  override get error(): ClientError | undefined {
+    return this.#isClosed ? undefined : this.#shared.queue.status.error;
+  }
+
+  override on<Name extends 'state'>(name: Name, listener: (value: HandleEvents[Name]) => void): () => void {
+    const stop = super.on(name, listener);
+    this.#hold();
+    return stop;
   }
 
   /** The producer name, which the broker uses for deduplication. */
   get name(): string {
-    return this.#queue.name;
+    return this.#shared.queue.name;
   }
 
   /** Resolves once the producer is connected. Optional before `send`: use it to detect errors early. */
   async ready(options?: CallOptions): Promise<void> {
-    await this.#use(false).ready(options);
+    if (this.#isClosed) throw this.#closedError();
+    this.#hold();
+    await this.#shared.queue.ready(options);
   }
 
   /**
@@ -64,13 +90,33 @@ export class Producer<T = Payload> {
   send(payload: T, options: SendOptions = {}): Promise<SendResult> {
     if (this.#isClosed) return Promise.reject(this.#closedError());
     const { sequenceId, txnId }: TaggedSendOptions = options ?? {};
-    // An earlier connection may be about to break, which a transactional send does not survive.
-    const sent = this.#use(sequenceId === undefined, txnId === undefined).send(payload, options);
-    if (!this.#isNew || this.#shared?.isUsedByOne !== false) return sent;
-    // A producer of its own would not have met the deletion that ends the earlier one.
-    return sent.catch((error: ClientError) =>
-      error.status === topicDeleted ? new Producer<T>(this.#brokers, this.topic, this.#options).send(payload, options) : Promise.reject(error),
-    );
+    // Sequence ids count per producer. An earlier connection may be about to break, which a transactional send does not survive.
+    const needsOwn = sequenceId === undefined ? txnId !== undefined && this.#isUnproven && !this.#hasSent : !this.#shared.takeOver();
+    if (needsOwn && this.state !== 'closed') this.#moveTo(new SharedQueue(this.#brokers, this.topic, this.#options));
+    const shared = this.#forSend();
+    const mayRetry = this.#isUnproven && shared.queue.isOpen;
+    const sent = shared.queue.send(payload, options);
+    if (!mayRetry) return sent;
+    const proven = (id: SendResult): SendResult => {
+      this.#isUnproven = false;
+      return id;
+    };
+    return sent.then(proven, (error: ClientError) => {
+      // A connection of its own would not have met the deletion that ends the earlier one.
+      if (error.status !== topicDeleted || this.#isClosed) throw error;
+      if (this.#shared === shared) this.#moveTo(SharedQueue.join(this.#brokers, this.topic, this.#options));
+      return this.#shared.queue.send(payload, options);
+    });
+  }
+
+  /** Sends a message that the broker drops if it has stored it before, and tells whether it has. */
+  sendOnce(payload: T, options: SendOptions & { idempotencyKey: string }): Promise<Receipt>;
+  sendOnce(payload: T, options: SendOptions & { sequenceId: number }): Promise<Receipt<string | undefined>>;
+  async sendOnce(payload: T, options: SendOptions): Promise<Receipt<string | undefined>> {
+    if ((options?.idempotencyKey ?? options?.sequenceId) === undefined) throw badArgument('sendOnce needs an idempotencyKey or a sequenceId');
+    const result = await this.send(payload, options);
+    const isDuplicate = typeof result !== 'string';
+    return { id: isDuplicate && options.idempotencyKey === undefined ? undefined : String(result), isDuplicate };
   }
 
   /**
@@ -79,11 +125,9 @@ export class Producer<T = Payload> {
    */
   async sendAll(payloads: Iterable<T> | AsyncIterable<T>, options: Omit<SendOptions, 'sequenceId' | 'idempotencyKey'> = {}): Promise<number> {
     if (this.#isClosed) throw this.#closedError();
-    const queue = this.#use(true);
+    const shared = this.#forSend();
     // A stream may pause for longer than an idle queue lives.
-    const shared = this.#shared;
-    shared?.hold(1);
-    return await queue.sendAll(payloads, options).finally(() => shared?.hold(-1));
+    return await shared.queue.sendAll(payloads, options).finally(shared.hold());
   }
 
   /**
@@ -94,38 +138,59 @@ export class Producer<T = Payload> {
   async terminate(options: CallOptions = {}): Promise<void> {
     if (this.#isClosed) throw this.#closedError();
     const limits = { timeoutMs: this.#brokers.timeoutMs, ...options };
-    const topicEpochs = await within(this.#queue.finalEpochs(), limits, () => `the producer of ${this.topic} has pending sends or no access yet`);
+    const topicEpochs = await within(
+      this.#shared.queue.finalEpochs(),
+      limits,
+      () => `the producer of ${this.topic} has pending sends or no access yet`,
+    );
     const path = `/admin/v2/${topicPath(this.topic)}/terminate/exclusive${queryText({ topicEpochs })}`;
     await new AdminClient(this.#brokers).call('PUT', path, undefined, limits);
   }
 
   /** Waits until everything is stored or has failed, then closes. */
   async close(options: Pick<CallOptions, 'timeoutMs'> = {}): Promise<void> {
-    const shared = this.#shared;
-    if (this.#isHolding && !this.#isClosed) shared?.hold(-1);
     this.#isClosed = true;
-    await (shared === undefined || shared.isUsedByOne ? this.#queue.close(options) : this.#queue.drain(options));
+    this.#release?.();
+    this.#release = undefined;
+    this.#status.enter('closed');
+    await this.#shared.leave(options);
   }
 
-  #use(mayShare: boolean, mayJoin = false): SendQueue<unknown> {
-    const { name, accessMode = 'Shared' } = this.#options;
-    if (this.#isNew && !this.#isUsed && mayShare && name === undefined && accessMode === 'Shared' && this.#queue.isOpen) this.#share(mayJoin);
-    this.#isUsed = true;
-    if (this.#shared === undefined || this.#isNew || this.#isHolding || this.#isClosed) return this.#queue;
-    if (this.#shared.hasLapsed && this.#closesCount === this.#brokers.closesCount) {
-      this.#queue = new SendQueue(this.#brokers, this.topic, this.#options);
-      this.#shared = undefined;
-    }
-    this.#shared?.hold(1);
-    this.#isHolding = true;
-    return this.#queue;
+  /** Its connection was closed because nobody used it, and not with the client. */
+  get #mayReopen(): boolean {
+    return this.#shared.hasLapsed && this.#closesCount === this.#brokers.closesCount;
   }
 
-  /** Its own queue has not begun to connect yet. */
-  #share(mayJoin: boolean): void {
-    this.#shared = sharedQueue(this.#brokers, this.#queue, this.#options, mayJoin);
-    if (this.#shared.queue !== this.#queue) void this.#queue.close();
-    this.#queue = this.#shared.queue;
+  #forSend(): SharedQueue {
+    this.#hasSent = true;
+    if (!this.#isNew || this.#mayReopen) this.#hold();
+    return this.#shared;
+  }
+
+  #hold(): void {
+    if (this.#release !== undefined || this.#isClosed) return;
+    if (this.#mayReopen) this.#moveTo(SharedQueue.join(this.#brokers, this.topic, this.#options));
+    const { status } = this.#shared.queue;
+    const follow = (): void => {
+      const willRetry = this.#isUnproven && this.#hasSent && status.error?.status === topicDeleted;
+      if (!willRetry) this.#status.enter(status.state, status.error);
+    };
+    const [release, stop] = [this.#shared.hold(), status.on('state', follow)];
+    this.#release = () => {
+      stop();
+      release();
+    };
+    follow();
+  }
+
+  #moveTo(shared: SharedQueue): void {
+    const release = this.#release;
+    release?.();
+    void this.#shared.leave({});
+    this.#shared = shared;
+    this.#release = undefined;
+    this.#isUnproven = false;
+    if (release !== undefined) this.#hold();
   }
 
   #closedError(): ClientError {

@@ -1,5 +1,6 @@
 import { endOfTurn } from '../base/end-of-turn.js';
 import { badArgument, ClientError } from '../base/errors.js';
+import { HandleStatus } from '../base/handle.js';
 import { checkSendOptions } from '../base/options.js';
 import { timerMsMax, within } from '../base/time-limit.js';
 import type { CallOptions, Payload, ProducerOptions, Schema, SendOptions, SendResult } from '../base/types.js';
@@ -50,6 +51,7 @@ interface Frame {
 export class SendQueue<T = Payload> {
   /** Called whenever the last message has left the queue. */
   onEmpty: (() => void) | undefined;
+  readonly status: HandleStatus = new HandleStatus();
   readonly topic: string;
   readonly name: string;
   readonly #brokers: Brokers;
@@ -67,6 +69,8 @@ export class SendQueue<T = Payload> {
   #batchTimeoutMs = 0;
   #isFlushDue = false;
   #queuedBytes = 0;
+  /** Of all messages that have left the queue. */
+  #settledBytes = 0;
   readonly #sequenceIds = new SequenceIds();
   #timer: ReturnType<typeof setTimeout> | undefined;
   #cluster: string | undefined;
@@ -100,6 +104,7 @@ export class SendQueue<T = Payload> {
     };
     this.#connection = new Connection(brokers, {
       name: `producer of ${topic}`,
+      status: this.status,
       topics: [topic],
       path: () =>
         `/ws/v2/producer/${path}${queryText({ ...parameters, topicEpochs: this.#topicEpochs, schemaVersion: this.#schemaVersion, resends: this.#resends() })}`,
@@ -232,6 +237,7 @@ export class SendQueue<T = Payload> {
     return count;
   }
 
+  /** Waits for the messages that are queued now. */
   async drain({ timeoutMs = this.#brokers.timeoutMs }: Pick<CallOptions, 'timeoutMs'>): Promise<void> {
     await within(this.#drained(), { timeoutMs }, () => '').catch(() => undefined);
   }
@@ -260,7 +266,8 @@ export class SendQueue<T = Payload> {
   }
 
   async #drained(): Promise<void> {
-    while (this.#queuedBytes > 0) await this.#answer();
+    const goalBytes = this.#settledBytes + this.#queuedBytes;
+    while (this.#settledBytes < goalBytes) await this.#answer();
   }
 
   #add(payload: Uint8Array, options: SendOptions, sender: Sender): void {
@@ -405,6 +412,7 @@ export class SendQueue<T = Payload> {
 
   #settled({ queuedBytes }: Frame): void {
     this.#queuedBytes -= queuedBytes;
+    this.#settledBytes += queuedBytes;
     if (this.isEmpty) this.onEmpty?.();
     this.#wake();
   }

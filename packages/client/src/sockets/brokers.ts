@@ -7,12 +7,13 @@ import { Multiplexer } from './multiplexer.js';
 import type { SharedSocket } from './shared-socket.js';
 import { TokenSource } from './token-source.js';
 
-/** After these a page's network may be another one, or back. */
-const pageEvents = ['online', 'visibilitychange', 'resume'];
+/** After these a page's network may be another one, or back, or the browser has put the page aside. */
+const pageEvents = ['online', 'visibilitychange', 'resume', 'pagehide', 'pageshow'];
 /** For so long after a failure other brokers are tried first. */
 const avoidedMs = 10_000;
 
-type Listen = (name: string, listener: () => void, isCapturing: boolean) => void;
+type PageEvent = { readonly type: string; readonly persisted?: boolean };
+type Listen = (name: string, listener: (event: PageEvent) => void, isCapturing: boolean) => void;
 const page = globalThis as { addEventListener?: Listen; removeEventListener?: Listen };
 
 interface Closable {
@@ -38,6 +39,8 @@ export class Brokers {
   readonly receiving = new Set<Closable>();
   readonly sending = new Set<Closable>();
   closesCount = 0;
+  /** The user has left the page, which the browser keeps for its back button. */
+  isPageCached = false;
   /** Counts the messages that consumers have handed out. */
   turnsCount = 0;
   readonly tokens: TokenSource;
@@ -66,19 +69,26 @@ export class Brokers {
 
   /** For a new connection, which calls {@link leave} at its end. */
   join(): Multiplexer {
-    if (this.#connectionsCount++ === 0) for (const name of pageEvents) page.addEventListener?.(name, this.#woken, true);
+    if (this.#connectionsCount++ === 0) for (const name of pageEvents) page.addEventListener?.(name, this.#pageChanged, true);
     if (this.options.isMultiplexed === false) this.#multiplexer = undefined;
     this.#multiplexer ??= new Multiplexer(this);
     return this.#multiplexer;
   }
 
   leave(): void {
-    if (--this.#connectionsCount === 0) for (const name of pageEvents) page.removeEventListener?.(name, this.#woken, true);
+    if (--this.#connectionsCount > 0) return;
+    for (const name of pageEvents) page.removeEventListener?.(name, this.#pageChanged, true);
+    this.isPageCached = false;
   }
 
-  readonly #woken = (): void => {
-    for (const socket of this.sockets) socket.check();
-    this.retries.run();
+  /** A browser answers the pings of a cached page's sockets, so its user would stay present, and its consumers would keep their messages. */
+  readonly #pageChanged = ({ type, persisted }: PageEvent): void => {
+    if (persisted) this.isPageCached = type === 'pagehide';
+    for (const socket of this.sockets) {
+      if (this.isPageCached) socket.close('the page is cached');
+      else socket.check();
+    }
+    if (!this.isPageCached) this.retries.run();
   };
 
   /** Any one that did not fail lately, else the one whose failure is the longest ago. */

@@ -210,6 +210,7 @@ export class Connection {
       if (preparing !== undefined) await preparing;
       const token = await this.#brokers.tokens.shared(tokenAgeMsMax, signal, this.#topics);
       signal.throwIfAborted();
+      if (this.#brokers.isPageCached) throw new ClientError('TIMEOUT', 'the page is cached');
       return await this.#useChannel(url, token);
     } catch (error) {
       this.#failuresCount++;

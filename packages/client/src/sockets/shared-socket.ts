@@ -84,6 +84,11 @@ export class SharedSocket implements ChannelHost {
     this.#socket.heartbeat?.ask();
   }
 
+  /** Its channels reconnect. */
+  close(reason: string): void {
+    this.#retire({ code: 1000, reason });
+  }
+
   /** @internal For the channels, as is the next one. */
   send(data: string | Uint8Array): void {
     this.#socket.send(data);

@@ -22,6 +22,11 @@ export const fixedFaults: Readonly<Record<string, Program>> = {
     [step('inbox', { name: 'inbox1', device: 'tabAnn1', way: 'timeout' })],
     { latencyMaxMs: 40 },
   ),
+  'a user stays present while the browser keeps the page that it has left': program('plain', [
+    step('presence', { name: 'presence1', device: 'web1' }),
+    step('presence', { name: 'presence2', device: 'tabAnn1' }),
+    step('use-presence', { name: 'presence2', variant: 'navigate' }, 500),
+  ]),
   'a tab that gives up on a paused broker counts as gone': program(
     'scalable',
     [

@@ -2,9 +2,8 @@ import type { Failure } from '../checks.js';
 import type { Program } from '../program.js';
 import { inboxFailures } from './inbox.js';
 import type { KnownFailure } from './known-failure.js';
-import { presenceFailures } from './presence.js';
 
-export const knownFailures: readonly KnownFailure[] = [...inboxFailures, ...presenceFailures];
+export const knownFailures: readonly KnownFailure[] = [...inboxFailures];
 
 export function explains({ check, alsoFails = [], detail, kinds = [] }: KnownFailure, failure: Failure, { steps }: Program): boolean {
   return (

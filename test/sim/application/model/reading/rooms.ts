@@ -8,14 +8,14 @@ const listsMembers = defineCheck('presence-members', 'client.md', '`members` map
 const tellsChanges = defineCheck(
   'presence-changes',
   'client.md',
-  '`changes()` first yields everybody as `joined`, and then the names that differ since its last item.',
+  'The event `change` has the names that differ since the last one, and the first has everybody as `joined`.',
 );
 const hidesOthers = defineCheck('presence-private', 'client.md', 'A user whose permission has a filter sees only itself.');
 const keepsLastState = defineCheck('presence-state', 'client.md', 'They are one member, with the state that was set last.');
 const leavesInTime = defineCheck(
   'presence-leaving',
   'client.md',
-  'A closed tab leaves at once, a broken connection or a revoked user after 10 s, and a silent one within 60 s.',
+  'A page that the user closes or navigates away from leaves at once, a broken connection or a revoked user after 10 s, and a silent one within 60 s.',
 );
 const staysPresent = defineCheck('presence-flicker', 'client.md', "Members that return within 20 s of a broker's failure cause no change.");
 

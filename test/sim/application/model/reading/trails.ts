@@ -13,7 +13,7 @@ import { Verdict } from './verdict.js';
 const trueGap = defineCheck(
   'gap-false',
   'client.md',
-  "If messages after the reader's position have been deleted, or a chunked message began before it, `onConnection` gets the event `gap` and the reader continues.",
+  "If messages after the reader's position have been deleted, or a chunked message began before it, the reader gets the event `gap` and continues.",
 );
 const trueReset = defineCheck('reset-false', 'client.md', 'If a reconnect leads elsewhere, the event is `reset` and messages may repeat.');
 

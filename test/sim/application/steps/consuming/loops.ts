@@ -33,7 +33,7 @@ async function settle({ handle, subscription }: Loop, message: ConsumerMessage):
 }
 
 async function iterate(loop: Loop): Promise<void> {
-  for await (const message of loop.consumer) await settle(loop, message);
+  for await (const message of loop.consumer.messages()) await settle(loop, message);
 }
 
 async function poll(loop: Loop, receive: (waitMs: number) => Promise<ConsumerMessage | undefined>): Promise<void> {

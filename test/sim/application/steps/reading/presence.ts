@@ -1,8 +1,10 @@
+import type { PresenceChange } from '@daybook/client';
 import { type Member, Rooms } from '../../model/reading/rooms.js';
 import { aftermathMs, Sessions, type Who } from '../../model/reading/sessions.js';
 import { Topics } from '../../model/topics.js';
 import type { StepKind, Tenant } from '../../program.js';
 import type { World } from '../../world.js';
+import { watchState } from './handles.js';
 import { cachePage } from './users.js';
 
 const never = Number.POSITIVE_INFINITY;
@@ -15,7 +17,12 @@ interface Join extends Who {
 async function follow(world: World, member: Member): Promise<void> {
   const { session, handle, name } = member;
   const watch = async (): Promise<void> => {
-    for await (const change of handle.changes()) world.part(Rooms).changed(member, change);
+    const changed = (change: PresenceChange): void => world.part(Rooms).changed(member, change);
+    const isListening = member.states.length > 0;
+    const checkEnd = watchState(world, name, handle);
+    if (isListening) handle.on('change', changed);
+    for await (const change of handle.changes()) if (!isListening) changed(change);
+    checkEnd();
   };
   const ready = (): void => {
     member.readyMs = world.nowMs;

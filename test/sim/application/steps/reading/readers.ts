@@ -8,6 +8,7 @@ import { Topics } from '../../model/topics.js';
 import type { StepKind } from '../../program.js';
 import type { World } from '../../world.js';
 import { drawFrom, drawWho, type From, printFrom, startOf, startVariants } from './choices.js';
+import { watchState } from './handles.js';
 import { take, type Way, ways } from './taking.js';
 
 const namesTopic = defineCheck('reader-topic', 'client.md', 'A message also has `id`, `topic`, `key`, `properties` and `publishTime`.');
@@ -68,12 +69,14 @@ export class Reading {
       trail.show(leg, message, this.habits.restMs === 0);
       save();
     };
+    const checkEnd = watchState(world, trail.name, reader);
     void session.whenReady(trail.name, trail.topic, reader, save);
     try {
       await world.whileAlive(
         session.device,
         take(world, reader, this.habits.way, { name: trail.name, device: session.device, show, rest: () => this.#rest() }),
       );
+      if (session.device.isAlive) checkEnd();
       if (!this.isClosed && !session.isOver) trail.reachEnd();
     } catch (error) {
       session.failed(trail.name, trail.topic, trail.openedMs, error);

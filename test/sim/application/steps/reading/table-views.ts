@@ -6,10 +6,15 @@ import { catchUpMs, Trails } from '../../model/reading/trails.js';
 import type { StepKind } from '../../program.js';
 import type { World } from '../../world.js';
 import { drawWho } from './choices.js';
+import { watchState } from './handles.js';
 
 const hasLatest = defineCheck('table-content', 'client.md', 'A table view keeps the latest JSON value of each key in memory, like a `Map`.');
-const isLoaded = defineCheck('table-ready', 'client.md', 'await table.ready(); // the existing messages have been read');
-const yieldsChanges = defineCheck('table-changes', 'client.md', 'An empty payload deletes its key, and `changes()` yields what happens.');
+const isLoaded = defineCheck('table-ready', 'client.md', "const table = await client.tableView('prices'); // the existing messages have been read");
+const yieldsChanges = defineCheck(
+  'table-changes',
+  'client.md',
+  'An empty payload deletes its key, and the event `change` has the key and its new value.',
+);
 const dropsRows = defineCheck(
   'table-private',
   'client.md',
@@ -54,12 +59,15 @@ class Mirror {
     if (args.variant === 'table view') {
       this.#table = client.tableView(rows.topic.name, { schema });
       this.#handle = this.#table;
+      watchState(world, args.name, this.#table);
+      if (args.restMs === 0) this.#table.on('change', ({ key, value }) => this.#apply(key, value));
       void this.#follow(this.#table.changes(), args.restMs);
       void this.#session.whenReady(args.name, rows.topic, this.#table, this.#loaded);
     } else {
       const reader = client.reader(rows.topic.name, { startAfter: 'earliest', isCompacted: true, schema });
       const changes = async function* (): AsyncGenerator<{ key: string; value: number | undefined }> {
-        for await (const message of reader) yield { key: message.key as string, value: message.text === '' ? undefined : message.json<number>() };
+        for await (const message of reader.messages())
+          yield { key: message.key as string, value: message.text === '' ? undefined : message.json<number>() };
       };
       this.#handle = reader;
       void this.#follow(changes(), args.restMs);
@@ -86,7 +94,8 @@ class Mirror {
     const session = this.#session;
     const follow = async (): Promise<void> => {
       for await (const { key, value } of changes) {
-        this.#apply(key, value);
+        // A view that needs no rest has a listener instead.
+        if (restMs > 0 || this.#table === undefined) this.#apply(key, value);
         if (restMs > 0) await session.device.clock.sleep(restMs);
       }
       this.#world.check(yieldsChanges, this.#isOver, () => `the changes of ${this.#name} have ended`);

@@ -3,6 +3,7 @@ import { defineCheck } from '../../checks.js';
 import { aftermathMs, type Call, type Outgoing, type Receipt, type Rejection, Sends } from '../../model/sending/sends.js';
 import { Topics } from '../../model/topics.js';
 import type { StepKind } from '../../program.js';
+import { watchState } from '../reading/handles.js';
 import { death, drawMessages, drawSender, optionsOf, type Sender, Senders } from './senders.js';
 
 /* Producers that a program configures, cancels and closes. */
@@ -47,6 +48,7 @@ const sendAndEnd: StepKind<Ended> = {
     const client = device.client({ token: world.serviceToken(tenant), isMultiplexed });
     const producer = client.producer(topic.name, options);
     const name = `${producer.name} of ${device.address} at ${world.nowMs} ${topic.sent.length}`;
+    const checkEnd = watchState(world, name, producer);
     if (isAwaited) await world.whileAlive(device, producer.ready().catch(ignore));
     if (!device.isAlive) return;
     const controller = new AbortController();
@@ -60,6 +62,7 @@ const sendAndEnd: StepKind<Ended> = {
     if (variant === 'signal') controller.abort();
     await world.whileAlive(device, (variant === 'producer.close' ? producer : client).close().catch(ignore));
     await world.clock.sleep(0);
+    if (device.isAlive) checkEnd();
     const sinceMs = calls[0]?.sent.begunMs ?? 0;
     const isFree = device.isAlive && world.isCalm(sinceMs - aftermathMs) && !world.part(Sends).isLimited(topic, sinceMs);
     const dropped = calls.find(({ endedMs, rejection }) => endedMs === undefined || rejection?.reason.startsWith('CLOSED'));

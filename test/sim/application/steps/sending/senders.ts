@@ -1,4 +1,4 @@
-import type { Client, ClientError, SendOptions, SendResult } from '@daybook/client';
+import type { Client, ClientError, Producer, SendOptions, SendResult } from '@daybook/client';
 import { defineCheck } from '../../checks.js';
 import type { Device } from '../../machines/device.js';
 import { idOf, type Packing, PulsarProducer } from '../../machines/pulsar-producer.js';
@@ -36,6 +36,11 @@ export function optionsOf({ sent, delayMs, idempotencyKey, sequenceId }: Call): 
   return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined));
 }
 
+function send(producer: Producer, call: Call): Promise<SendResult | Receipt> {
+  const { text, idempotencyKey } = call;
+  return idempotencyKey === undefined ? producer.send(text, optionsOf(call)) : producer.sendOnce(text, { ...optionsOf(call), idempotencyKey });
+}
+
 /** The ways in which an application sends. Each of them tells the model of its calls and their results. */
 export class Senders {
   readonly #world: World;
@@ -62,13 +67,13 @@ export class Senders {
   async byLibrary(topic: Topic, device: Device, messages: readonly Outgoing[]): Promise<void> {
     const producer = this.clientOf(device, topic.tenant).producer(topic.name);
     const calls = messages.map((message) => this.begin(topic, device.address, message));
-    await Promise.all(calls.map((call) => this.follow(device, call, producer.send(call.text, optionsOf(call)))));
+    await Promise.all(calls.map((call) => this.follow(device, call, send(producer, call))));
   }
 
   /** Waits for a send of the client library. The program may have caused the errors with `ownCodes`. */
-  async follow(device: Device, call: Call, sending: Promise<SendResult>, ownCodes: readonly string[] = []): Promise<void> {
+  async follow(device: Device, call: Call, sending: Promise<SendResult | Receipt>, ownCodes: readonly string[] = []): Promise<void> {
     const result = sending.then(
-      (id): Receipt => ({ id: String(id), isDuplicate: id.duplicate === true }),
+      (id): Receipt => ('isDuplicate' in Object(id) ? (id as Receipt) : { id: String(id), isDuplicate: (id as SendResult).duplicate === true }),
       (error) => this.rejectionOf(device, error, ownCodes),
     );
     await this.#sends.end(call, (await this.#world.whileAlive(device, result)) ?? death);

@@ -1,0 +1,24 @@
+import type { Handle, HandleState } from '@daybook/client';
+import { defineCheck } from '../../checks.js';
+import type { World } from '../../world.js';
+
+const tellsState = defineCheck('handle-state', 'client.md', '`closed` and `failed` are final, and `error` says why a handle has failed.');
+
+const successors: Readonly<Record<HandleState, readonly HandleState[]>> = {
+  connecting: ['connected', 'closed', 'failed'],
+  connected: ['reconnecting', 'closed', 'failed'],
+  reconnecting: ['connected', 'closed', 'failed'],
+  closed: [],
+  failed: [],
+};
+
+/** Checks every change of a new handle's state. Call the result when the handle has ended. */
+export function watchState(world: World, name: string, handle: Handle): () => void {
+  let before = handle.state;
+  handle.on('state', (state) => {
+    const isRight = successors[before].includes(state) && state === handle.state && (state !== 'failed' || handle.error !== undefined);
+    world.check(tellsState, isRight, () => `${name} went from ${before} to ${state}, with the error ${handle.error}`);
+    before = state;
+  });
+  return () => void world.check(tellsState, successors[before].length === 0, () => `${name} has ended, and was last told to be ${before}`);
+}
