@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { authErrors } from '../../common/contract/auth-errors.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import { hasLetterSuffix, type NamePattern, type Permission, type User, type UserLimits } from '../../common/contract/users.js';
-import { parseFilter } from '../../common/filters/parse-filter.js';
+import { parseFilter, permissionFilters } from '../../common/filters/parse-filter.js';
 
 export const userClaim = 'daybook';
 
@@ -95,15 +95,18 @@ function permissionOf(given: UserClaim['permissions'][number], role: string, ten
   // The user's name takes no part in parsing, so it cannot change the namespace.
   const parsed = parseTopicName(`${topic.slice(0, cut)}x`);
   if (tenant !== undefined && parsed.tenant !== tenant) throw new RangeError(`its issuer is confined to the tenant ${tenant}`);
-  return {
+  const parsedFilter = filter === undefined ? undefined : parseFilter(filter, { role });
+  const permission: Permission = {
     // Joined, because a concatenation would keep its parts for as long as the user is connected.
     topic: { text: [parsed.full.slice(0, -1), local.text].join(''), isPrefix: local.isPrefix },
     ...(topic.includes('{role}') && !hasLetterSuffix(topic) && { hasRole: true }),
     actions: actions.length === 1 && actions[0] === 'consume' ? onlyConsume : actions,
     subscriptions: subscriptions.length === 0 ? noPatterns : subscriptions.map((text) => patternOf(text, role)),
-    ...(filter !== undefined && { filter: parseFilter(filter, { role }).text }),
+    ...(parsedFilter && { filter: parsedFilter.text }),
     ...(publishKeys !== undefined && { publishKeys: publishKeys.map((text) => patternOf(text, role)) }),
   };
+  if (parsedFilter !== undefined) permissionFilters.set(permission, parsedFilter);
+  return permission;
 }
 
 function patternOf(text: string, role: string): NamePattern {

@@ -58,7 +58,7 @@ export function eachTerm({ partitionKey, properties }: Filtered, visit: (field: 
 
 /** Selects messages by key and properties, in time linear in the sizes of the filter and the message: docs/client.md#filters. */
 export class MessageFilter {
-  /** The same for filters that differ only in spelling. */
+  /** The same for filters that differ only in spelling, or in the order of their values and operands. */
   readonly text: string;
   /** Every matching message has a term from each of these lists. The shortest is the first. */
   readonly required: readonly (readonly Term[])[];
@@ -67,9 +67,9 @@ export class MessageFilter {
   readonly #condition: Condition;
 
   constructor(condition: Condition) {
-    this.#condition = condition;
-    this.text = textOf(condition);
-    this.required = requiredBy(condition);
+    this.#condition = sorted(condition);
+    this.text = textOf(this.#condition);
+    this.required = requiredBy(this.#condition);
     this.terms = this.required[0];
   }
 
@@ -84,18 +84,18 @@ export class MessageFilter {
   /** Matches what any of them matches. The lists of one field become one, so thousands of users' filters cost one lookup. */
   static anyOf(filters: readonly MessageFilter[]): MessageFilter {
     const lists = new Map<Field, Set<string>>();
-    const others = new Map<string, Condition>();
+    const others: Condition[] = [];
     for (const part of filters.flatMap((filter) => partsOf(filter.#condition, 'or'))) {
       if (part.kind !== 'in') {
-        others.set(textOf(part), part);
+        others.push(part);
         continue;
       }
       const values = lists.get(part.field) ?? new Set<string>();
       lists.set(part.field, values);
       for (const value of part.values) values.add(value);
     }
-    const operands = [...Array.from(lists, ([field, values]): Condition => ({ kind: 'in', field, values })), ...others.values()];
-    return new MessageFilter(operands.length === 1 ? (operands[0] as Condition) : { kind: 'or', operands });
+    const operands = [...Array.from(lists, ([field, values]): Condition => ({ kind: 'in', field, values })), ...others];
+    return new MessageFilter({ kind: 'or', operands });
   }
 
   /** True only if it certainly matches all that `other` matches. */
@@ -112,6 +112,16 @@ export class MessageFilter {
 
 function partsOf(condition: Condition, kind: 'and' | 'or'): readonly Condition[] {
   return 'operands' in condition && condition.kind === kind ? condition.operands.flatMap((operand) => partsOf(operand, kind)) : [condition];
+}
+
+function sorted(condition: Condition): Condition {
+  if (condition.kind === 'in' && condition.values.size > 1) return { ...condition, values: new Set([...condition.values].sort()) };
+  if (condition.kind === 'not') return { kind: 'not', operand: sorted(condition.operand) };
+  if (!('operands' in condition)) return condition;
+  const parts = condition.operands.flatMap((operand) => partsOf(sorted(operand), condition.kind));
+  const byText = new Map(parts.map((part) => [textOf(part), part]));
+  const operands = [...byText.keys()].sort().map((text) => byText.get(text) as Condition);
+  return operands.length === 1 ? (operands[0] as Condition) : { kind: condition.kind, operands };
 }
 
 function holds(condition: Condition, subject: Subject): boolean {

@@ -63,3 +63,11 @@ t.test('random filters → the canonical text means the same, and every match ha
   }
   t.same(wrong, []);
 });
+
+t.test('values and operands in another order → the same filter', async (t) => {
+  const one = parseFilter("key IN ('b', 'a') AND (properties.x = '1' OR NOT properties.y IN ('2', '1')) AND properties.z IN ('1', '2')");
+  const other = parseFilter("properties.z IN ('2', '1') AND (NOT properties.y IN ('1', '2') OR properties.x = '1') AND key IN ('a', 'b', 'a')");
+  t.same([other.text, other.required], [one.text, one.required]);
+  t.equal(parseFilter(one.text).text, one.text);
+  t.ok(parseFilter("key IN ('a', 'b') OR key EXISTS").includes(parseFilter("key EXISTS OR key IN ('b', 'a')")));
+});

@@ -1,4 +1,5 @@
 import { topicErrors } from '../contract/errors.js';
+import type { Permission } from '../contract/users.js';
 import { type Condition, type Field, MessageFilter } from './message-filter.js';
 
 export interface FilterLimits {
@@ -18,6 +19,15 @@ export function parseFilter(text: string, { role, limits = givenFilterLimits }: 
   const filter = new MessageFilter(new Parser(text, role, limits.depthMax).whole());
   if (filter.text.length > 2 * limits.lengthMax) throw tooLong();
   return filter;
+}
+
+/** A permission is plain data, because brokers pass it on. Its parsed filter is kept beside it. */
+export const permissionFilters: WeakMap<Permission, MessageFilter> = new WeakMap();
+
+export function filterOfPermission(permission: Permission): MessageFilter | undefined {
+  if (permission.filter !== undefined && !permissionFilters.has(permission))
+    permissionFilters.set(permission, parseFilter(permission.filter, { limits: storedFilterLimits }));
+  return permissionFilters.get(permission);
 }
 
 const tokenPattern = /\s*('(?:[^']|'')*'(?!')|!=|[\w$.-]+|\S)?/y;

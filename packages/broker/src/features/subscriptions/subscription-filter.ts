@@ -5,7 +5,7 @@ import { rules } from '../../common/contract/gate.js';
 import type { SubscribeOptions } from '../../common/contract/topic.js';
 import { permissionOf } from '../../common/contract/users.js';
 import { filterProperty, type MessageFilter } from '../../common/filters/message-filter.js';
-import { parseFilter, storedFilterLimits } from '../../common/filters/parse-filter.js';
+import { filterOfPermission, parseFilter, storedFilterLimits } from '../../common/filters/parse-filter.js';
 import type { Cursor } from '../../storage/managed-ledger-api.js';
 import { latestOf } from '../../storage/position-order.js';
 
@@ -14,7 +14,7 @@ export function imposedFilter(topic: TopicName, { caller }: Pick<SubscribeOption
   const permission = caller?.user && permissionOf(caller.user, topic, 'consume');
   // The token was renewed after the request had been checked.
   if (caller?.user !== undefined && permission === undefined) throw authErrors.FORBIDDEN(caller.user.name, rules.consumer);
-  return permission?.filter === undefined ? undefined : parseFilter(permission.filter, { limits: storedFilterLimits });
+  return permission && filterOfPermission(permission);
 }
 
 /**
