@@ -5,7 +5,7 @@ import { forEachOf } from '@daybook/runtime';
 import { Centrifuge } from 'centrifuge';
 import { WebSocket } from 'ws';
 import { pause } from '../../chaos/processes.js';
-import { signedToken } from '../tokens.js';
+import { issuedToken, issuerPublicKey, signedToken } from '../tokens.js';
 
 export interface Note {
   readonly sentMs: number;
@@ -34,6 +34,7 @@ function daybook(urls: readonly string[]): Product {
     async publisher(channels) {
       const client = new Client({ url: urls, token: signedToken({ sub: 'root' }), timeoutMs });
       await client.admin.post('namespaces/public/default/retention', { retentionTimeInMinutes: 60, retentionSizeInMB: 100 });
+      await client.admin.put('tenants/public/issuers/web', { publicKey: issuerPublicKey });
       const producers = new Map<Audience, ReturnType<Client['producer']>>();
       await forEachOf([...channels, inbox], 4, async (name) => {
         const producer = client.producer(name);
@@ -44,7 +45,7 @@ function daybook(urls: readonly string[]): Product {
     },
     async join(user, channels, received) {
       const permissions = [...channels.map((topic) => ({ topic })), { topic: inbox, filter: 'key = $role' }];
-      const token = signedToken({ sub: `user-${user}`, daybook: { permissions: permissions.map((one) => ({ ...one, actions: ['consume'] })) } });
+      const token = issuedToken({ sub: `user-${user}`, daybook: { permissions: permissions.map((one) => ({ ...one, actions: ['consume'] })) } });
       const client = new Client({ url: urls, token, timeoutMs });
       const readers = permissions.map(({ topic }) => client.reader(topic));
       await Promise.all(readers.map((reader) => reader.ready()));
@@ -60,7 +61,7 @@ const channelOf = (to: Audience): string => (typeof to === 'string' ? to : `inbo
 
 function centrifugo([url = '']: readonly string[]): Product {
   const connect = (sub: string): Centrifuge => {
-    const options = { token: signedToken({ sub }), websocket: WebSocket, timeout: timeoutMs };
+    const options = { token: issuedToken({ sub }), websocket: WebSocket, timeout: timeoutMs };
     const client = new Centrifuge(`${url.replace('http', 'ws')}/connection/websocket`, options);
     client.on('error', () => {}).connect();
     return client;

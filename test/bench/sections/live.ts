@@ -11,13 +11,13 @@ import { untilQuiet } from '../machine.js';
 import type { Service } from '../processes.js';
 import { figure, progress, quantile, type Report, type Run } from '../section.js';
 import { startCluster, startDaybook } from '../servers.js';
-import { signedToken, tokenSecret, withTokens } from '../tokens.js';
+import { issuerPublicKey, signedToken, withTokens } from '../tokens.js';
 
 const seconds = 6;
 const idleSeconds = 30;
 
 const centrifugoWithHistory = {
-  client: { token: { hmac_secret_key: tokenSecret } },
+  client: { token: { ecdsa_public_key: issuerPublicKey } },
   channel: {
     without_namespace: {
       allow_subscribe_for_client: true,

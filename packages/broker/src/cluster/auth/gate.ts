@@ -2,6 +2,7 @@ import { createHash, timingSafeEqual } from 'node:crypto';
 import type { MetadataStore, Watch } from '@daybook/metadata';
 import type { Features } from '@daybook/metadata/internal';
 import type { Clock, Counter, Logger, Metrics, Random } from '@daybook/runtime';
+import { recentValues } from '@daybook/runtime/internal';
 import { checkMetricsSettings, multiRolesProvider, protectsMetrics, signInSettings } from '../../common/config/auth-settings.js';
 import type { BrokerConfig } from '../../common/config/config.js';
 import { type Audit, refusalOfRole } from '../../common/contract/audit.js';
@@ -46,6 +47,8 @@ interface Guest {
   readonly leave: (why: string) => void;
 }
 
+/** About 10 MB. */
+const verifiedSignaturesMax = 65_536;
 const nobody: Identity = { role: undefined };
 
 /** Says who somebody is and what they may do, by the settings of the broker. Without `authenticationEnabled` everybody may do everything. */
@@ -93,6 +96,7 @@ export class BrokerGate implements Gate {
     this.#tokens = {
       clock: parts.tokenClock ?? clock,
       keys: tokenKeys(config, { isNeeded: needsTokenKey(config) }),
+      verified: recentValues(verifiedSignaturesMax),
       roleClaim: config.tokenAuthClaim,
       audienceClaim: config.tokenAudienceClaim,
       audiences: config.tokenAudience === undefined ? undefined : [config.tokenAudience],

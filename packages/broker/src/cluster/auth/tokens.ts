@@ -4,7 +4,7 @@ import type { JWTPayload, JWTVerifyGetKey, JWTVerifyOptions } from 'jose';
 import { authErrors } from '../../common/contract/auth-errors.js';
 import type { Identity } from '../../common/contract/gate.js';
 import type { User } from '../../common/contract/users.js';
-import { readWithSecret, type Signed } from './secret-tokens.js';
+import { readOrdinaryToken, type Signed, type VerifiedSignatures } from './ordinary-tokens.js';
 import type { TenantIssuer } from './tenant-issuers.js';
 import { checkSecret, type TokenKey } from './token-keys.js';
 import { type UserClaim, userClaim, userOf } from './user-claim.js';
@@ -13,6 +13,7 @@ export interface TokenOptions {
   readonly clock: Clock;
   /** Or how to find the key of a token. */
   readonly keys: readonly TokenKey[] | JWTVerifyGetKey;
+  readonly verified?: VerifiedSignatures;
   /** Of the role: Pulsar's `tokenAuthClaim`. */
   readonly roleClaim: string;
   readonly audienceClaim: string;
@@ -66,7 +67,7 @@ export function idOfToken(token: string): string {
     .slice(0, 32);
 }
 
-type SignatureOptions = Pick<TokenOptions, 'clock' | 'keys' | 'clockSkewMs'>;
+type SignatureOptions = Pick<TokenOptions, 'clock' | 'keys' | 'clockSkewMs' | 'verified'>;
 
 /** What a token claims, when its signature and times are good. `AUTH_REFUSED`. */
 export async function readClaims(token: string, options: SignatureOptions): Promise<JWTPayload> {
@@ -74,8 +75,8 @@ export async function readClaims(token: string, options: SignatureOptions): Prom
 }
 
 /** The library is loaded with the first token that needs it: no start waits for it. */
-async function readSigned(token: string, { clock, keys, clockSkewMs }: SignatureOptions): Promise<Signed> {
-  const signed = typeof keys === 'function' ? undefined : readWithSecret(token, keys, clock.wallMs());
+async function readSigned(token: string, { clock, keys, clockSkewMs, verified }: SignatureOptions): Promise<Signed> {
+  const signed = typeof keys === 'function' ? undefined : readOrdinaryToken(token, keys, clock.wallMs(), verified);
   if (signed !== undefined) return signed;
   const { errors } = await import('jose');
   try {

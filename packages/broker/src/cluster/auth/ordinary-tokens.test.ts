@@ -1,7 +1,8 @@
-import { createHmac } from 'node:crypto';
+import { createHmac, generateKeyPairSync, sign } from 'node:crypto';
+import { recentValues } from '@daybook/runtime/internal';
 import { jwtVerify } from 'jose';
 import t from 'tap';
-import { readWithSecret } from './secret-tokens.js';
+import { readOrdinaryToken, type VerifiedSignatures } from './ordinary-tokens.js';
 
 const [secret, other] = [Buffer.alloc(64, 'secret'), Buffer.alloc(64, 'other')];
 const algorithms = ['HS256', 'HS384', 'HS512'];
@@ -20,12 +21,12 @@ function signed(header: unknown, claims: unknown, key = secret, hash = 'sha256')
 t.test('an ordinary token → its claims, and the key that has signed it', async (t) => {
   const claims = { sub: 'zoë', iat: nowS, nbf: nowS, exp: nowS + 1 };
   for (const alg of algorithms)
-    t.same(readWithSecret(signed({ alg, typ: 'JWT' }, claims, secret, `sha${alg.slice(2)}`), keys, nowS * 1000), {
+    t.same(readOrdinaryToken(signed({ alg, typ: 'JWT' }, claims, secret, `sha${alg.slice(2)}`), keys, nowS * 1000), {
       payload: claims,
       keyId: 'secret',
     });
-  t.equal(readWithSecret(signed({ alg: 'HS256' }, claims, other), keys, nowS * 1000)?.keyId, 'other');
-  t.equal(readWithSecret(signed({ alg: 'HS512' }, claims, other, 'sha512'), keys, nowS * 1000), undefined, "not one of the key's algorithms");
+  t.equal(readOrdinaryToken(signed({ alg: 'HS256' }, claims, other), keys, nowS * 1000)?.keyId, 'other');
+  t.equal(readOrdinaryToken(signed({ alg: 'HS512' }, claims, other, 'sha512'), keys, nowS * 1000), undefined, "not one of the key's algorithms");
 });
 
 t.test('a token that jose refuses → never accepted', async (t) => {
@@ -44,6 +45,27 @@ t.test('a token that jose refuses → never accepted', async (t) => {
   ];
   for (const token of tokens) {
     await t.rejects(jwtVerify(token, secret, { currentDate: new Date(nowS * 1000) }));
-    t.equal(readWithSecret(token, keys, nowS * 1000), undefined, token);
+    t.equal(readOrdinaryToken(token, keys, nowS * 1000), undefined, token);
   }
+});
+
+t.test('ES256 → verified once, and accepted only while it is current and its key is there', async (t) => {
+  const [own, foreign] = [0, 1].map(() => generateKeyPairSync('ec', { namedCurve: 'P-256' }));
+  const text = `${part({ alg: 'ES256' })}.${part({ sub: 'a', exp: nowS + 1 })}`;
+  const token = `${text}.${part(sign('sha256', Buffer.from(text), { key: own.privateKey, dsaEncoding: 'ieee-p1363' }))}`;
+  let usesCount = 0;
+  const key = {
+    algorithms: ['ES256'],
+    get key() {
+      usesCount++;
+      return own.publicKey;
+    },
+  };
+  const verified: VerifiedSignatures = recentValues(10);
+  const read = (given: string, some = [key], atS = nowS) => readOrdinaryToken(given, some, atS * 1000, verified)?.payload.sub;
+  t.same([read(token), read(token), usesCount], ['a', 'a', 1]);
+  t.equal(read(token, [key], nowS + 1), undefined, 'expired');
+  t.equal(read(token, [{ algorithms: ['ES256'], key: foreign.publicKey }]), undefined, 'another key');
+  const forged = [token.slice(0, -4), `${token}AAAA`, `${text}.${part(Buffer.alloc(64))}`, token.replace(/\.[^.]*/, `.${part({ sub: 'b' })}`)];
+  for (const one of forged) t.equal(read(one), undefined, one);
 });
