@@ -158,7 +158,7 @@ export class TableView<T> extends Handle<TableViewEvents<T>> implements Iterable
   get #current(): ReadonlyMap<string, Row<T>> {
     // What is no longer kept up to date must not pass for the newest.
     if (this.#end !== undefined && !this.#isClosed) throw this.#end;
-    if (this.#rows === undefined) throw badArgument(`the table view of ${this.topic} is still loading: await it first`);
+    if (this.#rows === undefined) throw badArgument(`the table view of ${this.topic} is still loading: await it, or its ready(), first`);
     return this.#rows;
   }
 

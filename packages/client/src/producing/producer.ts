@@ -186,7 +186,6 @@ export class Producer<T = Payload> extends Handle {
   #moveTo(shared: SharedQueue): void {
     const release = this.#release;
     release?.();
-    void this.#shared.leave({});
     this.#shared = shared;
     this.#release = undefined;
     this.#isUnproven = false;
