@@ -206,6 +206,8 @@ export interface ManagedLedger {
   readonly beforeFirst: Position;
   /** The last entry that was trimmed: whoever has read it has missed nothing. */
   readonly lastTrimmed: Position | undefined;
+  /** Further entries get this time or a later one, also if this broker's clock is behind. It is not stored. */
+  stampFrom(timeMs: number): void;
   /** The latest publish time among the trimmed entries. Unknown after a restore, or if a release before 0.7.0 has trimmed them. */
   readonly trimmedPublishTimeMs: number | undefined;
   /** Set once transactions have used the topic. {@link read} ignores it: readers apply `visibility.ts`. */

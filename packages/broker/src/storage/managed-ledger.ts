@@ -169,6 +169,10 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
     return this.#queue.failedCount > 0;
   }
 
+  stampFrom(timeMs: number): void {
+    this.#appender.notBeforeMs = Math.max(this.#appender.notBeforeMs, timeMs);
+  }
+
   get trimmedPublishTimeMs(): number | undefined {
     const { trimmedTime, lastTrimmed } = this.list.info;
     return trimmedTime?.ledgerId === lastTrimmed?.ledgerId ? trimmedTime?.publishTimeMaxMs : undefined;

@@ -26,6 +26,11 @@ export interface Resumption {
 const urlQueryLengthMax = 2_000;
 const commandQueryLength = 60_000;
 
+/** The `before` of a page ends with `~` and its topic's identity, which is none. */
+function isOrigin(part: string): boolean {
+  return part.indexOf('~') > 0;
+}
+
 export function originNoticeIn(data: string | Uint8Array): OriginNotice | undefined {
   return typeof data === 'string' && data.startsWith('{"origin"') ? (JSON.parse(data) as OriginNotice) : undefined;
 }
@@ -38,9 +43,8 @@ export class Origins {
   /** Takes the origins out of a stored position or an event's id, and returns its message ids. */
   takeFrom(position: string): string {
     const parts = position.split(',');
-    // The `before` of a page ends with `~` and its topic's identity, which is no origin.
-    for (const part of parts) if (part.indexOf('~') > 0) this.add(part);
-    return parts.filter((part) => !part.includes('~')).join(',');
+    for (const part of parts) if (isOrigin(part)) this.add(part);
+    return parts.filter((part) => !isOrigin(part)).join(',');
   }
 
   /** The opposite of {@link takeFrom}. */

@@ -31,8 +31,10 @@ import { idOf, matchOf } from './scan-formats.js';
 const cpuMs = { call: 0.05, id: 0.01 };
 /** Marks are stored after so many messages, so that an interrupted call has made progress. */
 const marksAtOnceMax = 1000;
-/** How long a call waits for entries that are being written, and for a clock that is behind the caller's. */
-const waitMaxMs = { appends: 1000, clock: 20 };
+/** How long a call waits for entries that are being written. */
+const appendWaitMaxMs = 1000;
+/** A log's stamps follow another broker's clock that is at most this far ahead. */
+const clockLeadMaxMs = 60_000;
 
 /** A read reserves memory that deliveries share. So few run at once, and one user's cannot fill the slots of a topic. */
 const slots = new WeakMap<MessageMemory, Record<'ofOwners' | 'ofTopics', KeyedSlots>>();
@@ -104,9 +106,8 @@ export function historyCalls(parts: ReadParts, topic: PersistentTopic, caller: C
 
 /** Resolves when no further entry can be confirmed with an earlier time. */
 async function confirmedBefore(clock: Clock, log: ManagedLedger, timeMs: number): Promise<void> {
-  const lagMs = timeMs - clock.wallMs();
-  if (lagMs > 0 && lagMs <= waitMaxMs.clock) await clock.sleep(lagMs);
-  const untilMs = clock.monoMs() + waitMaxMs.appends;
+  log.stampFrom(Math.min(timeMs, clock.wallMs() + clockLeadMaxMs));
+  const untilMs = clock.monoMs() + appendWaitMaxMs;
   while (log.pendingBytes > 0 && (log.ledger(log.lastConfirmed.ledgerId)?.lastStamp?.storedAtMs ?? 0) < timeMs && clock.monoMs() < untilMs) {
     let watch: { stop(): void } | undefined;
     const appended = new Promise<void>((resolve) => {

@@ -1,12 +1,13 @@
 import { comparePositions, type Position, type TopicName } from '@daybook/proto';
 import type { Failure } from '../../common/contract/dead-letters.js';
 import type { WorkerNotice, WorkerReport } from '../../common/contract/jobs.js';
-import type { Delivery, InitialPosition, MessageIds, SeekTarget, SubscribeOptions } from '../../common/contract/topic.js';
+import type { Delivery, InitialPosition, MessageIds, SubscribeOptions } from '../../common/contract/topic.js';
 import type { MemoryAccount } from '../../common/memory/fair-budget.js';
 import { smallMessageBytes } from '../../common/memory/message-memory.js';
 import { ChunkJoiner } from '../../common/payloads/chunks.js';
 import { Refused } from '../shared/error-mapping.js';
 import { Departure } from './departure.js';
+import type { ConsumerClient } from './routed-consumer.js';
 import type { Route } from './routes.js';
 import { type ConsumerListener, type Ending, ownerLost, type PartitionConsumer, type TopicOwner } from './topic-owner.js';
 import type { WindowHolder } from './window-shares.js';
@@ -15,6 +16,8 @@ import type { WindowHolder } from './window-shares.js';
 export interface RouteParent {
   readonly isWritable: boolean;
   readonly joinsChunks: boolean;
+  /** For the events that concern no other route. */
+  readonly client: Pick<ConsumerClient, 'repositioned' | 'prefetchExpired' | 'passed'>;
   /** What the client has asked for. */
   readonly subscribe: SubscribeOptions;
   /** The same for one route, as a new object. */
@@ -23,10 +26,7 @@ export interface RouteParent {
   holdsBack(route: ConsumerRoute): boolean;
   started(): void;
   originTold(origin: string, isChanged: boolean): void;
-  repositioned(start: InitialPosition): void;
-  prefetchExpired(position: Position): void;
   missed(): void;
-  passed(route: ConsumerRoute, position: Position): void;
   reachedEnd(): void;
   attached(consumer: PartitionConsumer): void;
   deliver(route: ConsumerRoute, deliveries: readonly Delivery[]): void;
@@ -101,7 +101,7 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
     this.discard(true);
     if (this.#isDurable) return;
     this.#startAt(start);
-    this.#parent.repositioned(start);
+    this.#parent.client.repositioned?.(start);
   }
 
   attached(consumer: PartitionConsumer, consumerName?: string): void {
@@ -144,7 +144,7 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
     if (typeof start === 'object' && comparePositions(position, start.position) <= 0) return;
     if (this.#chunks?.bytes || this.#parent.holdsBack(this)) return;
     this.#lastDelivered = position;
-    this.#parent.passed(this, position);
+    if (this.#parent.subscribe.hasPositionNotices) this.#parent.client.passed?.(this.topic, position);
   }
 
   reachedEnd(): void {
@@ -153,7 +153,7 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
   }
 
   prefetchExpired(position: Position): void {
-    this.#parent.prefetchExpired(position);
+    this.#parent.client.prefetchExpired?.(position);
   }
 
   expired({ message }: Delivery): void {
@@ -193,10 +193,6 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
 
   negativeAcknowledge(ids: readonly MessageIds[], delayMs: number | undefined, failure?: Failure): void {
     this.#whenAttached((consumer) => consumer?.negativeAcknowledge(this.withChunks(ids), delayMs, failure));
-  }
-
-  async seek(to: SeekTarget): Promise<Position | undefined> {
-    return this.call((consumer) => consumer.seek(to));
   }
 
   async resizeWindow(size: number): Promise<number | undefined> {

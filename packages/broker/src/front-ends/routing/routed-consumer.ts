@@ -83,7 +83,7 @@ export interface ConsumerClient {
 /** A consumer or reader of one topic, or of several on any brokers. */
 export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUser<ConsumerRoute> {
   readonly #options: RoutedConsumerOptions;
-  readonly #client: ConsumerClient;
+  readonly client: ConsumerClient;
   readonly #routes: Routes<ConsumerRoute>;
   /** Undefined for a single topic. */
   readonly #sources: MessageSources<ConsumerRoute> | undefined;
@@ -111,7 +111,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
 
   constructor(options: RoutedConsumerOptions, client: ConsumerClient) {
     this.#options = options;
-    this.#client = client;
+    this.client = client;
     const { spread, clock } = options;
     const { flow, type } = options.subscribe;
     if (flow.kind === 'credit') this.#pool = new PermitPool(clock, this.writable.bind(this));
@@ -119,11 +119,8 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
       this.#routes = new Routes(options, this);
       return;
     }
-    if (options.subscribe.isReader)
-      this.#start = acrossPartitions(
-        this.#readerStart,
-        spread.isScalable === true && this.#isDueAll && options.broker.features.supports('readerPositions'),
-      );
+    const fixesEarliest = spread.isScalable === true && this.#isDueAll && options.broker.features.supports('readerPositions');
+    if (options.subscribe.isReader) this.#start = acrossPartitions(this.#readerStart, fixesEarliest);
     const hasRoom = (): boolean => this.isWritable && (this.#pool?.available ?? 1) > 0;
     this.#sources = new MessageSources();
     if (options.preferred && this.#pool) this.#priorities = new TopicPriorities(clock, options.preferred, this.#pool, () => this.#routes.all);
@@ -160,7 +157,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
   }
 
   ended(ending: Ending): void {
-    this.#client.ended(ending);
+    this.client.ended(ending);
   }
 
   get #readerStart(): ReaderStart {
@@ -177,7 +174,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
     if (hasMissed && !(subscribe.isCompacted && 'to' in search)) this.missed();
     if (order === undefined) return;
     const released = (): void => clock.endOfTurn(() => this.writable());
-    this.#opening = new OpeningOrder(clock, order, { deliver: (from, deliveries) => this.#client.deliver(from, deliveries), released });
+    this.#opening = new OpeningOrder(clock, order, { deliver: (from, deliveries) => this.client.deliver(from, deliveries), released });
   }
 
   /** A compacted reader does not need every message. */
@@ -436,7 +433,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
 
   /** @internal For the routes, as are the public members below. */
   get isWritable(): boolean {
-    return !this.#isClosed && this.#client.isWritable;
+    return !this.#isClosed && this.client.isWritable;
   }
 
   holdsBack({ topic }: ConsumerRoute): boolean {
@@ -467,19 +464,19 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
 
   originTold(origin: string, isChanged: boolean): void {
     this.#options.origins?.told(origin, isChanged);
-    this.#client.originTold?.(origin, isChanged);
+    this.client.originTold?.(origin, isChanged);
   }
 
   started(): void {
     const { all } = this.#routes;
     if (this.#isStarted || all.findLast(({ start }) => start === undefined)) return;
     this.#isStarted = true;
-    this.#client.started(all as readonly TopicStart[]);
+    this.client.started(all as readonly TopicStart[]);
   }
 
   attached(consumer: PartitionConsumer): void {
     if (this.#sources === undefined && this.#pool !== undefined && this.#pool.available > 0) consumer.permit(this.#pool.available);
-    this.#client.resume?.();
+    this.client.resume?.();
   }
 
   deliver(route: ConsumerRoute, deliveries: readonly Delivery[]): void {
@@ -489,12 +486,12 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
     if (this.#sources !== undefined) this.#sources.delivered(route, deliveries);
     else this.#pool?.take(count);
     this.#order?.delivered(route.topic, deliveries);
-    (this.#opening ?? this.#client).deliver(route.topic, deliveries);
+    (this.#opening ?? this.client).deliver(route.topic, deliveries);
     this.#shares?.delivered(route, count);
   }
 
   notice({ topic }: ConsumerRoute, notice: WorkerNotice): void {
-    if (!this.#isClosed) this.#client.notice?.(topic, notice);
+    if (!this.#isClosed) this.client.notice?.(topic, notice);
   }
 
   discard(route: ConsumerRoute, isReset: boolean): void {
@@ -504,36 +501,24 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
     for (const one of waiting.flatMap(({ full }) => this.#routeTo(full) ?? [])) this.#routes.suspend(one);
     let unsentCount = 0;
     for (const topic of [route.topic, ...waiting.filter(({ full }) => full !== route.topic.full)]) {
-      unsentCount += this.#client.discard(topic, isReset);
+      unsentCount += this.client.discard(topic, isReset);
       this.#order?.forget(topic, { isAfresh: isReset });
     }
     this.permit(unsentCount);
   }
 
-  repositioned(start: InitialPosition): void {
-    this.#client.repositioned?.(start);
-  }
-
   missed(): void {
-    if (this.#options.subscribe.hasGapNotices) this.#client.missed?.();
-  }
-
-  passed(route: ConsumerRoute, position: Position): void {
-    if (this.#options.subscribe.hasPositionNotices) this.#client.passed?.(route.topic, position);
+    if (this.#options.subscribe.hasGapNotices) this.client.missed?.();
   }
 
   reachedEnd(): void {
     if (this.#isClosed || this.#routes.all.findLast(({ isAtEnd }) => !isAtEnd)) return;
     this.#endWatch?.stop();
-    if (this.#options.spread === undefined) return void this.#client.reachedEnd?.();
+    if (this.#options.spread === undefined) return void this.client.reachedEnd?.();
     this.#endWatch = whenAtEnd(this.#options, this.#routes, () => {
       this.#opening?.end();
-      this.#client.reachedEnd?.();
+      this.client.reachedEnd?.();
     });
-  }
-
-  prefetchExpired(position: Position): void {
-    this.#client.prefetchExpired?.(position);
   }
 
   chunkMemory(route: ConsumerRoute, movedBytes: () => number): MemoryAccount {
@@ -588,7 +573,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
     this.#pendingCount += count;
     return work.finally(() => {
       this.#pendingCount -= count;
-      this.#client.resume?.();
+      this.client.resume?.();
     });
   }
 }

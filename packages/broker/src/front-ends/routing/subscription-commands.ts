@@ -47,7 +47,7 @@ export class SubscriptionCommands {
     if (wholes.length > 0) await this.#roundTrip();
     for (const name of wholes) await this.#apply(name, await seekAction(this.#context, name, subscription, to));
     if (wholes.length > 0) await this.#roundTrip();
-    const positions = await Promise.all(routes.map((route) => route.seek(to)));
+    const positions = await Promise.all(routes.map((route) => route.call((consumer) => consumer.seek(to))));
     return positions.length === 1 ? positions[0] : undefined;
   }
 

@@ -1,3 +1,4 @@
+import { parseTopicName } from '@daybook/proto';
 import t from 'tap';
 import { frontEndUnderTest, rest, TestClient, TestCluster } from '../shared/testing/front-end-under-test.js';
 
@@ -49,18 +50,24 @@ t.test('a pattern → what matches now, and what is made later', async (t) => {
 });
 
 t.test('a pattern that starts at the latest message → a topic that is younger than the subscription from its start', async (t) => {
-  const { base } = await frontEndUnderTest(t);
+  const { base, broker } = await frontEndUnderTest(t);
+  const backdate = async (topic: string, ageMs: number) => {
+    const { storage } = await broker.topics.load(parseTopicName(topic), { create: false });
+    await storage.log.setProperties((all) => all.set('#created', String(Date.now() - ageMs)));
+  };
   const open = (pattern: string) =>
     TestClient.open(
       base,
       `../v3/consumer/s?subscriptionType=Shared&subscriptionInitialPosition=Latest&topicsPattern=persistent://public/default/${pattern}`,
     );
   for (const topic of ['order-1', 'old']) await publish(base, topic, 'too early');
-  await new Promise((resolve) => setTimeout(resolve, 5));
+  await backdate('old', 120_000);
   (await open('order-.*')).socket.terminate();
   await rest(base, 'PUT', `${namespace}/order-3/partitions`, '2');
   await rest(base, 'PUT', '/admin/v2/scalable/public/default/order-4');
   for (const topic of ['order-2', 'order-3', 'order-4']) await publish(base, topic, topic);
+  // Its broker's clock is behind.
+  await backdate('order-2', 10_000);
   const consumer = await open('o.*');
   t.same((await consumer.take(3)).map(text).sort(), ['order-2', 'order-3', 'order-4']);
   await publish(base, 'old', 'new');

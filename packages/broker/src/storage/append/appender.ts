@@ -49,6 +49,8 @@ type AppenderStats = Pick<
 
 /** The writing half of a log: one ledger at a time takes the appends; when it ends or fails, the next one takes over what was not acknowledged. */
 export class Appender implements RoomWaiter {
+  /** See `ManagedLedger.stampFrom`. */
+  notBeforeMs = 0;
   readonly #context: LogContext;
   readonly #log: OwnedLog;
   readonly #queue: PayloadQueue;
@@ -254,7 +256,7 @@ export class Appender implements RoomWaiter {
         this.#pumpWhenRoom(this.#current);
         return;
       }
-      this.#push(this.#queue.nextWaiting(this.#current.stamp, recentWallMs(this.#context.clock)));
+      this.#push(this.#queue.nextWaiting(this.#current.stamp, Math.max(this.notBeforeMs, recentWallMs(this.#context.clock))));
     }
   }
 

@@ -7,6 +7,8 @@ import { createdKey } from '../base/log-properties.js';
 import type { ServedTopicsParts } from './served-topics-parts.js';
 
 const readsAtOnceMax = 64;
+/** Different brokers have noted the two times. In doubt a topic counts as later, which skips no message. */
+const clockSkewMaxMs = 60_000;
 
 type Parts = Pick<ServedTopicsParts, 'store' | 'ledgers' | 'partitioned'>;
 
@@ -37,7 +39,7 @@ export async function laterTopics(parts: Parts, subscription: string, names: rea
   const oldest = subscribed.reduce((one, other) => (other.createdMs < one.createdMs ? other : one));
   const cursor = (await ledgers.inspect(oldest.name)).cursors.get(subscription);
   const sinceMs = (cursor && createdMsOf(cursor)) ?? oldest.createdMs;
-  for (const { of, createdMs } of logs) if (createdMs < sinceMs) later.delete(of);
+  for (const { of, createdMs } of logs) if (createdMs < sinceMs - clockSkewMaxMs) later.delete(of);
   return later;
 }
 

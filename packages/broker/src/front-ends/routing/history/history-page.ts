@@ -1,18 +1,14 @@
 import type { TopicName } from '@daybook/proto';
 import { messageIdForms } from '@daybook/proto/browser';
-import { topicErrors } from '../../../common/contract/errors.js';
 import { gapBefore, type HistoryMatch } from '../../../common/contract/history.js';
 import { positionText } from '../../../storage/managed-ledger-api.js';
 import { Refused } from '../../shared/error-mapping.js';
 import { type ClientMessageId, cursorText, parseMessageId } from '../../shared/message-id-text.js';
-import { findPartitioned } from '../../shared/scalable-for-client.js';
-import { topicIdentity } from '../topic-origin.js';
 import { type Cursors, cursorsAt, HistoryWalk } from './history-walk.js';
-import { countIn, listIn } from './reader-start.js';
+import { countIn, identityMark, listIn } from './reader-start.js';
 import { numberOf, type RequestContext, StoredTopic } from './stored-topic.js';
 
 const defaultCount = 50;
-const identityMark = ',~';
 
 export interface PageRequest {
   readonly count: number;
@@ -51,23 +47,15 @@ export async function readPage(
   filter: string | undefined,
 ): Promise<Page> {
   const topic = await StoredTopic.of(context, name);
-  if (identity !== undefined && identity !== ((await identityOf(context, name)) ?? identity))
-    throw new Refused(409, 'before is from another cluster, or from another topic or an earlier one of this name');
+  await topic.checkIdentity(identity);
   const [first] = before ?? [];
   const gaps = before?.every(isGap) ? new Map(before.map((gap) => [partitionOfGap(topic, gap), gapBefore(gap)])) : undefined;
   const from = gaps ?? (first && (await cursorsBefore(topic, first)));
   const walk = new HistoryWalk(topic, { filter }, { withValues: true, from });
   const matches = await walk.take(count);
   const cursors = cursorsText(walk.cursors) || undefined;
-  const own = cursors && context.broker.features.supports('readerPositions') && (identity ?? (await identityOf(context, name)));
+  const own = cursors && context.broker.features.supports('readerPositions') && (identity ?? (await topic.identity()));
   return { matches, before: own ? cursors + identityMark + own : cursors };
-}
-
-/** Undefined if the topic does not exist. */
-async function identityOf({ broker }: RequestContext, name: TopicName): Promise<string | undefined> {
-  const missing = (error: unknown): undefined | Promise<never> => (topicErrors.NOT_FOUND.is(error) ? undefined : Promise.reject(error));
-  const topic = (await findPartitioned(broker, name)) ?? (await broker.topics.refTo(name).catch(missing));
-  return topic && topicIdentity(broker, topic.incarnation);
 }
 
 export function cursorsText(cursors: Cursors): string {

@@ -51,6 +51,15 @@ t.test('a page in text frames, and a reader that starts after its cursor', async
   t.same(textsOf(await (await open('reader', `parts?messageId=${before}`)).take(3)).sort(), ['b', 'c', 'd']);
 });
 
+t.test('a partition is divided at a time that its clock has not reached → its next message lies after that time', async (t) => {
+  await publish('behind', ['a']);
+  const [topic, storedAtMs] = [{ name: parseTopicName('behind') }, Date.now() + 30_000];
+  const divide = () => owner.broker.cluster.at(topic, { caller: { role: undefined, address: '' } }).call('topic', 'gapAt', { storedAtMs });
+  const gap = await divide();
+  await publish('behind', ['b']);
+  t.same(await divide(), gap);
+});
+
 t.test('a reader with `last` and the page before its first message have each message once, while producers write', async (t) => {
   for (let round = 0; round < 8; round++) {
     const topic = `busy${round}`;

@@ -12,10 +12,15 @@ import { numberOf, type RequestContext, StoredTopic } from './stored-topic.js';
 
 /** A `messageId` that defers to `last` or `startTime`. A broker that would ignore those refuses it. */
 const byOption = 'by-option';
+/** Separates the cursors of a page from the identity of their topic. */
+export const identityMark = ',~';
 const noStarts: ReadonlyMap<number, InitialPosition> = new Map();
 
 /** A start that only the topic's owners can turn into positions. */
-export type StartSearch = { readonly last: number } | { readonly to: SearchedTarget } | { readonly ids: readonly ClientMessageId[] };
+export type StartSearch =
+  | { readonly last: number }
+  | { readonly to: SearchedTarget }
+  | { readonly ids: readonly ClientMessageId[]; readonly identity?: string | undefined };
 type SearchedTarget = 'earliest' | { readonly publishTimeMs: number };
 
 export interface ReaderStart {
@@ -48,14 +53,15 @@ export function parseReaderStart({
   const searched = (search: StartSearch, initial: InitialPosition = 'earliest'): ReaderStart => ({ initial, partitionStarts: noStarts, search });
   if (last !== undefined) return searched({ last: countIn('last', last) });
   if (startTime !== undefined) return searched({ to: { publishTimeMs: timeIn(startTime) } });
-  const [first = '', ...others] = listIn(messageId ?? '');
+  const [list = '', identity] = messageId?.split(identityMark) ?? [];
+  const [first = '', ...others] = listIn(list);
   const initial = startAfter(first);
   if (!messageId?.includes(':')) {
     return { initial, partitionStarts: others.length === 0 ? noStarts : new Map(others.map(partitionStart)) };
   }
   const ids = [initial, ...others.map(startAfter)].flatMap((start) => (typeof start === 'object' ? start.position : []));
   if (ids.length > historyLimits.partitions) throw invalid(`messageId may have at most ${historyLimits.partitions} ids in numbers`);
-  return searched({ ids }, initial === 'latest' ? initial : 'earliest');
+  return searched({ ids, identity }, initial === 'latest' ? initial : 'earliest');
 }
 
 /**
@@ -74,6 +80,7 @@ export function acrossPartitions(start: ReaderStart, fixesEarliest: boolean): Re
 export async function findStart(context: RequestContext, name: TopicName, search: StartSearch, filter: string | undefined): Promise<FoundStart> {
   const topic = await StoredTopic.of(context, name);
   let found: FoundStart;
+  if ('ids' in search) await topic.checkIdentity(search.identity);
   if ('ids' in search) found = await startAfterIds(topic, search.ids);
   else if ('last' in search) found = await startAtLast(topic, search.last, filter, () => StoredTopic.of(context, name));
   else found = await startAt(topic, search.to);

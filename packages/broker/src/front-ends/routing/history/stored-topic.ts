@@ -11,6 +11,7 @@ import { completed } from '../../../common/rules/segment-layout.js';
 import { Refused } from '../../shared/error-mapping.js';
 import type { ClientMessageId } from '../../shared/message-id-text.js';
 import { findPartitioned } from '../../shared/scalable-for-client.js';
+import { topicIdentity } from '../topic-origin.js';
 
 const callsAtOnceMax = 16;
 /** How long a call waits for a topic that is changing owners. Clients try again. */
@@ -83,6 +84,21 @@ export class StoredTopic {
         if (id !== null) located[at] = partition === undefined ? id : { ...id, partition };
     });
     return located;
+  }
+
+  /** Names its cluster and incarnation. Undefined if it does not exist. */
+  async identity(): Promise<string | undefined> {
+    const { broker } = this.#context;
+    const [part] = this.parts;
+    const unlessMissing = (error: unknown): undefined | Promise<never> => (topicErrors.NOT_FOUND.is(error) ? undefined : Promise.reject(error));
+    const ref = part === undefined || part.incarnation !== undefined ? part : await broker.topics.refTo(part.name).catch(unlessMissing);
+    return ref && topicIdentity(broker, ref.incarnation);
+  }
+
+  /** For the identity that a page's cursors have come with. */
+  async checkIdentity(given: string | undefined): Promise<void> {
+    if (given !== undefined && given !== ((await this.identity()) ?? given))
+      throw new Refused(409, 'the cursor is from another cluster, another topic or an earlier one of this name');
   }
 
   /** The part that a completed id is from. */
