@@ -4,6 +4,7 @@ import { recordSchema } from '@daybook/client';
 import { issueUserToken } from '@daybook/client/tokens';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
+import { createTopic, shapes } from './shapes.js';
 import { take, textsOf, topics } from './two-brokers.js';
 import { securedBrokers, statusOf, userToken } from './users.js';
 
@@ -97,6 +98,42 @@ t.test("a tenant's admin revokes a user → its sockets close on every broker, a
   await own.delete(path);
   t.equal(await statusOf(open('acme', name)), 200);
   t.equal(await statusOf(own.put(`tenants/acme/revokedUsers/${'x'.repeat(257)}`)), 400);
+});
+
+t.test("a topic is revoked for a user → that topic's handles end on every broker, and the others go on", async (t) => {
+  const { near, far, root, admin, clientOf } = await securedBrokers(t);
+  const tokenFor = (user: string) => userToken(user, [{ topic: 'room-*', actions: both, subscriptions: ['{role}', '{role}.jobs'] }]);
+  const token = await tokenFor('ann');
+  const [tab, farTab, bob] = [clientOf(token), clientOf(token, { url: `http://${far.base}` }), clientOf(await tokenFor('bob'))];
+  const lost: string[] = [];
+  await admin.put(`${topics}/room-other`);
+  const other = await tab.reader('room-other');
+  other.on('state', (state) => lost.push(state));
+  for (const shape of shapes) {
+    const name = `room-${shape}`;
+    await createTopic(admin, name, shape);
+    const part = shape === 'partitioned' ? `${name}-partition-1` : shape === 'scalable' ? `topic://public/default/${name}` : name;
+    const [inbox, watcher] = await Promise.all([tab.inbox(name), bob.presence(name)]);
+    const opening = [tab.reader(name), farTab.reader(part), tab.consumer(name, 'ann.jobs'), tab.producer(name), farTab.presence(name)];
+    const handles = await Promise.all(opening);
+    const stream = await fetch(`http://${near.base}/topics/${topics}/${name}?token=${token}`, { headers: { accept: 'text/event-stream' } });
+    await until(() => watcher.count === 2);
+    const path = `tenants/public/revokedUsers/ann/topics/default/${name}`;
+    await admin.put(path);
+    await until(() => handles.every(({ error }) => error?.status === 403) && watcher.count === 1);
+    await t.rejects(inbox.receive({ timeoutMs: 10_000 }), { code: 'REFUSED', status: 403, message: /an admin has revoked/ });
+    t.same([stream.status, typeof (await stream.text())], [200, 'string'], 'the stream has ended');
+    t.equal(await statusOf(clientOf(await tokenFor('ann')).history(part)), 403);
+    t.same(await admin.get('tenants/public/revokedUsers/ann/topics'), [`public/default/${name}`]);
+    await admin.delete(path);
+    t.equal(await statusOf(farTab.history(name)), 200);
+  }
+  await root.producer('room-other').send('still here');
+  t.same([(await other.receive({ timeoutMs: 10_000 }))?.text, lost], ['still here', []]);
+  t.same(await admin.get('tenants/public/revokedUsers'), []);
+  t.equal(await statusOf(tab.admin.delete('tenants/public/revokedUsers/ann/topics/default/room-plain')), 403);
+  t.equal(await statusOf(admin.put('tenants/public/revokedUsers/ann/topics/default/room-*')), 400);
+  t.equal(await statusOf(admin.put('tenants/public/revokedUsers/ann/topics/typo/room-plain')), 404);
 });
 
 t.test('a refused token, or a schema that a user may not register → errors that name the cause', async (t) => {

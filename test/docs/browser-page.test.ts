@@ -15,7 +15,7 @@ const blocksOf = (page: string) => codeBlocks().flatMap((block) => (block.page =
 /** Follows the page, on a cluster with two brokers and free ports. */
 async function setUp(t: Test) {
   const { path, remove } = temporaryFolder();
-  const [yaml, start, administer, server, html, revoke] = blocksOf('docs/browser.md');
+  const [yaml, start, administer, server, html, revoke, revokeTopic] = blocksOf('docs/browser.md');
   writeFileSync(join(path, 'app.yaml'), yaml);
   mkdirSync(join(path, 'node_modules/@daybook'), { recursive: true });
   symlinkSync(join(root, 'packages/client'), join(path, 'node_modules/@daybook/client'));
@@ -44,12 +44,12 @@ async function setUp(t: Test) {
   const token = readFileSync(join(path, 'daybook-keys/admin.token'), 'utf8').trim();
   const admin = new Client({ url: urls, token });
   t.teardown(() => admin.close({ timeoutMs: 100 }));
-  return { site, brokers, admin, token, shell, revoke };
+  return { site, brokers, admin, token, shell, revoke, revokeTopic };
 }
 
 t.setTimeout(300_000);
 t.test('docs/browser.md: two users, two tabs and a broker kill', { skip: withoutChromium || withoutZooKeeper }, async (t) => {
-  const { site, brokers, admin, token, shell, revoke } = await setUp(t);
+  const { site, brokers, admin, token, shell, revoke, revokeTopic } = await setUp(t);
   const browser = await chromium.launch({ executablePath: chromiumPath as string, args: ['--no-sandbox'] });
   t.teardown(() => browser.close());
   const open = async (username: string, query = '') => {
@@ -117,6 +117,7 @@ t.test('docs/browser.md: two users, two tabs and a broker kill', { skip: without
 
   const intruder = await open('bob', '?room=notes-of-alice');
   await until(() => intruder.errors.some((text) => text.includes('no permission')), 'a refusal');
+  t.match((await shell(revokeTopic)).stdout, 'revoked: ann on acme/chat/lobby');
   await shell(revoke);
   await until(() => bob.errors.some((text) => text.includes('has been revoked')), 'the revocation');
   await laptop.page.close();

@@ -202,15 +202,16 @@ t.test('older metadata without the latest revocations → they are in force agai
   await world.run(async ({ admin }) => {
     for (const token of [first, second]) await world.command('tokens', 'revoke', token);
     await Promise.all(['bob', 'carl'].map((user) => admin.put(`tenants/public/revokedUsers/${user}`)));
+    await world.command('tokens', 'revoke-user', 'public', 'dan', '--topic', 'public/default/room');
     await admin.delete('tenants/public/issuers/old');
   });
-  const users = await Promise.all([...['eve', 'bob', 'carl', 'ann'].map((user) => userToken('web', user)), userToken('old', 'ann')]);
+  const users = await Promise.all([...['eve', 'bob', 'carl', 'dan', 'ann'].map((user) => userToken('web', user)), userToken('old', 'ann')]);
   for (const round of ['first', 'second']) {
     t.match(await world.restore(), /revoked again: user "bob" of public/, round);
     await world.run(async ({ admin }) => {
       await admin.delete('brokers/deletionHold?final=true');
       const statuses = await Promise.all([first, second, good, ...users].map((token) => statusOf(world.clientOf(token).history('room'))));
-      t.same(statuses, [401, 401, 200, 403, 403, 403, 200, 401], round);
+      t.same(statuses, [401, 401, 200, 403, 403, 403, 403, 200, 401], round);
     });
   }
 });

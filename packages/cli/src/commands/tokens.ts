@@ -63,12 +63,17 @@ export function command(): Command {
     .argument('<tenant>')
     .argument('<user>', 'the name in its user tokens, whoever has signed them')
     .description("Close a user's connections, and refuse all its tokens for the tenant's topics, also future ones.")
+    .option('--topic <name>', 'revoke only this topic, as NAMESPACE/TOPIC or TENANT/NAMESPACE/TOPIC; the connections stay open')
     .option('--undo', 'lift the revocation')
-    .action(async (tenant: string, user: string, options: ConnectionOptions & { undo?: boolean }) => {
+    .action(async (tenant: string, user: string, options: ConnectionOptions & { topic?: string; undo?: boolean }) => {
       if (/^\.{0,2}$/.test(user)) throw cliErrors.USAGE('the name of a user must not be empty, "." or ".."');
       const path = `/admin/v2/tenants/${encodeURIComponent(tenant)}/revokedUsers/${encodeURIComponent(user)}`;
-      await clientOf(options).admin.call(options.undo ? 'DELETE' : 'PUT', path);
-      printLine(`${options.undo ? 'no longer revoked' : 'revoked'}: ${user}`);
+      const { topic } = options;
+      await clientOf(options).admin.call(
+        options.undo ? 'DELETE' : 'PUT',
+        topic === undefined ? path : `${path}/topics/${pathInTenant(tenant, topic)}`,
+      );
+      printLine(`${options.undo ? 'no longer revoked' : 'revoked'}: ${user}${topic === undefined ? '' : ` on ${topic}`}`);
     });
   withConnection(withJson(tokens.command('revoked-users')))
     .argument('<tenant>')
@@ -164,4 +169,12 @@ function seconds(text: string): number {
 
 function timeText(atS: number): string {
   return new Date(atS * 1000).toISOString();
+}
+
+/** `NAMESPACE/TOPIC`, encoded for a path. */
+function pathInTenant(tenant: string, topic: string): string {
+  const parts = topic.replace(/^[\w-]+:\/\//, '').split('/');
+  if (parts.length === 3 && parts[0] === tenant) parts.shift();
+  if (parts.length !== 2 || parts.some((part) => /^\.{0,2}$/.test(part))) throw cliErrors.USAGE(`--topic must be ${tenant}/NAMESPACE/TOPIC`);
+  return parts.map(encodeURIComponent).join('/');
 }

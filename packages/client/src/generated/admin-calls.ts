@@ -390,6 +390,8 @@ export interface AdminCalls {
     "tenants/{tenant}/issuers": { query: never; body: undefined; answer: Record<string, string> };
     /** Lists a tenant's revoked users */
     "tenants/{tenant}/revokedUsers": { query: never; body: undefined; answer: string[] };
+    /** Lists the topics that are revoked for a user */
+    "tenants/{tenant}/revokedUsers/{user}/topics": { query: never; body: undefined; answer: string[] };
     /** Returns this API as an OpenAPI 3.1 document */
     "openapi.json": { query: never; body: undefined; answer: Record<string, unknown> };
     /** Returns the API reference as an HTML page */
@@ -458,6 +460,8 @@ export interface AdminCalls {
     "tenants/{tenant}/issuers/{issuer}": { query: never; body: { publicKey: string }; answer: undefined };
     /** Disconnects a user, and refuses all its tokens for the tenant's topics */
     "tenants/{tenant}/revokedUsers/{user}": { query: never; body: undefined; answer: undefined };
+    /** Ends a user's sessions on one topic, and refuses all its tokens for that topic */
+    "tenants/{tenant}/revokedUsers/{user}/topics/{namespace}/{topic}": { query: never; body: undefined; answer: undefined };
   };
   POST: {
     /** Replaces a cluster's record; omitted credentials and roles stay */
@@ -686,5 +690,7 @@ export interface AdminCalls {
     "tenants/{tenant}/issuers/{issuer}": { query: never; body: undefined; answer: undefined };
     /** Lifts the revocation of a user */
     "tenants/{tenant}/revokedUsers/{user}": { query: never; body: undefined; answer: undefined };
+    /** Lifts the revocation of a topic for a user */
+    "tenants/{tenant}/revokedUsers/{user}/topics/{namespace}/{topic}": { query: never; body: undefined; answer: undefined };
   };
 }

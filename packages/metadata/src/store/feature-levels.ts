@@ -16,6 +16,7 @@ export type Feature =
   | 'storedKeys'
   | 'deduplicationRecords'
   | 'jobCalls'
+  | 'revokedTopics'
   | 'producerTermination'
   | 'readerPositions';
 

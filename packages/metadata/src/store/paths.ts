@@ -65,7 +65,7 @@ export const paths = {
   accessState: '/daybook/access/state',
   accessMembers: '/daybook/access/members',
   revokedTokens: '/daybook/revoked-tokens',
-  /** Children: the tenants that have revoked a user. */
+  /** Children: the tenants that have revoked a user, and the shards `TENANT#N` of their users' revoked topics. */
   allRevokedUsers: '/daybook/revoked-users',
   revokedUsers: (tenant: string) => `/daybook/revoked-users/${freePart(tenant)}`,
   /** Children: the ledgers that hold a copy of the revoked tokens, or of a tenant's revocations. */

@@ -7,6 +7,7 @@ import { answer, readMany } from './reading/own-topics.js';
 import { join, usePresence } from './reading/presence.js';
 import { read, resume } from './reading/readers.js';
 import { misuse } from './reading/refusals.js';
+import { revokeTopic } from './reading/removals.js';
 import { listen } from './reading/streams.js';
 import { clearRows, compactRows, putRows } from './reading/table-rows.js';
 import { openTable } from './reading/table-views.js';
@@ -18,6 +19,6 @@ export const readingKinds: readonly StepKind[] = [
   ...[read, resume, history, listen],
   ...[openInbox, useInbox, join, usePresence],
   ...[openTable, putRows, compactRows, clearRows],
-  ...[answer, readMany, countWork, countWaiting, misuse, crowd, churn, exceed],
+  ...[answer, readMany, countWork, countWaiting, misuse, crowd, churn, exceed, revokeTopic],
   ...userKinds,
 ];

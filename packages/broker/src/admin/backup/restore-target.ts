@@ -11,6 +11,7 @@ import type { Policies } from '../../cluster/policies/namespace-policies.js';
 import { changeRecord, createRecord, readRecord } from '../../cluster/policies/records.js';
 import { backupErrors, type RestorePlan, type RestoreRequest } from '../../common/contract/backups.js';
 import type { BrokerApi } from '../../common/contract/broker.js';
+import { revocationScopesOf } from '../../common/contract/users.js';
 import { compactedLogNames, type ManagedLedgers } from '../../storage/managed-ledger-api.js';
 import { loadedKey, loadingKey } from '../../topics/base/log-properties.js';
 import { type DefinitionParts, isBackedUp, isBelow, listTopics, namespaceAt, recordsAtOnceMax, withoutIdentity } from './definitions.js';
@@ -144,7 +145,8 @@ async function restoreNamespace(parts: TargetParts, records: Records, namespace:
   const group = typeof saved.resource_group_name === 'string' ? [paths.record(paths.resourceGroups, saved.resource_group_name)] : [];
   const { tenant } = splitNamespaceName(namespace);
   // A tenant that exists keeps its quotas, or its lack of them.
-  const quotas = (await readRecord(store, paths.tenant(tenant))) === undefined ? [paths.tenantQuota(tenant), paths.revokedUsers(tenant)] : [];
+  const isNew = (await readRecord(store, paths.tenant(tenant))) === undefined;
+  const quotas = isNew ? [paths.tenantQuota(tenant), ...revocationScopesOf(tenant).map(paths.revokedUsers)] : [];
   const known = await broker.directory.clusters();
   for (const one of [...group, ...quotas, parentOf(path)]) {
     const record = records.get(one);

@@ -62,7 +62,8 @@ async function revokeUsers(run: LedgerActions, tenant: string, users: readonly s
   const path = paths.revokedUsers(tenant);
   const known = new Set(usersIn((await readRecord(run.store, path))?.record));
   const lost = users.filter((user) => !known.has(user));
-  for (const user of lost) run.result.revocations.push(`user ${JSON.stringify(user)} of ${tenant}`);
+  for (const [user, topic = tenant] of lost.map((entry) => entry.split('\0')))
+    run.result.revocations.push(`user ${JSON.stringify(user)} of ${topic}`);
   if (lost.length > 0 && (await run.beforeWrite())) await changeRecord(run.store, path, () => ({ users: [...known, ...lost] }), {});
 }
 

@@ -157,9 +157,12 @@ export class BrokerGate implements Gate {
   async check(rule: Rule, identity: Identity, target: () => Target): Promise<void> {
     const { config, directory } = this.#parts;
     const { role, user, readsOnlyMetrics } = identity;
-    if (user !== undefined) {
-      if (rule === 'anybody' || isAllowedToUser(rule, user, target())) return;
-      throw authErrors.FORBIDDEN(user.name, usesOf(user, rule, target()));
+    if (user !== undefined && rule !== 'anybody') {
+      const wanted = target();
+      if (wanted.topic === undefined || !isAllowedToUser(rule, user, wanted)) throw authErrors.FORBIDDEN(user.name, usesOf(user, rule, wanted));
+      const mayBeRevoked = this.revokedUsers.hasTopic(wanted.topic, user.name);
+      if (mayBeRevoked && (await mayBeRevoked)) throw authErrors.FORBIDDEN(user.name, `other topics: an admin has revoked ${wanted.topic.full}`);
+      return;
     }
     if (rule === 'metrics reader' && (readsOnlyMetrics || rolesOf(identity).includes(config.metricsRole as string))) return;
     if (readsOnlyMetrics) throw authErrors.FORBIDDEN(String(role), rules[rule]);
@@ -239,11 +242,11 @@ export class BrokerGate implements Gate {
   }
 
   watchPermission(rule: Rule, identity: Identity, target: Target, lost: (why: string) => void): Watch {
-    if (identity.user !== undefined || identity.role === undefined || this.#isUnrestricted(identity)) return allOf([]);
-    return this.#permissions.watch(target, (facts) => {
-      if (!this.#isAllowed(rule, identity, { ...target, ...facts }))
-        this.check(rule, identity, () => target).catch((error: Error) => lost(error.message));
-    });
+    const { role, user } = identity;
+    const checkAgain = (): unknown => this.check(rule, identity, () => target).catch((error: Error) => lost(error.message));
+    if (user !== undefined) return target.topic === undefined ? allOf([]) : this.revokedUsers.watchTopic(target.topic, user.name, checkAgain);
+    if (role === undefined || this.#isUnrestricted(identity)) return allOf([]);
+    return this.#permissions.watch(target, (facts) => this.#isAllowed(rule, identity, { ...target, ...facts }) || checkAgain());
   }
 
   async brokerToken(client?: Identity): Promise<string | undefined> {

@@ -11,7 +11,7 @@ import type { LedgerPlace } from '../../storage/managed-ledger-api.js';
 import { changeRecord, createRecord, encodeRecord, readRecord } from '../policies/records.js';
 import { usersIn } from './revoked-users.js';
 
-/** The label of a copy's ledger. Its value is the scope: a tenant, or {@link tokensScope}. Persisted. */
+/** The label of a copy's ledger. Its value is the scope: a tenant, one of its shards, or {@link tokensScope}. Persisted. */
 export const copyLabel = 'daybook/revocations';
 /** No tenant has this name. */
 export const tokensScope = '*';
@@ -113,7 +113,7 @@ export class RevocationCopies {
     return encodeRecord({
       revocationsOf: scope,
       users: usersIn(await recordAt(paths.revokedUsers(scope))),
-      issuers: (await recordAt(paths.tenant(scope)))?.issuers ?? {},
+      ...(!scope.includes('#') && { issuers: (await recordAt(paths.tenant(scope)))?.issuers ?? {} }),
     });
   }
 }

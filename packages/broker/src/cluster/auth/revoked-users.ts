@@ -1,14 +1,15 @@
 import { type MetadataStore, paths, type Watch } from '@daybook/metadata';
+import { partitionedTopicOf, type TopicName } from '@daybook/proto';
 import type { Clock, Logger } from '@daybook/runtime';
 import { refusalOfRole } from '../../common/contract/audit.js';
 import { authErrors } from '../../common/contract/auth-errors.js';
 import type { Identity, RevokedUserRecords } from '../../common/contract/gate.js';
-import { tenantOfPermission, tenantsOf, type User } from '../../common/contract/users.js';
+import { revocationShardOf, tenantOfPermission, tenantsOf, type User } from '../../common/contract/users.js';
 import { allOf } from '../../common/contract/watches.js';
 import { LiveRecords } from '../policies/live-records.js';
 import { changeRecord, encodeRecord, readRecord } from '../policies/records.js';
 
-/** A tenant's names are one record. */
+/** A tenant's names are one record. Its shards for single topics have the same form, with {@link entryOf} in place of a name. */
 const recordBytesMax = 512 * 1024;
 
 export interface RevokedUsersParts {
@@ -17,7 +18,7 @@ export interface RevokedUsersParts {
   readonly logger: Pick<Logger, 'info'>;
 }
 
-/** The users that are locked out of a tenant until that is lifted, whoever has signed their tokens. It depends on no clock. */
+/** The users that are locked out of a tenant or a topic until that is lifted, whoever has signed their tokens. It depends on no clock. */
 export class RevokedUsers implements RevokedUserRecords {
   readonly #store: MetadataStore;
   readonly #live: LiveRecords;
@@ -41,6 +42,29 @@ export class RevokedUsers implements RevokedUserRecords {
     await this.#live.refresh(tenant);
   }
 
+  async listTopics(tenant: string, user: string): Promise<readonly string[]> {
+    const entries = await this.list(revocationShardOf(tenant, user));
+    return entries.filter((entry) => entry.startsWith(`${user}\0`)).map((entry) => entry.slice(user.length + 1));
+  }
+
+  setTopic(topic: TopicName, user: string, isRevoked: boolean): Promise<void> {
+    return this.set(revocationShardOf(topic.tenant, user), entryOf(user, topic), isRevoked);
+  }
+
+  /** A cached revocation is read again, because a user who has just been let back in must not be refused. */
+  hasTopic(topic: TopicName, user: string): false | Promise<boolean> {
+    const [shard, entry] = [revocationShardOf(topic.tenant, user), entryOf(user, topic)];
+    const isCached = namesIn(this.#live.known(shard))?.has(entry);
+    if (isCached === false) return false;
+    const isStored = this.list(shard).then((entries) => entries.includes(entry));
+    return isCached ? isStored.catch(() => true) : isStored;
+  }
+
+  /** Calls `inDoubt` whenever the cached record has the revocation. */
+  watchTopic(topic: TopicName, user: string, inDoubt: () => void): Watch {
+    return this.#live.follow(revocationShardOf(topic.tenant, user), (record) => namesIn(record)?.has(entryOf(user, topic)) && inDoubt());
+  }
+
   /** The identity without its permissions in the tenants that have revoked its user. `AUTH_USER_REVOKED` if no tenant is left. */
   async admitted(identity: Identity): Promise<Identity> {
     const { user } = identity;
@@ -59,10 +83,17 @@ export class RevokedUsers implements RevokedUserRecords {
     return namesIn(this.#live.known(tenant))?.has(user) ?? (await this.list(tenant)).includes(user);
   }
 
+  /** It also keeps the user's shards cached, so that a connected user opens a topic without a read. */
   watch(user: User, revoked: () => void): Watch {
-    const watches = tenantsOf(user).map((tenant) => this.#live.follow(tenant, (record) => namesIn(record)?.has(user.name) && revoked()));
-    return watches.length === 1 ? (watches[0] as Watch) : allOf(watches);
+    const listener = (record: Readonly<Record<string, unknown>>): unknown => namesIn(record)?.has(user.name) && revoked();
+    const scopes = tenantsOf(user).flatMap((tenant) => [tenant, revocationShardOf(tenant, user.name)]);
+    return allOf(scopes.map((scope) => this.#live.follow(scope, listener)));
   }
+}
+
+/** It covers every domain, partition and segment of the name. No user's name has a NUL. Persisted. */
+function entryOf(user: string, topic: TopicName): string {
+  return `${user}\0${topic.namespaceName}/${partitionedTopicOf(topic).local}`;
 }
 
 export function usersIn(record: Readonly<Record<string, unknown>> | undefined): readonly string[] {

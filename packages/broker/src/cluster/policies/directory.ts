@@ -4,6 +4,7 @@ import { parseTopicName, type TopicName } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
 import { OneAtATime } from '@daybook/runtime/internal';
 import type { Directory, Issuers, TenantInfo } from '../../common/contract/broker.js';
+import { revocationScopesOf } from '../../common/contract/users.js';
 import { attemptEach } from '../../common/rules/attempt-each.js';
 import { automaticBundlesMax, bundleRanges, bundlesOf, splitBundle } from './bundles.js';
 import { directoryErrors } from './errors.js';
@@ -188,7 +189,7 @@ export class StoredDirectory implements Directory {
       if (incarnation === undefined || incarnation !== (wanted ?? incarnation)) throw directoryErrors.TENANT_NOT_FOUND(name);
       const store = incarnationStore(view, paths.tenant(name), incarnation);
       await this.#finishDeletionsOf(name);
-      const besides = [paths.tenantQuota(name), paths.revokedUsers(name)];
+      const besides = [paths.tenantQuota(name), ...revocationScopesOf(name).map(paths.revokedUsers)];
       const found = await Promise.all(besides.map((path) => store.get(path)));
       try {
         for (const parent of paths.parentsOfTenant(name)) await deleteEmptyKey(store, parent);

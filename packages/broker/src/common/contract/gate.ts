@@ -112,6 +112,9 @@ export interface RevokedUserRecords {
   list(tenant: string): Promise<readonly string[]>;
   /** `AUTH_TOO_MANY_REVOKED_USERS`. */
   set(tenant: string, user: string, isRevoked: boolean): Promise<void>;
+  /** The single topics, as `TENANT/NAMESPACE/TOPIC`. */
+  listTopics(tenant: string, user: string): Promise<readonly string[]>;
+  setTopic(topic: TopicName, user: string, isRevoked: boolean): Promise<void>;
 }
 
 /** Who may use a route or a socket, in words for whoever may not. Superusers may use everything. */

@@ -1,4 +1,4 @@
-import { partitionedTopicOf, type TopicName } from '@daybook/proto';
+import { javaStringHash, partitionedTopicOf, type TopicName } from '@daybook/proto';
 import { authErrors } from './auth-errors.js';
 
 /** A name, or every name that starts with `text`. */
@@ -83,6 +83,19 @@ export function tenantOfPermission({ topic }: Permission): string {
 /** The tenants whose admins can revoke the user. */
 export function tenantsOf({ tenant, permissions }: User): string[] {
   return tenant === undefined ? [...new Set(permissions.map(tenantOfPermission))] : [tenant];
+}
+
+/** Persisted. */
+const shardsCount = 64;
+
+/** Names the record with the topics that a tenant has revoked for this user, and for a share of its other users. */
+export function revocationShardOf(tenant: string, user: string): string {
+  return `${tenant}#${javaStringHash(user) % shardsCount}`;
+}
+
+/** Names all records with revocations of a tenant's users. */
+export function revocationScopesOf(tenant: string): string[] {
+  return [tenant, ...Array.from({ length: shardsCount }, (_, shard) => `${tenant}#${shard}`)];
 }
 
 /** The error for a user who asks for a feature that would reach beyond its token. */

@@ -9,20 +9,20 @@ import type { ClientSession } from './session-socket.js';
 
 /** Closes a session when the permissions with which it was opened no longer hold. */
 export class SessionRights {
-  readonly #session: Pick<ClientSession, 'caller' | 'close'>;
+  readonly #session: Pick<ClientSession, 'caller' | 'close' | 'isForbidden'>;
   readonly #identity: Identity;
   readonly #rules: readonly SessionRule[];
   readonly #watches: readonly Watch[];
 
-  constructor(gate: Gate, session: Pick<ClientSession, 'caller' | 'close'>, identity: Identity, rules: readonly SessionRule[]) {
+  constructor(gate: Gate, session: Pick<ClientSession, 'caller' | 'close' | 'isForbidden'>, identity: Identity, rules: readonly SessionRule[]) {
     this.#session = session;
     this.#identity = identity;
     this.#rules = rules;
-    // A user's permissions change only with its token.
-    this.#watches = (identity.user === undefined && identity.role !== undefined ? rules : []).map(([rule, target]) =>
+    this.#watches = (identity.role === undefined ? [] : rules).map(([rule, target]) =>
       gate.watchPermission(rule, identity, target, (why) => {
         const { topic, subscription } = target;
         gate.audit.refused({ caller: session.caller, action: 'stay-connected', target: { topic: topic?.full, subscription } }, authErrors.FORBIDDEN);
+        session.isForbidden = true;
         session.close(closeCodes.policyViolation, why);
       }),
     );

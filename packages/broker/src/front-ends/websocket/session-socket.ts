@@ -49,6 +49,8 @@ export interface ClientSession {
   readonly wasCut: boolean;
   /** The client has ended it on purpose. */
   readonly wasClosedByClient?: boolean;
+  /** It has lost its permission, so its client will not return. */
+  isForbidden?: boolean;
   /** False while too many bytes wait for the client; {@link SessionHandler.writable} tells when that is over. */
   readonly isWritable: boolean;
   /** Sends a text frame (octets, see answer-frames.ts) with this turn's write. */

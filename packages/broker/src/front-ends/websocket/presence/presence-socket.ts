@@ -154,7 +154,7 @@ class PresenceSocket implements SessionHandler, Guest {
 
   closed(): void {
     this.#pause?.cancel();
-    this.#room.leave(this.#key, this, this.#session.wasClosedByClient === true);
+    this.#room.leave(this.#key, this, this.#session.wasClosedByClient === true || this.#session.isForbidden === true);
   }
 
   #obey(state: ReturnType<typeof stateIn>): void {
