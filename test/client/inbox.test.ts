@@ -101,3 +101,26 @@ t.test("a confirmed mark survives its owner's crash", async (t) => {
   await inbox.markRead(messages[0]);
   t.same([await inbox.unread(), unreadIn(inbox, messages)], [1, ['c']]);
 });
+
+t.test('the broker sends the count, whatever changes it', async (t) => {
+  const producer = root.producer('pushed');
+  const inbox = await clientOf(await userToken('ann', ofShared('pushed')), onFar).inbox('pushed');
+  const subscription = `${topics}/pushed/subscription/ann`;
+  let drawn = inbox.unreadCount;
+  inbox.on('change', () => (drawn = inbox.unreadCount));
+  const causes: [string, number, () => Promise<unknown>][] = [
+    ['notifications that nobody receives', 3, () => Promise.all(['ann', 'bob', 'ann', 'ann'].map((key) => producer.send('a', { key })))],
+    ['a delay that ends', 4, () => producer.send('b', { key: 'ann', deliverAfterMs: 100 })],
+    ['a skip', 3, () => admin.post(`${subscription}/skip/1`)],
+    ['a notification after a move', 4, () => admin.put(`${topics}/pushed/unload`).then(() => producer.send('c', { key: 'ann' }))],
+    ['an expiry', 0, () => admin.post(`${subscription}/expireMessages/0`)],
+    ['a transaction', 1, () => root.transaction((tx) => tx.send(producer, 'd', { key: 'ann' }))],
+    ['a truncation', 0, () => admin.delete(`${topics}/pushed/truncate`)],
+  ];
+  for (const [cause, count, change] of causes) {
+    await change();
+    await until(() => drawn === count, cause);
+    t.equal(await inbox.unread(), count, cause);
+  }
+  t.equal(inbox.state, 'connected');
+});

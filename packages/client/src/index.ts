@@ -10,7 +10,7 @@ export type { HistoryOptions, HistoryPage } from './consuming/history.js';
 export type { Presence, PresenceChange, PresenceEvents, PresenceOptions } from './consuming/presence.js';
 export { Reader } from './consuming/reader.js';
 export type { TableView, TableViewEvents } from './consuming/table-view.js';
-export type { InboxOptions, UserInbox as Inbox } from './consuming/user-inbox.js';
+export type { InboxEvents, InboxOptions, UserInbox as Inbox } from './consuming/user-inbox.js';
 export type * from './generated/admin-calls.js';
 export { compareIds } from './messages/message-ids.js';
 export { recordSchema } from './messages/record-schema.js';

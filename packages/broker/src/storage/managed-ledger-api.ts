@@ -351,6 +351,7 @@ export interface Cursor {
   /** Puts an entry back into the backlog: these messages of a batch of `size`, or all of it. */
   unacknowledge(position: Position, indexes: readonly number[] | undefined, size: number): void;
   isAcknowledged(position: Position): boolean;
+  watch(watcher: CursorWatcher): { stop(): void };
   /** The newest batch of which only some messages are acknowledged. */
   readonly lastPartialBatch: Position | undefined;
   /** Moves the mark (back or forth) and forgets single acknowledgements: seek, skip all. Durable when it resolves. */
@@ -374,6 +375,14 @@ export interface Cursor {
   /** Durable when it resolves. Rejects with `MANAGED_LEDGER_PROPERTIES_TOO_LARGE`. */
   setNotes(notes: ReadonlyMap<string, string>): Promise<void>;
   stats(): CursorStats;
+}
+
+/** It is called in the middle of a change, and may only read the cursor. */
+export interface CursorWatcher {
+  /** Messages from `first` to `last` may have been acknowledged. */
+  acknowledged(first: Position, last: Position): void;
+  /** Messages may be unacknowledged again, or the cursor has been closed. */
+  reset(): void;
 }
 
 export interface CursorStats {

@@ -1,93 +1,127 @@
 import { oncePerTurn } from '../base/end-of-turn.js';
 import { badArgument, ClientError } from '../base/errors.js';
+import { Handle, HandleStatus, type ReceiverEvents } from '../base/handle.js';
 import { checkOptions } from '../base/options.js';
-import type { CallOptions, Message, ReaderOptions } from '../base/types.js';
+import { pause } from '../base/time-limit.js';
+import type { CallOptions, Message, ReaderOptions, ReceiveOptions } from '../base/types.js';
 import { queryText, topicPath } from '../base/url.js';
-import { comparePlaces, type Place, placeOf } from '../messages/message-ids.js';
+import type { ReceivedMessage } from '../messages/message.js';
+import { placeOf } from '../messages/message-ids.js';
 import type { Brokers } from '../sockets/brokers.js';
 import { Commands } from '../sockets/commands.js';
 import { Connection } from '../sockets/connection.js';
+import { DelayedNotifications } from './delayed-notifications.js';
+import { readHistory } from './history.js';
+import { Inbox } from './inbox.js';
+import { type MarksFrame, ReadMarks } from './read-marks.js';
 import { Reader } from './reader.js';
 
 export type InboxOptions<T = unknown> = Pick<ReaderOptions<T>, 'last' | 'filter' | 'schema'>;
 
-/** Between the cursors `from` and `to`, every message but the unread ones is read. A partition without `from` is covered from its start. */
-interface Marks {
-  readonly from: readonly Place[];
-  readonly to: readonly Place[];
-  readonly unread: ReadonlySet<string>;
+export interface InboxEvents extends ReceiverEvents {
+  /** The marks or the count may have changed, or notifications have been received. */
+  change: undefined;
 }
 
 const retryMs = 100;
 
 /** A user's notifications. Every device receives all of them, and the devices share their read marks. */
-export class UserInbox<T = unknown> implements AsyncIterable<Message<T>> {
+export class UserInbox<T = unknown> extends Handle<InboxEvents> implements AsyncIterable<Message<T>> {
   readonly topic: string;
   readonly #brokers: Brokers;
+  readonly #status: HandleStatus;
+  readonly #marksStatus = new HandleStatus();
   readonly #reader: Reader<T>;
   readonly #connection: Connection;
   readonly #commands: Commands;
-  readonly #listeners = new Set<() => void>();
-  #marks: Marks | undefined;
+  readonly #due = new Inbox();
+  readonly #delayed: DelayedNotifications;
   /** The listeners run after the program has handled the notifications of this turn. */
-  readonly #changed = oncePerTurn(() => {
-    for (const listener of this.#listeners) queueMicrotask(listener);
-  });
-  #failure: ClientError | undefined;
+  readonly #changed = oncePerTurn(() => this.#status.emit('change'));
+  #marks: ReadMarks | undefined;
+  /** The marks have come on the present connection. Earlier ones may be for a narrower token. */
+  #areMarksCurrent = false;
+  #isReading = false;
 
   /** @internal Made by `client.inbox()`. */
   constructor(brokers: Brokers, topic: string, options: InboxOptions<T>) {
+    const status = new HandleStatus('change', 'gap', 'reset');
+    super(status);
     checkOptions('inbox', options);
-    const path = `/ws/v2/inbox/${topicPath(topic)}${queryText({ filter: options.filter ?? '' })}`;
+    const path = `/ws/v2/inbox/${topicPath(topic)}`;
     this.topic = topic;
     this.#brokers = brokers;
+    this.#status = status;
+    this.#delayed = new DelayedNotifications({ fetch: (id) => this.#fetch(id, options), due: (message) => this.#due.put(message) });
     this.#reader = new Reader(brokers, topic, { ...options, last: options.last ?? 50 });
+    this.#reader.on('state', () => this.#updateState());
+    this.#reader.on('gap', () => status.notify('gap'));
+    this.#reader.on('reset', () => {
+      this.#due.clear();
+      this.#delayed.clear();
+      status.notify('reset');
+    });
+    this.#marksStatus.on('state', () => this.#updateState());
     this.#connection = new Connection(brokers, {
       name: `inbox of ${topic}`,
+      status: this.#marksStatus,
       topics: [topic],
-      path: () => path,
+      path: () => `${path}${queryText({ filter: options.filter ?? '', changes: true, sentAt: Math.floor(performance.now()) })}`,
       userChanged: () => {
         this.#marks = undefined;
+        this.#areMarksCurrent = false;
       },
       opened: () => {},
-      isReady: () => this.#marks !== undefined,
+      isReady: () => this.#areMarksCurrent,
       message: (data) => {
-        if (typeof data === 'string' && !this.#commands.received(data)) this.#received(data);
+        if (typeof data === 'string' && !this.#commands.received(data)) this.#received(JSON.parse(data));
       },
       lost: (error) => {
+        this.#areMarksCurrent = false;
         this.#commands.lost(error);
         return false;
       },
-      unreachable: () => {},
-      ended: (error) => {
-        this.#failure = error;
-        void this.close();
-      },
+      unreachable: (error) => this.#due.failTakers(error),
+      ended: (error) => this.#fail(error),
     });
     this.#commands = new Commands(this.#connection);
     brokers.receiving.add(this);
   }
 
+  /** The count of {@link unread}, as the broker has last sent it. Undefined until the inbox is ready. */
+  get unreadCount(): number | undefined {
+    return this.#marks?.count;
+  }
+
   /** Resolves once the inbox is connected, and knows the read marks. */
   async ready(options?: CallOptions): Promise<void> {
-    await this.#connection.ready(options);
-    await this.#reader.ready(options);
+    try {
+      await this.#connection.ready(options);
+      await this.#reader.ready(options);
+    } catch (error) {
+      throw this.#causeOf(error as ClientError);
+    }
   }
 
-  /** Returns the next notification, or undefined on timeout or when the inbox is closed. */
-  async receive({ timeoutMs = Number.POSITIVE_INFINITY, ...options }: CallOptions = {}): Promise<Message<T> | undefined> {
-    const deadlineMs = performance.now() + timeoutMs;
-    // The first notification must not look unread because the marks are still on their way.
-    const isKnown = this.#marks !== undefined || (await this.#connection.ready({ ...options, timeoutMs }).then(() => true, isPassing));
-    const message = isKnown ? await this.#reader.receive({ ...options, timeoutMs: Math.max(0, deadlineMs - performance.now()) }) : undefined;
-    if (message === undefined && this.#failure !== undefined) throw this.#failure;
+  /** Waits for the next notification that is due. Returns undefined only after `timeoutMs`, or once the inbox is closed or its topic has ended. */
+  async receive(options: ReceiveOptions = {}): Promise<Message<T> | undefined> {
+    // A notification must not look unread or read only because its marks are still on their way.
+    const taken = this.#due.take(options, ({ id }) => this.#areMarksCurrent || this.#marks?.isRead(id) === false);
+    if (!this.#isReading) void this.#read();
+    const message = await taken;
     if (message !== undefined) this.#changed();
-    return message;
+    return message as Message<T> | undefined;
   }
 
+  /** Yields notifications until the inbox is closed. Leaving the loop leaves the inbox open. */
+  async *messages(): AsyncGenerator<Message<T>, void, undefined> {
+    for (let message = await this.receive(); message !== undefined; message = await this.receive()) yield message;
+  }
+
+  /** As {@link messages}, but leaving the loop closes the inbox. */
   async *[Symbol.asyncIterator](): AsyncGenerator<Message<T>, void, undefined> {
     try {
-      for (let message = await this.receive(); message !== undefined; message = await this.receive()) yield message;
+      yield* this.messages();
     } finally {
       await this.close();
     }
@@ -95,66 +129,113 @@ export class UserInbox<T = unknown> implements AsyncIterable<Message<T>> {
 
   /** Whether any device has marked it, as far as this one has been told. It also takes messages from `client.history`. */
   isRead({ id }: { readonly id: string }): boolean {
-    return this.#isBefore('to', id) && !this.#isBefore('from', id) && !this.#marks?.unread.has(id);
+    return this.#marks?.isRead(id) === true;
   }
 
   /** Resolves when the mark is durable. */
   async markRead(message: { readonly id: string }): Promise<void> {
     if (typeof message?.id !== 'string') throw badArgument('markRead takes a message');
     await this.#ask({ type: 'markRead', messageId: message.id });
+    this.#marks?.marked(message.id);
   }
 
-  /** Marks every stored notification that passes the filter. */
+  /** Marks every notification that passes the filter, and is stored and due at the time of this call. */
   async markAllRead(): Promise<void> {
-    await this.#ask({ type: 'markAllRead' });
+    await this.#ask({ type: 'markAllRead', calledAt: performance.now() });
+    this.#marks?.marked();
   }
 
-  /** Counts the unread notifications that pass the filter, up to 1,000. */
+  /** Asks the broker for the number of unread notifications that pass the filter, up to 1,000. */
   unread(): Promise<number> {
     return this.#ask({ type: 'unread' });
   }
 
-  /** Calls the listener when the marks may have changed on any device, and after notifications have been received. Returns a function that stops it. */
+  /** The same as `on('change', listener)`. */
   onChange(listener: () => void): () => void {
     if (typeof listener !== 'function') throw badArgument('onChange takes a function');
-    this.#listeners.add(listener);
-    return () => void this.#listeners.delete(listener);
+    return this.on('change', listener);
   }
 
   async close(): Promise<void> {
+    this.#status.enter('closed');
+    this.#due.end('closed');
+    this.#delayed.clear();
     this.#commands.lost(new ClientError('CLOSED', 'the inbox was closed'));
     await Promise.all([this.#reader.close(), this.#connection.close()]);
     this.#brokers.receiving.delete(this);
   }
 
+  #fail(error: ClientError): void {
+    this.#status.enter('failed', error);
+    this.#due.end(error);
+    void this.close();
+  }
+
+  /** The failure of one connection closes the other. */
+  #causeOf(error: ClientError): ClientError {
+    return this.state === 'failed' ? (this.error as ClientError) : error;
+  }
+
+  /** The reader of a terminated topic closes, but the marks go on. */
+  #updateState(): void {
+    const { state, error } = this.#reader;
+    const marks = this.#marksStatus;
+    if (state === 'failed') this.#fail(error as ClientError);
+    else if (marks.state !== 'connected') this.#status.enter(marks.state, marks.error);
+    else this.#status.enter(state === 'closed' ? 'connected' : state === 'connecting' ? 'reconnecting' : state, error);
+  }
+
+  /** Takes from the reader only while a call waits, so that its window holds. */
+  async #read(): Promise<void> {
+    this.#isReading = true;
+    try {
+      while (this.#due.takersCount > 0 && this.#due.count === 0) {
+        const message = (await this.#reader.receive()) as ReceivedMessage | undefined;
+        if (message === undefined) {
+          if (this.#delayed.count + this.#due.count === 0) this.#due.end('closed');
+          break;
+        }
+        this.#marks?.received(message.id);
+        this.#delayed.add(message, this.#marks?.isDue(message.id) ? 0 : message.dueMs - performance.now());
+      }
+    } catch (error) {
+      this.#due.failTakers(error as ClientError);
+    }
+    this.#isReading = false;
+  }
+
+  async #fetch(id: string, { filter = '', schema }: InboxOptions<T>): Promise<ReceivedMessage | undefined> {
+    const { ledger, entry, partition, index } = placeOf(id);
+    const before = index < 0 ? `@${ledger}:${entry + 1}:${partition}:0` : `@${ledger}:${entry}:${partition}:${index + 1}`;
+    const { messages } = await readHistory(this.#brokers, this.topic, { count: 1, before, filter, ...(schema && { schema }) });
+    return messages.find((message) => message.id === id) as ReceivedMessage | undefined;
+  }
+
   /** Every command can be repeated. */
-  async #ask(command: { readonly type: string; readonly messageId?: string }): Promise<number> {
-    for (const deadlineMs = performance.now() + this.#brokers.timeoutMs; ; await new Promise((resolve) => setTimeout(resolve, retryMs))) {
+  async #ask(command: { readonly type: string } & Record<string, unknown>): Promise<number> {
+    for (const deadlineMs = performance.now() + this.#brokers.timeoutMs; ; await pause(retryMs)) {
       try {
-        return (await this.#commands.send(command, Math.max(1, deadlineMs - performance.now()))).unread as number;
+        const timeoutMs = Math.max(1, deadlineMs - performance.now());
+        return (await this.#commands.send({ ...command, sentAt: performance.now() }, timeoutMs)).unread as number;
       } catch (error) {
-        if ((error as ClientError).code !== 'UNREACHABLE' || performance.now() + retryMs > deadlineMs) throw error;
+        if ((error as ClientError).code !== 'UNREACHABLE' || performance.now() + retryMs > deadlineMs) throw this.#causeOf(error as ClientError);
       }
     }
   }
 
-  #isBefore(edge: 'from' | 'to', id: string): boolean {
-    const place = placeOf(id);
-    return this.#marks?.[edge].some((cursor) => cursor.partition === place.partition && comparePlaces(place, cursor) < 0) === true;
-  }
-
-  #received(frame: string): void {
-    const { marks } = JSON.parse(frame) as { marks: { from: string; to: string; unread: string[]; isChanged: boolean } };
-    const placesIn = (cursors: string): Place[] => (cursors === '' ? [] : cursors.split(',').map(placeOf));
-    const isChanged = marks.isChanged || `${marks.unread}` !== `${[...(this.#marks?.unread ?? [])]}`;
-    this.#marks = { from: placesIn(marks.from), to: placesIn(marks.to), unread: new Set(marks.unread) };
+  #received({ marks, change }: { marks?: MarksFrame & { isChanged: boolean }; change: MarksFrame }): void {
+    const frame = marks ?? change;
+    const countBefore = this.unreadCount;
+    if (this.#marks === undefined) for (const [id, dueInMs] of Object.entries(frame.delayed ?? {})) this.#delayed.expect(id, dueInMs);
+    this.#marks ??= new ReadMarks();
+    if (marks === undefined) this.#marks.apply(change);
+    else this.#marks.replace(marks);
+    for (const id of frame.unread) if (this.#marks.isDue(id)) this.#delayed.release(id);
+    this.#areMarksCurrent = true;
     this.#connection.release();
-    if (isChanged) this.#changed();
+    this.#due.serve();
+    if (!this.#isReading) void this.#read();
+    if (marks?.isChanged || this.unreadCount !== countBefore || (change && change.unread.length + Number(change.removed?.length) > 0))
+      this.#changed();
   }
-}
-
-/** A timeout or a close makes `receive` return nothing. */
-function isPassing(error: unknown): false {
-  if (error instanceof ClientError && (error.code === 'TIMEOUT' || (error.code === 'CLOSED' && error.status === undefined))) return false;
-  throw error;
 }

@@ -41,6 +41,8 @@ export interface Listed {
   schemaVersion?: number;
   /** It may have killed earlier workers. */
   isSuspect?: boolean;
+  /** A reader has got it before its time. */
+  dueInMs?: number;
 }
 
 const decoder = new TextDecoder();
@@ -55,6 +57,8 @@ export class ReceivedMessage implements ConsumerMessage {
   readonly payload: Uint8Array;
   /** @internal Set when a consumer hands the message out. */
   job: Job | undefined;
+  /** @internal By `performance.now()`, or 0 if it was due when it arrived. */
+  readonly dueMs: number;
   readonly #listed: Listed;
   readonly #owner: MessageOwner;
   #isSettled = false;
@@ -63,6 +67,7 @@ export class ReceivedMessage implements ConsumerMessage {
   constructor(listed: Listed, payload: Uint8Array, owner: MessageOwner) {
     this.id = listed.messageId;
     this.payload = payload;
+    this.dueMs = listed.dueInMs === undefined ? 0 : performance.now() + listed.dueInMs;
     this.#listed = listed;
     this.#owner = owner;
   }

@@ -18,7 +18,8 @@ export type Feature =
   | 'jobCalls'
   | 'revokedTopics'
   | 'producerTermination'
-  | 'readerPositions';
+  | 'readerPositions'
+  | 'unreadCounts';
 
 /** Whether a rolling upgrade is complete. It is cheap enough to ask for each message. */
 export interface Features {

@@ -1,9 +1,8 @@
 import type { Failure } from '../checks.js';
 import type { Program } from '../program.js';
-import { inboxFailures } from './inbox.js';
 import type { KnownFailure } from './known-failure.js';
 
-export const knownFailures: readonly KnownFailure[] = [...inboxFailures];
+export const knownFailures: readonly KnownFailure[] = [];
 
 export function explains({ check, alsoFails = [], detail, kinds = [] }: KnownFailure, failure: Failure, { steps }: Program): boolean {
   return (

@@ -9,7 +9,7 @@ import type { Cursor } from '../../storage/managed-ledger-api.js';
 import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
 import { namespaceMetrics, ownRows } from '../diagnosis/topic-rows.js';
 import { viewerOf } from '../diagnosis/viewer.js';
-import { tellInboxes } from '../scan/open-inboxes.js';
+import { InboxService } from '../scan/inbox-service.js';
 import { applyAction, applyNamespaceStep, applyStep, checkAction } from './actions.js';
 import { type AdminParts, callerOf } from './admin-parts.js';
 import { deleteIfConsumed, prepareDeletion } from './consumed-deletion.js';
@@ -24,9 +24,11 @@ import { checkNamespace } from './namespace-operations.js';
 export class AdminService {
   readonly #parts: AdminParts;
   readonly #turns = new OneAtATime();
+  readonly #inboxes: InboxService;
 
   constructor(parts: AdminParts) {
     this.#parts = parts;
+    this.#inboxes = new InboxService({ clock: parts.clock, memory: parts.broker.memory }, parts.stop);
   }
 
   async serveTopic(request: CallRequest<'topic'>): Promise<unknown> {
@@ -34,7 +36,7 @@ export class AdminService {
     const calls: Partial<TopicCalls> = this.#topicCalls(ref, request);
     if (request.name in calls) return dispatch(calls, request);
     const topic = await this.#parts.broker.topics.loadExisting(ref);
-    return dispatch<Partial<TopicCalls>>(loadedTopicCalls(this.#parts, topic, callerOf(request)), request);
+    return dispatch<Partial<TopicCalls>>(loadedTopicCalls(this.#parts, topic, callerOf(request), this.#inboxes), request);
   }
 
   async serveBroker(request: CallRequest<'broker'>, clientCalls: ClientCalls | undefined): Promise<unknown> {
@@ -128,7 +130,7 @@ export class AdminService {
       namespaceMetrics: () => namespaceMetrics(topics.served(), clock),
       topicRows: (wanted) => ownRows(broker, clock, wanted),
       liveTopics: async ({ namespaceName }) => topics.live(namespaceName),
-      marksChanged: async (inbox) => tellInboxes(broker, inbox),
+      marksChanged: async () => {},
       refreshPolicies: ({ topic }) => partitionedTopics.refreshPolicies(parseTopicName(topic)),
       applyClusters: ({ namespaceName, topic }) => replication.applyLists(namespaceName, topic === undefined ? undefined : parseTopicName(topic)),
       usage: ({ tenant }) => quotas.brokerUsage(tenant),

@@ -9,6 +9,7 @@ import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
 import { explainLedger } from '../diagnosis/explain-ledger.js';
 import { internalInfoJson, internalStatsJson, ledgerRecords } from '../diagnosis/internal-stats.js';
 import { historyCalls } from '../scan/history-calls.js';
+import type { InboxService } from '../scan/inbox-service.js';
 import { jobCalls } from '../scan/job-calls.js';
 import { LogScan } from '../scan/log-scan.js';
 import type { AdminParts } from './admin-parts.js';
@@ -18,11 +19,12 @@ const agesMaxMs = 500;
 const refreshMaxMs = 2000;
 
 /** Serves the calls that read or maintain a topic, at its owner. */
-export function loadedTopicCalls({ broker, clock }: AdminParts, topic: Topic, caller: Caller): LoadedTopicCalls {
+export function loadedTopicCalls({ broker, clock }: AdminParts, topic: Topic, caller: Caller, inboxes: InboxService): LoadedTopicCalls {
   const { name } = topic;
   const subject = { topic: name.full, broker: broker.brokerId };
   return {
     ...historyCalls({ clock, memory: broker.memory }, topic as PersistentTopic, caller),
+    ...inboxes.calls(topic as PersistentTopic, caller),
     ...jobCalls({ clock, memory: broker.memory }, topic as PersistentTopic, caller),
     async stats(options) {
       await topic.lookAtAges(agesMaxMs, { ofAll: options.getEarliestTimeInBacklog === true });

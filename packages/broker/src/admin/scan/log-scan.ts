@@ -62,7 +62,6 @@ export class LogScan {
     let cursor = given ?? (isForward ? cursorAfter(after) : end);
     const startsAfterDeleted = (isForward && isTrimmedAt(log, given, after)) || undefined;
     const reader = new MessageReader(log, work);
-    const share = Math.max(1, partitions);
     const result = (stoppedBy: ScanResult['stoppedBy'], next: ScanCursor): ScanResult => ({
       ...{ matches: this.#matches, stoppedBy, cursor: next, end, heldBy, startsAfterDeleted },
       ...{ scannedCount: reader.cost.messages, unreadableCount: this.#unreadableCount },
@@ -75,8 +74,7 @@ export class LogScan {
       cursor = step.cursor;
       const full = this.#hasGroup ? await this.#decide() : undefined;
       if (full !== undefined) return result('count', full);
-      const isWithin = reader.cost.messages * share < scanLimits.scannedMessages && reader.cost.bytes * share < scanLimits.scannedBytes;
-      if (isWithin && reader.indexedCount * share < scanLimits.indexedEntries) continue;
+      if (!reader.isSpent(Math.max(1, partitions))) continue;
       stoppedBy = 'scan-limit';
       break;
     }

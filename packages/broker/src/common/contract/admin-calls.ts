@@ -5,7 +5,7 @@ import type { ConnectionList } from './connections.js';
 import type { MessageRef, RedriveRequest, RedriveStatus, Sender } from './dead-letters.js';
 import type { History, NamespaceMetrics, Survey, SurveyRequest, TopicRow } from './diagnosis.js';
 import type { Identity } from './gate.js';
-import type { HistoryCalls } from './history.js';
+import type { HistoryCalls, InboxCalls } from './history.js';
 import type { FoundKeys, Resends, StoredSends } from './idempotency.js';
 import type { JobCalls } from './jobs.js';
 import type { QuotaValues } from './quotas.js';
@@ -91,7 +91,7 @@ export interface StatsOptions {
 }
 
 /** The calls that read or maintain a loaded topic. */
-export interface LoadedTopicCalls extends HistoryCalls, JobCalls {
+export interface LoadedTopicCalls extends HistoryCalls, InboxCalls, JobCalls {
   stats(body: StatsOptions): Promise<TopicStats>;
   /** The result is Pulsar's PersistentTopicInternalStats. */
   internalStats(body: { readonly withMetadata: boolean }): Promise<object>;
@@ -188,7 +188,7 @@ export interface ReportCalls {
 export interface BrokerCalls extends ClientCalls, ReportCalls {
   /** The non-persistent topics that it serves. */
   liveTopics(body: { readonly namespaceName: string }): Promise<string[]>;
-  /** Tells the open inboxes of a subscription. */
+  /** Tells the open inboxes of a subscription on a broker without the feature `unreadCounts`. */
   marksChanged(body: { readonly topic: string; readonly subscription: string }): Promise<void>;
   /** Rereads the policies of a partitioned topic. */
   refreshPolicies(body: { readonly topic: string }): Promise<void>;

@@ -62,7 +62,7 @@ export interface PartitionStart {
   readonly hasMissed?: boolean;
 }
 
-/** The calls for history and inboxes at a topic's owner. They need the feature `history`. */
+/** The calls for history at a topic's owner. They need the feature `history`. */
 export interface HistoryCalls {
   history(body: HistoryRequest): Promise<HistoryStep>;
   /** Completes the ids from this log's ledgers, and returns null for all others. */
@@ -73,8 +73,43 @@ export interface HistoryCalls {
   gapAt(body: { readonly storedAtMs: number }): Promise<ScanCursor>;
   /** `earliest` needs the feature `readerPositions`. */
   startFor(body: { readonly to: Exclude<SeekTarget, 'latest'> }): Promise<PartitionStart>;
-  /** Acknowledges one message, or else all that match. Durable when it resolves. */
-  markRead(body: { readonly subscription: string; readonly id?: MessageIds | undefined; readonly filter?: string | undefined }): Promise<void>;
+}
+
+export const inboxLimits = {
+  /** A count stops here, and a partition lists no more messages that are due. */
+  unread: 1000,
+  /** A partition lists no more messages that wait for their time. */
+  delayed: 10_000,
+} as const;
+
+export interface InboxSelection {
+  readonly subscription: string;
+  readonly filter?: string | undefined;
+}
+
+/** How the unread messages of one partition have changed. Between `from` and `to`, all other messages are read. */
+export interface UnreadChanges {
+  /** `unread` is the whole list. */
+  readonly isReset: boolean;
+  /** Undefined: the beginning of the log. */
+  readonly from?: ScanCursor | undefined;
+  readonly to: ScanCursor;
+  /** Those that are new or have become due, each with the time until it is due, or 0. */
+  readonly unread: readonly (readonly [id: string, dueInMs: number])[];
+  readonly removed: readonly string[];
+  /** Of those that are due. Null if too many delayed messages hide it. */
+  readonly count: number | null;
+}
+
+/** The calls for an open inbox, named by `inboxId`, at a topic's owner. All but `markRead` need the feature `unreadCounts`. */
+export interface InboxCalls {
+  /** `version` counts the results that the caller has got. Null after a bounded step of reading that has not reached the end. */
+  unreadChanges(body: InboxSelection & { readonly inboxId: string; readonly version: number }): Promise<UnreadChanges | null>;
+  /** True as soon as there may be changes, and false after some seconds without. An inbox that stops calling is forgotten. */
+  awaitUnreadChanges(body: { readonly inboxId: string }): Promise<boolean>;
+  closeInbox(body: { readonly inboxId: string }): Promise<void>;
+  /** Acknowledges one message, or else all that match and were stored and due `ageMs` ago. Durable when it resolves. */
+  markRead(body: InboxSelection & { readonly id?: MessageIds | undefined; readonly inboxId?: string; readonly ageMs?: number }): Promise<void>;
 }
 
 export function gapBefore({ ledgerId, entryId, batchIndexes: [index = 0] = [] }: MessageIds): ScanCursor {

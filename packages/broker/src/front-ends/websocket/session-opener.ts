@@ -285,7 +285,13 @@ export class SessionOpener {
 
 function withInbox(handler: ProducerSocket | ConsumerSocket, parts: SessionParts, asked: SessionRequest): typeof handler | InboxSocket {
   if (!('inbox' in asked)) return handler;
-  return new InboxSocket({ ...parts, subscription: asked.subscription, filter: asked.inbox.filter, consumer: handler as ConsumerSocket });
+  return new InboxSocket({
+    ...parts,
+    subscription: asked.subscription,
+    filter: asked.inbox.filter,
+    query: asked.query,
+    consumer: handler as ConsumerSocket,
+  });
 }
 
 function peerOwners(peers: Peers, turn: Turn | undefined): SessionParts['ownerAt'] {

@@ -5,7 +5,7 @@ import type { LedgerChain } from '../chain/ledger-chain.js';
 import { checkProperties } from '../chain/ledger-list.js';
 import type { OwnedLog } from '../chain/next-ledger.js';
 import { managedLedgerErrors } from '../errors.js';
-import { type Cursor, type CursorStats, isRetentionCursor, snapshotCursors } from '../managed-ledger-api.js';
+import { beforeAll, type Cursor, type CursorStats, type CursorWatcher, isRetentionCursor, snapshotCursors } from '../managed-ledger-api.js';
 import { earliestOf, latestOf } from '../position-order.js';
 import type { LogContext } from '../settings.js';
 import { AckSet } from './ack-set.js';
@@ -86,6 +86,7 @@ export class Cursors {
     const cursor = this.#durable?.get(name);
     if (cursor === undefined) return;
     this.#durable?.delete(name);
+    cursor.resetWatchers();
     await this.#holding(cursor.heldAfter, async () => {
       try {
         await cursor.store?.remove();
@@ -102,11 +103,13 @@ export class Cursors {
   /** Stores all states for the next opener. */
   async close(): Promise<void> {
     this.#isClosed = true;
+    for (const cursor of this.durable.values()) cursor.resetWatchers();
     await Promise.all([...this.durable.values()].map((cursor) => cursor.store?.close()));
   }
 
   abandon(error: Error): void {
     this.#isClosed = true;
+    for (const cursor of this.durable.values()) cursor.resetWatchers();
     for (const cursor of this.durable.values()) cursor.store?.abandon(error);
   }
 
@@ -162,6 +165,7 @@ export class LogCursor implements Cursor {
   readonly #order: CursorOrder;
   readonly #acks: AckSet;
   readonly #records: CursorRecords;
+  #watchers: Set<CursorWatcher> | undefined;
 
   constructor(log: OwnedLog, { name, order, acks, properties, records }: NamedCursor, store?: CursorStore) {
     this.name = name;
@@ -214,13 +218,13 @@ export class LogCursor implements Cursor {
 
   acknowledge(position: Position): boolean {
     if (!this.#current.add(position)) return false;
-    this.store?.changed();
+    this.#acknowledged(position, position);
     return true;
   }
 
   acknowledgePart(position: Position, part: BatchPart, size: number): number {
     const addedCount = this.#current.addPart(position, part, size);
-    if (addedCount > 0) this.store?.changed();
+    if (addedCount > 0) this.#acknowledged(position, position);
     return addedCount;
   }
 
@@ -234,7 +238,7 @@ export class LogCursor implements Cursor {
   }
 
   acknowledgeUpTo(position: Position): void {
-    if (this.#current.addUpTo(this.#order.markAt(position))) this.store?.changed();
+    if (this.#current.addUpTo(this.#order.markAt(position))) this.#acknowledged(beforeAll, position);
   }
 
   acknowledgeUnread(after: Position, upTo: Position): void {
@@ -245,7 +249,22 @@ export class LogCursor implements Cursor {
       this.#current.addRun(first, last.entryId);
       first = this.#chain.next(last);
     }
+    this.#acknowledged(after, upTo);
+  }
+
+  #acknowledged(first: Position, last: Position): void {
     this.store?.changed();
+    if (this.#watchers !== undefined) for (const watcher of this.#watchers) watcher.acknowledged(first, last);
+  }
+
+  watch(watcher: CursorWatcher): { stop(): void } {
+    this.#watchers ??= new Set();
+    this.#watchers.add(watcher);
+    return { stop: () => this.#watchers?.delete(watcher) };
+  }
+
+  resetWatchers(): void {
+    for (const watcher of this.#watchers ?? []) watcher.reset();
   }
 
   acknowledgeLike(other: Cursor, upTo: Position = this.#chain.lastConfirmed): void {
@@ -264,6 +283,7 @@ export class LogCursor implements Cursor {
   unacknowledge(position: Position, indexes: readonly number[] | undefined, size: number): void {
     const { mark } = this.#current;
     if (!this.#chain.has(position)) return;
+    this.resetWatchers();
     const pending = new Set([...(indexes ?? []), ...this.unacknowledgedPart(position, size, { countMax: size })]);
     if (comparePositions(position, mark) <= 0) {
       this.#acks.rewind(this.#order.markAt(this.#chain.previous(position)));
@@ -287,6 +307,7 @@ export class LogCursor implements Cursor {
 
   async reset(markDelete: Position): Promise<void> {
     this.releasedUpTo = undefined;
+    this.resetWatchers();
     this.#current.reset(this.#order.markAt(markDelete));
     this.store?.changed();
     await this.flush();

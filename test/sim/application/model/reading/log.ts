@@ -54,6 +54,11 @@ export class Logs {
     return Math.min(confirmedMs ?? Number.POSITIVE_INFINITY, this.#sightings.get(sent)?.atMs ?? Number.POSITIVE_INFINITY);
   }
 
+  /** It is stored and due by then. A delay may count from the message's arrival. */
+  dueByMs(sent: Sent): number {
+    return this.storedMs(sent) + (sent.dueMs === undefined ? 0 : sent.dueMs - sent.begunMs + 2);
+  }
+
   /** Undefined for ids of different partitions. */
   compare(a: string, b: string): number | undefined {
     try {

@@ -38,6 +38,11 @@ export class Marks {
     this.#marks.push(mark);
   }
 
+  /** A call may still take effect. */
+  get hasOpenCalls(): boolean {
+    return this.#marks.some(({ confirmedMs }) => confirmedMs > this.#world.nowMs - 1000);
+  }
+
   wasRead(session: Session, sent: Sent, byMs: number): boolean {
     return this.#marks.some((mark) => mark.confirmedMs <= byMs && mark.session.hasOneUser && mayBe(mark.session, session) && mark.covers(sent));
   }
@@ -54,7 +59,7 @@ export class Marks {
   /** Whether a message that counts as read was sent well after every call that may have marked it. */
   isMarkedUnseen(session: Session, topic: Topic, sent: Sent): boolean {
     const marks = this.#marks.filter((mark) => mayBe(mark.session, session) && mark.mayCover(sent));
-    return !topic.mayBeGone(sent) && marks.length > 0 && marks.every(({ begunMs }) => begunMs + 1000 < sent.begunMs);
+    return !topic.mayBeGone(sent) && marks.length > 0 && marks.every(({ begunMs }) => begunMs + 1000 < (sent.dueMs ?? sent.begunMs));
   }
 
   /** The least and the most that a count, which began then, may give. */
@@ -62,9 +67,11 @@ export class Marks {
     const logs = this.#world.part(Logs);
     const selected = topic.sent.filter((sent) => sent.outcome !== 'refused' && isSelected(sent));
     const least = selected.filter(
-      (sent) => logs.storedMs(sent) < begunMs && session.mustShow(sent.key, begunMs) && !this.mayBeRead(session, topic, sent),
+      (sent) => logs.dueByMs(sent) < begunMs && session.mustShow(sent.key, begunMs) && !this.mayBeRead(session, topic, sent),
     );
-    const most = selected.filter((sent) => session.mayCount(sent.key, begunMs) && !this.wasRead(session, sent, begunMs));
+    const most = selected.filter(
+      (sent) => (sent.dueMs ?? 0) <= this.#world.nowMs + 1 && session.mayCount(sent.key, begunMs) && !this.wasRead(session, sent, begunMs),
+    );
     return [Math.min(1000, least.length), Math.min(1000, most.length)];
   }
 }

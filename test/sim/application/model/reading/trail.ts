@@ -55,6 +55,8 @@ export class Trail {
   remark: string = '';
   /** History owes no notice of deleted messages. */
   isLive: boolean = true;
+  /** An inbox shows a delayed message when it is due, out of its order. */
+  holdsDelayed: boolean = false;
   readonly #world: World;
 
   constructor(world: World, name: string, topic: Topic, start: Start, filter: string | undefined) {
@@ -95,6 +97,10 @@ export class Trail {
     );
   }
 
+  isHeld(sent: Sent): boolean {
+    return this.holdsDelayed && sent.dueMs !== undefined;
+  }
+
   mayBeGone(sent: Sent): boolean {
     return this.goneUntilMs === undefined ? this.topic.mayBeGone(sent) : sent.begunMs <= this.goneUntilMs;
   }
@@ -113,7 +119,11 @@ export class Trail {
     const [world, seen] = [this.#world, this.inspect(leg, message)];
     if (seen === undefined) return;
     this.seen.push(seen);
-    const sinceMs = Math.max(leg.fromMs, this.readyMs, world.part(Logs).storedMs(seen.sent));
+    const sinceMs = Math.max(
+      leg.fromMs,
+      this.readyMs,
+      this.isHeld(seen.sent) ? world.part(Logs).dueByMs(seen.sent) : world.part(Logs).storedMs(seen.sent),
+    );
     const isPlain = isEager && world.isCalm(sinceMs - aftermathMs) && leg.session.hasSameRights && !leg.session.mayBeRefused(0);
     const waitedMs = Math.round(world.nowMs - sinceMs);
     world.check(isPrompt, !isPlain || waitedMs < 10_000, () => `${this.name} got ${seen.sent.name} ${waitedMs} ms late, without a fault`);

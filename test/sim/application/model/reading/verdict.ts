@@ -54,15 +54,16 @@ export class Verdict {
     for (const { sent, atMs } of trail.seen) {
       const [index, entry] = [resetsMs.filter((resetMs) => resetMs <= atMs).length, this.#entries.get(sent)];
       while (this.#runs.length <= index) this.#runs.push([]);
-      if (entry !== undefined) this.#runs[index]?.push(entry);
+      if (entry !== undefined && !trail.isHeld(sent)) this.#runs[index]?.push(entry);
     }
   }
 
   /** The messages that it has not seen, and that do not lie before its start for certain. */
   get unseen(): Entry[] {
     const seen = new Set(this.#runs.flat());
+    const held = new Set(this.#trail.seen.map(({ sent }) => sent).filter((sent) => this.#trail.isHeld(sent)));
     const wasReset = this.#trail.notices('reset').length > 0;
-    return this.#log.filter((entry) => !seen.has(entry) && (wasReset || this.#sideOf(entry) !== 'before'));
+    return this.#log.filter((entry) => !seen.has(entry) && !held.has(entry.sent) && (wasReset || this.#sideOf(entry) !== 'before'));
   }
 
   /** The messages that it should have had by now, or should have had a notice of. */
@@ -73,7 +74,9 @@ export class Verdict {
       if (!Number.isFinite(entry.storedMs) || !trail.selects(entry.sent)) return false;
       const isBehindSeen = first.some((seen) => sharePartition(seen, entry) && seen.rank < entry.rank);
       const isAfterStart = this.#sideOf(entry) === 'after' || (isBehindSeen && this.#hasSteadyRights && !entry.sent.isChunked);
-      const isDue = entry.storedMs < trail.completeMs || last.some((seen) => isAhead(trail.topic, entry, seen));
+      const isDue = trail.isHeld(entry.sent)
+        ? this.#world.part(Logs).dueByMs(entry.sent) < trail.completeMs
+        : entry.storedMs < trail.completeMs || last.some((seen) => isAhead(trail.topic, entry, seen));
       return isAfterStart && isDue && !this.#isExcused(entry, isBehindSeen);
     });
   }
@@ -123,7 +126,8 @@ export class Verdict {
     const trail = this.#trail;
     const isPlain = trail.completeMs >= trail.openedMs && trail.notices('gap').length + trail.notices('reset').length === 0;
     if (trail.start.kind !== 'last' || !isPlain || !this.#hasSteadyRights) return 0;
-    return Math.min(trail.start.count, this.#log.filter((entry) => entry.storedMs < trail.openedMs && this.#counts(entry)).length);
+    const heldCount = this.#log.filter(({ sent }) => trail.isHeld(sent)).length;
+    return Math.min(trail.start.count, this.#log.filter((entry) => entry.storedMs < trail.openedMs && this.#counts(entry)).length) - heldCount;
   }
 
   /** Whether it has had the same filter from its tokens all along. */

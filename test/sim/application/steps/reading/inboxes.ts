@@ -3,7 +3,7 @@ import { defineCheck } from '../../checks.js';
 import { matches } from '../../model/reading/filters.js';
 import { Logs } from '../../model/reading/log.js';
 import { type Mark, Marks } from '../../model/reading/marks.js';
-import { type Session, Sessions, type Who } from '../../model/reading/sessions.js';
+import { aftermathMs, type Session, Sessions, type Who } from '../../model/reading/sessions.js';
 import type { Seen, Trail } from '../../model/reading/trail.js';
 import { catchUpMs, Trails } from '../../model/reading/trails.js';
 import { type Sent, type Topic, Topics } from '../../model/topics.js';
@@ -13,13 +13,9 @@ import { drawFilter, drawWho, printFilter } from './choices.js';
 import { take, type Way } from './taking.js';
 
 const sharesMarks = defineCheck('inbox-marks', 'client.md', "with read marks that the user's devices share");
-const waitsForDelay = defineCheck('inbox-early', 'jobs.md', 'never early, also across restarts');
-const countsUnread = defineCheck('inbox-unread', 'client.md', '`unread()` counts up to 1,000, and beyond that `isRead` is false for all older ones.');
-const tellsChanges = defineCheck(
-  'inbox-change',
-  'client.md',
-  '`inbox.onChange(listener)` is called when the marks are first known, when any device changes them, and after notifications have been received.',
-);
+const waitsForDelay = defineCheck('inbox-early', 'client.md', 'A delayed notification appears, and counts, when it is due.');
+const countsUnread = defineCheck('inbox-unread', 'client.md', 'Counts stop at 1,000');
+const tellsChanges = defineCheck('inbox-change', 'client.md', 'The broker keeps `unreadCount` up to date, whatever changes it.');
 
 export interface Open extends Who {
   readonly name: string;
@@ -35,7 +31,7 @@ export class InboxView {
   readonly #session: Session;
   readonly #inbox: Inbox;
   #drawnAsRead: Seen[] = [];
-  #badge: number | 'failed' | undefined;
+  #badge: number | undefined;
   #isClosed: boolean = false;
   #hasEnded: boolean = false;
 
@@ -43,8 +39,10 @@ export class InboxView {
     this.#world = world;
     this.#session = world.part(Sessions).of(who);
     this.trail = world.part(Trails).add(name, topic, { kind: 'last', count: last ?? 50 }, filter);
+    this.trail.holdsDelayed = true;
     this.#inbox = this.#session.client.inbox(topic.name, { ...(last && { last }), ...(filter && { filter }) });
-    this.#inbox.onChange(() => void this.#redraw());
+    if (way === 'loop') this.#inbox.on('change', () => this.#redraw());
+    else this.#inbox.onChange(() => this.#redraw());
     world.part(InboxViews).byName.set(name, this);
     world.part(Trails).stops.push(() => this.#stop());
     void this.#read(way);
@@ -67,7 +65,7 @@ export class InboxView {
     const [world, session, { filter, topic }, begunMs] = [this.#world, this.#session, this.trail, this.#world.nowMs];
     let endedMs = Number.POSITIVE_INFINITY;
     const passes = (sent: Sent): boolean => matches(filter, sent) && topic.sent.includes(sent);
-    const covers = (sent: Sent): boolean => passes(sent) && world.part(Logs).storedMs(sent) < begunMs && session.mustShow(sent.key, begunMs);
+    const covers = (sent: Sent): boolean => passes(sent) && world.part(Logs).dueByMs(sent) < begunMs && session.mustShow(sent.key, begunMs);
     const mayCover = (sent: Sent): boolean => passes(sent) && sent.begunMs <= endedMs && session.mayCount(sent.key, this.trail.openedMs);
     if (await this.#mark('markAllRead', { covers, mayCover }, () => this.#inbox.markAllRead())) endedMs = world.nowMs;
   }
@@ -116,7 +114,7 @@ export class InboxView {
     this.#hasEnded = true;
   }
 
-  async #redraw(): Promise<void> {
+  #redraw(): void {
     const [world, session, { trail }] = [this.#world, this.#session, this];
     this.#drawnAsRead = trail.seen.filter((one) => this.#inbox.isRead(one));
     const remark = session.hasSameRights ? '' : ', after a change of rights';
@@ -126,7 +124,7 @@ export class InboxView {
     world.check(sharesMarks, later === undefined, () => `${trail.name} shows ${later?.sent.name} as read, which was sent after markAllRead()`);
     const early = trail.seen.find(({ sent, atMs }) => atMs + 1 < (sent.dueMs ?? 0));
     world.check(waitsForDelay, early === undefined, () => `${trail.name} got the delayed notification ${early?.sent.name} before its time`);
-    this.#badge = await this.unread();
+    this.#badge = this.#inbox.unreadCount;
   }
 
   async #mark(what: string, scope: Pick<Mark, 'covers' | 'mayCover'>, call: () => Promise<void>): Promise<boolean> {
@@ -149,20 +147,47 @@ export class InboxView {
     }
   }
 
+  /** The model only has a range after an expiry or a deletion. What the broker has sent by itself must be what it answers. */
+  async #checkCount(): Promise<void> {
+    const [world, { trail }] = [this.#world, this];
+    const isSteady = (): boolean => trail.topic.ageLimits.size === 0 && trail.topic.sent.every((sent) => !trail.isHeld(sent));
+    const [sent, isCalm] = [this.#badge, world.isCalm(world.nowMs - aftermathMs)];
+    const asked = await this.unread();
+    const holds = asked === 'failed' || asked === sent || !isCalm || !isSteady() || world.part(Marks).hasOpenCalls;
+    world.check(tellsChanges, holds, () => `${trail.name} was sent the count ${sent}, but unread() is ${asked}`);
+  }
+
+  /** Also one that precedes the `last` notifications appears, and none appears twice. */
+  async #checkDelayed(byMs: number): Promise<void> {
+    const [world, session, { trail }] = [this.#world, this.#session, this];
+    const timesShown = (sent: Sent): number => trail.seen.filter((one) => one.sent === sent).length;
+    const delayed = trail.notices('reset').length === 0 ? trail.topic.sent.filter((sent) => trail.isHeld(sent) && trail.selects(sent)) : [];
+    const isOwed = (sent: Sent): boolean =>
+      Number(sent.dueMs) > trail.readyMs + 1 && world.part(Logs).dueByMs(sent) < byMs && !world.part(Marks).mayBeRead(session, trail.topic, sent);
+    const wrong = (): Sent | undefined => delayed.find((sent) => timesShown(sent) > 1 || (timesShown(sent) === 0 && isOwed(sent)));
+    await world.until(() => !this.#isPlain || wrong() === undefined, catchUpMs);
+    const one = this.#isPlain ? wrong() : undefined;
+    world.check(waitsForDelay, one === undefined, () => `${trail.name} got the delayed notification ${one?.name} ${timesShown(one as Sent)} times`);
+  }
+
   async #stop(): Promise<void> {
     const [world, session, { trail }] = [this.#world, this.#session, this];
     await world.part(Trails).catchUp(trail, () => this.isOver);
     const nowMs = world.nowMs;
     const marked = trail.seen.filter(({ sent }) => world.part(Marks).wasRead(session, sent, nowMs) && !trail.topic.mayBeGone(sent));
     const undrawn = (): Seen | undefined => marked.find((one) => !this.#drawnAsRead.includes(one));
-    const [least, most] = this.#range(nowMs);
-    const hasBadge = (): boolean => this.#badge === 'failed' || (this.#badge !== undefined && this.#badge >= least && this.#badge <= most);
+    const hasBadge = (): boolean => {
+      const [least, most] = this.#range(nowMs);
+      return this.#badge !== undefined && this.#badge >= least && this.#badge <= most;
+    };
     await world.until(() => !this.#isPlain || (undrawn() === undefined && hasBadge()), catchUpMs);
     const stale = undrawn();
     if (this.#isPlain && stale !== undefined)
       world.check(this.#inbox.isRead(stale) ? tellsChanges : sharesMarks, false, () => `${trail.name} still shows ${stale.sent.name} as unread`);
-    if (this.#isPlain) await this.unread();
-    world.check(tellsChanges, !this.#isPlain || hasBadge(), () => `the last count of ${trail.name} was ${this.#badge}, and not ${least} to ${most}`);
+    const badge = (): string => `the last count of ${trail.name} was ${this.#badge}, and not ${this.#range(nowMs).join(' to ')}`;
+    world.check(tellsChanges, !this.#isPlain || hasBadge(), badge);
+    if (this.#isPlain) await this.#checkCount();
+    if (this.#isPlain) await this.#checkDelayed(nowMs + 30_000);
     await this.close();
   }
 }

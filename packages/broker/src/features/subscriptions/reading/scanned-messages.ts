@@ -73,6 +73,13 @@ export class MessageReader {
     this.#work = work;
   }
 
+  /** Whether it has used up its share of the limits of one request. */
+  isSpent(sharesCount: number): boolean {
+    const { messages, bytes } = this.cost;
+    const isIndexSpent = this.indexedCount * sharesCount >= scanLimits.indexedEntries;
+    return isIndexSpent || messages * sharesCount >= scanLimits.scannedMessages || bytes * sharesCount >= scanLimits.scannedBytes;
+  }
+
   steps(range: ScanRange): AsyncGenerator<ScanStep> {
     return this.#steps(this.#entries(range), range);
   }

@@ -58,7 +58,7 @@ export async function readPage(
   return { matches, before: own ? cursors + identityMark + own : cursors };
 }
 
-export function cursorsText(cursors: Cursors): string {
+function cursorsText(cursors: Cursors): string {
   return Array.from(cursors, ([partition, cursor]) => cursorText(cursor, partition)).join(',');
 }
 

@@ -3,6 +3,7 @@ import { forEachOf } from '@daybook/runtime';
 import type { BrokerApi } from '../../../common/contract/broker.js';
 import type { BodyOf, ResultOf, TopicRef } from '../../../common/contract/calls.js';
 import { topicErrors } from '../../../common/contract/errors.js';
+import type { InboxCalls } from '../../../common/contract/history.js';
 import { type HistoryCalls, historyLimits } from '../../../common/contract/history.js';
 import type { Layout } from '../../../common/contract/scalable-topics.js';
 import type { Caller } from '../../../common/contract/topic.js';
@@ -16,6 +17,8 @@ import { topicIdentity } from '../topic-origin.js';
 const callsAtOnceMax = 16;
 /** How long a call waits for a topic that is changing owners. Clients try again. */
 const patienceMs = 3000;
+
+type Calls = HistoryCalls & InboxCalls;
 
 export interface RequestContext {
   readonly broker: BrokerApi;
@@ -54,11 +57,11 @@ export class StoredTopic {
   }
 
   /** Undefined if the topic or partition does not exist. */
-  async call<N extends keyof HistoryCalls>(part: TopicRef, name: N, body: BodyOf<HistoryCalls[N]>): Promise<ResultOf<HistoryCalls[N]> | undefined> {
+  async call<N extends keyof Calls>(part: TopicRef, name: N, body: BodyOf<Calls[N]>): Promise<ResultOf<Calls[N]> | undefined> {
     const { broker, caller, isOver } = this.#context;
     if (isOver?.()) throw new Refused(503, 'the client has left');
     try {
-      return (await broker.cluster.at(part, { caller }, { patienceMs }).call('topic', name, body as never)) as ResultOf<HistoryCalls[N]>;
+      return (await broker.cluster.at(part, { caller }, { patienceMs }).call('topic', name, body as never)) as ResultOf<Calls[N]>;
     } catch (error) {
       if (topicErrors.NOT_FOUND.is(error)) return undefined;
       throw error;

@@ -1,29 +1,29 @@
 import type { Watch } from '@daybook/metadata';
 import { partitionedTopicOf } from '@daybook/proto';
 import { messageIdForms } from '@daybook/proto/browser';
-import { watchInbox } from '../../../admin/scan/open-inboxes.js';
+import type { TopicRef } from '../../../common/contract/calls.js';
 import { topicErrors } from '../../../common/contract/errors.js';
-import { historyLimits } from '../../../common/contract/history.js';
-import { cursorsText } from '../../routing/history/history-page.js';
-import { HistoryWalk } from '../../routing/history/history-walk.js';
-import { numberOf, type RequestContext, StoredTopic } from '../../routing/history/stored-topic.js';
+import { type InboxSelection, inboxLimits } from '../../../common/contract/history.js';
+import { permissionOf } from '../../../common/contract/users.js';
+import { numberOf, StoredTopic } from '../../routing/history/stored-topic.js';
 import type { Opening } from '../../routing/routes.js';
 import { closeCodes } from '../../shared/close-codes.js';
 import { Refused } from '../../shared/error-mapping.js';
-import { type ClientMessageId, idText, parseMessageId } from '../../shared/message-id-text.js';
+import { type ClientMessageId, cursorText, parseMessageId } from '../../shared/message-id-text.js';
 import type { ConsumerSocket } from '../consumer-socket.js';
 import { membersOf } from '../renewal-frame.js';
 import { Responder } from '../responder.js';
 import type { SessionParts } from '../session-parts.js';
 import type { SessionHandler } from '../session-socket.js';
+import { ClientClock } from './client-clock.js';
+import { type MarksChange, PartitionMarks } from './partition-marks.js';
 
 const commandBytesMax = 4096;
-/** How the other brokers are told of a change. */
-const telling = { timeoutMs: 3000, attemptsMax: 5, pauseMs: 1000 };
 
 export interface InboxParts extends SessionParts {
   readonly subscription: string;
   readonly filter: string | undefined;
+  readonly query: ReadonlyMap<string, string>;
   /** It has no permits. It creates the subscription on every partition, gives it the token's filter, and keeps it from expiring. */
   readonly consumer: ConsumerSocket;
 }
@@ -32,28 +32,39 @@ export interface InboxParts extends SessionParts {
 export class InboxSocket implements SessionHandler {
   readonly isReady = true;
   readonly #parts: InboxParts;
-  readonly #asker: RequestContext;
   readonly #responder: Responder;
-  readonly #name: { readonly topic: string; readonly subscription: string };
-  readonly #sendMarks = coalesced(() => this.#readAndSend());
-  readonly #tellDevices = coalesced(() => this.#tell());
-  #watch: Watch | undefined;
-  #isChanged = false;
+  readonly #clientClock: ClientClock;
+  readonly #inbox: InboxSelection & { readonly inboxId: string };
+  /** The client understands `change` frames. */
+  readonly #takesChanges: boolean;
+  readonly #partitions = new Map<number, PartitionMarks>();
+  #layoutWatch: Watch | undefined;
+  #isStarted = false;
+  /** The client lacks changes, and needs all marks. */
+  #isBehind = true;
+  #isClosed = false;
 
   constructor(parts: InboxParts) {
-    const { broker, session, topic, subscription } = parts;
+    const { clock, random, subscription, filter, query } = parts;
     this.#parts = parts;
-    this.#asker = { broker, caller: session.caller, isOver: () => session.isEnded };
     this.#responder = new Responder(parts);
-    this.#name = { topic: partitionedTopicOf(topic).full, subscription };
+    this.#inbox = { subscription, filter, inboxId: `${random.u32()}.${random.u32()}.${random.u32()}` };
+    this.#takesChanges = query.get('changes') === 'true';
+    this.#clientClock = new ClientClock(clock);
+    this.#clientClock.observe(Number(query.get('sentAt')));
   }
 
   async open(how: Opening): Promise<string | undefined> {
-    const { broker, consumer } = this.#parts;
+    const { broker, consumer, topic, session } = this.#parts;
+    // A topic with too many partitions is refused before it gets the subscription.
+    await this.#storedTopic();
     const elsewhere = await consumer.open(how);
     if (elsewhere !== undefined) return elsewhere;
-    this.#watch = watchInbox(broker, this.#name, () => this.#changed());
-    this.#changed();
+    const refresh = (): void => {
+      this.#refresh().catch((error: Error) => session.close(closeCodes.serviceRestart, `the read marks cannot be read: ${error.message}`));
+    };
+    if (topic.partition === undefined) this.#layoutWatch = broker.partitionedTopics.watch(topic, refresh);
+    refresh();
     return undefined;
   }
 
@@ -70,88 +81,148 @@ export class InboxSocket implements SessionHandler {
   }
 
   writable(): void {
-    if (this.#isChanged) this.#changed();
+    if (this.#isStarted && this.#isBehind) this.#sendAll();
   }
 
   closed(): void {
-    this.#watch?.stop();
+    this.#isClosed = true;
+    this.#layoutWatch?.stop();
+    for (const marks of this.#partitions.values()) marks.close();
     this.#parts.consumer.closed();
   }
 
+  /** Null if a partition cannot tell. */
+  get #count(): number | null {
+    const counts = Array.from(this.#partitions.values(), ({ count }) => count);
+    const sum = counts.reduce<number>((total, count) => total + (count ?? 0), 0);
+    return sum < inboxLimits.unread && counts.includes(null) ? null : Math.min(sum, inboxLimits.unread);
+  }
+
+  #storedTopic(): Promise<StoredTopic> {
+    const { broker, session, topic } = this.#parts;
+    const context = {
+      broker,
+      // A renewal replaces the token.
+      get caller() {
+        return session.caller;
+      },
+    };
+    return StoredTopic.of(context, topic);
+  }
+
+  /** Brings the list of partitions up to date, and the marks of those that may have this message, or of all. */
+  async #refresh(id?: ClientMessageId): Promise<void> {
+    const { broker, clock } = this.#parts;
+    const topic = await this.#storedTopic();
+    if (this.#isClosed) return;
+    const present = new Set(topic.parts.map(numberOf));
+    for (const [partition, marks] of this.#partitions) {
+      if (present.has(partition)) continue;
+      marks.close();
+      marks.clear();
+      this.#partitions.delete(partition);
+    }
+    const hasUnreadCounts = (): boolean => broker.features.supports('unreadCounts');
+    const changed = (marks: PartitionMarks, change: MarksChange): void => this.#changed(marks, change);
+    for (const ref of topic.parts.filter((part) => !this.#partitions.has(numberOf(part))))
+      this.#partitions.set(numberOf(ref), new PartitionMarks({ clock, topic, ref, inbox: this.#inbox, hasUnreadCounts, changed }));
+    const stale = [...this.#partitions.values()].filter(({ ref, to }) => to === undefined || mayHave(ref, id));
+    await topic.each(stale, (marks) => marks.refresh());
+    if (this.#isStarted) return;
+    this.#isStarted = true;
+    this.#sendAll();
+  }
+
   /** A client that does not read gets one frame for all changes. */
-  #changed(): void {
+  #changed(marks: PartitionMarks, { unread, removed }: MarksChange): void {
     const { session } = this.#parts;
-    this.#isChanged = true;
-    if (session.isWritable)
-      this.#sendMarks().catch((error: Error) => session.close(closeCodes.serviceRestart, `the read marks cannot be read: ${error.message}`));
-  }
-
-  /** The marks precede each response. */
-  #respondTo({ type, messageId, context }: Record<string, unknown>): void {
-    void this.#responder.run(typeof context === 'object' ? undefined : context, async () => {
-      if (type === 'markRead' || type === 'markAllRead') await this.#mark(type === 'markRead' ? idIn(messageId) : undefined);
-      else if (type !== 'unread')
-        throw new Refused(400, `A command must be a JSON object of at most ${commandBytesMax} bytes whose type is markRead, markAllRead or unread`);
-      return { unread: await this.#sendMarks() };
-    });
-  }
-
-  async #mark(id: ClientMessageId | undefined): Promise<void> {
-    const { subscription, filter, topic: name } = this.#parts;
-    const topic = await StoredTopic.of(this.#asker, name);
-    const parts = topic.parts.filter((part) => (id?.partition ?? numberOf(part)) === numberOf(part));
-    try {
-      await topic.each(parts, (part) => topic.call(part, 'markRead', { subscription, id, filter }));
-    } catch (error) {
-      // The consumer is about to create it in a new partition.
-      throw topicErrors.SUBSCRIPTION_NOT_FOUND.is(error) ? new Refused(503, error.message) : error;
-    } finally {
-      this.#isChanged = true;
-      void this.#tellDevices();
+    if (!this.#isStarted) return;
+    if (this.#takesChanges && !this.#isBehind && session.isWritable) {
+      const change = { ...rangeOf([marks]), unread, delayed: this.#delaysOf([marks], unread), removed, count: this.#count };
+      session.send(JSON.stringify({ change }));
+    } else if (unread.length + removed.length > 0) {
+      this.#isBehind = true;
+      if (session.isWritable) this.#sendAll();
     }
   }
 
-  /** Resolves with the number of unread messages. */
-  async #readAndSend(): Promise<number> {
-    const { session, subscription, filter, topic } = this.#parts;
-    const isChanged = this.#isChanged;
-    this.#isChanged = false;
-    const walk = new HistoryWalk(await StoredTopic.of(this.#asker, topic), { filter, unreadIn: subscription });
-    const unread = (await walk.take(historyLimits.messages)).map(({ id, partition }) => idText(id, partition));
-    session.send(JSON.stringify({ marks: { from: cursorsText(walk.cursors), to: cursorsText(walk.ends), unread, isChanged } }));
-    return unread.length;
+  #sendAll(): void {
+    const { session, topic } = this.#parts;
+    const { user } = session.caller;
+    const tokenFilter = user && permissionOf(user, topic, 'consume')?.filter;
+    const all = [...this.#partitions.values()];
+    const unread = all.flatMap((marks) => [...marks.unread.keys()]);
+    const marks = { ...rangeOf(all), unread, delayed: this.#delaysOf(all), count: this.#count, tokenFilter, isChanged: this.#isBehind };
+    this.#isBehind = false;
+    session.send(JSON.stringify({ marks }));
   }
 
-  async #tell(): Promise<void> {
-    const { broker, clock } = this.#parts;
-    const { timeoutMs, attemptsMax, pauseMs } = telling;
-    const attempt = async (number: number, among?: readonly string[]): Promise<void> => {
-      const brokerIds = (await broker.liveBrokers()).filter((id) => among?.includes(id) !== false);
-      const outcomes = await broker.cluster.everywhere({}, { brokerIds, timeoutMs }).call('marksChanged', this.#name);
-      const failed = outcomes.flatMap((outcome) => ('error' in outcome ? outcome.brokerId : []));
-      if (failed.length > 0 && number < attemptsMax) clock.after(pauseMs, () => void attempt(number + 1, failed).catch(() => {}));
-    };
-    // A device that is not told catches up with its next command or connection.
-    await attempt(1).catch(() => {});
+  /** The time until each delayed message is due. */
+  #delaysOf(partitions: readonly PartitionMarks[], among?: readonly string[]): Record<string, number> {
+    const nowMs = this.#parts.clock.monoMs();
+    const delays: Record<string, number> = {};
+    for (const { unread } of partitions)
+      for (const id of among ?? unread.keys()) {
+        const dueMs = unread.get(id);
+        if (dueMs !== undefined) delays[id] = Math.max(1, Math.ceil(dueMs - nowMs));
+      }
+    return delays;
   }
+
+  /** The marks precede each response. */
+  #respondTo({ type, messageId, context, sentAt, calledAt }: Record<string, unknown>): void {
+    this.#clientClock.observe(sentAt);
+    const calledMs = this.#clientClock.ownTime(calledAt);
+    void this.#responder.run(typeof context === 'object' ? undefined : context, async () => {
+      const id = type === 'markRead' ? idIn(messageId) : undefined;
+      if (type === 'markRead' || type === 'markAllRead') await this.#mark(id, calledMs);
+      else if (type !== 'unread')
+        throw new Refused(400, `A command must be a JSON object of at most ${commandBytesMax} bytes whose type is markRead, markAllRead or unread`);
+      await this.#refresh(id);
+      if (this.#isBehind || !this.#takesChanges) this.#sendAll();
+      const unread = this.#count;
+      if (unread === null && type === 'unread')
+        throw new Refused(409, `An inbox cannot count beyond ${inboxLimits.delayed} notifications that are not due yet`);
+      return { unread };
+    });
+  }
+
+  async #mark(id: ClientMessageId | undefined, calledMs: number): Promise<void> {
+    const { broker, clock, subscription, topic: name } = this.#parts;
+    const topic = await this.#storedTopic();
+    const request = {
+      ...this.#inbox,
+      id,
+      // The call may have to wait for a topic that moves.
+      get ageMs() {
+        return clock.monoMs() - calledMs;
+      },
+    };
+    const parts = topic.parts.filter((part) => mayHave(part, id));
+    try {
+      await topic.each(parts, (part) => topic.call(part, 'markRead', request));
+    } catch (error) {
+      // The consumer is about to create it in a new partition.
+      throw topicErrors.SUBSCRIPTION_NOT_FOUND.is(error) ? new Refused(503, error.message) : error;
+    }
+    if (broker.features.supports('unreadCounts')) return;
+    const everywhere = broker.cluster.everywhere({}, { timeoutMs: 3000 });
+    everywhere.call('marksChanged', { topic: partitionedTopicOf(name).full, subscription }).catch(() => {});
+  }
+}
+
+function mayHave(part: TopicRef, id: ClientMessageId | undefined): boolean {
+  return (id?.partition ?? numberOf(part)) === numberOf(part);
+}
+
+function rangeOf(partitions: readonly PartitionMarks[]): Record<'from' | 'to', string> {
+  const textOf = (edge: 'from' | 'to'): string =>
+    partitions.flatMap(({ [edge]: cursor, ref }) => (cursor === undefined ? [] : cursorText(cursor, numberOf(ref)))).join(',');
+  return { from: textOf('from'), to: textOf('to') };
 }
 
 function idIn(text: unknown): ClientMessageId {
   const id = typeof text === 'string' ? parseMessageId(text) : undefined;
   if (id?.kind !== 'position' || id.position.written?.isGap) throw new Refused(400, `messageId must be ${messageIdForms}`);
   return id.position;
-}
-
-/** Each call gets the result of a run that begins after it. Calls share a run while another one is in progress. */
-function coalesced<T>(run: () => Promise<T>): () => Promise<T> {
-  let last: Promise<unknown> = Promise.resolve();
-  let next: Promise<T> | undefined;
-  return () => {
-    next ??= last.then(() => {
-      next = undefined;
-      return run();
-    });
-    last = next.catch(() => {});
-    return next;
-  };
 }

@@ -1,0 +1,137 @@
+import { comparePositions } from '@daybook/proto';
+import type { Timer } from '@daybook/runtime';
+import type { BodyOf } from '../../common/contract/calls.js';
+import { type InboxCalls, type InboxSelection, inboxLimits, type UnreadChanges } from '../../common/contract/history.js';
+import type { Caller, MessageIds } from '../../common/contract/topic.js';
+import { cursorAfter } from '../../features/subscriptions/reading/scanned-messages.js';
+import { lastStable } from '../../storage/visibility.js';
+import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
+import { inReadSlot, type ReadParts } from './history-calls.js';
+import { filterFor, PartitionHistory, type UnreadMessage } from './partition-history.js';
+import { UnreadList, type UnreadListParts } from './unread-list.js';
+
+/** Well below the time limit of a call between brokers. */
+const waitMaxMs = 40_000;
+const unusedMaxMs = 60_000;
+/** A younger request covers all that is stored, whatever the clocks of earlier owners have stamped. */
+const promptMs = 20;
+
+/** Keeps the unread messages of the open inboxes of this broker's topics, and sets their read marks. */
+export class InboxService {
+  readonly #parts: ReadParts;
+  /** By topic and inbox. */
+  readonly #lists = new Map<string, { readonly list: UnreadList; readonly expiry: Timer }>();
+
+  constructor(parts: ReadParts, stop: AbortSignal) {
+    this.#parts = parts;
+    stop.addEventListener('abort', () => {
+      for (const key of this.#lists.keys()) this.#close(key);
+    });
+  }
+
+  calls(topic: PersistentTopic, caller: Caller): InboxCalls {
+    const keyOf = (inboxId: string | undefined): string => `${inboxId} ${topic.name.full}`;
+    return {
+      unreadChanges: (request) => this.#changes(topic, caller, keyOf(request.inboxId), request),
+      awaitUnreadChanges: ({ inboxId }) => this.#awaitChanges(keyOf(inboxId)),
+      closeInbox: async ({ inboxId }) => this.#close(keyOf(inboxId)),
+      markRead: async (request) => {
+        const { subscription, id } = request;
+        if (id === undefined) return this.#markAll(topic, caller, keyOf(request.inboxId), request);
+        return mark(topic, subscription, await this.#read(topic, caller, (history) => history.entriesOf(id)));
+      },
+    };
+  }
+
+  #read<T>(topic: PersistentTopic, caller: Caller, read: (history: PartitionHistory) => Promise<T>): Promise<T> {
+    return inReadSlot(this.#parts, topic.name, caller, (work) => read(new PartitionHistory(topic, work, caller)));
+  }
+
+  #listParts(topic: PersistentTopic, caller: Caller, { subscription, filter }: InboxSelection): UnreadListParts {
+    return { clock: this.#parts.clock, topic, marks: topic.subscriptions.find(subscription)?.cursor, filter: filterFor(topic, caller, filter) };
+  }
+
+  async #changes(topic: PersistentTopic, caller: Caller, key: string, request: BodyOf<InboxCalls['unreadChanges']>): Promise<UnreadChanges | null> {
+    const parts = this.#listParts(topic, caller, request);
+    const known = this.#lists.get(key)?.list;
+    const list = known?.isFor(parts) && known.version === request.version ? known : new UnreadList(parts);
+    this.#keep(key, list);
+    // A call that overtakes this one starts a new list.
+    list.version = -1;
+    const isComplete = await this.#fill(topic, caller, list, request);
+    list.version = request.version;
+    list.checkToken(caller);
+    const changes = isComplete && list.isFor(parts) ? list.takeChanges() : null;
+    if (changes !== null) list.version++;
+    return changes;
+  }
+
+  /** Reads at most one step in each direction. False if more is to be read. */
+  async #fill(topic: PersistentTopic, caller: Caller, list: UnreadList, request: InboxSelection): Promise<boolean> {
+    const selection = { filter: request.filter, unreadIn: request.subscription };
+    list.skipOthers();
+    if (comparePositions(list.to, cursorAfter(lastStable(topic.log))) < 0) {
+      const step = await this.#read(topic, caller, (history) => history.unread(selection, 'forward', list.to, inboxLimits.unread));
+      list.addNewer(step);
+      if (step.cursor !== undefined) return false;
+    }
+    const { from, missingCount } = list;
+    if (from !== undefined && missingCount > 0)
+      list.addOlder(await this.#read(topic, caller, (history) => history.unread(selection, 'backward', from, missingCount)));
+    return list.missingCount === 0;
+  }
+
+  async #awaitChanges(key: string): Promise<boolean> {
+    const list = this.#lists.get(key)?.list;
+    if (list === undefined) return true;
+    this.#keep(key, list);
+    return list.awaitChanges(waitMaxMs);
+  }
+
+  /** What the inbox has listed needs no reading. Each further step gives up its slot, and is stored. */
+  async #markAll(topic: PersistentTopic, caller: Caller, key: string, request: BodyOf<InboxCalls['markRead']>): Promise<void> {
+    const { subscription, filter, ageMs = 0 } = request;
+    const calledMs = Math.ceil(this.#parts.clock.wallMs() - ageMs);
+    const markOld = (messages: readonly UnreadMessage[]): Promise<void> => {
+      const old = messages.filter(({ dueMs, storedAtMs }) => dueMs <= calledMs && (ageMs <= promptMs || storedAtMs <= calledMs));
+      return mark(
+        topic,
+        subscription,
+        old.flatMap(({ id, chunks }) => [...chunks, id]),
+      );
+    };
+    const known = this.#lists.get(key)?.list;
+    known?.skipOthers();
+    const end = cursorAfter(lastStable(topic.log));
+    const list = known?.isFor(this.#listParts(topic, caller, request)) && comparePositions(known.to, end) >= 0 ? known : undefined;
+    let from = list === undefined ? end : list.from;
+    await markOld(list?.messages ?? []);
+    while (from !== undefined) {
+      const start = from;
+      const step = await this.#read(topic, caller, (history) =>
+        history.unread({ filter, unreadIn: subscription }, 'backward', start, inboxLimits.unread),
+      );
+      await markOld(step.messages);
+      from = step.cursor;
+    }
+  }
+
+  #keep(key: string, list: UnreadList): void {
+    const earlier = this.#lists.get(key);
+    earlier?.expiry.cancel();
+    if (earlier?.list !== list) earlier?.list.close();
+    this.#lists.set(key, { list, expiry: this.#parts.clock.after(unusedMaxMs, () => this.#close(key)) });
+  }
+
+  #close(key: string): void {
+    const { list, expiry } = this.#lists.get(key) ?? {};
+    expiry?.cancel();
+    list?.close();
+    this.#lists.delete(key);
+  }
+}
+
+function mark(topic: PersistentTopic, subscription: string, ids: readonly MessageIds[]): Promise<void> {
+  topic.assertOpen();
+  return topic.subscriptions.get(subscription).commit(ids.map((message) => ({ message, isCumulative: false })));
+}

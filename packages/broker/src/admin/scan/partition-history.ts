@@ -1,0 +1,153 @@
+import { comparePositions, type Position } from '@daybook/proto';
+import { gapBefore, type HistoryMatch, type HistoryRequest, type HistoryStep, idBefore, type Selection } from '../../common/contract/history.js';
+import { type ScanCursor, type ScanDirection, scanLimits } from '../../common/contract/scan.js';
+import type { Caller, MessageIds } from '../../common/contract/topic.js';
+import { userOf } from '../../common/contract/work.js';
+import { type MessageFilter, Subject } from '../../common/filters/message-filter.js';
+import type { UnpackWork } from '../../common/payloads/unpack.js';
+import { checkLetterAccess } from '../../features/dead-letters/letter-access.js';
+import {
+  cursorAfter,
+  MessageReader,
+  type ScannedMessage,
+  type ScanRange,
+  type ScanStep,
+} from '../../features/subscriptions/reading/scanned-messages.js';
+import { wantedFilter } from '../../features/subscriptions/subscription-filter.js';
+import type { Cursor } from '../../storage/managed-ledger-api.js';
+import { lastStable } from '../../storage/visibility.js';
+import { checkOwnId } from '../../topics/base/foreign-ids.js';
+import { withBatchSize } from '../../topics/base/start-position.js';
+import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
+import { idOf, matchOf } from './scan-formats.js';
+
+/** A step for an inbox examines so many messages, so that it soon gives up its slot. */
+const unreadStepMessages = 400;
+/** A few large batches may fill a step. */
+const unreadFirstEntries = 16;
+
+export interface UnreadMessage {
+  readonly id: MessageIds;
+  /** The leading chunks, which are marked with it. */
+  readonly chunks: readonly Position[];
+  readonly storedAtMs: number;
+  /** 0 without a delay. */
+  readonly dueMs: number;
+}
+
+export interface UnreadStep extends Pick<HistoryStep, 'cursor' | 'end'> {
+  /** In the order of the walk. */
+  readonly messages: readonly UnreadMessage[];
+}
+
+/** The caller's own filter together with that of its token. */
+export function filterFor({ name }: PersistentTopic, caller: Caller, own: string | undefined): MessageFilter | undefined {
+  const wanted = wantedFilter(name, { caller, filter: own });
+  return typeof wanted === 'object' ? wanted : undefined;
+}
+
+/** Reads what a reader of the caller would receive. */
+export class PartitionHistory {
+  readonly #topic: PersistentTopic;
+  readonly #caller: Caller;
+  readonly #reader: MessageReader;
+
+  constructor(topic: PersistentTopic, work: UnpackWork, caller: Caller) {
+    checkLetterAccess(topic, caller, 'consume');
+    this.#topic = topic;
+    this.#caller = caller;
+    this.#reader = new MessageReader(topic.log, work);
+  }
+
+  async step(request: HistoryRequest): Promise<HistoryStep> {
+    const { log, name } = this.#topic;
+    const { cursor: from, count, bytesMax, partitions } = request;
+    // A cursor at the start of a ledger may be that of an empty one which the log has dropped.
+    if (from.ledgerId !== Number.MAX_SAFE_INTEGER && (from.entryId > 0 || from.index > 0)) checkOwnId(log, name.full, from);
+    const { cost } = this.#reader;
+    const end = cursorAfter(lastStable(log));
+    const matches: HistoryMatch[] = [];
+    const result = (cursor?: ScanCursor): HistoryStep => ({ matches, cursor, end, scannedCount: cost.messages });
+    let bytes = 0;
+    for await (const step of this.#steps(request, { direction: 'backward', from, expectedCount: count, upTo: idBefore(end) })) {
+      for (const scanned of step.messages) {
+        const match = matchOf(scanned, finite(step.storedAtMs as number), name.partition, bytesMax);
+        bytes += match.bytes;
+        if (matches.push(match) === count || bytes >= (bytesMax ?? Number.POSITIVE_INFINITY)) return result(gapBefore(match.id));
+      }
+      if (this.#reader.isSpent(partitions)) return result(step.cursor);
+    }
+    return result();
+  }
+
+  /** One bounded step of a walk over what a subscription has not acknowledged. It ends with `count` messages or a few more. */
+  async unread(selection: Selection, direction: ScanDirection, from: ScanCursor, count: number): Promise<UnreadStep> {
+    const { log, subscriptions } = this.#topic;
+    const upTo = lastStable(log);
+    const messages: UnreadMessage[] = [];
+    const result = (cursor?: ScanCursor): UnreadStep => ({ messages, cursor, end: cursorAfter(upTo) });
+    for await (const step of this.#steps(selection, { direction, from, expectedCount: Math.min(count, unreadFirstEntries), upTo })) {
+      for (const scanned of step.messages) {
+        const chunks = scanned.stored.slice(0, -1).map(({ position }) => position);
+        const dueMs = subscriptions.limits.isDelaying ? (scanned.metadata.deliverAtMs ?? 0) : 0;
+        messages.push({ id: idOf(scanned), chunks, storedAtMs: step.storedAtMs as number, dueMs });
+      }
+      if (messages.length >= count || this.#reader.isSpent(scanLimits.scannedMessages / unreadStepMessages)) return result(step.cursor);
+    }
+    return result();
+  }
+
+  async *#steps({ filter: own, unreadIn }: Selection, range: Omit<ScanRange, 'after'>): AsyncGenerator<ScanStep> {
+    const { log, subscriptions, storage } = this.#topic;
+    const filter = filterFor(this.#topic, this.#caller, own);
+    // Nothing is marked in a partition that the subscription has not reached yet.
+    const marks = unreadIn === undefined ? undefined : subscriptions.find(unreadIn)?.cursor;
+    const isSkipped = marks && ((position: Position): boolean => marks.isAcknowledged(position));
+    for await (const step of this.#reader.steps({
+      ...range,
+      after: marks?.markDelete ?? log.beforeFirst,
+      only: { index: storage.index, required: filter?.required ?? [], user: userOf(this.#caller), isSkipped },
+      accepts: filter && ((metadata) => filter.matches(new Subject(metadata))),
+    })) {
+      const forReaders = step.messages.filter(({ metadata }) => metadata.onlyForSubscription === undefined);
+      const isRead = readIn(marks);
+      yield { ...step, messages: forReaders.filter((scanned) => !isRead(idOf(scanned))) };
+    }
+  }
+
+  /** What acknowledges this message. The log decides on the size of its batch, and on its chunks. */
+  async entriesOf(id: MessageIds): Promise<MessageIds[]> {
+    const { log } = this.#topic;
+    const position = { ledgerId: id.ledgerId, entryId: id.entryId };
+    if (log.ledger(id.ledgerId) === undefined || log.countBetween(idBefore(gapBefore(position)), lastStable(log)) === 0) return [];
+    const own = await withBatchSize(log, { ...id, batchSize: 0 });
+    if (own.batchIndexes !== undefined) return own.batchIndexes.every((index) => index < (own.batchSize ?? 0)) ? [own] : [];
+    const range = { from: gapBefore(position), after: log.beforeFirst, upTo: position };
+    for await (const { messages } of this.#reader.steps({ direction: 'forward', ...range }))
+      return messages[0]?.batchIndex === -1 ? idsOf(messages[0]) : [position];
+    return [];
+  }
+}
+
+/** Tests ids for a mark, and unpacks the marks of a batch only once. The result is valid for this turn. */
+export function readIn(marks: Cursor | undefined): (id: MessageIds) => boolean {
+  let batch: { readonly position: Position; readonly read: ReadonlySet<number> } | undefined;
+  return (id) => {
+    const index = id.batchIndexes?.[0];
+    if (marks?.isAcknowledged(id)) return true;
+    if (marks === undefined || index === undefined) return false;
+    if (batch === undefined || comparePositions(batch.position, id) !== 0)
+      batch = { position: id, read: new Set(marks.acknowledgedPart(id, id.batchSize ?? 0)) };
+    return batch.read.has(index);
+  };
+}
+
+/** With those of its leading chunks. */
+function idsOf(scanned: ScannedMessage): MessageIds[] {
+  return [...scanned.stored.slice(0, -1).map(({ position }) => position), idOf(scanned)];
+}
+
+/** An entry without a stamp in an open ledger has no time yet, and JSON has no infinity. */
+export function finite(timeMs: number): number {
+  return Math.min(timeMs, Number.MAX_SAFE_INTEGER - 1);
+}
