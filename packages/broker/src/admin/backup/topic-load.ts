@@ -173,6 +173,7 @@ async function restoreCursor({ log, compaction }: PersistentTopic, state: Cursor
     cursor.acknowledgePart(positionOf(entry), indexesExcept(size, pending), size);
   }
   skipAborted(log, cursor);
+  for (const [name, record] of state.attempts ?? []) cursor.setRecord(name, JSON.stringify(record));
   await cursor.setNotes(new Map(state.notes));
 }
 

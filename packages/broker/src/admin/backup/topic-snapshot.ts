@@ -6,6 +6,7 @@ import { coordinatorOf, type Transactions } from '../../common/contract/transact
 import { compactionWantedKey } from '../../features/compaction/compaction.js';
 import { deletedSubscriptionsKey } from '../../features/replication/deleted-subscriptions.js';
 import { userMark } from '../../features/subscriptions/base/subscription-id.js';
+import { failuresIn } from '../../features/subscriptions/books/stored-attempts.js';
 import { baselineOf } from '../../features/subscriptions/reading/view-position.js';
 import { generationKey, replicatedMark } from '../../features/subscriptions/replication-role.js';
 import { incarnationKey, isReplicatorCursor } from '../../storage/cursor-kinds.js';
@@ -61,6 +62,7 @@ function stateOf(cursor: LogCursor): CursorState {
           ([key]) => [replicatedMark, generationKey, userMark].includes(key) || (key === keepsTrimmedKey && baselineOf(cursor) !== undefined),
         ),
     notes: name === deadLetterCursor ? [] : [...notes],
+    attempts: failuresIn(cursor),
   };
 }
 

@@ -1,6 +1,7 @@
 import type { Position, TopicName } from '@daybook/proto';
 import { defineErrors } from '@daybook/runtime';
 import type { StoredEntry } from '../../storage/managed-ledger-api.js';
+import type { AttemptsRecord } from './jobs.js';
 
 export const backupErrors = defineErrors('BACKUP', {
   NOT_FOUND: { retry: 'never', text: (location: string, what: string) => `${location} has no ${what}` },
@@ -62,6 +63,8 @@ export interface CursorState {
   /** The values are 64-bit integers. */
   readonly properties: TextPairs;
   readonly notes: TextPairs;
+  /** The failed jobs, by the names of their records. Backups of 0.6.0 have none. */
+  readonly attempts?: readonly (readonly [name: string, record: AttemptsRecord])[] | undefined;
 }
 
 export interface TopicStart {

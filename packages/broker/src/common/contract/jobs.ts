@@ -107,3 +107,19 @@ export type WorkerNotice =
       readonly key?: string | undefined;
       readonly serial?: number | undefined;
     };
+
+/** Persisted as JSON, in the cursor's record `LEDGER:ENTRY` or `LEDGER:ENTRY:INDEX`. */
+export interface AttemptsRecord {
+  /** The failures so far. */
+  readonly count?: number | undefined;
+  readonly reason?: string | undefined;
+  readonly isFinal?: boolean | undefined;
+  /** No other attempt begins before this time of the wall clock: the end of a retry delay or of an extension. */
+  readonly untilMs?: number | undefined;
+  /** The time is the end of an extension. */
+  readonly isExtended?: true | undefined;
+  /** Set if the later messages of this key wait for the job. */
+  readonly key?: string | undefined;
+  /** Of its batch. */
+  readonly size?: number | undefined;
+}

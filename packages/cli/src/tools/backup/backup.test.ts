@@ -171,6 +171,18 @@ t.test('a restored compacted subscription misses no key of a batch, and no tombs
   );
 });
 
+t.test('a restored job keeps its count, its reason and its retry delay', async (t) => {
+  const { from, to, backUp, restore } = await setUp(t);
+  const consumer = await from.client.consumer('work', 's', { type: 'Shared', retryDelayMs: 600_000 });
+  await from.publish('work', entries('poison'));
+  void consumer.run(() => assert.fail('busy'), { onError: () => {} });
+  const jobsOf = async ({ admin }) => (await admin.get(`${topics}/work/subscription/s/jobs`)).jobs;
+  await until(async () => (await jobsOf(from))[0]?.state === 'retrying');
+  await backUp();
+  await restore();
+  t.match(await jobsOf(to), [{ state: 'retrying', reason: /busy/ }]);
+});
+
 t.test('restored dead letters can be redriven', async (t) => {
   const { from, to, backUp, restore } = await setUp(t);
   const consumer = await from.client.consumer('work', 's', { type: 'Shared', retryDelayMs: 0, deadLetters: { maxRetries: 1, topic: 'failed' } });

@@ -117,7 +117,15 @@ export class Books {
     return this.pending.count + this.redelivery.count + this.#leaving.size + (this.#split?.batches.size ?? 0);
   }
 
-  /** Nothing is known of any entry except who holds it, and each takes one slot. */
+  /** As {@link count}, but a split batch counts with its open messages. It visits all of those batches. */
+  countMessages(): number {
+    let { count } = this;
+    this.#split?.batches.forEach((_, { open }) => {
+      count += open.size;
+    });
+    return count;
+  }
+
   get heldCount(): number {
     return this.#levels.reduce((sum, { pending }) => sum + pending.count, 0);
   }

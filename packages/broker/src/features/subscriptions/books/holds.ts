@@ -1,7 +1,7 @@
 import type { Position } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
 import type { MessageRef } from '../../../common/contract/dead-letters.js';
-import type { Attempt } from '../../../common/contract/jobs.js';
+import type { Attempt, AttemptsRecord } from '../../../common/contract/jobs.js';
 import { refText } from '../../../common/payloads/letter-format.js';
 import type { Cursor } from '../../../storage/managed-ledger-api.js';
 import type { Consumer } from '../base/consumer.js';
@@ -10,11 +10,12 @@ import type { Dispatcher } from '../dispatchers/dispatcher.js';
 import type { KeyLanes } from './key-lanes.js';
 import type { Redelivery } from './redelivery.js';
 import { keyOf, splitMessagesMax } from './split-batches.js';
-import { type AttemptsRecord, ownReasons, type StoredAttempts } from './stored-attempts.js';
+import { ownReasons, type StoredAttempts } from './stored-attempts.js';
 import type { Unacked } from './unacked.js';
 
 /** Workers may claim so many messages that this owner has not read, which bounds the memory that they can cause. */
 const unreadClaimsMax = 2_000_000;
+const recountPauseMs = 1000;
 
 /** The part of `Books` that holds need. */
 export interface HeldBooks {
@@ -23,6 +24,7 @@ export interface HeldBooks {
   readonly pending: PendingAcks<Consumer>;
   readonly redelivery: Redelivery<Consumer>;
   readonly dispatcher: Dispatcher | undefined;
+  countMessages(): number;
   enter(ref: MessageRef): Unacked | undefined;
   levelOf(ref: MessageRef): Unacked;
   splitHeld(position: Position): void;
@@ -37,7 +39,9 @@ export class Holds {
   readonly #books: HeldBooks;
   readonly #cursor: Cursor;
   readonly #clock: Clock;
+  /** An upper bound, because settled claims are taken out only by a recount. */
   #unreadClaimsCount: number = 0;
+  #recountMs: number = 0;
 
   constructor(books: HeldBooks, cursor: Cursor, clock: Clock) {
     this.#books = books;
@@ -70,10 +74,7 @@ export class Holds {
     // A batch that cannot be split is held as a whole.
     if (this.#books.pending.has(position))
       return this.#books.pending.holderOf(position) === consumer && count === this.#books.redelivery.countOf(position);
-    if (!this.#books.has(position) && !this.#books.isSplit(position)) {
-      this.#unreadClaimsCount += Math.min(ref.batch?.size ?? 1, splitMessagesMax);
-      if (this.#unreadClaimsCount > unreadClaimsMax) return false;
-    }
+    if (!this.#books.has(position) && !this.#books.isSplit(position) && !this.#admitsUnread(ref)) return false;
     const isOtherShape =
       ref.batch === undefined ? this.#books.isSplit(position) : ref.batch.size > splitMessagesMax || this.#books.redelivery.isWaiting(position);
     const level =
@@ -91,6 +92,17 @@ export class Holds {
     level.pending.add(own, level.pending.open(consumer, undefined));
     this.#books.dispatcher?.gave?.(position, consumer);
     this.#books.lanes.took(ref, key);
+    return true;
+  }
+
+  #admitsUnread({ batch }: MessageRef): boolean {
+    const count = Math.min(batch?.size ?? 1, splitMessagesMax);
+    if (this.#unreadClaimsCount + count > unreadClaimsMax && this.#clock.monoMs() >= this.#recountMs) {
+      this.#unreadClaimsCount = Math.min(this.#unreadClaimsCount, this.#books.countMessages());
+      this.#recountMs = this.#clock.monoMs() + recountPauseMs;
+    }
+    if (this.#unreadClaimsCount + count > unreadClaimsMax) return false;
+    this.#unreadClaimsCount += count;
     return true;
   }
 

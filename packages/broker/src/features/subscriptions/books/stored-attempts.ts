@@ -1,5 +1,6 @@
 import type { EntryId, LedgerId, Position } from '@daybook/proto';
 import type { MessageRef } from '../../../common/contract/dead-letters.js';
+import type { AttemptsRecord } from '../../../common/contract/jobs.js';
 import { cutReason, refText } from '../../../common/payloads/letter-format.js';
 import type { Cursor } from '../../../storage/managed-ledger-api.js';
 import { PositionMap } from '../base/position-map.js';
@@ -18,23 +19,7 @@ export const reasonsLengthMax = 1_000_000;
 const shortReasonLength = 100;
 const wholeEntry = -1;
 
-/** Persisted as JSON, in the cursor's record `LEDGER:ENTRY` or `LEDGER:ENTRY:INDEX`. */
-export interface AttemptsRecord {
-  /** The failures so far. */
-  readonly count?: number | undefined;
-  readonly reason?: string | undefined;
-  readonly isFinal?: boolean | undefined;
-  /** No other attempt begins before this time of the wall clock: the end of a retry delay or of an extension. */
-  readonly untilMs?: number | undefined;
-  /** The time is the end of an extension. */
-  readonly isExtended?: true | undefined;
-  /** Set if the later messages of this key wait for the job. */
-  readonly key?: string | undefined;
-  /** Of its batch. */
-  readonly size?: number | undefined;
-}
-
-const recordName = /^(\d+):(\d+)(?::(\d+))?$/;
+export const recordName = /^(\d+):(\d+)(?::(\d+))?$/;
 
 /** The records of the jobs that have failed or were extended. Each is kept until its message is acknowledged. */
 export class StoredAttempts {
@@ -112,4 +97,12 @@ export class StoredAttempts {
 
 function refOf({ ledgerId, entryId }: Position, index: number, { size = 0 }: AttemptsRecord): MessageRef {
   return index === wholeEntry ? { ledgerId, entryId } : { ledgerId, entryId, batch: { index, size } };
+}
+
+/** What a backup keeps. An extension is left out, because its worker does not follow into the restored cluster. */
+export function failuresIn({ records }: Cursor): [name: string, record: AttemptsRecord][] {
+  return [...records].flatMap(([name, value]) => {
+    const { isExtended, untilMs, ...record }: AttemptsRecord = recordName.test(name) ? JSON.parse(value) : {};
+    return record.count ? [[name, isExtended ? record : { ...record, untilMs }]] : [];
+  });
 }

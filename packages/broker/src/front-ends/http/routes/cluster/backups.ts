@@ -4,6 +4,7 @@ import { decodePage, decodePayloads, encodePage } from '../../../../admin/backup
 import { backupErrors } from '../../../../common/contract/backups.js';
 import type { Rule } from '../../../../common/contract/gate.js';
 import { withReadMemory } from '../../../../common/memory/message-memory.js';
+import { recordName } from '../../../../features/subscriptions/books/stored-attempts.js';
 import { type Answer, jsonAnswer, noContent } from '../../answer.js';
 import type { Call } from '../../call.js';
 import { atOwner, type RouteSchema, type Routes } from '../../route.js';
@@ -24,6 +25,7 @@ function requestShapes() {
     .transform((text) => text.split(':').map(Number))
     .transform(([ledgerId, entryId]) => ({ ledgerId, entryId }) as Position);
   const ids = z.object({ ledgerId: z.int().min(-1), entryId: z.int().min(-1) }).transform((given) => given as Position);
+  const failure = z.object({ count, reason: z.string(), isFinal: z.boolean(), untilMs: z.number(), key: z.string(), size: count }).partial();
   const cursor = z.object({
     name: z.string().min(1),
     markDelete: ids,
@@ -31,6 +33,7 @@ function requestShapes() {
     batches: z.array(z.tuple([ids, z.array(count.max(batchMessagesMax))])),
     properties: numberPairs,
     notes: pairs,
+    attempts: z.array(z.tuple([z.string().regex(recordName), failure])).optional(),
   });
   const ledgerId = count.max(2 ** 53 - 2 ** 45);
   return {
