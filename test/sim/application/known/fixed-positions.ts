@@ -1,8 +1,20 @@
-import type { Program } from '../program.js';
+import type { Program, Step } from '../program.js';
 import { program, step } from './fixed.js';
 
 const reader = { name: 'reader1', device: 'web1', variant: 'earliest', number: 0, way: 'loop', restMs: 0 };
 const message = { device: 'acmeServer2', keys: ['ann', 'cy'], color: 'red' };
+
+function awayWhilePruned(meanwhile: readonly Step[]): Program {
+  return program('scalable', [
+    step('read', reader),
+    step('send', message),
+    step('resume', { ...reader, awayMs: -1 }),
+    step('split', { number: 0 }),
+    ...meanwhile,
+    step('trim', { durationMs: 0 }, 500),
+    step('minutes-pass'),
+  ]);
+}
 
 /** Programs that showed a fault of a reader's start, position or notices. */
 export const fixedPositionFaults: Readonly<Record<string, Program>> = {
@@ -50,4 +62,11 @@ export const fixedPositionFaults: Readonly<Record<string, Program>> = {
   "a seek to a message of a scalable topic skips later ones if its producer's clock was ahead": program('scalable', [
     step('seek-wrong-clock', { variant: 'ahead' }),
   ]),
+  'a reader that had everything when it left gets the event gap, once the segment of its last message is pruned': awayWhilePruned([]),
+  'a reader that has left gets no gap for the messages of a pruned child segment': awayWhilePruned([
+    step('send', message, 500),
+    step('split', { number: 0 }, 500),
+    step('split', { number: 2 }, 500),
+  ]),
+  'a seek to a deleted date reports no gap': program('scalable', [step('seek-gap', { variant: 'date' })]),
 };

@@ -9,6 +9,7 @@ import { operatorKinds } from './consuming/operator.js';
 import { streamAnswer } from './consuming/recipes/stream-answer.js';
 import { transform } from './consuming/recipes/transform.js';
 import { consumerRules } from './consuming/rules.js';
+import { seekGaps } from './consuming/seek-gaps.js';
 import { sendJobs } from './consuming/send-jobs.js';
 import { wrongClockSeek } from './consuming/wrong-clocks.js';
 
@@ -27,4 +28,5 @@ export const consumingKinds: readonly StepKind[] = [
   lateAnswers,
   fairQueues,
   wrongClockSeek,
+  seekGaps,
 ];

@@ -11,6 +11,7 @@ import type { UserConnection } from '../shared/connected-users.js';
 import { closedEvent, retryField } from '../shared/event-request.js';
 import { octets } from '../websocket/answer-frames.js';
 import type { WebSocketLimits } from '../websocket/limits.js';
+import type { EventReader } from './event-reader.js';
 
 export interface StreamHost {
   readonly clock: Clock;
@@ -24,15 +25,6 @@ const gapEvent = 'event: gap\ndata: {}\n\n';
 /** What waits for a client is written in pieces, so that the memory budget sees it move. */
 const pieceBytes = 256 * 1024;
 
-/** What writes a stream's events. */
-export interface StreamReader {
-  /** The connection has taken all events so far. */
-  written(): void;
-  /** The stream has room again. */
-  writable(): void;
-  close(): void;
-}
-
 /** The body of one response with server-sent events: one write for each turn, back-pressure, heartbeats and one end. */
 export class EventStream implements UserConnection {
   readonly caller: Caller;
@@ -40,7 +32,7 @@ export class EventStream implements UserConnection {
   isEnded = false;
   /** Called once, when it ends. */
   onEnded: (() => void) | undefined;
-  reader: StreamReader | undefined;
+  reader: EventReader | undefined;
   readonly #host: StreamHost;
   readonly #socket: Socket;
   #response: ServerResponse | undefined;
