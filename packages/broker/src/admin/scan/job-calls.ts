@@ -4,11 +4,12 @@ import { authErrors } from '../../common/contract/auth-errors.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { JobCalls } from '../../common/contract/jobs.js';
 import type { Caller, MessageIds } from '../../common/contract/topic.js';
-import { type MessageFilter, Subject } from '../../common/filters/message-filter.js';
+import type { MessageFilter } from '../../common/filters/message-filter.js';
 import { isLeadingChunk } from '../../common/payloads/chunks.js';
 import type { UnpackWork } from '../../common/payloads/unpack.js';
 import { checkLetterAccess } from '../../features/dead-letters/letter-access.js';
 import { EntryDelivery } from '../../features/subscriptions/base/consumer.js';
+import { anyEntry } from '../../features/subscriptions/reading/log-walk.js';
 import { MessageReader } from '../../features/subscriptions/reading/scanned-messages.js';
 import { imposedFilter } from '../../features/subscriptions/subscription-filter.js';
 import { justBefore, positionText, precedesTrimmed } from '../../storage/managed-ledger-api.js';
@@ -47,7 +48,7 @@ export function jobCalls(parts: ReadParts, topic: PersistentTopic, caller: Calle
 
 /** Undefined if the message is not for this subscription, or has just been trimmed. */
 async function findJob(
-  { log, name, subscriptions }: PersistentTopic,
+  { log, name, subscriptions, storage }: PersistentTopic,
   work: UnpackWork,
   caller: Caller,
   { subscription, position, batchIndex }: Cancellation,
@@ -56,12 +57,12 @@ async function findJob(
   if (entry === undefined || isAborted(log, position)) return undefined;
   const { message } = new EntryDelivery(entry);
   const id = completeId(position, batchIndex, message);
-  const reader = new MessageReader(log, work);
+  const reader = new MessageReader(storage, work);
   const matches = async (filter: MessageFilter | undefined): Promise<boolean> => {
     if (filter === undefined) return true;
     const [index = -1] = id.batchIndexes ?? [];
     const range = { from: { ...position, index: Math.max(0, index) }, after: log.beforeFirst, upTo: position };
-    for await (const { messages } of reader.steps({ direction: 'forward', ...range, accepts: (one) => filter.matches(new Subject(one)) }))
+    for await (const { messages } of reader.steps({ direction: 'forward', ...range, filter, terms: anyEntry }))
       return messages[0]?.batchIndex === index;
     return false;
   };

@@ -1,7 +1,6 @@
 import { comparePositions, messageIdText, type Position } from '@daybook/proto';
 import { isoTime } from '../../common/codecs/iso-time.js';
 import { type JobList, type JobState, type JobsRequest, jobStates, type KnownJob, type ListedJob } from '../../common/contract/jobs.js';
-import { Subject } from '../../common/filters/message-filter.js';
 import type { UnpackWork } from '../../common/payloads/unpack.js';
 import { MessageReader, type ScannedMessage } from '../../features/subscriptions/reading/scanned-messages.js';
 import type { Subscription } from '../../features/subscriptions/subscription.js';
@@ -85,10 +84,9 @@ export class JobLister {
 
   /** Returns false if it has stopped at a limit. */
   async #read(positions: readonly Position[]): Promise<boolean> {
-    const { filter } = this.#subscription;
-    const reader = new MessageReader(this.#topic.log, this.#work);
+    const reader = new MessageReader(this.#topic.storage, this.#work);
     let isSpent = false;
-    for await (const { messages } of reader.stepsAt(positions, filter && ((metadata) => filter.matches(new Subject(metadata))))) {
+    for await (const { messages } of reader.stepsAt(positions, this.#subscription.filter)) {
       if (isSpent) return false;
       this.#add(messages);
       isSpent = reader.cost.messages >= this.#messagesMax || reader.cost.bytes * this.#request.partitions >= groupMax.bytes;

@@ -1,27 +1,26 @@
 import { comparePositions, type Position, type TopicName } from '@daybook/proto';
 import { atOnce, inSlices } from '@daybook/runtime/internal';
-import type { LogIndex } from '../../common/contract/log-index.js';
-import { type MessageFilter, type ScanCursor, type ScanMatch, type ScanRequest, type ScanResult, scanLimits } from '../../common/contract/scan.js';
+import { gapAfter, gapBefore } from '../../common/contract/history.js';
+import { type ScanConditions, type ScanCursor, type ScanMatch, type ScanRequest, type ScanResult, scanLimits } from '../../common/contract/scan.js';
 import type { Schemas, StoredSchema } from '../../common/contract/schemas.js';
 import { transactionOf } from '../../common/contract/transactions.js';
-import type { Term } from '../../common/filters/message-filter.js';
+import { type Condition, MessageFilter, Subject } from '../../common/filters/message-filter.js';
 import { versionNumber } from '../../common/payloads/message-line-format.js';
 import type { UnpackWork } from '../../common/payloads/unpack.js';
 import { inWorker } from '../../common/workers/in-worker.js';
 import type { Verdict } from '../../common/workers/value-filter.js';
 import { EntryDelivery } from '../../features/subscriptions/base/consumer.js';
 import { beforeFirstPublished } from '../../features/subscriptions/reading/entry-times.js';
+import type { IndexedLog } from '../../features/subscriptions/reading/log-walk.js';
 import { bytesOf, cursorAfter, MessageReader, type ScannedMessage } from '../../features/subscriptions/reading/scanned-messages.js';
 import { deadLetterCursor, type ManagedLedger, positionText } from '../../storage/managed-ledger-api.js';
 import { lastStable } from '../../storage/visibility.js';
-import { exportOf, viewOf } from './scan-formats.js';
+import { exportOf, idOf, viewOf } from './scan-formats.js';
 
 /** Values go to a worker in groups of about this size. */
 const groupMax = { messages: 2000, bytes: 256 * 1024 };
 
-export interface ScanParts {
-  readonly log: ManagedLedger;
-  readonly index: LogIndex;
+export interface ScanParts extends IndexedLog {
   readonly name: TopicName;
   readonly work: UnpackWork;
   readonly schemas: Pick<Schemas, 'find'>;
@@ -38,6 +37,7 @@ interface Candidate {
 export class LogScan {
   readonly #parts: ScanParts;
   readonly #request: ScanRequest;
+  readonly #selection: MessageFilter;
   readonly #matches: ScanMatch[] = [];
   readonly #schemas = new Map<number, Promise<StoredSchema | undefined>>();
   #candidates: Candidate[] = [];
@@ -48,10 +48,11 @@ export class LogScan {
   constructor(parts: ScanParts, request: ScanRequest) {
     this.#parts = parts;
     this.#request = request;
+    this.#selection = selectionOf(request.filter);
   }
 
   async run(): Promise<ScanResult> {
-    const { log, work, index } = this.#parts;
+    const { log, work } = this.#parts;
     const { direction, filter, partitions, cursor: given } = this.#request;
     const isForward = direction === 'forward';
     const upTo = lastStable(log);
@@ -61,13 +62,13 @@ export class LogScan {
     const after = jumps ? await beforeFirstPublished(log, filter.sinceMs as number) : log.beforeFirst;
     let cursor = given ?? (isForward ? cursorAfter(after) : end);
     const startsAfterDeleted = (isForward && isTrimmedAt(log, given, after)) || undefined;
-    const reader = new MessageReader(log, work);
+    const reader = new MessageReader(this.#parts, work);
     const result = (stoppedBy: ScanResult['stoppedBy'], next: ScanCursor): ScanResult => ({
       ...{ matches: this.#matches, stoppedBy, cursor: next, end, heldBy, startsAfterDeleted },
       ...{ scannedCount: reader.cost.messages, unreadableCount: this.#unreadableCount },
     });
     let stoppedBy: ScanResult['stoppedBy'] = 'end';
-    for await (const step of reader.steps({ direction, from: cursor, after, upTo, only: { index, required: requiredBy(filter) } })) {
+    for await (const step of reader.steps({ direction, from: cursor, after, upTo, terms: this.#selection })) {
       // The reader has just waited for its turn to decode a single message.
       if (step.messages.length <= 1) atOnce(this.#addCandidates(step.messages));
       else await inSlices(work.clock, work.owner, this.#addCandidates(step.messages));
@@ -87,7 +88,9 @@ export class LogScan {
     const text = filter.text?.toLowerCase();
     for (const [index, scanned] of messages.entries()) {
       if (index % 100 === 99) yield;
-      if (!passesMetadata(scanned, filter)) continue;
+      const { publishTimeMs: timeMs } = scanned.metadata;
+      if (timeMs < (filter.sinceMs ?? timeMs) || timeMs > (filter.untilMs ?? timeMs) || !this.#selection.matches(new Subject(scanned.metadata)))
+        continue;
       this.#candidates.push({ scanned, text: text === undefined || metadataContains(scanned, text) ? undefined : text });
       this.#candidateBytes += bytesOf(scanned);
     }
@@ -143,7 +146,7 @@ export class LogScan {
       if (verdict === 'unreadable') this.#unreadableCount++;
       if (typeof verdict === 'string') continue;
       const { scanned } = candidate;
-      const cursor = cursorAt(scanned, direction === 'forward');
+      const cursor = (direction === 'forward' ? gapBefore : gapAfter)(idOf(scanned));
       if (this.#matches.length >= count || this.#returnedBytes >= scanLimits.returnedBytes) return cursor;
       const formatted =
         format === 'view'
@@ -172,23 +175,13 @@ function isPendingLetter(log: ManagedLedger, { position, batchIndex, batchSize }
   return batchIndex < 0 || cursor.unacknowledgedPart(position, batchSize, { from: batchIndex, countMax: 1 })[0] === batchIndex;
 }
 
-function cursorAt({ position, batchIndex }: ScannedMessage, isForward: boolean): ScanCursor {
-  if (isForward) return { index: Math.max(0, batchIndex), ...position };
-  return batchIndex < 0 ? cursorAfter(position) : { index: batchIndex + 1, ...position };
-}
-
-function requiredBy({ key, properties = {} }: MessageFilter): Term[][] {
-  const ofProperties = Object.entries(properties).flatMap(([name, value]): Term[][] => (value === null ? [] : [[[`.${name}`, value]]]));
-  return key === undefined ? ofProperties : [[['key', key]], ...ofProperties];
-}
-
-function passesMetadata({ metadata }: ScannedMessage, { key, properties = {}, sinceMs, untilMs }: MessageFilter): boolean {
-  const { publishTimeMs, partitionKey } = metadata;
-  if (publishTimeMs < (sinceMs ?? publishTimeMs) || publishTimeMs > (untilMs ?? publishTimeMs) || partitionKey !== (key ?? partitionKey))
-    return false;
-  return Object.entries(properties).every(([name, value]) =>
-    metadata.properties.some((one) => one.key === name && one.value === (value ?? one.value)),
+function selectionOf({ key, properties = {} }: ScanConditions): MessageFilter {
+  const operands = Object.entries(properties).map(
+    ([name, value]): Condition =>
+      value === null ? { kind: 'exists', field: `.${name}` } : { kind: 'in', field: `.${name}`, values: new Set([value]) },
   );
+  if (key !== undefined) operands.push({ kind: 'in', field: 'key', values: new Set([key]) });
+  return new MessageFilter({ kind: 'and', operands });
 }
 
 function metadataContains({ metadata: { partitionKey = '', properties } }: ScannedMessage, text: string): boolean {

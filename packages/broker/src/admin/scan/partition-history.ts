@@ -3,7 +3,7 @@ import { gapBefore, type HistoryMatch, type HistoryRequest, type HistoryStep, id
 import { type ScanCursor, type ScanDirection, scanLimits } from '../../common/contract/scan.js';
 import type { Caller, MessageIds } from '../../common/contract/topic.js';
 import { userOf } from '../../common/contract/work.js';
-import { type MessageFilter, Subject } from '../../common/filters/message-filter.js';
+import type { MessageFilter } from '../../common/filters/message-filter.js';
 import type { UnpackWork } from '../../common/payloads/unpack.js';
 import { checkLetterAccess } from '../../features/dead-letters/letter-access.js';
 import {
@@ -56,7 +56,7 @@ export class PartitionHistory {
     checkLetterAccess(topic, caller, 'consume');
     this.#topic = topic;
     this.#caller = caller;
-    this.#reader = new MessageReader(topic.log, work);
+    this.#reader = new MessageReader(topic.storage, work);
   }
 
   async step(request: HistoryRequest): Promise<HistoryStep> {
@@ -88,9 +88,8 @@ export class PartitionHistory {
     const result = (cursor?: ScanCursor): UnreadStep => ({ messages, cursor, end: cursorAfter(upTo) });
     for await (const step of this.#steps(selection, { direction, from, expectedCount: Math.min(count, unreadFirstEntries), upTo })) {
       for (const scanned of step.messages) {
-        const chunks = scanned.stored.slice(0, -1).map(({ position }) => position);
         const dueMs = subscriptions.limits.isDelaying ? (scanned.metadata.deliverAtMs ?? 0) : 0;
-        messages.push({ id: idOf(scanned), chunks, storedAtMs: step.storedAtMs as number, dueMs });
+        messages.push({ id: idOf(scanned), chunks: leadingChunksOf(scanned), storedAtMs: step.storedAtMs as number, dueMs });
       }
       if (messages.length >= count || this.#reader.isSpent(scanLimits.scannedMessages / unreadStepMessages)) return result(step.cursor);
     }
@@ -98,17 +97,13 @@ export class PartitionHistory {
   }
 
   async *#steps({ filter: own, unreadIn }: Selection, range: Omit<ScanRange, 'after'>): AsyncGenerator<ScanStep> {
-    const { log, subscriptions, storage } = this.#topic;
+    const { log, subscriptions } = this.#topic;
     const filter = filterFor(this.#topic, this.#caller, own);
     // Nothing is marked in a partition that the subscription has not reached yet.
     const marks = unreadIn === undefined ? undefined : subscriptions.find(unreadIn)?.cursor;
     const isSkipped = marks && ((position: Position): boolean => marks.isAcknowledged(position));
-    for await (const step of this.#reader.steps({
-      ...range,
-      after: marks?.markDelete ?? log.beforeFirst,
-      only: { index: storage.index, required: filter?.required ?? [], user: userOf(this.#caller), isSkipped },
-      accepts: filter && ((metadata) => filter.matches(new Subject(metadata))),
-    })) {
+    const after = marks?.markDelete ?? log.beforeFirst;
+    for await (const step of this.#reader.steps({ ...range, after, filter, isSkipped, user: userOf(this.#caller) })) {
       const forReaders = step.messages.filter(({ metadata }) => metadata.onlyForSubscription === undefined);
       const isRead = readIn(marks);
       yield { ...step, messages: forReaders.filter((scanned) => !isRead(idOf(scanned))) };
@@ -123,8 +118,7 @@ export class PartitionHistory {
     const own = await withBatchSize(log, { ...id, batchSize: 0 });
     if (own.batchIndexes !== undefined) return own.batchIndexes.every((index) => index < (own.batchSize ?? 0)) ? [own] : [];
     const range = { from: gapBefore(position), after: log.beforeFirst, upTo: position };
-    for await (const { messages } of this.#reader.steps({ direction: 'forward', ...range }))
-      return messages[0]?.batchIndex === -1 ? idsOf(messages[0]) : [position];
+    for await (const { messages } of this.#reader.steps({ direction: 'forward', ...range })) return [...messages.flatMap(leadingChunksOf), position];
     return [];
   }
 }
@@ -142,9 +136,8 @@ export function readIn(marks: Cursor | undefined): (id: MessageIds) => boolean {
   };
 }
 
-/** With those of its leading chunks. */
-function idsOf(scanned: ScannedMessage): MessageIds[] {
-  return [...scanned.stored.slice(0, -1).map(({ position }) => position), idOf(scanned)];
+function leadingChunksOf({ stored }: ScannedMessage): Position[] {
+  return stored.slice(0, -1).map(({ position }) => position);
 }
 
 /** An entry without a stamp in an open ledger has no time yet, and JSON has no infinity. */

@@ -21,7 +21,7 @@ export interface ScanCursor extends Position {
 export type ScanDirection = 'forward' | 'backward';
 
 /** A message must pass every condition that is given. */
-export interface MessageFilter {
+export interface ScanConditions {
   readonly key?: string;
   /** Null accepts any value. */
   readonly properties?: Readonly<Record<string, string | null>>;
@@ -40,7 +40,7 @@ export interface ScanRequest {
   /** Undefined: the end at which the direction begins. */
   readonly cursor?: ScanCursor | undefined;
   readonly count: number;
-  readonly filter: MessageFilter;
+  readonly filter: ScanConditions;
   readonly format: 'view' | 'export';
   /** How many partitions share the limits; 0 if the client has named this topic itself. */
   readonly partitions: number;

@@ -1,13 +1,13 @@
 import { isUtf8 } from 'node:buffer';
 import { type LiteralJson, NumberText, parseLiteralJson } from '@daybook/proto';
-import type { MessageFilter } from '../contract/scan.js';
+import type { ScanConditions } from '../contract/scan.js';
 import type { Schema } from '../contract/schemas.js';
 import { withoutComments } from '../schemas/schema-json.js';
 import { type DecodedValue, decodeValues } from '../schemas/value-decoder.js';
 
 export interface ValueQuery {
   readonly schema: Schema | undefined;
-  readonly field: MessageFilter['field'];
+  readonly field: ScanConditions['field'];
   /** For each payload its length, and the lower-case text that it must contain, if any. */
   readonly values: readonly (readonly [length: number, text: string | undefined])[];
 }

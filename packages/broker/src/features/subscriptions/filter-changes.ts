@@ -1,4 +1,4 @@
-import { comparePositions, type Position } from '@daybook/proto';
+import type { Position } from '@daybook/proto';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { Work } from '../../common/contract/work.js';
 import type { MessageFilter } from '../../common/filters/message-filter.js';
@@ -7,11 +7,13 @@ import { isPassed } from '../../storage/visibility.js';
 import { awaitsFilterKey } from './base/subscription-id.js';
 import { beginFilterTrial, endFilterTrial, filterTrialStart } from './dispatch/filter-trial.js';
 import { type ScreenedEntry, screen } from './dispatch/screening.js';
+import { walkLog } from './reading/log-walk.js';
 import type { TopicIndex } from './reading/topic-index.js';
 import type { Subscription } from './subscription.js';
 import { storedFilter, sweptUpTo } from './subscription-filter.js';
 
-const readLimits = { entriesMax: 500, bytesMax: 1024 * 1024 };
+/** A refusal counts no further. */
+const discardedCountMax = 500;
 
 export interface FilterChange {
   readonly filter: MessageFilter | undefined;
@@ -43,25 +45,21 @@ export async function checkFilterChange(search: FilterSearch, subscription: Subs
   let count = 0;
   for await (const { indexes } of unacknowledgedMatches(search, cursor, dropped)) {
     count += indexes?.length ?? 1;
-    if (count >= readLimits.entriesMax) break;
+    if (count >= discardedCountMax) break;
   }
   if (count > 0) throw topicErrors.FILTER_DISCARDS(name, count);
 }
 
 /** The messages of a backlog that match, in order. Those that are published meanwhile may be missing. */
 export async function* unacknowledgedMatches(search: FilterSearch, cursor: Cursor, filter: MessageFilter): AsyncGenerator<Match> {
-  const { work, log, index, user } = search;
-  const end = log.lastConfirmed;
-  for (let after = cursor.markDelete; comparePositions(after, end) < 0 && log.countBetween(after, end) > 0; ) {
-    const { entries, upTo } = await index.read(filter, after, readLimits, user);
-    const open = entries.filter(({ position }) => !isPassed(log, cursor, position));
-    const screened = await screen(work, filter, open, false);
-    for (const entry of screened) {
-      const match = matchIn(cursor, entry);
-      if (match !== undefined) yield match;
+  const { work, log, user } = search;
+  const isSkipped = (position: Position): boolean => isPassed(log, cursor, position);
+  for await (const { entries } of walkLog(search, { filter, after: cursor.markDelete, upTo: log.lastConfirmed, user, isSkipped }))
+    for (const entry of entries) {
+      const [screened] = await screen(work, filter, [entry], false);
+      const match = screened && !isSkipped(entry.position) && matchIn(cursor, screened);
+      if (match) yield match;
     }
-    after = screened.length < open.length ? (screened.at(-1) as ScreenedEntry).position : upTo;
-  }
 }
 
 /** Puts the messages of one cursor's backlog that match back into the backlog of another. Durable when it resolves. */

@@ -24,6 +24,7 @@ import { lastMatch } from '../../features/subscriptions/dispatch/last-match.js';
 import { storeNotes } from '../../features/subscriptions/filter-changes.js';
 import { beforeFirstPublished, lastStoredBefore } from '../../features/subscriptions/reading/entry-times.js';
 import type { ListedSubscription } from '../../features/subscriptions/reading/listed-subscription.js';
+import { anyEntry, firstEntry, walkLog } from '../../features/subscriptions/reading/log-walk.js';
 import { isReplicated, replicatedMark } from '../../features/subscriptions/replication-role.js';
 import { isSubscriptionCursor } from '../../storage/cursor-kinds.js';
 import type { ManagedLedger, StoredEntry } from '../../storage/managed-ledger-api.js';
@@ -59,7 +60,6 @@ const redrivenSkippedMax = 10_000;
 
 /** As in Pulsar: more takes too long for a call. */
 const analyzedEntriesMax = 10_000;
-const analyzedAtOnceBytes = 1024 * 1024;
 
 /** A persistent topic as its operators see it: made for one call. */
 export class StoredMessages implements TopicStorage {
@@ -122,13 +122,10 @@ export class StoredMessages implements TopicStorage {
     await this.#topic.policiesApplied();
     const { cursor } = this.#topic.backlogOf(subscription);
     if (number > cursor.backlog) return undefined;
-    let position = this.#log.next(cursor.markDelete);
-    for (let passed = 1, left = number; ; passed++, position = this.#log.next(position)) {
-      if (!isPassed(this.#log, cursor, position) && --left === 0) return this.#topic.read(position);
-      if (comparePositions(position, this.#log.lastConfirmed) >= 0) return undefined;
-      // Others want their turn.
-      if (passed % 10_000 === 0) await this.#host.clock.sleep(0);
-    }
+    let left = number;
+    const isSkipped = (position: Position): boolean => isPassed(this.#log, cursor, position) || --left > 0;
+    const entry = await firstEntry(this, { after: cursor.markDelete, upTo: this.#log.lastConfirmed, isSkipped });
+    return entry && this.#topic.read(entry.position);
   }
 
   async expire(name: string, upTo: MessageIds | { readonly publishTimeMs: number }, caller: Caller | undefined): Promise<void> {
@@ -206,9 +203,10 @@ export class StoredMessages implements TopicStorage {
     return entry;
   }
 
+  /** With too few entries, it returns the one at the other end. */
   async examine(from: 'earliest' | 'latest', number: number): Promise<ReadEntry | undefined> {
     const log = this.#log;
-    if (log.visibility !== undefined) return this.#examineVisible(from, number);
+    if (log.visibility !== undefined) return this.#examineVisible(from === 'latest', number);
     const stored = log.ledgers().filter(({ entries }) => entries > 0);
     let left = number;
     let found: Position | undefined;
@@ -222,19 +220,16 @@ export class StoredMessages implements TopicStorage {
     return entry && new EntryDelivery(entry);
   }
 
-  async #examineVisible(from: 'earliest' | 'latest', number: number): Promise<ReadEntry | undefined> {
+  async #examineVisible(isBackward: boolean, number: number): Promise<ReadEntry | undefined> {
     const log = this.#log;
-    const last = lastStable(log);
     let found: Position | undefined;
-    let at = from === 'earliest' ? log.next(log.beforeFirst) : last;
-    for (let left = log.countBetween(log.beforeFirst, last), count = 0; left > 0 && count < number; left--) {
-      if (!isAborted(log, at)) {
-        found = at;
-        count++;
-      }
-      at = from === 'earliest' ? log.next(at) : log.previous(at);
-      if (left % 10_000 === 0) await this.#host.clock.sleep(0);
-    }
+    let left = number;
+    const isSkipped = (position: Position): boolean => {
+      if (isAborted(log, position)) return true;
+      found = position;
+      return --left > 0;
+    };
+    await firstEntry(this, { after: log.beforeFirst, upTo: lastStable(log), isBackward, isSkipped });
     return found && this.#topic.read(found);
   }
 
@@ -285,20 +280,17 @@ export class StoredMessages implements TopicStorage {
     const log = this.#log;
     const { cursor } = this.#topic.backlogOf(subscription);
     const found = { entries: 0, messages: 0, first: undefined as Position | undefined, last: undefined as Position | undefined };
-    let after = from === undefined ? cursor.markDelete : startOf(log, from);
-    for (;;) {
-      const read = await log.read(after, { entriesMax: 100, bytesMax: analyzedAtOnceBytes });
-      if (read.length === 0) return { ...found, isAborted: false };
-      for (const entry of read) {
-        after = entry.position;
-        if (isAborted(log, after) || (from === undefined && cursor.isAcknowledged(after))) continue;
+    const after = from === undefined ? cursor.markDelete : startOf(log, from);
+    const isSkipped = (position: Position): boolean => isAborted(log, position) || (from === undefined && cursor.isAcknowledged(position));
+    for await (const { entries } of walkLog(this, { filter: anyEntry, after, upTo: log.lastConfirmed, isSkipped }))
+      for (const entry of entries) {
         if (found.entries === analyzedEntriesMax) return { ...found, isAborted: true };
         found.entries++;
         found.messages += new EntryDelivery(entry).message?.metadata.messagesInBatch ?? 1;
-        found.first ??= after;
-        found.last = after;
+        found.first ??= entry.position;
+        found.last = entry.position;
       }
-    }
+    return { ...found, isAborted: false };
   }
 
   acknowledgedInBatch(subscription: string, position: Position, size: number): readonly number[] {

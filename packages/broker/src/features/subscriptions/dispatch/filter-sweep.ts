@@ -2,12 +2,12 @@ import { comparePositions, type Position } from '@daybook/proto';
 import type { MessageFilter, Term } from '../../../common/filters/message-filter.js';
 import { lastStable } from '../../../storage/visibility.js';
 import type { DecodedEntry } from '../base/decoded-entry.js';
+import { windowLimits } from '../reading/log-walk.js';
 import { type SubscriptionParts, workOf } from '../reading/subscription-parts.js';
 import type { Follower, TailReader } from '../reading/tail-feed.js';
 import { screen, verdictOn } from './screening.js';
 import type { Settlement } from './settlement.js';
 
-const readLimits = { entriesMax: 500, bytesMax: 1024 * 1024 };
 const pauseMs = 1000;
 
 /** Takes the messages that do not match out of a durable subscription's backlog, whether or not a consumer reads that far. */
@@ -77,7 +77,7 @@ export class FilterSweep implements TailReader {
     if (comparePositions(this.#position, cursor.markDelete) < 0) this.#position = cursor.markDelete;
     const end = lastStable(log);
     if (this.#isClosed || comparePositions(this.#position, end) >= 0) return;
-    const { entries, edge } = await host.index.search({ filter: this.#filter, after: this.#position, upTo: end }, readLimits);
+    const { entries, edge } = await host.index.search({ filter: this.#filter, after: this.#position, upTo: end }, windowLimits);
     const open = entries.filter(({ position }) => !cursor.isAcknowledged(position));
     const screened = await screen(workOf(this.#parts), this.#filter, open, false);
     if (this.#isClosed) return;

@@ -1,24 +1,21 @@
 import type { Position } from '@daybook/proto';
-import type { LogIndex } from '../../../common/contract/log-index.js';
 import type { Work } from '../../../common/contract/work.js';
 import type { MessageFilter } from '../../../common/filters/message-filter.js';
-import { beforeAll, type ManagedLedger, type StoredEntry } from '../../../storage/managed-ledger-api.js';
+import { beforeAll, type StoredEntry } from '../../../storage/managed-ledger-api.js';
 import { isAborted, lastStable } from '../../../storage/visibility.js';
 import { indexesExcept } from '../books/split-batches.js';
 import { type CompactedEntry, decodeCompactedEntry } from '../reading/compacted-entry.js';
 import type { CompactedView } from '../reading/compacted-view.js';
+import { type IndexedLog, walkLog } from '../reading/log-walk.js';
 import { screen } from './screening.js';
 
 /** Bounds the entries that are read in vain, as for a filter without terms. */
 const rejectedMax = 20_000;
-const readMax = { entries: 500, bytes: 1024 * 1024 };
 
 type LastMessage = Position & { readonly batchIndex: number };
 
-export interface LastMatchParts {
+export interface LastMatchParts extends IndexedLog {
   readonly work: Work;
-  readonly log: ManagedLedger;
-  readonly index: LogIndex;
   readonly filter: MessageFilter;
   readonly user: string | undefined;
   /** The consumer gets batches of only the matching messages. */
@@ -38,21 +35,19 @@ export async function lastMatch(parts: LastMatchParts, view: CompactedView | und
 
 async function lastIn(
   parts: LastMatchParts,
-  { after, upTo }: { after: Position; upTo: Position },
+  range: { after: Position; upTo: Position },
   unwrap: (stored: StoredEntry) => CompactedEntry | undefined,
 ): Promise<LastMessage | 'unknown' | undefined> {
-  const { log, index, filter, user } = parts;
-  for (let rejectedCount = 0; log.countBetween(after, upTo) > 0; ) {
+  const { filter, user } = parts;
+  let rejectedCount = 0;
+  for await (const { entries } of walkLog(parts, { filter, ...range, isBackward: true, user }, 1)) {
     if (rejectedCount >= rejectedMax) return 'unknown';
-    const limits = { entriesMax: Math.min(rejectedCount + 1, readMax.entries), bytesMax: readMax.bytes };
-    const { entries, edge } = await index.search({ filter, after, upTo, isBackward: true, user }, limits);
     for (const stored of entries) {
       const entry = unwrap(stored);
       const found = entry && (await lastOf(parts, entry));
       if (found !== undefined) return found;
     }
     rejectedCount += entries.length;
-    upTo = edge;
   }
   return undefined;
 }

@@ -1,20 +1,21 @@
 import { type BatchedMessage, comparePositions, type Position, type StoredMessage } from '@daybook/proto';
 import { inOneSlice } from '@daybook/runtime/internal';
 import { codecOf, isPlainBatch } from '../../../common/codecs/decompress.js';
-import type { LogIndex, Search } from '../../../common/contract/log-index.js';
+import type { Search } from '../../../common/contract/log-index.js';
 import { type ScanCursor, type ScanDirection, scanLimits } from '../../../common/contract/scan.js';
 import type { Delivery } from '../../../common/contract/topic.js';
+import { type MessageFilter, Subject } from '../../../common/filters/message-filter.js';
 import { ChunkJoiner, isLeadingChunk, qualifiedUuid } from '../../../common/payloads/chunks.js';
 import { batchedMetadata, plainMetadata } from '../../../common/payloads/message-line-format.js';
 import { readUnpacked, type Unpacked, type UnpackWork } from '../../../common/payloads/unpack.js';
 import { beforeAll, justBefore, type ManagedLedger, type StoredEntry } from '../../../storage/managed-ledger-api.js';
+import { earliestOf } from '../../../storage/position-order.js';
 import { isAbortedOrTrimmed } from '../../../storage/visibility.js';
 import { EntryDelivery } from '../base/consumer.js';
 import { storedAtMs } from './entry-times.js';
+import { anyEntry, type IndexedLog, walkLog, windowLimits } from './log-walk.js';
 import { readPositions } from './read-positions.js';
 
-const windowEntries = { first: 16, max: 500 };
-const windowBytesMax = 1024 * 1024;
 /** A step takes at most this much of a batch. */
 const stepMax = { messages: 500, bytes: 256 * 1024 };
 
@@ -41,16 +42,16 @@ export interface ScanStep {
   readonly storedAtMs?: number;
 }
 
-export interface ScanRange {
+export interface ScanRange extends Pick<Search, 'user' | 'isSkipped'> {
   readonly direction: ScanDirection;
   readonly from: ScanCursor;
   /** Only entries in (after, upTo] are read. */
   readonly after: Position;
   readonly upTo: Position;
-  /** Leaves out entries without a term from each of these lists. */
-  readonly only?: { readonly index: LogIndex } & Search['filter'] & Pick<Search, 'user' | 'isSkipped'>;
-  /** Leaves out the other messages, by their keys and properties. */
-  readonly accepts?: ((metadata: Described) => boolean) | undefined;
+  /** Leaves out the other messages. */
+  readonly filter?: MessageFilter | undefined;
+  /** Only narrows the entries that are read. Default: the filter's terms. */
+  readonly terms?: Search['filter'] | undefined;
   /** How many entries the first search of the index looks for. */
   readonly expectedCount?: number;
 }
@@ -66,10 +67,12 @@ export class MessageReader {
   /** The entries that the topic's index had to read first. */
   indexedCount = 0;
   readonly #log: ManagedLedger;
+  readonly #source: IndexedLog;
   readonly #work: UnpackWork;
 
-  constructor(log: ManagedLedger, work: UnpackWork) {
-    this.#log = log;
+  constructor(source: IndexedLog, work: UnpackWork) {
+    this.#log = source.log;
+    this.#source = source;
     this.#work = work;
   }
 
@@ -85,13 +88,13 @@ export class MessageReader {
   }
 
   /** Reads only the entries at these ascending positions. */
-  stepsAt(positions: readonly Position[], accepts: ScanRange['accepts']): AsyncGenerator<ScanStep> {
-    return this.#steps(this.#entriesAt(positions), { direction: 'forward', from: cursorAfter(beforeAll), accepts });
+  stepsAt(positions: readonly Position[], filter: ScanRange['filter']): AsyncGenerator<ScanStep> {
+    return this.#steps(this.#entriesAt(positions), { direction: 'forward', from: cursorAfter(beforeAll), filter });
   }
 
   async *#steps(
     entries: AsyncIterable<StoredEntry | Position>,
-    { direction, from, accepts }: Pick<ScanRange, 'direction' | 'from' | 'accepts'>,
+    { direction, from, filter }: Pick<ScanRange, 'direction' | 'from' | 'filter'>,
   ): AsyncGenerator<ScanStep> {
     const isForward = direction === 'forward';
     for await (const entry of entries) {
@@ -103,9 +106,9 @@ export class MessageReader {
       const cursor = isForward ? cursorAfter(position) : { index: 0, ...position };
       const message = (await this.#decode(entry))?.message;
       if (message === undefined || isLeadingChunk(message.metadata)) yield { messages: [], cursor };
-      else if (isPlainBatch(message)) yield* this.#batchSteps(entry, message, { isForward, cursor, from, accepts });
+      else if (isPlainBatch(message)) yield* this.#batchSteps(entry, message, { isForward, cursor, from, filter });
       // An encrypted batch has the key of only one of its messages.
-      else if (accepts !== undefined && (message.metadata.messagesInBatch !== undefined || !accepts(message.metadata)))
+      else if (filter !== undefined && (message.metadata.messagesInBatch !== undefined || !filter.matches(new Subject(message.metadata))))
         yield { messages: [], cursor };
       // A cursor inside an entry that is no batch lies after its only message.
       else if (isForward && from.index > 0 && comparePositions(position, from) === 0) yield { messages: [], cursor };
@@ -132,69 +135,32 @@ export class MessageReader {
 
   async *#entriesAt(positions: readonly Position[]): AsyncGenerator<StoredEntry> {
     for (let at = 0; at < positions.length; ) {
-      const { entries, count } = await readPositions(this.#log, positions.slice(at, at + windowEntries.max), { bytesMax: windowBytesMax });
+      const { entries, count } = await readPositions(this.#log, positions.slice(at, at + windowLimits.entriesMax), windowLimits);
       yield* entries;
       at += count;
     }
   }
 
-  #entries({ direction, from, after, upTo, only, expectedCount }: ScanRange): AsyncGenerator<StoredEntry | Position> {
+  /** After each window, it yields the position next to which the following one begins. */
+  async *#entries({
+    direction,
+    from,
+    after,
+    upTo,
+    filter,
+    terms,
+    user,
+    isSkipped,
+    expectedCount,
+  }: ScanRange): AsyncGenerator<StoredEntry | Position> {
     const isBackward = direction === 'backward';
-    const last = from.index > 0 ? this.#log.previous(cursorAfter(from)) : this.#log.previous(from);
-    const range = isBackward ? { after, upTo: comparePositions(last, upTo) < 0 ? last : upTo } : { after: justBefore(from), upTo };
-    if (only === undefined || (only.required.length === 0 && (only.user ?? only.isSkipped) === undefined))
-      return isBackward ? this.#backward(range.after, range.upTo) : this.#forward(range.after, range.upTo);
-    return this.#matching(only.index, { ...range, filter: only, isBackward, user: only.user, isSkipped: only.isSkipped }, expectedCount);
-  }
-
-  /** After each search, it yields the position next to which the following one begins. */
-  async *#matching(
-    index: LogIndex,
-    search: Search & { readonly upTo: Position },
-    firstCount = windowEntries.first,
-  ): AsyncGenerator<StoredEntry | Position> {
-    for (let left = search, size = Math.min(firstCount, windowEntries.max); this.#log.countBetween(left.after, left.upTo) > 0; ) {
-      const { entries, edge, indexedCount } = await index.search(left, { entriesMax: size, bytesMax: windowBytesMax });
+    const last = this.#log.previous(from.index > 0 ? cursorAfter(from) : from);
+    const range = isBackward ? { after, upTo: earliestOf(last, upTo) } : { after: justBefore(from), upTo };
+    const search = { ...range, filter: terms ?? filter ?? anyEntry, isBackward, user, isSkipped };
+    for await (const { entries, edge, indexedCount } of walkLog(this.#source, search, expectedCount)) {
       yield* entries;
       this.indexedCount += indexedCount;
       yield edge;
-      left = search.isBackward ? { ...left, upTo: edge } : { ...left, after: edge };
-      size = Math.min(2 * size, windowEntries.max);
-    }
-  }
-
-  async *#forward(after: Position, upTo: Position): AsyncGenerator<StoredEntry> {
-    for (let at = after, size = windowEntries.first; comparePositions(at, upTo) < 0; size = Math.min(2 * size, windowEntries.max)) {
-      const entries = await this.#log.read(at, { entriesMax: size, bytesMax: windowBytesMax });
-      yield* entries.filter(({ position }) => comparePositions(position, upTo) <= 0);
-      at = entries.at(-1)?.position ?? upTo;
-    }
-  }
-
-  /** A log can only be read forward, so this reads windows that end ever earlier. */
-  async *#backward(after: Position, upTo: Position): AsyncGenerator<StoredEntry> {
-    const log = this.#log;
-    for (let last = upTo, size = windowEntries.first; log.countBetween(after, last) > 0; ) {
-      size = Math.min(size, log.countBetween(after, last));
-      let start = last;
-      for (let stepsCount = 0; stepsCount < size; stepsCount++) start = log.previous(start);
-      const window: StoredEntry[] = [];
-      let bytes = 0;
-      for (let at = start; bytes < windowBytesMax && log.countBetween(at, last) > 0; ) {
-        const entries = await log.read(at, { entriesMax: log.countBetween(at, last), bytesMax: windowBytesMax });
-        for (const { payload } of entries) bytes += payload.length;
-        window.push(...entries.filter(({ position }) => comparePositions(position, last) <= 0));
-        at = entries.at(-1)?.position ?? last;
-      }
-      if (log.countBetween(window.at(-1)?.position ?? last, last) > 0) {
-        // The window is too large to keep.
-        this.cost.bytes += bytes;
-        size = Math.max(1, Math.min(size >> 1, window.length));
-        continue;
-      }
-      yield* window.reverse();
-      last = start;
-      if (2 * bytes < windowBytesMax) size = Math.min(2 * size, windowEntries.max);
     }
   }
 
@@ -244,8 +210,9 @@ export class MessageReader {
   async *#chunksBefore(position: Position, { metadata }: StoredMessage): AsyncGenerator<Delivery> {
     const { messages, bytes } = this.cost;
     let wantedId = (metadata.chunkId ?? 0) - 1;
-    for await (const entry of wantedId < 0 ? [] : this.#backward(this.#log.beforeFirst, this.#log.previous(position))) {
-      const part = await this.#decode(entry);
+    const range = { direction: 'backward', from: { ...position, index: 0 }, after: this.#log.beforeFirst, upTo: position } as const;
+    for await (const entry of wantedId < 0 ? [] : this.#entries(range)) {
+      const part = 'payload' in entry ? await this.#decode(entry) : undefined;
       if (part?.message?.metadata.chunkId === wantedId && qualifiedUuid(part.message.metadata) === qualifiedUuid(metadata)) {
         yield part;
         if (--wantedId < 0) return;
@@ -254,7 +221,7 @@ export class MessageReader {
     }
   }
 
-  async *#batchSteps(entry: StoredEntry, message: StoredMessage, { isForward, cursor, from, accepts }: BatchScan): AsyncGenerator<ScanStep> {
+  async *#batchSteps(entry: StoredEntry, message: StoredMessage, { isForward, cursor, from, filter }: BatchScan): AsyncGenerator<ScanStep> {
     const { position } = entry;
     const time = { storedAtMs: storedAtMs(this.#log, entry) };
     const size = message.metadata.messagesInBatch ?? 0;
@@ -265,7 +232,7 @@ export class MessageReader {
       for (let count = 0, bytes = 0; batch !== undefined && !isDone() && taken.length < stepMax.messages && bytes < stepMax.bytes; count++) {
         const batchIndex = isForward ? gap++ : --gap;
         const one = batch.at(batchIndex) as BatchedMessage;
-        if (!one.metadata.isCompactedOut && accepts?.(one.metadata) !== false) {
+        if (!one.metadata.isCompactedOut && filter?.matches(new Subject(one.metadata)) !== false) {
           const metadata = batchedMetadata(message.metadata, one.metadata, batchIndex);
           taken.push({ position, batchIndex, batchSize: size, stored: [], metadata, payload: one.payload });
           bytes += bytesOf(one);
@@ -282,13 +249,13 @@ export class MessageReader {
       const messages = await readUnpacked(this.#work, message, take);
       this.cost.messages += Math.max(1, Math.abs(gap - before));
       if (messages === undefined)
-        return yield { ...time, messages: accepts ? [] : [unreadable({ position, batchIndex: -1, batchSize: 0 }, message, corrupt)], cursor };
+        return yield { ...time, messages: filter ? [] : [unreadable({ position, batchIndex: -1, batchSize: 0 }, message, corrupt)], cursor };
       yield { messages, cursor: isDone() ? cursor : { index: gap, ...position }, ...time };
     } while (!isDone());
   }
 }
 
-interface BatchScan extends Pick<ScanRange, 'accepts'> {
+interface BatchScan extends Pick<ScanRange, 'filter'> {
   readonly isForward: boolean;
   /** Where the scan continues after the whole batch. */
   readonly cursor: ScanCursor;

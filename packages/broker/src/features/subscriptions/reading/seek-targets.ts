@@ -35,10 +35,12 @@ export class SeekTargets {
 
   /** A failed read must not fail the seek, which may be meant to get past damaged entries. */
   #search(position: Position): Promise<Position | undefined> {
-    const { log, clock, logger, topicName: topic, name: subscription } = this.#parts;
-    return new MessageReader(log, { clock, owner: parseTopicName(topic).tenant }).firstChunkOf(position).catch((error: unknown) => {
-      logger.warn({ topic, subscription, position, error }, 'cannot search for earlier chunks: seeking to the entry itself');
-      return undefined;
-    });
+    const { log, host, clock, logger, topicName: topic, name: subscription } = this.#parts;
+    return new MessageReader({ log, index: host.index }, { clock, owner: parseTopicName(topic).tenant })
+      .firstChunkOf(position)
+      .catch((error: unknown) => {
+        logger.warn({ topic, subscription, position, error }, 'cannot search for earlier chunks: seeking to the entry itself');
+        return undefined;
+      });
   }
 }

@@ -2,7 +2,7 @@ import { comparePositions } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
 import { inSlices } from '@daybook/runtime/internal';
 import type { TopicRef } from '../../../../common/contract/calls.js';
-import { type MessageFilter, type ScanCursor, type ScanRequest, type ScanResult, scanLimits } from '../../../../common/contract/scan.js';
+import { type ScanConditions, type ScanCursor, type ScanRequest, type ScanResult, scanLimits } from '../../../../common/contract/scan.js';
 import { pathOf } from '../../../../common/workers/value-filter.js';
 import { Refused } from '../../../shared/error-mapping.js';
 import type { Answer } from '../../answer.js';
@@ -130,7 +130,7 @@ async function placedCursors(
   return cursors;
 }
 
-function checkFilter({ field, sinceMs = 0, untilMs = Number.POSITIVE_INFINITY }: MessageFilter): void {
+function checkFilter({ field, sinceMs = 0, untilMs = Number.POSITIVE_INFINITY }: ScanConditions): void {
   if (field !== undefined && pathOf(field.path).length === 0) throw new Refused(400, 'path must name a field, such as customer.city');
   if (sinceMs > untilMs) throw new Refused(400, 'The time range is empty: it ends before it begins');
 }
