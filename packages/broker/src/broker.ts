@@ -52,6 +52,7 @@ import { StoredCounts } from './cluster/quotas/stored-counts.js';
 import { TenantQuotas } from './cluster/quotas/tenant-quotas.js';
 import { StoredSchemas } from './cluster/schemas/stored-schemas.js';
 import type { BrokerConfig } from './common/config/config.js';
+import { Accounts } from './common/contract/accounts.js';
 import type {
   BinaryAddresses,
   BookieRackRecord,
@@ -151,7 +152,6 @@ class RunningBroker implements Broker {
   readonly version: string;
   readonly features: ClusterFeatures & Features;
   readonly settings: StoredSettings;
-  readonly metadataStoreUrl: string;
   readonly cluster: Cluster;
   readonly admin: ClusterAdmin;
   readonly topics: ServedTopics;
@@ -168,11 +168,11 @@ class RunningBroker implements Broker {
   #revocationCopies: RevocationCopies | undefined;
   readonly toBrokers: ToBrokers;
   readonly bookies: BookieRegistry;
-  readonly racks: BookieRackRecord;
   readonly rebalancing: RebalancingRecord;
   readonly bookieOperations: ClusterBookies;
   readonly erasure: ClusterErasure;
   readonly memory: MessageMemory;
+  readonly accounts: Accounts;
   readonly #parts: RunningParts;
   readonly #audit: AuditLog;
   readonly #managedLedgers: ManagedLedgers;
@@ -200,13 +200,12 @@ class RunningBroker implements Broker {
     this.brokerId = brokerId;
     this.clusterName = config.clusterName;
     this.version = parts.version;
-    this.metadataStoreUrl = parts.metadataStoreUrl ?? 'embedded';
     this.settings = new StoredSettings({ config, store, clock, logger, changed: () => this.topics.settingsChanged() });
     this.bookies = registry;
     this.memory = new MessageMemory(this.#parts, limits.memory);
+    this.accounts = new Accounts(clock);
     this.rebalancing = new RebalancingRecord(store);
     this.bookieOperations = new ClusterBookies({ ...parts, stop: this.#stop.signal });
-    this.racks = { read: () => readBookieRacks(store), update: (change) => updateBookieRacks(store, change) };
     this.schemas = new StoredSchemas(store, clock, (tenant, write) => this.quotas.admitSchemaVersion(tenant, write));
     this.directory = this.#newDirectory();
     this.features = new ClusterFeatures(this.#parts);
@@ -242,6 +241,7 @@ class RunningBroker implements Broker {
       ...{ transactions: this.transactions, replication: this.replication, partitioned: this.partitionedTopics, schemas: this.schemas },
       ...{ cluster: this.cluster, tombstones, counts, countLimits: this.#countLimits, quotas: this.quotas },
       audit: this.#audit,
+      accounts: this.accounts,
       consumesIn: (namespaceName, role) => this.gate.consumesIn(namespaceName, role),
       ...{ brokerId, clock, random, logger, store, forget },
       redrives: this.directory.redrives,
@@ -406,6 +406,15 @@ class RunningBroker implements Broker {
 
   ledgerMetadata(ledgerId: LedgerId): Promise<LedgerMetadata> {
     return this.#parts.ledgers.metadata(ledgerId);
+  }
+
+  get metadataStoreUrl(): string {
+    return this.#parts.metadataStoreUrl ?? 'embedded';
+  }
+
+  get racks(): BookieRackRecord {
+    const { store } = this.#parts;
+    return { read: () => readBookieRacks(store), update: (change) => updateBookieRacks(store, change) };
   }
 
   get revocationCopies(): RevocationCopies {

@@ -112,7 +112,7 @@ export async function startFrontEnd(options: FrontEndOptions): Promise<FrontEnd>
     },
   });
   const webSockets = new WebSocketFrontEnd({ ...parts, peers, earlier, presence, limits: webSocketLimits(limits.messageBytesMax) });
-  const events = new EventStreams({ ...parts, peers, ...webSockets.sessionParts, limits: webSockets.limits });
+  const events = new EventStreams({ ...parts, peers, limits: webSockets.limits });
   const binary = new BinaryFrontEnd({ ...parts, messageBytesMax: limits.messageBytesMax }, connections);
   const settings = { messageBytesMax: limits.messageBytesMax, isConsoleReadOnly: options.consoleReadOnly, shutDown: options.shutDown };
   const app = createHttpServer({

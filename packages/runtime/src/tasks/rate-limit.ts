@@ -1,4 +1,5 @@
 import type { Clock } from '../base/clock.js';
+import { Pacer } from './pacer.js';
 
 export interface RateLimitOptions {
   clock: Clock;
@@ -15,8 +16,7 @@ export class RateLimit {
   readonly #clock: Clock;
   readonly #bytesPerSecond: number;
   readonly #entriesPerSecond: number;
-  /** When the work admitted so far is paid for. */
-  #freeAtMs = 0;
+  readonly #pacer = new Pacer(0);
 
   constructor({ clock, bytesPerSecond = 0, entriesPerSecond = 0 }: RateLimitOptions) {
     this.#clock = clock;
@@ -29,9 +29,9 @@ export class RateLimit {
     const costMs = Math.max(costOf(bytes, this.#bytesPerSecond), costOf(entries, this.#entriesPerSecond));
     if (costMs === 0) return;
     const nowMs = this.#clock.monoMs();
-    const startMs = Math.max(this.#freeAtMs, nowMs - burstMs);
-    this.#freeAtMs = startMs + costMs;
-    if (startMs > nowMs) await this.#clock.sleep(startMs - nowMs, stop);
+    const waitMs = this.#pacer.debtMs(nowMs);
+    this.#pacer.charge(nowMs, costMs, burstMs);
+    if (waitMs > 0) await this.#clock.sleep(waitMs, stop);
   }
 }
 

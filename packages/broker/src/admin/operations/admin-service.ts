@@ -28,7 +28,7 @@ export class AdminService {
 
   constructor(parts: AdminParts) {
     this.#parts = parts;
-    this.#inboxes = new InboxService({ clock: parts.clock, memory: parts.broker.memory }, parts.stop);
+    this.#inboxes = new InboxService({ clock: parts.clock, memory: parts.broker.memory, accounts: parts.broker.accounts }, parts.stop);
   }
 
   async serveTopic(request: CallRequest<'topic'>): Promise<unknown> {

@@ -23,9 +23,9 @@ export function loadedTopicCalls({ broker, clock }: AdminParts, topic: Topic, ca
   const { name } = topic;
   const subject = { topic: name.full, broker: broker.brokerId };
   return {
-    ...historyCalls({ clock, memory: broker.memory }, topic as PersistentTopic, caller),
+    ...historyCalls({ clock, memory: broker.memory, accounts: broker.accounts }, topic as PersistentTopic, caller),
     ...inboxes.calls(topic as PersistentTopic, caller),
-    ...jobCalls({ clock, memory: broker.memory }, topic as PersistentTopic, caller),
+    ...jobCalls({ clock, memory: broker.memory, accounts: broker.accounts }, topic as PersistentTopic, caller),
     async stats(options) {
       await topic.lookAtAges(agesMaxMs, { ofAll: options.getEarliestTimeInBacklog === true });
       return withoutParts(topic.stats(), options);

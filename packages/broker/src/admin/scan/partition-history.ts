@@ -1,8 +1,8 @@
 import { comparePositions, type Position } from '@daybook/proto';
+import type { Account } from '../../common/contract/accounts.js';
 import { gapBefore, type HistoryMatch, type HistoryRequest, type HistoryStep, idBefore, type Selection } from '../../common/contract/history.js';
 import { type ScanCursor, type ScanDirection, scanLimits } from '../../common/contract/scan.js';
 import type { Caller, MessageIds } from '../../common/contract/topic.js';
-import { userOf } from '../../common/contract/work.js';
 import type { MessageFilter } from '../../common/filters/message-filter.js';
 import type { UnpackWork } from '../../common/payloads/unpack.js';
 import { checkLetterAccess } from '../../features/dead-letters/letter-access.js';
@@ -46,16 +46,20 @@ export function filterFor({ name }: PersistentTopic, caller: Caller, own: string
   return typeof wanted === 'object' ? wanted : undefined;
 }
 
+export type ReadWork = UnpackWork & { readonly user: Account | undefined };
+
 /** Reads what a reader of the caller would receive. */
 export class PartitionHistory {
   readonly #topic: PersistentTopic;
   readonly #caller: Caller;
+  readonly #user: Account | undefined;
   readonly #reader: MessageReader;
 
-  constructor(topic: PersistentTopic, work: UnpackWork, caller: Caller) {
+  constructor(topic: PersistentTopic, work: ReadWork, caller: Caller) {
     checkLetterAccess(topic, caller, 'consume');
     this.#topic = topic;
     this.#caller = caller;
+    this.#user = work.user;
     this.#reader = new MessageReader(topic.storage, work);
   }
 
@@ -103,7 +107,7 @@ export class PartitionHistory {
     const marks = unreadIn === undefined ? undefined : subscriptions.find(unreadIn)?.cursor;
     const isSkipped = marks && ((position: Position): boolean => marks.isAcknowledged(position));
     const after = marks?.markDelete ?? log.beforeFirst;
-    for await (const step of this.#reader.steps({ ...range, after, filter, isSkipped, user: userOf(this.#caller) })) {
+    for await (const step of this.#reader.steps({ ...range, after, filter, isSkipped, user: this.#user })) {
       const forReaders = step.messages.filter(({ metadata }) => metadata.onlyForSubscription === undefined);
       const isRead = readIn(marks);
       yield { ...step, messages: forReaders.filter((scanned) => !isRead(idOf(scanned))) };

@@ -25,7 +25,6 @@ import { type Facts, isAllowed, isAllowedToUser } from './rules.js';
 import { issuerKeyIn, TenantIssuers } from './tenant-issuers.js';
 import { needsTokenKey, type TokenKey, tokenKeys } from './token-keys.js';
 import { readToken, type TokenOptions } from './tokens.js';
-import { type SlotKind, UserSlots } from './user-slots.js';
 
 export interface GateParts {
   readonly config: BrokerConfig;
@@ -42,7 +41,7 @@ export interface GateParts {
   readonly tokenClock?: Clock | undefined;
 }
 
-interface Guest {
+interface Connected {
   readonly identity: Identity;
   readonly leave: (why: string) => void;
 }
@@ -61,7 +60,6 @@ export class BrokerGate implements Gate {
   readonly signIn: SignInSettings | undefined;
   readonly #parts: GateParts;
   readonly #tenantIssuers: TenantIssuers;
-  readonly #slots = new UserSlots();
   readonly #brokerTokens: BrokerTokens;
   readonly #issuers: OpenIdIssuers;
   readonly #passwords: Passwords | undefined;
@@ -69,7 +67,7 @@ export class BrokerGate implements Gate {
   readonly #failedAttempts: FailedAttempts;
   readonly #failuresCounter: Counter | undefined;
   /** Whose connections are open for as long as their tokens are good. */
-  readonly #guests = new Set<Guest>();
+  readonly #connected = new Set<Connected>();
   #tokens: (TokenOptions & { readonly keys: readonly TokenKey[] }) | undefined;
 
   constructor(parts: GateParts) {
@@ -199,37 +197,35 @@ export class BrokerGate implements Gate {
     return new Grants(policies, this.allowsWildcards).hasOnSomeTopic(role, 'consume');
   }
 
-  occupy(identity: Identity, kind: SlotKind): Watch {
-    return this.#slots.take(identity, kind);
-  }
-
   watch(identity: Identity, ended: (why: string) => void): Watch {
     const { tokenClock: clock = this.#parts.clock } = this.#parts;
     const timer =
-      identity.expiresAtMs === undefined ? undefined : clock.after(identity.expiresAtMs - clock.wallMs(), () => guest.leave('the token has expired'));
+      identity.expiresAtMs === undefined
+        ? undefined
+        : clock.after(identity.expiresAtMs - clock.wallMs(), () => client.leave('the token has expired'));
     const { issuer, user } = identity;
     const issuerWatch =
       issuer &&
       this.#permissions.watchIssuer(
         issuer,
-        () => void this.#isRemoved(issuer).then((isRemoved) => isRemoved && this.#guests.has(guest) && leave(removed)),
+        () => void this.#isRemoved(issuer).then((isRemoved) => isRemoved && this.#connected.has(client) && leave(removed)),
       );
     const userWatch =
-      user && this.revokedUsers.watch(user, () => queueMicrotask(() => this.#guests.has(guest) && leave('the user has been revoked', '')));
+      user && this.revokedUsers.watch(user, () => queueMicrotask(() => this.#connected.has(client) && leave('the user has been revoked', '')));
     const stop = () => {
       timer?.cancel();
       userWatch?.stop();
       issuerWatch?.stop();
-      this.#guests.delete(guest);
+      this.#connected.delete(client);
     };
     const leave = (why: string, advice = ': reconnect with a new token') => {
       stop();
       ended(why + advice);
     };
-    const guest: Guest = { identity, leave };
-    if (identity.tokenId !== undefined) this.#guests.add(guest);
+    const client: Connected = { identity, leave };
+    if (identity.tokenId !== undefined) this.#connected.add(client);
     // It may have happened between the handshake's first and last step.
-    this.#dismissIfWithdrawn(guest);
+    this.#dismissIfWithdrawn(client);
     return { stop };
   }
 
@@ -277,10 +273,10 @@ export class BrokerGate implements Gate {
   }
 
   #dismissWithdrawn(): void {
-    for (const guest of [...this.#guests]) this.#dismissIfWithdrawn(guest);
+    for (const client of [...this.#connected]) this.#dismissIfWithdrawn(client);
   }
 
-  #dismissIfWithdrawn({ identity, leave }: Guest): void {
+  #dismissIfWithdrawn({ identity, leave }: Connected): void {
     if (this.#isRevoked(identity)) leave(revoked);
     else if (identity.keyId !== undefined && !this.#tokens?.keys.some(({ id }) => id === identity.keyId)) leave("the token's key has been removed");
   }

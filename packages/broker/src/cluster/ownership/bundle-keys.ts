@@ -1,7 +1,7 @@
 import { deleteOwnKey, type MetadataStore, type Watch, watchOwnKey } from '@daybook/metadata';
 import { withWrites } from '@daybook/metadata/internal';
 import type { Clock } from '@daybook/runtime';
-import { KeyedSlots } from '../../common/workers/keyed-slots.js';
+import { KeyedSlots } from '@daybook/runtime/internal';
 import { encodeRecord } from '../policies/records.js';
 import { claimEphemeral } from './claim-ephemeral.js';
 import { EphemeralBudget } from './ephemeral-budget.js';

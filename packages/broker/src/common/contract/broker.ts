@@ -6,6 +6,7 @@ import type { LedgerId, LedgerMetadata, TopicName } from '@daybook/proto';
 import type { DaybookError } from '@daybook/runtime';
 import type { ScannedObject, ScanRequest } from '../../storage/offload/offload-api.js';
 import type { MessageMemory } from '../memory/message-memory.js';
+import type { Accounts } from './accounts.js';
 import type { Admin } from './admin.js';
 import type { ClientCalls } from './admin-calls.js';
 import type { Backups } from './backups.js';
@@ -100,6 +101,7 @@ export interface BrokerApi {
   /** Bookies are up, and too few of them take entries, most likely as their disks are full: publishing is refused then, all else works. */
   readonly isOutOfSpace: boolean;
   readonly memory: MessageMemory;
+  readonly accounts: Accounts;
 }
 
 /** What a broker asks of other brokers by itself. */

@@ -78,8 +78,6 @@ export interface Gate {
   watch(identity: Identity, ended: (why: string) => void): Watch;
   /** Calls `lost` when an identity no longer passes a rule that it has passed, for example after a grant is revoked. */
   watchPermission(rule: Rule, identity: Identity, target: Target, lost: (why: string) => void): Watch;
-  /** Counts a connection or session of a user until it is stopped. `AUTH_USER_BUSY`. */
-  occupy(identity: Identity, kind: 'connections' | 'sessions'): Watch;
   /** The setting `authorizationAllowWildcardsMatching`. */
   readonly allowsWildcards?: boolean;
   /** A token for a call to another broker, for this broker itself or a client that it knows; undefined where nobody asks for one. */

@@ -1,6 +1,7 @@
 import type { Position } from '@daybook/proto';
 import type { StoredEntry } from '../../storage/managed-ledger-api.js';
 import type { ReadLimits } from '../../storage/read/read-ahead-cache.js';
+import type { Account } from './accounts.js';
 
 export interface Search {
   /** Every matching message has a value from each list. A field is `key`, or a dot and the name of a property. */
@@ -9,8 +10,8 @@ export interface Search {
   readonly after: Position;
   readonly upTo?: Position | undefined;
   readonly isBackward?: boolean | undefined;
-  /** Who is charged for it: see `userOf`. */
-  readonly user?: string | undefined;
+  /** Who is charged for it, instead of the tenant. */
+  readonly user?: Account | undefined;
   /** Such entries are passed without a read. */
   readonly isSkipped?: ((position: Position) => boolean) | undefined;
 }

@@ -44,7 +44,7 @@ export interface User {
 }
 
 /** An identity or a caller. */
-interface Client {
+export interface Client {
   readonly role: string | undefined;
   readonly user?: User | undefined;
 }

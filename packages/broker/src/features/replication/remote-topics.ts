@@ -1,12 +1,11 @@
 import { partitionedTopicOf, partitionOf, type TopicName, topicUrlPath } from '@daybook/proto';
 import { segmentText } from '@daybook/proto/internal';
 import type { Clock, Logger } from '@daybook/runtime';
-import { within } from '@daybook/runtime/internal';
+import { KeyedSlots, within } from '@daybook/runtime/internal';
 import { z } from 'zod';
 import type { BrokerApi } from '../../common/contract/broker.js';
 import type { HashRange, Segment } from '../../common/contract/scalable-topics.js';
 import { activeSegments } from '../../common/rules/segment-layout.js';
-import { KeyedSlots } from '../../common/workers/keyed-slots.js';
 import { replicationErrors } from './errors.js';
 import { remoteErrors } from './remote/errors.js';
 import { callRemoteAdmin, type RemoteResponse, refusalIn } from './remote/remote-admin.js';

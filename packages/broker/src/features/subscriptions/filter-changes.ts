@@ -1,4 +1,5 @@
 import type { Position } from '@daybook/proto';
+import type { Account } from '../../common/contract/accounts.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { Work } from '../../common/contract/work.js';
 import type { MessageFilter } from '../../common/filters/message-filter.js';
@@ -27,7 +28,7 @@ export interface FilterSearch {
   readonly log: ManagedLedger;
   readonly index: TopicIndex;
   /** Who is charged for it. */
-  readonly user: string | undefined;
+  readonly user: Account | undefined;
 }
 
 /** Of a batch, `indexes` has the messages. */

@@ -226,7 +226,7 @@ export class Connection implements Peer, FrameHandler {
       this.#relay = relay(socket, this.socket.detach(), onward, this.parts.clock);
       return;
     }
-    this.#slot = broker.gate.occupy(identity, 'connections');
+    this.#slot = broker.accounts.occupy(identity, 'connections');
     this.#state = 'connected';
     this.protocolVersion = protocolVersion;
     this.expectsSourcePositions = command.featureFlags?.supportsReplDedupByLidAndEid === true;

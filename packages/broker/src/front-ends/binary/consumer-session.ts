@@ -90,7 +90,7 @@ export class BinaryConsumer implements ConsumerSession {
     const isReader = command.durable === false && subType === 'Exclusive' && /^(?:reader|multiTopicsReader)-/.test(subscription);
     const target = await authorized(peer, 'consumer', command.topic, subscription, isReader);
     this.#checkNotClosed();
-    this.#watches.push(peer.parts.broker.gate.occupy(peer.identity, 'sessions'));
+    this.#watches.push(peer.parts.broker.accounts.occupy(peer.identity, 'sessions'));
     if (!target.topic.isScalable) this.#partition = target.topic.partition ?? -1;
     const create = command.forceTopicCreation !== false;
     const { topic, segment } = await attachedTopic(peer, { text: command.topic, name: target.topic, create, as: 'consumer' });

@@ -94,7 +94,7 @@ export class BinaryProducer implements ProducerSession {
     if ((command.producerAccessMode ?? 'Shared') !== 'Shared') this.#waiting = new AbortController();
     const target = await authorized(peer, 'producer', command.topic);
     this.#checkNotClosed();
-    this.#watches.push(peer.parts.broker.gate.occupy(peer.identity, 'sessions'));
+    this.#watches.push(peer.parts.broker.accounts.occupy(peer.identity, 'sessions'));
     this.use = { kind: 'producer', topic: target.topic.full, name: command.producerName };
     this.#followsLayout = followsLayout(target.topic, command.metadata);
     const source = target.topic.domain === 'persistent' ? claimedSource(command.producerName) : undefined;

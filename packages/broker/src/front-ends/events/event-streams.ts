@@ -24,7 +24,7 @@ import { readerRules } from '../websocket/session-rules.js';
 import { EventReader } from './event-reader.js';
 import { EventStream, type StreamHost } from './event-stream.js';
 
-export interface EventStreamsParts extends Pick<SessionOpenerParts, 'broker' | 'clock' | 'random' | 'logger' | 'limits' | 'peers' | 'users'> {
+export interface EventStreamsParts extends Pick<SessionOpenerParts, 'broker' | 'clock' | 'random' | 'logger' | 'limits' | 'peers'> {
   readonly clients: ClientConnections;
 }
 
@@ -58,21 +58,22 @@ export class EventStreams implements EventService {
   }
 
   async open(request: EventRequest): Promise<BodyWriter> {
-    const { users, clock, limits } = this.#parts;
+    const { broker, clock, limits } = this.#parts;
+    const { accounts } = broker;
     const { topic, identity, caller, socket } = request;
     if (request.parameters.filter?.trim()) parseFilter(request.parameters.filter);
-    await awaitHandshakeTurn(users, clock, identity, limits.handshakeMs);
+    await awaitHandshakeTurn(accounts, clock, identity, limits.handshakeMs);
     if (socket.destroyed) throw new Refused(400, 'the client has left');
     const stream = new EventStream(this.#host, socket, caller, topic.tenant);
     const held: Watch[] = [];
     stream.onEnded = () => {
       this.#streams.delete(stream);
-      users.remove(identity, stream);
+      accounts.remove(identity, stream);
       allOf(held).stop();
     };
     try {
-      users.add(identity, stream);
-      held.push(users.occupy(identity, 'sessions'));
+      accounts.add(identity, stream);
+      held.push(accounts.occupy(identity, 'sessions'));
       await this.#checkPartitions(topic);
       const reader = await onceMoreWithoutOwner(() => this.#attach(request, stream));
       if (this.#isClosed) stream.close(closeCodes.goingAway, shuttingDown);

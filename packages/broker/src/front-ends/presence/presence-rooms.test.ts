@@ -3,12 +3,12 @@ import { EventQueue, SimClock, SimRandom } from '@daybook/runtime/sim';
 import t from 'tap';
 import type { PresenceUpdate } from '../../common/contract/presence.js';
 import { PresenceRooms } from './presence-rooms.js';
-import { type Guest, keyOf, type Room } from './room.js';
+import { keyOf, type PresenceSession, type Room } from './room.js';
 
 const topic = parseTopicName('room');
 
 /** Keeps the list as a client does. */
-class Tab implements Guest {
+class Tab implements PresenceSession {
   readonly members = new Map<string, unknown>();
   readonly seesOnlyItself = false;
   readonly user: string;
@@ -177,11 +177,8 @@ t.test('a watcher does not read → nothing waits for it, and it gets one snapsh
   t.same([watcher.text, watcher.framesCount], ['2: ann=3 w=0', framesCount + 1]);
 });
 
-t.test("a user's states and tabs are limited, and no other user's", async (t) => {
-  const { brokers, join } = cluster();
-  const rooms = brokers.get('a') as PresenceRooms;
-  t.same(Array.from({ length: 22 }, () => Math.round(rooms.charge('ann'))).slice(19), [0, 100, 200]);
-  t.equal(rooms.charge('bob'), 0);
+t.test("a user's tabs are limited, and no other user's", async (t) => {
+  const { join } = cluster();
   for (let id = 0; id < 200; id++) await join('a', 'ann', { id: String(id) });
   await t.rejects(join('a', 'ann'), { status: 429 });
   await join('a', 'bob');

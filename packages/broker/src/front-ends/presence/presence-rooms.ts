@@ -1,6 +1,6 @@
 import { partitionedTopicOf, type TopicName } from '@daybook/proto';
 import type { Clock, Random, Timer } from '@daybook/runtime';
-import { recentValues, within } from '@daybook/runtime/internal';
+import { within } from '@daybook/runtime/internal';
 import type { BrokerApi } from '../../common/contract/broker.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { PresenceReceipt, PresenceUpdate } from '../../common/contract/presence.js';
@@ -37,8 +37,6 @@ const beatMs = 2000;
 const callTimeoutMs = 5000;
 /** After so long, the members of a broker that has not answered join later. */
 const snapshotWaitMs = 1000;
-/** A forgotten user gains one burst. */
-const pacedUsersMax = 50_000;
 
 /** The presence of all topics on this broker. It is kept in memory only, and no broker owns it: docs/internals/presence.md. */
 export class PresenceRooms {
@@ -48,8 +46,6 @@ export class PresenceRooms {
   readonly #sources = new Map<string, Source>();
   /** With the runs that others have replaced. */
   readonly #unexpired = new Set<Source>();
-  /** When the states of a user are paid for. */
-  readonly #paidAtMs = recentValues<number>(pacedUsersMax);
   /** Set while the links follow the live brokers. */
   #linked: Promise<void> | undefined;
   #timer: Timer | undefined;
@@ -87,15 +83,6 @@ export class PresenceRooms {
     } finally {
       room.release();
     }
-  }
-
-  /** Counts a change of state, and returns how long the user's next one has to wait. */
-  charge(user: string): number {
-    const nowMs = this.#parts.clock.monoMs();
-    const costMs = 1000 / presenceLimits.statesPerSecond;
-    const paidAtMs = Math.max(this.#paidAtMs.get(user) ?? Number.NEGATIVE_INFINITY, nowMs - presenceLimits.statesInBurst * costMs) + costMs;
-    this.#paidAtMs.set(user, paidAtMs);
-    return Math.max(0, paidAtMs - nowMs);
   }
 
   /** Serves another broker's {@link Link}. */

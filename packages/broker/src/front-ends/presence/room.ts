@@ -7,7 +7,7 @@ import { Audience, type Watcher } from './audience.js';
 import { presenceLimits } from './limits.js';
 
 /** The session of a tab that is connected to this broker. */
-export interface Guest extends Watcher {
+export interface PresenceSession extends Watcher {
   /** A later connection of the tab has taken its place. It has to end, and to {@link Room.leave}. */
   replaced(): void;
 }
@@ -18,10 +18,10 @@ export interface RoomListener {
   closed(room: Room): void;
 }
 
-/** A tab of this broker. It has a guest, or a timer for the end of its grace time. */
+/** A tab of this broker. It has a session, or a timer for the end of its grace time. */
 interface Seat {
   tab: Tab;
-  readonly guest: Guest;
+  readonly session: PresenceSession;
   timer?: Timer;
 }
 
@@ -69,8 +69,8 @@ export class Room {
     this.#closeIfUnused();
   }
 
-  /** Throws {@link Refused}. The guest is not yet part of the audience. */
-  join(tab: Tab, guest: Guest): void {
+  /** Throws {@link Refused}. The session is not yet part of the audience. */
+  join(tab: Tab, session: PresenceSession): void {
     const { roster } = this.audience;
     const { tabsCount, membersCount } = presenceLimits;
     const [known, earlier, count] = [roster.tabOf(tab.user, tab.id), this.#seats.get(keyOf(tab)), roster.tabsCountOf(tab.user)];
@@ -78,19 +78,19 @@ export class Room {
     if (known === undefined && count >= tabsCount) throw new Refused(429, `a user may have at most ${tabsCount} connections to a topic's presence`);
     if (count === 0 && roster.count >= membersCount) throw new Refused(429, `a topic's presence may have at most ${membersCount} members`);
     // A tab that returns must not overtake the user's other tabs.
-    const seat: Seat = { tab: known !== undefined && known.state === tab.state ? { ...tab, atMs: known.atMs } : tab, guest };
+    const seat: Seat = { tab: known !== undefined && known.state === tab.state ? { ...tab, atMs: known.atMs } : tab, session };
     this.#seats.set(keyOf(tab), seat);
     earlier?.timer?.cancel();
-    earlier?.guest.replaced();
+    earlier?.session.replaced();
     this.#publish(seat.tab);
   }
 
-  set(key: string, guest: Guest, state: string): void {
+  set(key: string, session: PresenceSession, state: string): void {
     const seat = this.#seats.get(key);
-    if (seat?.guest !== guest) return;
+    if (seat?.session !== session) return;
     seat.tab = { ...seat.tab, state, atMs: this.audience.roster.timeAfter(seat.tab.user, this.#clock.wallMs()) };
     this.#publish(seat.tab);
-    this.audience.showOwn(guest);
+    this.audience.showOwn(session);
   }
 
   /** When the state of a tab was set. The tab names this time when it returns. */
@@ -99,10 +99,10 @@ export class Room {
   }
 
   /** Unless `isForGood`, the tab stays for the grace time. */
-  leave(key: string, guest: Guest, isForGood: boolean): void {
-    this.audience.remove(guest);
+  leave(key: string, session: PresenceSession, isForGood: boolean): void {
+    this.audience.remove(session);
     const seat = this.#seats.get(key);
-    if (seat?.guest !== guest) return;
+    if (seat?.session !== session) return;
     const vacate = (): void => {
       this.#seats.delete(key);
       this.#publish({ ...seat.tab, state: undefined });
@@ -117,7 +117,7 @@ export class Room {
     const seat = this.#seats.get(keyOf(tab));
     this.#sources.add(source);
     this.audience.roster.put(tab, source);
-    if (seat !== undefined && seat.tab.number <= tab.number) seat.guest.replaced();
+    if (seat !== undefined && seat.tab.number <= tab.number) seat.session.replaced();
   }
 
   /** Removes the tabs of a broker that has gone silent. */

@@ -1,9 +1,7 @@
 import type { Position, TopicName } from '@daybook/proto';
 import { DaybookError } from '@daybook/runtime';
-import { takeTurn } from '@daybook/runtime/internal';
 import type { WorkerNotice } from '../../common/contract/jobs.js';
 import type { Delivery, MessageIds } from '../../common/contract/topic.js';
-import { workOwner } from '../../common/contract/work.js';
 import { smallMessageBytes } from '../../common/memory/message-memory.js';
 import { DeliveryQueue, isPacked } from '../routing/delivery/delivery-queue.js';
 import { ReaderPosition, type TopicStart } from '../routing/reader-position.js';
@@ -285,7 +283,7 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
       if (!staysOpen || (statusOf(error) ?? 500) >= 500) this.#commandFailed('seek', error);
       else session.send(octets(JSON.stringify({ seek: 'refused', errorMsg: `seek failed: ${(error as Error).message}` })));
     }
-    await takeTurn(this.#options.clock, workOwner(session.caller, this.#options.topic.tenant), 1);
+    await this.#options.broker.accounts.of(session.caller, this.#options.topic.tenant).takeTurn(1);
     session.release(holds.seek);
   }
 

@@ -3,10 +3,10 @@ import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Clock } from '@daybook/runtime';
 import { takeTurn } from '@daybook/runtime/internal';
+import type { Accounts } from '../../common/contract/accounts.js';
 import type { Identity } from '../../common/contract/gate.js';
 import { hangUp, hangUpRefusing } from '../../common/sockets/hang-up.js';
 import { closeFrame } from '../shared/close-codes.js';
-import type { ConnectedUsers } from '../shared/connected-users.js';
 import { chosenProtocol, protocolsOf } from '../shared/credentials.js';
 import { Refused } from '../shared/error-mapping.js';
 
@@ -25,9 +25,9 @@ export function handshakeOwner({ role, user }: Identity): string {
 }
 
 /** Charges a new connection to its user, and waits for its turn. Throws 429 if the user would have to wait for more than `waitMaxMs`. */
-export async function awaitHandshakeTurn(users: ConnectedUsers, clock: Clock, identity: Identity, waitMaxMs: number): Promise<void> {
-  if (users.debtMs(identity) > waitMaxMs) throw new Refused(429, 'the user opens connections and channels too often');
-  const debtMs = users.charge(identity);
+export async function awaitHandshakeTurn(accounts: Accounts, clock: Clock, identity: Identity, waitMaxMs: number): Promise<void> {
+  if (accounts.debtMs(identity) > waitMaxMs) throw new Refused(429, 'the user opens connections and channels too often');
+  const debtMs = accounts.charge(identity);
   if (debtMs > 0) await clock.sleep(debtMs);
   await takeTurn(clock, handshakeOwner(identity), handshakeCpuMs);
 }

@@ -1,12 +1,12 @@
 import type { Watch } from '@daybook/metadata';
 import type { Clock } from '@daybook/runtime';
 import { takeTurn } from '@daybook/runtime/internal';
+import type { Accounts } from '../../common/contract/accounts.js';
 import type { ConnectionUse } from '../../common/contract/connections.js';
 import type { Gate, Identity } from '../../common/contract/gate.js';
 import type { Caller } from '../../common/contract/topic.js';
 import { allOf } from '../../common/contract/watches.js';
 import { closeCodes } from '../shared/close-codes.js';
-import type { ConnectedUsers } from '../shared/connected-users.js';
 import { withoutQuery } from '../shared/credentials.js';
 import type { EarlierSessions, Turn } from '../shared/earlier-sessions.js';
 import { Refused } from '../shared/error-mapping.js';
@@ -17,7 +17,7 @@ import { Downloads } from './downloads.js';
 import { handshakeCpuMs, handshakeOwner } from './handshake.js';
 import { holds } from './holds.js';
 import { membersOf } from './renewal-frame.js';
-import type { Applicant, OpenedSession, SessionOpener } from './session-opener.js';
+import type { OpenedSession, PendingSession, SessionOpener } from './session-opener.js';
 import { SessionRights } from './session-rights.js';
 import type { SessionHandler, SessionSocket, TooLargeMessage } from './session-socket.js';
 
@@ -41,7 +41,7 @@ export interface MultiplexParts {
   readonly clock: Clock;
   readonly opener: SessionOpener;
   readonly earlier: EarlierSessions;
-  readonly users: ConnectedUsers;
+  readonly accounts: Accounts;
   /** Over how long the clients of this broker should spread their reconnects. */
   spreadMs(): number;
 }
@@ -176,23 +176,23 @@ export class MultiplexSocket implements SessionHandler, ChannelHost {
   /** Answers a malformed frame. */
   #fault(answer: string): void {
     this.session.send(answer);
-    this.session.pause(this.#parts.users.charge(this.#identity));
+    this.session.pause(this.#parts.accounts.charge(this.#identity));
     if (++this.#errorsCount === errorsMax) this.session.close(closeCodes.policyViolation, `the client has sent ${errorsMax} malformed frames`);
   }
 
   async #open(id: number, url: string, tracksOrigins: boolean): Promise<void> {
-    const { gate, opener, users } = this.#parts;
+    const { gate, opener, accounts } = this.#parts;
     const identity = this.#identity;
     const channel = new Channel(this, id, this.#caller);
     this.#channels.set(id, channel);
     if (++this.#openingCount === openingMax) this.session.hold(holds.commands);
-    this.session.pause(users.charge(identity));
+    this.session.pause(accounts.charge(identity));
     let slot: Watch | undefined;
     try {
       if (this.#channels.size > channelsMax) throw new Refused(429, `a connection may have at most ${channelsMax} channels`);
-      slot = users.occupy(identity, 'sessions');
+      slot = accounts.occupy(identity, 'sessions');
       await this.#nextTurn();
-      const applicant: Applicant<Channel> = {
+      const pending: PendingSession<Channel> = {
         url,
         identity,
         tracksOrigins,
@@ -208,7 +208,7 @@ export class MultiplexSocket implements SessionHandler, ChannelHost {
         },
         opened: (_, opened) => this.#opened(channel, opened, identity, slot as Watch),
       };
-      await opener.open(applicant);
+      await opener.open(pending);
     } catch (error) {
       slot?.stop();
       gate.audit.refused({ caller: channel.caller, action: 'connect', target: { path: withoutQuery(url) } }, error);

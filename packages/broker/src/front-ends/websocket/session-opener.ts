@@ -16,7 +16,6 @@ import { PeerOwner } from '../routing/peers/peer-owner.js';
 import type { Peers } from '../routing/peers/peers.js';
 import type { Opening } from '../routing/routes.js';
 import { topicSetOf } from '../routing/topic-sets.js';
-import type { ConnectedUsers } from '../shared/connected-users.js';
 import { withoutQuery } from '../shared/credentials.js';
 import { type EarlierSessions, type Turn, turnOf } from '../shared/earlier-sessions.js';
 import { Refused, statusOf } from '../shared/error-mapping.js';
@@ -46,12 +45,11 @@ export interface SessionOpenerParts {
   readonly forwarder: Forwarder;
   readonly peers: Peers;
   readonly earlier: EarlierSessions;
-  readonly users: ConnectedUsers;
   readonly presence: PresenceRooms;
 }
 
 /** An authenticated client that asks for a producer, consumer or reader: with a WebSocket of its own, or on a channel. */
-export interface Applicant<S extends ClientSession> extends Departure {
+export interface PendingSession<S extends ClientSession> extends Departure {
   readonly url: string;
   readonly identity: Identity;
   /** Another broker has checked the request and forwards it. */
@@ -96,41 +94,41 @@ export class SessionOpener {
   }
 
   /** Rejects with what {@link refusalOf} explains. */
-  async open<S extends ClientSession>(applicant: Applicant<S>): Promise<void> {
-    const { broker, earlier, users } = this.#parts;
-    const { url, identity } = applicant;
+  async open<S extends ClientSession>(pending: PendingSession<S>): Promise<void> {
+    const { broker, earlier } = this.#parts;
+    const { url, identity } = pending;
     if (withoutQuery(url) === transactionsPath) {
       await broker.gate.check('known', identity, () => ({}));
       const coordinatorsCount = await broker.transactions.coordinatorsCount();
-      const session = applicant.sessionFor(undefined);
+      const session = pending.sessionFor(undefined);
       const handler = new TransactionSocket({ ...this.#parts, session }, coordinatorsCount);
-      return applicant.opened(session, { handler, rules: [], turn: undefined, uses: [], hasOrigins: false });
+      return pending.opened(session, { handler, rules: [], turn: undefined, uses: [], hasOrigins: false });
     }
-    if (url.startsWith(presencePath)) return openPresence(this.#parts, applicant);
+    if (url.startsWith(presencePath)) return openPresence(this.#parts, pending);
     const asked = parseSessionRequest(url, identity.user?.name ?? identity.role);
-    const rules = await sessionRules(broker, asked, applicant);
+    const rules = await sessionRules(broker, asked, pending);
     for (const [rule, target] of rules) await broker.gate.check(rule, identity, () => target);
     const { topic } = asked;
     if (topic.partition !== undefined && !(await broker.topics.exists(topic)))
       throw new Refused(404, `${failedTo(asked.kind)}Topic ${topic.full} not found: there is no such partition`);
     if (topic.partition !== undefined && asked.kind === 'producer') await refuseOnScalable(broker, topic, 'Publishing to one segment');
     const turn = turnOf(asked.query.get('session'), identity.role);
-    const hasOrigins = asked.kind !== 'producer' && !('page' in asked || 'inbox' in asked) && applicant.tracksOrigins;
-    const listSlots = typeof asked.several === 'object' ? users.occupyMany(identity, asked.several.length - 1) : undefined;
+    const hasOrigins = asked.kind !== 'producer' && !('page' in asked || 'inbox' in asked) && pending.tracksOrigins;
+    const listSlots = typeof asked.several === 'object' ? broker.accounts.occupyMany(identity, asked.several.length - 1) : undefined;
     const attach = async (): Promise<void> => {
-      const session = applicant.sessionFor(topic.tenant);
+      const session = pending.sessionFor(topic.tenant);
       if (turn !== undefined && !earlier.end(turn)) throw new Refused(409, 'a newer connection of this client has replaced this one');
       const handler = await ('page' in asked
-        ? sendPage({ ...this.#parts, session, topic }, asked.page, asked.parameters, () => applicant.hasLeft())
-        : this.#attach(session, applicant, { asked, turn, hasOrigins }));
-      if (handler !== undefined) applicant.opened(session, { handler, rules, turn, uses: usesOf(asked), hasOrigins, listSlots });
+        ? sendPage({ ...this.#parts, session, topic }, asked.page, asked.parameters, () => pending.hasLeft())
+        : this.#attach(session, pending, { asked, turn, hasOrigins }));
+      if (handler !== undefined) pending.opened(session, { handler, rules, turn, uses: usesOf(asked), hasOrigins, listSlots });
     };
     try {
-      await this.#abandoned.run(asked, applicant, () => onceMoreWithoutOwner(attach));
+      await this.#abandoned.run(asked, pending, () => onceMoreWithoutOwner(attach));
     } catch (error) {
       listSlots?.stop();
       // Pulsar's status for this is 503, after which a client would try again until its time is up.
-      if (topicErrors.TERMINATED.is(error) && applicant.forward === undefined && !(await this.#isScaling(topic)))
+      if (topicErrors.TERMINATED.is(error) && pending.forward === undefined && !(await this.#isScaling(topic)))
         throw new Refused(412, error.message, error.code);
       throw error;
     }
@@ -156,7 +154,7 @@ export class SessionOpener {
   }
 
   /** Undefined: another broker has the whole connection now. */
-  async #attach<S extends ClientSession>(session: S, applicant: Applicant<S>, attachment: Attachment): Promise<SessionHandler | undefined> {
+  async #attach<S extends ClientSession>(session: S, pending: PendingSession<S>, attachment: Attachment): Promise<SessionHandler | undefined> {
     const { broker, clock, random, logger, limits } = this.#parts;
     const { asked, turn, hasOrigins } = attachment;
     const { caller } = session;
@@ -164,27 +162,27 @@ export class SessionOpener {
     // A topic whose own log is open, here or on a broker that serves it to this one, is a plain one. That saves a crowd its metadata reads.
     const mayBePlain = asked.several === undefined && !asked.topic.isScalable && asked.topic.domain === 'persistent';
     const isLocal = mayBePlain && broker.topics.isLoaded(asked.topic);
-    const isRemoteReader = mayBePlain && !isLocal && asked.kind === 'reader' && applicant.forward === undefined;
+    const isRemoteReader = mayBePlain && !isLocal && asked.kind === 'reader' && pending.forward === undefined;
     const likelyOwner = isRemoteReader ? this.#parts.peers.brokerServing(asked.topic) : undefined;
     const isPlain = isLocal || likelyOwner !== undefined;
     const isScalable = !isPlain && asked.several === undefined && (await layoutForClient(broker, asked.topic, caller)) !== undefined;
     for (const name of Array.isArray(asked.several) ? asked.several : []) if (name.isScalable) await layoutForClient(broker, name, caller);
     const topics = isPlain ? undefined : await topicSetOf(broker, { ...asked, deadLetterTopic });
-    const isRouted = topics !== undefined || applicant.forward === undefined;
+    const isRouted = topics !== undefined || pending.forward === undefined;
     const ownerAt = isRouted ? (turn === undefined ? this.#ownerAt : peerOwners(this.#parts.peers, turn)) : undefined;
     const parts = { broker, clock, random, logger, limits, session, topic: asked.topic, ownerAt, spread: topics && { topics, isScalable } };
-    const opening = { create: true, patienceMs: limits.handshakeMs, likelyOwner, isOver: () => applicant.hasLeft() };
+    const opening = { create: true, patienceMs: limits.handshakeMs, likelyOwner, isOver: () => pending.hasLeft() };
     // A plain topic may need forwarding before the upgrade. It has no use for the positions of many partitions anyway.
-    if (topics !== undefined && hasOrigins && asked.query.get('resume') === 'true') return this.#resuming(parts, applicant.url, opening);
+    if (topics !== undefined && hasOrigins && asked.query.get('resume') === 'true') return this.#resuming(parts, pending.url, opening);
     const handler = withInbox(this.#handlerOf(parts, attachment), parts, asked);
     try {
       const brokerId = await handler.open(opening);
       if (brokerId === undefined) return handler;
-      await applicant.forward?.(brokerId, asked.topic.full);
+      await pending.forward?.(brokerId, asked.topic.full);
       return undefined;
     } catch (error) {
       // It was made in this very moment, by somebody else or because its namespace wants new topics to be so.
-      if (topicErrors.IS_PARTITIONED.is(error) && topics === undefined) return this.#attach(session, applicant, attachment);
+      if (topicErrors.IS_PARTITIONED.is(error) && topics === undefined) return this.#attach(session, pending, attachment);
       throw error;
     }
   }

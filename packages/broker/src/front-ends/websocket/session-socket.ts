@@ -1,9 +1,9 @@
 import type { Socket } from 'node:net';
 import type { BudgetWaiter, Clock } from '@daybook/runtime';
-import { onInput, TextOutput, takeTurn } from '@daybook/runtime/internal';
+import { onInput, TextOutput } from '@daybook/runtime/internal';
+import type { Accounts } from '../../common/contract/accounts.js';
 import { type Audit, evicted } from '../../common/contract/audit.js';
 import type { Caller } from '../../common/contract/topic.js';
-import { workOwner } from '../../common/contract/work.js';
 import type { MemoryAccount } from '../../common/memory/fair-budget.js';
 import { type Direction, evictionReasons, type MessageMemory, smallMessageBytes } from '../../common/memory/message-memory.js';
 import { connectionMemory } from '../../common/sockets/connection-memory.js';
@@ -70,6 +70,7 @@ export interface SessionHost {
   readonly keepAlive: KeepAlive;
   readonly limits: WebSocketLimits;
   readonly memory: MessageMemory;
+  readonly accounts: Accounts;
   readonly audit?: Pick<Audit, 'refused'>;
   /** The connection of a socket that was opened is gone. */
   gone(session: SessionSocket): void;
@@ -364,7 +365,8 @@ export class SessionSocket implements ClientSession, FrameListener, Pinged, Held
     if (++this.#framesCount < framesPerTurn[this.caller.user === undefined ? 'service' : 'user']) return;
     this.#framesCount = 0;
     this.hold(holds.turn);
-    void takeTurn(this.#host.clock, workOwner(this.caller, this.memory.tenant), 1).then(() => this.release(holds.turn));
+    const account = this.#host.accounts.of(this.caller, this.memory.tenant);
+    void account.takeTurn(1).then(() => this.release(holds.turn));
   }
 
   #endMessage(): void {

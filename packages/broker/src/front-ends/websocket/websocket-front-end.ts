@@ -1,6 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Clock } from '@daybook/runtime';
+import type { Accounts } from '../../common/contract/accounts.js';
 import type { Audit } from '../../common/contract/audit.js';
 import type { ConnectionUse } from '../../common/contract/connections.js';
 import type { Identity } from '../../common/contract/gate.js';
@@ -9,7 +10,6 @@ import type { MessageMemory } from '../../common/memory/message-memory.js';
 import type { Access } from '../shared/access.js';
 import type { ClientConnections } from '../shared/client-connections.js';
 import { closeCodes } from '../shared/close-codes.js';
-import { ConnectedUsers } from '../shared/connected-users.js';
 import type { ConnectionLimits } from '../shared/connection-limits.js';
 import { credentialsOf, withoutQuery } from '../shared/credentials.js';
 import { type Turn, turnOf } from '../shared/earlier-sessions.js';
@@ -17,7 +17,7 @@ import { Refused } from '../shared/error-mapping.js';
 import { clientOf, forwardedHeader } from '../shared/forward.js';
 import { merged } from '../shared/merged.js';
 import { clientHasLeft } from './abandoned-handshakes.js';
-import { GuestPass } from './guest-pass.js';
+import { ConnectionToken } from './connection-token.js';
 import { acceptUpgrade, awaitHandshakeTurn, handshakeFault, originsProtocol, refuseUpgrade, tracksOrigins } from './handshake.js';
 import { KeepAlive } from './keep-alive.js';
 import type { WebSocketLimits } from './limits.js';
@@ -26,7 +26,7 @@ import { type OpenedSession, SessionOpener, type SessionOpenerParts } from './se
 import { SessionRights } from './session-rights.js';
 import { type SessionHandler, type SessionHost, SessionSocket } from './session-socket.js';
 
-export interface WebSocketFrontEndOptions extends Omit<SessionOpenerParts, 'users'> {
+export interface WebSocketFrontEndOptions extends SessionOpenerParts {
   readonly access: Access;
   readonly connections: ConnectionLimits;
   readonly clients: ClientConnections;
@@ -61,11 +61,11 @@ export class WebSocketFrontEnd implements SessionHost {
   readonly limits: WebSocketLimits;
   readonly memory: MessageMemory;
   readonly audit: Audit;
+  readonly accounts: Accounts;
   readonly #sessions = new Set<SessionSocket>();
   /** The sockets whose upgrade has no response yet. The HTTP server waits for them, but can no longer close them. */
   readonly #handshakes = new Set<Socket>();
   readonly #opener: SessionOpener;
-  readonly #users: ConnectedUsers;
   readonly #multiplexParts: MultiplexParts;
   #isClosing = false;
 
@@ -76,21 +76,16 @@ export class WebSocketFrontEnd implements SessionHost {
     this.limits = options.limits;
     this.memory = options.broker.memory;
     this.audit = options.broker.gate.audit;
-    this.#users = new ConnectedUsers(options.broker.gate, options.clock);
-    this.#opener = new SessionOpener({ ...options, users: this.#users });
+    this.accounts = options.broker.accounts;
+    this.#opener = new SessionOpener(options);
     this.#multiplexParts = {
       gate: options.broker.gate,
       clock: options.clock,
       earlier: options.earlier,
       opener: this.#opener,
-      users: this.#users,
+      accounts: this.accounts,
       spreadMs: () => Math.min(spreadMsMax, Math.ceil(this.#sessions.size / reconnectsPerMs)),
     };
-  }
-
-  /** For server-sent events, which share the users' limits. */
-  get sessionParts(): Pick<MultiplexParts, 'users'> {
-    return this.#multiplexParts;
   }
 
   /** Open sockets. */
@@ -110,7 +105,7 @@ export class WebSocketFrontEnd implements SessionHost {
     try {
       const identity = await this.#identify(request);
       caller = merged(caller, { role: identity.role, user: identity.user });
-      await awaitHandshakeTurn(this.#users, this.clock, identity, this.limits.handshakeMs);
+      await awaitHandshakeTurn(this.accounts, this.clock, identity, this.limits.handshakeMs);
       const upgrade = { request, socket, head, identity, caller };
       if (withoutQuery(request.url) === multiplexPath) this.#acceptChannels(upgrade);
       else await this.#acceptSession(upgrade);
@@ -138,7 +133,6 @@ export class WebSocketFrontEnd implements SessionHost {
     while (this.#sessions.size + this.#handshakes.size > 0 && clock.monoMs() < deadlineMs) await clock.sleep(10);
     for (const remaining of [...this.#sessions, ...this.#handshakes]) remaining.destroy();
     this.keepAlive.close();
-    this.#users.close();
   }
 
   async #identify(request: IncomingMessage): Promise<Identity> {
@@ -191,7 +185,7 @@ export class WebSocketFrontEnd implements SessionHost {
     try {
       // A socket that the client has closed stays half-open, and its session would miss the `end` event.
       if (!socket.readable || this.#isClosing) throw this.#isClosing ? new Refused(503, shuttingDown) : clientHasLeft();
-      this.#users.add(identity, session);
+      this.accounts.add(identity, session);
     } catch (error) {
       carried.stop?.();
       handler.closed();
@@ -208,17 +202,17 @@ export class WebSocketFrontEnd implements SessionHost {
       disconnect: () => session.close(closeCodes.serviceRestart, 'an operator has closed this connection'),
     });
     if (turn !== undefined) earlier.add(turn, session);
-    const pass = new GuestPass({ gate: broker.gate, session, logger, identity, renewed });
+    const token = new ConnectionToken({ gate: broker.gate, session, logger, identity, renewed });
     session.open(handler, head, (frame) => {
-      session.pause(this.#users.charge(identity));
-      void pass.renew(frame);
+      session.pause(this.accounts.charge(identity));
+      void token.renew(frame);
     });
     socket.on('close', () => {
       if (turn !== undefined) earlier.remove(turn, session);
       carried.stop?.();
       life?.stop();
-      this.#users.remove(identity, session);
-      pass.end();
+      this.accounts.remove(identity, session);
+      token.end();
     });
   }
 }

@@ -3,6 +3,7 @@ import type { Clock, Logger, Random } from '@daybook/runtime';
 import type { MessageRate } from '../../cluster/policies/message-rate.js';
 import type { Policies } from '../../cluster/policies/namespace-policies.js';
 import type { TenantAccount } from '../../cluster/quotas/tenant-account.js';
+import type { Accounts } from '../../common/contract/accounts.js';
 import type { Audit } from '../../common/contract/audit.js';
 import type { NamedRecords } from '../../common/contract/broker.js';
 import type { DeadLetterPublisher } from '../../common/contract/dead-letters.js';
@@ -30,6 +31,7 @@ export interface TopicHost {
   readonly logger: Pick<Logger, 'info' | 'warn'>;
   /** For messages read for subscriptions. */
   readonly memory: FairBudget;
+  readonly accounts: Accounts;
   readonly audit?: Pick<Audit, 'created'> | undefined;
   readonly letterbox: DeadLetterPublisher;
   /** Undefined where topics run without a broker. */

@@ -1,29 +1,10 @@
 import { partitionedTopicOf, type TopicName } from '@daybook/proto';
-import type { Clock } from '@daybook/runtime';
-import { type RecentValues, recentValues } from '@daybook/runtime/internal';
-import { MessageRate } from '../../cluster/policies/message-rate.js';
 import type { CountLimit } from '../../cluster/quotas/count-limits.js';
 import { authErrors } from '../../common/contract/auth-errors.js';
 import type { Caller } from '../../common/contract/topic.js';
 import { matchesName, patternText, permissionOf } from '../../common/contract/users.js';
 
 // What a topic's owner enforces of the limits in a user's token.
-
-/** A forgotten user gains one second's worth of its rate. */
-const ratesMax = 50_000;
-/** Each broker has its own clock. */
-const rates = new WeakMap<Clock, RecentValues<MessageRate>>();
-
-export function publishRateOf(clock: Clock, { role = '', user }: Caller): MessageRate | undefined {
-  if (user === undefined) return undefined;
-  const known = rates.get(clock) ?? recentValues<MessageRate>(ratesMax);
-  rates.set(clock, known);
-  const limit = { messages: user.limits.messagesPerSecond, bytes: user.limits.bytesPerSecond, periodMs: 1000, isRelative: false };
-  const rate = known.get(role) ?? new MessageRate(clock, 'Broker', limit);
-  rate.limit = limit;
-  known.set(role, rate);
-  return rate;
-}
 
 /** The limit on creating this topic, if the caller's token reaches it only by a pattern. Throws if that limit is 0. */
 export function topicCountLimit(

@@ -11,6 +11,7 @@ import {
   topicNameOf,
   topicNameOfManagedLedger,
 } from '@daybook/proto';
+import { KeyedSlots } from '@daybook/runtime/internal';
 import { incarnationOf, incarnationStore, newIncarnation, unlessFenced } from '../../cluster/policies/incarnation.js';
 import { LiveRecords } from '../../cluster/policies/live-records.js';
 import type { Policies } from '../../cluster/policies/namespace-policies.js';
@@ -27,7 +28,6 @@ import type { Caller } from '../../common/contract/topic.js';
 import { partitionsMax, type TopicGroup } from '../../common/contract/topic-groups.js';
 import { isCoordinatorTopic, transactionErrors } from '../../common/contract/transactions.js';
 import { hashRangeOf } from '../../common/rules/segment-layout.js';
-import { KeyedSlots } from '../../common/workers/keyed-slots.js';
 import type { SharedPolicies } from '../base/own-policies.js';
 import type { Tombstones } from '../base/tombstones.js';
 import { firstSubscriptionOf } from './first-subscription.js';

@@ -5,6 +5,7 @@ import { noRates } from '../../cluster/policies/message-rate.js';
 import type { Policies } from '../../cluster/policies/namespace-policies.js';
 import { type TopicLimits, topicLimits } from '../../cluster/policies/topic-limits.js';
 import type { TenantAccount } from '../../cluster/quotas/tenant-account.js';
+import type { Account, Accounts } from '../../common/contract/accounts.js';
 import type { Audit } from '../../common/contract/audit.js';
 import type { DeadLetterPublisher } from '../../common/contract/dead-letters.js';
 import { topicErrors } from '../../common/contract/errors.js';
@@ -20,7 +21,6 @@ import type {
 } from '../../common/contract/topic.js';
 import type { TopicFeature } from '../../common/contract/topic-feature.js';
 import type { Inflow, Traffic } from '../../common/contract/traffic.js';
-import { userOf } from '../../common/contract/work.js';
 import type { MessageFilter } from '../../common/filters/message-filter.js';
 import type { FairBudget } from '../../common/memory/fair-budget.js';
 import { deletedGeneration, recordDeletion } from '../../features/replication/deleted-subscriptions.js';
@@ -66,6 +66,7 @@ const skipRoundsMax = 10;
 
 /** What the subscriptions of all topics share. */
 export interface SubscriptionsHost extends DispatchRatesHost {
+  readonly accounts: Accounts;
   readonly random: Random;
   readonly limits: DispatchLimits;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
@@ -141,14 +142,17 @@ export class Subscriptions implements SubscriptionHost {
     return this.#feed;
   }
 
+  get accounts(): Accounts {
+    return this.#host.accounts;
+  }
+
   get index(): TopicIndex {
     this.#index ??= this.#newIndex();
     return this.#index;
   }
 
   #newIndex(): TopicIndex {
-    const { clock, logger } = this.#host;
-    const index = new TopicIndex({ work: { clock, owner: this.#topic.tenant }, log: this.#log, logger });
+    const index = new TopicIndex({ work: this.accounts.named(this.#topic.tenant), log: this.#log, logger: this.#host.logger });
     if (this.#isClosed) void index.close();
     return index;
   }
@@ -494,7 +498,7 @@ export class Subscriptions implements SubscriptionHost {
       return this.#attach(subscription, options, session);
     }
     return this.#whileBusy(name, async () => {
-      const search = this.#search(userOf(options.caller));
+      const search = this.#search(this.accounts.ofUser(options.caller));
       await changeFilter({ ...this.#parts, search, siblings: this.#host.siblingFilters }, subscription, filter, options);
       this.#assertOpen();
       if (subscription.isClosed || subscription.filter?.text !== filter?.text) throw conflict();
@@ -507,7 +511,7 @@ export class Subscriptions implements SubscriptionHost {
     return checkFilterChange(this.#search(undefined), this.get(name), change);
   }
 
-  #search(user: string | undefined): FilterSearch {
+  #search(user: Account | undefined): FilterSearch {
     return { work: { clock: this.#host.clock, owner: this.#topic.tenant }, log: this.#log, index: this.index, user };
   }
 

@@ -1,9 +1,9 @@
 import { messagePayloadBytesMax, type TopicName } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
 import { LazyMap, type RecentValues, recentValues } from '@daybook/runtime/internal';
-import type { MessageRate } from '../../cluster/policies/message-rate.js';
 import { type TopicLimits, topicLimits } from '../../cluster/policies/topic-limits.js';
 import type { StorageQuota } from '../../cluster/quotas/storage-quota.js';
+import type { Account, Accounts } from '../../common/contract/accounts.js';
 import type { MigrationTarget } from '../../common/contract/cluster-migration.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { Reason } from '../../common/contract/explanation.js';
@@ -20,7 +20,6 @@ import type { EncodedMessage } from '../../common/rules/publish-all.js';
 import { AdmissionQueue } from '../../features/transactions/admission-queue.js';
 import { admitProducer, checkMessage, lacksEncryption, type ProducedTopic, type ProducerClaims } from '../base/admission.js';
 import type { TopicHost } from '../base/topic-host.js';
-import { publishRateOf } from '../base/user-limits.js';
 import { withoutClaimedSender } from './claimed-sender.js';
 import type { DeduplicationLog } from './deduplication-log.js';
 import { type Inspection, inspected } from './inspected-batch.js';
@@ -71,7 +70,7 @@ export class Producer implements TopicProducer {
   readonly #owner: ProducerOwner;
   readonly #producers: Producers;
   /** Shared by all producers of a user on this broker. */
-  readonly #userRate: MessageRate | undefined;
+  readonly #userAccount: Account | undefined;
   readonly #publishKeys: readonly NamePattern[] | undefined;
   /** It is an authenticated client. Without authentication, no sender can be trusted anyway. */
   readonly #mayClaimSender: boolean;
@@ -105,7 +104,7 @@ export class Producer implements TopicProducer {
     this.producerName = parts.producerName;
     this.producerId = parts.producerId;
     this.caller = parts.options.caller;
-    this.#userRate = publishRateOf(parts.producers.clock, this.caller);
+    this.#userAccount = parts.producers.accounts.ofUser(this.caller);
     this.#publishKeys = parts.producers.publishKeysOf(this.caller);
     this.connectedSinceMs = parts.connectedSinceMs;
     this.accessMode = parts.options.accessMode ?? 'Shared';
@@ -188,8 +187,9 @@ export class Producer implements TopicProducer {
     if (this.#isClosed) return;
     const refusal = facts.chunkId === undefined ? this.refusalOf(entry, facts) : this.#chunkRefusal(entry, facts);
     if (refusal !== undefined) throw refusal;
-    this.#userRate?.take(facts.messagesInBatch ?? 1, entry.length);
-    if (this.#userRate !== undefined || this.#producers.limits.stampsSender) ({ entry, facts } = this.#stamped(entry, facts));
+    const { user } = this.caller;
+    if (user !== undefined) this.#userAccount?.published(facts.messagesInBatch ?? 1, entry.length, user.limits);
+    if (user !== undefined || this.#producers.limits.stampsSender) ({ entry, facts } = this.#stamped(entry, facts));
     const checked = this.#hasKeyProperties || this.#removesSender ? inspected(this.#producers.work, entry, facts, this.#inspect) : entry;
     const pending = checked instanceof Promise ? checked : undefined;
     if (checked !== entry && !(checked instanceof Promise)) {
@@ -237,11 +237,11 @@ export class Producer implements TopicProducer {
   }
 
   get isFull(): boolean {
-    return this.#owner.isFullFor(this) || this.#admissions?.isFull === true || this.#userRate?.roomCount(1) === 0;
+    return this.#owner.isFullFor(this) || this.#admissions?.isFull === true || (this.#userAccount?.publishWaitMs ?? 0) > 0;
   }
 
   onDrain(task: () => void): void {
-    const waitMs = this.#userRate?.waitMs ?? 0;
+    const waitMs = this.#userAccount?.publishWaitMs ?? 0;
     if (waitMs > 0) this.#producers.clock.after(waitMs, task);
     else if (this.#admissions?.isFull) this.#admissions.onDrain(task);
     else this.#owner.onDrain(task, this);
@@ -300,6 +300,7 @@ const noReplicators: ReadonlyMap<string, Producer> = new Map();
 export class Producers implements ProducedTopic {
   readonly name: TopicName;
   readonly clock: Clock;
+  readonly accounts: Accounts;
   limits: TopicLimits;
   payloadBytesMax = messagePayloadBytesMax;
   /** Set if the topic is persistent and its tenant has `maxStoredBytes`. */
@@ -316,6 +317,7 @@ export class Producers implements ProducedTopic {
     this.#host = host;
     this.name = name;
     this.clock = host.clock;
+    this.accounts = host.accounts;
     this.limits = topicLimits(host.brokerPolicies);
   }
 

@@ -3,6 +3,7 @@ import type { TopicName } from '@daybook/proto';
 import type { Clock, Logger, Random } from '@daybook/runtime';
 import type { Ownership } from '../../cluster/ownership/ownership.js';
 import type { RateLimit } from '../../cluster/policies/message-rate.js';
+import type { Accounts } from '../../common/contract/accounts.js';
 import type { NamedRecords } from '../../common/contract/broker.js';
 import type { Cluster } from '../../common/contract/calls.js';
 import type { Schemas } from '../../common/contract/schemas.js';
@@ -40,6 +41,7 @@ export interface ServedTopicsParts extends CreationParts {
   /** How long an idempotency key is remembered. */
   idempotencyWindowMs: number;
   memory: FairBudget;
+  accounts: Accounts;
   makeProducerName: () => string;
   /** Clients need permissions. */
   isAuthorizing?: boolean;

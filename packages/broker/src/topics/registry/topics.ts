@@ -1,7 +1,7 @@
 import { type MetadataStore, paths, type Watch } from '@daybook/metadata';
 import { managedLedgerName, parseTopicName, partitionedTopicOf, type TopicName } from '@daybook/proto';
 import { DaybookError } from '@daybook/runtime';
-import { inSlices, takeTurn } from '@daybook/runtime/internal';
+import { inSlices, KeyedSlots, takeTurn } from '@daybook/runtime/internal';
 import { heartbeatBroker } from '../../cluster/ownership/lookup.js';
 import { cuttingOverKey } from '../../cluster/policies/auto-creation.js';
 import { LiveRecords } from '../../cluster/policies/live-records.js';
@@ -18,7 +18,6 @@ import { allOf } from '../../common/contract/watches.js';
 import type { Work } from '../../common/contract/work.js';
 import { hasDeadLetterName, possibleSourcesOf } from '../../common/payloads/letter-format.js';
 import { attemptEach } from '../../common/rules/attempt-each.js';
-import { KeyedSlots } from '../../common/workers/keyed-slots.js';
 import { ClusterDeadLetterPublisher, LocalDeadLetterPublisher } from '../../features/dead-letters/dead-letter-publisher.js';
 import { holdDeadLetters } from '../../features/dead-letters/dead-letter-topic.js';
 import type { RecoveredParticipant } from '../../features/transactions/participant-recovery.js';
@@ -115,6 +114,7 @@ export class ServedTopics implements Topics {
       recordCache: newRecordCache(),
       logger,
       memory,
+      accounts: parts.accounts,
       letterbox,
       makeProducerName,
       get brokerPolicies() {

@@ -14,7 +14,6 @@ import type {
   TopicStorage,
 } from '../../common/contract/topic.js';
 import type { TopicFeature } from '../../common/contract/topic-feature.js';
-import { userOf } from '../../common/contract/work.js';
 import type { Compaction } from '../../features/compaction/compaction.js';
 import { deletedGeneration } from '../../features/replication/deleted-subscriptions.js';
 import type { TopicReplication } from '../../features/replication/topic-replication.js';
@@ -172,8 +171,15 @@ export class StoredMessages implements TopicStorage {
     const { compaction, subscriptions, name } = this.#topic;
     const { filter, cursor } = (subscription === undefined ? undefined : subscriptions.find(subscription)) ?? {};
     if (filter === undefined) return this.#lastUnfiltered(isCompacted);
-    const work = { clock: this.#host.clock, owner: name.tenant };
-    const parts = { work, log: this.#log, index: this.index, filter, user: userOf(caller), isCondensed: cursor?.isDurable === true };
+    const work = this.#host.accounts.named(name.tenant);
+    const parts = {
+      work,
+      log: this.#log,
+      index: this.index,
+      filter,
+      user: this.#host.accounts.ofUser(caller),
+      isCondensed: cursor?.isDurable === true,
+    };
     const isInView = isCompacted && compaction.view !== undefined;
     const found = await (isInView ? compaction.withView((view) => lastMatch(parts, view)) : lastMatch(parts, undefined));
     return found === 'unknown' ? this.#lastUnfiltered(isCompacted) : found;

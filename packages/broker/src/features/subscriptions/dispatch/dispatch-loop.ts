@@ -2,7 +2,6 @@ import type { Position } from '@daybook/proto';
 import { comparePositions } from '@daybook/proto';
 import type { UndeliverableReport } from '../../../common/contract/topic.js';
 import { countDelivered } from '../../../common/contract/traffic.js';
-import { userOf } from '../../../common/contract/work.js';
 import type { MessageFilter, Term } from '../../../common/filters/message-filter.js';
 import type { StoredEntry } from '../../../storage/managed-ledger-api.js';
 import { positionText } from '../../../storage/managed-ledger-api.js';
@@ -134,7 +133,7 @@ export class DispatchLoop implements TailReader {
   }
 
   #select(): void {
-    this.reader.selection = this.#filter && { filter: this.#filter, user: userOf(this.served?.caller) };
+    this.reader.selection = this.#filter && { filter: this.#filter, user: this.#parts.host.accounts.ofUser(this.served?.caller) };
   }
 
   get #redaction(): Redaction {

@@ -1,5 +1,5 @@
 import type { Position } from '@daybook/proto';
-import type { Work } from '../../../common/contract/work.js';
+import type { Account } from '../../../common/contract/accounts.js';
 import type { MessageFilter } from '../../../common/filters/message-filter.js';
 import { beforeAll, type StoredEntry } from '../../../storage/managed-ledger-api.js';
 import { isAborted, lastStable } from '../../../storage/visibility.js';
@@ -15,9 +15,9 @@ const rejectedMax = 20_000;
 type LastMessage = Position & { readonly batchIndex: number };
 
 export interface LastMatchParts extends IndexedLog {
-  readonly work: Work;
+  readonly work: Account;
   readonly filter: MessageFilter;
-  readonly user: string | undefined;
+  readonly user: Account | undefined;
   /** The consumer gets batches of only the matching messages. */
   readonly isCondensed: boolean;
 }

@@ -10,7 +10,6 @@ import type {
   UndeliverableReport,
 } from '../../../common/contract/topic.js';
 import { countAcknowledged, countDelivered, Traffic } from '../../../common/contract/traffic.js';
-import { userOf } from '../../../common/contract/work.js';
 import type { MessageFilter, Term } from '../../../common/filters/message-filter.js';
 import { isLeadingChunk } from '../../../common/payloads/chunks.js';
 import type { StoredEntry } from '../../../storage/managed-ledger-api.js';
@@ -208,7 +207,7 @@ export class Reader implements TopicReader, TailReader {
       failed: () => this.#arm(walk),
     });
     walk.skipTo(start, ordinal);
-    walk.selection = filter && { filter, user: userOf(this.caller) };
+    walk.selection = filter && { filter, user: host.accounts.ofUser(this.caller) };
     walk.prepare = filter && ((entries) => screen({ clock, owner: tenant }, filter, entries, 'empty'));
     this.walk = walk;
     this.#follower = undefined;

@@ -1,4 +1,5 @@
 import { comparePositions, type Position } from '@daybook/proto';
+import type { Account } from '../../../common/contract/accounts.js';
 import type { MessageIds } from '../../../common/contract/topic.js';
 import type { MessageFilter } from '../../../common/filters/message-filter.js';
 import { beforeAll, justBefore, keepsTrimmedKey, precedesTrimmed, type StoredEntry } from '../../../storage/managed-ledger-api.js';
@@ -13,7 +14,7 @@ type ReadLimits = { entriesMax: number; bytesMax: number };
 export interface Selection {
   readonly filter: MessageFilter;
   /** Who is charged for the search. */
-  readonly user: string | undefined;
+  readonly user: Account | undefined;
 }
 
 export interface ReadResult {
@@ -118,7 +119,7 @@ export class CompactedReads {
 
   async #readLog(after: Position, limits: ReadLimits, only: Selection | undefined): Promise<ReadResult> {
     const { log, host } = this.#parts;
-    const found = only ? await host.index.read(only.filter, after, limits) : { entries: await log.read(after, limits) };
+    const found = only ? await host.index.read(only.filter, after, limits, only.user) : { entries: await log.read(after, limits) };
     return { ...found, isFromView: false };
   }
 

@@ -1,7 +1,7 @@
 import { comparePositions, type Position } from '@daybook/proto';
 import { partitionPointAsync } from '@daybook/runtime/internal';
+import type { Account } from '../../../common/contract/accounts.js';
 import type { Search } from '../../../common/contract/log-index.js';
-import type { Work } from '../../../common/contract/work.js';
 import { managedLedgerErrors } from '../../../storage/errors.js';
 import { beforeAll, type ManagedLedger, positionText, type StoredEntry } from '../../../storage/managed-ledger-api.js';
 import { positionFinder } from '../../../storage/read/entry-numbers.js';
@@ -39,7 +39,7 @@ export interface ViewPage {
 }
 
 export interface ViewFilter extends Pick<Search, 'filter' | 'user'> {
-  readonly work: Work;
+  readonly work: Account;
 }
 
 /** The entries that one compaction has kept, read by their positions in the topic. Its log is opened on first use. */
@@ -75,7 +75,7 @@ export class CompactedView {
   }
 
   /** Of its log. It is built on first use, and not stored. */
-  async index(work: Work): Promise<TopicIndex> {
+  async index(work: Account): Promise<TopicIndex> {
     const log = await this.log();
     this.#index ??= new TopicIndex({ work, log, unwrap: ({ payload }) => decodeCompactedEntry(payload).entry });
     if (this.#isClosed) this.#index.stop();
@@ -87,7 +87,7 @@ export class CompactedView {
     const log = await this.log();
     const skippedCount = this.#numbers.get(positionText(after)) ?? (comparePositions(after, beforeAll) <= 0 ? 0 : await countUpTo(log, after));
     const start = positionFinder(log)(skippedCount);
-    const found = only && (await (await this.index(only.work)).read(only.filter, start, limits));
+    const found = only && (await (await this.index(only.work)).read(only.filter, start, limits, only.user));
     const stored = found?.entries ?? (await log.read(start, limits));
     const end = found?.upTo ?? stored.at(-1)?.position ?? start;
     const isLast = log.countBetween(end, log.lastConfirmed) === 0;

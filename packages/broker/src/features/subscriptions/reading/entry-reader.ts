@@ -7,7 +7,6 @@ import type { ManagedLedger, StoredEntry } from '../../../storage/managed-ledger
 import { lastStable } from '../../../storage/visibility.js';
 import type { RedeliveryRun } from '../base/ready-messages.js';
 import type { CompactedReads, ReadResult, Selection } from './compacted-reads.js';
-import { inTurn } from './read-turns.js';
 import type { SubscriptionHost } from './subscription-parts.js';
 import type { MatchingEntries } from './topic-index.js';
 
@@ -261,7 +260,7 @@ export class EntryReader {
     const matching = (found: MatchingEntries): ReadResult => ({ ...found, isFromView: false });
     const startReading = (): Promise<StoredEntry[] | ReadResult> =>
       this.compacted?.read(after, limits, run !== undefined, only) ??
-      (only && host?.index.read(only.filter, after, limits).then(matching)) ??
+      (only && host?.index.read(only.filter, after, limits, only.user).then(matching)) ??
       log.read(after, limits);
     const { prepare } = this;
     const prepared = async (result: StoredEntry[] | ReadResult): Promise<ReadResult> => {
@@ -271,7 +270,7 @@ export class EntryReader {
     };
     const read = (): ReturnType<typeof startReading> => (prepare === undefined ? startReading() : startReading().then(prepared));
     // The turn includes the filtering, or all of a user's readers would hold their entries at once.
-    (only?.user === undefined ? read() : inTurn(this.#parts.clock, `user ${only.user}`, read))
+    (only?.user?.inQueue('reads', read) ?? read())
       .then(
         (result) => {
           const { entries, isFromView, upTo } = resultOf(result);

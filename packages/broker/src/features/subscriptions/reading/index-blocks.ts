@@ -1,6 +1,7 @@
 import { comparePositions, type EntryId, type Position } from '@daybook/proto';
 import { inSlices, partitionPoint } from '@daybook/runtime/internal';
 import { isPlainBatch } from '../../../common/codecs/decompress.js';
+import type { Account } from '../../../common/contract/accounts.js';
 import type { Work } from '../../../common/contract/work.js';
 import { eachTerm, type Field } from '../../../common/filters/message-filter.js';
 import { eachMessage, readUnpacked } from '../../../common/payloads/unpack.js';
@@ -9,7 +10,6 @@ import { messageIn } from '../base/decoded-entry.js';
 import { blockMax, IndexBlock, type PageCache } from './index-block.js';
 import { anyTerm, hashOf } from './index-pages.js';
 import { entryBefore, type IndexStore } from './index-store.js';
-import { inTurn } from './read-turns.js';
 
 const readLimits = { entriesMax: 1000, bytesMax: 1024 * 1024 };
 /** So many entries are indexed without waiting for a turn, or a reader might never reach the end of a busy topic. */
@@ -21,7 +21,8 @@ const leadBytesMax = 16 * 1024 * 1024;
 const trimmedMax = 256;
 
 export interface IndexBlocksParts {
-  readonly work: Work;
+  /** The tenant's. */
+  readonly work: Account;
   readonly log: ManagedLedger;
   readonly cache: PageCache;
   readonly store: IndexStore | undefined;
@@ -134,7 +135,7 @@ export class IndexBlocks {
       if (leftCount === 0) return;
       const entriesMax = Math.min(room, leftCount, readLimits.entriesMax);
       const step = (): Promise<void> => this.#addNext(block, entriesMax);
-      await (leftCount <= entriesPerStep ? step() : inTurn(work.clock, this.#work.owner, step));
+      await (leftCount <= entriesPerStep ? step() : work.inQueue('indexing', step));
     }
   }
 

@@ -2,11 +2,11 @@ import type { Position } from '@daybook/proto';
 import type { Clock, Logger, Random } from '@daybook/runtime';
 import type { OneAtATime } from '@daybook/runtime/internal';
 import type { TopicLimits } from '../../../cluster/policies/topic-limits.js';
+import type { Account, Accounts } from '../../../common/contract/accounts.js';
 import type { DeadLetterPublisher } from '../../../common/contract/dead-letters.js';
 import type { InitialPosition, SeekTarget } from '../../../common/contract/topic.js';
 import type { Traffic } from '../../../common/contract/traffic.js';
 import type { TransactionId } from '../../../common/contract/transactions.js';
-import type { Work } from '../../../common/contract/work.js';
 import type { FairBudget, MemoryAccount } from '../../../common/memory/fair-budget.js';
 import type { Cursor, ManagedLedger } from '../../../storage/managed-ledger-api.js';
 import type { CompactedView } from './compacted-view.js';
@@ -41,6 +41,7 @@ export interface SubscriptionHost {
   readonly waiting: { matched(position: Position, verdict: 'all' | readonly number[], size: number): void };
   readonly feed: TailFeed;
   readonly index: TopicIndex;
+  readonly accounts: Accounts;
   /** The subscriptions are so many that they should wait in the feed. */
   readonly hasFanOut: boolean;
   /** Lets one filtered subscription at a time read in the background. */
@@ -86,8 +87,8 @@ export interface ReaderPlace {
   readonly batch: { readonly position: Position; readonly skippedCount: number } | undefined;
 }
 
-export function workOf({ clock, memory }: SubscriptionParts): Work {
-  return { clock, owner: memory.tenant };
+export function workOf({ host, memory }: SubscriptionParts): Account {
+  return host.accounts.named(memory.tenant);
 }
 
 export interface OpenTransactions {

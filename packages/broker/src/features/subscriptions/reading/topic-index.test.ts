@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { comparePositions } from '@daybook/proto';
 import { below, silentLogger } from '@daybook/runtime';
 import t from 'tap';
+import { Accounts } from '../../../common/contract/accounts.js';
 import { parseFilter } from '../../../common/filters/parse-filter.js';
 import { beforeAll, indexLogName } from '../../../storage/managed-ledger-api.js';
 import { Answers, LogWorld, show, smallOptions } from '../../../storage/testing/log-world.js';
@@ -41,7 +42,7 @@ class Indexed {
     this.log = log;
     this.answers = new Answers(log);
     this.cache = new PageCache(this.cacheBytes);
-    this.index = new TopicIndex({ work: { clock: this.broker.clock, owner: 'public' }, log, logger: silentLogger, cache: this.cache });
+    this.index = new TopicIndex({ work: new Accounts(this.broker.clock).named('public'), log, logger: silentLogger, cache: this.cache });
     return this;
   }
 
@@ -269,8 +270,9 @@ t.test('a trim is a gap only for a filter that has lost a match, or whose loss i
 t.test("one user's searches take turns with those of another", async (t) => {
   const { world, index } = await inbox();
   const order = [];
+  const [accounts, filter] = [new Accounts(world.clock), parseFilter("key STARTS WITH 'x'")];
   const search = (user: string) =>
-    index.read(parseFilter("key STARTS WITH 'x'"), beforeAll, { entriesMax: 500, bytesMax: 1e6 }, user).then(() => order.push(user));
+    index.search({ filter, after: beforeAll, user: accounts.named(user) }, { entriesMax: 500, bytesMax: 1e6 }).then(() => order.push(user));
   await world.settle(Promise.all([...range(50).map(() => search('busy')), search('other')]));
   t.ok(order.indexOf('other') < 3);
   await world.end();

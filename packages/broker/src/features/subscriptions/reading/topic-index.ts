@@ -1,8 +1,8 @@
 import { comparePositions, type EntryId, type Position } from '@daybook/proto';
 import type { Logger, Timer } from '@daybook/runtime';
-import { takeTurn, within } from '@daybook/runtime/internal';
+import { within } from '@daybook/runtime/internal';
+import type { Account } from '../../../common/contract/accounts.js';
 import type { Found, LogIndex, Search } from '../../../common/contract/log-index.js';
-import type { Work } from '../../../common/contract/work.js';
 import { type ManagedLedger, precedesTrimmed, type StoredEntry } from '../../../storage/managed-ledger-api.js';
 import type { ReadLimits } from '../../../storage/read/read-ahead-cache.js';
 import { type IndexBlock, PageCache } from './index-block.js';
@@ -10,7 +10,6 @@ import { IndexBlocks, type IndexBlocksParts } from './index-blocks.js';
 import { anyTerm, hashOf, offsetsWith } from './index-pages.js';
 import { IndexStore, indexKey } from './index-store.js';
 import { readPositions } from './read-positions.js';
-import { inTurn } from './read-turns.js';
 
 /** New entries are indexed while the tail cache still has them. */
 const followDelayMs = 250;
@@ -38,7 +37,7 @@ type Hashes = readonly (readonly number[])[];
 
 /** The index of a topic or a compacted view: docs/internals/key-index.md. Whatever it cannot index, it reads entry by entry. */
 export class TopicIndex implements LogIndex {
-  readonly #work: Work;
+  readonly #work: Account;
   readonly #log: ManagedLedger;
   readonly #cache: PageCache;
   readonly #store: IndexStore | undefined;
@@ -75,19 +74,21 @@ export class TopicIndex implements LogIndex {
   }
 
   /** Reads the entries after `after` that may match, in order. No other entry in (after, upTo] matches, and `upTo` is after `after` unless the log ends there. */
-  async read(filter: Search['filter'], after: Position, limits: ReadLimits, user?: string): Promise<MatchingEntries> {
+  async read(filter: Search['filter'], after: Position, limits: ReadLimits, user?: Account): Promise<MatchingEntries> {
     const log = this.#log;
     const isShort = log.countBetween(after, log.lastConfirmed) <= plainMax.entries && log.bytesAfter(after) <= plainMax.bytes;
     const { entries, edge } = await (isShort
-      ? this.#search({ filter: { required: [] }, after }, limits)
-      : this.search({ filter, after, user }, limits));
+      ? this.#search({ filter: { required: [] }, after, user }, limits)
+      : this.#searchInTurn({ filter, after, user }, limits));
     return { entries, upTo: edge };
   }
 
   search(search: Search, limits: ReadLimits): Promise<Found> {
-    const { clock, owner } = this.#work;
-    const run = (): Promise<Found> => takeTurn(clock, owner, cpuMs.search).then(() => this.#search(search, limits));
-    return search.user === undefined ? run() : inTurn(clock, `user ${search.user}`, run);
+    return search.user?.inQueue('reads', () => this.#searchInTurn(search, limits)) ?? this.#searchInTurn(search, limits);
+  }
+
+  #searchInTurn(search: Search, limits: ReadLimits): Promise<Found> {
+    return (search.user ?? this.#work).takeTurn(cpuMs.search).then(() => this.#search(search, limits));
   }
 
   /** Whether an entry after this position was trimmed that may have matched. Only what is in memory can rule that out. */
@@ -158,7 +159,7 @@ export class TopicIndex implements LogIndex {
     if (!walk.hasMoved) walk.takeAll();
     const { entries, count } = await readPositions(log, walk.positions, limits);
     // This covers the caller's work on the entries too, and delays whatever the owner asks for next.
-    void takeTurn(this.#work.clock, this.#work.owner, lookupsCount * cpuMs.lookup + walk.skippedCount * cpuMs.skipped + entries.length * cpuMs.entry);
+    void (search.user ?? this.#work).takeTurn(lookupsCount * cpuMs.lookup + walk.skippedCount * cpuMs.skipped + entries.length * cpuMs.entry);
     const edge = walk.edgeAfter(count);
     // The log names what it trims a moment before that is gone.
     const isTrimmed = !search.isBackward && precedesTrimmed(log, edge) && comparePositions(edge, log.beforeFirst) < 0;

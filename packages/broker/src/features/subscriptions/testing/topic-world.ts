@@ -7,6 +7,7 @@ import type { Policies } from '../../../cluster/policies/namespace-policies.js';
 import { brokerPolicies } from '../../../cluster/policies/policy-table.js';
 import type { TopicLimits } from '../../../cluster/policies/topic-limits.js';
 import { brokerConfigSchema } from '../../../common/config/config.js';
+import { Accounts } from '../../../common/contract/accounts.js';
 import type { DeadLetterPublisher } from '../../../common/contract/dead-letters.js';
 import { topicErrors } from '../../../common/contract/errors.js';
 import type {
@@ -289,6 +290,7 @@ export class TopicWorld {
       limits: this.limits,
       idempotencyWindowMs: 60 * 60 * 1000,
       recordCache: newRecordCache(),
+      accounts: new Accounts(this.clock),
       producerInactiveMs: 6 * 60 * 60 * 1000,
       logger: silentLogger,
       memory: new FairBudget(this.clock, 64 * 1024 * 1024),

@@ -1,31 +1,22 @@
-import type { Clock } from '@daybook/runtime';
-import { workOwner } from '../../../common/contract/work.js';
-import { KeyedSlots } from '../../../common/workers/keyed-slots.js';
 import { type PageRequest, readPage } from '../../routing/history/history-page.js';
 import { gapNotice, octets } from '../answer-frames.js';
 import type { SessionParts } from '../session-parts.js';
 import type { ConsumerParameters } from '../session-request.js';
 import type { SessionHandler } from '../session-socket.js';
 
-/** Bounds the memory of the pages that one user or tenant is collecting. */
-const slotLimits = { slotsMax: 4, holdMaxMs: 1000 };
-/** Each broker has its own clock. */
-const slots = new WeakMap<Clock, KeyedSlots>();
-
 /** The client closes the session, so that a close cannot overtake the page. */
 const idle: SessionHandler = { isReady: true, message() {}, binaryMessage() {}, tooLargeMessage() {}, writable() {}, closed() {} };
 
 /** Sends one page of history. It is read during the handshake, so a failure is a refusal, which clients know how to retry. */
 export async function sendPage(
-  { broker, clock, session, topic }: Pick<SessionParts, 'broker' | 'clock' | 'session' | 'topic'>,
+  { broker, session, topic }: Pick<SessionParts, 'broker' | 'session' | 'topic'>,
   request: PageRequest,
   { filter, isBinary }: ConsumerParameters,
   isOver: () => boolean,
 ): Promise<SessionHandler> {
   const { caller } = session;
-  const own = slots.get(clock) ?? new KeyedSlots(clock, slotLimits);
-  slots.set(clock, own);
-  const { matches, before } = await own.run(workOwner(caller, topic.tenant), () => readPage({ broker, caller, isOver }, topic, request, filter));
+  const account = broker.accounts.of(caller, topic.tenant);
+  const { matches, before } = await account.inQueue('pages', () => readPage({ broker, caller, isOver }, topic, request, filter));
   const messages = matches.flatMap(({ message }) => message ?? []);
   if (messages.length < matches.length) session.send(gapNotice);
   if (!isBinary) for (const { size, ...message } of messages) session.send(octets(JSON.stringify(message)));

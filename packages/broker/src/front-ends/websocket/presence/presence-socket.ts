@@ -9,7 +9,7 @@ import type { Tab } from '../../../common/contract/presence.js';
 import { permissionOf } from '../../../common/contract/users.js';
 import { presenceLimits } from '../../presence/limits.js';
 import type { PresenceRooms } from '../../presence/presence-rooms.js';
-import { type Guest, keyOf, type Room, replacedReason } from '../../presence/room.js';
+import { keyOf, type PresenceSession, type Room, replacedReason } from '../../presence/room.js';
 import { closeCodes } from '../../shared/close-codes.js';
 import { turnOf } from '../../shared/earlier-sessions.js';
 import { Refused } from '../../shared/error-mapping.js';
@@ -23,7 +23,8 @@ import type { ClientSession, SessionHandler } from '../session-socket.js';
 
 export const presencePath = '/ws/v2/presence/';
 
-const { stateBytes } = presenceLimits;
+const { stateBytes, statesInBurst } = presenceLimits;
+const stateCostMs = 1000 / presenceLimits.statesPerSecond;
 /** JSON may spell a byte with six. */
 const givenBytesMax = 8 * stateBytes;
 const nameLengthMax = 256;
@@ -37,8 +38,8 @@ interface Parts {
   readonly presence: PresenceRooms;
 }
 
-/** What presence needs of the session opener's `Applicant`. */
-interface Applicant<S> extends Departure {
+/** What presence needs of the session opener's `PendingSession`. */
+interface PendingSession<S> extends Departure {
   readonly url: string;
   readonly identity: Identity;
   sessionFor(tenant: string): S;
@@ -46,9 +47,9 @@ interface Applicant<S> extends Departure {
 }
 
 /** `/ws/v2/presence/{domain}/{tenant}/{namespace}/{topic}`. Whoever may read a topic may join it. */
-export async function openPresence<S extends ClientSession>(parts: Parts, applicant: Applicant<S>): Promise<void> {
+export async function openPresence<S extends ClientSession>(parts: Parts, pending: PendingSession<S>): Promise<void> {
   const { gate } = parts.broker;
-  const { url, identity } = applicant;
+  const { url, identity } = pending;
   const asked = parseRequestTarget(url);
   if (asked === undefined) throw new Refused(400, 'Bad Message 400: the path has a broken escape');
   if (asked.segments.length > 7) throw new InvalidParameter('Invalid topic name format: a topic name must not contain a slash');
@@ -63,10 +64,10 @@ export async function openPresence<S extends ClientSession>(parts: Parts, applic
   const rules: SessionRule[] = user === undefined && !seesOnlyItself ? [own, ['topic user', target]] : [own];
   const tab = tabOf(parts, identity, asked.query);
   await parts.presence.withRoom(topic, (room) => {
-    if (applicant.hasLeft()) throw clientHasLeft();
-    const session = applicant.sessionFor(topic.tenant);
+    if (pending.hasLeft()) throw clientHasLeft();
+    const session = pending.sessionFor(topic.tenant);
     const handler = new PresenceSocket(parts, session, room, tab, seesOnlyItself);
-    applicant.opened(session, { handler, rules, turn: undefined, uses: [{ kind: 'presence', topic: topic.full }], hasOrigins: false });
+    pending.opened(session, { handler, rules, turn: undefined, uses: [{ kind: 'presence', topic: topic.full }], hasOrigins: false });
   });
 }
 
@@ -101,7 +102,7 @@ function stateIn(text: string, pick: (value: unknown) => unknown, fault: string)
 }
 
 /** One tab: it is a member, and watches the others. */
-class PresenceSocket implements SessionHandler, Guest {
+class PresenceSocket implements SessionHandler, PresenceSession {
   readonly isReady = true;
   readonly user: string;
   readonly seesOnlyItself: boolean;
@@ -165,7 +166,8 @@ class PresenceSocket implements SessionHandler, Guest {
         ? `{"result":"ok","setAtMs":${this.#room.setAtMs(this.#key)}}`
         : `{"result":"error","errorMsg":${jsonText(state.fault)}}`,
     );
-    const delayMs = this.#parts.presence.charge(session.caller.role ?? this.user);
+    const { presenceStates } = this.#parts.broker.accounts.of(session.caller, `role ${this.user}`);
+    const delayMs = presenceStates.charge(this.#parts.clock.monoMs(), stateCostMs, statesInBurst * stateCostMs);
     if (delayMs === 0) return;
     session.hold(holds.commands);
     this.#pause = this.#parts.clock.after(delayMs, () => session.release(holds.commands));

@@ -45,7 +45,7 @@ export function addPublishRoutes(routes: Routes, context: RouteContext): void {
   const publisher = new Publisher(context);
   const body = givenMessages;
   const asSession = async ({ identity }: Call, publish: () => Promise<Answer>): Promise<Answer> => {
-    const slot = identity && context.broker.gate.occupy(identity, 'sessions');
+    const slot = identity && context.broker.accounts.occupy(identity, 'sessions');
     try {
       return await publish();
     } finally {

@@ -1,19 +1,16 @@
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
 import { userOf } from '../../cluster/auth/user-claim.js';
-import { UserSlots } from '../../cluster/auth/user-slots.js';
-import type { Gate } from '../../common/contract/gate.js';
-import { ConnectedUsers } from './connected-users.js';
+import { Accounts } from './accounts.js';
 
 const identityOf = (role: string, limits = {}) => ({ role, user: userOf({ permissions: [], limits }, role) });
 
 function world() {
   const queue = new EventQueue({ seed: 1 });
-  const slots = new UserSlots();
-  return { queue, users: new ConnectedUsers({ occupy: (identity, kind) => slots.take(identity, kind) } as Gate, new SimClock(queue)) };
+  return { queue, users: new Accounts(new SimClock(queue)) };
 }
 
-t.test('connected users: a loop of changes → slows that user after a burst, and nobody else', async (t) => {
+t.test('a loop of changes → slows that user after a burst, and nobody else', async (t) => {
   const { queue, users } = world();
   const [busy, other] = [identityOf('busy'), identityOf('other')];
   let count = 0;
@@ -28,7 +25,7 @@ t.test('connected users: a loop of changes → slows that user after a burst, an
   t.same([users.debtMs(busy), queue.pendingCount], [0, 0]);
 });
 
-t.test("connected users: at a limit → the user's connections are probed, and one that has ended gives up its slot", async (t) => {
+t.test("at a limit → the user's connections are probed, and one that has ended gives up its slot", async (t) => {
   const { users } = world();
   const identity = identityOf('u', { connections: 1, sessions: 1 });
   const probed: string[] = [];
@@ -45,4 +42,26 @@ t.test("connected users: at a limit → the user's connections are probed, and o
   t.throws(() => users.add(identity, first), { code: 'AUTH_USER_BUSY' }, 'its slot is freed only once');
   users.remove(identity, second);
   users.add(identity, first);
+});
+
+t.test("a user → one account, also while many others come and go; any other client → its tenant's", async (t) => {
+  const { users } = world();
+  const ann = identityOf('ann', { sessions: 1 });
+  const account = users.of(ann, 'acme');
+  users.occupy(ann, 'sessions');
+  for (let number = 0; number < 50_001; number++) users.named(`tenant${number}`);
+  t.equal(users.ofUser(identityOf('ann')), account);
+  t.throws(() => users.occupy(ann, 'sessions'), { code: 'AUTH_USER_BUSY' });
+  t.same([users.of({ role: 'ann' }, 'acme').owner, users.ofUser({ role: 'ann' })], ['acme', undefined]);
+});
+
+t.test("publishing → one second's worth at once, and then at the token's rate", async (t) => {
+  const { users } = world();
+  const ann = identityOf('ann', { messagesPerSecond: 30, bytesPerSecond: 1000 });
+  const account = users.of(ann, 'acme');
+  const waitAfter = (count: number, bytes: number): number => {
+    account.published(count, bytes, ann.user.limits);
+    return account.publishWaitMs;
+  };
+  t.same([waitAfter(29, 0), waitAfter(1, 0), waitAfter(0, 1500)], [0, 33, 500]);
 });

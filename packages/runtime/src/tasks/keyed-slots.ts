@@ -1,4 +1,4 @@
-import type { Clock } from '@daybook/runtime';
+import type { Clock } from '../base/clock.js';
 
 interface Slots {
   takenCount: number;

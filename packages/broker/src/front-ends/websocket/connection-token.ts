@@ -13,7 +13,7 @@ import type { ClientSession } from './session-socket.js';
 const renewed = '{"authenticated":true}';
 const answerStart = '{"authenticated":';
 
-export interface GuestPassParts {
+export interface ConnectionTokenParts {
   readonly gate: Gate;
   readonly session: ClientSession;
   readonly logger: Pick<Logger, 'error'>;
@@ -22,12 +22,12 @@ export interface GuestPassParts {
   renewed(identity: Identity): void;
 }
 
-/** By what right a client's socket is open. When its token expires or is revoked the socket ends, unless the client has shown another one before. */
-export class GuestPass {
-  readonly #parts: GuestPassParts;
+/** The token of a client's socket. When it expires or is revoked the socket ends, unless the client has shown another one before. */
+export class ConnectionToken {
+  readonly #parts: ConnectionTokenParts;
   #watch: Watch;
 
-  constructor(parts: GuestPassParts) {
+  constructor(parts: ConnectionTokenParts) {
     this.#parts = parts;
     this.#watch = this.#watchOver(parts.identity);
   }

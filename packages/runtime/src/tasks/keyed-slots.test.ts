@@ -1,5 +1,6 @@
-import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
+import { SimClock } from '../sim/clock.js';
+import { EventQueue } from '../sim/event-queue.js';
 import { KeyedSlots } from './keyed-slots.js';
 
 t.test('a key waits only for its own work, and not for good behind work that is stuck', async (t) => {
