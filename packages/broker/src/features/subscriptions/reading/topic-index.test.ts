@@ -268,9 +268,9 @@ t.test('a trim is a gap only for a filter that has lost a match, or whose loss i
 });
 
 t.test("one user's searches take turns with those of another", async (t) => {
-  const { world, index } = await inbox();
+  const { world, broker, index } = await inbox();
   const order = [];
-  const [accounts, filter] = [new Accounts(world.clock), parseFilter("key STARTS WITH 'x'")];
+  const [accounts, filter] = [new Accounts(broker.clock), parseFilter("key STARTS WITH 'x'")];
   const search = (user: string) =>
     index.search({ filter, after: beforeAll, user: accounts.named(user) }, { entriesMax: 500, bytesMax: 1e6 }).then(() => order.push(user));
   await world.settle(Promise.all([...range(50).map(() => search('busy')), search('other')]));
