@@ -11,7 +11,7 @@ const inOrder = defineCheck('reader-order', 'scalable-topics.md', '| Order | Per
 const tellsGap = defineCheck('gap-missing', 'retention.md', 'One that has missed deleted messages gets a gap event.');
 const startChecks: Record<Trail['start']['kind'], Check> = {
   earliest: noLoss,
-  latest: defineCheck('start-latest', 'client.md', 'Everything that is published after `await reader.ready()`'),
+  latest: defineCheck('start-latest', 'client.md', 'Everything that is published after you have awaited the reader'),
   last: defineCheck('start-last', 'client.md', 'The last 1 to 1,000 matching messages of all partitions'),
   time: defineCheck(
     'start-time',

@@ -8,7 +8,7 @@ import { Topics } from '../../model/topics.js';
 import type { StepKind } from '../../program.js';
 import type { World } from '../../world.js';
 import { drawFrom, drawWho, type From, printFrom, startOf, startVariants } from './choices.js';
-import { watchState } from './handles.js';
+import { watchNotices, watchState } from './handles.js';
 import { take, type Way, ways } from './taking.js';
 
 const namesTopic = defineCheck('reader-topic', 'client.md', 'A message also has `id`, `topic`, `key`, `properties` and `publishTime`.');
@@ -69,6 +69,7 @@ export class Reading {
       trail.show(leg, message, this.habits.restMs === 0);
       save();
     };
+    watchNotices(world, session, trail.name, reader);
     const checkEnd = watchState(world, trail.name, reader);
     void session.whenReady(trail.name, trail.topic, reader, save);
     try {

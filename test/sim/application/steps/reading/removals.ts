@@ -42,14 +42,20 @@ export const revokeTopic: StepKind<Removal> = {
     const client = device.client({ token, isMultiplexed });
     const isCalm = (): boolean => device.isAlive && world.isCalm(begunMs - aftermathMs);
     const begunMs = world.nowMs;
+    const producer = client.producer(topic);
+    let told: string | undefined;
+    producer.on('state', (state) => {
+      told = state;
+    });
     const handles: Record<string, Handle> = {
       reader: client.reader(topic),
       consumer: client.consumer(topic, `${user}.jobs`),
+      inbox: client.inbox(topic),
       presence: client.presence(topic),
       'table view': client.tableView(topic),
-      producer: client.producer(topic),
+      producer,
     };
-    const other = client.presence(`${topic}-other`);
+    const other: Handle = client.presence(`${topic}-other`);
     const otherStates: string[] = [];
     other.on('state', (state) => otherStates.push(state));
     await world.clock.sleep(openMs);
@@ -61,6 +67,7 @@ export const revokeTopic: StepKind<Removal> = {
     world.check(endsAccess, isAtOnce || !isCalm(), () => `the ${open()} of ${topic} did not end at once`);
     await world.until(() => open().length === 0 || !device.isAlive, catchUpMs);
     world.check(endsAccess, open().length === 0 || !device.isAlive, () => `the ${open()} of ${topic} did not end`);
+    world.check(endsAccess, producer.state !== 'failed' || told === 'failed', () => `the producer's listener was last told ${told}`);
     await world.clock.sleep(awayMs);
     const read = (): Promise<number | undefined> =>
       world.whileAlive(device, client.history(topic)).then(
@@ -74,7 +81,15 @@ export const revokeTopic: StepKind<Removal> = {
     await world.persist(() => world.admin.delete(path));
     const again = await read();
     world.check(letsBackIn, again === 200 || !isCalm(), () => `a call on ${topic} got ${again} after the revocation was lifted`);
-    await world.whileAlive(device, client.close());
+    const isReady = await world.whileAlive(
+      device,
+      other.ready().then(
+        () => true,
+        () => false,
+      ),
+    );
+    world.check(endsAccess, isReady === true || !isCalm(), () => `the user's other topic is ${other.state}`);
+    await world.whileAlive(device, Promise.all([other.close(), client.close()]));
   },
   print: ({ tenant, name, openMs, awayMs }) =>
     `// A user opens ${tenant}/shop/${name} in every way. After ${openMs} ms that topic is revoked for it, and ${awayMs} ms later that is lifted.`,

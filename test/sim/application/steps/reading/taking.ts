@@ -22,7 +22,7 @@ export interface Taker {
 /** Takes messages in one of the ways that the library offers, until the source ends. */
 export async function take(world: World, source: Source, way: Way, taker: Taker): Promise<void> {
   if (way === 'loop') {
-    for await (const message of source) {
+    for await (const message of source.messages()) {
       taker.show(message);
       await taker.rest();
     }
