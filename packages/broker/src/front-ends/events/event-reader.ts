@@ -1,10 +1,11 @@
 import { isUtf8 } from 'node:buffer';
 import type { Position, TopicName } from '@daybook/proto';
 import type { Delivery } from '../../common/contract/topic.js';
+import type { ConsumerClient } from '../routing/consumer-client.js';
 import { DeliveryQueue } from '../routing/delivery/delivery-queue.js';
 import { type DeliveredMessage, DeliveryWriter, type EncodedMessage, eventFormat } from '../routing/delivery/delivery-writer.js';
 import { ReaderPosition, type TopicStart } from '../routing/reader-position.js';
-import { type ConsumerClient, RoutedConsumer, type RoutedConsumerOptions } from '../routing/routed-consumer.js';
+import { RoutedConsumer, type RoutedConsumerOptions } from '../routing/routed-consumer.js';
 import type { Ending } from '../routing/topic-owner.js';
 import { endId } from '../shared/event-request.js';
 import { type ClientMessageId, idText } from '../shared/message-id-text.js';

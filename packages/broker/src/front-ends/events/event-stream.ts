@@ -11,7 +11,6 @@ import { connectionMemory } from '../../common/sockets/connection-memory.js';
 import { closedEvent, retryField } from '../shared/event-request.js';
 import { octets } from '../websocket/answer-frames.js';
 import type { WebSocketLimits } from '../websocket/limits.js';
-import type { EventReader } from './event-reader.js';
 
 export interface StreamHost {
   readonly clock: Clock;
@@ -32,7 +31,8 @@ export class EventStream implements UserConnection {
   isEnded = false;
   /** Called once, when it ends. */
   onEnded: (() => void) | undefined;
-  reader: EventReader | undefined;
+  /** What writes its events. It is told when the connection has taken all of them, and when there is room again. */
+  reader: { written(): void; writable(): void; close(): void } | undefined;
   readonly #host: StreamHost;
   readonly #socket: Socket;
   #response: ServerResponse | undefined;

@@ -3,6 +3,7 @@ import { until } from '@daybook/runtime/testing';
 import t from 'tap';
 import { listen } from '../shared/testing/event-listener.js';
 import { fastClock, frontEndUnderTest, rest } from '../shared/testing/front-end-under-test.js';
+import { EventReader } from './event-reader.js';
 
 const topics = 'persistent/public/default';
 
@@ -36,6 +37,16 @@ t.test('a new stream → its first id has data, which the npm package eventsourc
   const stream = await listen(t, base, 't');
   await stream.started();
   t.match(stream.raw, /event: position\nid: .+\ndata: {}\n\n/);
+});
+
+t.test('a message for many streams → encoded once', async (t) => {
+  const { base } = await frontEndUnderTest(t);
+  const streams = await Promise.all(Array.from({ length: 5 }, () => listen(t, base, 't')));
+  await Promise.all(streams.map((stream) => stream.started()));
+  const encodings = t.capture(EventReader.prototype, 'encode', EventReader.prototype.encode);
+  await rest(base, 'POST', `/topics/${topics}/t`, JSON.stringify({ messages: [{ payload: 'hello' }] }));
+  for (const stream of streams) t.match(await stream.take(1), [{ data: { text: 'hello' } }]);
+  t.equal(encodings().length, 1);
 });
 
 t.test('the permissions cannot be read → an EventSource is told to retry', async (t) => {

@@ -15,6 +15,7 @@ import { Refused } from '../shared/error-mapping.js';
 import type { ClientMessageId } from '../shared/message-id-text.js';
 import type { ClientOrigins } from './client-origins.js';
 import { ConsumedTopics } from './consumed-topics.js';
+import type { ConsumerClient } from './consumer-client.js';
 import { ConsumerRoute, type RouteParent } from './consumer-route.js';
 import { DeliveryOrder } from './delivery-order.js';
 import { OpeningOrder } from './history/opening-order.js';
@@ -54,30 +55,6 @@ export interface RoutedConsumerOptions extends RoutesOptions {
   readonly preferred?: readonly TopicName[] | undefined;
   /** Entries go on to another broker as they are, which reassembles chunked messages. */
   readonly isForPeer?: boolean;
-}
-
-/** The events of a consumer or reader. Each front end encodes them, and so does a connection to another broker. */
-export interface ConsumerClient {
-  /** Deliveries from other brokers that are already in flight still arrive while this is false. */
-  readonly isWritable: boolean;
-  /** Called once, when the start in every topic is known. */
-  started(starts: readonly TopicStart[]): void;
-  originTold?(origin: string, isChanged: boolean): void;
-  deliver(topic: TopicName, deliveries: readonly Delivery[]): void;
-  notice?(topic: TopicName, notice: WorkerNotice): void;
-  /** Drops what it has not passed on from this topic, and returns the number of messages. */
-  discard(topic: TopicName, isReset: boolean): number;
-  /** A seek or reset has moved a non-durable subscription to `start`. */
-  repositioned?(start: InitialPosition): void;
-  prefetchExpired?(position: Position): void;
-  /** See `ConsumerSession`. */
-  missed?(): void;
-  passed?(topic: TopicName, position: Position): void;
-  /** The whole topic is terminated, and all of it was delivered. */
-  reachedEnd?(): void;
-  /** {@link RoutedConsumer.isReady} may have turned true. */
-  resume?(): void;
-  ended(ending: Ending): void;
 }
 
 /** A consumer or reader of one topic, or of several on any brokers. */
