@@ -1,4 +1,5 @@
 import type { Clock } from '@daybook/runtime';
+import { recentValues } from '@daybook/runtime/internal';
 
 const minuteMs = 60_000;
 /** Beyond it the one that began to fail first is forgotten: whoever has so many addresses may try more often. */
@@ -8,8 +9,7 @@ const addressesMax = 10_000;
 export class FailedAttempts {
   readonly #clock: Clock;
   readonly #perMinuteMax: number;
-  /** In the order in which their minutes end. */
-  readonly #byAddress = new Map<string, { count: number; readonly endMs: number }>();
+  readonly #byAddress = recentValues<{ count: number; readonly endMs: number }>(addressesMax);
 
   /** With a `perMinuteMax` of 0 any number is allowed. */
   constructor(clock: Clock, perMinuteMax: number) {
@@ -18,26 +18,13 @@ export class FailedAttempts {
   }
 
   add(address: string): void {
-    if (this.#perMinuteMax === 0) return;
-    const found = this.#lastMinuteOf(address);
-    if (found !== undefined) {
-      found.count++;
-      return;
-    }
-    this.#byAddress.set(address, { count: 1, endMs: this.#clock.monoMs() + minuteMs });
-    const [oldest] = this.#byAddress.keys();
-    if (this.#byAddress.size > addressesMax && oldest !== undefined) this.#byAddress.delete(oldest);
+    const [nowMs, found] = [this.#clock.monoMs(), this.#byAddress.peek(address)];
+    if (found !== undefined && nowMs < found.endMs) found.count++;
+    else if (this.#perMinuteMax > 0) this.#byAddress.set(address, { count: 1, endMs: nowMs + minuteMs });
   }
 
   areTooMany(address: string): boolean {
-    const count = this.#lastMinuteOf(address)?.count;
-    return count !== undefined && count >= this.#perMinuteMax;
-  }
-
-  #lastMinuteOf(address: string): { count: number } | undefined {
-    const found = this.#byAddress.get(address);
-    if (found === undefined || this.#clock.monoMs() < found.endMs) return found;
-    this.#byAddress.delete(address);
-    return undefined;
+    const found = this.#byAddress.peek(address);
+    return found !== undefined && found.count >= this.#perMinuteMax && this.#clock.monoMs() < found.endMs;
   }
 }

@@ -199,29 +199,21 @@ export class BrokerGate implements Gate {
 
   watch(identity: Identity, ended: (why: string) => void): Watch {
     const { tokenClock: clock = this.#parts.clock } = this.#parts;
-    const timer =
-      identity.expiresAtMs === undefined
-        ? undefined
-        : clock.after(identity.expiresAtMs - clock.wallMs(), () => client.leave('the token has expired'));
-    const { issuer, user } = identity;
-    const issuerWatch =
-      issuer &&
-      this.#permissions.watchIssuer(
-        issuer,
-        () => void this.#isRemoved(issuer).then((isRemoved) => isRemoved && this.#connected.has(client) && leave(removed)),
-      );
-    const userWatch =
-      user && this.revokedUsers.watch(user, () => queueMicrotask(() => this.#connected.has(client) && leave('the user has been revoked', '')));
-    const stop = () => {
+    const { issuer, user, expiresAtMs } = identity;
+    const stop = (): void => {
       timer?.cancel();
       userWatch?.stop();
       issuerWatch?.stop();
       this.#connected.delete(client);
     };
-    const leave = (why: string, advice = ': reconnect with a new token') => {
+    const leave = (why: string, advice = ': reconnect with a new token'): void => {
       stop();
       ended(why + advice);
     };
+    const leaveOnce = (why: string, advice?: string): unknown => this.#connected.has(client) && leave(why, advice);
+    const timer = expiresAtMs === undefined ? undefined : clock.after(expiresAtMs - clock.wallMs(), () => leave('the token has expired'));
+    const issuerWatch = issuer && this.#permissions.watchIssuer(issuer, () => void this.#isRemoved(issuer).then((is) => is && leaveOnce(removed)));
+    const userWatch = user && this.revokedUsers.watch(user, () => queueMicrotask(() => leaveOnce('the user has been revoked', '')));
     const client: Connected = { identity, leave };
     if (identity.tokenId !== undefined) this.#connected.add(client);
     // It may have happened between the handshake's first and last step.

@@ -46,7 +46,7 @@ function isCurrent({ iat = 0, nbf = 0, exp = Number.POSITIVE_INFINITY }: Record<
   return typeof iat === 'number' && typeof nbf === 'number' && typeof exp === 'number' && nbf <= nowS && nowS < exp;
 }
 
-function objectIn(part: string): Record<string, unknown> | undefined {
+export function objectIn(part: string): Record<string, unknown> | undefined {
   const text = Buffer.from(part, 'base64url').toString();
   // Invalid UTF-8 would give two users one name.
   if (!text.startsWith('{') || text.includes('\ufffd')) return undefined;

@@ -3,6 +3,7 @@ import { recentValues } from '@daybook/runtime/internal';
 import { authConfigErrors, authErrors } from '../../common/contract/auth-errors.js';
 import type { Issuers } from '../../common/contract/broker.js';
 import type { Identity } from '../../common/contract/gate.js';
+import { objectIn } from './ordinary-tokens.js';
 import { publicKey, type TokenKey } from './token-keys.js';
 
 const keyIdPattern = /^daybook:([^/]+)\/(.+)$/;
@@ -44,21 +45,13 @@ export class TenantIssuers {
 
   /** Undefined for a token of another kind. `AUTH_REFUSED`. */
   async find(token: string): Promise<{ issuer: TenantIssuer; key: TokenKey } | undefined> {
-    const [, tenant, name] = keyIdPattern.exec(keyIdOf(token)) ?? [];
+    const { kid } = objectIn(token.slice(0, token.indexOf('.'))) ?? {};
+    const [, tenant, name] = (typeof kid === 'string' && keyIdPattern.exec(kid)) || [];
     if (tenant === undefined || name === undefined) return undefined;
     const pem = isAddressableName(tenant) ? issuerKeyIn(await this.#tenantRecord(tenant), name) : undefined;
     if (pem === undefined) throw authErrors.REFUSED("the token's issuer is not registered: see daybook tokens issuer list");
     const key = this.#keys.get(pem) ?? publicKey(pem, undefined);
     this.#keys.set(pem, key);
     return { issuer: { tenant, name, publicKey: pem }, key };
-  }
-}
-
-function keyIdOf(token: string): string {
-  try {
-    const { kid } = JSON.parse(Buffer.from(token.slice(0, token.indexOf('.')), 'base64url').toString());
-    return typeof kid === 'string' ? kid : '';
-  } catch {
-    return '';
   }
 }

@@ -30,18 +30,18 @@ t.test("at a limit → the user's connections are probed, and one that has ended
   const identity = identityOf('u', { connections: 1, sessions: 1 });
   const probed: string[] = [];
   const [first, second, stranger] = ['first', 'second', 'stranger'].map((name) => ({ isEnded: false, probe: () => probed.push(name) }));
-  users.add(identityOf('v'), stranger);
-  users.add(identity, first);
-  t.throws(() => users.add(identity, second), { code: 'AUTH_USER_BUSY' });
+  users.connect(identityOf('v'), stranger);
+  const firstSlot = users.connect(identity, first);
+  t.throws(() => users.connect(identity, second), { code: 'AUTH_USER_BUSY' });
   users.occupy(identity, 'sessions');
   t.throws(() => users.occupy(identity, 'sessions'), { code: 'AUTH_USER_BUSY' });
   t.same(probed, ['first', 'first']);
   first.isEnded = true;
-  users.add(identity, second);
-  users.remove(identity, first);
-  t.throws(() => users.add(identity, first), { code: 'AUTH_USER_BUSY' }, 'its slot is freed only once');
-  users.remove(identity, second);
-  users.add(identity, first);
+  const secondSlot = users.connect(identity, second);
+  firstSlot.stop();
+  t.throws(() => users.connect(identity, first), { code: 'AUTH_USER_BUSY' }, 'its slot is freed only once');
+  secondSlot.stop();
+  users.connect(identity, first);
 });
 
 t.test("a user → one account, also while many others come and go; any other client → its tenant's", async (t) => {

@@ -35,7 +35,7 @@ export class Account implements Work {
   readonly owner: string;
   readonly held = { connections: 0, sessions: 0 };
   /** Those that can be probed, with their slots. */
-  connections: readonly { readonly connection: UserConnection; readonly slot: Watch }[] = [];
+  connections: readonly (Watch & { readonly connection: UserConnection })[] = [];
   /** New connections, channels and tokens. */
   readonly changes = new Pacer();
   readonly presenceStates = new Pacer();
@@ -106,58 +106,39 @@ export class Accounts {
     return this.ofUser(client) ?? this.named(tenant);
   }
 
-  /** Takes a slot until it is stopped. `AUTH_USER_BUSY` also finds the user's dead connections, so that a retry gets their slots. */
-  occupy(client: Client, kind: keyof Account['held']): Watch {
+  /** Takes `count` slots or none, until it is stopped. `AUTH_USER_BUSY` also finds the user's dead connections, so that a retry gets their slots. */
+  occupy(client: Client, kind: keyof Account['held'], count: number = 1): Watch {
     const [{ user }, account] = [client, this.ofUser(client)];
     if (user === undefined || account === undefined) return allOf([]);
     const { held, owner } = account;
-    if (held[kind] >= user.limits[kind]) {
+    if (held[kind] + count > user.limits[kind]) {
       for (const { connection } of account.connections) connection.probe();
       throw authErrors.USER_BUSY(user.name, user.limits[kind], kind);
     }
-    held[kind]++;
+    held[kind] += count;
     this.#holding.set(owner, account);
-    let isHeld = true;
+    let heldCount = count;
     const stop = (): void => {
-      if (!isHeld) return;
-      isHeld = false;
-      held[kind]--;
-      if (held.connections + held.sessions > 0) return;
-      this.#holding.delete(owner);
-      this.#recent.set(owner, account);
+      held[kind] -= heldCount;
+      if (heldCount > 0 && held.connections + held.sessions === 0 && this.#holding.delete(owner)) this.#recent.set(owner, account);
+      heldCount = 0;
     };
     return { stop };
   }
 
-  /** Takes all of `count` session slots or none, and counts each as a change. */
-  occupyMany(client: Client, count: number): Watch {
-    const slots: Watch[] = [];
-    try {
-      while (slots.length < count) {
-        slots.push(this.occupy(client, 'sessions'));
-        this.charge(client);
-      }
-    } catch (error) {
-      allOf(slots).stop();
-      throw error;
-    }
-    return allOf(slots);
-  }
-
-  /** Takes one of the user's connection slots until {@link remove}. `AUTH_USER_BUSY`. */
-  add(client: Client, connection: UserConnection): void {
+  /** Takes one of the user's connection slots. `AUTH_USER_BUSY`. */
+  connect(client: Client, connection: UserConnection): Watch {
     const account = this.ofUser(client);
-    if (account === undefined) return;
+    if (account === undefined) return allOf([]);
     // A connection that has ended lingers until its client hangs up.
-    for (const other of account.connections) if (other.connection.isEnded) other.slot.stop();
-    account.connections = [...account.connections, { connection, slot: this.occupy(client, 'connections') }];
-  }
-
-  remove(client: Client, connection: UserConnection): void {
-    const account = this.ofUser(client);
-    if (account === undefined) return;
-    account.connections.find((one) => one.connection === connection)?.slot.stop();
-    account.connections = account.connections.filter((one) => one.connection !== connection);
+    for (const other of account.connections) if (other.connection.isEnded) other.stop();
+    const slot = this.occupy(client, 'connections');
+    const stop = (): void => {
+      slot.stop();
+      account.connections = account.connections.filter((one) => one.connection !== connection);
+    };
+    account.connections = [...account.connections, { connection, stop }];
+    return { stop };
   }
 
   /** How long the user has to wait before its next change. */
@@ -165,10 +146,10 @@ export class Accounts {
     return this.ofUser(client)?.changes.debtMs(this.#clock.monoMs()) ?? 0;
   }
 
-  /** Counts one change, such as a new connection, channel or token, and returns {@link debtMs}. */
-  charge(client: Client): number {
+  /** Counts changes, such as a new connection, channel or token, and returns {@link debtMs}. */
+  charge(client: Client, count: number = 1): number {
     const { connections = 0, sessions = 0 } = client.user?.limits ?? {};
-    const costMs = turnoverMs / Math.max(turnoverCountMin, connections + sessions);
+    const costMs = (count * turnoverMs) / Math.max(turnoverCountMin, connections + sessions);
     return this.ofUser(client)?.changes.charge(this.#clock.monoMs(), costMs, 2 * turnoverMs) ?? 0;
   }
 }

@@ -1,6 +1,5 @@
 import type { Watch } from '@daybook/metadata';
 import type { TopicName } from '@daybook/proto';
-import { authErrors } from '../../common/contract/auth-errors.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { SubscribeOptions } from '../../common/contract/topic.js';
 import { allOf } from '../../common/contract/watches.js';
@@ -17,6 +16,7 @@ import { Refused } from '../shared/error-mapping.js';
 import type { BodyWriter, EventRequest, EventService } from '../shared/event-request.js';
 import { onceMoreWithoutOwner } from '../shared/forward.js';
 import { findPartitioned, layoutForClient } from '../shared/scalable-for-client.js';
+import { watchToken } from '../websocket/connection-token.js';
 import { awaitHandshakeTurn } from '../websocket/handshake.js';
 import type { SessionOpenerParts } from '../websocket/session-opener.js';
 import { SessionRights } from '../websocket/session-rights.js';
@@ -68,11 +68,10 @@ export class EventStreams implements EventService {
     const held: Watch[] = [];
     stream.onEnded = () => {
       this.#streams.delete(stream);
-      accounts.remove(identity, stream);
       allOf(held).stop();
     };
     try {
-      accounts.add(identity, stream);
+      held.push(accounts.connect(identity, stream));
       held.push(accounts.occupy(identity, 'sessions'));
       await this.#checkPartitions(topic);
       const reader = await onceMoreWithoutOwner(() => this.#attach(request, stream));
@@ -152,10 +151,6 @@ export class EventStreams implements EventService {
       uses: () => [{ kind: 'reader', topic: topic.full, subscription: undefined, name: undefined }],
       disconnect: () => stream.close(closeCodes.serviceRestart, 'an operator has closed this connection'),
     });
-    const token = broker.gate.watch(identity, (why) => {
-      broker.gate.audit.refused({ caller, action: 'stay-connected' }, authErrors.REFUSED);
-      stream.close(closeCodes.policyViolation, why);
-    });
-    return [token, new SessionRights(broker.gate, stream, identity, readerRules(topic))];
+    return [watchToken(broker.gate, stream, identity), new SessionRights(broker.gate, stream, identity, readerRules(topic))];
   }
 }

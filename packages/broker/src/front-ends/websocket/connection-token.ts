@@ -29,18 +29,13 @@ export class ConnectionToken {
 
   constructor(parts: ConnectionTokenParts) {
     this.#parts = parts;
-    this.#watch = this.#watchOver(parts.identity);
+    this.#watch = watchToken(parts.gate, parts.session, parts.identity);
   }
 
   /** A refusal changes nothing: the old token is as good as it was. The socket is not read meanwhile, so tokens apply in order. */
   async renew(frame: Buffer): Promise<void> {
-    this.#parts.session.hold(holds.token);
-    await this.#renew(frame);
-    this.#parts.session.release(holds.token);
-  }
-
-  async #renew(frame: Buffer): Promise<void> {
     const { gate, session, logger, identity: before } = this.#parts;
+    session.hold(holds.token);
     try {
       const token = tokenIn(frame);
       const identity = await gate.identify({ token, address: hostOf(session.caller) });
@@ -48,7 +43,7 @@ export class ConnectionToken {
         throw authErrors.REFUSED(`the token is for "${identity.role}", but this connection is authenticated as "${before.role}"`);
       if (session.isEnded) return;
       this.#watch.stop();
-      this.#watch = this.#watchOver(identity);
+      this.#watch = watchToken(gate, session, identity);
       session.send(renewed);
       this.#parts.renewed(identity);
     } catch (error) {
@@ -58,20 +53,22 @@ export class ConnectionToken {
       session.send(
         `${answerStart}false,"reason":${jsonText(isExpected ? (error as Error).message : 'an unexpected error, see the log of the broker')}}`,
       );
+    } finally {
+      session.release(holds.token);
     }
   }
 
   end(): void {
     this.#watch.stop();
   }
+}
 
-  #watchOver(identity: Identity): Watch {
-    const { gate, session } = this.#parts;
-    return gate.watch(identity, (why) => {
-      gate.audit.refused({ caller: session.caller, action: 'stay-connected' }, authErrors.REFUSED);
-      session.close(closeCodes.policyViolation, why);
-    });
-  }
+/** Closes a socket or stream when its token expires or is revoked. */
+export function watchToken(gate: Gate, session: Pick<ClientSession, 'caller' | 'close'>, identity: Identity): Watch {
+  return gate.watch(identity, (why) => {
+    gate.audit.refused({ caller: session.caller, action: 'stay-connected' }, authErrors.REFUSED);
+    session.close(closeCodes.policyViolation, why);
+  });
 }
 
 /** As the gate counts bad tokens by it: without the port. */

@@ -114,7 +114,9 @@ export class SessionOpener {
     if (topic.partition !== undefined && asked.kind === 'producer') await refuseOnScalable(broker, topic, 'Publishing to one segment');
     const turn = turnOf(asked.query.get('session'), identity.role);
     const hasOrigins = asked.kind !== 'producer' && !('page' in asked || 'inbox' in asked) && pending.tracksOrigins;
-    const listSlots = typeof asked.several === 'object' ? broker.accounts.occupyMany(identity, asked.several.length - 1) : undefined;
+    const furtherCount = typeof asked.several === 'object' ? asked.several.length - 1 : 0;
+    const listSlots = furtherCount > 0 ? broker.accounts.occupy(identity, 'sessions', furtherCount) : undefined;
+    if (furtherCount > 0) broker.accounts.charge(identity, furtherCount);
     const attach = async (): Promise<void> => {
       const session = pending.sessionFor(topic.tenant);
       if (turn !== undefined && !earlier.end(turn)) throw new Refused(409, 'a newer connection of this client has replaced this one');

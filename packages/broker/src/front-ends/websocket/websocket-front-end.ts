@@ -1,5 +1,6 @@
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
+import type { Watch } from '@daybook/metadata';
 import type { Clock } from '@daybook/runtime';
 import type { Accounts } from '../../common/contract/accounts.js';
 import type { Audit } from '../../common/contract/audit.js';
@@ -182,10 +183,11 @@ export class WebSocketFrontEnd implements SessionHost {
   #open({ request, socket, head, identity }: Upgrade, session: SessionSocket, carried: Carried, protocol: string | undefined): void {
     const { broker, earlier, clients, logger } = this.#options;
     const { handler, turn, uses, renewed } = carried;
+    let slot: Watch;
     try {
       // A socket that the client has closed stays half-open, and its session would miss the `end` event.
       if (!socket.readable || this.#isClosing) throw this.#isClosing ? new Refused(503, shuttingDown) : clientHasLeft();
-      this.accounts.add(identity, session);
+      slot = this.accounts.connect(identity, session);
     } catch (error) {
       carried.stop?.();
       handler.closed();
@@ -211,7 +213,7 @@ export class WebSocketFrontEnd implements SessionHost {
       if (turn !== undefined) earlier.remove(turn, session);
       carried.stop?.();
       life?.stop();
-      this.accounts.remove(identity, session);
+      slot.stop();
       token.end();
     });
   }
