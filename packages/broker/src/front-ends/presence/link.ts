@@ -1,5 +1,5 @@
 import type { Clock, Random } from '@daybook/runtime';
-import type { PresenceReceipt, PresenceUpdate, RoomUpdate, Tab } from '../../common/contract/presence.js';
+import type { PresenceReceipt, PresenceUpdate, RoomUpdate, Tab } from '../shared/presence-update.js';
 import { keyOf, type Room } from './room.js';
 
 export interface LinkParts {

@@ -1,7 +1,7 @@
 import { parseTopicName } from '@daybook/proto';
 import { EventQueue, SimClock, SimRandom } from '@daybook/runtime/sim';
 import t from 'tap';
-import type { PresenceUpdate } from '../../common/contract/presence.js';
+import type { PresenceUpdate } from '../shared/presence-update.js';
 import { PresenceRooms } from './presence-rooms.js';
 import { keyOf, type PresenceSession, type Room } from './room.js';
 

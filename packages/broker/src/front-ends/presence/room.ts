@@ -1,8 +1,8 @@
 import type { TopicName } from '@daybook/proto';
 import type { Clock, Timer } from '@daybook/runtime';
 import { inSlices } from '@daybook/runtime/internal';
-import type { Tab } from '../../common/contract/presence.js';
 import { Refused } from '../shared/error-mapping.js';
+import type { Tab } from '../shared/presence-update.js';
 import { Audience, type Watcher } from './audience.js';
 import { presenceLimits } from './limits.js';
 

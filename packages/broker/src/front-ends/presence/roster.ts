@@ -1,4 +1,4 @@
-import type { Tab } from '../../common/contract/presence.js';
+import type { Tab } from '../shared/presence-update.js';
 import { presenceLimits } from './limits.js';
 
 const { listedCount } = presenceLimits;

@@ -4,7 +4,6 @@ import type { CallRequest } from '../../../common/contract/calls.js';
 import type { Failure } from '../../../common/contract/dead-letters.js';
 import type { StoredId } from '../../../common/contract/idempotency.js';
 import type { Attempt, WorkerNotice, WorkerReport } from '../../../common/contract/jobs.js';
-import type { PresenceReceipt, PresenceUpdate } from '../../../common/contract/presence.js';
 import type {
   Caller,
   Delivery,
@@ -19,6 +18,7 @@ import { EntryDelivery } from '../../../features/subscriptions/base/consumer.js'
 import type { StoredEntry } from '../../../storage/managed-ledger-api.js';
 import type { Turn } from '../../shared/earlier-sessions.js';
 import { Refused } from '../../shared/error-mapping.js';
+import type { PresenceReceipt, PresenceUpdate } from '../../shared/presence-update.js';
 import type { Ending, ProducerRequest, Question } from '../topic-owner.js';
 
 /** Brokers reach each other through their HTTP ports, which already have TLS and failure detection. */

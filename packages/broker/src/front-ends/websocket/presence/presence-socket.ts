@@ -5,7 +5,6 @@ import { passes } from '../../../cluster/auth/passes.js';
 import type { BrokerApi } from '../../../common/contract/broker.js';
 import type { ConnectionUse } from '../../../common/contract/connections.js';
 import type { Identity, Target } from '../../../common/contract/gate.js';
-import type { Tab } from '../../../common/contract/presence.js';
 import { permissionOf } from '../../../common/contract/users.js';
 import { presenceLimits } from '../../presence/limits.js';
 import type { PresenceRooms } from '../../presence/presence-rooms.js';
@@ -13,6 +12,7 @@ import { keyOf, type PresenceSession, type Room, replacedReason } from '../../pr
 import { closeCodes } from '../../shared/close-codes.js';
 import { turnOf } from '../../shared/earlier-sessions.js';
 import { Refused } from '../../shared/error-mapping.js';
+import type { Tab } from '../../shared/presence-update.js';
 import { parseRequestTarget } from '../../shared/request-target.js';
 import { clientHasLeft, type Departure } from '../abandoned-handshakes.js';
 import { jsonText } from '../answer-frames.js';
