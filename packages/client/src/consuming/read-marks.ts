@@ -34,7 +34,9 @@ export class ReadMarks {
     this.apply(frame);
   }
 
-  apply({ from, to, unread, removed = [], delayed = {}, count = unread.length }: MarksFrame): void {
+  /** Returns whether the count or a mark may have changed. */
+  apply({ from, to, unread, removed = [], delayed = {}, count = unread.length }: MarksFrame): boolean {
+    const [countBefore, aheadCount] = [this.count, this.#ahead.size];
     const starts = new Map(placesIn(from).map((place) => [place.partition, place]));
     for (const end of placesIn(to)) this.#ranges.set(end.partition, { from: starts.get(end.partition), to: end });
     for (const id of removed) this.#unread.delete(id);
@@ -44,6 +46,7 @@ export class ReadMarks {
     }
     for (const id of this.#ahead) if (!this.#isAhead(placeOf(id))) this.#ahead.delete(id);
     this.count = count ?? undefined;
+    return unread.length + removed.length > 0 || this.count !== countBefore || this.#ahead.size < aheadCount;
   }
 
   received(id: string): void {

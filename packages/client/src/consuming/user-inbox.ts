@@ -228,14 +228,13 @@ export class UserInbox<T = unknown> extends Handle<InboxEvents> implements Async
     const countBefore = this.unreadCount;
     if (this.#marks === undefined) for (const [id, dueInMs] of Object.entries(frame.delayed ?? {})) this.#delayed.expect(id, dueInMs);
     this.#marks ??= new ReadMarks();
-    if (marks === undefined) this.#marks.apply(change);
-    else this.#marks.replace(marks);
+    if (marks !== undefined) this.#marks.replace(marks);
+    const isChanged = marks === undefined ? this.#marks.apply(change) : marks.isChanged || this.unreadCount !== countBefore;
     for (const id of frame.unread) if (this.#marks.isDue(id)) this.#delayed.release(id);
     this.#areMarksCurrent = true;
     this.#connection.release();
     this.#due.serve();
     if (!this.#isReading) void this.#read();
-    if (marks?.isChanged || this.unreadCount !== countBefore || (change && change.unread.length + Number(change.removed?.length) > 0))
-      this.#changed();
+    if (isChanged) this.#changed();
   }
 }

@@ -112,10 +112,11 @@ export class PartitionMarks {
       this.unread.set(id, dueInMs > 0 ? nowMs + dueInMs : undefined);
     }
     for (const id of removed) this.unread.delete(id);
+    const isMoved = JSON.stringify([this.from, this.to]) !== JSON.stringify([changes.from, changes.to]);
     this.from = changes.from;
     this.to = changes.to;
     this.count = changes.count;
-    this.#parts.changed(this, { unread, removed: [...removed] });
+    if (isMoved || unread.length + removed.size > 0) this.#parts.changed(this, { unread, removed: [...removed] });
   }
 }
 
