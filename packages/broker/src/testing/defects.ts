@@ -7,10 +7,10 @@ import { SourceHistory } from '../features/replication/inbound/source-history.js
 import { SnapshotHistory } from '../features/replication/snapshot-history.js';
 import { TopicReplicator } from '../features/replication/topic-replicator.js';
 import { Consumer } from '../features/subscriptions/base/consumer.js';
-import { PendingAcks } from '../features/subscriptions/base/pending-acks.js';
 import { ReadyQueue } from '../features/subscriptions/base/ready-messages.js';
 import { Throttle } from '../features/subscriptions/base/throttle.js';
 import { Books } from '../features/subscriptions/books/books.js';
+import { Holds } from '../features/subscriptions/books/holds.js';
 import { Redelivery } from '../features/subscriptions/books/redelivery.js';
 import { DelayedDelivery } from '../features/subscriptions/dispatch/delayed-delivery.js';
 import { FailoverDispatcher } from '../features/subscriptions/dispatchers/failover.js';
@@ -74,7 +74,7 @@ export const brokerDefects: readonly BrokerDefect[] = [
   instead('delayed messages come at once', DelayedDelivery, 'holds', () => () => false),
   instead('delayed messages never come', DelayedDelivery, 'release', () => () => undefined),
   instead('a key goes to a new consumer while the old one works on it', KeySlots, 'gave', () => () => undefined),
-  instead('what a consumer held when it left stays with it', PendingAcks, 'removeAllOf', () => () => []),
+  instead('what a consumer held when it left stays with it', Holds, 'takeBack', () => () => undefined),
   instead('what is given back is forgotten', Redelivery, 'returnAt', () => () => undefined),
   instead('messages that are ready again are forgotten', ReadyQueue, 'add', () => () => undefined),
   instead('sent again counts as new', Deduplication, 'isDuplicate', () => () => false),

@@ -34,7 +34,7 @@ t.test('pending acks: all of a holder → in position order, the others stay', a
   give(pending, 'b', 10, 2);
   give(pending, 'a', 20, 3);
   t.same(
-    pending.removeAllOf('a').map(({ entryId }) => entryId),
+    takeBack(pending, 'a').map(({ entryId }) => entryId),
     [1, 3, 5],
   );
   t.equal(pending.count, 1);
@@ -100,13 +100,19 @@ t.test('pending acks: messages change hands between departures → each holder r
   give(pending, 'a', undefined, 0, 1);
   give(pending, 'b', undefined, 2, 3, 4);
   give(pending, 'c', undefined, 5, 6, 7, 8, 9);
-  t.same(pending.removeAllOf('a'), [at(0), at(1)]);
+  t.same(takeBack(pending, 'a'), [at(0), at(1)]);
   pending.remove(at(2));
   pending.remove(at(3));
   give(pending, 'b', undefined, 2, 0);
   give(pending, 'c', undefined, 3);
-  t.same(pending.removeAllOf('b'), [at(0), at(2), at(4)]);
+  t.same(takeBack(pending, 'b'), [at(0), at(2), at(4)]);
   for (const entry of [5, 6, 7, 8, 9]) pending.remove(at(entry));
   give(pending, 'c', undefined, 1);
-  t.same(pending.removeAllOf('c'), [at(1), at(3)]);
+  t.same(takeBack(pending, 'c'), [at(1), at(3)]);
 });
+
+function takeBack(pending, holder) {
+  const positions = pending.heldBy(holder);
+  for (const position of positions) pending.remove(position);
+  return positions;
+}

@@ -112,15 +112,6 @@ export class PendingAcks<Holder> {
     if (this.#byHolder !== undefined && --this.#indexChangesLeft <= 0) this.#byHolder = undefined;
   }
 
-  /** Takes back everything a holder has, in position order. */
-  removeAllOf(holder: Holder): Position[] {
-    const positions = this.heldBy(holder);
-    for (const position of positions) this.#held.delete(position);
-    this.#deadlines.delete(holder);
-    this.#byHolder?.delete(holder);
-    return positions;
-  }
-
   /** Postpones the deadline of what the holder has got since the last call. */
   renew(holder: Holder, deadlineMs: number): void {
     const handouts = this.#deadlines.get(holder)?.handouts ?? [];

@@ -140,8 +140,9 @@ export class Workers {
     if (!worker.isAbsent) session.notice?.({ kind: 'lost', ref, count, cause, key, serial: this.#block(worker, key, ref) });
   }
 
-  /** The worker cannot take any message of this key yet. */
+  /** The worker cannot take any message of this key yet. Later segments have to wait for this one too. */
   hold({ session }: Consumer, worker: Worker, ref: MessageRef, key: string): void {
+    this.#sealedKeys?.add(key);
     session.notice?.({ kind: 'lost', ref, count: -1, cause: 'failed', key, serial: this.#block(worker, key, beforeAll) });
   }
 
