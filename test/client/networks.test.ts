@@ -179,7 +179,7 @@ scenario(
   '60 handles → one token request and one exchange, at the start and after an outage',
   async ({ model, broker, user, clientOf, count }) => {
     const client = clientOf();
-    for (let i = 0; i < 60; i++) client[i % 2 === 0 ? 'reader' : 'producer']('t');
+    for (let i = 0; i < 60; i++) client[i % 2 === 0 ? 'reader' : 'producer'](`t${i}`);
     const opensOf = () => {
       const times = broker.opensAtMs.splice(0);
       return [times.length, times.at(-1) - times[0] < model.latencyMs, user.callsCount, model.sockets.size];

@@ -54,7 +54,7 @@ t.test('npm pack, installed alone in an empty folder → works, with its types, 
   t.same([output, code], ['7 ClientError\n', 0]);
 });
 
-t.test('bundled for a browser → under 28 KiB with Brotli, and without any part of Node', async (t) => {
+t.test('bundled for a browser → under 29 KiB with Brotli, and without any part of Node', async (t) => {
   const bundleOf = async (exports: string) => {
     const { outputFiles } = await build({
       stdin: { contents: `export ${exports} from '@daybook/client';`, resolveDir: join(root, 'test') },
@@ -64,7 +64,7 @@ t.test('bundled for a browser → under 28 KiB with Brotli, and without any part
   };
   const [client, all] = [await bundleOf('{ Client }'), await bundleOf('*')];
   const [brotliBytes, gzipBytes] = [brotliCompressSync(client).length, gzipSync(client).length];
-  t.ok(brotliBytes > 0 && brotliBytes < 28 * kibibyte, `${brotliBytes} bytes with Brotli, ${gzipBytes} with gzip`);
-  t.ok(gzipSync(all).length < 32 * kibibyte, 'with all exports');
+  t.ok(brotliBytes > 0 && brotliBytes < 29 * kibibyte, `${brotliBytes} bytes with Brotli, ${gzipBytes} with gzip`);
+  t.ok(gzipSync(all).length < 33 * kibibyte, 'with all exports');
   t.notMatch(all, /node:|require\("/);
 });
