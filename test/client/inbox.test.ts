@@ -102,6 +102,15 @@ t.test("a confirmed mark survives its owner's crash", async (t) => {
   t.same([await inbox.unread(), unreadIn(inbox, messages)], [1, ['c']]);
 });
 
+t.test('markAllRead spares a delayed notification behind more unread ones than the cap', async (t) => {
+  const producer = root.producer('scheduled');
+  const id = await producer.send('later', { key: 'ann', deliverAfterMs: 3_600_000 });
+  const ids = await Promise.all(numbers(1100).map((text) => producer.send(text, { key: 'ann' })));
+  const inbox = await clientOf(await userToken('ann', ofShared('scheduled'))).inbox('scheduled');
+  await inbox.markAllRead();
+  t.same([inbox.unreadCount, inbox.isRead({ id }), inbox.isRead({ id: ids[0] })], [0, false, true]);
+});
+
 t.test('the broker sends the count, whatever changes it', async (t) => {
   const producer = root.producer('pushed');
   const inbox = await clientOf(await userToken('ann', ofShared('pushed')), onFar).inbox('pushed');

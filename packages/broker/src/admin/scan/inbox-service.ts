@@ -105,15 +105,20 @@ export class InboxService {
     const end = cursorAfter(lastStable(topic.log));
     const list = known?.isFor(this.#listParts(topic, caller, request)) && comparePositions(known.to, end) >= 0 ? known : undefined;
     let from = list === undefined ? end : list.from;
-    await markOld(list?.messages ?? []);
+    const listed = [...(list?.messages ?? [])];
     while (from !== undefined) {
       const start = from;
+      // The subscription acknowledges what the token's filter rejects in any case, so only an own filter has to look into batches.
       const step = await this.#read(topic, caller, (history) =>
-        history.unread({ filter, unreadIn: subscription }, 'backward', start, inboxLimits.unread),
+        filter?.trim()
+          ? history.unread({ filter, unreadIn: subscription }, 'backward', start, inboxLimits.unread)
+          : history.unreadEntries(subscription, start),
       );
       await markOld(step.messages);
       from = step.cursor;
     }
+    // These go last, or the list would read the older ones too.
+    await markOld(listed);
   }
 
   #keep(key: string, list: UnreadList): void {

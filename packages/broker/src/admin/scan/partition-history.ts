@@ -6,6 +6,9 @@ import type { Caller, MessageIds } from '../../common/contract/topic.js';
 import type { MessageFilter } from '../../common/filters/message-filter.js';
 import type { UnpackWork } from '../../common/payloads/unpack.js';
 import { checkLetterAccess } from '../../features/dead-letters/letter-access.js';
+import { EntryDelivery } from '../../features/subscriptions/base/consumer.js';
+import { storedAtMs } from '../../features/subscriptions/reading/entry-times.js';
+import { anyEntry, walkLog, windowLimits } from '../../features/subscriptions/reading/log-walk.js';
 import {
   cursorAfter,
   MessageReader,
@@ -86,18 +89,43 @@ export class PartitionHistory {
 
   /** One bounded step of a walk over what a subscription has not acknowledged. It ends with `count` messages or a few more. */
   async unread(selection: Selection, direction: ScanDirection, from: ScanCursor, count: number): Promise<UnreadStep> {
-    const { log, subscriptions } = this.#topic;
-    const upTo = lastStable(log);
+    const upTo = lastStable(this.#topic.log);
     const messages: UnreadMessage[] = [];
     const result = (cursor?: ScanCursor): UnreadStep => ({ messages, cursor, end: cursorAfter(upTo) });
     for await (const step of this.#steps(selection, { direction, from, expectedCount: Math.min(count, unreadFirstEntries), upTo })) {
       for (const scanned of step.messages) {
-        const dueMs = subscriptions.limits.isDelaying ? (scanned.metadata.deliverAtMs ?? 0) : 0;
+        const dueMs = this.#dueMs(scanned.metadata);
         messages.push({ id: idOf(scanned), chunks: leadingChunksOf(scanned), storedAtMs: step.storedAtMs as number, dueMs });
       }
       if (messages.length >= count || this.#reader.isSpent(scanLimits.scannedMessages / unreadStepMessages)) return result(step.cursor);
     }
     return result();
+  }
+
+  /** The same backward for whole entries, of which it reads only the outer metadata. */
+  async unreadEntries(subscription: string, from: ScanCursor): Promise<Omit<UnreadStep, 'end'>> {
+    const { log, subscriptions, storage } = this.#topic;
+    const { cursor: marks } = subscriptions.get(subscription);
+    const search = {
+      filter: filterFor(this.#topic, this.#caller, undefined) ?? anyEntry,
+      after: marks.markDelete,
+      upTo: log.previous(from.index > 0 ? cursorAfter(from) : from),
+      isBackward: true,
+      user: this.#user,
+      isSkipped: (position: Position): boolean => marks.isAcknowledged(position),
+    };
+    for await (const { entries, edge } of walkLog(storage, search, windowLimits.entriesMax)) {
+      const messages = entries.map((entry) => {
+        const dueMs = this.#dueMs(new EntryDelivery(entry).message?.metadata);
+        return { id: entry.position, chunks: [], storedAtMs: storedAtMs(log, entry), dueMs };
+      });
+      return { messages, cursor: cursorAfter(edge) };
+    }
+    return { messages: [], cursor: undefined };
+  }
+
+  #dueMs(metadata: { readonly deliverAtMs?: number | undefined } | undefined): number {
+    return this.#topic.subscriptions.limits.isDelaying ? (metadata?.deliverAtMs ?? 0) : 0;
   }
 
   async *#steps({ filter: own, unreadIn }: Selection, range: Omit<ScanRange, 'after'>): AsyncGenerator<ScanStep> {
