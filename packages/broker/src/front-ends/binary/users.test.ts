@@ -135,3 +135,14 @@ t.test("a topic of a client's dead-letter producer → a user's pattern allows n
 function texts(_key: string, value: unknown): unknown {
   return typeof value === 'bigint' ? String(value) : value;
 }
+
+t.test('a topic is revoked for a user → its consumer is closed and refused, and the connection serves other topics', async (t) => {
+  const { connect, call } = await setUp(t);
+  await call('PUT', 'persistent/public/default/room-1');
+  const alice = await connect('alice');
+  t.match(await alice.ask('SUBSCRIBE', { ...subscribe, subscription: 'alice' }), { type: 'SUCCESS' });
+  await call('PUT', 'tenants/public/revokedUsers/alice/topics/default/t');
+  t.match(await alice.next(), { type: 'CLOSE_CONSUMER' });
+  t.match(await alice.ask('PRODUCER', { ...ids, topic }), { command: { error: 'AuthorizationError' } });
+  t.match(await alice.ask('PRODUCER', { ...ids, producerId: 2n, topic: 'room-1' }), { type: 'PRODUCER_SUCCESS' });
+});
