@@ -8,10 +8,12 @@ export type Claim = (message: ReceivedMessage) => boolean;
 
 const anyMessage: Claim = () => true;
 
+/** A quiet reader keeps one for long, so it is small. */
 interface Taker {
   readonly claim: Claim;
-  take(message: ReceivedMessage | undefined): void;
-  fail(error: ClientError): void;
+  resolve(outcome: ReceivedMessage | undefined | Promise<never>): void;
+  /** Stops its time limit and signal. */
+  stop?(): void;
 }
 
 /** Messages that arrived and were not taken yet, and calls that wait for one. */
@@ -36,7 +38,7 @@ export class Inbox {
     if (this.#end !== undefined) return;
     const taker = this.#isPaused ? undefined : this.#takers.find(({ claim }) => claim(message));
     if (taker === undefined) this.#messages.push(message);
-    else taker.take(message);
+    else this.#settle(taker, message);
   }
 
   /** {@link serve} has to follow. */
@@ -50,20 +52,28 @@ export class Inbox {
     const message = this.#isPaused ? undefined : this.#remove(claim);
     if (message !== undefined) return Promise.resolve(message);
     if (this.#end !== undefined) return this.#end === 'closed' ? Promise.resolve(undefined) : Promise.reject(this.#end);
-    return new Promise((resolve, reject) => {
-      const end = (settle: () => void) => {
-        clearTimeout(timer);
-        signal?.removeEventListener('abort', abort);
-        const place = this.#takers.indexOf(taker);
-        if (place >= 0) this.#takers.splice(place, 1);
-        settle();
-      };
-      const abort = () => end(() => reject(signal?.reason));
-      const taker: Taker = { claim, take: (taken) => end(() => resolve(taken)), fail: (error) => end(() => reject(error)) };
-      const timer = afterLimit(timeoutMs, () => taker.take(undefined));
-      signal?.addEventListener('abort', abort);
+    return new Promise((resolve) => {
+      const taker: Taker = { claim, resolve };
       this.#takers.push(taker);
+      if (timeoutMs !== undefined || signal !== undefined) this.#limit(taker, timeoutMs, signal);
     });
+  }
+
+  #limit(taker: Taker, timeoutMs: number | undefined, signal: AbortSignal | undefined): void {
+    const abort = (): void => this.#settle(taker, Promise.reject(signal?.reason));
+    const timer = afterLimit(timeoutMs, () => this.#settle(taker, undefined));
+    signal?.addEventListener('abort', abort);
+    taker.stop = () => {
+      clearTimeout(timer);
+      signal?.removeEventListener('abort', abort);
+    };
+  }
+
+  #settle(taker: Taker, outcome: Parameters<Taker['resolve']>[0]): void {
+    const place = this.#takers.indexOf(taker);
+    if (place >= 0) this.#takers.splice(place, 1);
+    taker.stop?.();
+    taker.resolve(outcome);
   }
 
   pause(): void {
@@ -80,7 +90,7 @@ export class Inbox {
     if (this.#isPaused || this.count === 0) return;
     for (const taker of [...this.#takers]) {
       const message = this.#remove(taker.claim);
-      if (message !== undefined) taker.take(message);
+      if (message !== undefined) this.#settle(taker, message);
     }
   }
 
@@ -111,15 +121,12 @@ export class Inbox {
 
   /** Calls that wait now fail; later ones wait again. */
   failTakers(error: ClientError): void {
-    for (const taker of [...this.#takers]) taker.fail(error);
+    for (const taker of [...this.#takers]) this.#settle(taker, Promise.reject(error));
   }
 
   end(reason: ClientError | 'closed'): void {
     this.#end ??= reason;
     this.clear();
-    for (const taker of [...this.#takers]) {
-      if (reason === 'closed') taker.take(undefined);
-      else taker.fail(reason);
-    }
+    for (const taker of [...this.#takers]) this.#settle(taker, reason === 'closed' ? undefined : Promise.reject(reason));
   }
 }

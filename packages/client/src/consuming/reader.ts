@@ -8,7 +8,7 @@ import { type MessageOwner, messagesIn, type ReceivedMessage, withoutSubscriptio
 import { partitionIn } from '../messages/message-ids.js';
 import type { Brokers } from '../sockets/brokers.js';
 import { Connection } from '../sockets/connection.js';
-import { Inbox } from './inbox.js';
+import { type Claim, Inbox } from './inbox.js';
 import { byOption, ReadingPlace } from './reading-place.js';
 
 /** How long the broker may count a message that the application has taken. */
@@ -39,7 +39,7 @@ export class Reader<T = unknown> extends Handle<ReceiverEvents> implements Async
     const { startAfter, last, startTime, prefetchCount = 100, isCompacted, filter, schema } = options;
     if ([startAfter, last, startTime].filter((start) => start !== undefined).length > 1)
       throw badArgument('a reader takes only one of startAfter, last and startTime');
-    const search = { last, startTime: startTime && Number(startTime) };
+    const search = queryText({ last, startTime: startTime && Number(startTime) }).replace('?', '&');
     this.topic = topic;
     this.#brokers = brokers;
     // The broker's window is at most 1,000.
@@ -47,7 +47,7 @@ export class Reader<T = unknown> extends Handle<ReceiverEvents> implements Async
     this.#place = new ReadingPlace((startAfter && this.#origins.takeFrom(startAfter)) ?? ((last ?? startTime) ? byOption : 'latest'));
     const owner: MessageOwner = { topic: fullTopicName(topic), schema, ...withoutSubscription };
     brokers.receiving.add(this);
-    const parameters = {
+    const query = queryText({
       binary: true,
       receiverQueueSize: prefetchCount,
       readCompacted: isCompacted,
@@ -55,12 +55,12 @@ export class Reader<T = unknown> extends Handle<ReceiverEvents> implements Async
       gapNotices: true,
       positionNotices: true,
       endNotice: true,
-    };
+    });
     this.#connection = new Connection(brokers, {
       name: `reader of ${topic}`,
       status,
       topics: [topic],
-      path: () => `/ws/v2/reader/${path}${queryText({ ...parameters, ...(!this.#place.isKnown && search), tellStart: !this.#place.isFixed })}`,
+      path: () => `/ws/v2/reader/${path}${query}${this.#place.isKnown ? '' : search}&tellStart=${!this.#place.isFixed}`,
       receiver: {
         origins: this.#origins,
         position: () => `${this.#place}`,
@@ -140,16 +140,18 @@ export class Reader<T = unknown> extends Handle<ReceiverEvents> implements Async
   }
 
   async #take(options?: CallOptions): Promise<ReceivedMessage | undefined> {
-    // Recorded as the message is handed over: after the `await`, the position may be one in another origin.
-    const message = await this.#inbox.take(options, ({ id }) => {
-      this.#place.passed(id);
-      return true;
-    });
+    const message = await this.#inbox.take(options, this.#claim);
     if (message === undefined) return undefined;
     this.#makeRoom(message.id);
     this.#closeAtEnd();
     return message;
   }
+
+  /** Records the place as the message is handed over: after an `await`, the position may be one in another origin. */
+  readonly #claim: Claim = ({ id }) => {
+    this.#place.passed(id);
+    return true;
+  };
 
   #closeAtEnd(): void {
     if (this.#isAtEnd && this.#inbox.count === 0) void this.close();

@@ -27,9 +27,14 @@ function fieldsOf(id: string): number[] {
   return fields;
 }
 
+/** A message's id is asked for several times in a row. */
+let lastId = '';
+let lastPartition = -1;
+
 /** For an id in base64. */
 export function partitionIn(id: string): number {
-  return fieldsOf(id)[3] ?? -1;
+  if (id !== lastId) [lastId, lastPartition] = [id, fieldsOf(id)[3] ?? -1];
+  return lastPartition;
 }
 
 export function placeOf(id: string): Place {

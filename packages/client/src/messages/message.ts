@@ -1,3 +1,4 @@
+import { uint32At } from '../base/bytes.js';
 import { badArgument, ClientError, FinalError } from '../base/errors.js';
 import { parseExact } from '../base/exact-json.js';
 import { checkOptions } from '../base/options.js';
@@ -196,7 +197,7 @@ const sizeBytes = 4;
 
 /** The messages of a binary frame: the size of the list, the list as JSON, the payloads one after another. */
 export function messagesIn(frame: Uint8Array, owner: MessageOwner): ReceivedMessage[] {
-  let at = sizeBytes + new DataView(frame.buffer, frame.byteOffset).getUint32(0);
+  let at = sizeBytes + uint32At(frame, 0);
   const list = JSON.parse(decoder.decode(frame.subarray(sizeBytes, at))) as Listed[];
   return list.map((listed) => {
     at += listed.size;

@@ -1,3 +1,4 @@
+import { uint32At } from '../base/bytes.js';
 import { timerMsMax } from '../base/time-limit.js';
 import { Channel, type ChannelHost, type ChannelNotice, type ChannelUser } from './channel.js';
 import { claimsOf, type TokenSource } from './token-source.js';
@@ -155,7 +156,7 @@ export class SharedSocket implements ChannelHost {
   #received(frame: string | Uint8Array): void {
     if (typeof frame !== 'string') {
       const at = frame.length - 4;
-      const trailer = new DataView(frame.buffer, frame.byteOffset + at).getUint32(0);
+      const trailer = uint32At(frame, at);
       this.#channels.get(trailer % continued)?.receivedPiece(frame.subarray(0, at), trailer < continued);
     } else if (frame.endsWith('}')) this.#notified(JSON.parse(frame));
     else {

@@ -72,10 +72,15 @@ export class TokenSource {
   }
 }
 
+/** All channels of a connection ask for the same token's claims. */
+let decoded: { readonly token: string; readonly claims: Record<string, unknown> } | undefined;
+
 /** What a JSON Web Token says, unverified. Other tokens say nothing. */
 export function claimsOf(token = ''): Record<string, unknown> {
   try {
-    return Object(JSON.parse(atob((token.split('.')[1] ?? '').replaceAll('-', '+').replaceAll('_', '/'))));
+    if (decoded?.token !== token)
+      decoded = { token, claims: Object(JSON.parse(atob((token.split('.')[1] ?? '').replaceAll('-', '+').replaceAll('_', '/')))) };
+    return decoded.claims;
   } catch {
     return {};
   }

@@ -2,7 +2,7 @@ import { type ClientError, unreachable } from '../base/errors.js';
 import type { Refusal } from '../base/refusal.js';
 import type { WebSocketClass } from '../base/types.js';
 import { Heartbeat, type HeartbeatOwner } from './heartbeat.js';
-import type { PlainWebSocket } from './node-socket.js';
+import type { nodeOpener, PlainWebSocket } from './node-socket.js';
 
 /** How a socket or channel has ended: with a close code, or before it was open with a refusal or an error. */
 export type Ending = { readonly code: number; readonly reason: string; readonly isSilent?: boolean } | Refusal | ClientError;
@@ -27,6 +27,9 @@ const refusalCodes = 4000;
 /** The close code of a connection that just ended. */
 export const abnormal = 1006;
 const closeMs = 2_000;
+
+/** Node.js resolves a module anew for each `import`. */
+let opener: ReturnType<typeof nodeOpener> | undefined;
 
 /** One WebSocket on any platform. It ends by itself if its handshake takes too long, or a ping is left unanswered. */
 export class WatchedWebSocket {
@@ -61,7 +64,8 @@ export class WatchedWebSocket {
     const { url, token, WebSocket, message } = this.#options;
     const given = WebSocket ?? (isNode ? undefined : (globalThis as { WebSocket?: WebSocketClass }).WebSocket);
     // It waits on every platform, so that nothing is reported before the constructor has returned.
-    const open = await (given === undefined ? (await import('./node-socket.js')).nodeOpener() : undefined);
+    if (given === undefined) opener ??= import('./node-socket.js').then(({ nodeOpener }) => nodeOpener());
+    const open = await (given === undefined ? opener : undefined);
     if (this.#isEnded) return;
     // Pages cannot set headers, and a subprotocol has only these characters.
     if (open === undefined && /[^\w!#-'*+.^`|~-]/.test(token ?? '')) return this.#end({ status: 401, reason: 'the token is not valid' });
