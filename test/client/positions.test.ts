@@ -41,4 +41,60 @@ for (const shape of shapes) {
     const replay = (timeMs: number) => admin.post(`${topics}/${topic}/subscription/s/replay?timestamp=${timeMs}`);
     t.same([await replay(1), await replay(Number(later))], [{ gap: true }, undefined]);
   });
+
+  t.test(`a stored position on a truncated ${shape} topic → one gap, and none for other keys or aborted messages`, async (t) => {
+    const topic = `resumed-${shape}`;
+    await createTopic(admin, topic, shape);
+    const producer = client.producer(topic);
+    const truncate = () => admin.delete(`${topics}/${topic}/truncate`);
+    /** Reads up to a new message, and returns the position and whether there was a gap. */
+    const resume = async (startAfter: string, filter?: string) => {
+      const reader = await watched.reader(topic, { startAfter, ...(filter && { filter }) });
+      await producer.send('next', { key: 'me' });
+      await take(1, reader);
+      await reader.close();
+      return [reader.position, notices.splice(0).length > 0] as const;
+    };
+    const [start] = await resume('latest', "key = 'me'");
+    await Promise.all([...'abcdefgh'].map((key) => producer.send('other', { key })));
+    await truncate();
+    const [, isFilteredGap] = await resume(start, "key = 'me'");
+    await truncate();
+    const [afterGap, isGap] = await resume(start);
+    const [complete, isGapAgain] = await resume(afterGap);
+    await client.transaction((one) => one.send(producer, 'aborted', { key: 'me' }).then(() => Promise.reject(new Error()))).catch(() => {});
+    await truncate();
+    t.same([isFilteredGap, isGap, isGapAgain, (await resume(complete))[1]], [false, true, false, false]);
+  });
+
+  t.test(`a reader with last opens during a transaction on a ${shape} topic → it and the history before it have each message once`, async (t) => {
+    const topic = `held-${shape}`;
+    await createTopic(admin, topic, shape);
+    const producer = client.producer(topic);
+    const later = [...'abcdef'];
+    for (const text of ['oldest', 'old']) await producer.send(text, { key: 'k' });
+    const reader = await client.transaction(async (transaction) => {
+      await transaction.send(producer, 'held', { key: 'k' });
+      for (const key of later) await producer.send(key, { key });
+      return { opened: await client.reader(topic, { last: 1 }) };
+    });
+    const live = await take(later.length + 2, reader.opened);
+    const { messages: older } = await client.history(topic, { before: live[0].id });
+    t.same([textsOf(older), textsOf(live).sort()], [['oldest'], [...later, 'held', 'old']]);
+  });
 }
+
+t.test('the position of a reader that was never ready stands for its start', async (t) => {
+  await client.producer('unready').sendAll(['one', 'two']);
+  const { position } = client.reader('unready', { last: 1 });
+  t.same(textsOf(await take(1, client.reader('unready', { startAfter: position }))), ['two']);
+});
+
+t.test('a delayed notification is deleted before it is due → the inbox does not show it', async (t) => {
+  const inbox = await client.inbox('deleted-early');
+  const next = inbox.receive();
+  await client.producer('deleted-early').send('deleted', { deliverAfterMs: 1500 });
+  await admin.delete(`${topics}/deleted-early/truncate`);
+  await client.producer('deleted-early').send('kept', { deliverAfterMs: 1600 });
+  t.equal((await next)?.text, 'kept');
+});

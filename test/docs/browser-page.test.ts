@@ -117,7 +117,7 @@ t.test('docs/browser.md: two users, two tabs and a broker kill', { skip: without
 
   const intruder = await open('bob', '?room=notes-of-alice');
   await until(() => intruder.errors.some((text) => text.includes('no permission')), 'a refusal');
-  t.match((await shell(revokeTopic)).stdout, 'revoked: ann on acme/chat/lobby');
+  t.match((await shell(revokeTopic)).stdout, 'revoked: ann on acme/chat/room-lobby');
   await shell(revoke);
   await until(() => bob.errors.some((text) => text.includes('has been revoked')), 'the revocation');
   await laptop.page.close();

@@ -19,6 +19,15 @@ export function isAbortedOrTrimmed(log: ManagedLedger, position: Position): bool
   return isAborted(log, position) || comparePositions(position, log.beforeFirst) <= 0;
 }
 
+/** True if the log still knows that every trimmed entry after this position was aborted. */
+export function hasOnlyTrimmedAborts({ visibility, lastTrimmed }: ManagedLedger, after: Position): boolean {
+  if (visibility === undefined || lastTrimmed?.ledgerId !== after.ledgerId) return false;
+  let left = lastTrimmed.entryId - after.entryId;
+  if (left > skippedAtOnceMax) return false;
+  for (const position of visibility.aborted.after(after)) if (comparePositions(position, lastTrimmed) > 0 || --left === 0) break;
+  return left === 0;
+}
+
 /** Up to here, every entry is either visible or aborted, permanently. */
 export function lastStable(log: ManagedLedger): Position {
   const heldFrom = log.visibility?.heldFrom;

@@ -36,16 +36,24 @@ export class DelayedNotifications {
     if (!this.#held.has(id)) this.#hold(id, undefined, dueInMs);
   }
 
-  /** Takes a message of the reader, and passes it on when it is due. */
-  add(message: ReceivedMessage, dueInMs: number): void {
+  /** Takes a message of the reader, and passes it on when it is due. For `isDoubted`, see {@link doubt}. */
+  add(message: ReceivedMessage, dueInMs: number, isDoubted: boolean): void {
     if (this.#fetched.delete(message.id)) return;
-    this.#hold(message.id, message, dueInMs);
+    this.#hold(message.id, isDoubted ? undefined : message, dueInMs);
   }
 
   /** The broker says that it is due. Timers stand still while a device sleeps. */
   release(id: string): void {
     const held = this.#held.get(id);
     if (held?.timer !== undefined) this.#hold(id, held.message, 0);
+  }
+
+  /** These may have been deleted, so they appear only if they can still be fetched. Without ids, it checks all. */
+  doubt(isRead: (id: string) => boolean, ids: Iterable<string> = this.#held.keys()): void {
+    for (const id of ids) {
+      const held = this.#held.get(id);
+      if (held !== undefined && isRead(id)) held.message = undefined;
+    }
   }
 
   clear(): void {
@@ -59,7 +67,7 @@ export class DelayedNotifications {
     if (dueInMs > 0) {
       const waitMs = Math.min(dueInMs, timerMsMax);
       // A timer may fire a millisecond early.
-      const timer = setTimeout(() => this.#hold(id, message, dueInMs - waitMs), Math.min(waitMs + 1, timerMsMax));
+      const timer = setTimeout(() => this.#hold(id, this.#held.get(id)?.message, dueInMs - waitMs), Math.min(waitMs + 1, timerMsMax));
       this.#held.set(id, { message, timer });
     } else if (message === undefined) void this.#fetch(id);
     else {

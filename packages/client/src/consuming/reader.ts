@@ -26,6 +26,8 @@ export class Reader<T = unknown> extends Handle<ReceiverEvents> implements Async
   readonly #acksMax: number;
   #acks: string[] = [];
   readonly #origins = new Origins();
+  /** `last` or `startTime`, as a part of a query. */
+  readonly #search: string;
   #place: ReadingPlace;
   /** The topic is terminated, and its last message has arrived. */
   #isAtEnd = false;
@@ -39,12 +41,15 @@ export class Reader<T = unknown> extends Handle<ReceiverEvents> implements Async
     const { startAfter, last, startTime, prefetchCount = 100, isCompacted, filter, schema } = options;
     if ([startAfter, last, startTime].filter((start) => start !== undefined).length > 1)
       throw badArgument('a reader takes only one of startAfter, last and startTime');
-    const search = queryText({ last, startTime: startTime && Number(startTime) }).replace('?', '&');
+    // The position of a reader that never was ready still has its option.
+    const [, stored] = /^by-option(&(?:last|startTime)=-?\d+)$/.exec(startAfter ?? '') ?? [];
+    const search = stored ?? queryText({ last, startTime: startTime && Number(startTime) }).replace('?', '&');
+    this.#search = search;
     this.topic = topic;
     this.#brokers = brokers;
     // The broker's window is at most 1,000.
     this.#acksMax = Math.min(prefetchCount, 1000) / 2;
-    this.#place = new ReadingPlace((startAfter && this.#origins.takeFrom(startAfter)) ?? ((last ?? startTime) ? byOption : 'latest'));
+    this.#place = new ReadingPlace(search === '' ? this.#origins.takeFrom(startAfter ?? 'latest') : byOption);
     const owner: MessageOwner = { topic: fullTopicName(topic), schema, ...withoutSubscription };
     brokers.receiving.add(this);
     const query = queryText({
@@ -82,12 +87,14 @@ export class Reader<T = unknown> extends Handle<ReceiverEvents> implements Async
           } else if (start !== undefined) {
             this.#place.began(start);
             this.#connection.release();
-          } else if (this.#inbox.count === 0) this.#place.passed(passed);
-        } else for (const message of messagesIn(data, owner)) this.#inbox.put(message);
+          } else this.#place.passedLater(passed);
+          this.#passIfIdle();
+        } else for (const message of messagesIn(data, owner)) this.#arrived(message);
       },
       lost: () => {
         // They come again: the next connection begins behind the last one that was taken.
         this.#inbox.clear();
+        this.#place.cancelLater();
         this.#isAtEnd = false;
         return false;
       },
@@ -95,13 +102,14 @@ export class Reader<T = unknown> extends Handle<ReceiverEvents> implements Async
       ended: (error) => {
         brokers.readerAcks.delete(this.#sendAcks);
         this.#inbox.end(error);
+        this.#place.cancelLater();
       },
     });
   }
 
-  /** A `startAfter` that continues after the messages received so far, in all partitions. It is opaque, and valid once the reader is ready. */
+  /** A `startAfter` that continues after the messages received so far, in all partitions. It is opaque. Until the reader is ready, it stands for the reader's own start. */
   get position(): string {
-    return this.#origins.addedTo(`${this.#place}`);
+    return this.#place.isKnown ? this.#origins.addedTo(`${this.#place}`) : this.#search ? byOption + this.#search : 'latest';
   }
 
   /** Resolves once the reader is connected. A reader that starts at `latest` receives messages published later. */
@@ -134,6 +142,7 @@ export class Reader<T = unknown> extends Handle<ReceiverEvents> implements Async
 
   async close(): Promise<void> {
     this.#inbox.end('closed');
+    this.#place.cancelLater();
     this.#brokers.readerAcks.delete(this.#sendAcks);
     await this.#connection.close();
     this.#brokers.receiving.delete(this);
@@ -143,6 +152,7 @@ export class Reader<T = unknown> extends Handle<ReceiverEvents> implements Async
     const message = await this.#inbox.take(options, this.#claim);
     if (message === undefined) return undefined;
     this.#makeRoom(message.id);
+    this.#passIfIdle();
     this.#closeAtEnd();
     return message;
   }
@@ -152,6 +162,15 @@ export class Reader<T = unknown> extends Handle<ReceiverEvents> implements Async
     this.#place.passed(id);
     return true;
   };
+
+  #arrived(message: ReceivedMessage): void {
+    this.#place.cancelLater(message.id);
+    this.#inbox.put(message);
+  }
+
+  #passIfIdle(): void {
+    if (this.#inbox.count === 0) this.#place.applyLater();
+  }
 
   #closeAtEnd(): void {
     if (this.#isAtEnd && this.#inbox.count === 0) void this.close();

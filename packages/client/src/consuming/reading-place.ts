@@ -11,6 +11,9 @@ export class ReadingPlace {
   /** The last ids, by partition. */
   readonly #last = new Map<number, string>();
 
+  /** By partition, the ids that the broker has passed behind messages which the program has not taken yet. */
+  #later: Map<number, string> | undefined;
+
   /** `start`: `earliest`, `latest`, ids, or {@link byOption}. */
   constructor(start: string) {
     this.#start = start;
@@ -36,6 +39,22 @@ export class ReadingPlace {
 
   passed(id: string): void {
     this.#last.set(partitionIn(id), id);
+  }
+
+  passedLater(id: string): void {
+    this.#later ??= new Map();
+    this.#later.set(partitionIn(id), id);
+  }
+
+  /** A newer message of that partition has arrived. Without one, the waiting messages were dropped. */
+  cancelLater(id?: string): void {
+    if (id === undefined) this.#later = undefined;
+    else this.#later?.delete(partitionIn(id));
+  }
+
+  applyLater(): void {
+    for (const id of this.#later?.values() ?? []) this.passed(id);
+    this.#later = undefined;
   }
 
   /** What a reader's parameter `messageId` says. */

@@ -128,8 +128,9 @@ export class UserInbox<T = unknown> extends Handle<InboxEvents> implements Async
   }
 
   /** Whether any device has marked it, as far as this one has been told. It also takes messages from `client.history`. */
-  isRead({ id }: { readonly id: string }): boolean {
-    return this.#marks?.isRead(id) === true;
+  isRead(message: { readonly id: string }): boolean {
+    if (typeof message?.id !== 'string') throw badArgument('isRead takes a message');
+    return this.#marks?.isRead(message.id) === true;
   }
 
   /** Resolves when the mark is durable. */
@@ -196,7 +197,8 @@ export class UserInbox<T = unknown> extends Handle<InboxEvents> implements Async
           break;
         }
         this.#marks?.received(message.id);
-        this.#delayed.add(message, this.#marks?.isDue(message.id) ? 0 : message.dueMs - performance.now());
+        const dueInMs = this.#marks?.isDue(message.id) ? 0 : message.dueMs - performance.now();
+        this.#delayed.add(message, dueInMs, message.dueMs > 0 && this.isRead(message));
       }
     } catch (error) {
       this.#due.failTakers(error as ClientError);
@@ -230,6 +232,7 @@ export class UserInbox<T = unknown> extends Handle<InboxEvents> implements Async
     this.#marks ??= new ReadMarks();
     if (marks !== undefined) this.#marks.replace(marks);
     const isChanged = marks === undefined ? this.#marks.apply(change) : marks.isChanged || this.unreadCount !== countBefore;
+    this.#delayed.doubt((id) => this.isRead({ id }), frame.removed);
     for (const id of frame.unread) if (this.#marks.isDue(id)) this.#delayed.release(id);
     this.#areMarksCurrent = true;
     this.#connection.release();

@@ -73,8 +73,10 @@ export class PartitionHistory {
     if (from.ledgerId !== Number.MAX_SAFE_INTEGER && (from.entryId > 0 || from.index > 0)) checkOwnId(log, name.full, from);
     const { cost } = this.#reader;
     const end = cursorAfter(lastStable(log));
+    const held = log.visibility?.heldFrom && (await log.readOne(log.visibility.heldFrom));
+    const heldAtMs = held && finite(storedAtMs(log, held));
     const matches: HistoryMatch[] = [];
-    const result = (cursor?: ScanCursor): HistoryStep => ({ matches, cursor, end, scannedCount: cost.messages });
+    const result = (cursor?: ScanCursor): HistoryStep => ({ matches, cursor, end, heldAtMs, scannedCount: cost.messages });
     let bytes = 0;
     for await (const step of this.#steps(request, { direction: 'backward', from, expectedCount: count, upTo: idBefore(end) })) {
       for (const scanned of step.messages) {

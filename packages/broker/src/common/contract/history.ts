@@ -50,6 +50,8 @@ export interface HistoryStep {
   readonly cursor: ScanCursor | undefined;
   /** After the last message that was readable when the step began. */
   readonly end: ScanCursor;
+  /** When the entry after `end` was stored, if an open transaction hides it. */
+  readonly heldAtMs?: number | undefined;
   readonly scannedCount: number;
 }
 

@@ -1,5 +1,6 @@
 import { isUtf8 } from 'node:buffer';
 import type { Position, TopicName } from '@daybook/proto';
+import { LazyMap } from '@daybook/runtime/internal';
 import type { Delivery } from '../../common/contract/topic.js';
 import type { ConsumerClient } from '../routing/consumer-client.js';
 import { DeliveryQueue } from '../routing/delivery/delivery-queue.js';
@@ -29,6 +30,8 @@ export class EventReader extends DeliveryWriter implements ConsumerClient {
   #idsMax = 0;
   #origin: string | undefined;
   #unacknowledged: ClientMessageId[] = [];
+  /** By partition, the positions that wait behind the queue. */
+  readonly #passed = new LazyMap<number, Position>();
   #isAtEnd = false;
 
   constructor(options: RoutedConsumerOptions, stream: EventStream) {
@@ -81,10 +84,12 @@ export class EventReader extends DeliveryWriter implements ConsumerClient {
   }
 
   deliver(topic: TopicName, deliveries: readonly Delivery[]): void {
+    this.#passed.delete(topic.partition ?? -1);
     this.#queue.add(topic, deliveries);
   }
 
   discard(topic: TopicName): number {
+    this.#passed.delete(topic.partition ?? -1);
     return this.#queue.discard(topic);
   }
 
@@ -94,9 +99,8 @@ export class EventReader extends DeliveryWriter implements ConsumerClient {
   }
 
   passed({ partition = -1 }: TopicName, position: Position): void {
-    if (!this.#queue.isEmpty || this.#idsMax === 0) return;
-    this.#position.advance(partition, idText(position, partition));
-    this.#sendPosition();
+    this.#passed.set(partition, position);
+    this.#sendPassed();
   }
 
   reachedEnd(): void {
@@ -133,7 +137,15 @@ export class EventReader extends DeliveryWriter implements ConsumerClient {
     this.#stream.send(`event: position\nid: ${this.#id}\ndata: {}\n\n`);
   }
 
+  #sendPassed(): void {
+    if (this.#passed.size === 0 || !this.#queue.isEmpty || this.#idsMax === 0) return;
+    for (const [partition, position] of this.#passed) this.#position.advance(partition, idText(position, partition));
+    this.#passed.clear();
+    this.#sendPosition();
+  }
+
   #drained(): void {
+    this.#sendPassed();
     if (!this.#isAtEnd) return void this.consumer.writable();
     if (!this.#queue.isEmpty || this.#idsMax === 0) return;
     this.#stream.send(`event: end\nid: ${endId}\ndata: {}\n\n`);

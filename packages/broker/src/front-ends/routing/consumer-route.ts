@@ -144,6 +144,8 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
     if (typeof start === 'object' && comparePositions(position, start.position) <= 0) return;
     if (this.#chunks?.bytes || this.#parent.holdsBack(this)) return;
     this.#lastDelivered = position;
+    // The start may not have been told yet.
+    this.start = this.#start;
     if (this.#parent.subscribe.hasPositionNotices) this.#parent.client.passed?.(this.topic, position);
   }
 

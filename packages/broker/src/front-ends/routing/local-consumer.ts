@@ -96,6 +96,7 @@ export class LocalConsumer implements PartitionConsumer, ConsumerSession {
   }
 
   passed(position: Position): void {
+    this.#tellOrigin(false);
     this.#listener.passed(position);
   }
 

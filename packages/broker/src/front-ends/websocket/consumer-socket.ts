@@ -149,9 +149,8 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
     this.#session.send(gapNotice);
   }
 
-  /** After a move of the topic, the notice may cover messages that are still waiting here. */
   passed(topic: TopicName, position: Position): void {
-    if (this.#unsent?.isEmpty !== false) this.#session.send(positionNotice(idText(position, topic.partition ?? -1)));
+    this.#sendInOrder(positionNotice(idText(position, topic.partition ?? -1)));
   }
 
   reachedEnd(): void {
@@ -170,7 +169,10 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
   }
 
   notice(topic: TopicName, notice: WorkerNotice): void {
-    const text = workerNoticeText(topic, notice);
+    this.#sendInOrder(workerNoticeText(topic, notice));
+  }
+
+  #sendInOrder(text: string): void {
     if (this.#unsent?.isEmpty === false) this.#unsent.addNotice(text);
     else this.#session.send(text);
   }

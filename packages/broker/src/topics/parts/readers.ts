@@ -10,6 +10,7 @@ import type { ReaderHost, ReaderParts, ReaderPlace, SubscriptionHost } from '../
 import type { FeedListener } from '../../features/subscriptions/reading/tail-feed.js';
 import { wantedFilter } from '../../features/subscriptions/subscription-filter.js';
 import type { ManagedLedger } from '../../storage/managed-ledger-api.js';
+import { hasOnlyTrimmedAborts } from '../../storage/visibility.js';
 import { startInTrimmed, startOf } from '../base/start-position.js';
 
 const noticeDelayMs = 60_000;
@@ -43,14 +44,15 @@ export class Readers implements ReaderHost, FeedListener {
     const reader = new Reader(this.#parts, options, session, filter, this.placeOf(options.initial));
     if (options.initial === 'latest') reader.earlierCount = this.#parts.log.entriesCount;
     this.#byName.set(reader.name, reader);
-    if (this.hasMissed(options.initial, filter)) session.missed?.();
+    if (this.hasMissed(options.initial, filter)) reader.tellGap(reader.position);
     return reader;
   }
 
   /** Whether a message after this start was trimmed that may have matched. */
   hasMissed(start: InitialPosition, filter: MessageFilter | undefined): boolean {
-    const after = startInTrimmed(this.#parts.log, start);
-    return after !== undefined && (filter === undefined || this.#owner.index.hasMissed(filter, after));
+    const { log } = this.#parts;
+    const after = startInTrimmed(log, start);
+    return after !== undefined && !hasOnlyTrimmedAborts(log, after) && (filter === undefined || this.#owner.index.hasMissed(filter, after));
   }
 
   find(name: string): ListedReader | undefined {

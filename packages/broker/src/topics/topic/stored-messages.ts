@@ -277,6 +277,7 @@ export class StoredMessages implements TopicStorage {
     for (const feature of features) await feature.truncate?.(upTo, mark !== undefined);
     await publishing.takeSnapshots();
     await subscriptions.skipAll(upTo);
+    await subscriptions.index.prepareTrim();
     await log.trim({ isForced: true, upTo: mark });
     await rolled;
     this.#host.logger.info({ topic: name.full, caller: caller.address }, 'topic truncated on request');

@@ -117,7 +117,12 @@ export class Verdict {
   #checkCount(count: number, run: readonly Entry[]): void {
     const trail = this.#trail;
     const oldCount = run.filter(({ storedMs }) => storedMs < trail.openedMs).length;
-    this.#check(startChecks.last, oldCount <= count || !this.#hasSteadyRights, () => `got ${oldCount} old messages, and not ${count}`);
+    const isBehindTransaction = this.#log.some(({ sent }) => trail.isHeld(sent));
+    this.#check(
+      startChecks.last,
+      oldCount <= count || isBehindTransaction || !this.#hasSteadyRights,
+      () => `got ${oldCount} old messages, and not ${count}`,
+    );
     this.#check(startChecks.last, run.length >= this.#dueCount, () => `got ${run.length} messages, and not ${this.#dueCount}`);
   }
 

@@ -333,7 +333,15 @@ export class Reader implements TopicReader, TailReader {
       { topic: topicName, subscription: this.name, missedCount: count },
       'messages were removed before a reader received them: it continues after them',
     );
+    this.tellGap(latestOf(this.position, this.#parts.log.beforeFirst));
+  }
+
+  /** The session learns where the gap ends, or it would be told again at each reconnect. */
+  tellGap(end: Position): void {
     this.session.missed?.();
+    if (this.#told === undefined) return;
+    this.#told = end;
+    this.session.passed?.(end);
   }
 }
 

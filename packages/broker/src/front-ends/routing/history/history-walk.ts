@@ -14,7 +14,7 @@ export interface Walked extends HistoryMatch {
   readonly partition: number;
 }
 
-interface Strand {
+interface PartitionWalk {
   readonly ref: TopicRef;
   readonly partition: number;
   /** Undefined once its oldest match has been fetched. */
@@ -22,6 +22,7 @@ interface Strand {
   /** Fetched and not taken. The newest is the last. */
   matches: HistoryMatch[];
   end?: ScanCursor | undefined;
+  heldAtMs?: number | undefined;
 }
 
 /**
@@ -32,9 +33,9 @@ export class HistoryWalk {
   readonly #topic: StoredTopic;
   readonly #selection: Selection;
   readonly #withValues: boolean;
-  readonly #strands: readonly Strand[];
+  readonly #walks: readonly PartitionWalk[];
   /** Those that may have the next message. Undefined after a change. */
-  #open: Strand[] | undefined;
+  #open: PartitionWalk[] | undefined;
   #scannableCount: number = historyLimits.scannedMessages;
 
   /** With `from`, it leaves out the partitions that have no cursor. */
@@ -42,7 +43,7 @@ export class HistoryWalk {
     this.#topic = topic;
     this.#selection = selection;
     this.#withValues = withValues;
-    this.#strands = topic.parts.map((ref) => ({
+    this.#walks = topic.parts.map((ref) => ({
       ref,
       partition: numberOf(ref),
       next: from === undefined ? afterAll : from.get(numberOf(ref)),
@@ -52,19 +53,25 @@ export class HistoryWalk {
 
   /** The search has reached its limit. */
   get isCutShort(): boolean {
-    return this.#scannableCount <= 0 && this.#strands.some(hasMore);
+    return this.#scannableCount <= 0 && this.#walks.some(hasMore);
   }
 
   /** The ends of the partitions that it has read. */
   get ends(): Cursors {
-    return new Map(this.#strands.flatMap(({ partition, end }) => (end === undefined ? [] : [[partition, end]])));
+    return new Map(this.#walks.flatMap(({ partition, end }) => (end === undefined ? [] : [[partition, end]])));
+  }
+
+  /** Where the oldest open transaction in those partitions begins. */
+  get held(): { partition: number; end: ScanCursor; heldAtMs: number } | undefined {
+    const all = this.#walks.flatMap(({ partition, end, heldAtMs }) => (end && heldAtMs !== undefined ? { partition, end, heldAtMs } : []));
+    return all.sort((one, other) => one.heldAtMs - other.heldAtMs)[0];
   }
 
   /** Where to continue in the partitions that may have older messages. */
   get cursors(): Cursors {
-    const cursorOf = ({ matches, next }: Strand): ScanCursor =>
+    const cursorOf = ({ matches, next }: PartitionWalk): ScanCursor =>
       matches.length > 0 ? gapAfter((matches.at(-1) as HistoryMatch).id) : (next as ScanCursor);
-    return new Map(this.#strands.filter(hasMore).map((strand) => [strand.partition, cursorOf(strand)]));
+    return new Map(this.#walks.filter(hasMore).map((walk) => [walk.partition, cursorOf(walk)]));
   }
 
   /** The next older messages, oldest first. With values, it also finds out whether any are left. */
@@ -72,58 +79,59 @@ export class HistoryWalk {
     const taken: Walked[] = [];
     const extra = Number(this.#withValues);
     for (let bytes = 0; taken.length < count + extra; ) {
-      const strand = await this.#newest(count + extra - taken.length);
-      if (strand === undefined || taken.length === count || bytes >= historyLimits.pageBytes) break;
-      const match = await this.#complete(strand, strand.matches.pop() as HistoryMatch);
-      if (!hasMore(strand)) this.#open = undefined;
+      const walk = await this.#newest(count + extra - taken.length);
+      if (walk === undefined || taken.length === count || bytes >= historyLimits.pageBytes) break;
+      const match = await this.#complete(walk, walk.matches.pop() as HistoryMatch);
+      if (!hasMore(walk)) this.#open = undefined;
       if (match === undefined) continue;
-      taken.push({ ...match, partition: strand.partition });
+      taken.push({ ...match, partition: walk.partition });
       bytes += extra * match.bytes;
       this.#scannableCount += historyLimits.scannedPerMatch;
     }
     return taken.reverse();
   }
 
-  async #newest(wantedCount: number): Promise<Strand | undefined> {
+  async #newest(wantedCount: number): Promise<PartitionWalk | undefined> {
     for (;;) {
-      const open = this.#openStrands();
+      const open = this.#openPartitionWalks();
       const empty = open.filter(({ matches }) => matches.length === 0);
       if (empty.length === 0)
-        return open.reduce<Strand | undefined>((newest, one) => (newest && timeOf(newest) > timeOf(one) ? newest : one), undefined);
+        return open.reduce<PartitionWalk | undefined>((newest, one) => (newest && timeOf(newest) > timeOf(one) ? newest : one), undefined);
       if (this.#scannableCount <= 0) return undefined;
-      await this.#topic.each(empty, (strand) => this.#fetch(strand, wantedCount, open.length));
+      await this.#topic.each(empty, (walk) => this.#fetch(walk, wantedCount, open.length));
     }
   }
 
-  async #fetch(strand: Strand, wantedCount: number, partitions: number): Promise<void> {
+  async #fetch(walk: PartitionWalk, wantedCount: number, partitions: number): Promise<void> {
     // The first step guesses that the messages are spread evenly.
-    const count = strand.end === undefined ? Math.min(wantedCount, Math.ceil((2 * wantedCount) / partitions) + 1) : wantedCount;
+    const count = walk.end === undefined ? Math.min(wantedCount, Math.ceil((2 * wantedCount) / partitions) + 1) : wantedCount;
     const bytesMax = this.#withValues ? historyLimits.pageBytes / partitions : undefined;
-    const step = await this.#topic.call(strand.ref, 'history', {
+    const step = await this.#topic.call(walk.ref, 'history', {
       ...this.#selection,
-      cursor: strand.next as ScanCursor,
+      cursor: walk.next as ScanCursor,
       count,
       bytesMax,
       partitions,
     });
-    strand.matches = step?.matches.toReversed() ?? [];
-    strand.next = step?.cursor;
-    strand.end ??= step?.end;
+    walk.matches = step?.matches.toReversed() ?? [];
+    walk.next = step?.cursor;
+    if (walk.end === undefined) walk.heldAtMs = step?.heldAtMs;
+    walk.end ??= step?.end;
     this.#scannableCount -= step?.scannedCount ?? 0;
-    if (!hasMore(strand)) this.#open = undefined;
+    if (!hasMore(walk)) this.#open = undefined;
   }
 
   /** A large message is fetched only when it is taken. Undefined if it has been deleted since. */
-  async #complete({ ref }: Strand, match: HistoryMatch): Promise<HistoryMatch | undefined> {
+  async #complete({ ref }: PartitionWalk, match: HistoryMatch): Promise<HistoryMatch | undefined> {
     if (!this.#withValues || match.isUnreadable || match.message !== undefined) return match;
     const request = { ...this.#selection, cursor: gapAfter(match.id), count: 1, bytesMax: match.bytes, partitions: 1 };
     return (await this.#topic.call(ref, 'history', request))?.matches[0];
   }
 
-  #openStrands(): Strand[] {
+  #openPartitionWalks(): PartitionWalk[] {
     if (this.#open !== undefined) return this.#open;
     const { layout } = this.#topic;
-    const unfinished = this.#strands.filter(hasMore);
+    const unfinished = this.#walks.filter(hasMore);
     const waiting =
       layout &&
       ancestorsOf(
@@ -149,10 +157,10 @@ export async function cursorsAt(topic: StoredTopic, partition: number, gap: Scan
   return cursors;
 }
 
-function hasMore({ next, matches }: Strand): boolean {
+function hasMore({ next, matches }: PartitionWalk): boolean {
   return next !== undefined || matches.length > 0;
 }
 
-function timeOf({ matches }: Strand): number {
+function timeOf({ matches }: PartitionWalk): number {
   return (matches.at(-1) as HistoryMatch).storedAtMs;
 }

@@ -24,15 +24,22 @@ export async function lastMessages(topic: StoredTopic, count: number, filter: st
   const found = await first.take(hasSeveral ? 1 : count);
   const newest = found.at(-1);
   if (!hasSeveral || newest === undefined) return { order: found, ends: first.ends, grown: [], isCutShort: first.isCutShort };
-  const from = new Map(await cursorsAt(topic, newest.partition, gapAfter(newest.id), newest.storedAtMs));
-  // What the first walk has seen is older, whatever the clocks say.
-  for (const [partition, end] of first.ends) if (!isBefore(end, from.get(partition) ?? end)) from.set(partition, end);
+  const from = await lastCut(topic, first, newest);
   const second = new HistoryWalk(topic, { filter }, { from });
   const order = await second.take(count);
   const ends = new Map(second.ends);
   const grown = [...from].filter(([partition, cut]) => isBefore(cut, ends.get(partition) ?? cut));
   for (const [partition, cut] of grown) ends.set(partition, cut);
   return { order, ends, grown: grown.map(([partition]) => partition), isCutShort: second.isCutShort };
+}
+
+/** The messages behind an open transaction will reach the reader. So it starts before them, and no page of older messages has them too. */
+async function lastCut(topic: StoredTopic, { held, ends }: HistoryWalk, newest: Walked): Promise<Cursors> {
+  if (held !== undefined && held.heldAtMs <= newest.storedAtMs) return cursorsAt(topic, held.partition, held.end, held.heldAtMs);
+  const cut = new Map(await cursorsAt(topic, newest.partition, gapAfter(newest.id), newest.storedAtMs));
+  // What the first walk has seen is older, whatever the clocks say.
+  for (const [partition, end] of ends) if (!isBefore(end, cut.get(partition) ?? end)) cut.set(partition, end);
+  return cut;
 }
 
 /** The oldest message that precedes this entry in any partition, if at most a page of them does. */
