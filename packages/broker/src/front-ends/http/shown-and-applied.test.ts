@@ -52,5 +52,5 @@ t.test("a replay from another topic's message, older or newer → refused, and n
 
   await call('DELETE', `${live}/own/truncate`);
   await troubles.publish('own', 1);
-  t.equal((await replay(`${own}:1`)).status, 204, 'a message that has been deleted stands for the oldest one');
+  t.equal((await replay(`${own}:1`)).status, 200, 'a message that has been deleted stands for the oldest one, with a gap');
 });
