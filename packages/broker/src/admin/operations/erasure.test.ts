@@ -99,9 +99,22 @@ t.test('the leading broker dies → the erasure fails instead of running forever
   const { world, owner, other, status } = await setUp();
   await world.complete(other.broker.erasure.start());
   other.crash();
+  t.match(await status(owner), { state: 'running' });
   await world.settle(70_000);
   t.match(await status(owner), { state: 'failed', brokers: /has stopped/ });
 });
+
+for (const [behindMs, state] of [
+  [600_000, 'running'],
+  [2 * 86_400_000, 'failed'],
+]) {
+  t.test(`an erasure whose last update seems ${behindMs} ms old to a broker that first sees it → ${state}`, async (t) => {
+    const { world, store, status } = await setUp();
+    const atMs = Math.floor(world.clock.wallMs()) - behindMs;
+    await world.complete(new ErasureRecords(store).begin({ id: 'one', startedAtMs: atMs, updatedAtMs: atMs }));
+    t.match(await status(), { state });
+  });
+}
 
 t.test('a trimmed ledger whose record could not be deleted → is deleted by the erasure, however young', async (t) => {
   const { world, topic, publish, isStored, erase } = await setUp();

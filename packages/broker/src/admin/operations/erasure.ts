@@ -33,6 +33,8 @@ export class ClusterErasure implements Erasure {
   /** This broker's recent sweeps, by the id of their request. */
   readonly #sweeps = new Map<string, Promise<readonly string[]>>();
   #latestId: string | undefined;
+  /** The request's last update, and when this broker first saw it. */
+  #seen: { readonly update: string; readonly sinceMs: number } | undefined;
 
   constructor(parts: ErasureParts) {
     this.#parts = parts;
@@ -51,7 +53,7 @@ export class ClusterErasure implements Erasure {
   async status(): Promise<ErasureStatus> {
     const request = await this.#records.request();
     if (request === undefined) return { state: 'none', parts: [] };
-    const isSilent = this.#parts.clock.wallMs() - request.updatedAtMs > silenceMsMax;
+    const isSilent = this.#isSilent(request);
     const first: ErasurePart = isSilent
       ? partOf('brokers', ['the broker that led the erasure has stopped: start it again'])
       : { name: 'brokers', state: 'running', detail: 'deleting ledgers and objects' };
@@ -59,6 +61,14 @@ export class ClusterErasure implements Erasure {
     const parts = [...(request.parts ?? [first]), ...(await Promise.all(members.map((member) => this.#partOfBookie(member, request.id, isSilent))))];
     const state = (['running', 'failed'] as const).find((wanted) => parts.some((part) => part.state === wanted)) ?? 'confirmed';
     return { state, startedAtMs: request.startedAtMs, parts };
+  }
+
+  /** The leader's clock may differ from this broker's, so its time counts only when it is a day old. */
+  #isSilent({ id, updatedAtMs }: ErasureRequest): boolean {
+    const { clock } = this.#parts;
+    const update = `${id} ${updatedAtMs}`;
+    if (this.#seen?.update !== update) this.#seen = { update, sinceMs: clock.monoMs() };
+    return clock.monoMs() - this.#seen.sinceMs >= silenceMsMax || clock.wallMs() - updatedAtMs > dayMs;
   }
 
   async sweep({ id, isPeriodic = false }: SweepRequest): Promise<readonly string[] | null> {
