@@ -340,6 +340,8 @@ t.test('broker: health → ok through the whole path, shared by those who ask at
   t.equal(topic!.connectionsCount, 0);
   t.same(topic!.subscriptionNames, []);
   t.same(await world.complete(a.broker.topics.list('public/default')), []);
+  for (const name of ['b1', 'b2', 'b3']) world.bookies.kill(name);
+  await t.rejects(world.complete(a.broker.checkHealth()), { code: 'TOPIC_UNAVAILABLE' });
   a.store.suspend();
   t.notOk(a.broker.isReady);
 });
