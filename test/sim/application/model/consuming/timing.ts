@@ -65,7 +65,7 @@ export function checkExtension(subscription: Subscription, attempt: Attempt, cal
   const { member, sent, topic, begunMs } = attempt;
   const recent = subscription.recentAttemptsAt(sent, topic);
   if (settings.ackTimeoutMs === undefined || !recent.includes(attempt) || subscription.wasDeleted || topic.mayBeDiscarded(sent)) return;
-  const last = recent.findLast((one) => one.begunMs < calledMs);
+  const last = recent.findLast((one) => one === attempt || one.begunMs < calledMs);
   if (isRefused) {
     const holds = !recent.some((one) => isOverdue(one, world.nowMs));
     if (subscription.isCalm(begunMs))

@@ -175,7 +175,13 @@ export class Worker {
     world.note(`${this.member.name}: ${kind} ${error?.message ?? ''}`);
     if (kind === 'reset' || kind === 'ended') this.member.wasEnded = true;
     const mayBeNew = wasDeleted || settings.isDurable === false || moves.some((move) => ['unsubscribe', 'seek'].includes(move.kind));
-    this.subscription.check(trueNotice, kind !== 'gap' && (kind !== 'reset' || mayBeNew), () => `${this.member.name} got the event ${kind}`);
+    const hasLostSome = this.subscription.topics.some((topic) => topic.sent.some((sent) => topic.mayBeGone(sent)));
+    const mayHaveGap = moves.some((move) => move.kind === 'seek') && (hasLostSome || wasDeleted);
+    this.subscription.check(
+      trueNotice,
+      (kind !== 'gap' || mayHaveGap) && (kind !== 'reset' || mayBeNew),
+      () => `${this.member.name} got the event ${kind}`,
+    );
   }
 
   #checkAlone(): void {
