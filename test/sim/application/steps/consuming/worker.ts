@@ -6,6 +6,7 @@ import { checkDelivery, identify } from '../../model/consuming/deliveries.js';
 import { checkFairness } from '../../model/consuming/fairness.js';
 import { type Attempt, isOverdue, type Member, type Settings, type Subscription } from '../../model/consuming/subscription.js';
 import { checkTiming } from '../../model/consuming/timing.js';
+import { Topics as ModelTopics } from '../../model/topics.js';
 import type { Tenant } from '../../program.js';
 import { type Habit, habits } from './handlers.js';
 import { loops, type Style } from './loops.js';
@@ -196,7 +197,11 @@ export class Worker {
     const { world, members, settings, moves } = subscription;
     const isCalm = subscription.isCalm(member.openedMs);
     const hasRival = members.some((one) => one !== member && (!isCalm || (one.goneMs ?? world.nowMs) >= member.openedMs));
+    // While any topic is recreated, its namespace creates none automatically, such as the second one of a list.
+    const siblings = world.part(ModelTopics).allOf(this.args.tenant);
+    const mayLackTopic = this.args.service.topics === 'list' && siblings.some(({ deletionsMs }) => deletionsMs.length > 0);
     const isExpected =
+      (status === 404 && mayLackTopic && member.readyMs === undefined) ||
       (status === 409 && settings.type === 'Exclusive' && hasRival) ||
       ((code === 'UNREACHABLE' || status === 503) && member.readyMs === undefined && !isCalm) ||
       (code !== undefined && (subscription.wasDeleted || moves.some(({ kind, untilMs }) => kind === 'unsubscribe' && untilMs >= member.openedMs)));
