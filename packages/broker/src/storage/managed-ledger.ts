@@ -279,7 +279,9 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
 
   async trim(options: TrimOptions = {}): Promise<void> {
     this.#assertOpen();
-    await this.#trimming;
+    // A forced trim cannot share another caller's, which would keep what retention keeps.
+    do await this.#trimming;
+    while (options.isForced && this.#trimming !== undefined);
     this.#trimming ??= this.#trim(options).finally(() => {
       this.#trimming = undefined;
     });

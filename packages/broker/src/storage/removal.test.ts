@@ -117,3 +117,15 @@ async function publishAndRoll(logs: ManagedLedgers, text: string, stored: string
   await cursor.flush();
   await log.close();
 }
+
+t.test('a forced trim is asked for beside two others → it still drops what retention keeps', async (t) => {
+  const world = new LogWorld();
+  const log = await world.settle(world.broker().logs.open('tenant/ns/persistent/topic', smallOptions));
+  log.keepAfter = log.beforeFirst;
+  new Answers(log);
+  log.append(Buffer.from('x'));
+  await world.runFor(1000);
+  await world.settle(log.roll());
+  await world.settle(Promise.all([log.trim(), log.trim({ isForced: true }), log.trim()]));
+  t.equal(log.entriesCount, 0);
+});

@@ -357,16 +357,17 @@ export class Subscriptions implements SubscriptionHost {
     return undefined;
   }
 
-  /** Moves every durable subscription past this position, also those that are being created. A reader is told of the gap instead. */
-  async skipAll(upTo: Position): Promise<void> {
+  /** Moves every durable subscription past this position and calls `trim`, again if one was created meanwhile. A reader is told of the gap instead. */
+  async skipAll(upTo: Position, trim: () => Promise<void>): Promise<void> {
     const skipped = new Set<Subscription>();
     const left = (): Subscription[] => this.list().filter((one) => one.cursor.isDurable && !skipped.has(one));
-    for (let round = 0; round < skipRoundsMax && (this.#busy !== undefined || left().length > 0); round++) {
+    for (let round = 0; round < skipRoundsMax && (round === 0 || this.#busy !== undefined || left().length > 0); round++) {
       await Promise.all(this.#busy?.values() ?? []);
       for (const subscription of left()) {
         skipped.add(subscription);
         await subscription.skip({ upTo });
       }
+      await trim();
     }
   }
 

@@ -276,9 +276,8 @@ export class StoredMessages implements TopicStorage {
     const upTo = mark ?? log.lastConfirmed;
     for (const feature of features) await feature.truncate?.(upTo, mark !== undefined);
     await publishing.takeSnapshots();
-    await subscriptions.skipAll(upTo);
     await subscriptions.index.prepareTrim();
-    await log.trim({ isForced: true, upTo: mark });
+    await subscriptions.skipAll(upTo, () => log.trim({ isForced: true, upTo: mark }));
     await rolled;
     this.#host.logger.info({ topic: name.full, caller: caller.address }, 'topic truncated on request');
   }
