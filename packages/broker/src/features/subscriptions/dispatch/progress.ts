@@ -40,6 +40,8 @@ export class Progress {
   }
 
   hasDeliveredAllTo(consumer: Consumer): boolean {
+    // The jobs of a worker that does not return will be delivered again.
+    if (this.#loop.workers.awaitedCount > 0) return false;
     // A worker holds back the keys that wait here.
     const waits = consumer.worker === undefined ? this.#books.lanes.isWaiting : this.#books.lanes.hasOpen;
     if (this.isAtEnd(consumer)) return true;
