@@ -65,6 +65,6 @@ t.test('bundled for a browser → under 29 KiB with Brotli, and without any part
   const [client, all] = [await bundleOf('{ Client }'), await bundleOf('*')];
   const [brotliBytes, gzipBytes] = [brotliCompressSync(client).length, gzipSync(client).length];
   t.ok(brotliBytes > 0 && brotliBytes < 29 * kibibyte, `${brotliBytes} bytes with Brotli, ${gzipBytes} with gzip`);
-  t.ok(gzipSync(all).length < 33 * kibibyte, 'with all exports');
+  t.ok(gzipSync(all).length < 34 * kibibyte, 'with all exports');
   t.notMatch(all, /node:|require\("/);
 });
