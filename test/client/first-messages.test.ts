@@ -102,7 +102,7 @@ for (const [name, shape] of Object.entries(shapes)) {
     /** The notices precede the answer to a later request on the same sockets. */
     const tell = async () => {
       await until(() => own().every((topic) => Object.values(topic.stats().subscriptions).every(({ msgBacklog }) => msgBacklog === 0)));
-      for (const { subscriptions } of own()) await subscriptions.notices.send();
+      for (const { subscriptions } of own()) subscriptions.readers.advanced(true);
       await proxied.reader('t').ready();
     };
     await reader.ready();
@@ -144,10 +144,7 @@ t.test('a position notice arrives while the application has not taken a message 
   const reader = proxied.reader('t', { filter: "key = 'mine'" });
   await reader.ready();
   const topic = () => second.broker.topics.loadedAs(parseTopicName('t'));
-  const readers = () =>
-    topic()
-      ?.subscriptions.list()
-      .filter(({ filter }) => filter !== undefined) ?? [];
+  const readers = () => topic()?.subscriptions.readers.list() ?? [];
   await send(['mine']);
   await until(() => readers()[0].unackedCount === 1);
   // The new subscription starts after the message, so its mark passes it.
@@ -155,18 +152,15 @@ t.test('a position notice arrives while the application has not taken a message 
   await moveTo(second);
   const last = await client.producer('t').send('other');
   await until(() => readers().length === 1 && topic().stats().subscriptions[readers()[0].name].msgBacklog === 0);
-  await topic().subscriptions.notices.send();
+  topic().subscriptions.readers.advanced(true);
   await proxied.reader('t', { startAfter: last }).ready();
   await offline(async () => {});
   t.same(await sorted(1, reader), ['mine']);
 });
 
-// Without a segment that the reader knows, nothing shows that the topic is still the same.
-for (const [count, kind] of [
-  [2, 'gap'],
-  [1, 'reset'],
-]) {
-  t.test(`one of ${count} segments is pruned before an offline reader has finished it → a ${kind} event`, async (t) => {
+// The position names the topic's incarnation, so the topic is recognized without any segment that the reader knows.
+for (const count of [2, 1]) {
+  t.test(`one of ${count} segments is pruned before an offline reader has finished it → a gap event`, async (t) => {
     const { admin, second, send, proxied, events, offline, truncate } = await setUp(t, {
       create: (admin) => admin.put(`${scalable}?numInitialSegments=${count}`),
     });
@@ -187,6 +181,6 @@ for (const [count, kind] of [
       await send(['after']);
     });
     t.same(await sorted(1, reader), ['after']);
-    t.ok(events.includes(kind), events.join());
+    t.same([events.includes('gap'), events.includes('reset')], [true, false]);
   });
 }
