@@ -1,5 +1,5 @@
 import { type BatchedMessage, type KeyValue, type MessageMetadata, messageIdText, type StoredMessage, type TopicName } from '@daybook/proto';
-import type { Delivery, MessageIds } from '../../../common/contract/topic.js';
+import type { Delivery } from '../../../common/contract/topic.js';
 import type { Batch } from '../../../common/payloads/unpack.js';
 
 /** A larger payload is encoded anew for each consumer, and so is a later message of a batch. */
@@ -57,9 +57,8 @@ export abstract class DeliveryWriter {
     if (this.#sendEncoded(topic, delivery, -1)) return 1;
     const { entry, redeliveryCount } = delivery;
     const { properties, publishTimeMs, partitionKey, eventTimeMs = 0 } = metadata;
-    // A broker of an older release delivers a batch message by message.
-    const { ledgerId, entryId, batchIndexes, batchSize = 0 }: MessageIds = entry.position;
-    const messageId = messageIdText(ledgerId, entryId, topic.partition ?? -1, batchIndexes?.[0] ?? -1, batchSize);
+    const { ledgerId, entryId } = entry.position;
+    const messageId = messageIdText(ledgerId, entryId, topic.partition ?? -1, -1, 0);
     this.#encodeAndSend(topic, { messageId, properties, publishTimeMs, redeliveryCount, eventTimeMs, partitionKey, metadata }, payload, delivery, -1);
     return properties.length + Math.max(0, payload.length - entry.payload.length) / bytesPerValue;
   }
