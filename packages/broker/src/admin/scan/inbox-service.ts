@@ -4,10 +4,11 @@ import type { BodyOf } from '../../common/contract/calls.js';
 import { type InboxCalls, type InboxSelection, inboxLimits, type UnreadChanges } from '../../common/contract/history.js';
 import type { Caller, MessageIds } from '../../common/contract/topic.js';
 import { cursorAfter } from '../../features/subscriptions/reading/scanned-messages.js';
+import { readingFilter } from '../../features/subscriptions/subscription-filter.js';
 import { lastStable } from '../../storage/visibility.js';
 import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
 import { inReadSlot, type ReadParts } from './history-calls.js';
-import { filterFor, PartitionHistory, type UnreadMessage } from './partition-history.js';
+import { PartitionHistory, type UnreadMessage } from './partition-history.js';
 import { UnreadList, type UnreadListParts } from './unread-list.js';
 
 /** Well below the time limit of a call between brokers. */
@@ -48,7 +49,12 @@ export class InboxService {
   }
 
   #listParts(topic: PersistentTopic, caller: Caller, { subscription, filter }: InboxSelection): UnreadListParts {
-    return { clock: this.#parts.clock, topic, marks: topic.subscriptions.find(subscription)?.cursor, filter: filterFor(topic, caller, filter) };
+    return {
+      clock: this.#parts.clock,
+      topic,
+      marks: topic.subscriptions.find(subscription)?.cursor,
+      filter: readingFilter(topic.name, { caller, filter }),
+    };
   }
 
   async #changes(topic: PersistentTopic, caller: Caller, key: string, request: BodyOf<InboxCalls['unreadChanges']>): Promise<UnreadChanges | null> {

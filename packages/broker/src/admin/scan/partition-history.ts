@@ -3,7 +3,6 @@ import type { Account } from '../../common/contract/accounts.js';
 import { gapBefore, type HistoryMatch, type HistoryRequest, type HistoryStep, idBefore, type Selection } from '../../common/contract/history.js';
 import { type ScanCursor, type ScanDirection, scanLimits } from '../../common/contract/scan.js';
 import type { Caller, MessageIds } from '../../common/contract/topic.js';
-import type { MessageFilter } from '../../common/filters/message-filter.js';
 import type { UnpackWork } from '../../common/payloads/unpack.js';
 import { checkLetterAccess } from '../../features/dead-letters/letter-access.js';
 import { EntryDelivery } from '../../features/subscriptions/base/consumer.js';
@@ -16,7 +15,7 @@ import {
   type ScanRange,
   type ScanStep,
 } from '../../features/subscriptions/reading/scanned-messages.js';
-import { wantedFilter } from '../../features/subscriptions/subscription-filter.js';
+import { readingFilter } from '../../features/subscriptions/subscription-filter.js';
 import type { Cursor } from '../../storage/managed-ledger-api.js';
 import { lastStable } from '../../storage/visibility.js';
 import { checkOwnId } from '../../topics/base/foreign-ids.js';
@@ -41,12 +40,6 @@ export interface UnreadMessage {
 export interface UnreadStep extends Pick<HistoryStep, 'cursor' | 'end'> {
   /** In the order of the walk. */
   readonly messages: readonly UnreadMessage[];
-}
-
-/** The caller's own filter together with that of its token. */
-export function filterFor({ name }: PersistentTopic, caller: Caller, own: string | undefined): MessageFilter | undefined {
-  const wanted = wantedFilter(name, { caller, filter: own });
-  return typeof wanted === 'object' ? wanted : undefined;
 }
 
 export type ReadWork = UnpackWork & { readonly user: Account | undefined };
@@ -109,7 +102,7 @@ export class PartitionHistory {
     const { log, subscriptions, storage } = this.#topic;
     const { cursor: marks } = subscriptions.get(subscription);
     const search = {
-      filter: filterFor(this.#topic, this.#caller, undefined) ?? anyEntry,
+      filter: readingFilter(this.#topic.name, { caller: this.#caller }) ?? anyEntry,
       after: marks.markDelete,
       upTo: log.previous(from.index > 0 ? cursorAfter(from) : from),
       isBackward: true,
@@ -132,7 +125,7 @@ export class PartitionHistory {
 
   async *#steps({ filter: own, unreadIn }: Selection, range: Omit<ScanRange, 'after'>): AsyncGenerator<ScanStep> {
     const { log, subscriptions } = this.#topic;
-    const filter = filterFor(this.#topic, this.#caller, own);
+    const filter = readingFilter(this.#topic.name, { caller: this.#caller, filter: own });
     // Nothing is marked in a partition that the subscription has not reached yet.
     const marks = unreadIn === undefined ? undefined : subscriptions.find(unreadIn)?.cursor;
     const isSkipped = marks && ((position: Position): boolean => marks.isAcknowledged(position));

@@ -41,6 +41,12 @@ export function wantedFilter(topic: TopicName, options: Pick<SubscribeOptions, '
   return imposed ?? own ?? (asked === undefined && caller?.user === undefined ? undefined : 'none');
 }
 
+/** The same for a read that has no stored filter to keep or remove. */
+export function readingFilter(topic: TopicName, options: Pick<SubscribeOptions, 'caller' | 'filter'>): MessageFilter | undefined {
+  const wanted = wantedFilter(topic, options);
+  return wanted === 'none' ? undefined : wanted;
+}
+
 /** Whether a consumer asks for a filter or gets one from its token, and whether it is a user's then. */
 export function comingFilter(
   topic: TopicName,

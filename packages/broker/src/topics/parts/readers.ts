@@ -8,7 +8,7 @@ import { ListedReader } from '../../features/subscriptions/readers/listed-reader
 import { Reader } from '../../features/subscriptions/readers/reader.js';
 import type { ReaderHost, ReaderParts, ReaderPlace, SubscriptionHost } from '../../features/subscriptions/reading/subscription-parts.js';
 import type { FeedListener } from '../../features/subscriptions/reading/tail-feed.js';
-import { wantedFilter } from '../../features/subscriptions/subscription-filter.js';
+import { readingFilter } from '../../features/subscriptions/subscription-filter.js';
 import type { ManagedLedger } from '../../storage/managed-ledger-api.js';
 import { hasOnlyTrimmedAborts } from '../../storage/visibility.js';
 import { startInTrimmed, startOf } from '../base/start-position.js';
@@ -37,9 +37,12 @@ export class Readers implements ReaderHost, FeedListener {
     return this.#byName.size;
   }
 
+  get names(): Iterable<string> {
+    return this.#byName.keys();
+  }
+
   open(options: SubscribeOptions, session: ConsumerSession): Reader {
-    const wanted = wantedFilter(this.#topic, options);
-    const filter = typeof wanted === 'object' ? wanted : undefined;
+    const filter = readingFilter(this.#topic, options);
     if (filter?.terms !== undefined) this.#owner.index.follow();
     const reader = new Reader(this.#parts, options, session, filter, this.placeOf(options.initial));
     if (options.initial === 'latest') reader.earlierCount = this.#parts.log.entriesCount;

@@ -193,7 +193,7 @@ export class Subscriptions implements SubscriptionHost {
   }
 
   get names(): string[] {
-    return [...this.#byName.keys(), ...this.readers.list().map(({ name }) => name)];
+    return [...this.#byName.keys(), ...this.readers.names];
   }
 
   /** Including the readers. */

@@ -9,6 +9,7 @@ import { type IndexBlock, PageCache } from './index-block.js';
 import { IndexBlocks, type IndexBlocksParts } from './index-blocks.js';
 import { anyTerm, hashOf, offsetsWith } from './index-pages.js';
 import { IndexStore, indexKey } from './index-store.js';
+import { anyEntry } from './log-walk.js';
 import { readPositions } from './read-positions.js';
 
 /** New entries are indexed while the tail cache still has them. */
@@ -78,7 +79,7 @@ export class TopicIndex implements LogIndex {
     const log = this.#log;
     const isShort = log.countBetween(after, log.lastConfirmed) <= plainMax.entries && log.bytesAfter(after) <= plainMax.bytes;
     const { entries, edge } = await (isShort
-      ? this.#search({ filter: { required: [] }, after, user }, limits)
+      ? this.#search({ filter: anyEntry, after, user }, limits)
       : this.#searchInTurn({ filter, after, user }, limits));
     return { entries, upTo: edge };
   }
