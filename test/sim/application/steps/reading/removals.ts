@@ -9,7 +9,7 @@ import { userToken } from '../sending/senders.js';
 const endsAccess = defineCheck(
   'topic-revoked',
   'browser.md',
-  "The user's readers, streams, inboxes, presence, consumers and producers of that topic fail with 403 on every broker, and its other topics go on.",
+  "The user's readers, streams, inboxes, presence, consumers and producers of that topic fail with 403 on every broker, and the user keeps its other topics.",
 );
 const letsBackIn = defineCheck('topic-restored', 'browser.md', 'To let the user back in, repeat the command with `--undo`, or call `delete`.');
 
