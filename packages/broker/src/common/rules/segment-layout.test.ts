@@ -44,3 +44,14 @@ t.test('a segment is readable once all its ancestors are drained, also behind an
   const readable = (of: Layout, ...drained: number[]) => readableSegments(of, (id) => drained.includes(id)).map(({ segmentId }) => segmentId);
   t.same([readable(layout, 1), readable(layout, 0), readable(layout, 0, 1), readable(pruned(layout, 0))], [[0], [1, 2], [3, 4, 2], [1, 2]]);
 });
+
+t.test('a layout remembers the latest publish time of all pruned segments', async (t) => {
+  let layout = newLayout(1, 0);
+  for (let round = 0; round < 100; round++) {
+    const [left, right] = [3 * round + 1, 3 * round + 2];
+    layout = after(layout, split(3 * round), merge(left, right));
+    for (const id of [3 * round, left, right]) layout = pruned(layout, id, { publishTimeMaxMs: id === 0 ? 5000 : 10 });
+  }
+  t.equal(layout.prunedSegments.length, 256);
+  t.equal(Math.max(...layout.prunedSegments.map(({ publishTimeMaxMs }) => publishTimeMaxMs)), 5000);
+});

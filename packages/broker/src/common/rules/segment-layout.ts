@@ -70,7 +70,10 @@ export function pruned(layout: Layout, segmentId: number, trimmed?: Trimmed): La
   const segments = layout.segments
     .filter((segment) => segment.segmentId !== segmentId)
     .map((segment) => ({ ...segment, parentIds: segment.parentIds.filter((id) => id !== segmentId) }));
-  const prunedSegments = (layout.prunedSegments ?? []).concat(trimmed ? { segmentId, childIds, ...trimmed } : []).slice(-prunedSegmentsMax);
+  const earlier = layout.prunedSegments ?? [];
+  // The time covers the earlier segments too, because the list forgets them.
+  const publishTimeMaxMs = Math.max(-1, ...[trimmed, ...earlier].map((one) => one?.publishTimeMaxMs ?? -1));
+  const prunedSegments = earlier.concat(trimmed ? { segmentId, childIds, ...trimmed, publishTimeMaxMs } : []).slice(-prunedSegmentsMax);
   return { ...layout, epoch: layout.epoch + 1, segments, prunedSegments, prunedIds: [...(layout.prunedIds ?? []), segmentId] };
 }
 
