@@ -53,4 +53,12 @@ t.test("a replay from another topic's message, older or newer → refused, and n
   await call('DELETE', `${live}/own/truncate`);
   await troubles.publish('own', 1);
   t.equal((await replay(`${own}:1`)).status, 200, 'a message that has been deleted stands for the oldest one, with a gap');
+  const gapOf = async (below, body) => {
+    const { status, headers } = await rest(base, 'POST', `/admin/v2/${live}/own/subscription/s/resetcursor${below}`, body && JSON.stringify(body));
+    return [status, headers.get('daybook-gap')];
+  };
+  t.same(await gapOf('/1'), [204, 'true']);
+  t.same(await gapOf('', { ledgerId: own, entryId: 1 }), [204, 'true']);
+  t.same(await gapOf(`/${Date.now() + 1000}`), [204, null]);
+  t.same(await gapOf('', 'earliest'), [204, null]);
 });

@@ -80,7 +80,11 @@ function addPlaceRoutes(routes: Routes, context: RouteContext): void {
       discards('Resets a subscription to a publish time', {
         params: { type: 'object', properties: { time: wholeNumber('ms since 1970') } },
       }),
-      (call) => applyTo(context, call, { kind: 'seek', subscription: call.subscription(), publishTimeMs: Number(call.parameter('time')) }),
+      async (call) => {
+        const to = { publishTimeMs: Number(call.parameter('time')) };
+        await applyTo(context, call, { kind: 'seek', subscription: call.subscription(), ...to });
+        return resetAnswer(context, call, to);
+      },
     )
     .add(
       'POST',
@@ -91,7 +95,7 @@ function addPlaceRoutes(routes: Routes, context: RouteContext): void {
         const to = requiredPosition(call.json());
         const topic = await singleTopic(context, call);
         await topic.seek(call.subscription(), to, call.caller);
-        return noContent;
+        return resetAnswer(context, call, to);
       },
     )
     .add(
@@ -124,6 +128,12 @@ function addPlaceRoutes(routes: Routes, context: RouteContext): void {
       }),
       (call) => expire(call, context, undefined),
     );
+}
+
+/** Pulsar's clients expect 204, so a header tells of a gap. */
+async function resetAnswer({ broker }: RouteContext, call: Call, to: SeekTarget): Promise<Answer> {
+  const hasGap = typeof to === 'object' && (await hasGapFrom({ broker, caller: call.caller }, call.topic(), to));
+  return hasGap ? { ...noContent, headers: { 'daybook-gap': 'true' } } : noContent;
 }
 
 function addReplayRoute(routes: Routes, context: RouteContext): void {
