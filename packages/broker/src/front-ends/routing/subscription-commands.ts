@@ -117,11 +117,10 @@ async function seekAction(context: RequestContext, name: TopicName, subscription
   const { layout = await context.broker.scalableTopics.layoutOf(name) } = topic;
   const { partition: id = -1, ledgerId, entryId } = to.position as ClientMessageId;
   const own = topic.partOf(to.position);
-  const isPruned = own === undefined && id >= 0 && id < layout.nextSegmentId;
-  if (isPruned) return action;
   const storedAtMs = own && (await topic.call(own, 'storedAtMs', { ledgerId, entryId }));
-  const isKnown = typeof storedAtMs === 'number' || (own && (await topic.call(own, 'startFor', { to }))?.hasMissed !== false);
-  if (!isKnown) throw new Refused(400, `the message id does not belong to ${name.full}`);
+  if (typeof storedAtMs !== 'number' && !(await topic.hasDeleted(to.position)))
+    throw new Refused(400, `the message id does not belong to ${name.full}`);
+  if (own === undefined) return action;
   const starts: Record<number, InitialPosition> = { [id]: to };
   for (const ancestor of ancestorsOf(layout, [id])) starts[ancestor] = 'latest';
   for (const descendant of descendantsOf(layout, [id])) starts[descendant] = 'earliest';

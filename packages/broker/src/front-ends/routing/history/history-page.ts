@@ -23,6 +23,8 @@ export interface Page {
   readonly matches: readonly HistoryMatch[];
   /** Undefined if nothing older is stored. */
   readonly before: string | undefined;
+  /** The page begins at a deleted message, whose place in the other partitions is lost. */
+  readonly hasMissed?: boolean;
 }
 
 /** Throws {@link Refused}. */
@@ -51,6 +53,7 @@ export async function readPage(
   const [first] = before ?? [];
   const gaps = before?.every(isGap) ? new Map(before.map((gap) => [partitionOfGap(topic, gap), gapBefore(gap)])) : undefined;
   const from = gaps ?? (first && (await cursorsBefore(topic, first)));
+  if (from === 'deleted') return { matches: [], before: undefined, hasMissed: true };
   const walk = new HistoryWalk(topic, { filter }, { withValues: true, from });
   const matches = await walk.take(count);
   const cursors = cursorsText(walk.cursors) || undefined;
@@ -73,17 +76,17 @@ function partitionOfGap({ parts, layout }: StoredTopic, { partition = -1 }: Clie
   throw new Refused(409, 'before is from another topic or partition');
 }
 
-async function cursorsBefore(topic: StoredTopic, given: ClientMessageId): Promise<Cursors> {
+async function cursorsBefore(topic: StoredTopic, given: ClientMessageId): Promise<Cursors | 'deleted'> {
   const [id = given] = await topic.completeIds([given]);
   const { parts } = topic;
   const own = topic.partOf(id);
   if (parts.length === 0) return new Map();
   if (own !== undefined && parts.length === 1) return new Map([[numberOf(own), gapBefore(id)]]);
   const timeMs = own && (await topic.call(own, 'storedAtMs', id));
-  if (own === undefined || typeof timeMs !== 'number')
-    throw new Refused(
-      409,
-      `Message ${positionText(id)} is not stored in this topic, so its place among the partitions is unknown: use the before of a page`,
-    );
-  return cursorsAt(topic, numberOf(own), gapBefore(id), timeMs);
+  if (own !== undefined && typeof timeMs === 'number') return cursorsAt(topic, numberOf(own), gapBefore(id), timeMs);
+  if (await topic.hasDeleted(id)) return 'deleted';
+  throw new Refused(
+    409,
+    `Message ${positionText(id)} is not stored in this topic, so its place among the partitions is unknown: use the before of a page`,
+  );
 }

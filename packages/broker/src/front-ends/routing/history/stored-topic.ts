@@ -104,6 +104,14 @@ export class StoredTopic {
       throw new Refused(409, 'the cursor is from another cluster, another topic or an earlier one of this name');
   }
 
+  /** Whether retention has deleted the message with this completed id, or pruned its segment. */
+  async hasDeleted(position: ClientMessageId): Promise<boolean> {
+    const { partition = -1 } = position;
+    const own = this.partOf(position);
+    if (own === undefined) return partition >= 0 && partition < (this.layout?.nextSegmentId ?? 0);
+    return (await this.call(own, 'startFor', { to: { position, isInclusive: true } }))?.hasMissed !== false;
+  }
+
   /** The part that a completed id is from. */
   partOf({ partition }: ClientMessageId): TopicRef | undefined {
     return this.parts.find(({ name }) => name.partition === undefined || name.partition === partition);

@@ -16,9 +16,9 @@ export async function sendPage(
 ): Promise<SessionHandler> {
   const { caller } = session;
   const account = broker.accounts.of(caller, topic.tenant);
-  const { matches, before } = await account.inQueue('pages', () => readPage({ broker, caller, isOver }, topic, request, filter));
+  const { matches, before, hasMissed } = await account.inQueue('pages', () => readPage({ broker, caller, isOver }, topic, request, filter));
   const messages = matches.flatMap(({ message }) => message ?? []);
-  if (messages.length < matches.length) session.send(gapNotice);
+  if (hasMissed || messages.length < matches.length) session.send(gapNotice);
   if (!isBinary) for (const { size, ...message } of messages) session.send(octets(JSON.stringify(message)));
   else if (messages.length > 0) {
     const list = Buffer.from(JSON.stringify(messages.map(({ payload, ...listed }) => listed)));
