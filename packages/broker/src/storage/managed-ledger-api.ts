@@ -123,6 +123,8 @@ export interface ManagedLedgers {
   cursorNames(name: string): Promise<string[]>;
   /** Reads only the properties of a log; undefined when there is no such log. */
   properties(name: string): Promise<ReadonlyMap<string, string> | undefined>;
+  /** The oldest ledger that a log still names, without opening it. Infinity if there is none. */
+  firstLedgerId(name: string): Promise<number>;
   /** Reads the metadata of a log without opening it; undefined when there is no such log. */
   describe(name: string): Promise<LogDescription | undefined>;
   /** Whether a log has or has had entries, without opening it. */
@@ -204,6 +206,8 @@ export interface ManagedLedger {
   readonly pendingBytes: number;
   /** Before the first entry that still exists: where `earliest` begins. */
   readonly beforeFirst: Position;
+  /** The cluster's next ledger gets this id or a higher one. */
+  nextLedgerIdMin(): Promise<number>;
   /** The last entry that was trimmed: whoever has read it has missed nothing. */
   readonly lastTrimmed: Position | undefined;
   /** Further entries get this time or a later one, also if this broker's clock is behind. It is not stored. */

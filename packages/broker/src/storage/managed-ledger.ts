@@ -1,5 +1,5 @@
 import type { LedgerWriter } from '@daybook/ledger';
-import type { Feature } from '@daybook/metadata';
+import { type Feature, LedgerIds } from '@daybook/metadata';
 import { comparePositions, type EntryId, type LedgerId, noEntry, type Position } from '@daybook/proto';
 import { within } from '@daybook/runtime/internal';
 import { Appender } from './append/appender.js';
@@ -115,6 +115,10 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
   get messageCounts(): MessageCounts {
     this.#messageCounts ??= new MessageCounts(this.chain, (position) => this.readOne(position));
     return this.#messageCounts;
+  }
+
+  nextLedgerIdMin(): Promise<number> {
+    return new LedgerIds(this.#context.store).nextMin();
   }
 
   get sideLogs(): SideLogs {

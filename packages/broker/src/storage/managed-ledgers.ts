@@ -149,6 +149,13 @@ export class BrokerLogs implements ManagedLedgers, ManagedLedgersMetrics, LogKee
     return list.exists ? propertiesOf(list.info) : undefined;
   }
 
+  async firstLedgerId(name: string): Promise<number> {
+    const list = await LedgerList.read(this.#context, name);
+    if (!list.exists) return Number.POSITIVE_INFINITY;
+    const { lastTrimmed, older, ledgers } = list.info;
+    return lastTrimmed?.ledgerId ?? older[0]?.first ?? ledgers[0]?.ledgerId ?? Number.POSITIVE_INFINITY;
+  }
+
   async describe(name: string): Promise<LogDescription | undefined> {
     const list = await LedgerList.read(this.#context, name);
     if (!list.exists) return undefined;

@@ -4,7 +4,7 @@ import { forEachOf } from '@daybook/runtime';
 import { isoTime } from '../../common/codecs/iso-time.js';
 import type { BrokerApi } from '../../common/contract/broker.js';
 import type { SubscriptionReading, TopicInternalStats } from '../../common/contract/topic.js';
-import { createdMsKey } from '../../features/subscriptions/base/creation-time.js';
+import { creationKeys } from '../../features/subscriptions/base/creation-time.js';
 import { subscriptionIdKey } from '../../features/subscriptions/base/subscription-id.js';
 import { type CursorStats, positionText } from '../../storage/managed-ledger-api.js';
 
@@ -139,6 +139,6 @@ function textOf(record: LedgerMetadata | undefined): string | undefined {
 /** Incarnation ids and creation times are internal. */
 function shownProperties({ properties }: { readonly properties: ReadonlyMap<string, bigint> }): Record<string, number> {
   return Object.fromEntries(
-    [...properties].filter(([key]) => key !== subscriptionIdKey && key !== createdMsKey).map(([key, value]) => [key, Number(value)]),
+    [...properties].filter(([key]) => ![subscriptionIdKey, ...creationKeys].includes(key)).map(([key, value]) => [key, Number(value)]),
   );
 }

@@ -1,3 +1,4 @@
+import { LedgerIds } from '@daybook/metadata';
 import { parseTopicName } from '@daybook/proto';
 import t from 'tap';
 import { frontEndUnderTest, rest, TestClient, TestCluster } from '../shared/testing/front-end-under-test.js';
@@ -50,7 +51,7 @@ t.test('a pattern → what matches now, and what is made later', async (t) => {
 });
 
 t.test('a pattern that starts at the latest message → a topic that is younger than the subscription from its start', async (t) => {
-  const { base, broker } = await frontEndUnderTest(t);
+  const { base, broker, store } = await frontEndUnderTest(t);
   const backdate = async (topic: string, ageMs: number) => {
     const { storage } = await broker.topics.load(parseTopicName(topic), { create: false });
     await storage.log.setProperties((all) => all.set('#created', String(Date.now() - ageMs)));
@@ -61,13 +62,17 @@ t.test('a pattern that starts at the latest message → a topic that is younger 
       `../v3/consumer/s?subscriptionType=Shared&subscriptionInitialPosition=Latest&topicsPattern=persistent://public/default/${pattern}`,
     );
   for (const topic of ['order-1', 'old']) await publish(base, topic, 'too early');
-  await backdate('old', 120_000);
+  // Its broker's clock is ahead.
+  await backdate('old', -120_000);
+  // These bookies count their ledgers outside the metadata store.
+  const newest = (await broker.topics.load(parseTopicName('old'), { create: false })).lastPosition.ledgerId;
+  for (const ids = new LedgerIds(store); (await ids.nextMin()) <= newest; ) await ids.next();
   (await open('order-.*')).socket.terminate();
   await rest(base, 'PUT', `${namespace}/order-3/partitions`, '2');
   await rest(base, 'PUT', '/admin/v2/scalable/public/default/order-4');
   for (const topic of ['order-2', 'order-3', 'order-4']) await publish(base, topic, topic);
   // Its broker's clock is behind.
-  await backdate('order-2', 10_000);
+  await backdate('order-2', 3_600_000);
   const consumer = await open('o.*');
   t.same((await consumer.take(3)).map(text).sort(), ['order-2', 'order-3', 'order-4']);
   await publish(base, 'old', 'new');

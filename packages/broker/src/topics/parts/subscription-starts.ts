@@ -2,7 +2,7 @@ import { comparePositions, type Position, type TopicName } from '@daybook/proto'
 import type { Clock } from '@daybook/runtime';
 import type { InitialPosition, SeekTarget } from '../../common/contract/topic.js';
 import type { Compaction } from '../../features/compaction/compaction.js';
-import { withCreationTime } from '../../features/subscriptions/base/creation-time.js';
+import { withCreation } from '../../features/subscriptions/base/creation-time.js';
 import { hasUsersFilter } from '../../features/subscriptions/base/subscription-id.js';
 import type { SubscriptionHost } from '../../features/subscriptions/reading/subscription-parts.js';
 import { startingAt } from '../../features/subscriptions/reading/view-position.js';
@@ -68,13 +68,14 @@ export class SubscriptionStarts {
     const { log, compaction, waiting, expiredAfter } = this.#parts;
     const { isStartUnnamed, isCopy, readsView } = wanted;
     const isUsersFilter = hasUsersFilter({ properties: wanted.properties, notes: new Map() });
+    const creation = { wallMs: this.#clock.wallMs(), nextLedgerId: await log.nextLedgerIdMin() };
     // One that names its start is the first too, and the other partitions must know.
     const mayBeFirst = isStartUnnamed || (!isCopy && !isUsersFilter && this.#otherThan(name) === undefined);
     const takesWaiting = mayBeFirst && (await this.isFirst(name, isUsersFilter)) && isStartUnnamed;
     const stored = takesWaiting && !(readsView && compaction.view !== undefined) ? waitingCursorOf(log) : undefined;
     const initial = takesWaiting ? 'earliest' : wanted.initial;
     const start = stored === undefined ? initial : { position: stored.markDelete, isInclusive: false };
-    const { mark, properties } = this.at(start, readsView !== false, withCreationTime(wanted.properties, this.#clock.wallMs()));
+    const { mark, properties } = this.at(start, readsView !== false, withCreation(wanted.properties, creation));
     const cursor = begun(await log.openCursor(name, mark, await waiting.starting(mark, properties)), initial);
     if (stored !== undefined) cursor.acknowledgeLike(stored);
     // Expiry spares the compacted view, which it may be about to read.

@@ -2,13 +2,13 @@ import { paths } from '@daybook/metadata';
 import { managedLedgerName, type TopicName } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
 import { partitionRefs } from '../../common/contract/topic-groups.js';
-import { createdMsOf } from '../../features/subscriptions/base/creation-time.js';
+import { creationOf } from '../../features/subscriptions/base/creation-time.js';
 import { createdKey } from '../base/log-properties.js';
 import type { ServedTopicsParts } from './served-topics-parts.js';
 
 const readsAtOnceMax = 64;
-/** Different brokers have noted the two times. In doubt a topic counts as later, which skips no message. */
-const clockSkewMaxMs = 60_000;
+/** Ledger ids decide what is older. Clocks decide only for a log that has trimmed its older ledgers, and only beyond this difference. */
+const clockSkewMaxMs = 24 * 3_600_000;
 
 type Parts = Pick<ServedTopicsParts, 'store' | 'ledgers' | 'partitioned'>;
 
@@ -38,8 +38,10 @@ export async function laterTopics(parts: Parts, subscription: string, names: rea
   });
   const oldest = subscribed.reduce((one, other) => (other.createdMs < one.createdMs ? other : one));
   const cursor = (await ledgers.inspect(oldest.name)).cursors.get(subscription);
-  const sinceMs = (cursor && createdMsOf(cursor)) ?? oldest.createdMs;
-  for (const { of, createdMs } of logs) if (createdMs < sinceMs - clockSkewMaxMs) later.delete(of);
+  const { wallMs, nextLedgerId } = (cursor && creationOf(cursor)) ?? { wallMs: oldest.createdMs, nextLedgerId: 0 };
+  await forEachOf(logs, readsAtOnceMax, async ({ of, name, createdMs }) => {
+    if (later.has(of) && (createdMs < wallMs - clockSkewMaxMs || (await ledgers.firstLedgerId(name)) < nextLedgerId)) later.delete(of);
+  });
   return later;
 }
 

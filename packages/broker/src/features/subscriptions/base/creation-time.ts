@@ -1,13 +1,21 @@
 import type { Cursor } from '../../../storage/managed-ledger-api.js';
 
-/** The cursor property with the time at which a subscription was created on its topic or partition. Persisted. */
-export const createdMsKey = 'daybook.createdMs';
+/** When a subscription was created on its topic or partition. */
+export interface Creation {
+  readonly wallMs: number;
+  /** Every ledger that was created afterwards has at least this id, whatever the brokers' clocks say. */
+  readonly nextLedgerId: number;
+}
 
-export function withCreationTime(properties: Cursor['properties'], wallMs: number): Cursor['properties'] {
-  return new Map(properties).set(createdMsKey, BigInt(Math.floor(wallMs)));
+/** The cursor properties that hold it. Persisted. */
+export const creationKeys = ['daybook.createdMs', 'daybook.createdBeforeLedger'] as const;
+
+export function withCreation(properties: Cursor['properties'], { wallMs, nextLedgerId }: Creation): Cursor['properties'] {
+  return new Map(properties).set(creationKeys[0], BigInt(Math.floor(wallMs))).set(creationKeys[1], BigInt(nextLedgerId));
 }
 
 /** Undefined if an earlier release has created it. */
-export function createdMsOf({ properties }: Pick<Cursor, 'properties'>): number | undefined {
-  return properties.has(createdMsKey) ? Number(properties.get(createdMsKey)) : undefined;
+export function creationOf({ properties }: Pick<Cursor, 'properties'>): Creation | undefined {
+  const [wallMs, nextLedgerId = 0n] = creationKeys.map((key) => properties.get(key));
+  return wallMs === undefined ? undefined : { wallMs: Number(wallMs), nextLedgerId: Number(nextLedgerId) };
 }

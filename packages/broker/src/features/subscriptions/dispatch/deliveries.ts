@@ -7,7 +7,7 @@ import { idsOf } from '../../../common/payloads/letter-format.js';
 import { isSmall } from '../../../common/payloads/unpack.js';
 import type { StoredEntry } from '../../../storage/managed-ledger-api.js';
 import { type Consumer, EntryDelivery } from '../base/consumer.js';
-import { createdMsKey } from '../base/creation-time.js';
+import { creationKeys } from '../base/creation-time.js';
 import type { Handout } from '../base/pending-acks.js';
 import { subscriptionIdKey, userMark } from '../base/subscription-id.js';
 import { rolesKey } from '../base/subscription-roles.js';
@@ -40,7 +40,7 @@ export class Deliveries {
     this.#settlement = settlement;
     // The previous owner may have had dead letters in flight. Consumers must not get those.
     const { properties } = parts.cursor;
-    if (properties.size > [subscriptionIdKey, createdMsKey, userMark, rolesKey].filter((key) => properties.has(key)).length)
+    if (properties.size > [subscriptionIdKey, ...creationKeys, userMark, rolesKey].filter((key) => properties.has(key)).length)
       for (const position of this.#deadLetters().positions) books.leave(position);
   }
 
