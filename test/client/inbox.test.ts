@@ -133,3 +133,52 @@ t.test('the broker sends the count, whatever changes it', async (t) => {
   }
   t.equal(inbox.state, 'connected');
 });
+
+t.test('the TTL expires a delayed notification before it is due → no tab shows it, not even a later one', async (t) => {
+  await admin.put(`${topics}/expired`);
+  await admin.post(`${topics}/expired/retention`, { retentionTimeInMinutes: 60, retentionSizeInMB: -1 });
+  await admin.post(`${topics}/expired/messageTTL?messageTTL=1`);
+  const [producer, ann] = [root.producer('expired'), clientOf(await userToken('ann', ofShared('expired')))];
+  const live = await ann.inbox('expired');
+  await producer.send('never', { key: 'ann', deliverAfterMs: 1300 });
+  await producer.send('now', { key: 'ann' });
+  const tabs = [live, await ann.inbox('expired'), await ann.inbox('expired', { last: 1 })];
+  const shown = tabs.map((tab) => take(2, tab));
+  await producer.send('soon', { key: 'ann', deliverAfterMs: 200 });
+  for (const messages of await Promise.all(shown)) t.same(textsOf(messages), ['now', 'soon']);
+  t.same(await Promise.all(tabs.map((tab) => tab.receive({ timeoutMs: 2000 }))), [undefined, undefined, undefined]);
+  t.same(textsOf(await take(2, ann.inbox('expired'))), ['now', 'soon']);
+});
+
+t.test('the TTL is raised in time → an open inbox shows the delayed notification', async (t) => {
+  await admin.put(`${topics}/spared`);
+  await admin.post(`${topics}/spared/messageTTL?messageTTL=1`);
+  const inbox = await clientOf(await userToken('ann', ofShared('spared'))).inbox('spared');
+  await root.producer('spared').send('spared', { key: 'ann', deliverAfterMs: 1100 });
+  await inbox.unread();
+  await admin.post(`${topics}/spared/messageTTL?messageTTL=60`);
+  t.same([textsOf(await take(1, inbox)), await inbox.unread()], [['spared'], 1]);
+});
+
+t.test('delayed notifications behind more unread ones than the cap → each appears once when it is due', async (t) => {
+  const producer = root.producer('buried');
+  const deliverAt = new Date(Date.now() + 2500);
+  await Promise.all(['first', 'second'].map((text) => producer.send(text, { key: 'ann', deliverAt })));
+  const ids = await Promise.all(numbers(1500).map((text) => producer.send(text, { key: 'ann' })));
+  const ann = clientOf(await userToken('ann', ofShared('buried')));
+  const [inbox, moved] = await Promise.all([ann.inbox('buried', { last: 1 }), ann.inbox('buried', { last: 1 })]);
+  await admin.put(`${topics}/buried/unload`);
+  await inbox.markRead({ id: ids[1400] });
+  for (const messages of await Promise.all([take(3, inbox), take(3, moved)])) t.same(textsOf(messages).sort(), ['1499', 'first', 'second']);
+  t.ok(Date.now() >= Number(deliverAt));
+  t.equal(await inbox.unread(), 1000);
+});
+
+t.test("more delayed notifications are due at once behind `last` than the user's sessions → all appear", async (t) => {
+  const producer = root.producer('burst');
+  const deliverAt = new Date(Date.now() + 1000);
+  await Promise.all(numbers(30).map((text) => producer.send(text, { key: 'cy', deliverAt })));
+  await producer.send('now', { key: 'cy' });
+  const inbox = await clientOf(await userToken('cy', ofShared('burst'), { sessions: 4 })).inbox('burst', { last: 1 });
+  t.same(textsOf(await take(31, inbox)).sort(), [...numbers(30), 'now'].sort());
+});

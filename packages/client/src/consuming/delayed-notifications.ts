@@ -7,7 +7,10 @@ const retryMs = 1000;
 export interface DelayedNotificationsParts {
   /** Undefined if it is no longer stored. */
   fetch(id: string): Promise<ReceivedMessage | undefined>;
-  due(message: ReceivedMessage): void;
+  /** The broker has yet to say whether it is due or has expired. */
+  isUndecided(message: ReceivedMessage): boolean;
+  /** Undefined for one that is no longer stored. */
+  due(message: ReceivedMessage | undefined): void;
 }
 
 interface Held {
@@ -20,8 +23,10 @@ interface Held {
 export class DelayedNotifications {
   readonly #parts: DelayedNotificationsParts;
   readonly #held = new Map<string, Held>();
-  /** The reader may still deliver these. */
-  readonly #fetched = new Set<string>();
+  /** The reader or the marks may name these again. */
+  readonly #passed = new Set<string>();
+  /** Each fetch takes one of the user's sessions, so they take turns. */
+  #fetching: Promise<void> = Promise.resolve();
 
   constructor(parts: DelayedNotificationsParts) {
     this.#parts = parts;
@@ -33,13 +38,12 @@ export class DelayedNotifications {
 
   /** Makes sure that this notification appears, whether or not the reader delivers it. */
   expect(id: string, dueInMs: number): void {
-    if (!this.#held.has(id)) this.#hold(id, undefined, dueInMs);
+    if (!this.#held.has(id) && !this.#passed.has(id)) this.#hold(id, undefined, dueInMs);
   }
 
   /** Takes a message of the reader, and passes it on when it is due. For `isDoubted`, see {@link doubt}. */
   add(message: ReceivedMessage, dueInMs: number, isDoubted: boolean): void {
-    if (this.#fetched.delete(message.id)) return;
-    this.#hold(message.id, isDoubted ? undefined : message, dueInMs);
+    if (!this.#passed.has(message.id)) this.#hold(message.id, isDoubted ? undefined : message, dueInMs);
   }
 
   /** The broker says that it is due. Timers stand still while a device sleeps. */
@@ -59,7 +63,7 @@ export class DelayedNotifications {
   clear(): void {
     for (const { timer } of this.#held.values()) clearTimeout(timer);
     this.#held.clear();
-    this.#fetched.clear();
+    this.#passed.clear();
   }
 
   #hold(id: string, message: ReceivedMessage | undefined, dueInMs: number): void {
@@ -69,22 +73,28 @@ export class DelayedNotifications {
       // A timer may fire a millisecond early.
       const timer = setTimeout(() => this.#hold(id, this.#held.get(id)?.message, dueInMs - waitMs), Math.min(waitMs + 1, timerMsMax));
       this.#held.set(id, { message, timer });
-    } else if (message === undefined) void this.#fetch(id);
+    } else if (message === undefined) {
+      const held = { message, timer: undefined };
+      this.#held.set(id, held);
+      this.#fetching = this.#fetching.then(() => this.#fetch(id, held));
+    } else if (this.#parts.isUndecided(message)) this.#hold(id, message, retryMs);
     else {
       this.#held.delete(id);
+      if (message.delayMs !== undefined) this.#passed.add(id);
       this.#parts.due(message);
     }
   }
 
-  async #fetch(id: string): Promise<void> {
-    const held = { message: undefined, timer: undefined };
-    this.#held.set(id, held);
-    const message = await this.#parts.fetch(id).catch(({ code }: ClientError) => (code === 'REFUSED' ? undefined : 'failed'));
+  async #fetch(id: string, held: Held): Promise<void> {
+    if (this.#held.get(id) !== held) return;
+    const message = await this.#parts
+      .fetch(id)
+      .catch(({ code, status }: ClientError) => (code === 'REFUSED' && status !== 429 ? undefined : 'failed'));
     if (this.#held.get(id) !== held) return;
     if (message === 'failed') return this.#hold(id, undefined, retryMs);
+    this.#passed.add(id);
+    if (message !== undefined) return this.#hold(id, message, 0);
     this.#held.delete(id);
-    if (message === undefined) return;
-    this.#fetched.add(id);
-    this.#parts.due(message);
+    this.#parts.due(undefined);
   }
 }

@@ -9,6 +9,7 @@ export interface MarksFrame {
   readonly delayed?: Readonly<Record<string, number>>;
   readonly count?: number | null;
   readonly tokenFilter?: string;
+  readonly ttlMs?: number;
 }
 
 /** Between the cursors `from` and `to`, every message but the unread ones is read. A partition without `from` is covered from its start. */
@@ -17,6 +18,8 @@ export class ReadMarks {
   count: number | undefined;
   /** By partition. */
   readonly #ranges = new Map<number, { readonly from: Place | undefined; readonly to: Place }>();
+  /** The first `to` of each partition. */
+  readonly #firstEnds = new Map<number, Place>();
   /** Whether each is due. */
   readonly #unread = new Map<string, boolean>();
   /** The received messages after `to`. */
@@ -24,6 +27,7 @@ export class ReadMarks {
   /** The messages that were unread under another token, which may be all that hides them now. Each has that token's filter. */
   readonly #hidden = new Map<string, string | undefined>();
   #tokenFilter: string | undefined;
+  #ttlMs: number | undefined;
 
   replace(frame: MarksFrame): void {
     for (const id of [...this.#unread.keys(), ...this.#ahead]) this.#hidden.set(id, this.#tokenFilter);
@@ -35,10 +39,14 @@ export class ReadMarks {
   }
 
   /** Returns whether the count or a mark may have changed. */
-  apply({ from, to, unread, removed = [], delayed = {}, count = unread.length }: MarksFrame): boolean {
+  apply({ from, to, unread, removed = [], delayed = {}, count = unread.length, ttlMs }: MarksFrame): boolean {
     const [countBefore, aheadCount] = [this.count, this.#ahead.size];
     const starts = new Map(placesIn(from).map((place) => [place.partition, place]));
-    for (const end of placesIn(to)) this.#ranges.set(end.partition, { from: starts.get(end.partition), to: end });
+    for (const end of placesIn(to)) {
+      this.#ranges.set(end.partition, { from: starts.get(end.partition), to: end });
+      if (!this.#firstEnds.has(end.partition)) this.#firstEnds.set(end.partition, end);
+    }
+    this.#ttlMs = ttlMs;
     for (const id of removed) this.#unread.delete(id);
     for (const id of unread) {
       this.#unread.set(id, delayed[id] === undefined);
@@ -69,6 +77,23 @@ export class ReadMarks {
   /** True only for an unread message. */
   isDue(id: string): boolean {
     return this.#unread.get(id) === true;
+  }
+
+  /** Whether the broker lists it as unread and not yet due. */
+  isWaiting(id: string): boolean {
+    return this.#unread.get(id) === false;
+  }
+
+  /** Whether the TTL expires it before it is due. */
+  expiresFirst({ id, delayMs = 0 }: { readonly id: string; readonly delayMs: number | undefined }): boolean {
+    return this.#ttlMs !== undefined && delayMs >= this.#ttlMs && !this.isDue(id);
+  }
+
+  /** Whether it was stored before the first marks of its partition. */
+  isOld(id: string): boolean {
+    const place = placeOf(id);
+    const end = this.#firstEnds.get(place.partition);
+    return end !== undefined && comparePlaces(place, end) < 0;
   }
 
   #isAhead(place: Place): boolean {

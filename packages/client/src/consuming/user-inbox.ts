@@ -52,7 +52,14 @@ export class UserInbox<T = unknown> extends Handle<InboxEvents> implements Async
     this.topic = topic;
     this.#brokers = brokers;
     this.#status = status;
-    this.#delayed = new DelayedNotifications({ fetch: (id) => this.#fetch(id, options), due: (message) => this.#due.put(message) });
+    this.#delayed = new DelayedNotifications({
+      fetch: (id) => this.#fetch(id, options),
+      isUndecided: (message) => this.#expiresFirst(message) && this.#marks?.isWaiting(message.id) === true,
+      due: (message) => {
+        if (message !== undefined && !this.#expiresFirst(message)) this.#due.put(message);
+        else if (!this.#isReading) void this.#read();
+      },
+    });
     this.#reader = new Reader(brokers, topic, { ...options, last: options.last ?? 50 });
     this.#reader.on('state', () => this.#updateState());
     this.#reader.on('gap', () => status.notify('gap'));
@@ -166,6 +173,8 @@ export class UserInbox<T = unknown> extends Handle<InboxEvents> implements Async
     this.#brokers.receiving.delete(this);
   }
 
+  readonly #expiresFirst = (message: ReceivedMessage): boolean => this.#marks?.expiresFirst(message) === true;
+
   #fail(error: ClientError): void {
     this.#status.enter('failed', error);
     this.#due.end(error);
@@ -228,10 +237,13 @@ export class UserInbox<T = unknown> extends Handle<InboxEvents> implements Async
   #received({ marks, change }: { marks?: MarksFrame & { isChanged: boolean }; change: MarksFrame }): void {
     const frame = marks ?? change;
     const countBefore = this.unreadCount;
-    if (this.#marks === undefined) for (const [id, dueInMs] of Object.entries(frame.delayed ?? {})) this.#delayed.expect(id, dueInMs);
     this.#marks ??= new ReadMarks();
     if (marks !== undefined) this.#marks.replace(marks);
     const isChanged = marks === undefined ? this.#marks.apply(change) : marks.isChanged || this.unreadCount !== countBefore;
+    // The reader may start after these.
+    for (const [id, dueInMs] of Object.entries(frame.delayed ?? {}))
+      if (this.#marks.isOld(id) || this.#reader.state === 'connecting') this.#delayed.expect(id, dueInMs);
+    if (marks !== undefined) this.#due.discard(this.#expiresFirst);
     this.#delayed.doubt((id) => this.isRead({ id }), frame.removed);
     for (const id of frame.unread) if (this.#marks.isDue(id)) this.#delayed.release(id);
     this.#areMarksCurrent = true;

@@ -44,6 +44,8 @@ export interface Listed {
   isSuspect?: boolean;
   /** A reader has got it before its time. */
   dueInMs?: number;
+  /** From its publication until it is due. */
+  delayMs?: number;
 }
 
 const decoder = new TextDecoder();
@@ -71,6 +73,11 @@ export class ReceivedMessage implements ConsumerMessage {
     this.dueMs = listed.dueInMs === undefined ? 0 : performance.now() + listed.dueInMs;
     this.#listed = listed;
     this.#owner = owner;
+  }
+
+  /** @internal Undefined without a delay. */
+  get delayMs(): number | undefined {
+    return this.#listed.delayMs;
   }
 
   get topic(): string {

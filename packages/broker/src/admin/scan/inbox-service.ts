@@ -34,7 +34,7 @@ export class InboxService {
     const keyOf = (inboxId: string | undefined): string => `${inboxId} ${topic.name.full}`;
     return {
       unreadChanges: (request) => this.#changes(topic, caller, keyOf(request.inboxId), request),
-      awaitUnreadChanges: ({ inboxId }) => this.#awaitChanges(keyOf(inboxId)),
+      awaitUnreadChanges: (request) => this.#awaitChanges(topic, caller, keyOf(request.inboxId), request),
       closeInbox: async ({ inboxId }) => this.#close(keyOf(inboxId)),
       markRead: async (request) => {
         const { subscription, id } = request;
@@ -74,24 +74,31 @@ export class InboxService {
 
   /** Reads at most one step in each direction. False if more is to be read. */
   async #fill(topic: PersistentTopic, caller: Caller, list: UnreadList, request: InboxSelection): Promise<boolean> {
-    const selection = { filter: request.filter, unreadIn: request.subscription };
     list.skipOthers();
     if (comparePositions(list.to, cursorAfter(lastStable(topic.log))) < 0) {
-      const step = await this.#read(topic, caller, (history) => history.unread(selection, 'forward', list.to, inboxLimits.unread));
+      const step = await this.#read(topic, caller, (history) => history.unread(request, 'forward', list.to, inboxLimits.unread));
       list.addNewer(step);
       if (step.cursor !== undefined) return false;
     }
     const { from, missingCount } = list;
     if (from !== undefined && missingCount > 0)
-      list.addOlder(await this.#read(topic, caller, (history) => history.unread(selection, 'backward', from, missingCount)));
+      list.addOlder(await this.#read(topic, caller, (history) => history.unread(request, 'backward', from, missingCount)));
     return list.missingCount === 0;
   }
 
-  async #awaitChanges(key: string): Promise<boolean> {
+  /** The search for older delayed messages goes on here, so that neither a count nor a mark waits for it. */
+  async #awaitChanges(topic: PersistentTopic, caller: Caller, key: string, request: InboxSelection): Promise<boolean> {
     const list = this.#lists.get(key)?.list;
-    if (list === undefined) return true;
+    if (!list?.isFor(this.#listParts(topic, caller, request))) return true;
     this.#keep(key, list);
-    return list.awaitChanges(waitMaxMs);
+    const { searchFrom: from } = list;
+    if (from === undefined) return list.awaitChanges(waitMaxMs);
+    const step = await this.#read(topic, caller, async (history) => {
+      const entries = await history.unreadEntries(request.subscription, from);
+      return entries.messages.some(list.isAwaited) ? history.unread(request, 'backward', from, inboxLimits.unread) : entries;
+    });
+    list.addAwaited(step);
+    return true;
   }
 
   /** What the inbox has listed needs no reading. Each further step gives up its slot, and is stored. */
@@ -116,9 +123,7 @@ export class InboxService {
       const start = from;
       // The subscription acknowledges what the token's filter rejects in any case, so only an own filter has to look into batches.
       const step = await this.#read(topic, caller, (history) =>
-        filter?.trim()
-          ? history.unread({ filter, unreadIn: subscription }, 'backward', start, inboxLimits.unread)
-          : history.unreadEntries(subscription, start),
+        filter?.trim() ? history.unread(request, 'backward', start, inboxLimits.unread) : history.unreadEntries(subscription, start),
       );
       await markOld(step.messages);
       from = step.cursor;

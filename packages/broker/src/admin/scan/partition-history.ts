@@ -1,6 +1,7 @@
 import { comparePositions, type Position } from '@daybook/proto';
 import type { Account } from '../../common/contract/accounts.js';
-import { gapBefore, type HistoryMatch, type HistoryRequest, type HistoryStep, idBefore, type Selection } from '../../common/contract/history.js';
+import type { HistoryMatch, HistoryRequest, HistoryStep, InboxSelection, Selection } from '../../common/contract/history.js';
+import { gapBefore, idBefore } from '../../common/contract/history.js';
 import { type ScanCursor, type ScanDirection, scanLimits } from '../../common/contract/scan.js';
 import type { Caller, MessageIds } from '../../common/contract/topic.js';
 import type { UnpackWork } from '../../common/payloads/unpack.js';
@@ -83,9 +84,10 @@ export class PartitionHistory {
   }
 
   /** One bounded step of a walk over what a subscription has not acknowledged. It ends with `count` messages or a few more. */
-  async unread(selection: Selection, direction: ScanDirection, from: ScanCursor, count: number): Promise<UnreadStep> {
+  async unread({ filter, subscription }: InboxSelection, direction: ScanDirection, from: ScanCursor, count: number): Promise<UnreadStep> {
     const upTo = lastStable(this.#topic.log);
     const messages: UnreadMessage[] = [];
+    const selection = { filter, unreadIn: subscription };
     const result = (cursor?: ScanCursor): UnreadStep => ({ messages, cursor, end: cursorAfter(upTo) });
     for await (const step of this.#steps(selection, { direction, from, expectedCount: Math.min(count, unreadFirstEntries), upTo })) {
       for (const scanned of step.messages) {

@@ -45,7 +45,9 @@ export function matchOf(scanned: ScannedMessage, storedAtMs: number, partition: 
   const bytes = overheadBytes + bytesOf(scanned);
   const isUnreadable = scanned.fault !== undefined;
   const firstChunk = scanned.stored.length > 1 ? scanned.stored[0]?.position : undefined;
-  const message = bytes <= bytesMax && !isUnreadable ? membersOf(scanned, scanned.payload, partition) : undefined;
+  const { deliverAtMs, publishTimeMs } = scanned.metadata;
+  const delayMs = deliverAtMs ? deliverAtMs - publishTimeMs : undefined;
+  const message = bytes <= bytesMax && !isUnreadable ? { ...membersOf(scanned, scanned.payload, partition), delayMs } : undefined;
   return { id: idOf(scanned), firstChunk, storedAtMs, isUnreadable, bytes, message };
 }
 

@@ -1,6 +1,6 @@
 import { comparePositions, messageIdText, type Position } from '@daybook/proto';
 import type { Clock, Timer } from '@daybook/runtime';
-import { within } from '@daybook/runtime/internal';
+import { partitionPoint, within } from '@daybook/runtime/internal';
 import { topicErrors } from '../../common/contract/errors.js';
 import { gapAfter, gapBefore, inboxLimits, type UnreadChanges } from '../../common/contract/history.js';
 import type { ScanCursor } from '../../common/contract/scan.js';
@@ -20,6 +20,8 @@ import { readIn, type UnreadMessage, type UnreadStep } from './partition-history
 const pollMs = 1000;
 /** The wall clock may be set meanwhile. */
 const dueCheckMaxMs = 60_000;
+/** The inbox needs this time to learn that a message waits. */
+const noticeMs = 250;
 
 export interface UnreadListParts {
   readonly clock: Clock;
@@ -30,18 +32,21 @@ export interface UnreadListParts {
 }
 
 /**
- * The newest unread messages of one open inbox in one partition. It reads each message once, and then follows the cursor, the end of the log
- * and the clock.
+ * The newest unread messages of one open inbox in one partition, and all that wait for their time. It reads them, and then follows the cursor,
+ * the end of the log and the clock.
  */
 export class UnreadList {
   /** How many results its inbox has got, if none was lost. */
   version = 0;
-  /** Older messages have not been read yet. Undefined if there are none. */
+  /** Of older messages, it lists only those that wait. Undefined if there are none. */
   from: ScanCursor | undefined;
+  /** Older messages have not been read yet. Undefined if there are none, or if too many wait. */
+  searchFrom: ScanCursor | undefined;
   to: ScanCursor;
   /** The oldest is the first. */
   readonly messages: UnreadMessage[] = [];
   readonly #parts: UnreadListParts;
+  readonly #begunMs: number;
   /** The subscription's, when the list began. */
   readonly #firstFilter: MessageFilter | undefined;
   readonly #delayed = new Set<UnreadMessage>();
@@ -60,9 +65,11 @@ export class UnreadList {
 
   constructor(parts: UnreadListParts) {
     this.#parts = parts;
+    this.#begunMs = parts.clock.wallMs();
     this.#firstFilter = this.#subscriptionFilter();
     this.to = cursorAfter(lastStable(parts.topic.log));
     this.from = this.to;
+    this.searchFrom = this.to;
     this.#offered = this.to;
     this.#marksWatch = parts.marks?.watch({ acknowledged: (first, last) => this.#acknowledged(first, last), reset: () => this.close() });
   }
@@ -93,21 +100,31 @@ export class UnreadList {
 
   /** The step has walked forward from {@link to}. */
   addNewer({ messages, cursor, end }: UnreadStep): void {
-    this.messages.push(...this.#admit(messages));
     this.#advance(cursor ?? end);
-    this.#dropOldest();
+    this.#admit(messages);
   }
 
   /** The step has walked backward from {@link from}. */
   addOlder({ messages, cursor }: UnreadStep): void {
-    this.messages.unshift(...this.#admit(messages).reverse());
     this.from = cursor;
-    this.#dropOldest();
+    if (cursor === undefined || (this.searchFrom && compareGaps(cursor, this.searchFrom) < 0)) this.searchFrom = cursor;
+    this.#admit(messages);
+  }
+
+  /** Whether its time had not come when the list began. */
+  readonly isAwaited = ({ dueMs }: UnreadMessage): boolean => dueMs > this.#begunMs;
+
+  /** The step has walked backward from {@link searchFrom}. */
+  addAwaited({ messages, cursor }: Omit<UnreadStep, 'end'>): void {
+    const soonMs = this.#parts.clock.wallMs() + noticeMs;
+    this.#admit(messages.filter(this.isAwaited).map((message) => ({ ...message, dueMs: Math.max(message.dueMs, soonMs) })));
+    this.searchFrom = this.#delayed.size < inboxLimits.delayed ? cursor : undefined;
   }
 
   takeChanges(): UnreadChanges {
     const nowMs = this.#parts.clock.wallMs();
-    this.#releaseDue(nowMs);
+    const { ttlMs } = this.#parts.topic.deletionRules;
+    this.#releaseDue(nowMs, ttlMs);
     const unread: [string, number][] = [];
     const removed: string[] = [];
     for (const message of this.#isReset ? this.messages : this.#changed.keys()) {
@@ -117,7 +134,7 @@ export class UnreadList {
       else unread.push([id, this.#delayed.has(message) ? Math.ceil(message.dueMs - nowMs) : 0]);
     }
     const isKnown = this.from === undefined || this.#dueCount >= inboxLimits.unread;
-    const changes = { isReset: this.#isReset, from: this.from, to: this.to, unread, removed, count: isKnown ? this.#dueCount : null };
+    const changes = { isReset: this.#isReset, from: this.from, to: this.to, unread, removed, count: isKnown ? this.#dueCount : null, ttlMs };
     this.#changed.clear();
     this.#isReset = false;
     this.#watch(nowMs);
@@ -154,21 +171,24 @@ export class UnreadList {
     return this.messages.length - this.#delayed.size;
   }
 
-  /** Messages may have been marked while they were being read. */
-  #admit(messages: readonly UnreadMessage[]): UnreadMessage[] {
+  /** Messages may have been marked or listed while they were being read. */
+  #admit(messages: readonly UnreadMessage[]): void {
     const nowMs = this.#parts.clock.wallMs();
     const isRead = readIn(this.#parts.marks);
-    const admitted = messages.filter(({ id }) => !isRead(id));
-    for (const message of admitted) {
+    for (const message of messages) {
+      const place = this.#countBefore(gapBefore(message.id));
+      if (isRead(message.id) || this.#countBefore(gapAfter(message.id)) > place) continue;
+      this.messages.splice(place, 0, message);
       this.#changed.set(message, 'added');
       if (message.dueMs <= nowMs) continue;
       this.#delayed.add(message);
       this.#nextDueMs = Math.min(this.#nextDueMs, message.dueMs);
     }
-    return admitted;
+    this.#dropOldest();
   }
 
-  #forget(message: UnreadMessage): void {
+  #remove(message: UnreadMessage): void {
+    this.messages.splice(this.#countBefore(gapBefore(message.id)), 1);
     this.#delayed.delete(message);
     if (this.#changed.get(message) === 'added') this.#changed.delete(message);
     else this.#changed.set(message, 'removed');
@@ -176,41 +196,31 @@ export class UnreadList {
 
   #dropOldest(): void {
     while (this.#dueCount > inboxLimits.unread || this.#delayed.size > inboxLimits.delayed) {
-      const oldest = this.messages.shift() as UnreadMessage;
-      this.#forget(oldest);
-      this.from = gapAfter(oldest.id);
+      const oldest = this.messages.find((one) => this.#delayed.size > inboxLimits.delayed || !this.#delayed.has(one)) as UnreadMessage;
+      this.#remove(oldest);
+      if (this.from === undefined || compareGaps(this.from, gapAfter(oldest.id)) < 0) this.from = gapAfter(oldest.id);
     }
   }
 
   #acknowledged(first: Position, last: Position): void {
-    const start = this.#countBefore(gapBefore(first));
-    const candidates = this.messages.slice(start, this.#countBefore(cursorAfter(last)));
+    const candidates = this.messages.slice(this.#countBefore(gapBefore(first)), this.#countBefore(cursorAfter(last)));
     const isRead = readIn(this.#parts.marks);
-    const left: UnreadMessage[] = [];
-    for (const message of candidates) {
-      if (isRead(message.id)) this.#forget(message);
-      else left.push(message);
-    }
-    if (left.length === candidates.length) return;
-    this.messages.splice(start, candidates.length, ...left);
-    this.#announce();
+    const read = candidates.filter(({ id }) => isRead(id));
+    for (const message of read) this.#remove(message);
+    if (read.length > 0) this.#announce();
   }
 
-  #countBefore(position: Position): number {
-    let [low, high] = [0, this.messages.length];
-    while (low < high) {
-      const middle = (low + high) >> 1;
-      if (comparePositions((this.messages[middle] as UnreadMessage).id, position) < 0) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+  #countBefore(gap: ScanCursor): number {
+    return partitionPoint(0, this.messages.length, (at) => compareGaps(gapBefore((this.messages[at] as UnreadMessage).id), gap) < 0);
   }
 
-  #releaseDue(nowMs: number): void {
+  /** The topic may expire a message a second late. */
+  #releaseDue(nowMs: number, ttlMs: number = Number.POSITIVE_INFINITY): void {
     if (this.#nextDueMs > nowMs) return;
     this.#nextDueMs = Number.POSITIVE_INFINITY;
     for (const message of this.#delayed) {
       if (message.dueMs > nowMs) this.#nextDueMs = Math.min(this.#nextDueMs, message.dueMs);
+      else if (message.dueMs - message.storedAtMs >= ttlMs) this.#remove(message);
       else if (this.#delayed.delete(message) && !this.#changed.has(message)) this.#changed.set(message, 'due');
     }
     this.#dropOldest();
@@ -258,4 +268,8 @@ export class UnreadList {
     this.#hasNews = true;
     this.#wake?.();
   }
+}
+
+function compareGaps(one: ScanCursor, other: ScanCursor): number {
+  return comparePositions(one, other) || one.index - other.index;
 }

@@ -40,7 +40,7 @@ export interface HistoryMatch {
   readonly isUnreadable: boolean;
   readonly bytes: number;
   /** As in a reader's text frame. */
-  readonly message?: { readonly payload: string; readonly size: number } | undefined;
+  readonly message?: { readonly payload: string; readonly size: number; readonly delayMs?: number | undefined } | undefined;
 }
 
 export interface HistoryStep {
@@ -101,6 +101,7 @@ export interface UnreadChanges {
   readonly removed: readonly string[];
   /** Of those that are due. Null if too many delayed messages hide it. */
   readonly count: number | null;
+  readonly ttlMs?: number | undefined;
 }
 
 /** The calls for an open inbox, named by `inboxId`, at a topic's owner. All but `markRead` need the feature `unreadCounts`. */
@@ -108,7 +109,7 @@ export interface InboxCalls {
   /** `version` counts the results that the caller has got. Null after a bounded step of reading that has not reached the end. */
   unreadChanges(body: InboxSelection & { readonly inboxId: string; readonly version: number }): Promise<UnreadChanges | null>;
   /** True as soon as there may be changes, and false after some seconds without. An inbox that stops calling is forgotten. */
-  awaitUnreadChanges(body: { readonly inboxId: string }): Promise<boolean>;
+  awaitUnreadChanges(body: InboxSelection & { readonly inboxId: string }): Promise<boolean>;
   closeInbox(body: { readonly inboxId: string }): Promise<void>;
   /** Acknowledges one message, or else all that match and were stored and due `ageMs` ago. Durable when it resolves. */
   markRead(body: InboxSelection & { readonly id?: MessageIds | undefined; readonly inboxId?: string; readonly ageMs?: number }): Promise<void>;

@@ -58,10 +58,11 @@ export class FrameWriter extends DeliveryWriter {
   protected encode(topic: TopicName, message: DeliveredMessage, payload: Buffer, { isSuspect }: Delivery): EncodedMessage {
     if (this.#isTopicNamed && topic !== this.#topic) this.#topicMember = `,"topic":${jsonText(partitionedTopicOf(topic).full)}`;
     this.#topic = topic;
-    const { deliverAtMs } = message.metadata;
+    const { deliverAtMs, publishTimeMs } = message.metadata;
     const dueInMs = this.#isBinary && deliverAtMs !== undefined ? Math.ceil(deliverAtMs - this.#clock.wallMs()) : 0;
     const isEarly = dueInMs > 0;
-    const body = this.#isBinary ? `"size":${payload.length}` : `"payload":"${payload.toString('base64')}"`;
+    const delay = deliverAtMs ? `,"delayMs":${deliverAtMs - publishTimeMs}` : '';
+    const body = this.#isBinary ? `"size":${payload.length}${delay}` : `"payload":"${payload.toString('base64')}"`;
     const members = `${body}${this.#topicMember}${isEarly ? `,"isEarly":true,"dueInMs":${dueInMs}` : ''}${isSuspect ? ',"isSuspect":true' : ''}`;
     return { text: deliveryText(message, members), extra: this.#isBinary ? payload.toString('latin1') : '', isShareable: !isEarly };
   }

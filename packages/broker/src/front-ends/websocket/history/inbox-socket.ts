@@ -138,8 +138,7 @@ export class InboxSocket implements SessionHandler {
     const { session } = this.#parts;
     if (!this.#isStarted) return;
     if (this.#takesChanges && !this.#isBehind && session.isWritable) {
-      const change = { ...rangeOf([marks]), unread, delayed: this.#delaysOf([marks], unread), removed, count: this.#count };
-      session.send(JSON.stringify({ change }));
+      session.send(JSON.stringify({ change: { ...this.#describe([marks], unread), removed } }));
     } else if (unread.length + removed.length > 0) {
       this.#isBehind = true;
       if (session.isWritable) this.#sendAll();
@@ -150,23 +149,26 @@ export class InboxSocket implements SessionHandler {
     const { session, topic } = this.#parts;
     const { user } = session.caller;
     const tokenFilter = user && permissionOf(user, topic, 'consume')?.filter;
-    const all = [...this.#partitions.values()];
-    const unread = all.flatMap((marks) => [...marks.unread.keys()]);
-    const marks = { ...rangeOf(all), unread, delayed: this.#delaysOf(all), count: this.#count, tokenFilter, isChanged: this.#isBehind };
+    const marks = { ...this.#describe([...this.#partitions.values()]), tokenFilter, isChanged: this.#isBehind };
     this.#isBehind = false;
     session.send(JSON.stringify({ marks }));
   }
 
-  /** The time until each delayed message is due. */
-  #delaysOf(partitions: readonly PartitionMarks[], among?: readonly string[]): Record<string, number> {
+  /** The members that `marks` and `change` share, for these unread messages or all. */
+  #describe(partitions: readonly PartitionMarks[], among?: readonly string[]): object {
     const nowMs = this.#parts.clock.monoMs();
-    const delays: Record<string, number> = {};
-    for (const { unread } of partitions)
-      for (const id of among ?? unread.keys()) {
-        const dueMs = unread.get(id);
-        if (dueMs !== undefined) delays[id] = Math.max(1, Math.ceil(dueMs - nowMs));
+    const unread: string[] = [];
+    const delayed: Record<string, number> = {};
+    for (const marks of partitions)
+      for (const id of among ?? marks.unread.keys()) {
+        const dueMs = marks.unread.get(id);
+        unread.push(id);
+        if (dueMs !== undefined) delayed[id] = Math.max(1, Math.ceil(dueMs - nowMs));
       }
-    return delays;
+    const cursorsAt = (edge: 'from' | 'to'): string =>
+      partitions.flatMap(({ [edge]: cursor, ref }) => (cursor === undefined ? [] : cursorText(cursor, numberOf(ref)))).join(',');
+    const ttlMs = partitions.find((marks) => marks.ttlMs !== undefined)?.ttlMs;
+    return { from: cursorsAt('from'), to: cursorsAt('to'), unread, delayed, count: this.#count, ttlMs };
   }
 
   /** The marks precede each response. */
@@ -213,12 +215,6 @@ export class InboxSocket implements SessionHandler {
 
 function mayHave(part: TopicRef, id: ClientMessageId | undefined): boolean {
   return (id?.partition ?? numberOf(part)) === numberOf(part);
-}
-
-function rangeOf(partitions: readonly PartitionMarks[]): Record<'from' | 'to', string> {
-  const textOf = (edge: 'from' | 'to'): string =>
-    partitions.flatMap(({ [edge]: cursor, ref }) => (cursor === undefined ? [] : cursorText(cursor, numberOf(ref)))).join(',');
-  return { from: textOf('from'), to: textOf('to') };
 }
 
 function idIn(text: unknown): ClientMessageId {

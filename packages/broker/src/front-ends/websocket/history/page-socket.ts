@@ -19,7 +19,7 @@ export async function sendPage(
   const { matches, before, hasMissed } = await account.inQueue('pages', () => readPage({ broker, caller, isOver }, topic, request, filter));
   const messages = matches.flatMap(({ message }) => message ?? []);
   if (hasMissed || messages.length < matches.length) session.send(gapNotice);
-  if (!isBinary) for (const { size, ...message } of messages) session.send(octets(JSON.stringify(message)));
+  if (!isBinary) for (const { size, delayMs, ...message } of messages) session.send(octets(JSON.stringify(message)));
   else if (messages.length > 0) {
     const list = Buffer.from(JSON.stringify(messages.map(({ payload, ...listed }) => listed)));
     const size = Buffer.alloc(4);

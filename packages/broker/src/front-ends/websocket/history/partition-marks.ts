@@ -1,7 +1,6 @@
 import type { Clock } from '@daybook/runtime';
 import type { TopicRef } from '../../../common/contract/calls.js';
-import type { HistoryStep } from '../../../common/contract/history.js';
-import { type InboxSelection, inboxLimits, type UnreadChanges } from '../../../common/contract/history.js';
+import { type HistoryStep, type InboxSelection, inboxLimits, type UnreadChanges } from '../../../common/contract/history.js';
 import type { ScanCursor } from '../../../common/contract/scan.js';
 import { afterAll } from '../../routing/history/history-walk.js';
 import { numberOf, type StoredTopic } from '../../routing/history/stored-topic.js';
@@ -34,6 +33,7 @@ export class PartitionMarks {
   from: ScanCursor | undefined;
   to: ScanCursor | undefined;
   count: number | null = 0;
+  ttlMs: number | undefined;
   /** Resolves when the copy is at least as new as the call. */
   readonly refresh: () => Promise<void> = coalesced(() => this.#fetch());
   readonly #parts: PartitionMarksParts;
@@ -112,10 +112,11 @@ export class PartitionMarks {
       this.unread.set(id, dueInMs > 0 ? nowMs + dueInMs : undefined);
     }
     for (const id of removed) this.unread.delete(id);
-    const isMoved = JSON.stringify([this.from, this.to]) !== JSON.stringify([changes.from, changes.to]);
+    const isMoved = JSON.stringify([this.from, this.to, this.ttlMs]) !== JSON.stringify([changes.from, changes.to, changes.ttlMs]);
     this.from = changes.from;
     this.to = changes.to;
     this.count = changes.count;
+    this.ttlMs = changes.ttlMs;
     if (isMoved || unread.length + removed.size > 0) this.#parts.changed(this, { unread, removed: [...removed] });
   }
 }
