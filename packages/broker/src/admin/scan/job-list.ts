@@ -7,6 +7,8 @@ import type { Subscription } from '../../features/subscriptions/subscription.js'
 import { positionText } from '../../storage/managed-ledger-api.js';
 import { lastStable } from '../../storage/visibility.js';
 import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
+import { isAcknowledged } from './partition-history.js';
+import { idOf } from './scan-formats.js';
 
 /** What one request reads of each group of entries, for all partitions together. docs/rest-api.md states them. */
 const groupMax = { messages: 10_000, bytes: 16 * 1024 * 1024 };
@@ -88,29 +90,22 @@ export class JobLister {
     let isSpent = false;
     for await (const { messages } of reader.stepsAt(positions, this.#subscription.filter)) {
       if (isSpent) return false;
-      this.#add(messages);
+      for (const message of messages) this.#add(message);
       isSpent = reader.cost.messages >= this.#messagesMax || reader.cost.bytes * this.#request.partitions >= groupMax.bytes;
     }
     return positions.length <= this.#messagesMax;
   }
 
-  /** The messages are from one entry. */
-  #add(messages: readonly ScannedMessage[]): void {
+  #add(message: ScannedMessage): void {
     const { cursor, name } = this.#subscription;
-    const [first] = messages;
-    if (first === undefined || cursor.isAcknowledged(first.position) || (first.metadata.onlyForSubscription ?? name) !== name) return;
-    const { position, batchIndex, batchSize, metadata } = first;
+    const { position, batchIndex, metadata } = message;
+    if (isAcknowledged(cursor, idOf(message)) || (metadata.onlyForSubscription ?? name) !== name) return;
     const known = this.#known.get(positionText(position));
-    const range = { from: batchIndex, countMax: (messages.at(-1) as ScannedMessage).batchIndex - batchIndex + 1 };
-    const open = batchIndex < 0 ? undefined : new Set(cursor.unacknowledgedPart(position, batchSize, range));
+    const job = known?.get(batchIndex) ?? known?.get(-1);
     const isDelayed = this.#topic.subscriptions.limits.isDelaying && (metadata.deliverAtMs ?? 0) > this.#work.clock.wallMs();
-    for (const message of messages) {
-      if (open?.has(message.batchIndex) === false) continue;
-      const job = known?.get(message.batchIndex) ?? known?.get(-1);
-      const state = job?.state ?? (isDelayed ? 'delayed' : 'waiting');
-      const isListed = ++this.#counts[state] <= this.#request.count && (this.#request.state ?? state) === state;
-      if (isListed) this.#jobs[state].push(this.#listed(message, state, job));
-    }
+    const state = job?.state ?? (isDelayed ? 'delayed' : 'waiting');
+    const isListed = ++this.#counts[state] <= this.#request.count && (this.#request.state ?? state) === state;
+    if (isListed) this.#jobs[state].push(this.#listed(message, state, job));
   }
 
   #listed({ position, batchIndex, batchSize, metadata }: ScannedMessage, state: JobState, job: KnownJob | undefined): ListedJob {

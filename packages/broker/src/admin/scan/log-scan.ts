@@ -15,6 +15,7 @@ import type { IndexedLog } from '../../features/subscriptions/reading/log-walk.j
 import { bytesOf, cursorAfter, MessageReader, type ScannedMessage } from '../../features/subscriptions/reading/scanned-messages.js';
 import { deadLetterCursor, type ManagedLedger, positionText } from '../../storage/managed-ledger-api.js';
 import { lastStable } from '../../storage/visibility.js';
+import { isAcknowledged } from './partition-history.js';
 import { exportOf, idOf, viewOf } from './scan-formats.js';
 
 /** Values go to a worker in groups of about this size. */
@@ -168,11 +169,9 @@ function isTrimmedAt(log: ManagedLedger, cursor: ScanCursor | undefined, after: 
 }
 
 /** Undefined unless the topic keeps track of dead letters. */
-function isPendingLetter(log: ManagedLedger, { position, batchIndex, batchSize }: ScannedMessage): boolean | undefined {
+function isPendingLetter(log: ManagedLedger, scanned: ScannedMessage): boolean | undefined {
   const cursor = log.cursors.get(deadLetterCursor);
-  if (cursor === undefined) return undefined;
-  if (cursor.isAcknowledged(position)) return false;
-  return batchIndex < 0 || cursor.unacknowledgedPart(position, batchSize, { from: batchIndex, countMax: 1 })[0] === batchIndex;
+  return cursor && !isAcknowledged(cursor, idOf(scanned));
 }
 
 function selectionOf({ key, properties = {} }: ScanConditions): MessageFilter {

@@ -1,4 +1,4 @@
-import { comparePositions, type Position } from '@daybook/proto';
+import type { Position } from '@daybook/proto';
 import type { Account } from '../../common/contract/accounts.js';
 import type { HistoryMatch, HistoryRequest, HistoryStep, InboxSelection, Selection } from '../../common/contract/history.js';
 import { gapBefore, idBefore } from '../../common/contract/history.js';
@@ -134,8 +134,7 @@ export class PartitionHistory {
     const after = marks?.markDelete ?? log.beforeFirst;
     for await (const step of this.#reader.steps({ ...range, after, filter, isSkipped, user: this.#user })) {
       const forReaders = step.messages.filter(({ metadata }) => metadata.onlyForSubscription === undefined);
-      const isRead = readIn(marks);
-      yield { ...step, messages: forReaders.filter((scanned) => !isRead(idOf(scanned))) };
+      yield { ...step, messages: forReaders.filter((scanned) => !isAcknowledged(marks, idOf(scanned))) };
     }
   }
 
@@ -152,17 +151,11 @@ export class PartitionHistory {
   }
 }
 
-/** Tests ids for a mark, and unpacks the marks of a batch only once. The result is valid for this turn. */
-export function readIn(marks: Cursor | undefined): (id: MessageIds) => boolean {
-  let batch: { readonly position: Position; readonly read: ReadonlySet<number> } | undefined;
-  return (id) => {
-    const index = id.batchIndexes?.[0];
-    if (marks?.isAcknowledged(id)) return true;
-    if (marks === undefined || index === undefined) return false;
-    if (batch === undefined || comparePositions(batch.position, id) !== 0)
-      batch = { position: id, read: new Set(marks.acknowledgedPart(id, id.batchSize ?? 0)) };
-    return batch.read.has(index);
-  };
+/** Whether the cursor has acknowledged this message, which may be one of a batch. */
+export function isAcknowledged(cursor: Cursor | undefined, id: MessageIds): boolean {
+  const from = id.batchIndexes?.[0];
+  if (cursor === undefined) return false;
+  return from === undefined ? cursor.isAcknowledged(id) : cursor.unacknowledgedPart(id, from + 1, { from, countMax: 1 }).length === 0;
 }
 
 function leadingChunksOf({ stored }: ScannedMessage): Position[] {

@@ -14,7 +14,7 @@ import { imposedFilter } from '../../features/subscriptions/subscription-filter.
 import type { Cursor } from '../../storage/managed-ledger-api.js';
 import { lastStable } from '../../storage/visibility.js';
 import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
-import { readIn, type UnreadMessage, type UnreadStep } from './partition-history.js';
+import { isAcknowledged, type UnreadMessage, type UnreadStep } from './partition-history.js';
 
 /** While nothing can announce a change, it looks again after this time. */
 const pollMs = 1000;
@@ -174,10 +174,9 @@ export class UnreadList {
   /** Messages may have been marked or listed while they were being read. */
   #admit(messages: readonly UnreadMessage[]): void {
     const nowMs = this.#parts.clock.wallMs();
-    const isRead = readIn(this.#parts.marks);
     for (const message of messages) {
       const place = this.#countBefore(gapBefore(message.id));
-      if (isRead(message.id) || this.#countBefore(gapAfter(message.id)) > place) continue;
+      if (isAcknowledged(this.#parts.marks, message.id) || this.#countBefore(gapAfter(message.id)) > place) continue;
       this.messages.splice(place, 0, message);
       this.#changed.set(message, 'added');
       if (message.dueMs <= nowMs) continue;
@@ -204,8 +203,7 @@ export class UnreadList {
 
   #acknowledged(first: Position, last: Position): void {
     const candidates = this.messages.slice(this.#countBefore(gapBefore(first)), this.#countBefore(cursorAfter(last)));
-    const isRead = readIn(this.#parts.marks);
-    const read = candidates.filter(({ id }) => isRead(id));
+    const read = candidates.filter(({ id }) => isAcknowledged(this.#parts.marks, id));
     for (const message of read) this.#remove(message);
     if (read.length > 0) this.#announce();
   }

@@ -1,3 +1,4 @@
+import { partitionPoint } from '@daybook/runtime/internal';
 import type { Tab } from '../shared/presence-update.js';
 import { presenceLimits } from './limits.js';
 
@@ -143,13 +144,7 @@ export class Roster {
 
   /** Where the name is, or belongs. */
   #indexOf(user: string): number {
-    let [low, high] = [0, this.#names.length];
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if ((this.#names[middle] as string) < user) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return partitionPoint(0, this.count, (index) => (this.#names[index] as string) < user);
   }
 }
 

@@ -16,7 +16,7 @@ import { Responder } from '../responder.js';
 import type { SessionParts } from '../session-parts.js';
 import type { SessionHandler } from '../session-socket.js';
 import { ClientClock } from './client-clock.js';
-import { type MarksChange, PartitionMarks } from './partition-marks.js';
+import { PartitionMarks } from './partition-marks.js';
 
 const commandBytesMax = 4096;
 
@@ -123,7 +123,7 @@ export class InboxSocket implements SessionHandler {
       this.#partitions.delete(partition);
     }
     const hasUnreadCounts = (): boolean => broker.features.supports('unreadCounts');
-    const changed = (marks: PartitionMarks, change: MarksChange): void => this.#changed(marks, change);
+    const changed = this.#changed.bind(this);
     for (const ref of topic.parts.filter((part) => !this.#partitions.has(numberOf(part))))
       this.#partitions.set(numberOf(ref), new PartitionMarks({ clock, topic, ref, inbox: this.#inbox, hasUnreadCounts, changed }));
     const stale = [...this.#partitions.values()].filter(({ ref, to }) => to === undefined || mayHave(ref, id));
@@ -134,7 +134,7 @@ export class InboxSocket implements SessionHandler {
   }
 
   /** A client that does not read gets one frame for all changes. */
-  #changed(marks: PartitionMarks, { unread, removed }: MarksChange): void {
+  #changed(marks: PartitionMarks, unread: readonly string[], removed: readonly string[]): void {
     const { session } = this.#parts;
     if (!this.#isStarted) return;
     if (this.#takesChanges && !this.#isBehind && session.isWritable) {

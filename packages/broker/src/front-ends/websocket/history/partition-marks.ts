@@ -9,19 +9,13 @@ import { idText } from '../../shared/message-id-text.js';
 /** The pause after a failure, and between two reads at an owner that cannot announce changes. */
 const pauseMs = 1000;
 
-/** The ids that a change of {@link PartitionMarks} concerns. */
-export interface MarksChange {
-  readonly unread: readonly string[];
-  readonly removed: readonly string[];
-}
-
 export interface PartitionMarksParts {
   readonly clock: Clock;
   readonly topic: StoredTopic;
   readonly ref: TopicRef;
   readonly inbox: InboxSelection & { readonly inboxId: string };
   hasUnreadCounts(): boolean;
-  changed(marks: PartitionMarks, change: MarksChange): void;
+  changed(marks: PartitionMarks, unread: readonly string[], removed: readonly string[]): void;
 }
 
 /** An inbox's copy of the unread messages that the owner of one partition lists. */
@@ -38,7 +32,6 @@ export class PartitionMarks {
   readonly refresh: () => Promise<void> = coalesced(() => this.#fetch());
   readonly #parts: PartitionMarksParts;
   #version = 0;
-  #isFollowing = false;
   #isClosed = false;
 
   constructor(parts: PartitionMarksParts) {
@@ -60,16 +53,11 @@ export class PartitionMarks {
 
   async #follow(): Promise<void> {
     const { clock, topic, ref, inbox, hasUnreadCounts } = this.#parts;
-    this.#isFollowing = true;
     for (let hasFailed = false; !this.#isClosed; ) {
       const hasChanges: boolean | undefined =
         hasUnreadCounts() && !hasFailed ? await topic.call(ref, 'awaitUnreadChanges', inbox).catch(() => undefined) : undefined;
       if (hasChanges === undefined && !this.#isClosed) await clock.sleep(pauseMs);
-      if (hasChanges !== false)
-        hasFailed = await this.refresh().then(
-          () => false,
-          () => true,
-        );
+      if (hasChanges !== false) hasFailed = (await Promise.allSettled([this.refresh()]))[0].status === 'rejected';
     }
   }
 
@@ -79,10 +67,9 @@ export class PartitionMarks {
     while (changes === null && !this.#isClosed)
       changes = await (hasUnreadCounts() ? topic.call(ref, 'unreadChanges', { ...inbox, version: this.#version }) : this.#readAll());
     if (changes === null || this.#isClosed) return;
-    this.#version++;
     if (changes !== undefined) this.#apply(changes);
     else if (this.to !== undefined) this.clear();
-    if (!this.#isFollowing) void this.#follow();
+    if (++this.#version === 1) void this.#follow();
   }
 
   /** From an owner of the previous release. */
@@ -117,7 +104,7 @@ export class PartitionMarks {
     this.to = changes.to;
     this.count = changes.count;
     this.ttlMs = changes.ttlMs;
-    if (isMoved || unread.length + removed.size > 0) this.#parts.changed(this, { unread, removed: [...removed] });
+    if (isMoved || unread.length + removed.size > 0) this.#parts.changed(this, unread, [...removed]);
   }
 }
 
