@@ -1,5 +1,6 @@
 import { comparePositions } from '@daybook/proto';
 import type { Timer } from '@daybook/runtime';
+import { inOneSlice } from '@daybook/runtime/internal';
 import type { BodyOf } from '../../common/contract/calls.js';
 import { type InboxCalls, type InboxSelection, inboxLimits, type UnreadChanges } from '../../common/contract/history.js';
 import type { Caller, MessageIds } from '../../common/contract/topic.js';
@@ -48,13 +49,13 @@ export class InboxService {
     return inReadSlot(this.#parts, topic.name, caller, (work) => read(new PartitionHistory(topic, work, caller)));
   }
 
+  #inSlice<T>(topic: PersistentTopic, caller: Caller, work: () => T | Promise<T>): Promise<T> {
+    return inOneSlice(this.#parts.clock, this.#parts.accounts.of(caller, topic.name.tenant).owner, work) as Promise<T>;
+  }
+
   #listParts(topic: PersistentTopic, caller: Caller, { subscription, filter }: InboxSelection): UnreadListParts {
-    return {
-      clock: this.#parts.clock,
-      topic,
-      marks: topic.subscriptions.find(subscription)?.cursor,
-      filter: readingFilter(topic.name, { caller, filter }),
-    };
+    const marks = topic.subscriptions.find(subscription)?.cursor;
+    return { clock: this.#parts.clock, topic, marks, filter: readingFilter(topic.name, { caller, filter }) };
   }
 
   async #changes(topic: PersistentTopic, caller: Caller, key: string, request: BodyOf<InboxCalls['unreadChanges']>): Promise<UnreadChanges | null> {
@@ -65,11 +66,13 @@ export class InboxService {
     // A call that overtakes this one starts a new list.
     list.version = -1;
     const isComplete = await this.#fill(topic, caller, list, request);
-    list.version = request.version;
-    list.checkToken(caller);
-    const changes = isComplete && list.isFor(parts) ? list.takeChanges() : null;
-    if (changes !== null) list.version++;
-    return changes;
+    return this.#inSlice(topic, caller, () => {
+      list.version = request.version;
+      list.checkToken(caller);
+      if (!isComplete || !list.isFor(parts)) return null;
+      list.version++;
+      return list.takeChanges();
+    });
   }
 
   /** Reads at most one step in each direction. False if more is to be read. */
@@ -105,14 +108,9 @@ export class InboxService {
   async #markAll(topic: PersistentTopic, caller: Caller, key: string, request: BodyOf<InboxCalls['markRead']>): Promise<void> {
     const { subscription, filter, ageMs = 0 } = request;
     const calledMs = Math.ceil(this.#parts.clock.wallMs() - ageMs);
-    const markOld = (messages: readonly UnreadMessage[]): Promise<void> => {
-      const old = messages.filter(({ dueMs, storedAtMs }) => dueMs <= calledMs && (ageMs <= promptMs || storedAtMs <= calledMs));
-      return mark(
-        topic,
-        subscription,
-        old.flatMap(({ id, chunks }) => [...chunks, id]),
-      );
-    };
+    const isOld = ({ dueMs, storedAtMs }: UnreadMessage): boolean => dueMs <= calledMs && (ageMs <= promptMs || storedAtMs <= calledMs);
+    const markOld = (messages: readonly UnreadMessage[]): Promise<void> =>
+      this.#inSlice(topic, caller, () => mark(topic, subscription, messages.filter(isOld).flatMap(idsOf)));
     const known = this.#lists.get(key)?.list;
     known?.skipOthers();
     const end = cursorAfter(lastStable(topic.log));
@@ -146,6 +144,8 @@ export class InboxService {
     this.#lists.delete(key);
   }
 }
+
+const idsOf = ({ id, chunks }: UnreadMessage): MessageIds[] => [...chunks, id];
 
 function mark(topic: PersistentTopic, subscription: string, ids: readonly MessageIds[]): Promise<void> {
   topic.assertOpen();

@@ -1,6 +1,6 @@
-import type { Timer } from '@daybook/runtime';
+import type { Clock, Timer } from '@daybook/runtime';
 import { eachInSteps, inSlices } from '@daybook/runtime/internal';
-import type { Work } from '../../common/contract/work.js';
+import type { Tab } from '../shared/presence-update.js';
 import { Roster } from './roster.js';
 
 /** A client's session. */
@@ -21,7 +21,9 @@ const watchersPerStep = 100;
 /** Keeps the watchers of one topic on this broker up to date. All of them get the same frames. */
 export class Audience {
   readonly roster: Roster = new Roster((user) => this.#changed(user));
-  readonly #work: Work;
+  readonly #clock: Clock;
+  /** The account that pays for the next round: that of the latest change. */
+  #payer = '';
   readonly #watchers = new Set<Watcher>();
   readonly #privateWatchers = new Map<string, Set<Watcher>>();
   /** These have missed a frame, because their clients did not read. Nothing waits for them. */
@@ -34,8 +36,13 @@ export class Audience {
   #timer: Timer | undefined;
   #isClosed = false;
 
-  constructor(work: Work) {
-    this.#work = work;
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  put(tab: Tab, source: object, payer: string): void {
+    this.#payer = payer;
+    this.roster.put(tab, source);
   }
 
   /** Sends it a snapshot, and then the changes. */
@@ -89,11 +96,10 @@ export class Audience {
   #changed(user: string): void {
     for (const watcher of this.#privateWatchers.get(user) ?? []) this.#send(watcher, this.roster.snapshotOf(user));
     this.#isCountChanged ||= this.roster.count !== this.#lastCount;
-    if (!this.#isClosed) this.#timer ??= this.#work.clock.after(0, () => void this.#flush());
+    if (!this.#isClosed) this.#timer ??= this.#clock.after(0, () => void this.#flush());
   }
 
   async #flush(): Promise<void> {
-    const { clock, owner } = this.#work;
     if (!this.#isCountChanged && !this.roster.isTouched) {
       this.#timer = undefined;
       return;
@@ -102,7 +108,7 @@ export class Audience {
     const [frame, due] = [this.roster.takeChanges(), new Set(this.#watchers)];
     const pauseMs = Math.max(pauseMsMin, due.size / framesPerMs, (due.size * frame.length) / bytesPerMs);
     this.#round = { frame, due };
-    await inSlices(clock, owner, eachInSteps(due, watchersPerStep, this.#sendRound));
-    if (!this.#isClosed) this.#timer = clock.after(pauseMs, () => void this.#flush());
+    await inSlices(this.#clock, this.#payer, eachInSteps(due, watchersPerStep, this.#sendRound));
+    if (!this.#isClosed) this.#timer = this.#clock.after(pauseMs, () => void this.#flush());
   }
 }

@@ -19,6 +19,8 @@ interface Pending {
   isAll: boolean;
 }
 
+type State = 'idle' | 'sending' | 'failed' | 'closed';
+
 /** Tabs and topics in one update. */
 const itemsMax = 500;
 
@@ -30,20 +32,16 @@ export class Link {
   readonly #pending = new Map<string, Pending>();
   #run: number;
   #serial = 0;
-  #state: 'idle' | 'sending' | 'failed' | 'closed' = 'idle';
+  #state: State = 'idle';
 
   constructor(parts: LinkParts) {
     this.#parts = parts;
     this.#run = parts.random.u32();
   }
 
-  get isSending(): boolean {
-    return this.#state === 'sending';
-  }
-
-  /** Until the next {@link beat}. */
-  get hasFailed(): boolean {
-    return this.#state === 'failed';
+  /** It stays `failed` until the next {@link beat}. */
+  get state(): State {
+    return this.#state;
   }
 
   /** Sends all tabs of the room, and then their changes. */
@@ -99,7 +97,7 @@ export class Link {
     do {
       await new Promise<void>((resolve) => clock.endOfTurn(resolve));
       const receipt = await call({ from, run: this.#run, serial: this.#serial++, rooms: this.#take() }).catch(() => undefined);
-      if (!this.isSending) return;
+      if (this.state !== 'sending') return;
       if (receipt === undefined) {
         this.#state = 'failed';
         this.#pending.clear();

@@ -11,6 +11,7 @@ const topic = parseTopicName('room');
 class Tab implements PresenceSession {
   readonly members = new Map<string, unknown>();
   readonly seesOnlyItself = false;
+  readonly payer = 'public';
   readonly user: string;
   isWritable = true;
   count = 0;
@@ -74,7 +75,7 @@ function cluster(seed = 1) {
     await travel(to, update.from);
     return receipt;
   };
-  const parts = { liveBrokers: async () => [...brokers.keys()], features: { refusal: () => undefined }, directory: { namespace: async () => ({}) } };
+  const parts = { liveBrokers: async () => [...brokers.keys()], directory: { namespace: async () => ({}) } };
   for (const brokerId of 'abc') brokers.set(brokerId, new PresenceRooms({ broker: { ...parts, brokerId }, clock, random, peers: { call } } as never));
   const joining = (brokerId: string, user: string, { id = 'tab', number = 0, state = 0, isCounting = false } = {}): Promise<Tab> =>
     (brokers.get(brokerId) as PresenceRooms).withRoom(topic, (room) => {
@@ -162,6 +163,27 @@ t.test('a crowd joins and watches → a bounded list, an exact count and a linea
   };
   const [small, large] = [await framesEach(1000), await framesEach(10_000)];
   t.ok(large < 1.5 * small && large < 10, `${small} and ${large} frames for each member`);
+});
+
+t.test('a member changes all the time → watchers get a frame every 50 ms, a crowd less often, and the last state arrives', async (t) => {
+  for (const [watchersCount, pauseMs] of [
+    [2, 50],
+    [400, 200],
+  ] as const) {
+    const { join, pass } = cluster();
+    const [watcher, ann] = [await join('a', '0-watcher'), await join('a', '0-ann')];
+    for (let index = 2; index < watchersCount; index++) await join('a', `user-${index}`, { isCounting: true });
+    await pass(5000);
+    const { framesCount } = watcher;
+    for (let state = 1; state <= 1000; state++) {
+      ann.set(state);
+      if (state === 500) t.equal(ann.members.get('0-ann'), state, 'the member sees its own change at once');
+      await pass(2);
+      if (state === 1) t.equal(watcher.members.get('0-ann'), 1, 'the first change does not wait');
+    }
+    await pass(pauseMs + 1);
+    t.same([watcher.framesCount - framesCount, watcher.members.get('0-ann')], [2000 / pauseMs + 1, 1000], `${watchersCount} watchers`);
+  }
 });
 
 t.test('a watcher does not read → nothing waits for it, and it gets one snapshot later', async (t) => {

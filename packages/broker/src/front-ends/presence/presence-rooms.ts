@@ -11,7 +11,7 @@ import { Link } from './link.js';
 import { Room, type RoomListener } from './room.js';
 
 export interface PresenceParts {
-  readonly broker: Pick<BrokerApi, 'brokerId' | 'liveBrokers' | 'features' | 'directory'>;
+  readonly broker: Pick<BrokerApi, 'brokerId' | 'liveBrokers' | 'directory'>;
   readonly clock: Clock;
   readonly random: Random;
   readonly peers: Pick<Peers, 'call'>;
@@ -92,7 +92,7 @@ export class PresenceRooms {
     if (source?.run !== run || source.serial !== serial) return null;
     this.#renew(from, source);
     // It may be too new for the list of live brokers, or be back after a failure.
-    if (this.#linked !== undefined && this.#linkTo(from).hasFailed) this.#linkTo(from).beat();
+    if (this.#linked !== undefined && this.#linkTo(from).state === 'failed') this.#linkTo(from).beat();
     const unknownTopics: string[] = [];
     for (const { topic, tabs, asks, completes } of rooms) {
       const room = this.#rooms.get(topic)?.room;
@@ -119,7 +119,7 @@ export class PresenceRooms {
   #open(topic: TopicName): OpenRoom {
     const { clock } = this.#parts;
     const room = new Room(topic, clock, this.#listener);
-    const awaited = new Set([...this.#links].flatMap(([brokerId, link]) => (link.hasFailed ? [] : brokerId)));
+    const awaited = new Set([...this.#links].flatMap(([brokerId, link]) => (link.state === 'failed' ? [] : brokerId)));
     let complete = (): void => {};
     const completed = new Promise<void>((resolve) => {
       complete = resolve;
@@ -166,14 +166,14 @@ export class PresenceRooms {
     const { broker, clock } = this.#parts;
     if (this.#isClosed) return;
     this.#timer = clock.after(beatMs, () => {
-      if (this.#rooms.size > 0 || [...this.#links.values()].some(({ isSending }) => isSending)) return void this.#beat();
+      if (this.#rooms.size > 0 || [...this.#links.values()].some(({ state }) => state === 'sending')) return void this.#beat();
       this.#links.clear();
       this.#linked = undefined;
     });
     const live = await within(clock, snapshotWaitMs, broker.liveBrokers()).catch(() => undefined);
     if (this.#isClosed) return;
     for (const [brokerId, link] of this.#links) {
-      if (link.hasFailed && live?.includes(brokerId) === false) this.#links.delete(brokerId);
+      if (link.state === 'failed' && live?.includes(brokerId) === false) this.#links.delete(brokerId);
       else link.beat();
     }
     for (const brokerId of live ?? []) if (brokerId !== broker.brokerId) this.#linkTo(brokerId);

@@ -8,6 +8,8 @@ import { presenceLimits } from './limits.js';
 
 /** The session of a tab that is connected to this broker. */
 export interface PresenceSession extends Watcher {
+  /** The owner of the account that pays for telling the watchers of its changes. */
+  readonly payer: string;
   /** A later connection of the tab has taken its place. It has to end, and to {@link Room.leave}. */
   replaced(): void;
 }
@@ -45,7 +47,7 @@ export class Room {
 
   constructor(topic: TopicName, clock: Clock, listener: RoomListener) {
     this.topic = topic;
-    this.audience = new Audience({ clock, owner: topic.tenant });
+    this.audience = new Audience(clock);
     this.#clock = clock;
     this.#listener = listener;
     this.#openedAtMs = clock.monoMs();
@@ -82,14 +84,14 @@ export class Room {
     this.#seats.set(keyOf(tab), seat);
     earlier?.timer?.cancel();
     earlier?.session.replaced();
-    this.#publish(seat.tab);
+    this.#publish(seat.tab, session);
   }
 
   set(key: string, session: PresenceSession, state: string): void {
     const seat = this.#seats.get(key);
     if (seat?.session !== session) return;
     seat.tab = { ...seat.tab, state, atMs: this.audience.roster.timeAfter(seat.tab.user, this.#clock.wallMs()) };
-    this.#publish(seat.tab);
+    this.#publish(seat.tab, session);
     this.audience.showOwn(session);
   }
 
@@ -105,18 +107,18 @@ export class Room {
     if (seat?.session !== session) return;
     const vacate = (): void => {
       this.#seats.delete(key);
-      this.#publish({ ...seat.tab, state: undefined });
+      this.#publish({ ...seat.tab, state: undefined }, session);
       this.#closeIfUnused();
     };
     if (isForGood) vacate();
     else seat.timer = this.#clock.after(presenceLimits.tabGraceMs, vacate);
   }
 
-  /** From another broker. */
+  /** From another broker, which has the user's account. The user gets a share of its own here too. */
   received(tab: Tab, source: object): void {
     const seat = this.#seats.get(keyOf(tab));
     this.#sources.add(source);
-    this.audience.roster.put(tab, source);
+    this.audience.put(tab, source, `member ${this.topic.tenant} ${tab.user}`);
     if (seat !== undefined && seat.tab.number <= tab.number) seat.session.replaced();
   }
 
@@ -132,8 +134,8 @@ export class Room {
     this.audience.close();
   }
 
-  #publish(tab: Tab): void {
-    this.audience.roster.put(tab, this);
+  #publish(tab: Tab, { payer }: PresenceSession): void {
+    this.audience.put(tab, this, payer);
     this.#listener.changed(this, tab);
   }
 

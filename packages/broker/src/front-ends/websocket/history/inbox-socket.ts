@@ -1,6 +1,7 @@
 import type { Watch } from '@daybook/metadata';
 import { partitionedTopicOf } from '@daybook/proto';
 import { messageIdForms } from '@daybook/proto/browser';
+import { inOneSlice } from '@daybook/runtime/internal';
 import type { TopicRef } from '../../../common/contract/calls.js';
 import { topicErrors } from '../../../common/contract/errors.js';
 import { type InboxSelection, inboxLimits } from '../../../common/contract/history.js';
@@ -16,7 +17,7 @@ import { Responder } from '../responder.js';
 import type { SessionParts } from '../session-parts.js';
 import type { SessionHandler } from '../session-socket.js';
 import { ClientClock } from './client-clock.js';
-import { PartitionMarks } from './partition-marks.js';
+import { PartitionMarks, type PartitionMarksParts } from './partition-marks.js';
 
 const commandBytesMax = 4096;
 
@@ -123,9 +124,8 @@ export class InboxSocket implements SessionHandler {
       this.#partitions.delete(partition);
     }
     const hasUnreadCounts = (): boolean => broker.features.supports('unreadCounts');
-    const changed = this.#changed.bind(this);
     for (const ref of topic.parts.filter((part) => !this.#partitions.has(numberOf(part))))
-      this.#partitions.set(numberOf(ref), new PartitionMarks({ clock, topic, ref, inbox: this.#inbox, hasUnreadCounts, changed }));
+      this.#partitions.set(numberOf(ref), new PartitionMarks({ clock, topic, ref, inbox: this.#inbox, hasUnreadCounts, changed: this.#changed }));
     const stale = [...this.#partitions.values()].filter(({ ref, to }) => to === undefined || mayHave(ref, id));
     await topic.each(stale, (marks) => marks.refresh());
     if (this.#isStarted) return;
@@ -134,7 +134,7 @@ export class InboxSocket implements SessionHandler {
   }
 
   /** A client that does not read gets one frame for all changes. */
-  #changed(marks: PartitionMarks, unread: readonly string[], removed: readonly string[]): void {
+  readonly #changed: PartitionMarksParts['changed'] = (marks, unread, removed) => {
     const { session } = this.#parts;
     if (!this.#isStarted) return;
     if (this.#takesChanges && !this.#isBehind && session.isWritable) {
@@ -143,7 +143,7 @@ export class InboxSocket implements SessionHandler {
       this.#isBehind = true;
       if (session.isWritable) this.#sendAll();
     }
-  }
+  };
 
   #sendAll(): void {
     const { session, topic } = this.#parts;
@@ -181,7 +181,9 @@ export class InboxSocket implements SessionHandler {
       else if (type !== 'unread')
         throw new Refused(400, `A command must be a JSON object of at most ${commandBytesMax} bytes whose type is markRead, markAllRead or unread`);
       await this.#refresh(id);
-      if (this.#isBehind || !this.#takesChanges) this.#sendAll();
+      const { clock, broker, session, topic } = this.#parts;
+      if (this.#isBehind || !this.#takesChanges)
+        await inOneSlice(clock, broker.accounts.of(session.caller, topic.tenant).owner, () => this.#sendAll());
       const unread = this.#count;
       if (unread === null && type === 'unread')
         throw new Refused(409, `An inbox cannot count beyond ${inboxLimits.delayed} notifications that are not due yet`);

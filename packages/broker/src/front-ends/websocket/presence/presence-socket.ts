@@ -106,6 +106,7 @@ class PresenceSocket implements SessionHandler, PresenceSession {
   readonly isReady = true;
   readonly user: string;
   readonly seesOnlyItself: boolean;
+  readonly payer: string;
   readonly #parts: Parts;
   readonly #session: ClientSession;
   readonly #room: Room;
@@ -116,6 +117,7 @@ class PresenceSocket implements SessionHandler, PresenceSession {
   constructor(parts: Parts, session: ClientSession, room: Room, tab: Tab, seesOnlyItself: boolean) {
     this.user = tab.user;
     this.seesOnlyItself = seesOnlyItself;
+    this.payer = parts.broker.accounts.of(session.caller, room.topic.tenant).owner;
     this.#parts = parts;
     this.#session = session;
     this.#room = room;
