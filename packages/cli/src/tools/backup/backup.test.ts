@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { inflateSync } from 'node:zlib';
 import { tokenOf, withTokens } from '@daybook/broker/front-end/testing';
 import { MemoryObjectStore } from '@daybook/broker/testing';
+import { Client } from '@daybook/client';
 import { batchIn, decodeMessage, parseTopicName } from '@daybook/proto';
 import t from 'tap';
 import { BrokerCalls } from './broker-calls.js';
@@ -114,6 +115,24 @@ t.test('definitions move to a cluster of another name, and only for a superuser'
   for (const path of ['clusters', 'tenants/shop', 'namespaces/shop/eu'])
     t.equal(JSON.stringify(await to.admin.get(path)), JSON.stringify(await from.admin.get(path)).replaceAll('standalone', 'other'));
 });
+
+for (const [what, scope] of Object.entries({ 'the cluster': undefined, 'one namespace': { namespace: 'shop/eu' } })) {
+  t.test(`a topic that is revoked for a user stays revoked after a restore of ${what}`, async (t) => {
+    const { from, to, backUp, restore } = await setUp(t, withTokens, await tokenOf('root'));
+    await from.admin.put('tenants/shop', { allowedClusters: ['standalone'] });
+    await from.admin.put('namespaces/shop/eu');
+    for (const room of ['closed', 'open']) await from.admin.put(`persistent/shop/eu/${room}`);
+    await from.admin.put('tenants/shop/revokedUsers/ann/topics/eu/closed');
+    await backUp();
+    await restore({ scope });
+    const token = await tokenOf('ann', { daybook: { permissions: [{ topic: 'shop/eu/*', actions: ['consume'] }] } });
+    const ann = new Client({ url: to.url, token });
+    t.teardown(() => ann.close());
+    await t.rejects(ann.reader('shop/eu/closed').ready(), { status: 403, message: /an admin has revoked/ });
+    await ann.reader('shop/eu/open');
+    t.same(await to.admin.get('tenants/shop/revokedUsers/ann/topics'), ['shop/eu/closed']);
+  });
+}
 
 t.test('a compacted topic keeps the keys of trimmed ledgers, and deleted keys stay deleted', async (t) => {
   const { from, to, backUp, restore } = await setUp(t);
