@@ -5,7 +5,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { Client } from '@daybook/client';
+import { Client, type Message } from '@daybook/client';
 import { freePort } from '@daybook/runtime/testing';
 import { codeBlocks } from '../docs/code-blocks.js';
 import { ChildProgram, temporaryFolder, until } from './processes.js';
@@ -64,7 +64,7 @@ async function deadLetters(urls: string[]): Promise<number[]> {
   const client = new Client({ url: urls });
   const reader = client.reader('orders-billing-DLQ', { startAfter: 'earliest' });
   const ids: number[] = [];
-  for (let message = await reader.receive(); message !== undefined; message = await reader.receive({ timeoutMs: 5000 }))
+  for (let message: Message | undefined = await reader.receive(); message !== undefined; message = await reader.receive({ timeoutMs: 5000 }))
     ids.push(message.json<{ id: number }>().id);
   await client.close();
   return ids;

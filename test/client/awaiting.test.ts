@@ -65,3 +65,18 @@ t.test('a gap while the program awaits its reader → the first listener is told
   await client.producer('orders').send('second');
   t.equal(gapsCount, 1);
 });
+
+t.test('receive() without a timeoutMs → a message or CLOSED, and never undefined', async (t) => {
+  const { base } = await frontEndUnderTest(t);
+  const client = new Client(`http://${base}`);
+  t.teardown(() => client.close());
+  const handles = await Promise.all([client.consumer('t', 's'), client.reader('t'), client.inbox('t')]);
+  await client.producer('t').send('one');
+  for (const handle of handles) {
+    const message = await handle.receive({ signal: new AbortController().signal });
+    const none = await handle.receive({ timeoutMs: 1 });
+    const waiting = Promise.all([handle.receive().catch(({ code }) => code), handle.receive({ timeoutMs: Number.POSITIVE_INFINITY })]);
+    await handle.close();
+    t.same([message.text, none, await waiting], ['one', undefined, ['CLOSED', undefined]]);
+  }
+});

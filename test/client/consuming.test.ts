@@ -38,7 +38,7 @@ t.test('for await → each message until the consumer is closed; what was not ac
     if (message.text === '3') await consumer.close();
   }
   t.same(seen, ['0', '1', '2', '3']);
-  t.equal(await consumer.receive(), undefined);
+  await t.rejects(consumer.receive(), { code: 'CLOSED' });
   t.same(await take(1, client.consumer('t', 's')), ['2']);
   t.equal(await late.receive({ timeoutMs: 50 }), undefined, 'a further subscription begins with the next message');
 });

@@ -78,7 +78,9 @@ t.test('a schema of zod → values have its type, and are checked on both sides'
   await producer.send(null, { key: 'apple' });
   t.same(await changes.next(), { done: false, value: { key: 'apple', value: undefined } });
   const reader = client.reader('prices', { startAfter: 'earliest', schema });
-  const time: number | undefined = (await reader.receive())?.value.at.getTime();
+  const time: number = (await reader.receive()).value.at.getTime();
+  // @ts-expect-error: only a receive with a timeoutMs may return undefined.
+  void (async () => (await reader.receive({ timeoutMs: 1 })).value);
   t.equal(time, at.getTime());
 });
 

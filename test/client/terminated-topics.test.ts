@@ -69,5 +69,5 @@ t.test('a loop is left → its reader is closed', async (t) => {
   for await (const _ of reader) break;
   const subscriptionsOf = async () => Object.keys(((await admin.get(`${topics}/t/stats`)) as { subscriptions: object }).subscriptions);
   await until(async () => (await subscriptionsOf()).length === 0);
-  t.equal(await reader.receive(), undefined);
+  await t.rejects(reader.receive(), { code: 'CLOSED' });
 });

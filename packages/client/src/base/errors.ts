@@ -47,3 +47,7 @@ export function wellFormed(what: string, text: string): string {
 export function badArgument(text: string): ClientError {
   return new ClientError('BAD_ARGUMENT', text);
 }
+
+export function noMoreMessages(handle: string): ClientError {
+  return new ClientError('CLOSED', `the ${handle} is closed, so no message will come: loop over messages() to end without an error`);
+}

@@ -10,7 +10,7 @@ export interface CallOptions {
 
 /** How long `receive` waits. */
 export interface ReceiveOptions {
-  /** Time after which `receive` returns undefined. Default: it waits without a limit, whatever the client's `timeoutMs` is. */
+  /** Time after which `receive` returns undefined. Default: it waits without a limit, whatever the client's `timeoutMs` is, and never returns undefined. */
   timeoutMs?: number;
   /** Cancels the call, which rejects with the signal's reason, as `fetch` does. */
   signal?: AbortSignal;

@@ -1,5 +1,5 @@
 import { endOfTurn, oncePerTurn } from '../base/end-of-turn.js';
-import { badArgument, ClientError, FinalError } from '../base/errors.js';
+import { badArgument, ClientError, FinalError, noMoreMessages } from '../base/errors.js';
 import { Handle, HandleStatus, type ReceiverEvents } from '../base/handle.js';
 import { checkOptions } from '../base/options.js';
 import { pause, within } from '../base/time-limit.js';
@@ -171,12 +171,16 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
     await this.#connection.ready(options);
   }
 
-  /** Waits for the next message. Returns undefined only after `timeoutMs`, or once the consumer is closed. */
+  /** Waits for the next message. It fails with `CLOSED` once the consumer is closed. */
+  receive(options?: ReceiveOptions & { timeoutMs?: undefined }): Promise<ConsumerMessage<T>>;
+  /** With a `timeoutMs`, it returns undefined after that time, and in place of `CLOSED`. */
+  receive(options: ReceiveOptions): Promise<ConsumerMessage<T> | undefined>;
   async receive(options: ReceiveOptions = {}): Promise<ConsumerMessage<T> | undefined> {
     const { tracing } = this.#brokers;
     const begun = new Date();
     const message = await this.#take(options, this.#claimOf(false));
     if (message !== undefined) tracing?.received(message, begun, this.subscription);
+    else if (options.timeoutMs === undefined) throw noMoreMessages('consumer');
     return message as ConsumerMessage<T> | undefined;
   }
 

@@ -1,4 +1,4 @@
-import { badArgument } from '../base/errors.js';
+import { badArgument, noMoreMessages } from '../base/errors.js';
 import { Handle, HandleStatus, type ReceiverEvents } from '../base/handle.js';
 import { checkOptions } from '../base/options.js';
 import { Origins } from '../base/origins.js';
@@ -117,12 +117,16 @@ export class Reader<T = unknown> extends Handle<ReceiverEvents> implements Async
     if (!this.#isAtEnd) await this.#connection.ready(options);
   }
 
-  /** Waits for the next message. Returns undefined only after `timeoutMs`, once the reader is closed, or at the end of a terminated topic. */
+  /** Waits for the next message. It fails with `CLOSED` once the reader is closed, as it is at the end of a terminated topic. */
+  receive(options?: ReceiveOptions & { timeoutMs?: undefined }): Promise<Message<T>>;
+  /** With a `timeoutMs`, it returns undefined after that time, and in place of `CLOSED`. */
+  receive(options: ReceiveOptions): Promise<Message<T> | undefined>;
   async receive(options: ReceiveOptions = {}): Promise<Message<T> | undefined> {
     const { tracing } = this.#brokers;
     const begun = new Date();
     const message = await this.#take(options);
     if (message !== undefined) tracing?.received(message, begun);
+    else if (options.timeoutMs === undefined) throw noMoreMessages('reader');
     return message as Message<T> | undefined;
   }
 

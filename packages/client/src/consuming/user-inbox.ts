@@ -1,5 +1,5 @@
 import { oncePerTurn } from '../base/end-of-turn.js';
-import { badArgument, ClientError } from '../base/errors.js';
+import { badArgument, ClientError, noMoreMessages } from '../base/errors.js';
 import { Handle, HandleStatus, type ReceiverEvents } from '../base/handle.js';
 import { checkOptions } from '../base/options.js';
 import { pause } from '../base/time-limit.js';
@@ -24,6 +24,7 @@ export interface InboxEvents extends ReceiverEvents {
 }
 
 const retryMs = 100;
+const untilClosed: ReceiveOptions = { timeoutMs: Number.POSITIVE_INFINITY };
 
 /** A user's notifications. Every device receives all of them, and the devices share their read marks. */
 export class UserInbox<T = unknown> extends Handle<InboxEvents> implements AsyncIterable<Message<T>> {
@@ -110,19 +111,23 @@ export class UserInbox<T = unknown> extends Handle<InboxEvents> implements Async
     }
   }
 
-  /** Waits for the next notification that is due. Returns undefined only after `timeoutMs`, or once the inbox is closed or its topic has ended. */
+  /** Waits for the next notification that is due. It fails with `CLOSED` once the inbox is closed or its topic has ended. */
+  receive(options?: ReceiveOptions & { timeoutMs?: undefined }): Promise<Message<T>>;
+  /** With a `timeoutMs`, it returns undefined after that time, and in place of `CLOSED`. */
+  receive(options: ReceiveOptions): Promise<Message<T> | undefined>;
   async receive(options: ReceiveOptions = {}): Promise<Message<T> | undefined> {
     // A notification must not look unread or read only because its marks are still on their way.
     const taken = this.#due.take(options, ({ id }) => this.#areMarksCurrent || this.#marks?.isRead(id) === false);
     if (!this.#isReading) void this.#read();
     const message = await taken;
     if (message !== undefined) this.#changed();
+    else if (options.timeoutMs === undefined) throw noMoreMessages('inbox');
     return message as Message<T> | undefined;
   }
 
   /** Yields notifications until the inbox is closed. Leaving the loop leaves the inbox open. */
   async *messages(): AsyncGenerator<Message<T>, void, undefined> {
-    for (let message = await this.receive(); message !== undefined; message = await this.receive()) yield message;
+    for (let message = await this.receive(untilClosed); message !== undefined; message = await this.receive(untilClosed)) yield message;
   }
 
   /** As {@link messages}, but leaving the loop closes the inbox. */
@@ -200,7 +205,7 @@ export class UserInbox<T = unknown> extends Handle<InboxEvents> implements Async
     this.#isReading = true;
     try {
       while (this.#due.takersCount > 0 && this.#due.count === 0) {
-        const message = (await this.#reader.receive()) as ReceivedMessage | undefined;
+        const message = (await this.#reader.receive(untilClosed)) as ReceivedMessage | undefined;
         if (message === undefined) {
           if (this.#delayed.count + this.#due.count === 0) this.#due.end('closed');
           break;

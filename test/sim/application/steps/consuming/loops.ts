@@ -48,7 +48,7 @@ function receiveUntilAborted({ consumer, device }: Loop, waitMs: number): Promis
   const controller = new AbortController();
   const timer = device.clock.after(waitMs, () => controller.abort());
   return consumer
-    .receive({ signal: controller.signal })
+    .receive({ signal: controller.signal, timeoutMs: Number.POSITIVE_INFINITY })
     .catch((error) => (error === controller.signal.reason ? undefined : Promise.reject(error)))
     .finally(() => timer.cancel());
 }
@@ -57,7 +57,7 @@ function receiveUntilAborted({ consumer, device }: Loop, waitMs: number): Promis
 async function acknowledgeCumulatively({ consumer, handle, subscription, isClosing }: Loop): Promise<void> {
   while (!isClosing()) {
     const taken = new Map<ConsumerMessage, Attempt | undefined>();
-    for (let message = await consumer.receive(); message !== undefined; ) {
+    for (let message = await consumer.receive({ timeoutMs: Number.POSITIVE_INFINITY }); message !== undefined; ) {
       const attempt = await handle(message);
       taken.set(message, attempt && Object.assign(attempt, { outcome: 'open' }));
       message = taken.size < 3 ? await consumer.receive({ timeoutMs: 50 }) : undefined;

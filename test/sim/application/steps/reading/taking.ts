@@ -1,4 +1,4 @@
-import type { Inbox, Message, Reader } from '@daybook/client';
+import type { ClientError, Inbox, Message, Reader } from '@daybook/client';
 import { defineCheck } from '../../checks.js';
 import type { Device } from '../../machines/device.js';
 import type { World } from '../../world.js';
@@ -36,6 +36,12 @@ export async function take(world: World, source: Source, way: Way, taker: Taker)
   await Promise.all(way === 'two at once' ? [repeat(), repeat()] : [repeat()]);
 }
 
+/** A source that has failed keeps its error. */
+function unlessClosed(error: ClientError): undefined {
+  if (error.code !== 'CLOSED' || !error.message.includes('no message will come')) throw error;
+  return undefined;
+}
+
 /** Short limits meet the arrival of messages. The last call has none, so that waiting costs nothing and the end shows. */
 async function next(world: World, source: Source, way: Way, taker: Taker): Promise<Message | undefined> {
   const show = (message: Message | undefined): Message | undefined => {
@@ -47,7 +53,7 @@ async function next(world: World, source: Source, way: Way, taker: Taker): Promi
     const timer = way === 'signal' ? taker.device.clock.after(limitMs, () => controller.abort()) : undefined;
     const begunMs = world.nowMs;
     const message = await source.receive(way === 'signal' ? { signal: controller.signal } : { timeoutMs: limitMs }).then(show, (error) => {
-      if (error !== controller.signal.reason) throw error;
+      if (error !== controller.signal.reason) unlessClosed(error);
     });
     timer?.cancel();
     if (message !== undefined) return message;
@@ -58,11 +64,11 @@ async function next(world: World, source: Source, way: Way, taker: Taker): Promi
       () => `receive() of ${taker.name} took ${Math.round(tookMs)} ms, with a limit of ${limitMs} ms`,
     );
   }
-  const message = await source.receive().then(show);
+  const message = await source.receive().then(show, unlessClosed);
   if (message !== undefined) return message;
   // A source that has ended says so again at once.
   const endedMs = world.nowMs;
   const late = await source.receive({ timeoutMs: Number.POSITIVE_INFINITY }).then(show);
-  world.check(waits, world.nowMs === endedMs, () => `receive() without a timeoutMs returned undefined, though ${taker.name} was open`);
+  world.check(waits, world.nowMs === endedMs, () => `receive() without a timeoutMs failed with CLOSED, though ${taker.name} was open`);
   return late;
 }
