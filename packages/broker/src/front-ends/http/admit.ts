@@ -12,7 +12,7 @@ const refusedWith401: ReadonlySet<Rule> = new Set(['superuser', 'topic admin', '
 
 /** Finds out who calls, and whether they may. Paths without a route tell strangers nothing. */
 export async function admit(request: FastifyRequest, gate: Pick<Gate, 'identify' | 'check'>): Promise<void> {
-  const { rule = 'known', isLookup, isClientUse, isReader } = request.routeOptions.config;
+  const { rule = 'known', isLookup, isClientUse = isLookup, isReader } = request.routeOptions.config;
   if (rule === 'anybody') return;
   const identity = await gate.identify(credentialsOf(request.raw));
   request.identity = identity;

@@ -5,8 +5,12 @@ import { refusalBody, retryAfterS } from '../../common/sockets/hang-up.js';
 import { Refused } from '../shared/error-mapping.js';
 import type { BodyWriter } from '../shared/event-request.js';
 
-/** What a route answers. */
+/** No stored or requested value can have this key. */
+const answerMark = Symbol('answer');
+
+/** A whole response. */
 export interface Answer {
+  readonly [answerMark]: true;
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;
   /** A stream comes from another broker (forward.ts). */
@@ -27,16 +31,24 @@ export class Unreadable extends Refused {
   }
 }
 
+export function answerWith(status: number, headers: Answer['headers'] = {}, body?: Answer['body']): Answer {
+  return { [answerMark]: true, status, headers, body };
+}
+
+export function isAnswer(value: unknown): value is Answer {
+  return typeof value === 'object' && value !== null && answerMark in value;
+}
+
 const json = { 'content-type': 'application/json' };
 
 /** JSON with 64-bit integers (bigint) as plain numbers. Only plain data is printed. */
 export function jsonAnswer(value: unknown, status = 200): Answer {
-  return { status, headers: json, body: stringifyJson(value) };
+  return answerWith(status, json, stringifyJson(value));
 }
 
 export function reasonAnswer(status: number, reason: string, code?: string): Answer {
   const retryAfter = retryAfterS[status];
-  return { status, headers: retryAfter === undefined ? json : { ...json, 'retry-after': retryAfter }, body: refusalBody(status, reason, code), code };
+  return { ...answerWith(status, retryAfter === undefined ? json : { ...json, 'retry-after': retryAfter }, refusalBody(status, reason, code)), code };
 }
 
 /**
@@ -51,14 +63,14 @@ export function forUserAgent(answer: Answer, userAgent: string = ''): Answer {
 }
 
 export function textAnswer(status: number, text: string): Answer {
-  return { status, headers: { 'content-type': 'text/plain; charset=utf-8' }, body: text };
+  return answerWith(status, { 'content-type': 'text/plain; charset=utf-8' }, text);
 }
 
 /** Done, nothing to say. */
-export const noContent: Answer = { status: 204, headers: {}, body: undefined };
+export const noContent: Answer = answerWith(204);
 
 /** 200 with an empty body: how Pulsar says "not set", and how it answers some writes. */
-export const emptyAnswer: Answer = { status: 200, headers: {}, body: '' };
+export const emptyAnswer: Answer = answerWith(200, {}, '');
 
 export function notSupported(what: string): Refused {
   return new Refused(405, `${what} is not supported by this version of Daybook`);

@@ -1,6 +1,7 @@
 import type { Rule } from '../../common/contract/gate.js';
 import { rules } from '../../common/contract/gate.js';
 import type { JsonSchema, RouteSchema, Routes } from './route.js';
+import { wrapping } from './route.js';
 
 /** A route as whoever reads about it sees it. */
 export interface DescribedRoute {
@@ -13,13 +14,10 @@ export interface DescribedRoute {
 
 /** Hands routes on, and notes those that are to be shown. */
 export function noting(routes: Routes, shown: DescribedRoute[]): Routes {
-  return {
-    add(method, path, rule, schema, handler) {
-      routes.add(method, path, rule, schema, handler);
-      if (schema.hide !== true) shown.push({ method, path: path.replace(/:(\w+)/g, '{$1}'), rule, schema });
-      return this;
-    },
-  };
+  return wrapping(routes, (handler, schema, { method, path, rule }) => {
+    if (schema.hide !== true) shown.push({ method, path: path.replace(/:(\w+)/g, '{$1}'), rule, schema });
+    return handler;
+  });
 }
 
 /** What a route is about: the first part of its path that says it. */

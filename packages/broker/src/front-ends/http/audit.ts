@@ -5,8 +5,7 @@ import { Refused } from '../shared/error-mapping.js';
 import type { Answer } from './answer.js';
 import { callerOfRequest } from './call.js';
 import type { JsonSchema } from './route.js';
-
-const readMethods = ['GET', 'HEAD', 'OPTIONS'];
+import { readMethods } from './route.js';
 
 /** Records the outcome of a request, whether or not its client still waits. Reading and publishing are no changes. */
 export function auditRequest(audit: Audit, request: FastifyRequest, { status, code, error, audited }: Answer): void {

@@ -2,17 +2,12 @@ import type { TopicName } from '@daybook/proto';
 import type { FastifyInstance, FastifyReply } from 'fastify';
 import type { Rule } from '../../common/contract/gate.js';
 import { Refused } from '../shared/error-mapping.js';
-import { type Answer, Unreadable } from './answer.js';
+import { type Answer, emptyAnswer, isAnswer, jsonAnswer, noContent, textAnswer, Unreadable } from './answer.js';
 import { Call } from './call.js';
 
 declare module 'fastify' {
-  interface FastifyContextConfig {
+  interface FastifyContextConfig extends Partial<RouteSchema> {
     rule?: Rule;
-    isLookup?: boolean | undefined;
-    isClientUse?: boolean | undefined;
-    isReader?: boolean | undefined;
-    isRead?: boolean | undefined;
-    bodyBytesMax?: number | undefined;
   }
 }
 
@@ -70,14 +65,15 @@ export interface RouteSchema {
   readonly response: Readonly<Record<number, JsonSchema>>;
 }
 
-export type Handler = (call: Call) => Answer | Promise<Answer>;
+/** Returns or resolves with what the route tells, which is sent as its `response` describes it, or with a whole {@link Answer}. */
+export type Handler = (call: Call) => unknown;
 
 export interface Routes {
   /** `method` may be `*` for any. GET answers HEAD, too. The rule says who may call it (cluster/auth/rules.ts). */
   add(method: string, path: string, rule: Rule, schema: RouteSchema, handler: Handler): this;
 }
 
-const readMethods = ['GET', 'HEAD', 'OPTIONS'];
+export const readMethods: readonly string[] = ['GET', 'HEAD', 'OPTIONS'];
 const everyMethod = [...readMethods, 'PUT', 'POST', 'DELETE', 'PATCH'];
 
 /** For a change that cannot check `If-Match`, and so must not be made as if it had. */
@@ -94,23 +90,23 @@ export function routesOf(app: FastifyInstance, send: (reply: FastifyReply, answe
         method: method === '*' ? everyMethod : method === 'GET' ? ['GET', 'HEAD'] : method,
         url: path,
         schema,
-        config: {
-          rule,
-          isLookup: schema.isLookup,
-          isClientUse: schema.isClientUse ?? schema.isLookup,
-          isReader: schema.isReader,
-          isRead: schema.isRead,
-          bodyBytesMax: schema.bodyBytesMax,
-        },
+        config: { ...schema, rule },
         preValidation(request, _reply, next) {
           if (!schema.isConditional && !schema.isRead && !readMethods.includes(request.method)) refuseCondition(request);
           next();
         },
-        handler: async (request, reply) => send(reply, await handler(new Call(request))),
+        handler: async (request, reply) => send(reply, answerTo(await handler(new Call(request)), schema)),
       });
       return this;
     },
   };
+}
+
+function answerTo(result: unknown, { response }: RouteSchema): Answer {
+  if (isAnswer(result)) return result;
+  const told = response[200] ?? done;
+  if (told === done || result === undefined) return 204 in response ? noContent : emptyAnswer;
+  return told === plainText ? textAnswer(200, String(result)) : jsonAnswer(result);
 }
 
 /** Returns routes that pass each handler through `wrap` before they add it. */

@@ -17,7 +17,7 @@ import { closedEvent, eventHeaders, isEventSource, retryField } from '../shared/
 import { clientHeaders, clientOf } from '../shared/forward.js';
 import { parseQuery, parseRequestTarget } from '../shared/request-target.js';
 import { admit } from './admit.js';
-import { type Answer, forUserAgent, reasonAnswer, textAnswer, Unreadable } from './answer.js';
+import { type Answer, answerWith, forUserAgent, reasonAnswer, textAnswer, Unreadable } from './answer.js';
 import { auditRequest } from './audit.js';
 import { callerOfRequest, routedUrl } from './call.js';
 import { jsonBodyText, parseJsonBody, unquoteScalars } from './json-body.js';
@@ -208,15 +208,11 @@ function refusalOf({ method, headers, originalUrl }: FastifyRequest, options: Ht
 /** The answer to a browser that asks whether a page may send what it wants to send; undefined when it is no such question. */
 function preflightAnswer(method: string, headers: IncomingHttpHeaders): Answer | undefined {
   if (method !== 'OPTIONS' || headers['access-control-request-method'] === undefined) return undefined;
-  return {
-    status: 204,
-    headers: {
-      'access-control-allow-methods': 'GET, HEAD, PUT, POST, DELETE',
-      'access-control-allow-headers': String(headers['access-control-request-headers'] ?? ''),
-      'access-control-max-age': '600',
-    },
-    body: undefined,
-  };
+  return answerWith(204, {
+    'access-control-allow-methods': 'GET, HEAD, PUT, POST, DELETE',
+    'access-control-allow-headers': String(headers['access-control-request-headers'] ?? ''),
+    'access-control-max-age': '600',
+  });
 }
 
 function noRoute(app: FastifyInstance, { method, originalUrl }: FastifyRequest): Answer {
@@ -227,7 +223,7 @@ function noRoute(app: FastifyInstance, { method, originalUrl }: FastifyRequest):
   const allowed = ['DELETE', 'GET', 'POST', 'PUT', 'HEAD'].filter((each) => app.findRoute({ method: each, url: originalUrl }) !== null);
   if (allowed.length === 0) return reasonAnswer(404, 'Not Found: there is nothing at this path');
   const allow = [...allowed, 'OPTIONS'].join(', ');
-  if (method === 'OPTIONS') return { status: 200, headers: { allow }, body: '' };
+  if (method === 'OPTIONS') return answerWith(200, { allow }, '');
   const refusal = reasonAnswer(405, `Method Not Allowed: this path takes ${allow}`);
   return { ...refusal, headers: { ...refusal.headers, allow } };
 }
@@ -276,7 +272,7 @@ function send(reply: FastifyReply, answer: Answer, { access, memory, gate }: Htt
 function forEventSource(answer: Answer, request: IncomingMessage): Answer {
   const isPassing = answer.status >= 500 || (answer.status === 429 && request.headers['last-event-id'] !== undefined);
   if (!isPassing || !isEventSource(request)) return answer;
-  return { status: 200, headers: eventHeaders, body: retryField + closedEvent(answer.error?.message ?? 'see the log of the broker') };
+  return answerWith(200, eventHeaders, retryField + closedEvent(answer.error?.message ?? 'see the log of the broker'));
 }
 
 /** Bytes that are no HTTP request. */

@@ -7,7 +7,7 @@ import { administeredTenants } from '../../../cluster/auth/administered.js';
 import { passes } from '../../../cluster/auth/passes.js';
 import type { Identity, Rule } from '../../../common/contract/gate.js';
 import { Refused } from '../../shared/error-mapping.js';
-import { type Answer, jsonAnswer } from '../answer.js';
+import { type Answer, answerWith } from '../answer.js';
 import type { Call } from '../call.js';
 import { object, type Routes, tells, text } from '../route.js';
 import type { RouteContext } from './base/route-context.js';
@@ -68,13 +68,13 @@ export function addConsoleRoutes(routes: Routes, { broker, isConsoleReadOnly = f
       const { clusterName, version, brokerId } = broker;
       const tenants = await administeredTenants(broker, call.identity as Identity);
       const access = { role: call.caller.role, isSuperuser: tenants === 'all', tenants: tenants === 'all' ? [] : tenants };
-      return jsonAnswer({ clusterName, version, brokerId, isReadOnly: isConsoleReadOnly, access });
+      return { clusterName, version, brokerId, isReadOnly: isConsoleReadOnly, access };
     })
     .add('GET', '/console/rights/:domain/:tenant/:namespace/:topic', 'known', rights, async (call) => {
       const topic = call.topic(call.parameter('domain'));
       const target = { tenant: topic.tenant, namespaceName: topic.namespaceName, topic };
       const may = (rule: Rule): Promise<boolean> => passes(broker.gate, rule, call.identity as Identity, target);
-      return jsonAnswer({ mayProduce: await may('producer'), mayConsume: await may('consumer'), isAdmin: await may('topic admin') });
+      return { mayProduce: await may('producer'), mayConsume: await may('consumer'), isAdmin: await may('topic admin') };
     });
 }
 
@@ -100,7 +100,7 @@ async function fileOf(name: string, bytes: Buffer): Promise<File> {
     vary: 'accept-encoding',
   };
   return {
-    plain: { status: 200, headers, body: bytes },
-    compressed: { status: 200, headers: { ...headers, 'content-encoding': 'gzip' }, body: await promisify(gzip)(bytes) },
+    plain: answerWith(200, headers, bytes),
+    compressed: answerWith(200, { ...headers, 'content-encoding': 'gzip' }, await promisify(gzip)(bytes)),
   };
 }

@@ -1,6 +1,5 @@
 import { isIssuerName, issuerPem, issuersMax } from '../../../../cluster/auth/tenant-issuers.js';
 import { Refused } from '../../../shared/error-mapping.js';
-import { jsonAnswer, noContent } from '../../answer.js';
 import { does, type JsonSchema, type Routes, tells, text } from '../../route.js';
 import type { RouteContext } from '../base/route-context.js';
 
@@ -20,7 +19,7 @@ export function addIssuerRoutes(routes: Routes, { broker: { directory, revocatio
     .add('GET', root, 'tenant admin', listing, async (call) => {
       const tenant = await directory.tenant(call.tenant());
       if (tenant === undefined) throw new Refused(404, 'Tenant does not exist');
-      return jsonAnswer(tenant.issuers ?? {});
+      return tenant.issuers ?? {};
     })
     .add('PUT', `${root}/:issuer`, 'tenant admin', does('Adds an issuer of user tokens to a tenant', { body: keySchema }), async (call) => {
       const name = call.parameter('issuer');
@@ -32,7 +31,6 @@ export function addIssuerRoutes(routes: Routes, { broker: { directory, revocatio
         if (Object.keys(all).length > issuersMax) throw new Refused(412, `A tenant may have at most ${issuersMax} issuers`);
         return all;
       });
-      return noContent;
     })
     .add('DELETE', `${root}/:issuer`, 'tenant admin', does('Removes an issuer, and disconnects the users of its tokens'), async (call) => {
       const name = call.parameter('issuer');
@@ -41,7 +39,6 @@ export function addIssuerRoutes(routes: Routes, { broker: { directory, revocatio
         return Object.fromEntries(Object.entries(issuers).filter(([other]) => other !== name));
       });
       await revocationCopies.update(call.tenant());
-      return noContent;
     });
 }
 

@@ -139,7 +139,6 @@ function addBulkRoutes(routes: Routes, broker: RouteContext['broker']): void {
           target: { path, topic: name.full, grantee: role, permissions: actions?.join() },
         });
       }
-      return noContent;
     });
   }
 }

@@ -1,6 +1,5 @@
 import { revocationShardOf } from '../../../../common/contract/users.js';
 import { Refused } from '../../../shared/error-mapping.js';
-import { type Answer, jsonAnswer, noContent } from '../../answer.js';
 import type { Call } from '../../call.js';
 import { does, type Routes, tells, text } from '../../route.js';
 import type { RouteContext } from '../base/route-context.js';
@@ -21,12 +20,11 @@ export function addRevokedUserRoutes(routes: Routes, { broker }: RouteContext): 
     await requireTenant(call);
     return user;
   };
-  const set = async (call: Call): Promise<Answer> => {
+  const set = async (call: Call): Promise<void> => {
     await gate.revokedUsers.set(call.tenant(), await userOf(call), call.method === 'PUT');
     await broker.revocationCopies.update(call.tenant());
-    return noContent;
   };
-  const setTopic = async (call: Call): Promise<Answer> => {
+  const setTopic = async (call: Call): Promise<void> => {
     const [user, topic] = [await userOf(call), call.topic()];
     const refusal = broker.features.refusal('revokedTopics');
     if (refusal !== undefined) throw refusal;
@@ -34,18 +32,17 @@ export function addRevokedUserRoutes(routes: Routes, { broker }: RouteContext): 
     if (call.method === 'PUT' && (await directory.namespace(topic.namespaceName)) === undefined) throw new Refused(404, 'Namespace does not exist');
     await gate.revokedUsers.setTopic(topic, user, call.method === 'PUT');
     await broker.revocationCopies.update(revocationShardOf(topic.tenant, user));
-    return noContent;
   };
   const [names, oneTopic] = [{ type: 'array', items: text } as const, `${root}/:user/topics/:namespace/:topic`];
   routes
     .add('GET', root, 'tenant admin', tells("Lists a tenant's revoked users", names), async (call) => {
       await requireTenant(call);
-      return jsonAnswer(await gate.revokedUsers.list(call.tenant()));
+      return gate.revokedUsers.list(call.tenant());
     })
     .add('PUT', `${root}/:user`, 'tenant admin', does("Disconnects a user, and refuses all its tokens for the tenant's topics"), set)
     .add('DELETE', `${root}/:user`, 'tenant admin', does('Lifts the revocation of a user'), set)
     .add('GET', `${root}/:user/topics`, 'tenant admin', tells('Lists the topics that are revoked for a user', names), async (call) =>
-      jsonAnswer(await gate.revokedUsers.listTopics(call.tenant(), await userOf(call))),
+      gate.revokedUsers.listTopics(call.tenant(), await userOf(call)),
     )
     .add('PUT', oneTopic, 'tenant admin', does("Ends a user's sessions on one topic, and refuses all its tokens for that topic"), setTopic)
     .add('DELETE', oneTopic, 'tenant admin', does('Lifts the revocation of a topic for a user'), setTopic);

@@ -1,5 +1,4 @@
 import { Refused } from '../../../shared/error-mapping.js';
-import { jsonAnswer, noContent } from '../../answer.js';
 import { does, type JsonSchema, object, type Routes, tells, text } from '../../route.js';
 import type { RouteContext } from '../base/route-context.js';
 
@@ -25,11 +24,11 @@ export function addTokenRoutes(routes: Routes, { broker: { gate, revocationCopie
       tells('Returns the OpenID Connect issuer, client id and scopes for signing in', signInSchema),
       () => {
         if (gate.signIn === undefined) throw new Refused(404, 'Sign-in is disabled: the broker has no openIDClientId');
-        return jsonAnswer(gate.signIn);
+        return gate.signIn;
       },
     )
-    .add('GET', root, 'superuser', tells('Lists revoked token ids with their expiry, in Unix seconds', object('seconds by id')), async () =>
-      jsonAnswer(await gate.revokedTokens.list()),
+    .add('GET', root, 'superuser', tells('Lists revoked token ids with their expiry, in Unix seconds', object('seconds by id')), () =>
+      gate.revokedTokens.list(),
     )
     .add(
       'PUT',
@@ -45,7 +44,6 @@ export function addTokenRoutes(routes: Routes, { broker: { gate, revocationCopie
         if (!Number.isSafeInteger(expiresAtS) || expiresAtS < 0) throw new Refused(400, 'expires must be a whole number of seconds since 1970');
         await gate.revokedTokens.add(id, expiresAtS);
         await revocationCopies.update();
-        return noContent;
       },
     );
 }

@@ -1,5 +1,4 @@
 import type { Deletion } from '../../../../common/contract/admin.js';
-import { jsonAnswer } from '../../answer.js';
 import type { Call } from '../../call.js';
 import { flag, type JsonSchema, query, type RouteSchema, type Routes, tells, text } from '../../route.js';
 import type { RouteContext } from './route-context.js';
@@ -19,13 +18,13 @@ export function addIncarnationRoutes(routes: Routes, context: RouteContext): voi
   const schemaFor = (kind: string): RouteSchema =>
     tells(`Returns the id that tells a ${kind} from a later one of the same name`, query({ incarnation: text }));
   routes
-    .add('GET', '/admin/v2/namespaces/:tenant/:namespace/incarnation', 'tenant admin', schemaFor('namespace'), async (call) =>
-      jsonAnswer({ incarnation: await admin.namespaceTag(call.namespaceName()) }),
-    )
-    .add('GET', `${topic}/incarnation`, 'topic user', schemaFor('topic'), async (call) =>
-      jsonAnswer({ incarnation: await admin.topicTag(call.topic(), undefined) }),
-    )
-    .add('GET', `${topic}/subscription/:subscription/incarnation`, 'consumer', schemaFor('subscription'), async (call) =>
-      jsonAnswer({ incarnation: await admin.topicTag(call.topic(), call.subscription(), call) }),
-    );
+    .add('GET', '/admin/v2/namespaces/:tenant/:namespace/incarnation', 'tenant admin', schemaFor('namespace'), async (call) => ({
+      incarnation: await admin.namespaceTag(call.namespaceName()),
+    }))
+    .add('GET', `${topic}/incarnation`, 'topic user', schemaFor('topic'), async (call) => ({
+      incarnation: await admin.topicTag(call.topic(), undefined),
+    }))
+    .add('GET', `${topic}/subscription/:subscription/incarnation`, 'consumer', schemaFor('subscription'), async (call) => ({
+      incarnation: await admin.topicTag(call.topic(), call.subscription(), call),
+    }));
 }

@@ -15,7 +15,7 @@ import type { EventService } from '../../../shared/event-request.js';
 import { type Forwarder, onceMoreWithoutOwner } from '../../../shared/forward.js';
 import { atOwner } from '../../../shared/locate-topic.js';
 import { findPartitioned } from '../../../shared/scalable-for-client.js';
-import { type Answer, jsonAnswer, noContent } from '../../answer.js';
+import { type Answer, answerWith } from '../../answer.js';
 import type { Call } from '../../call.js';
 import type { MessagePublisher } from '../../message-publisher.js';
 import { type Routes, wrapping } from '../../route.js';
@@ -50,9 +50,14 @@ export function forwardingToOwners(routes: Routes, context: RouteContext): Route
     return (call) =>
       onceMoreWithoutOwner(async () => {
         const done = await atOwner({ ...context, topic: ownerOf(call), patienceMs, passes: isChangingHands }, async () => handler(call));
-        return done.kind === 'here' ? done.result : await context.forwarder.rest(call, done.brokerId);
+        return done.kind === 'here' ? done.result : await forwardTo(context, call, done.brokerId);
       });
   });
+}
+
+export async function forwardTo({ forwarder }: RouteContext, call: Call, brokerId: string): Promise<Answer> {
+  const { status, headers, body } = await forwarder.rest(call, brokerId);
+  return answerWith(status, headers, body);
 }
 
 /** Loads a plain topic or a partition at its owner. A partitioned topic is refused with status 405. */
@@ -64,9 +69,8 @@ export async function singleTopic(context: RouteContext, call: Call, name: Topic
 }
 
 /** Applies an action to the call's topic, whatever its shape. */
-export async function applyTo(context: RouteContext, call: Call, action: Action): Promise<Answer> {
+export async function applyTo(context: RouteContext, call: Call, action: Action): Promise<void> {
   await context.broker.admin.apply(call.topic(), action, call);
-  return noContent;
 }
 
 /** The partitions or segments of a topic; none for a plain topic. */
@@ -116,12 +120,12 @@ export async function askPartitions<N extends keyof TopicCalls>(
 export function mergedAnswer<T>(
   results: readonly PartitionResult<T>[],
   shown: (result: T) => unknown,
-  answerOf: (value: unknown) => Answer = jsonAnswer,
-): Answer {
+  answerOf?: (value: unknown) => Answer,
+): unknown {
   const values = results.map(({ result }) => shown(result));
-  if (values.every((value) => isDeepStrictEqual(value, values[0]))) return answerOf(values[0]);
-  if (values.every(Array.isArray)) return jsonAnswer([...new Set(values.flat())]);
-  return jsonAnswer({ partitions: Object.fromEntries(results.map(({ partition }, at) => [partition.full, values[at] ?? null])) });
+  if (values.every((value) => isDeepStrictEqual(value, values[0]))) return answerOf === undefined ? values[0] : answerOf(values[0]);
+  if (values.every(Array.isArray)) return [...new Set(values.flat())];
+  return { partitions: Object.fromEntries(results.map(({ partition }, at) => [partition.full, values[at] ?? null])) };
 }
 
 /** Asks every live broker for a report. `silent` names the other brokers that have refused, or have not responded in time. */

@@ -1,4 +1,4 @@
-import { type Answer, jsonAnswer, noContent, Unreadable } from '../../answer.js';
+import { Unreadable } from '../../answer.js';
 import type { Call } from '../../call.js';
 import { atOwner, does, type JsonSchema, query, type Routes, tells, text } from '../../route.js';
 import { partitionsOf, type RouteContext, singleTopic } from './route-context.js';
@@ -17,7 +17,7 @@ export function addTopicProperties(routes: Routes, context: RouteContext): void 
     .add('GET', path, 'topic user', tells("Returns a topic's properties", propertiesSchema, atOwner), async (call) => {
       const name = call.topic();
       const whole = (await partitionsOf(context, name)).length > 0 ? await context.broker.partitionedTopics.find(name) : undefined;
-      return jsonAnswer(Object.fromEntries((whole ?? (await singleTopic(context, call))).properties));
+      return Object.fromEntries((whole ?? (await singleTopic(context, call))).properties);
     })
     .add('PUT', path, 'topic admin', does('Adds or updates topic properties', { ...atOwner, body: propertiesSchema }), (call) => {
       const given = propertiesOf(call);
@@ -33,19 +33,15 @@ export function addTopicProperties(routes: Routes, context: RouteContext): void 
 }
 
 /** Those of a partitioned topic are its own, and not its partitions'. */
-async function change(context: RouteContext, call: Call, act: (properties: Map<string, string>) => void): Promise<Answer> {
+async function change(context: RouteContext, call: Call, act: (properties: Map<string, string>) => void): Promise<void> {
   const name = call.topic();
-  if ((await partitionsOf(context, name)).length > 0) {
-    await context.broker.partitionedTopics.setProperties(name, act);
-    return noContent;
-  }
+  if ((await partitionsOf(context, name)).length > 0) return context.broker.partitionedTopics.setProperties(name, act);
   const topic = await singleTopic(context, call);
   const changed = new Map(topic.properties);
   act(changed);
   if (changed.size !== topic.properties.size || [...changed].some(([key, value]) => topic.properties.get(key) !== value)) {
     await topic.setProperties(act, call.caller);
   }
-  return noContent;
 }
 
 export function propertiesOf(call: Call): ReadonlyMap<string, string> {

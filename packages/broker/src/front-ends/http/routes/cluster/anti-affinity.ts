@@ -1,5 +1,4 @@
 import { Refused } from '../../../shared/error-mapping.js';
-import { jsonAnswer, noContent } from '../../answer.js';
 import type { Call } from '../../call.js';
 import { doesIfMatch, type JsonSchema, names, type Routes, tells, text } from '../../route.js';
 import type { RouteContext } from '../base/route-context.js';
@@ -18,7 +17,7 @@ export function addAntiAffinity(routes: Routes, context: RouteContext): void {
       throw new Refused(412, `Cluster ${call.parameter('cluster')} does not exist.`);
     }
     const found = [...((await directory.antiAffinityGroups()).get(call.parameter('group'))?.keys() ?? [])];
-    return jsonAnswer(found.filter((name) => tenant === undefined || name.startsWith(`${tenant}/`)));
+    return found.filter((name) => tenant === undefined || name.startsWith(`${tenant}/`));
   };
   // pulsar-admin calls the tenant a property.
   const querystring = { type: 'object', properties: { tenant: text, property: text } };
@@ -32,7 +31,6 @@ export function addAntiAffinity(routes: Routes, context: RouteContext): void {
         const name = call.json<string>() ?? undefined;
         if (name === undefined) throw new Refused(412, "antiAffinityGroup can't be empty");
         await changeNamespacePolicies(context, call, (before) => ({ ...before, [field]: name }));
-        return noContent;
       },
     )
     .add(

@@ -5,9 +5,10 @@ import { backupErrors } from '../../../../common/contract/backups.js';
 import type { Rule } from '../../../../common/contract/gate.js';
 import { withReadMemory } from '../../../../common/memory/message-memory.js';
 import { recordName } from '../../../../features/subscriptions/books/stored-attempts.js';
-import { type Answer, jsonAnswer, noContent } from '../../answer.js';
+import { answerWith } from '../../answer.js';
 import type { Call } from '../../call.js';
-import { atOwner, type RouteSchema, type Routes } from '../../route.js';
+import type { Handler } from '../../route.js';
+import { atOwner, done, type RouteSchema, type Routes } from '../../route.js';
 import type { RouteContext } from '../base/route-context.js';
 
 const root = '/admin/v2/backup';
@@ -85,44 +86,38 @@ function checkSizes(entries: Buffer[], call: Call, { messageBytesMax }: RouteCon
   return entries;
 }
 
-function answerOf(result: unknown): Answer {
-  if (Buffer.isBuffer(result)) return { status: 200, headers: { 'content-type': 'application/octet-stream' }, body: result };
-  return result === undefined ? noContent : jsonAnswer(result);
-}
-
 /** The protocol of `daybook backup`, `restore`, `export`, `import` and `migrate`. It is not part of the public REST API. */
 export function addBackupRoutes(routes: Routes, context: RouteContext): void {
   const { broker } = context;
-  const add = (method: string, path: string, rule: Rule, act: (call: Call) => Promise<Answer>, place: Pick<RouteSchema, 'ownerOf'> = {}): void => {
+  const add = (method: string, path: string, rule: Rule, act: Handler, place: Pick<RouteSchema, 'ownerOf'> = {}): void => {
     const bodyBytesMax = rule === 'superuser' ? stateBytesMax : entriesBytesMax;
-    routes.add(method, `${root}/${path}`, rule, { summary: 'Backup protocol', hide: true, response: {}, bodyBytesMax, ...place }, act);
+    const schema = { summary: 'Backup protocol', hide: true, response: { 200: {}, 204: done }, bodyBytesMax, ...place };
+    routes.add(method, `${root}/${path}`, rule, schema, act);
   };
   const addOfTopic = (method: string, path: string, rule: Rule, act: (name: TopicName, call: Call) => Promise<unknown>): void =>
-    add(method, `persistent/:tenant/:namespace/:topic/${path}`, rule, async (call) => answerOf(await act(call.topic(), call)), atOwner);
+    add(method, `persistent/:tenant/:namespace/:topic/${path}`, rule, (call) => act(call.topic(), call), atOwner);
   const id = (call: Call): string => checked('id', call.parameter('id'));
   const { backups } = broker;
 
-  add('GET', 'definitions', 'superuser', () => backups.definitions().then(answerOf));
+  add('GET', 'definitions', 'superuser', () => backups.definitions());
   add('GET', 'target', 'superuser', async () => {
     // One broker's address stands for the cluster only if there is no other.
     const [only, ...others] = await broker.liveBrokers();
     const urls = only === undefined || others.length > 0 ? undefined : (await broker.binaryAddressesOf(only))?.own;
-    return answerOf({ clusterId: await backups.history.clusterId(), clusterName: broker.clusterName, urls });
+    return { clusterId: await backups.history.clusterId(), clusterName: broker.clusterName, urls };
   });
-  add('PUT', 'completed', 'superuser', (call) => backups.history.record(bodyOf('completed', call)).then(answerOf));
-  add('PUT', 'restore/:id', 'superuser', (call) => backups.beginRestore(id(call), bodyOf('definitions', call)).then(answerOf));
-  add('DELETE', 'restore', 'superuser', () => backups.finishRestore().then(answerOf));
-  add('PUT', 'ledger-ids', 'superuser', (call) => backups.skipLedgerIds(bodyOf('ledgerId', call)).then(answerOf));
-  add('GET', 'migrations/:id', 'superuser', (call) => backups.migrations.read(id(call)).then(answerOf));
+  add('PUT', 'completed', 'superuser', (call) => backups.history.record(bodyOf('completed', call)));
+  add('PUT', 'restore/:id', 'superuser', (call) => backups.beginRestore(id(call), bodyOf('definitions', call)));
+  add('DELETE', 'restore', 'superuser', () => backups.finishRestore());
+  add('PUT', 'ledger-ids', 'superuser', (call) => backups.skipLedgerIds(bodyOf('ledgerId', call)));
+  add('GET', 'migrations/:id', 'superuser', (call) => backups.migrations.read(id(call)));
   add('PUT', 'migrations/:id/:key', 'superuser', (call) =>
-    backups.migrations.replace(id(call), checked('id', call.parameter('key')), bodyOf('change', call)).then(answerOf),
+    backups.migrations.replace(id(call), checked('id', call.parameter('key')), bodyOf('change', call)),
   );
   add('PUT', 'namespaces/:tenant/:namespace/cut-over', 'superuser', (call) =>
-    backups.migrations.setCuttingOver(call.namespaceName(), bodyOf('flag', call)).then(answerOf),
+    backups.migrations.setCuttingOver(call.namespaceName(), bodyOf('flag', call)),
   );
-  add('PUT', 'persistent/:tenant/:namespace/:topic/schema', 'superuser', (call) =>
-    broker.schemas.adopt(call.topic(), bodyOf('schema', call)).then(answerOf),
-  );
+  add('PUT', 'persistent/:tenant/:namespace/:topic/schema', 'superuser', (call) => broker.schemas.adopt(call.topic(), bodyOf('schema', call)));
   addOfTopic('DELETE', 'empty', 'superuser', (name) => backups.deleteEmpty(name));
   addOfTopic('PUT', 'restore/:id/start', 'superuser', (name, call) => backups.beginTopicRestore(name, id(call), bodyOf('topic', call)));
   addOfTopic('PUT', 'restore/:id/entries', 'superuser', (name, call) => {
@@ -141,9 +136,10 @@ export function addBackupRoutes(routes: Routes, context: RouteContext): void {
   addOfTopic('DELETE', 'holds/:id', 'topic admin', (name, call) => backups.release(name, id(call)));
   addOfTopic('GET', 'start', 'topic admin', (name) => backups.start(name));
   addOfTopic('GET', 'end', 'topic admin', (name) => backups.end(name));
-  addOfTopic('GET', 'entries', 'topic admin', (name, call) =>
-    withReadMemory(context.broker.memory, name.tenant, () => backups.read(name, checked('range', call.query)).then(encodePage)),
-  );
+  addOfTopic('GET', 'entries', 'topic admin', async (name, call) => {
+    const page = await withReadMemory(broker.memory, name.tenant, () => backups.read(name, checked('range', call.query)).then(encodePage));
+    return answerWith(200, { 'content-type': 'application/octet-stream' }, page);
+  });
 
   addOfTopic('GET', 'load', 'topic admin', (name) => backups.loadStatus(name));
   addOfTopic('DELETE', 'load', 'topic admin', (name) => backups.cancelLoad(name));

@@ -3,7 +3,6 @@ import { rebalanceRateDefault } from '@daybook/metadata/internal';
 import { type BookieId, bookieId } from '@daybook/proto';
 import type { BookieOperations, Erasure } from '../../../../common/contract/bookie-operations.js';
 import { Refused } from '../../../shared/error-mapping.js';
-import { jsonAnswer, noContent } from '../../answer.js';
 import type { Call } from '../../call.js';
 import { isJsonObject } from '../../json-body.js';
 import { does, type JsonSchema, object, type Routes, tells, text } from '../../route.js';
@@ -28,20 +27,19 @@ export function addBookieRoutes(routes: Routes, { broker }: RouteContext): void 
     if (group === undefined || group.trim() === '') throw new Refused(412, "Bookie 'group' parameters is missing");
     const rack = rackOf(call);
     await racks.update((all) => withBookieRack(all, group, id, rack));
-    return noContent;
   };
   addOperations(routes, broker.bookieOperations);
   addErasure(routes, broker.erasure);
   routes
+    .add('GET', `${root}/members`, 'superuser', tells('Lists all bookies with their states', { type: 'array', items: object('a bookie') }), () =>
+      broker.bookieMembers(),
+    )
     .add(
       'GET',
-      `${root}/members`,
+      `${root}/rebalance`,
       'superuser',
-      tells('Lists all bookies with their states', { type: 'array', items: object('a bookie') }),
-      async () => jsonAnswer(await broker.bookieMembers()),
-    )
-    .add('GET', `${root}/rebalance`, 'superuser', tells('Returns the progress of the bookie rebalance', object('state')), async () =>
-      jsonAnswer((await broker.rebalancing.read()) ?? { state: 'none' }),
+      tells('Returns the progress of the bookie rebalance', object('state')),
+      async () => (await broker.rebalancing.read()) ?? { state: 'none' },
     )
     .add(
       'PUT',
@@ -50,23 +48,15 @@ export function addBookieRoutes(routes: Routes, { broker }: RouteContext): void 
       does('Starts a rebalance, which moves old ledgers to bookies with less data', {
         querystring: { type: 'object', properties: { bytesPerSecond: { type: 'string', description: 'a whole number of at least 1000' } } },
       }),
-      async (call) => {
-        await broker.bookieOperations.rebalance(rateOf(call));
-        return noContent;
-      },
+      (call) => broker.bookieOperations.rebalance(rateOf(call)),
     )
-    .add('DELETE', `${root}/rebalance`, 'superuser', does('Stops the bookie rebalance'), async () => {
-      await broker.rebalancing.stop();
-      return noContent;
-    })
-    .add('GET', `${root}/all`, 'superuser', tells('Lists the available bookies', object('bookies')), () =>
-      jsonAnswer({ bookies: bookies.list().map((bookie) => ({ bookieId: bookie.bookieId })) }),
-    )
-    .add('GET', `${root}/racks-info`, 'superuser', tells('Returns the rack placement of all bookies, by group', object('groups')), async () =>
-      jsonAnswer(await racks.read()),
-    )
+    .add('DELETE', `${root}/rebalance`, 'superuser', does('Stops the bookie rebalance'), () => broker.rebalancing.stop())
+    .add('GET', `${root}/all`, 'superuser', tells('Lists the available bookies', object('bookies')), () => ({
+      bookies: bookies.list().map((bookie) => ({ bookieId: bookie.bookieId })),
+    }))
+    .add('GET', `${root}/racks-info`, 'superuser', tells('Returns the rack placement of all bookies, by group', object('groups')), () => racks.read())
     .add('GET', `${root}/racks-info/:bookie`, 'superuser', tells("Returns a bookie's rack placement", bookieInfo), async (call) =>
-      jsonAnswer(existing(await racks.read(), bookieOf(call))),
+      existing(await racks.read(), bookieOf(call)),
     )
     .add('DELETE', `${root}/racks-info/:bookie`, 'superuser', does("Removes a bookie's rack placement"), async (call) => {
       const id = bookieOf(call);
@@ -74,7 +64,6 @@ export function addBookieRoutes(routes: Routes, { broker }: RouteContext): void 
         existing(all, id);
         return withoutBookieRack(all, id);
       });
-      return noContent;
     })
     .add('POST', `${root}/racks-info/:bookie`, 'superuser', setRack, set)
     .add('PUT', `${root}/racks-info/:bookie`, 'superuser', setRack, set);
@@ -84,25 +73,22 @@ function addOperations(routes: Routes, operations: BookieOperations): void {
   const path = `${root}/decommission/:bookie`;
   const report = tells("Returns each bookie's data, and the progress of decommissions, repair and rebalance", object('bookies, survey, rebalance'));
   routes
-    .add('GET', `${root}/storage`, 'superuser', report, async () => jsonAnswer(await operations.report(answerWaitMs)))
-    .add('PUT', path, 'superuser', does("Starts moving a bookie's replicas to other bookies, if there are enough"), async (call) => {
-      await operations.decommission(bookieOf(call));
-      return noContent;
-    })
-    .add('DELETE', `${root}/members/:bookie`, 'superuser', does('Removes a stopped bookie that has left: deletes its cookie'), async (call) => {
-      await operations.remove(bookieOf(call));
-      return noContent;
-    })
-    .add('DELETE', path, 'superuser', does("Cancels a bookie's decommission; replicas that have moved stay where they are"), async (call) => {
-      await operations.cancelDecommission(bookieOf(call));
-      return noContent;
-    });
+    .add('GET', `${root}/storage`, 'superuser', report, () => operations.report(answerWaitMs))
+    .add('PUT', path, 'superuser', does("Starts moving a bookie's replicas to other bookies, if there are enough"), (call) =>
+      operations.decommission(bookieOf(call)),
+    )
+    .add('DELETE', `${root}/members/:bookie`, 'superuser', does('Removes a stopped bookie that has left: deletes its cookie'), (call) =>
+      operations.remove(bookieOf(call)),
+    )
+    .add('DELETE', path, 'superuser', does("Cancels a bookie's decommission; replicas that have moved stay where they are"), (call) =>
+      operations.cancelDecommission(bookieOf(call)),
+    );
 }
 
 function addErasure(routes: Routes, erasure: Erasure): void {
   const path = `${root}/erasure`;
   const status = object('state, startedAtMs, parts');
-  const answer = async () => jsonAnswer(await erasure.status());
+  const answer = () => erasure.status();
   routes
     .add('GET', path, 'superuser', tells('Returns which brokers, bookies and stores have confirmed the latest erasure', status), answer)
     .add(

@@ -3,10 +3,11 @@ import type { Metrics } from '@daybook/runtime';
 import type { BrokerApi } from '../../../../common/contract/broker.js';
 import { clockHeader } from '../../../shared/broker-probes.js';
 import { Refused } from '../../../shared/error-mapping.js';
-import { type Answer, emptyAnswer, jsonAnswer, noContent, notSupported, textAnswer } from '../../answer.js';
+import { type Answer, answerWith, notSupported, textAnswer } from '../../answer.js';
 import type { Call } from '../../call.js';
 import { does, done, names, notYet, object, oneOf, plainText, type RouteSchema, type Routes, tells, text } from '../../route.js';
 import type { RouteContext } from '../base/route-context.js';
+import { forwardTo } from '../base/route-context.js';
 
 const root = '/admin/v2/brokers';
 
@@ -23,7 +24,7 @@ export function addBrokerRoutes(routes: Routes, context: RouteContext): void {
     return check;
   };
   const brokersSchema = tells('Lists the active brokers', names);
-  const brokers = async () => jsonAnswer(await broker.liveBrokers());
+  const brokers = () => broker.liveBrokers();
   routes
     .add('GET', root, 'superuser', brokersSchema, brokers)
     .add(
@@ -37,42 +38,39 @@ export function addBrokerRoutes(routes: Routes, context: RouteContext): void {
         const { brokerId } = call.query;
         if (brokerId && brokerId !== broker.brokerId) return askOther(call, context, brokerId);
         await healthy();
-        return textAnswer(200, 'ok');
+        return 'ok';
       },
     )
     .add('GET', `${root}/ready`, 'anybody', tells('Checks readiness to serve', plainText), () => ready(broker))
-    .add('GET', `${root}/version`, 'known', tells("Returns the broker's version", plainText), () => textAnswer(200, broker.version))
+    .add('GET', `${root}/version`, 'known', tells("Returns the broker's version", plainText), () => broker.version)
     .add('GET', `${root}/leaderBroker`, 'superuser', tells('Returns the leader broker', object('brokerId, serviceUrl')), async () => {
       const leader = await broker.leaderBroker();
       if (leader === undefined) throw new Refused(404, "Couldn't find leader broker");
-      return jsonAnswer({ brokerId: leader, serviceUrl: `http://${leader}` });
+      return { brokerId: leader, serviceUrl: `http://${leader}` };
     })
     // They are looked at with each message: a pass over them has nothing to do.
-    .add('GET', `${root}/backlog-quota-check`, 'superuser', does('Triggers a backlog quota check'), () => noContent)
-    .add('GET', `${root}/configuration`, 'superuser', tells('Lists the dynamic settings', names), () => jsonAnswer(settings.names))
-    .add('GET', `${root}/configuration/values`, 'superuser', tells('Returns overridden settings', object('strings by name')), async () =>
-      jsonAnswer(await settings.values()),
+    .add('GET', `${root}/backlog-quota-check`, 'superuser', does('Triggers a backlog quota check'), () => {})
+    .add('GET', `${root}/configuration`, 'superuser', tells('Lists the dynamic settings', names), () => settings.names)
+    .add('GET', `${root}/configuration/values`, 'superuser', tells('Returns overridden settings', object('strings by name')), () => settings.values())
+    .add('GET', `${root}/configuration/runtime`, 'superuser', tells('Returns the current settings', object('strings by name')), async () => ({
+      ...settings.initial,
+      ...(await settings.values()),
+    }))
+    .add('POST', `${root}/configuration/:setting/:value`, 'superuser', tells('Overrides a dynamic setting on all brokers', done), (call) =>
+      settings.set(call.parameter('setting'), call.parameter('value')),
     )
-    .add('GET', `${root}/configuration/runtime`, 'superuser', tells('Returns the current settings', object('strings by name')), async () =>
-      jsonAnswer({ ...settings.initial, ...(await settings.values()) }),
+    .add('DELETE', `${root}/configuration/:setting`, 'superuser', tells('Removes the override of a dynamic setting', done), (call) =>
+      settings.unset(call.parameter('setting')),
     )
-    .add('POST', `${root}/configuration/:setting/:value`, 'superuser', tells('Overrides a dynamic setting on all brokers', done), async (call) => {
-      await settings.set(call.parameter('setting'), call.parameter('value'));
-      return emptyAnswer;
-    })
-    .add('DELETE', `${root}/configuration/:setting`, 'superuser', tells('Removes the override of a dynamic setting', done), async (call) => {
-      await settings.unset(call.parameter('setting'));
-      return emptyAnswer;
-    })
     .add('GET', `${root}/internal-configuration`, 'superuser', tells('Returns the metadata store addresses', object('addresses')), () => {
       const { metadataStoreUrl } = broker;
-      return jsonAnswer({
+      return {
         zookeeperServers: metadataStoreUrl,
         configurationStoreServers: metadataStoreUrl,
         metadataStoreUrl,
         configurationMetadataStoreUrl: metadataStoreUrl,
         ledgersRootPath: '/ledgers',
-      });
+      };
     })
     .add('GET', `${root}/:cluster`, 'superuser', brokersSchema, brokers)
     .add('GET', `${root}/:cluster/:broker/ownedNamespaces`, 'superuser', tells('Lists the bundles that a broker owns', object('by bundle')), (call) =>
@@ -86,9 +84,7 @@ export function addBrokerRoutes(routes: Routes, context: RouteContext): void {
       const answer = textAnswer(200, 'ok');
       return { ...answer, headers: { ...answer.headers, [clockHeader]: String(context.clock.wallMs()) } };
     })
-    .add('GET', '/', 'anybody', welcomeSchema, ({ headers }) =>
-      headers.accept?.includes('text/html') ? toConsole : textAnswer(200, welcome(broker.version)),
-    )
+    .add('GET', '/', 'anybody', welcomeSchema, ({ headers }) => (headers.accept?.includes('text/html') ? toConsole : welcome(broker.version)))
     .add('GET', '/readyz', 'anybody', tells('Checks readiness to serve', plainText), () => {
       if (broker.isReady && broker.isOutOfSpace) throw new Refused(503, outOfSpace(broker.bookies));
       return ready(broker);
@@ -96,29 +92,28 @@ export function addBrokerRoutes(routes: Routes, context: RouteContext): void {
 }
 
 /** The front end finishes its requests before it closes, so the response still goes out. */
-function shutDown(context: RouteContext): Answer {
+function shutDown(context: RouteContext): void {
   if (context.shutDown === undefined) throw new Refused(405, 'This broker is embedded in another program, which must stop it');
   context.shutDown();
-  return noContent;
 }
 
-async function askOther(call: Call, { broker, forwarder }: RouteContext, brokerId: string): Promise<Answer> {
-  if (!(await broker.liveBrokers()).includes(brokerId)) throw new Refused(404, `Broker id '${brokerId}' not found in available brokers.`);
-  return forwarder.rest(call, brokerId);
+async function askOther(call: Call, context: RouteContext, brokerId: string): Promise<Answer> {
+  if (!(await context.broker.liveBrokers()).includes(brokerId)) throw new Refused(404, `Broker id '${brokerId}' not found in available brokers.`);
+  return forwardTo(context, call, brokerId);
 }
 
 /** Those with topics that somebody has used since the broker started. */
-async function bundlesOf(call: Call, context: RouteContext): Promise<Answer> {
+async function bundlesOf(call: Call, context: RouteContext): Promise<object> {
   const { broker } = context;
   const brokerId = call.parameter('broker');
   if (brokerId !== broker.brokerId) return askOther(call, context, brokerId);
   const assignment = { broker_assignment: 'shared', is_controlled: false, is_active: true };
-  return jsonAnswer(Object.fromEntries(broker.topics.served().map(({ name }) => [`${name.namespaceName}/${broker.bundleOf(name)}`, assignment])));
+  return Object.fromEntries(broker.topics.served().map(({ name }) => [`${name.namespaceName}/${broker.bundleOf(name)}`, assignment]));
 }
 
 /** Browsers are led to the console. */
 const welcomeSchema: RouteSchema = { summary: 'Returns a landing page with the version and main paths', response: { 200: plainText, 302: done } };
-const toConsole: Answer = { status: 302, headers: { location: './console' }, body: '' };
+const toConsole: Answer = answerWith(302, { location: './console' }, '');
 
 /** For everybody else who asks there. */
 function welcome(version: string): string {
@@ -139,19 +134,19 @@ function outOfSpace(bookies: BookieRegistry): string {
   return `publishing is refused because too few bookies are writable (read-only: ${names}). If their disks are full, consume messages to free space`;
 }
 
-function ready({ isReady, cutOff }: BrokerApi): Answer {
+function ready({ isReady, cutOff }: BrokerApi): string {
   if (cutOff !== undefined) throw cutOff;
   if (!isReady) throw new Refused(503, 'the broker is not ready: it has no metadata session yet, or is shutting down');
-  return textAnswer(200, 'ok');
+  return 'ok';
 }
 
 export function addMetricsRoute(routes: Routes, { broker, clock }: RouteContext, metrics: Metrics | undefined): void {
+  const rule = broker.gate.protectsMetrics ? 'metrics reader' : 'anybody';
   routes.add(
     'GET',
     '/metrics',
-    broker.gate.protectsMetrics ? 'metrics reader' : 'anybody',
+    rule,
     tells('Returns Prometheus metrics', plainText),
-    async () =>
-      metrics === undefined ? emptyAnswer : { status: 200, headers: { 'content-type': metrics.contentType }, body: await metrics.text(clock) },
+    async () => metrics && answerWith(200, { 'content-type': metrics.contentType }, await metrics.text(clock)),
   );
 }

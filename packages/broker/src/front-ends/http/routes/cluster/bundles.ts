@@ -7,7 +7,6 @@ import { resultsOf } from '../../../../common/contract/calls.js';
 import type { Identity } from '../../../../common/contract/gate.js';
 import { Refused } from '../../../shared/error-mapping.js';
 import { requireSuperuser } from '../../admit.js';
-import { type Answer, jsonAnswer, noContent } from '../../answer.js';
 import type { Call } from '../../call.js';
 import { discards, does, flag, object, query, type Routes, tells, text } from '../../route.js';
 import { type RouteContext, requireNamespace } from '../base/route-context.js';
@@ -31,7 +30,6 @@ export function addBundleRoutes(routes: Routes, context: RouteContext): void {
       const subscription = kind === 'skip' && call.parameter('subscription') === '' ? undefined : call.subscription();
       const bundle = await existing(context, call, bundleIn(call));
       await context.broker.admin.changeNamespace({ kind, namespaceName: call.namespaceName(), bundle, subscription }, call);
-      return noContent;
     };
     routes
       .add('PUT', `${path}/unload`, 'tenant admin', unload, (call) => unloadAll(context, call, bundleIn(call)))
@@ -54,13 +52,13 @@ export function addBundleRoutes(routes: Routes, context: RouteContext): void {
           (name) => asked.size === 0 || asked.has(name.full) || asked.has(partitionedTopicOf(name).full),
         );
         const hashes = Object.fromEntries(names.map((name) => [name.full, topicHash(name)]));
-        return jsonAnswer({ namespace: call.namespaceName(), bundle, topicHashPositions: hashes });
+        return { namespace: call.namespaceName(), bundle, topicHashPositions: hashes };
       },
     );
 }
 
 /** Only a superuser's call changes where a bundle is served. */
-async function unloadAll(context: RouteContext, call: Call, asked: string | undefined): Promise<Answer> {
+async function unloadAll(context: RouteContext, call: Call, asked: string | undefined): Promise<void> {
   const { gate } = context.broker;
   if (call.query.destinationBroker !== undefined) await requireSuperuser(gate, call.identity);
   const bundle = await existing(context, call, asked);
@@ -78,10 +76,9 @@ async function place({ broker }: RouteContext, call: Call, bundle: string): Prom
 }
 
 /** A bundle is a part of the hash space, so there is nothing to delete; Pulsar's tools ask all the same. */
-export async function deleteBundle(call: Call, context: RouteContext): Promise<Answer> {
+export async function deleteBundle(call: Call, context: RouteContext): Promise<void> {
   const bundle = (await existing(context, call, call.parameter('policy'))) as string;
   if ((await topicsIn(context, call, bundle)).length > 0) throw new Refused(409, 'Cannot delete non empty bundle');
-  return noContent;
 }
 
 async function existing(context: RouteContext, call: Call, bundle: string | undefined): Promise<string | undefined> {
@@ -90,9 +87,8 @@ async function existing(context: RouteContext, call: Call, bundle: string | unde
   return bundle?.toLowerCase();
 }
 
-async function unloadEverywhere({ broker }: RouteContext, call: Call, part: NamespacePart): Promise<Answer> {
+async function unloadEverywhere({ broker }: RouteContext, call: Call, part: NamespacePart): Promise<void> {
   resultsOf(await broker.cluster.everywhere(call).call('unload', part));
-  return noContent;
 }
 
 async function topicsIn({ broker, clock }: RouteContext, call: Call, bundle: string): Promise<TopicName[]> {
@@ -103,7 +99,7 @@ async function topicsIn({ broker, clock }: RouteContext, call: Call, bundle: str
 }
 
 /** New topics fall into the new bundles at once; those that are loaded follow, as they are served anew. */
-async function split(call: Call, context: RouteContext): Promise<Answer> {
+async function split(call: Call, context: RouteContext): Promise<void> {
   const { directory } = context.broker;
   const namespaceName = call.namespaceName();
   const bundle = (await existing(context, call, call.parameter('bundle'))) as string;

@@ -1,7 +1,6 @@
 import type { MigrationTarget } from '../../../../common/contract/cluster-migration.js';
 import { checkClusterRecord } from '../../../../features/replication/remote/cluster-access.js';
 import { Refused } from '../../../shared/error-mapping.js';
-import { jsonAnswer, noContent } from '../../answer.js';
 import type { Call } from '../../call.js';
 import { does, flag, type JsonSchema, object, query, type Routes, tells } from '../../route.js';
 import type { RouteContext } from '../base/route-context.js';
@@ -25,7 +24,7 @@ export function addClusterMigrationRoutes(routes: Routes, { broker }: RouteConte
     .add('GET', path, 'superuser', tells("Returns this cluster's migration state", object('migrated, migratedClusterUrl')), async (call) => {
       const migration = (await isLocal(call)) ? await settings.migration() : undefined;
       if (migration === undefined) throw new Refused(404, 'The cluster has not migrated');
-      return jsonAnswer(migration);
+      return migration;
     })
     .add(
       'POST',
@@ -40,7 +39,6 @@ export function addClusterMigrationRoutes(routes: Routes, { broker }: RouteConte
         if (!isCleared && (target.brokerServiceUrl ?? target.brokerServiceUrlTls) === undefined)
           throw new Refused(400, 'A migration needs the brokerServiceUrl or brokerServiceUrlTls of the new cluster');
         await settings.setMigration(isCleared ? undefined : { migrated, migratedClusterUrl: target });
-        return noContent;
       },
     )
     .add(
@@ -53,7 +51,6 @@ export function addClusterMigrationRoutes(routes: Routes, { broker }: RouteConte
         if (migrated && (await settings.migration()) === undefined)
           throw new Refused(412, `Set the new cluster's addresses first: POST /admin/v2/clusters/${clusterName}/migrate?migrated=false`);
         await directory.updateNamespace(call.namespaceName(), (before) => ({ ...before, migrated }));
-        return noContent;
       },
     );
 }

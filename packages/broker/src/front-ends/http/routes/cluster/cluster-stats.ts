@@ -1,6 +1,5 @@
 import { columns, healthNamespace, isListed, mergePartitions } from '../../../../admin/diagnosis/topic-rows.js';
 import { topicErrors } from '../../../../common/contract/errors.js';
-import { type Answer, jsonAnswer } from '../../answer.js';
 import type { Call } from '../../call.js';
 import { flag, object, type Routes, tells, text } from '../../route.js';
 import { answerWaitMs, askBrokers, type RouteContext } from '../base/route-context.js';
@@ -36,14 +35,14 @@ export function addClusterStatsRoutes(routes: Routes, context: RouteContext): vo
     );
 }
 
-async function topicRows(context: RouteContext, call: Call, tenant: string | undefined): Promise<Answer> {
+async function topicRows(context: RouteContext, call: Call, tenant: string | undefined): Promise<object> {
   const wanted = { tenant, filter: call.query.filter ?? '' };
   const { results, silent } = await askBrokers(context, call, 'topicRows', wanted);
   const byName = new Map([...results.values()].flat().map((row) => [row[0], row]));
   for (const name of await storedTopics(context, tenant)) if (!byName.has(name) && isListed(name, wanted)) byName.set(name, [name]);
   const all = [...byName.values()].sort(([a], [b]) => (a < b ? -1 : 1));
   const rows = call.flag('mergePartitions') ? mergePartitions(all) : all;
-  return jsonAnswer({ total: rows.length, columns, rows: rows.slice(0, Math.min(Number(call.query.max ?? 20_000), rowsMax)), silent });
+  return { total: rows.length, columns, rows: rows.slice(0, Math.min(Number(call.query.max ?? 20_000), rowsMax)), silent };
 }
 
 async function clusterStats(context: RouteContext, call: Call) {
@@ -58,7 +57,7 @@ async function clusterStats(context: RouteContext, call: Call) {
     isLeader: brokerId === leader,
     namespaces: results.get(brokerId)?.filter(({ dimensions }) => dimensions.namespace !== healthNamespace(brokerId)),
   }));
-  return jsonAnswer({ clusterName: broker.clusterName, version: broker.version, atMs: clock.wallMs(), brokers, ...storage });
+  return { clusterName: broker.clusterName, version: broker.version, atMs: clock.wallMs(), brokers, ...storage };
 }
 
 async function storedTopics({ broker }: RouteContext, wanted: string | undefined): Promise<string[]> {

@@ -3,7 +3,7 @@ import { withKeptFields, withoutClusterSecrets } from '../../../../cluster/polic
 import type { NamedRecords } from '../../../../common/contract/broker.js';
 import { checkClusterRecord } from '../../../../features/replication/remote/cluster-access.js';
 import { Refused } from '../../../shared/error-mapping.js';
-import { emptyAnswer, jsonAnswer, noContent, notSupported } from '../../answer.js';
+import { notSupported } from '../../answer.js';
 import type { Call } from '../../call.js';
 import { does, done, type JsonSchema, names, notYet, object, type Routes, tells } from '../../route.js';
 import type { RouteContext } from '../base/route-context.js';
@@ -67,15 +67,18 @@ export function addClusterRoutes(routes: Routes, { broker }: RouteContext): void
   };
   routes
     .add('GET', '/admin/v2/clusters', 'known', tells('Lists the clusters', names), async () =>
-      jsonAnswer((await directory.clusters()).filter((name) => name !== 'global')),
+      (await directory.clusters()).filter((name) => name !== 'global'),
     )
-    .add('GET', '/admin/v2/clusters/:cluster', 'superuser', tells("Returns a cluster's record, without its secrets", clusterSchema), async (call) =>
-      jsonAnswer({ ...clusterDefaults, ...withoutClusterSecrets(await existing(call.parameter('cluster'))) }),
+    .add(
+      'GET',
+      '/admin/v2/clusters/:cluster',
+      'superuser',
+      tells("Returns a cluster's record, without its secrets", clusterSchema),
+      async (call) => ({ ...clusterDefaults, ...withoutClusterSecrets(await existing(call.parameter('cluster'))) }),
     )
     .add('PUT', '/admin/v2/clusters/:cluster', 'superuser', tells('Registers a cluster', done, { body: clusterSchema }), async (call) => {
       const name = call.cluster();
       await directory.createCluster(name, checked(name, clusterData(call)));
-      return emptyAnswer;
     })
     .add(
       'POST',
@@ -85,22 +88,17 @@ export function addClusterRoutes(routes: Routes, { broker }: RouteContext): void
       async (call) => {
         const [name, data] = [call.cluster(), clusterData(call)];
         await directory.updateCluster(name, checked(name, withKeptFields(data, await existing(name))));
-        return emptyAnswer;
       },
     )
-    .add('DELETE', '/admin/v2/clusters/:cluster', 'superuser', does('Deletes an unused cluster'), async (call) => {
-      await directory.deleteCluster(call.parameter('cluster'));
-      return noContent;
-    })
+    .add('DELETE', '/admin/v2/clusters/:cluster', 'superuser', does('Deletes an unused cluster'), (call) =>
+      directory.deleteCluster(call.parameter('cluster')),
+    )
     .add(
       'GET',
       `${one}/peers`,
       'superuser',
       tells("Lists a cluster's peer clusters", { description: 'cluster names, or an empty body' }),
-      async (call) => {
-        const { peerClusterNames } = await existing(call.parameter('cluster'));
-        return peerClusterNames === undefined ? emptyAnswer : jsonAnswer(peerClusterNames);
-      },
+      async (call) => (await existing(call.parameter('cluster'))).peerClusterNames,
     )
     .add('POST', `${one}/peers`, 'superuser', does("Sets a cluster's peer clusters", { body: names }), async (call) => {
       const name = call.parameter('cluster');
@@ -111,7 +109,6 @@ export function addClusterRoutes(routes: Routes, { broker }: RouteContext): void
       const unknown = peers.find((peer) => !known.includes(peer));
       if (unknown !== undefined) throw new Refused(412, `Peer cluster ${unknown} does not exist`);
       await directory.updateCluster(name, { ...data, peerClusterNames: peers });
-      return noContent;
     });
   addRecords(
     routes,
@@ -145,11 +142,11 @@ function addIsolationRoutes(routes: Routes, broker: RouteContext['broker'], exis
       tells('Returns the namespace isolation policies of each broker', { type: 'array', items: ofBroker }),
       async (call) => {
         const policies = await policiesIn(call);
-        return jsonAnswer((await broker.liveBrokers()).map((brokerId) => isolationOf(brokerId, policies)));
+        return (await broker.liveBrokers()).map((brokerId) => isolationOf(brokerId, policies));
       },
     )
     .add('GET', `${isolation}/:broker`, 'superuser', tells('Returns the namespace isolation policies of one broker', ofBroker), async (call) =>
-      jsonAnswer(isolationOf(call.parameter('broker'), await policiesIn(call))),
+      isolationOf(call.parameter('broker'), await policiesIn(call)),
     );
   addRecords(
     routes,
@@ -187,20 +184,18 @@ function addRecords(
   routes
     .add('GET', `${one}/${path}`, 'superuser', tells(what, object('by name')), async (call) => {
       await existing(call.parameter('cluster'));
-      return jsonAnswer(await records(call).all());
+      return records(call).all();
     })
-    .add('GET', `${one}/${path}/:name`, 'superuser', tells(`${what}: returns one`, schema), async (call) => jsonAnswer(await found(call)))
+    .add('GET', `${one}/${path}/:name`, 'superuser', tells(`${what}: returns one`, schema), found)
     .add('POST', `${one}/${path}/:name`, 'superuser', does(`${what}: sets one`, { body: schema }), async (call) => {
       await existing(call.parameter('cluster'));
       const record = call.json<Record<string, unknown>>() ?? {};
       check?.(record);
       await records(call).set(call.parameter('name'), record);
-      return noContent;
     })
     .add('DELETE', `${one}/${path}/:name`, 'superuser', { summary: `${what}: deletes one`, response: { [deletedStatus]: done } }, async (call) => {
       await found(call);
       await records(call).delete(call.parameter('name'));
-      return deletedStatus === 204 ? noContent : emptyAnswer;
     });
 }
 

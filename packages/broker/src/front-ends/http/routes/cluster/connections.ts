@@ -6,10 +6,10 @@ import { type BodyOf, resultsOf } from '../../../../common/contract/calls.js';
 import type { ConnectionList, ConnectionRow, ConnectionUse } from '../../../../common/contract/connections.js';
 import type { ListedConnection } from '../../../shared/client-connections.js';
 import { Refused } from '../../../shared/error-mapping.js';
-import { type Answer, jsonAnswer, noContent } from '../../answer.js';
+import { type Answer, noContent } from '../../answer.js';
 import type { Call } from '../../call.js';
 import { does, type JsonSchema, names, oneOf, query, type Routes, tells, text } from '../../route.js';
-import { askBrokers, type RouteContext, requireTopic } from '../base/route-context.js';
+import { askBrokers, forwardTo, type RouteContext, requireTopic } from '../base/route-context.js';
 
 const root = '/admin/v2/connections';
 const listedMax = 500;
@@ -38,11 +38,11 @@ export function addConnectionRoutes(routes: Routes, context: RouteContext): void
     .add('GET', root, 'superuser', lists, async (call) => {
       const { results, silent } = await askBrokers(context, call, 'connections', { filter: call.query.filter ?? '', protocol: call.query.protocol });
       const lists = [...results.values()];
-      return jsonAnswer({
+      return {
         total: lists.reduce((sum, { total }) => sum + total, 0),
         connections: firstOf(lists.flatMap((list) => list.connections)),
         silent,
-      });
+      };
     })
     .add('DELETE', `${root}/:broker/:id`, 'superuser', does('Closes a client connection; the client may reconnect'), (call) =>
       disconnect(context, call),
@@ -99,12 +99,13 @@ function* ownConnections(
   return { total, connections: firstOf(rows) };
 }
 
-async function disconnect({ broker, clients, forwarder }: RouteContext, call: Call): Promise<Answer> {
+async function disconnect(context: RouteContext, call: Call): Promise<Answer> {
+  const { broker, clients } = context;
   const brokerId = call.parameter('broker');
   if (brokerId !== broker.brokerId) {
     // Only registered brokers are ever connected to.
     if (!(await broker.liveBrokers()).includes(brokerId)) throw new Refused(404, `${brokerId.slice(0, 100)} is not a live broker of this cluster`);
-    return forwarder.rest(call, brokerId);
+    return forwardTo(context, call, brokerId);
   }
   const found: ListedConnection | undefined = clients.list().find(({ id }) => id === call.parameter('id'));
   if (found === undefined) throw new Refused(404, 'This connection has already closed. A client that has reconnected has a new id');
@@ -115,11 +116,10 @@ async function disconnect({ broker, clients, forwarder }: RouteContext, call: Ca
 }
 
 /** A consumer may be connected to any broker, whichever owns the topic. */
-async function disconnectConsumers({ broker }: RouteContext, call: Call): Promise<Answer> {
+async function disconnectConsumers({ broker }: RouteContext, call: Call): Promise<void> {
   const [name, subscription] = [call.topic(), call.subscription()];
   if (name.domain === 'persistent') await requireTopic(broker, name);
   resultsOf(await broker.cluster.everywhere(call).call('disconnectConsumers', { topic: name.full, subscription }));
-  return noContent;
 }
 
 function* disconnectOwn({ clients }: ClientParts, { topic: full, subscription }: BodyOf<ClientCalls['disconnectConsumers']>): Generator<void, void> {

@@ -1,5 +1,4 @@
 import { deletionHoldPath, holdStateOf, returnPeriodMs } from '../../../../common/rules/deletion-hold.js';
-import { type Answer, jsonAnswer } from '../../answer.js';
 import { flag, object, type Routes, tells } from '../../route.js';
 import type { RouteContext } from '../base/route-context.js';
 
@@ -7,12 +6,12 @@ import type { RouteContext } from '../base/route-context.js';
 export function addDeletionHoldRoutes(routes: Routes, { broker, clock }: RouteContext): void {
   const { deletionHold } = broker.settings;
   const status = object('state, reconciledAtMs, untilMs');
-  const answer = async (): Promise<Answer> => {
+  const answer = async (): Promise<object> => {
     const record = await deletionHold.read();
     const state = holdStateOf(record, clock.wallMs());
-    if (record === undefined || state === undefined) return jsonAnswer({ state: 'none' });
+    if (record === undefined || state === undefined) return { state: 'none' };
     const { reconciledAtMs, releasedAtMs } = record;
-    return jsonAnswer({ state, reconciledAtMs, ...(releasedAtMs !== undefined && { untilMs: releasedAtMs + returnPeriodMs }) });
+    return { state, reconciledAtMs, ...(releasedAtMs !== undefined && { untilMs: releasedAtMs + returnPeriodMs }) };
   };
   const releases = tells('Resumes expiry, eviction and trimming after a reconciliation', status);
   routes

@@ -1,5 +1,4 @@
 import { lookUpTopic } from '../../../shared/lookups.js';
-import { jsonAnswer, textAnswer } from '../../answer.js';
 import type { Call } from '../../call.js';
 import { object, plainText, query, type Routes, tells, text } from '../../route.js';
 import type { RouteContext } from '../base/route-context.js';
@@ -18,9 +17,7 @@ export function addLookupRoutes(routes: Routes, { broker }: RouteContext): void 
       const listenerName = call.query.listenerName || call.headers['x-pulsar-listenername']?.toString();
       const { brokerId, listener } = await lookUpTopic(broker, nameOf(call), listenerName);
       const { brokerServiceUrl: brokerUrl = '', brokerServiceUrlTls: brokerUrlTls } = listener ?? {};
-      return jsonAnswer({ brokerUrl, brokerUrlTls, httpUrl: `http://${brokerId}`, nativeUrl: brokerUrl, brokerUrlSsl: brokerUrlTls ?? '' });
+      return { brokerUrl, brokerUrlTls, httpUrl: `http://${brokerId}`, nativeUrl: brokerUrl, brokerUrlSsl: brokerUrlTls ?? '' };
     })
-    .add('GET', `${one}/bundle`, 'topic admin', tells("Returns a topic's bundle", plainText), (call) =>
-      textAnswer(200, broker.bundleOf(nameOf(call))),
-    );
+    .add('GET', `${one}/bundle`, 'topic admin', tells("Returns a topic's bundle", plainText), (call) => broker.bundleOf(nameOf(call)));
 }

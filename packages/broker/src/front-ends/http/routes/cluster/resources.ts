@@ -1,7 +1,6 @@
 import { namespaceMetrics } from '../../../../admin/diagnosis/topic-rows.js';
 import type { TopicStats } from '../../../../common/contract/topic-stats.js';
 import { Refused } from '../../../shared/error-mapping.js';
-import { jsonAnswer, noContent } from '../../answer.js';
 import type { Call } from '../../call.js';
 import { does, doesIfMatch, type JsonSchema, names, object, type Routes, tells } from '../../route.js';
 import { type RouteContext, requireNamespace } from '../base/route-context.js';
@@ -30,13 +29,16 @@ export function addResourceRoutes(routes: Routes, { broker }: RouteContext): voi
   const quotaOf = (call: Call) => (call.parameter('bundle') === '' ? 'default' : `${call.namespaceName()}/${call.parameter('bundle')}`);
   for (const path of [quotas, `${quotas}/:tenant/:namespace/:bundle`]) {
     routes
-      .add('GET', path, 'superuser', tells('Returns the resource quota for a bundle', quotaSchema), async (call) =>
-        jsonAnswer((await resourceQuotas.get(quotaOf(call))) ?? (await resourceQuotas.get('default')) ?? defaultQuota),
+      .add(
+        'GET',
+        path,
+        'superuser',
+        tells('Returns the resource quota for a bundle', quotaSchema),
+        async (call) => (await resourceQuotas.get(quotaOf(call))) ?? (await resourceQuotas.get('default')) ?? defaultQuota,
       )
-      .add('POST', path, 'superuser', does(`Sets the resource quota for a bundle${kept}`, { body: quotaSchema }), async (call) => {
-        await resourceQuotas.set(quotaOf(call), call.json<Record<string, unknown>>() ?? defaultQuota);
-        return noContent;
-      });
+      .add('POST', path, 'superuser', does(`Sets the resource quota for a bundle${kept}`, { body: quotaSchema }), (call) =>
+        resourceQuotas.set(quotaOf(call), call.json<Record<string, unknown>>() ?? defaultQuota),
+      );
   }
   const existing = async (call: Call): Promise<Record<string, unknown>> => {
     const group = await resourceGroups.get(call.parameter('group'));
@@ -44,20 +46,19 @@ export function addResourceRoutes(routes: Routes, { broker }: RouteContext): voi
     return group;
   };
   routes
-    .add('DELETE', `${quotas}/:tenant/:namespace/:bundle`, 'superuser', does('Removes the resource quota for a bundle'), async (call) => {
-      await resourceQuotas.delete(quotaOf(call));
-      return noContent;
-    })
+    .add('DELETE', `${quotas}/:tenant/:namespace/:bundle`, 'superuser', does('Removes the resource quota for a bundle'), (call) =>
+      resourceQuotas.delete(quotaOf(call)),
+    )
     .add('GET', '/admin/v2/resourcegroups', 'superuser', tells('Lists the resource groups', names), async () =>
-      jsonAnswer(Object.keys(await resourceGroups.all())),
+      Object.keys(await resourceGroups.all()),
     )
-    .add('GET', groups, 'superuser', tells("Returns a resource group's rate limits, which its namespaces share", groupSchema), async (call) =>
-      jsonAnswer({ ...noRates, ...(await existing(call)) }),
-    )
+    .add('GET', groups, 'superuser', tells("Returns a resource group's rate limits, which its namespaces share", groupSchema), async (call) => ({
+      ...noRates,
+      ...(await existing(call)),
+    }))
     .add('PUT', groups, 'superuser', does('Creates or updates a resource group', { body: groupSchema }), async (call) => {
       const group = call.parameter('group');
       await resourceGroups.set(group, { ...(await resourceGroups.get(group)), ...call.json<Record<string, unknown>>() });
-      return noContent;
     })
     .add('DELETE', groups, 'superuser', does('Deletes an unused resource group'), async (call) => {
       await existing(call);
@@ -68,7 +69,6 @@ export function addResourceRoutes(routes: Routes, { broker }: RouteContext): voi
         }
       }
       await resourceGroups.delete(group);
-      return noContent;
     });
 }
 
@@ -84,12 +84,8 @@ export function addResourceGroupOfNamespace(routes: Routes, context: RouteContex
       const group = call.parameter('group');
       if ((await broker.directory.resourceGroups.get(group)) === undefined) throw new Refused(412, 'ResourceGroup does not exist');
       await change(call, group);
-      return noContent;
     })
-    .add('DELETE', path, 'superuser', doesIfMatch('Removes a namespace from its resource group'), async (call) => {
-      await change(call, undefined);
-      return noContent;
-    });
+    .add('DELETE', path, 'superuser', doesIfMatch('Removes a namespace from its resource group'), (call) => change(call, undefined));
 }
 
 const stats = '/admin/v2/broker-stats';
@@ -117,7 +113,7 @@ function below(tree: Tree, name: string): Tree {
 /** What this broker serves, for tools that ask each broker. */
 export function addBrokerStatsRoutes(routes: Routes, { broker, clock }: RouteContext): void {
   const metricsSchema: JsonSchema = { type: 'array', items: object('metrics, dimensions') };
-  const byNamespace = async () => jsonAnswer(await namespaceMetrics(broker.topics.served(), clock));
+  const byNamespace = () => namespaceMetrics(broker.topics.served(), clock);
   routes
     .add(
       'GET',
@@ -131,13 +127,13 @@ export function addBrokerStatsRoutes(routes: Routes, { broker, clock }: RouteCon
           const place = [namespaceName, broker.bundleOf(topic.name), domain].reduce(below, tree);
           place[full] = topic.stats();
         }
-        return jsonAnswer(tree);
+        return tree;
       },
     )
     .add('GET', `${stats}/metrics`, 'superuser', tells('Returns metrics by namespace; /metrics has more', metricsSchema), byNamespace)
     .add('GET', `${stats}/mbeans`, 'superuser', tells('Returns metrics by namespace, for tools that request MBeans', metricsSchema), byNamespace)
     // Bundles lie where their hash says: no broker reports its load.
-    .add('GET', `${stats}/load-report`, 'superuser', does('Returns no content: load reports are not implemented'), () => noContent)
+    .add('GET', `${stats}/load-report`, 'superuser', does('Returns no content: load reports are not implemented'), () => {})
     .add(
       'GET',
       `${stats}/allocator-stats/:allocator`,
@@ -145,7 +141,7 @@ export function addBrokerStatsRoutes(routes: Routes, { broker, clock }: RouteCon
       tells("Returns the broker's memory usage, in bytes", object('usedHeapMemory, usedDirectMemory')),
       () => {
         const { heapUsed: usedHeapMemory, external: usedDirectMemory } = process.memoryUsage();
-        return jsonAnswer({ ...noArenas, usedHeapMemory, usedDirectMemory });
+        return { ...noArenas, usedHeapMemory, usedDirectMemory };
       },
     )
     .add(
@@ -153,7 +149,7 @@ export function addBrokerStatsRoutes(routes: Routes, { broker, clock }: RouteCon
       `${stats}/bookieops`,
       'superuser',
       tells('Returns an empty object: see /metrics for pending bookie operations', object('empty')),
-      () => jsonAnswer({}),
+      () => ({}),
     )
     .add(
       'GET',

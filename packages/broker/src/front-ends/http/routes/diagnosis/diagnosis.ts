@@ -7,7 +7,7 @@ import { sliceOwner } from '../../../../admin/diagnosis/topic-survey.js';
 import { sumOfHistories } from '../../../../admin/diagnosis/traffic-history.js';
 import type { Survey } from '../../../../common/contract/diagnosis.js';
 import { Refused } from '../../../shared/error-mapping.js';
-import { type Answer, jsonAnswer } from '../../answer.js';
+import type { Answer } from '../../answer.js';
 import type { Call } from '../../call.js';
 import { flag, object, query, type Routes, tells, text } from '../../route.js';
 import { slicedJsonAnswer } from '../../sliced-json.js';
@@ -69,8 +69,8 @@ async function listSubscriptions(context: RouteContext, call: Call): Promise<Ans
 }
 
 /** Every broker is asked, because each keeps the part of the hour in which it served a topic. */
-async function history(context: RouteContext, call: Call, topics: readonly TopicName[] | undefined): Promise<Answer> {
+async function history(context: RouteContext, call: Call, topics: readonly TopicName[] | undefined): Promise<object> {
   const { results, silent } = await askBrokers(context, call, 'history', { topics: topics?.map(({ full }) => full) });
   const [first = await context.broker.diagnosis.history(topics), ...others] = results.values();
-  return jsonAnswer({ atMs: Math.round(context.clock.wallMs()), ...sumOfHistories([first, ...others]), silent });
+  return { atMs: Math.round(context.clock.wallMs()), ...sumOfHistories([first, ...others]), silent };
 }

@@ -9,7 +9,6 @@ import { effectivePolicies } from '../../../../cluster/policies/policy-table.js'
 import type { Reason } from '../../../../common/contract/explanation.js';
 import { holdIn, holdReasons } from '../../../../common/rules/deletion-hold.js';
 import { Refused, statusOf } from '../../../shared/error-mapping.js';
-import { type Answer, jsonAnswer } from '../../answer.js';
 import { subscriptionReasons } from '../../answer-schemas.js';
 import type { Call } from '../../call.js';
 import { atOwner, object, type Routes, tells } from '../../route.js';
@@ -55,7 +54,7 @@ export function addExplainRoutes(routes: Routes, context: RouteContext): void {
         if (!/^\d{1,15}$/.test(text)) throw new Refused(404, `${text.slice(0, 60)} is not a ledger id: expected a number`);
         const id = ledgerId(Number(text));
         try {
-          return jsonAnswer({ ledgerId: id, reasons: explainLedger(id, await broker.ledgerMetadata(id), broker.bookies) });
+          return { ledgerId: id, reasons: explainLedger(id, await broker.ledgerMetadata(id), broker.bookies) };
         } catch (error) {
           if (ledgerErrors.NOT_FOUND.is(error)) throw new Refused(404, `Ledger ${id} not found: it was deleted, or never created`);
           throw error;
@@ -64,7 +63,7 @@ export function addExplainRoutes(routes: Routes, context: RouteContext): void {
     );
 }
 
-async function explainKept(context: RouteContext, call: Call): Promise<Answer> {
+async function explainKept(context: RouteContext, call: Call): Promise<object> {
   const { broker } = context;
   const id = parseAnyMessageId(call.parameter('message'));
   if (id === undefined) throw new Refused(400, `The message must be ${messageIdForms}`);
@@ -77,11 +76,11 @@ async function explainKept(context: RouteContext, call: Call): Promise<Answer> {
   const limits = ageLimits(effectivePolicies({ broker: broker.policies, namespace, topic: policies }));
   const hold = holdIn(broker.policies);
   const held = hold === 'held' || (hold === 'returning' && limits.retention.isDefault) ? [holdReasons[hold]] : [];
-  return jsonAnswer({ topic: name.full, reasons: [...held, ...explainMessage(storage.log, position, limits, context.clock.wallMs())] });
+  return { topic: name.full, reasons: [...held, ...explainMessage(storage.log, position, limits, context.clock.wallMs())] };
 }
 
 /** The broker that serves the topic answers. When it does not, that is the reason. */
-async function explained({ broker }: RouteContext, call: Call, asking: Promise<PartitionResult<object>[]>): Promise<Answer> {
+async function explained({ broker }: RouteContext, call: Call, asking: Promise<PartitionResult<object>[]>): Promise<unknown> {
   try {
     return mergedAnswer(await asking, (explanation) => explanation);
   } catch (error) {
@@ -97,6 +96,6 @@ async function explained({ broker }: RouteContext, call: Call, asking: Promise<P
       wayOut: 'wait for the topic to fail over automatically; then check that broker and its log',
       broker: brokerId,
     };
-    return jsonAnswer({ topic: name.full, broker: brokerId, reasons: [reason] });
+    return { topic: name.full, broker: brokerId, reasons: [reason] };
   }
 }

@@ -1,6 +1,6 @@
 import { Refused } from '../../../shared/error-mapping.js';
 import { endId, eventHeaders, eventsType } from '../../../shared/event-request.js';
-import { type Answer, noContent } from '../../answer.js';
+import { type Answer, answerWith, noContent } from '../../answer.js';
 import type { Call } from '../../call.js';
 import { type JsonSchema, query, type RouteSchema, type Routes, text } from '../../route.js';
 import type { RouteContext } from '../base/route-context.js';
@@ -38,9 +38,9 @@ async function stream({ events }: RouteContext, call: Call): Promise<Answer> {
   const messageId = resumed ?? startAfter;
   if (messageId === endId) return noContent;
   if (messageId !== undefined && messageId.length > idLengthMax) throw new Refused(400, `An event's id has at most ${idLengthMax} characters`);
-  if (call.method === 'HEAD' || identity === null) return { status: 200, headers: eventHeaders, body: undefined };
+  if (call.method === 'HEAD' || identity === null) return answerWith(200, eventHeaders);
   const isResumed = resumed !== undefined;
   const parameters = isResumed ? { messageId, filter } : { messageId, filter, last, startTime };
   const writeBody = await events.open({ topic: call.topic(call.parameter('domain')), identity, caller, socket, isResumed, parameters });
-  return { status: 200, headers: eventHeaders, body: undefined, writeBody };
+  return { ...answerWith(200, eventHeaders), writeBody };
 }

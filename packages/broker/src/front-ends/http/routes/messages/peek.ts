@@ -5,7 +5,7 @@ import type { ReadEntry, Topic } from '../../../../common/contract/topic.js';
 import { withReadMemory } from '../../../../common/memory/message-memory.js';
 import { type UnpackWork, unpack } from '../../../../common/payloads/unpack.js';
 import { Refused } from '../../../shared/error-mapping.js';
-import { type Answer, jsonAnswer } from '../../answer.js';
+import { type Answer, answerWith } from '../../answer.js';
 import type { Call } from '../../call.js';
 import { atOwner, type JsonSchema, object, query, type Routes, tells } from '../../route.js';
 import { type RouteContext, singleTopic } from '../base/route-context.js';
@@ -41,7 +41,7 @@ export function addPeekRoutes(routes: Routes, context: RouteContext): void {
           startIndex: Number(call.query.startIndex ?? 0),
           count: positive('count'),
         };
-        return reading(context, call, async (topic) => jsonAnswer(await backlogPage(workOn(context, topic), topic, request)));
+        return reading(context, call, (topic) => backlogPage(workOn(context, topic), topic, request));
       },
     )
     .add(
@@ -70,7 +70,7 @@ export function addPeekRoutes(routes: Routes, context: RouteContext): void {
 }
 
 /** Runs `read` on the loaded topic, within the tenant's memory. */
-export async function reading(context: RouteContext, call: Call, read: (topic: Topic) => Promise<Answer>): Promise<Answer> {
+export async function reading<T>(context: RouteContext, call: Call, read: (topic: Topic) => Promise<T>): Promise<T> {
   const topic = await singleTopic(context, call);
   return withReadMemory(context.broker.memory, topic.name.tenant, () => read(topic));
 }
@@ -118,7 +118,7 @@ export async function messageAnswer(context: RouteContext, topic: Topic, found: 
     'X-Pulsar-Is-Encrypted': String(metadata.encryptionKeys.length > 0),
   };
   for (const [name, value] of Object.entries(optional)) if (value !== undefined) headers[name] = String(value);
-  return { status: 200, headers, body: payload };
+  return answerWith(200, headers, payload);
 }
 
 function base64(bytes: Uint8Array | undefined): string | undefined {

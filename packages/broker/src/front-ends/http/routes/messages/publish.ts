@@ -6,7 +6,6 @@ import { Refused } from '../../../shared/error-mapping.js';
 import { OwnerDead } from '../../../shared/forward.js';
 import { atOwner } from '../../../shared/locate-topic.js';
 import { layoutForClient, refuseOnScalable } from '../../../shared/scalable-for-client.js';
-import { type Answer, jsonAnswer } from '../../answer.js';
 import type { Call } from '../../call.js';
 import { type GivenMessage, type GivenMessages, givenMessages, routingKeyOfGiven, withScalarsAsText } from '../../given-messages.js';
 import { jsonBodyText } from '../../json-body.js';
@@ -44,10 +43,10 @@ const results: JsonSchema = {
 export function addPublishRoutes(routes: Routes, context: RouteContext): void {
   const publisher = new Publisher(context);
   const body = givenMessages;
-  const asSession = async ({ identity }: Call, publish: () => Promise<Answer>): Promise<Answer> => {
+  const asSession = async ({ identity }: Call, publish: () => Promise<object>): Promise<object> => {
     const slot = identity && context.broker.accounts.occupy(identity, 'sessions');
     try {
-      return await publish();
+      return publish();
     } finally {
       slot?.stop();
     }
@@ -98,19 +97,19 @@ class Publisher {
     this.#context = context;
   }
 
-  async publish(call: Call, name: TopicName): Promise<Answer> {
+  async publish(call: Call, name: TopicName): Promise<object> {
     const body = given(call);
     const { broker } = this.#context;
     if (name.partition !== undefined) await refuseOnScalable(broker, name, 'Publishing to one segment');
     const layout = await layoutForClient(broker, name, call.caller);
     if (layout !== undefined) {
       const publishPart = (segment: TopicName, part: GivenMessages) => this.#publishPart(call, segment, part);
-      return jsonAnswer(await publishToSegments({ ...this.#context, publishPart }, { name, layout, turn: this.#next++, caller: call.caller }, body));
+      return publishToSegments({ ...this.#context, publishPart }, { name, layout, turn: this.#next++, caller: call.caller }, body);
     }
     const { length: partitions } = await partitionsOf(this.#context, name);
     if (partitions > 0) return this.#spread(call, { name, partitions }, body);
     try {
-      return await this.publishAt(call, name, body);
+      return this.publishAt(call, name, body);
     } catch (error) {
       // It was made in this very moment, as its namespace wants new topics to be so.
       if (topicErrors.IS_PARTITIONED.is(error)) return this.publish(call, name);
@@ -118,13 +117,13 @@ class Publisher {
     }
   }
 
-  async publishAt(call: Call, name: TopicName, body: GivenMessages): Promise<Answer> {
+  async publishAt(call: Call, name: TopicName, body: GivenMessages): Promise<object> {
     const { messagePublishResults, schemaVersion } = await this.#publishPart(call, name, body);
-    return jsonAnswer({ messagePublishResults, schemaVersion });
+    return { messagePublishResults, schemaVersion };
   }
 
   /** Messages with a key or sequence id go where other producers send them, the others to each partition in turn. */
-  async #spread(call: Call, { name, partitions }: { name: TopicName; partitions: number }, body: GivenMessages): Promise<Answer> {
+  async #spread(call: Call, { name, partitions }: { name: TopicName; partitions: number }, body: GivenMessages): Promise<object> {
     const places = new Map<number, number[]>();
     const { broker } = this.#context;
     const parameters = {
@@ -156,7 +155,7 @@ class Publisher {
         for (const [at, place] of ofPartition.entries()) all[place] = answer.messagePublishResults[at] as PublishResult;
       }),
     );
-    return jsonAnswer({ messagePublishResults: all, schemaVersion });
+    return { messagePublishResults: all, schemaVersion };
   }
 
   async #publishPart(call: Call, partition: TopicName, body: GivenMessages): Promise<PublishAnswer> {

@@ -1,7 +1,6 @@
 import { checkAllowedClusters, checkReplicationClusters } from '../../../../cluster/policies/namespace-policies.js';
 import { Refused } from '../../../shared/error-mapping.js';
 import { refuseOnScalable } from '../../../shared/scalable-for-client.js';
-import { type Answer, emptyAnswer } from '../../answer.js';
 import type { Call } from '../../call.js';
 import { doesIfMatch, done, type JsonSchema, names, type Routes, tells } from '../../route.js';
 import { type RouteContext, requireNamespace } from '../base/route-context.js';
@@ -31,20 +30,18 @@ export function addClusterListRoutes(routes: Routes, context: RouteContext): voi
     return clusters;
   };
   const setsClusters = (level: string): string => `Sets a ${level}'s replication clusters, which must include this one`;
-  const setOnTopic = async (call: Call): Promise<Answer> => {
+  const setOnTopic = async (call: Call): Promise<void> => {
     if (!call.json<string[]>()?.includes(clusterName))
       throw new Refused(412, 'Can not remove local cluster from the local topic-level replication clusters policy');
     const clusters = await replicationClusters(call);
     checkAllowedClusters(await requireNamespace(broker, call.namespaceName()), clusters);
-    const answer = await changeTopicPolicy(context, call, { key: 'replication_clusters', value: clusters });
+    await changeTopicPolicy(context, call, { key: 'replication_clusters', value: clusters });
     await context.broker.replication.remoteTopics.spread(call.topic());
-    return answer;
   };
   routes
     .add('POST', `${namespace}/replication`, 'tenant admin', tells(setsClusters('namespace'), done, { body, isConditional: true }), async (call) => {
       await set(call, 'replication_clusters', await replicationClusters(call));
       await applyClusterLists(context, call);
-      return emptyAnswer;
     })
     .add('POST', `${topic}/replication`, 'tenant admin', doesIfMatch(setsClusters('topic'), { body, querystring: globalFlag }), setOnTopic)
     .add('PUT', `${topic}/replication`, 'tenant admin', doesIfMatch(setsClusters('topic'), { body, querystring: globalFlag }), setOnTopic)
@@ -53,10 +50,7 @@ export function addClusterListRoutes(routes: Routes, context: RouteContext): voi
       `${namespace}/allowedClusters`,
       'tenant admin',
       tells("Sets a namespace's allowed clusters", done, { body, isConditional: true }),
-      async (call) => {
-        await set(call, 'allowed_clusters', await givenClusters(context, call));
-        return emptyAnswer;
-      },
+      async (call) => set(call, 'allowed_clusters', await givenClusters(context, call)),
     );
 }
 

@@ -4,7 +4,6 @@ import { effectivePolicies, type Policy, policyTable } from '../../../../cluster
 import { ownRatesField } from '../../../../cluster/policies/rates.js';
 import { entryKey } from '../../../../cluster/policies/topic-policies.js';
 import { Refused } from '../../../shared/error-mapping.js';
-import { emptyAnswer, jsonAnswer, noContent } from '../../answer.js';
 import type { Call } from '../../call.js';
 import { doesIfMatch, flag, type JsonSchema, query, type Routes, tells, text } from '../../route.js';
 import { askPartitions, mergedAnswer, type RouteContext, requireNamespace } from '../base/route-context.js';
@@ -30,7 +29,6 @@ export function addBacklogQuota(routes: Routes, context: RouteContext): void {
       if (value !== undefined) checkQuotaBelowRetention(after, quotaField, 'namespace');
       return after;
     });
-    return noContent;
   };
   const ofTopic = (of: (call: Call) => unknown) => (call: Call) => {
     const type = quotaType(call);
@@ -71,7 +69,6 @@ export function addBookieAffinity(routes: Routes, context: RouteContext): void {
   const change = async (call: Call, groups: unknown) => {
     const value = groups === undefined || groups === null ? undefined : kind?.check(groups, 'bookieAffinity');
     await changeNamespacePolicies(context, call, (before) => ({ ...before, [field]: value }));
-    return noContent;
   };
   routes
     .add(
@@ -82,10 +79,7 @@ export function addBookieAffinity(routes: Routes, context: RouteContext): void {
         summary: "Returns a namespace's bookie affinity groups",
         response: { 200: { type: 'object', description: 'the configured groups' }, 204: { type: 'null', description: 'not set' } },
       },
-      async (call) => {
-        const { [field]: found } = await requireNamespace(context.broker, call.namespaceName());
-        return found === undefined ? noContent : jsonAnswer(found);
-      },
+      async (call) => (await requireNamespace(context.broker, call.namespaceName()))[field],
     )
     .add('POST', `${namespacePath}/${path}`, 'superuser', doesIfMatch("Sets a namespace's bookie affinity groups", { body: affinity }), (call) =>
       change(call, call.json()),
@@ -127,7 +121,7 @@ export function addSubscriptionRates(routes: Routes, context: RouteContext): voi
             own ?? (namespace && kind?.check(effectivePolicies({ broker: context.broker.policies, namespace, topic }).subscriptionDispatchRate, name))
           );
         };
-        return mergedAnswer(all, shown, (rate) => (rate === undefined ? emptyAnswer : jsonAnswer(rate)));
+        return mergedAnswer(all, shown);
       },
     )
     .add(

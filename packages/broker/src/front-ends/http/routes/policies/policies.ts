@@ -21,7 +21,7 @@ const namespacePath = '/admin/v2/namespaces/:tenant/:namespace';
 const topicPath = '/admin/v2/persistent/:tenant/:namespace/:topic';
 
 type Level = 'namespace' | 'topic';
-type Act = (call: Call, policy: Policy) => Promise<Answer>;
+type Act = (call: Call, policy: Policy) => Promise<unknown>;
 
 /** Policies of namespaces and topics, as the table in `cluster/policies/policy-table.ts` has them. They hold at once, on every broker. */
 export function addPolicyRoutes(routes: Routes, context: RouteContext): void {
@@ -47,7 +47,6 @@ export function addPolicyRoutes(routes: Routes, context: RouteContext): void {
     unset: async (call, policy) => {
       if (policy.isPlacement) await requireSuperuser(broker.gate, call.identity);
       await changeNamespacePolicies(context, call, (before) => ({ ...before, [policy.field]: forNamespace(policy, undefined, broker.clusterName) }));
-      return noContent;
     },
     other: (call) => deleteBundle(call, context),
   });
@@ -85,7 +84,7 @@ interface LevelActs {
   set: Act;
   unset: Act;
   /** What the deletion of something means that is no policy. */
-  other?: (call: Call) => Promise<Answer>;
+  other?: (call: Call) => Promise<void>;
 }
 
 /** Takes back all that a topic says. */

@@ -2,7 +2,6 @@ import { within } from '@daybook/runtime/internal';
 import type { Policies } from '../../../../cluster/policies/namespace-policies.js';
 import { globalKey, policyScopes, resolvedPolicies, withPolicy } from '../../../../cluster/policies/topic-policies.js';
 import { Refused } from '../../../shared/error-mapping.js';
-import { type Answer, noContent } from '../../answer.js';
 import type { Call } from '../../call.js';
 import { flag, type JsonSchema, query } from '../../route.js';
 import { askPartitions, type PartitionResult, partitionsOf, type RouteContext } from '../base/route-context.js';
@@ -33,12 +32,11 @@ export interface PolicyChange {
 }
 
 /** Changes a policy of a plain topic, a partitioned topic or one partition. */
-export async function changeTopicPolicy(context: RouteContext, call: Call, change: PolicyChange): Promise<Answer> {
+export async function changeTopicPolicy(context: RouteContext, call: Call, change: PolicyChange): Promise<void> {
   await storeTopicPolicy(context, call, change);
   if (call.flag('isGlobal') && !call.flag('updateLocalTopicOnly'))
     await context.broker.replication.globalPolicies.changed(call.topic(), change.key, change.value);
   if (change.key === 'replication_clusters') await applyClusterLists(context, call, call.topic());
-  return noContent;
 }
 
 async function storeTopicPolicy(context: RouteContext, call: Call, change: PolicyChange): Promise<void> {

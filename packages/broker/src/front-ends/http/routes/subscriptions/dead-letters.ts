@@ -2,8 +2,6 @@ import { anyMessageIdText, messageIdForms, parseAnyMessageId } from '@daybook/pr
 import type { RedriveRequest, RedriveStatus } from '../../../../common/contract/dead-letters.js';
 import { Refused } from '../../../shared/error-mapping.js';
 import { requireSuperuser } from '../../admit.js';
-import type { Answer } from '../../answer.js';
-import { jsonAnswer } from '../../answer.js';
 import type { Call } from '../../call.js';
 import { type JsonSchema, type Routes, tells, text } from '../../route.js';
 import { askPartitions, type RouteContext } from '../base/route-context.js';
@@ -62,12 +60,12 @@ export function addDeadLetterRoutes(routes: Routes, context: RouteContext): void
 }
 
 /** Returns one status for the topic, or for all its partitions. */
-async function redrive(context: RouteContext, call: Call, change: RedriveRequest | 'cancel' | undefined): Promise<Answer> {
+async function redrive(context: RouteContext, call: Call, change: RedriveRequest | 'cancel' | undefined): Promise<object> {
   const all = (await askPartitions(context, call, 'redrive', { change })).map(({ result }) => result);
   const sum = (field: 'moved' | 'skipped' | 'pending'): number => all.reduce((total, one) => total + one[field], 0);
-  return jsonAnswer({
+  return {
     status: statuses.find((status) => all.some((one) => one.status === status)),
     ...{ moved: sum('moved'), skipped: sum('skipped'), pending: sum('pending') },
     lastError: all.find(({ lastError }) => lastError !== '')?.lastError ?? '',
-  });
+  };
 }

@@ -24,7 +24,7 @@ export function addJobRoutes(routes: Routes, context: RouteContext): void {
     isDestructive: true,
   });
   routes
-    .add('GET', path, 'consumer', lists, async (call) => jsonAnswer(await list(context, call)))
+    .add('GET', path, 'consumer', lists, (call) => list(context, call))
     .add('POST', `${path}/:id/cancel`, 'consumer', cancels, async (call) => {
       const state = await cancel(context, call);
       return { ...jsonAnswer({ state }), audited: { state } };

@@ -22,13 +22,12 @@ export function guardingSubscriptions(routes: Routes, context: RouteContext): Ro
 
 function recordingCreator(context: RouteContext, create: Handler): Handler {
   return async (call) => {
-    const answer = await create(call);
+    await create(call);
     const [role] = await restrictedRoles(context, call);
-    if (role === undefined || answer.status >= 300) return answer;
+    if (role === undefined) return;
     // The subscription exists whatever the outcome is, and the role's first consumer records it again.
     const owners = context.broker.cluster.atEach(await partsOf(context, call), call);
     await owners.call('recordUse', () => ({ subscription: call.subscription(), role }));
-    return answer;
   };
 }
 

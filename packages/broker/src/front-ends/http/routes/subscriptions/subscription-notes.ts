@@ -1,4 +1,3 @@
-import { jsonAnswer } from '../../answer.js';
 import type { Call } from '../../call.js';
 import { discards, does, flag, type JsonSchema, query, type Routes, tells } from '../../route.js';
 import { applyTo, askPartitions, mergedAnswer, type RouteContext } from '../base/route-context.js';
@@ -35,7 +34,7 @@ export function addSubscriptionNotes(routes: Routes, context: RouteContext): voi
       `${one}/replicatedSubscriptionStatus`,
       'consumer',
       tells('Returns whether a subscription is marked as replicated', flags),
-      async (call) => jsonAnswer(Object.fromEntries((await notesOf(call)).map(({ partition, result }) => [partition.full, result.isReplicated]))),
+      async (call) => Object.fromEntries((await notesOf(call)).map(({ partition, result }) => [partition.full, result.isReplicated])),
     )
     .add(
       'POST',

@@ -5,7 +5,7 @@ import { idBefore } from '../../../../common/contract/history.js';
 import type { BacklogAnalysis, InitialPosition, MessageIds, SeekTarget } from '../../../../common/contract/topic.js';
 import { hasGapFrom } from '../../../routing/history/reader-start.js';
 import { Refused } from '../../../shared/error-mapping.js';
-import { type Answer, jsonAnswer, noContent, notSupported, Unreadable } from '../../answer.js';
+import { type Answer, noContent, notSupported, Unreadable } from '../../answer.js';
 import type { Call } from '../../call.js';
 import { isJsonObject, type JsonValue } from '../../json-body.js';
 import { atOwner, discards, does, flag, type JsonSchema, names, notYet, object, query, type Routes, tells, text } from '../../route.js';
@@ -116,7 +116,6 @@ function addPlaceRoutes(routes: Routes, context: RouteContext): void {
         const to = requiredPosition(call.json(), 'before');
         const topic = await singleTopic(context, call);
         if (to !== 'earliest') await topic.expire(call.subscription(), to === 'latest' ? topic.lastPosition : to.position, call.caller);
-        return noContent;
       },
     )
     .add(
@@ -154,7 +153,7 @@ function addReplayRoute(routes: Routes, context: RouteContext): void {
       const to: SeekTarget = position === undefined ? { publishTimeMs: Number(timestamp) } : { position, isInclusive: true };
       if ('position' in to) await (await singleTopic(context, call)).storage.replay(subscription, to, call.caller);
       else await applyTo(context, call, { kind: 'seek', subscription, ...to, isReplay: true });
-      return (await hasGapFrom({ broker: context.broker, caller: call.caller }, call.topic(), to)) ? jsonAnswer({ gap: true }) : noContent;
+      return (await hasGapFrom({ broker: context.broker, caller: call.caller }, call.topic(), to)) ? { gap: true } : undefined;
     },
   );
 }
@@ -165,7 +164,6 @@ function addSkipRoute(routes: Routes, context: RouteContext): void {
     const what = skipped(call.parameter('what'));
     const topic = await singleTopic(context, call);
     await topic.skip(call.subscription(), typeof what === 'number' && call.flag('exact') ? { messagesCount: what } : what, call.caller);
-    return noContent;
   });
 }
 
@@ -192,7 +190,7 @@ function addBacklogRoutes(routes: Routes, context: RouteContext): void {
         const body = call.json();
         const from = body === undefined || body === null ? undefined : initialPosition(body);
         const { storage } = await singleTopic(context, call);
-        return jsonAnswer(analysisJson(await storage.analyzeBacklog(call.subscription(), from)));
+        return analysisJson(await storage.analyzeBacklog(call.subscription(), from));
       },
     );
 }
@@ -215,7 +213,7 @@ function analysisJson({ entries, messages, first, last, isAborted }: BacklogAnal
   };
 }
 
-function createSubscription(call: Call, context: RouteContext): Promise<Answer> {
+function createSubscription(call: Call, context: RouteContext): Promise<void> {
   const subscription = call.subscription();
   const body = call.json();
   const properties = isJsonObject(body) && isJsonObject(body.properties) ? [...textsOf(body.properties)] : undefined;
@@ -260,7 +258,7 @@ function requiredPosition(body: JsonValue | undefined, side?: Side): InitialPosi
   return initialPosition(body);
 }
 
-function expire(call: Call, context: RouteContext, subscription: string | undefined): Promise<Answer> {
+function expire(call: Call, context: RouteContext, subscription: string | undefined): Promise<void> {
   const ageSeconds = Number(call.parameter('seconds'));
   if (ageSeconds < 0) throw new Refused(412, 'The expiry time must be 0 seconds or more');
   return applyTo(context, call, { kind: 'expire', subscription, publishTimeMs: context.clock.wallMs() - ageSeconds * 1000 });

@@ -4,8 +4,6 @@ import { policyTable } from '../../../../cluster/policies/policy-table.js';
 import { Refused } from '../../../shared/error-mapping.js';
 import { lookUpTopics } from '../../../shared/lookups.js';
 import { requireSuperuser } from '../../admit.js';
-import type { Answer } from '../../answer.js';
-import { jsonAnswer, noContent, textAnswer } from '../../answer.js';
 import type { Call } from '../../call.js';
 import { discards, does, type JsonSchema, names, notYet, object, oneOf, plainText, type Routes, tells, text } from '../../route.js';
 import { deletionOf, namespaceDeletionQuery } from '../base/incarnations.js';
@@ -39,14 +37,14 @@ export function addNamespaceRoutes(routes: Routes, context: RouteContext): void 
     .add('GET', '/admin/v2/namespaces/:tenant', 'tenant admin', tells("Lists a tenant's namespaces", names), async (call) => {
       const tenant = call.tenant();
       if ((await directory.tenant(tenant)) === undefined) throw new Refused(404, 'Tenant not found');
-      return jsonAnswer(await directory.namespaces(tenant));
+      return directory.namespaces(tenant);
     })
     .add('GET', one, 'tenant admin', tells('Returns all policies of a namespace', policiesSchema), async (call) => {
       const policies = await directory.withTopicGrants(call.namespaceName(), await policiesOf(call));
       // Its older name, for older tools.
-      return jsonAnswer({ ...policies, clusterDispatchRate: policies.topicDispatchRate ?? {} });
+      return { ...policies, clusterDispatchRate: policies.topicDispatchRate ?? {} };
     })
-    .add('PUT', one, 'tenant admin', does('Creates a namespace', { body: policiesSchema }), async (call) => createNamespace(call, context))
+    .add('PUT', one, 'tenant admin', does('Creates a namespace', { body: policiesSchema }), (call) => createNamespace(call, context))
     .add(
       'DELETE',
       one,
@@ -57,7 +55,6 @@ export function addNamespaceRoutes(routes: Routes, context: RouteContext): void 
         if ((await directory.namespace(name)) === undefined) throw new Refused(404, `Namespace ${name} does not exist.`);
         if (call.flag('force')) await checkForceAllowed(context, 'Namespace');
         await broker.admin.deleteNamespace(name, deletionOf(call), call);
-        return noContent;
       },
     )
     .add(
@@ -73,11 +70,19 @@ export function addNamespaceRoutes(routes: Routes, context: RouteContext): void 
         return lookUpTopics(broker, { namespaceName: name, mode: call.query.mode }, () => broker.admin.liveTopics(name, call), namesAnswer);
       },
     )
-    .add('GET', `${one}/bundles`, 'namespace user', tells("Returns a namespace's bundles", object('boundaries, numBundles')), async (call) =>
-      jsonAnswer((await policiesOf(call)).bundles),
+    .add(
+      'GET',
+      `${one}/bundles`,
+      'namespace user',
+      tells("Returns a namespace's bundles", object('boundaries, numBundles')),
+      async (call) => (await policiesOf(call)).bundles,
     )
-    .add('GET', `${one}/replication`, 'tenant admin', tells("Lists a namespace's clusters", names), async (call) =>
-      jsonAnswer((await policiesOf(call)).replication_clusters),
+    .add(
+      'GET',
+      `${one}/replication`,
+      'tenant admin',
+      tells("Lists a namespace's clusters", names),
+      async (call) => (await policiesOf(call)).replication_clusters,
     );
   addPropertyRoutes(routes, context);
   addClusterListRoutes(routes, context);
@@ -88,7 +93,7 @@ export function addNamespaceRoutes(routes: Routes, context: RouteContext): void 
     tells('Returns an empty list: no namespace has a cluster in its name', names),
     async (call) => {
       if ((await directory.cluster(call.cluster())) === undefined) throw directoryErrors.CLUSTER_NOT_FOUND();
-      return jsonAnswer([]);
+      return [];
     },
   );
   routes.add('*', `${one}/*`, 'tenant admin', notYet, async (call) => {
@@ -101,22 +106,21 @@ export function addNamespaceRoutes(routes: Routes, context: RouteContext): void 
 function addPropertyRoutes(routes: Routes, { broker }: RouteContext): void {
   const texts: JsonSchema = { type: 'object', additionalProperties: text, description: 'properties must be an object of strings' };
   const read = async (call: Call) => ((await requireNamespace(broker, call.namespaceName())).properties ?? {}) as Record<string, string>;
-  const write = async (call: Call, change: (before: Record<string, string>) => Record<string, string>): Promise<Answer> => {
+  const write = async (call: Call, change: (before: Record<string, string>) => Record<string, string>): Promise<void> => {
     const changed = (before: Record<string, unknown>) => ({ ...before, properties: change((before.properties ?? {}) as Record<string, string>) });
     await broker.directory.updateNamespace(call.namespaceName(), changed);
-    return noContent;
   };
   const key = (call: Call) => call.parameter('key');
   // A name may be one that every object has.
   const own = (texts: Record<string, string>, name: string) => (Object.hasOwn(texts, name) ? (texts[name] ?? '') : '');
   routes
-    .add('GET', `${one}/properties`, 'tenant admin', tells("Returns a namespace's properties", texts), async (call) => jsonAnswer(await read(call)))
+    .add('GET', `${one}/properties`, 'tenant admin', tells("Returns a namespace's properties", texts), read)
     .add('PUT', `${one}/properties`, 'tenant admin', does('Adds or updates namespace properties', { body: texts }), (call) =>
       write(call, (before) => ({ ...before, ...call.json<Record<string, string>>() })),
     )
     .add('DELETE', `${one}/properties`, 'tenant admin', does('Deletes all namespace properties'), (call) => write(call, () => ({})))
     .add('GET', `${one}/property/:key`, 'tenant admin', tells('Returns a namespace property', plainText), async (call) =>
-      textAnswer(200, own(await read(call), key(call))),
+      own(await read(call), key(call)),
     )
     .add('PUT', `${one}/property/:key/:value`, 'tenant admin', does('Sets a namespace property'), (call) =>
       write(call, (before) => ({ ...before, [key(call)]: call.parameter('value') })),
@@ -124,11 +128,11 @@ function addPropertyRoutes(routes: Routes, { broker }: RouteContext): void {
     .add('DELETE', `${one}/property/:key`, 'tenant admin', tells('Deletes a namespace property and returns its value', plainText), async (call) => {
       const was = own(await read(call), key(call));
       await write(call, ({ [key(call)]: _, ...others }) => others);
-      return textAnswer(200, was);
+      return was;
     });
 }
 
-async function createNamespace(call: Call, { broker }: RouteContext): Promise<Answer> {
+async function createNamespace(call: Call, { broker }: RouteContext): Promise<void> {
   const name = call.namespaceName();
   const { directory } = broker;
   const [tenant] = name.split('/') as [string];
@@ -138,5 +142,4 @@ async function createNamespace(call: Call, { broker }: RouteContext): Promise<An
     await requireSuperuser(broker.gate, call.identity);
   const isSuperuser = call.identity === null || (await passes(broker.gate, 'superuser', call.identity, {}));
   await directory.createNamespace(name, asked, { inheritsGroup: !isSuperuser });
-  return noContent;
 }

@@ -1,7 +1,7 @@
 import { resultsOf } from '../../../../common/contract/calls.js';
 import { type QuotaValues, quotaNames, quotaUnits, sumOfUsage } from '../../../../common/contract/quotas.js';
 import { Refused } from '../../../shared/error-mapping.js';
-import { jsonAnswer, noContent } from '../../answer.js';
+import { noContent } from '../../answer.js';
 import type { Call } from '../../call.js';
 import { doesIfMatch, type JsonSchema, type Routes, tells } from '../../route.js';
 import type { RouteContext } from '../base/route-context.js';
@@ -33,12 +33,11 @@ export function addTenantQuotaRoutes(routes: Routes, context: RouteContext): voi
       await quotas.set(call.tenant(), given, (before) => requireVersion(call, before));
       return { ...noContent, audited: given };
     })
-    .add('DELETE', path, 'superuser', doesIfMatch("Removes a tenant's quotas"), async (call) => {
-      await quotas.set(call.tenant(), {}, (before) => requireVersion(call, before));
-      return noContent;
-    })
-    .add('GET', `${tenantPath}/usage`, 'tenant admin', tells("Returns a tenant's usage and limit for each quota", usageSchema), async (call) =>
-      jsonAnswer(await usageOf(context, call)),
+    .add('DELETE', path, 'superuser', doesIfMatch("Removes a tenant's quotas"), (call) =>
+      quotas.set(call.tenant(), {}, (before) => requireVersion(call, before)),
+    )
+    .add('GET', `${tenantPath}/usage`, 'tenant admin', tells("Returns a tenant's usage and limit for each quota", usageSchema), (call) =>
+      usageOf(context, call),
     );
 }
 

@@ -1,7 +1,6 @@
 import { checkClustersExist } from '../../../../cluster/policies/directory.js';
 import type { TenantInfo } from '../../../../common/contract/broker.js';
 import { Refused } from '../../../shared/error-mapping.js';
-import { jsonAnswer, noContent } from '../../answer.js';
 import type { Call } from '../../call.js';
 import { discards, does, doesIfMatch, force, type JsonSchema, names, type Routes, tells } from '../../route.js';
 import { checkForceAllowed, type RouteContext } from '../base/route-context.js';
@@ -26,7 +25,7 @@ export function addTenantRoutes(routes: Routes, context: RouteContext): void {
     return info;
   };
   routes
-    .add('GET', '/admin/v2/tenants', 'superuser', tells('Lists the tenants', names), async () => jsonAnswer(await directory.tenants()))
+    .add('GET', '/admin/v2/tenants', 'superuser', tells('Lists the tenants', names), () => directory.tenants())
     .add(
       'GET',
       '/admin/v2/tenants/:tenant',
@@ -41,12 +40,10 @@ export function addTenantRoutes(routes: Routes, context: RouteContext): void {
     .add('PUT', '/admin/v2/tenants/:tenant', 'superuser', does('Creates a tenant', { body: tenantSchema }), async (call) => {
       const name = call.tenant();
       await directory.createTenant(name, await infoOf(call));
-      return noContent;
     })
-    .add('POST', '/admin/v2/tenants/:tenant', 'superuser', doesIfMatch('Updates a tenant', { body: tenantSchema }), async (call) => {
-      await directory.updateTenant(call.tenant(), await infoOf(call), (before) => requireVersion(call, shown(before)));
-      return noContent;
-    })
+    .add('POST', '/admin/v2/tenants/:tenant', 'superuser', doesIfMatch('Updates a tenant', { body: tenantSchema }), async (call) =>
+      directory.updateTenant(call.tenant(), await infoOf(call), (before) => requireVersion(call, shown(before))),
+    )
     .add(
       'DELETE',
       '/admin/v2/tenants/:tenant',
@@ -58,7 +55,6 @@ export function addTenantRoutes(routes: Routes, context: RouteContext): void {
         if (call.flag('force')) await checkForceAllowed(context, 'Tenant');
         if (call.flag('force') && (await directory.namespaces(name)).length > 0) await checkForceAllowed(context, 'Namespace');
         await (call.flag('force') ? context.broker.admin.deleteTenant(name, call) : directory.deleteTenant(name));
-        return noContent;
       },
     );
 }

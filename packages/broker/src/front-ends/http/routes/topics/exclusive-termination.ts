@@ -3,7 +3,6 @@ import { authErrors } from '../../../../common/contract/auth-errors.js';
 import type { Identity } from '../../../../common/contract/gate.js';
 import { Refused } from '../../../shared/error-mapping.js';
 import { parseTopicEpochs } from '../../../shared/topic-epochs.js';
-import { type Answer, noContent } from '../../answer.js';
 import type { Call } from '../../call.js';
 import { does, query, type Routes, text } from '../../route.js';
 import type { RouteContext } from '../base/route-context.js';
@@ -18,7 +17,7 @@ export function addExclusiveTerminationRoute(routes: Routes, context: RouteConte
   );
 }
 
-async function terminate(call: Call, { broker }: RouteContext): Promise<Answer> {
+async function terminate(call: Call, { broker }: RouteContext): Promise<void> {
   const topic = call.topic();
   if (topic.domain === 'non-persistent') throw new Refused(406, 'Need to provide a persistent topic name');
   if (isSystemTopic(topic) || topic.partition !== undefined) throw new Refused(405, 'A producer cannot terminate a system topic or one partition');
@@ -35,5 +34,4 @@ async function terminate(call: Call, { broker }: RouteContext): Promise<Answer> 
       (error: unknown) => (authErrors.FORBIDDEN.is(error) ? false : Promise.reject(error)),
     );
   await broker.admin.apply(topic, { kind: 'terminate', producer: { epoch, role: isAdmin ? undefined : (identity.role ?? '') } }, call);
-  return noContent;
 }

@@ -3,7 +3,6 @@ import { inSlices, OneAtATime } from '@daybook/runtime/internal';
 import { passes } from '../../../../cluster/auth/passes.js';
 import type { OffloadRequest, OffloadStatus } from '../../../../storage/offload/offload-api.js';
 import { Refused } from '../../../shared/error-mapping.js';
-import { type Answer, jsonAnswer, noContent } from '../../answer.js';
 import { offloadStatus } from '../../answer-schemas.js';
 import type { Call } from '../../call.js';
 import { does, object, type Routes, tells } from '../../route.js';
@@ -32,7 +31,6 @@ export function addOffloadRoutes(routes: Routes, context: RouteContext): void {
       if (!Number.isInteger(request.before) && (await askPartitions(context, call, 'offloadStatus', {})).some(({ result }) => result.isEnabled))
         throw new Refused(400, 'messageId needs a whole number as its ledgerId');
       await askPartitions(context, call, 'offload', request);
-      return noContent;
     })
     .add('GET', path, 'topic user', tells('Returns the offload status and the bytes in each tier', offloadStatus), (call) => statusOf(context, call));
   addScanRoute(routes, context);
@@ -62,17 +60,17 @@ function requestOf(call: Call): OffloadRequest {
 }
 
 /** A partitioned topic has the most urgent status and the total bytes of its partitions. */
-async function statusOf(context: RouteContext, call: Call): Promise<Answer> {
+async function statusOf(context: RouteContext, call: Call): Promise<object> {
   const all = (await askPartitions(context, call, 'offloadStatus', {})).map(({ result }) => result);
   const [worst] = all.sort((a, b) => statusByUrgency.indexOf(a.status) - statusByUrgency.indexOf(b.status));
   const { status, lastError, firstUnoffloadedLedgerId: ledgerId } = worst as OffloadStatus;
   const sum = (field: 'bookieBytes' | 'offloadedBytes' | 'pendingBytes'): number => all.reduce((total, one) => total + one[field], 0);
-  return jsonAnswer({
+  return {
     status,
     lastError,
     firstUnoffloadedMessage: status === 'SUCCESS' && all.length === 1 ? { ...noMessage, ledgerId, entryId: 0 } : noMessage,
     bookieBytes: sum('bookieBytes'),
     offloadedBytes: sum('offloadedBytes'),
     pendingBytes: sum('pendingBytes'),
-  });
+  };
 }

@@ -5,7 +5,7 @@ import type { StatsOptions } from '../../../../common/contract/admin-calls.js';
 import { topicErrors } from '../../../../common/contract/errors.js';
 import { Refused } from '../../../shared/error-mapping.js';
 import { checkClassicTopic, lookUpPartitions } from '../../../shared/lookups.js';
-import { type Answer, jsonAnswer, noContent, Unreadable } from '../../answer.js';
+import { Unreadable } from '../../answer.js';
 import { partitionedStats, partitionsInfo } from '../../answer-schemas.js';
 import type { Call } from '../../call.js';
 import { isJsonObject } from '../../json-body.js';
@@ -45,7 +45,7 @@ export function addPartitionedTopicRoutes(routes: Routes, context: RouteContext)
   routes
     .add('GET', `${namespace}/partitioned`, 'namespace user', tells("Lists a namespace's partitioned topics", names), async (call) => {
       await requireNamespace(broker, call.namespaceName());
-      return jsonAnswer(await partitionedTopics.list(call.namespaceName(), call.domain));
+      return partitionedTopics.list(call.namespaceName(), call.domain);
     })
     .add(
       'GET',
@@ -62,7 +62,7 @@ export function addPartitionedTopicRoutes(routes: Routes, context: RouteContext)
         const partitions = await lookUpPartitions(broker, name, { mayCreate: call.flag('checkAllowAutoCreation'), caller: call.caller });
         const { properties, layout } = (partitions > 0 ? await partitionedTopics.find(name) : undefined) ?? {};
         const segmentIds = layout?.segments.map(({ segmentId }) => segmentId);
-        return jsonAnswer({ partitions, deleted: false, segmentIds, ...(properties?.size && { properties: Object.fromEntries(properties) }) });
+        return { partitions, deleted: false, segmentIds, ...(properties?.size && { properties: Object.fromEntries(properties) }) };
       },
     )
     .add(
@@ -84,13 +84,11 @@ export function addPartitionedTopicRoutes(routes: Routes, context: RouteContext)
       async (call) => {
         await broker.admin.grow(call.topic(), asked(call).partitions, call);
         if (!call.flag('updateLocalTopicOnly')) await broker.replication.remoteTopics.spread(call.topic());
-        return noContent;
       },
     )
     .add('POST', `${one}/createMissedPartitions`, 'tenant admin', does('Has no effect: partitions are never missing'), async (call) => {
       const name = call.topic();
       if ((await partitionsOf(context, name)).length === 0) throw new Refused(404, `Topic ${name.full} does not exist`);
-      return noContent;
     })
     .add(
       'DELETE',
@@ -109,12 +107,12 @@ export function addPartitionedTopicRoutes(routes: Routes, context: RouteContext)
   );
 }
 
-async function terminatePartitioned(call: Call, context: RouteContext): Promise<Answer> {
+async function terminatePartitioned(call: Call, context: RouteContext): Promise<object> {
   const refusal = 'Termination of a non-partitioned topic is not allowed using partitioned-terminate, please use terminate commands';
   if ((await partitionsOf(context, call.topic())).length === 0) throw new Refused(405, refusal);
   const positions = await context.broker.admin.apply(call.topic(), { kind: 'terminate' }, call);
   const partitions = await partitionsOf(context, call.topic());
-  return jsonAnswer(Object.fromEntries(positions.map((position, at) => [partitions[at]?.partition ?? at, lastMessageId(position)])));
+  return Object.fromEntries(positions.map((position, at) => [partitions[at]?.partition ?? at, lastMessageId(position)]));
 }
 
 function addPartitionedStats(routes: Routes, context: RouteContext): void {
@@ -146,7 +144,7 @@ function addPartitionedStats(routes: Routes, context: RouteContext): void {
       async (call) => {
         const all = await askPartitions(context, call, 'internalInfo', {});
         const [first] = all;
-        return first?.partition.full === call.topic().full ? jsonAnswer(first.result) : largeAnswer(call, { version: 0, partitions: byName(all) });
+        return first?.partition.full === call.topic().full ? first.result : largeAnswer(call, { version: 0, partitions: byName(all) });
       },
     )
     .add(
@@ -171,17 +169,16 @@ export function lastMessageId(last: Position | null | undefined): object {
   return { ledgerId: last?.ledgerId ?? -1, entryId: last?.entryId ?? -1, partitionIndex: -1, batchSize: 0, batchIndex: -1 };
 }
 
-async function createPartitioned(call: Call, context: RouteContext): Promise<Answer> {
+async function createPartitioned(call: Call, context: RouteContext): Promise<void> {
   const name = call.topic();
   const topic = asked(call);
   if (hasPartitionMark(name.local)) throw new Refused(412, "Partitioned Topic Name should not contain '-partition-'");
   if (isSystemTopic(name)) throw topicErrors.EXISTS();
   await context.broker.admin.createPartitioned(name, topic, call);
   if (!call.flag('createLocalTopicOnly')) await context.broker.replication.remoteTopics.spread(name);
-  return noContent;
 }
 
-export async function deletePartitioned(call: Call, context: RouteContext): Promise<Answer> {
+export async function deletePartitioned(call: Call, context: RouteContext): Promise<void> {
   const name = call.topic();
   const { broker } = context;
   const force = call.flag('force');
@@ -193,7 +190,6 @@ export async function deletePartitioned(call: Call, context: RouteContext): Prom
   await broker.admin.deletePartitioned(name, deletionOf(call), call).catch((error: unknown) => {
     throw topicErrors.IN_USE.is(error) ? new Refused(412, 'Topic has active producers/subscriptions') : error;
   });
-  return noContent;
 }
 
 /** How many partitions the body wants, and with which properties. */

@@ -1,6 +1,5 @@
 import type { Room } from '../../../presence/room.js';
 import { Refused } from '../../../shared/error-mapping.js';
-import { type Answer, jsonAnswer } from '../../answer.js';
 import { type JsonSchema, query, type Routes, tells, text } from '../../route.js';
 import { patienceMs, type RouteContext } from '../base/route-context.js';
 
@@ -24,7 +23,7 @@ export function addPresenceRoute(routes: Routes, { presence }: RouteContext): vo
   routes.add('GET', '/admin/v2/persistent/:tenant/:namespace/:topic/presence', 'topic admin', schema, (call) => {
     const { limit = '100', after } = call.query;
     if (!/^\d{1,4}$/.test(limit) || Number(limit) > listedMax) throw new Refused(400, `limit must be a whole number from 0 to ${listedMax}`);
-    const list = ({ audience: { roster } }: Room): Answer => jsonAnswer({ count: roster.count, members: roster.page(after, Number(limit)) });
+    const list = ({ audience: { roster } }: Room): object => ({ count: roster.count, members: roster.page(after, Number(limit)) });
     return presence.withRoom(call.topic(), list, patienceMs);
   });
 }

@@ -9,7 +9,6 @@ import { managedKey } from '../../../../common/contract/scalable-topics.js';
 import type { TopicStats } from '../../../../common/contract/topic-stats.js';
 import { activeSegments, bucketSplits, isConverting, segmentOf } from '../../../../common/rules/segment-layout.js';
 import { Refused } from '../../../shared/error-mapping.js';
-import { type Answer, jsonAnswer, noContent } from '../../answer.js';
 import type { Call } from '../../call.js';
 import { atOwner, discards, does, flag, force, names, object, query, type Routes, tells, text } from '../../route.js';
 import { deletionQuery } from '../base/incarnations.js';
@@ -34,7 +33,7 @@ export function addScalableTopicRoutes(routes: Routes, context: RouteContext): v
       await requireNamespace(broker, call.namespaceName());
       const filters = call.values('property').map((filter) => filter.split(/=(.*)/s, 2));
       if (filters.some(({ length }) => length < 2)) throw new Refused(412, 'A property filter must be key=value');
-      return jsonAnswer((await scalableTopics.list(call.namespaceName(), filters as [string, string][])).map(scalableNameOf));
+      return (await scalableTopics.list(call.namespaceName(), filters as [string, string][])).map(scalableNameOf);
     })
     .add('PUT', scalablePath, 'tenant admin', { ...creation, ...atOwner }, async (call) => {
       const name = call.topic('topic');
@@ -42,15 +41,14 @@ export function addScalableTopicRoutes(routes: Routes, context: RouteContext): v
       const segmentsCount = wholeNumber('numInitialSegments', call.query.numInitialSegments ?? '1');
       await broker.admin.createPartitioned({ ...name, isScalable: true }, { partitions: segmentsCount, properties: propertiesOf(call) }, call);
       await broker.replication.remoteTopics.spread(name);
-      return noContent;
     })
     .add('GET', scalablePath, 'topic user', tells("Returns a scalable topic's layout", object('epoch, segments, properties')), async (call) => {
       const [layout, topic] = await Promise.all([layoutOf(call), broker.partitionedTopics.find(call.topic())]);
-      return jsonAnswer({
+      return {
         ...shownLayout(call.topic(), layout),
         properties: Object.fromEntries(topic?.properties ?? []),
         autoScalePolicy: topic?.policies?.[scalingPolicyField],
-      });
+      };
     })
     .add(
       'DELETE',
@@ -71,7 +69,7 @@ export function addScalableTopicRoutes(routes: Routes, context: RouteContext): v
       async (call) => {
         const layout = await layoutOf(call);
         const [segments, { brokerId }] = await Promise.all([askPartitions(context, call, 'stats', statsOptions(call)), broker.owner(call.topic())]);
-        return jsonAnswer(scalableStats({ name: call.topic(), layout, controllerBroker: brokerId, segments }));
+        return scalableStats({ name: call.topic(), layout, controllerBroker: brokerId, segments });
       },
     )
     .add(
@@ -84,7 +82,7 @@ export function addScalableTopicRoutes(routes: Routes, context: RouteContext): v
         const stats = await broker.cluster
           .at({ name: partitionOf(call.topic(), id) }, call, { patienceMs })
           .call('topic', 'stats', statsOptions(call));
-        return jsonAnswer({ ...segmentStats(stats), terminated: state === 'SEALED' });
+        return { ...segmentStats(stats), terminated: state === 'SEALED' };
       },
     );
   addChangeRoutes(routes, context);
@@ -93,9 +91,8 @@ export function addScalableTopicRoutes(routes: Routes, context: RouteContext): v
 }
 
 function addChangeRoutes(routes: Routes, { broker }: RouteContext): void {
-  const change = async (call: Call, how: LayoutChange): Promise<Answer> => {
+  const change = async (call: Call, how: LayoutChange): Promise<void> => {
     await broker.admin.changeLayout(call.topic('topic'), how, call);
-    return noContent;
   };
   const rebucket = does('Replaces a segment by one with another number of entry buckets', { querystring: query({ bucketCount: text }) });
   routes
@@ -124,7 +121,6 @@ function addMigrationRoute(routes: Routes, context: RouteContext): void {
     if (partitions.some(({ result }) => hasClassicClients(result)))
       throw new Refused(409, `Classic Pulsar clients are connected to ${name.full}, and cannot follow a layout: close them, or use force`);
     await broker.admin.changeLayout(name, 'convert', call);
-    return noContent;
   });
 }
 
@@ -138,7 +134,7 @@ function hasClassicClients({ publishers, subscriptions }: TopicStats): boolean {
 
 function addSubscriptionRoutes(routes: Routes, context: RouteContext): void {
   const { broker } = context;
-  const onSegments = async (call: Call, action: Action): Promise<Answer> => {
+  const onSegments = async (call: Call, action: Action): Promise<void> => {
     await broker.scalableTopics.layoutOf(call.topic('topic'));
     return applyTo(context, call, action);
   };
@@ -153,7 +149,6 @@ function addSubscriptionRoutes(routes: Routes, context: RouteContext): void {
       const start = (await broker.scalableTopics.isFirstSubscription(name, call.subscription())) ? 'earliest' : 'active';
       const create = () => broker.scalableTopics.createSubscription(name, call.subscription(), start, { isStartUnnamed: true });
       await broker.quotas.admitToPartitions({ name, partitions }, call.subscription(), create);
-      return noContent;
     })
     .add(
       'DELETE',

@@ -1,6 +1,5 @@
 import { checkedOverrides, type ScalingOverrides, scalingPolicyField } from '../../../../common/config/scaling-policy.js';
 import { scalableErrors } from '../../../../common/contract/scalable-topics.js';
-import { type Answer, jsonAnswer, noContent } from '../../answer.js';
 import type { Call } from '../../call.js';
 import { does, flag, object, query, type Routes, tells } from '../../route.js';
 import { type RouteContext, requireNamespace } from '../base/route-context.js';
@@ -13,36 +12,31 @@ const body = object('a scaling policy must be a JSON object, such as {"minSegmen
 export function addScalingPolicyRoutes(routes: Routes, { broker }: RouteContext): void {
   const { directory, partitionedTopics, scalableTopics } = broker;
   const ofNamespace = async (call: Call): Promise<unknown> => (await requireNamespace(broker, call.namespaceName()))[scalingPolicyField];
-  const shown = (policy: unknown): Answer => (policy === undefined ? noContent : jsonAnswer(policy));
   const given = (call: Call, inherited?: unknown): ScalingOverrides => {
     const overrides = checkedOverrides(call.json<Record<string, unknown>>() ?? {});
     const contradiction = scalableTopics.autoScaler.contradictionWith(inherited, overrides);
     if (contradiction !== undefined) throw scalableErrors.INVALID(contradiction);
     return overrides;
   };
-  const setOnNamespace = async (call: Call, policy: ScalingOverrides | undefined): Promise<Answer> => {
+  const setOnNamespace = async (call: Call, policy: ScalingOverrides | undefined): Promise<void> => {
     await directory.updateNamespace(call.namespaceName(), ({ [scalingPolicyField]: _, ...rest }) => ({
       ...rest,
       ...(policy && { [scalingPolicyField]: policy }),
     }));
-    return noContent;
   };
-  const setOnTopic = async (call: Call, policy: ScalingOverrides | undefined): Promise<Answer> => {
+  const setOnTopic = async (call: Call, policy: ScalingOverrides | undefined): Promise<void> => {
     await scalableTopics.layoutOf(call.topic('topic'));
     await partitionedTopics.setPolicy(call.topic(), scalingPolicyField, policy);
-    return noContent;
   };
   const reading = (summary: string) => ({ ...tells(summary, body), response: { 200: body, 204: { type: 'null', description: 'none is set' } } });
   routes
-    .add('GET', namespace, 'tenant admin', reading("Returns a namespace's scaling policy"), async (call) => shown(await ofNamespace(call)))
+    .add('GET', namespace, 'tenant admin', reading("Returns a namespace's scaling policy"), ofNamespace)
     .add('POST', namespace, 'tenant admin', does("Sets a namespace's scaling policy", { body }), (call) => setOnNamespace(call, given(call)))
     .add('DELETE', namespace, 'tenant admin', does("Removes a namespace's scaling policy"), (call) => setOnNamespace(call, undefined))
     .add('GET', topic, 'tenant admin', { ...reading("Returns a topic's scaling policy"), querystring: query({ applied: flag }) }, async (call) => {
       const name = call.topic('topic');
       await scalableTopics.layoutOf(name);
-      return shown(
-        call.flag('applied') ? await scalableTopics.autoScaler.policyOf(name) : (await partitionedTopics.find(name))?.policies?.[scalingPolicyField],
-      );
+      return call.flag('applied') ? scalableTopics.autoScaler.policyOf(name) : (await partitionedTopics.find(name))?.policies?.[scalingPolicyField];
     })
     .add('POST', topic, 'tenant admin', does("Sets a topic's scaling policy", { body }), async (call) =>
       setOnTopic(call, given(call, await ofNamespace(call))),

@@ -4,7 +4,7 @@ import type { Schema, SchemaStrategy, StoredSchema } from '../../../../common/co
 import { schemaErrors } from '../../../../common/schemas/errors.js';
 import { inWorker } from '../../../../common/workers/in-worker.js';
 import { Refused } from '../../../shared/error-mapping.js';
-import { type Answer, emptyAnswer, jsonAnswer } from '../../answer.js';
+import { jsonAnswer } from '../../answer.js';
 import type { Call } from '../../call.js';
 import { withoutNullDefinition } from '../../given-messages.js';
 import { force, type JsonSchema, type Routes, tells } from '../../route.js';
@@ -38,7 +38,7 @@ export function addSchemaRoutes(routes: Routes, context: RouteContext): void {
   const { schemas } = context.broker;
   routes
     .add('GET', `${one}/schema`, 'topic user', tells("Returns a topic's latest schema", storedSchema, { isClientUse: true }), async (call) =>
-      jsonAnswer(shown(await schemas.find(call.topic()))),
+      shown(await schemas.find(call.topic())),
     )
     .add(
       'GET',
@@ -48,7 +48,7 @@ export function addSchemaRoutes(routes: Routes, context: RouteContext): void {
         params: versionParameter,
         isClientUse: true,
       }),
-      async (call) => jsonAnswer(shown(await schemas.find(call.topic(), Number(call.parameter('version'))))),
+      async (call) => shown(await schemas.find(call.topic(), Number(call.parameter('version')))),
     )
     .add(
       'GET',
@@ -70,7 +70,7 @@ export function addSchemaRoutes(routes: Routes, context: RouteContext): void {
       async (call) => {
         // Schemas are in the metadata, and in no ledger.
         const index = (await schemas.list(call.topic())).map(({ version }) => ({ ledgerId: -1, entryId: -1, version }));
-        return index.length === 0 ? emptyAnswer : jsonAnswer({ info: index.at(-1), index });
+        return index.length === 0 ? undefined : { info: index.at(-1), index };
       },
     )
     .add(
@@ -78,7 +78,7 @@ export function addSchemaRoutes(routes: Routes, context: RouteContext): void {
       `${one}/version`,
       'topic user',
       tells('Returns the version of a given schema, or -1 if it is not registered', versionSchema, { body: givenSchema, isClientUse: true }),
-      async (call) => jsonAnswer({ version: (await schemas.versionOf(call.topic(), given(call))) ?? -1 }),
+      async (call) => ({ version: (await schemas.versionOf(call.topic(), given(call))) ?? -1 }),
     );
   addDecoding(routes, context);
   addChanges(routes, context);
@@ -97,7 +97,7 @@ function addDecoding(routes: Routes, { broker, clock }: RouteContext): void {
       if (payloads.length > decodedAtOnceMax) throw new Refused(400, `A request may have at most ${decodedAtOnceMax} payloads`);
       const schema = await broker.schemas.find(call.topic(), Number(call.parameter('version')));
       if (schema === undefined) throw schemaErrors.NOT_FOUND();
-      return jsonAnswer(await inWorker({ clock, owner: call.topic().tenant }, 'decodeBase64Values', schema, payloads));
+      return inWorker({ clock, owner: call.topic().tenant }, 'decodeBase64Values', schema, payloads);
     },
   );
 }
@@ -114,8 +114,7 @@ function addChanges(routes: Routes, context: RouteContext): void {
         { type: 'object', required: ['version'], properties: { version: versionSchema } },
         { body: givenSchema },
       ),
-      (call) =>
-        withStrategy(context, call, async (strategy) => jsonAnswer({ version: { version: await schemas.add(call.topic(), given(call), strategy) } })),
+      (call) => withStrategy(context, call, async (strategy) => ({ version: { version: await schemas.add(call.topic(), given(call), strategy) } })),
     )
     .add(
       'POST',
@@ -137,7 +136,7 @@ function addChanges(routes: Routes, context: RouteContext): void {
         const keepsNumbers = call.flag('force') && (await context.broker.admin.mayHaveMessages(call.topic()));
         const version = await schemas.delete(call.topic(), { force: call.flag('force'), keepsNumbers });
         if (version === undefined) throw schemaErrors.NOT_FOUND();
-        return jsonAnswer({ version });
+        return { version };
       },
     );
 }
@@ -149,7 +148,7 @@ const object: JsonSchema = {
 };
 
 /** A schema may exist before its topic. */
-async function withStrategy(context: RouteContext, call: Call, act: (strategy: SchemaStrategy) => Promise<Answer>): Promise<Answer> {
+async function withStrategy(context: RouteContext, call: Call, act: (strategy: SchemaStrategy) => Promise<object>): Promise<object> {
   const { broker } = context;
   const name = call.topic();
   const namespace = await broker.directory.namespace(name.namespaceName);

@@ -1,7 +1,7 @@
 import type { Position } from '@daybook/proto';
 import type { Topic } from '../../../../common/contract/topic.js';
 import { Refused } from '../../../shared/error-mapping.js';
-import { type Answer, emptyAnswer, jsonAnswer } from '../../answer.js';
+import type { Answer } from '../../answer.js';
 import { messageId } from '../../answer-schemas.js';
 import type { Call } from '../../call.js';
 import { atOwner, discards, type JsonSchema, notYet, oneOf, type Routes, tells } from '../../route.js';
@@ -26,7 +26,7 @@ export function addStorageRoutes(routes: Routes, context: RouteContext): void {
       async (call) => {
         const { name, storage } = await singleTopic(context, call);
         const position = await storage.positionAt(Number(call.parameter('time')));
-        return jsonAnswer({ ...shown(position), partitionIndex: name.partition ?? -1, batchSize: 0, batchIndex: -1 });
+        return { ...shown(position), partitionIndex: name.partition ?? -1, batchSize: 0, batchIndex: -1 };
       },
     )
     .add(
@@ -49,7 +49,6 @@ export function addStorageRoutes(routes: Routes, context: RouteContext): void {
       tells('Trims ledgers that are no longer needed, immediately', { description: 'done' }),
       async (call) => {
         await askPartitions(context, call, 'trim', {});
-        return emptyAnswer;
       },
     )
     .add('DELETE', `${one}/truncate`, 'topic admin', discards('Truncates a topic: subscriptions continue with the next published message'), (call) =>

@@ -1,5 +1,4 @@
 import { managedLedgerName } from '@daybook/proto';
-import { jsonAnswer } from '../../answer.js';
 import { atOwner, object, type Routes, tells } from '../../route.js';
 import { type RouteContext, singleTopic } from '../base/route-context.js';
 
@@ -13,7 +12,7 @@ export function addTopicBacklogRoute(routes: Routes, context: RouteContext): voi
     const cursors = [...log.cursors]
       .filter(([name]) => Object.hasOwn(subscriptions, name))
       .map(([name, { cursorLedgerId = -1 }]) => [name, { cursorBacklog: subscriptions[name]?.msgBacklog ?? 0, cursorLedgerId }] as const);
-    return jsonAnswer({
+    return {
       topicName: managedLedgerName(topic.name),
       brokerName: context.broker.brokerId,
       storageSize: log.totalBytes,
@@ -22,6 +21,6 @@ export function addTopicBacklogRoute(routes: Routes, context: RouteContext): voi
       dataLedgerDetails: log.ledgers.map(({ ledgerId, entries, bytes }) => ({ ledgerId, entries, size: bytes })),
       cursorDetails: Object.fromEntries(cursors),
       statGeneratedAt: context.clock.wallMs(),
-    });
+    };
   });
 }

@@ -5,7 +5,7 @@ import { topicErrors } from '../../../../common/contract/errors.js';
 import type { Topic } from '../../../../common/contract/topic.js';
 import { Refused } from '../../../shared/error-mapping.js';
 import { refuseOnScalable } from '../../../shared/scalable-for-client.js';
-import { type Answer, jsonAnswer, noContent, notSupported } from '../../answer.js';
+import { notSupported } from '../../answer.js';
 import { jobStatus, messageId, topicStats } from '../../answer-schemas.js';
 import type { Call } from '../../call.js';
 import { atOwner, discards, does, flag, names, notYet, object, query, type Routes, tells, text } from '../../route.js';
@@ -40,7 +40,6 @@ export function addTopicRoutes(routes: Routes, context: RouteContext): void {
         await refuseOnePartition(context, name);
         if (!call.flag('force') && (await broker.topics.exists(name))) await requireUnreplicated(broker, name);
         await broker.admin.deleteTopic(name, deletionOf(call), call);
-        return noContent;
       },
     )
     .add(
@@ -48,14 +47,14 @@ export function addTopicRoutes(routes: Routes, context: RouteContext): void {
       `${one}/stats`,
       'topic user',
       tells("Returns a topic's statistics and connected clients", topicStats, { ...atOwner, querystring: query(statsFlags) }),
-      async (call) => jsonAnswer(await at(call).call('topic', 'stats', statsOptions(call))),
+      (call) => at(call).call('topic', 'stats', statsOptions(call)),
     )
     .add(
       'GET',
       `${one}/internalStats`,
       'topic user',
       tells("Returns a topic's ledgers and cursors", object('PersistentTopicInternalStats'), { ...atOwner, querystring: query({ metadata: flag }) }),
-      async (call) => jsonAnswer(await at(call).call('topic', 'internalStats', { withMetadata: call.flag('metadata') })),
+      (call) => at(call).call('topic', 'internalStats', { withMetadata: call.flag('metadata') }),
     );
   addTopicActs(routes, context);
   addTopicLists(routes, context);
@@ -76,12 +75,12 @@ async function refuseOnePartition(context: RouteContext, name: TopicName): Promi
 
 function addTopicLists(routes: Routes, context: RouteContext): void {
   const { broker } = context;
-  const list = async (call: Call, bundle: string | undefined): Promise<Answer> => {
+  const list = async (call: Call, bundle: string | undefined): Promise<object> => {
     const name = call.namespaceName();
     await requireNamespace(broker, name);
     const isWanted = bundle === undefined ? undefined : (topic: TopicName) => broker.bundleOf(topic) === bundle;
     if (call.domain === 'persistent') return broker.topics.withGroups(name, (groups, work) => namesAnswer(groups, work, isWanted));
-    return jsonAnswer((await broker.admin.liveTopics(name, call)).filter((full) => isWanted?.(parseTopicName(full)) ?? true));
+    return (await broker.admin.liveTopics(name, call)).filter((full) => isWanted?.(parseTopicName(full)) ?? true);
   };
   const all = tells("Lists the full names of a namespace's topics", names, { querystring: query({ bundle: text }) });
   routes
@@ -109,20 +108,17 @@ function addTopicActs(routes: Routes, context: RouteContext): void {
       const divided = name.partition === undefined ? await broker.partitionedTopics.find(name) : undefined;
       if (divided?.isDeleting === false && divided.layout === undefined) throw new Refused(405, 'Termination of a partitioned topic is not allowed');
       const last = (await broker.admin.apply(name, { kind: 'terminate' }, call)).at(-1);
-      return jsonAnswer(lastMessageId(last));
+      return lastMessageId(last);
     })
-    .add(
-      'PUT',
-      `${one}/compaction`,
-      'topic admin',
-      does('Starts compaction, which lets readers fetch only the latest message of each key'),
-      async (call) => {
-        await askPartitions(context, call, 'compact', {});
-        return noContent;
-      },
+    .add('PUT', `${one}/compaction`, 'topic admin', does('Starts compaction, which lets readers fetch only the latest message of each key'), (call) =>
+      askPartitions(context, call, 'compact', {}),
     )
-    .add('GET', `${one}/compaction`, 'topic user', tells('Returns the compaction status', jobStatus, atOwner), async (call) =>
-      jsonAnswer((await load(call)).compactionStatus),
+    .add(
+      'GET',
+      `${one}/compaction`,
+      'topic user',
+      tells('Returns the compaction status', jobStatus, atOwner),
+      async (call) => (await load(call)).compactionStatus,
     )
     .add('GET', `${one}/lastMessageId`, 'consumer', tells("Returns the id of a topic's last message", messageId, atOwner), async (call) => {
       const topic = await load(call);
@@ -130,17 +126,16 @@ function addTopicActs(routes: Routes, context: RouteContext): void {
       const { ledgerId, entryId } = lastPosition;
       if (name.domain === 'non-persistent') throw topicErrors.NOT_PERSISTENT('GetLastMessageId');
       const batchSize = (await topic.read(lastPosition))?.message?.metadata.messagesInBatch ?? 0;
-      return jsonAnswer({ ledgerId, entryId, partitionIndex: name.partition ?? -1, batchSize, batchIndex: batchSize - 1 });
+      return { ledgerId, entryId, partitionIndex: name.partition ?? -1, batchSize, batchIndex: batchSize - 1 };
     })
-    .add('PUT', `${one}/unload`, 'topic admin', does('Unloads a topic, so that the next broker to open it serves it'), async (call) => {
-      await askPartitions(context, call, 'unload', {});
-      return noContent;
-    });
+    .add('PUT', `${one}/unload`, 'topic admin', does('Unloads a topic, so that the next broker to open it serves it'), (call) =>
+      askPartitions(context, call, 'unload', {}),
+    );
 }
 
 const numericSuffix = /^(.*)-partition-(?:-?\d+)$/s;
 
-async function createTopic(call: Call, context: RouteContext): Promise<Answer> {
+async function createTopic(call: Call, context: RouteContext): Promise<void> {
   const name = call.topic();
   const properties = propertiesOf(call);
   const base = numericSuffix.exec(name.local)?.[1];
@@ -155,5 +150,4 @@ async function createTopic(call: Call, context: RouteContext): Promise<Answer> {
   if (isSystemTopic(name)) throw topicErrors.EXISTS();
   const { topics, scalableTopics } = context.broker;
   await (name.isScalable ? scalableTopics.create(name, 1, properties, call.caller) : topics.create(name, properties, call.caller));
-  return noContent;
 }

@@ -5,8 +5,6 @@ import type { ParticipantReport, TransactionCallBody, TransactionId } from '../.
 import { transactionIdParts } from '../../../../common/contract/transactions.js';
 import { positionText } from '../../../../storage/managed-ledger-api.js';
 import { Refused } from '../../../shared/error-mapping.js';
-import type { Answer } from '../../answer.js';
-import { jsonAnswer } from '../../answer.js';
 import type { Call } from '../../call.js';
 import type { Handler, JsonSchema, RouteSchema, Routes } from '../../route.js';
 import { atOwner, object, tells } from '../../route.js';
@@ -29,23 +27,26 @@ export function addTransactionTopicRoutes(routes: Routes, context: RouteContext)
     tells('Returns how far open transactions let a topic be read', object('maxReadPosition, ongoingTxnSize')),
     async (call) => {
       const { lastStable, openCount } = await inspect(call, {});
-      return jsonAnswer({ state: 'Ready', maxReadPosition: positionText(lastStable), ongoingTxnSize: openCount });
+      return { state: 'Ready', maxReadPosition: positionText(lastStable), ongoingTxnSize: openCount };
     },
   );
-  add('pendingAckStats', '/:subscription', tells('Counts the transactions with pending acknowledgements', object('ongoingTxnSize')), async (call) =>
-    jsonAnswer({ state: 'Ready', ongoingTxnSize: (await inspect(call, { subscription: call.subscription() })).openCount }),
+  add(
+    'pendingAckStats',
+    '/:subscription',
+    tells('Counts the transactions with pending acknowledgements', object('ongoingTxnSize')),
+    async (call) => ({ state: 'Ready', ongoingTxnSize: (await inspect(call, { subscription: call.subscription() })).openCount }),
   );
   add(
     'transactionInBufferStats',
     '/:most/:least',
     tells("Returns an open transaction's first message in a topic", object('startPosition')),
-    async (call) => jsonAnswer(inBufferStats(await inspect(call, { id: transactionInPath(call) }))),
+    async (call) => inBufferStats(await inspect(call, { id: transactionInPath(call) })),
   );
   add(
     'transactionInPendingAckStats',
     '/:subscription/:most/:least',
     tells("Returns an open transaction's cumulative acknowledgement", object('cumulativeAckPosition')),
-    async (call) => jsonAnswer(inPendingAckStats(await inspect(call, { id: transactionInPath(call), subscription: call.subscription() }))),
+    async (call) => inPendingAckStats(await inspect(call, { id: transactionInPath(call), subscription: call.subscription() })),
   );
   add(
     'positionStatsInPendingAck',
@@ -58,15 +59,15 @@ export function addTransactionTopicRoutes(routes: Routes, context: RouteContext)
       const { batchIndex } = call.query;
       const position = { ledgerId: ledgerId(Number(call.parameter('ledger'))), entryId: entryId(Number(call.parameter('entry'))) };
       const message = batchIndex === undefined ? position : { ...position, batchIndexes: [Number(batchIndex)] };
-      return jsonAnswer({ state: messageStates[(await inspect(call, { subscription: call.subscription(), message })).messageState ?? 'free'] });
+      return { state: messageStates[(await inspect(call, { subscription: call.subscription(), message })).messageState ?? 'free'] };
     },
   );
   const summary = "Describes the log that holds a topic's transaction state";
   add('pendingAckInternalStats', '/:subscription', tells(summary, object('pendingAckLogStats'), atOwner), (call) =>
-    stateLogAnswer(context, call, call.topic(), 'pendingAckLogStats'),
+    stateLogStats(context, call, call.topic(), 'pendingAckLogStats'),
   );
   add('transactionBufferInternalStats', '', tells(summary, object('singleSnapshotSystemTopicInternalStats'), atOwner), (call) =>
-    stateLogAnswer(context, call, call.topic(), 'singleSnapshotSystemTopicInternalStats'),
+    stateLogStats(context, call, call.topic(), 'singleSnapshotSystemTopicInternalStats'),
   );
 }
 
@@ -86,11 +87,11 @@ export function inPendingAckStats(report: ParticipantReport | undefined): object
   return { cumulativeAckPosition: report?.cumulativeAck && positionText(report.cumulativeAck) };
 }
 
-export async function stateLogAnswer(context: RouteContext, call: Call, name: TopicName, member: string): Promise<Answer> {
+export async function stateLogStats(context: RouteContext, call: Call, name: TopicName, member: string): Promise<object> {
   const { storage } = await singleTopic(context, call, name);
   const log = await storage.stateLog();
   if (log === undefined) throw new Refused(404, `No transaction has used ${name.full}`);
-  return jsonAnswer({
+  return {
     [member]: { managedLedgerName: log.name, managedLedgerInternalStats: internalStatsJson({ log: log.internalStats(), reading: new Map() }) },
-  });
+  };
 }

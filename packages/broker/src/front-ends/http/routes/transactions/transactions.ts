@@ -5,13 +5,12 @@ import type { BrokerApi } from '../../../../common/contract/broker.js';
 import type { CoordinatorReport, TransactionId, TransactionReport, Transactions } from '../../../../common/contract/transactions.js';
 import { coordinatorOf, coordinatorsTopic, transactionErrors, transactionIdParts } from '../../../../common/contract/transactions.js';
 import { Refused } from '../../../shared/error-mapping.js';
-import { jsonAnswer, noContent } from '../../answer.js';
 import type { Call } from '../../call.js';
 import type { JsonSchema, Routes } from '../../route.js';
 import { does, object, tells } from '../../route.js';
 import type { RouteContext } from '../base/route-context.js';
 import { answerWaitMs } from '../base/route-context.js';
-import { inBufferStats, inPendingAckStats, numbers, stateLogAnswer, transactionInPath, transactionsRoot } from './transaction-topics.js';
+import { inBufferStats, inPendingAckStats, numbers, stateLogStats, transactionInPath, transactionsRoot } from './transaction-topics.js';
 
 const listedMax = 1000;
 const querystring: JsonSchema = numbers('coordinatorId');
@@ -26,13 +25,11 @@ export function addTransactionRoutes(routes: Routes, context: RouteContext): voi
       `${transactionsRoot}/coordinators`,
       'superuser',
       tells('Lists the transaction coordinators', { type: 'array', items: object('id, brokerServiceUrl') }),
-      async (call) =>
-        jsonAnswer(
-          await eachCoordinator(broker, call, async (topic) => {
-            const addresses = await broker.binaryAddressesOf((await broker.owner(topic)).brokerId);
-            return { id: topic.partition, brokerServiceUrl: addresses?.own.brokerServiceUrl };
-          }),
-        ),
+      (call) =>
+        eachCoordinator(broker, call, async (topic) => {
+          const addresses = await broker.binaryAddressesOf((await broker.owner(topic)).brokerId);
+          return { id: topic.partition, brokerServiceUrl: addresses?.own.brokerServiceUrl };
+        }),
     )
     .add(
       'GET',
@@ -45,7 +42,7 @@ export function addTransactionRoutes(routes: Routes, context: RouteContext): voi
         const all = await eachCoordinator(broker, call, async (topic) =>
           coordinatorStats(await transactions.call(topic, 'describe', { countMax: 1 })),
         );
-        return jsonAnswer(call.query.coordinatorId === undefined ? { ...all } : all[0]);
+        return call.query.coordinatorId === undefined ? { ...all } : all[0];
       },
     )
     .add(
@@ -62,7 +59,7 @@ export function addTransactionRoutes(routes: Routes, context: RouteContext): voi
         const slow = reports
           .flatMap((report) => report.transactions)
           .filter(({ openedMs }) => clock.wallMs() - openedMs >= Number(call.parameter('timeout')));
-        return jsonAnswer(Object.fromEntries(await Promise.all(slow.map(async (one) => [pulsarText(one.id), await metadataOf(transactions, one)]))));
+        return Object.fromEntries(await Promise.all(slow.map(async (one) => [pulsarText(one.id), await metadataOf(transactions, one)])));
       },
     )
     .add(
@@ -74,7 +71,7 @@ export function addTransactionRoutes(routes: Routes, context: RouteContext): voi
         const id = transactionInPath(call);
         const [found] = (await transactions.call(coordinatorOf(id), 'describe', { id, countMax: 1 })).transactions;
         if (found === undefined) throw transactionErrors.NOT_FOUND(id);
-        return jsonAnswer(await metadataOf(transactions, found));
+        return metadataOf(transactions, found);
       },
     );
   addOperations(routes, context);
@@ -84,11 +81,10 @@ function addOperations(routes: Routes, context: RouteContext): void {
   const { transactions, partitionedTopics } = context.broker;
   const lists = tells('Lists the oldest 1,000 unfinished transactions, without loading their topics', object('atMs, total, transactions, silent'));
   routes
-    .add('GET', `${transactionsRoot}/unfinished`, 'superuser', lists, async () => jsonAnswer(await unfinished(context)))
+    .add('GET', `${transactionsRoot}/unfinished`, 'superuser', lists, () => unfinished(context))
     .add('POST', `${transactionsRoot}/abortTransaction/:most/:least`, 'superuser', does('Aborts an open transaction'), async (call) => {
       const id = transactionInPath(call);
       await transactions.call(coordinatorOf(id), 'end', { id, role: call.caller.role, outcome: 'aborted', isByOperator: true });
-      return noContent;
     })
     .add(
       'POST',
@@ -100,7 +96,6 @@ function addOperations(routes: Routes, context: RouteContext): void {
       async (call) => {
         await transactions.coordinatorsCount();
         await partitionedTopics.grow(coordinatorsTopic, Number(call.json() ?? 0), call.caller);
-        return noContent;
       },
     )
     .add(
@@ -110,7 +105,7 @@ function addOperations(routes: Routes, context: RouteContext): void {
       tells("Describes a coordinator's log", object('transactionLogStats'), { ownerOf: coordinatorIn }),
       async (call) => {
         await transactions.coordinatorsCount();
-        return stateLogAnswer(context, call, coordinatorIn(call), 'transactionLogStats');
+        return stateLogStats(context, call, coordinatorIn(call), 'transactionLogStats');
       },
     );
 }
