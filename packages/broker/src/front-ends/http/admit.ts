@@ -29,8 +29,8 @@ export async function admit(request: FastifyRequest, gate: Pick<Gate, 'identify'
 }
 
 /** For the part of a route that only superusers may use. */
-export async function requireSuperuser(gate: Pick<Gate, 'check'>, identity: Identity | null): Promise<void> {
-  await gate.check('superuser', identity as Identity, () => ({})).catch((error: unknown) => Promise.reject(asPulsarRefuses(error, 'superuser')));
+export async function requireSuperuser(gate: Pick<Gate, 'check'>, identity: Identity): Promise<void> {
+  await gate.check('superuser', identity, () => ({})).catch((error: unknown) => Promise.reject(asPulsarRefuses(error, 'superuser')));
 }
 
 function asPulsarRefuses(error: unknown, rule: Rule): unknown {

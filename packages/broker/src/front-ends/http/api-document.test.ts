@@ -1,7 +1,7 @@
 import t from 'tap';
 import { frontEndUnderTest, rest } from '../shared/testing/front-end-under-test.js';
 import { areaOf } from './api-document.js';
-import type { Routes } from './route.js';
+import type { RouteSink } from './route.js';
 import { addRoutes } from './routes/add-routes.js';
 import type { RouteContext } from './routes/base/route-context.js';
 import { describedRoutes } from './testing/described-routes.js';
@@ -21,7 +21,7 @@ t.test('the API about itself: every route is in it, with its parameters and answ
   const anything: unknown = new Proxy({}, { get: () => anything });
   const hidden: string[] = [];
   let count = 0;
-  const routes: Routes = {
+  const routes: RouteSink = {
     add(method, path, _rule, schema) {
       if (schema.hide === true) hidden.push(path);
       else {

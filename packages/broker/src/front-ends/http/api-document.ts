@@ -1,6 +1,6 @@
 import type { Rule } from '../../common/contract/gate.js';
 import { rules } from '../../common/contract/gate.js';
-import type { JsonSchema, RouteSchema, Routes } from './route.js';
+import type { JsonSchema, RouteSchema, RouteSink, Routes } from './route.js';
 import { wrapping } from './route.js';
 
 /** A route as whoever reads about it sees it. */
@@ -13,7 +13,7 @@ export interface DescribedRoute {
 }
 
 /** Hands routes on, and notes those that are to be shown. */
-export function noting(routes: Routes, shown: DescribedRoute[]): Routes {
+export function noting(routes: RouteSink, shown: DescribedRoute[]): Routes {
   return wrapping(routes, (handler, schema, { method, path, rule }) => {
     if (schema.hide !== true) shown.push({ method, path: path.replace(/:(\w+)/g, '{$1}'), rule, schema });
     return handler;

@@ -6,6 +6,7 @@ import { checkEntityName, checkSubscriptionName } from '../../cluster/policies/n
 import type { Identity } from '../../common/contract/gate.js';
 import type { Caller } from '../../common/contract/topic.js';
 import { callerOf } from '../shared/access.js';
+import { Refused } from '../shared/error-mapping.js';
 import type { JsonValue } from './json-body.js';
 
 declare module 'fastify' {
@@ -22,6 +23,10 @@ declare module 'fastify' {
 export function callerOfRequest({ client, identity, socket }: FastifyRequest): Caller {
   return { ...(client ?? callerOf(socket, undefined)), role: identity?.role, ...(identity?.user && { user: identity.user }), protocol: 'rest' };
 }
+
+/** {@link Call} reads the parameters of these paths. */
+export const namespacePath = '/admin/v2/namespaces/:tenant/:namespace';
+export const topicPath = '/admin/v2/persistent/:tenant/:namespace/:topic';
 
 /** Clients put the domain of `topic://` names into the paths of persistent topics. */
 const scalable = /^\/+admin\/+v2\/+topic(?=\/)/;
@@ -43,7 +48,8 @@ export function domainOf(url: string): TopicName['domain'] {
 /** One REST call on its way through a route. What the client got wrong is thrown as {@link Refused}. */
 export class Call {
   readonly caller: Caller;
-  readonly identity: Identity | null;
+  /** Without a role on a route for anybody. */
+  readonly identity: Identity;
   readonly socket: Socket;
   readonly method: string;
   /** Path and query as they came. */
@@ -57,7 +63,7 @@ export class Call {
   readonly #parameters: Readonly<Record<string, string>>;
 
   constructor(request: FastifyRequest) {
-    this.identity = request.identity;
+    this.identity = request.identity ?? { role: undefined };
     this.caller = callerOfRequest(request);
     this.socket = request.socket;
     this.method = request.method;
@@ -81,6 +87,14 @@ export class Call {
 
   flag(name: string): boolean {
     return this.query[name]?.toLowerCase() === 'true';
+  }
+
+  /** A query parameter from 0 to `max`. */
+  wholeNumber(name: string, max: number): number | undefined {
+    const given = this.query[name];
+    if (given === undefined) return undefined;
+    if (!/^\d+$/.test(given) || Number(given) > max) throw new Refused(400, `${name} must be a whole number from 0 to ${max}`);
+    return Number(given);
   }
 
   /** All values of a repeated query parameter. */

@@ -1,5 +1,6 @@
 import { Refused } from '../shared/error-mapping.js';
 import type { Call } from './call.js';
+import type { RouteSink } from './route.js';
 import { flag, type RouteSchema, type Routes, wrapping } from './route.js';
 
 /** Pulsar's admin clients add these to their calls. A topic's schema is always deleted with it. */
@@ -8,7 +9,7 @@ const harmlessParameters = ['authoritative', 'deleteSchema'];
 const emptyBodies = ['', '""', '{}', 'null'];
 
 /** Makes the routes that destroy data refuse what they would ignore, because that may be a misspelt condition. */
-export function withStrictRequests(routes: Routes): Routes {
+export function withStrictRequests(routes: RouteSink): Routes {
   return wrapping(routes, (handler, schema) => (call) => {
     if (schema.isDestructive) checkCall(call, schema);
     return handler(call);

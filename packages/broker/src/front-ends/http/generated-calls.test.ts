@@ -2,7 +2,7 @@ import { Agent } from 'node:http';
 import fc from 'fast-check';
 import t, { type Test } from 'tap';
 import { frontEndUnderTest, rest } from '../shared/testing/front-end-under-test.js';
-import type { Routes } from './route.js';
+import type { RouteSink } from './route.js';
 import { addRoutes } from './routes/add-routes.js';
 import type { RouteContext } from './routes/base/route-context.js';
 
@@ -12,7 +12,7 @@ interface Route {
 }
 
 /** The calls are made from the routes themselves: a new one is tried here without anybody thinking of it. */
-class RouteList implements Routes {
+class RouteList implements RouteSink {
   readonly routes: Route[] = [];
 
   add(method: string, path: string): this {

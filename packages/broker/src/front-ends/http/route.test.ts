@@ -8,10 +8,10 @@ import { AuditLog } from '../../cluster/audit/audit-log.js';
 import { Access } from '../shared/access.js';
 import { rest } from '../shared/testing/front-end-under-test.js';
 import { jsonAnswer } from './answer.js';
-import { oneOf, type Routes, tells } from './route.js';
+import { oneOf, type RouteSink, tells } from './route.js';
 import { createHttpServer } from './server.js';
 
-async function serverWith(t: Test, addRoutes: (routes: Routes) => void): Promise<{ base: string; agent: Agent }> {
+async function serverWith(t: Test, addRoutes: (routes: RouteSink) => void): Promise<{ base: string; agent: Agent }> {
   const access = new Access({ brokerId: '127.0.0.1:1', allowedOrigins: [], allowedHosts: [], boundAddress: () => '127.0.0.1' });
   const gate = {
     identify: async () => ({ role: undefined }),

@@ -68,10 +68,18 @@ export interface RouteSchema {
 /** Returns or resolves with what the route tells, which is sent as its `response` describes it, or with a whole {@link Answer}. */
 export type Handler = (call: Call) => unknown;
 
-export interface Routes {
+export interface RouteSink {
   /** `method` may be `*` for any. GET answers HEAD, too. The rule says who may call it (cluster/auth/rules.ts). */
   add(method: string, path: string, rule: Rule, schema: RouteSchema, handler: Handler): this;
 }
+
+export interface Routes extends RouteSink {
+  /** For the routes at and below one path that have one rule. */
+  at(path: string, rule: Rule): RouteGroup;
+}
+
+/** Each `path` follows that of the group. */
+export interface RouteGroup extends Record<'get' | 'put' | 'post' | 'delete', (path: string, schema: RouteSchema, handler: Handler) => RouteGroup> {}
 
 export const readMethods: readonly string[] = ['GET', 'HEAD', 'OPTIONS'];
 const everyMethod = [...readMethods, 'PUT', 'POST', 'DELETE', 'PATCH'];
@@ -83,7 +91,7 @@ export function refuseCondition({ headers }: Pick<Call, 'headers'>): void {
 }
 
 /** Adds routes to a Fastify server; `send` writes their answers. */
-export function routesOf(app: FastifyInstance, send: (reply: FastifyReply, answer: Answer) => unknown): Routes {
+export function routesOf(app: FastifyInstance, send: (reply: FastifyReply, answer: Answer) => unknown): RouteSink {
   return {
     add(method, path, rule, schema, handler) {
       app.route({
@@ -111,13 +119,23 @@ function answerTo(result: unknown, { response }: RouteSchema): Answer {
 
 /** Returns routes that pass each handler through `wrap` before they add it. */
 export function wrapping(
-  routes: Routes,
+  routes: RouteSink,
   wrap: (handler: Handler, schema: RouteSchema, route: { method: string; path: string; rule: Rule }) => Handler,
 ): Routes {
   return {
     add(method, path, rule, schema, handler) {
       routes.add(method, path, rule, schema, wrap(handler, schema, { method, path, rule }));
       return this;
+    },
+    at(base, rule) {
+      const adding =
+        (method: string): RouteGroup['get'] =>
+        (path, schema, handler) => {
+          this.add(method, base + path, rule, schema, handler);
+          return group;
+        };
+      const group = { get: adding('GET'), put: adding('PUT'), post: adding('POST'), delete: adding('DELETE') };
+      return group;
     },
   };
 }
@@ -129,6 +147,8 @@ export const names: JsonSchema = { type: 'array', items: { type: 'string' } };
 export const done: JsonSchema = { type: 'null', description: 'done' };
 export const flag: JsonSchema = { type: 'string', description: 'true or false' };
 export const text: JsonSchema = { type: 'string' };
+export const integer: JsonSchema = { type: 'integer' };
+export const number: JsonSchema = { type: 'number' };
 /** An answer for people, or for Prometheus. */
 export const plainText: JsonSchema = { type: 'string', contentMediaType: 'text/plain' };
 export const force: JsonSchema = { type: 'object', properties: { force: flag } };
@@ -157,6 +177,18 @@ export function discards(summary: string, asked: Omit<RouteSchema, 'summary' | '
 
 export function query(properties: Readonly<Record<string, JsonSchema>>): JsonSchema {
   return { type: 'object', properties };
+}
+
+/** An object that has all of these, but for those that may be missing. */
+export function objectWith(
+  properties: Readonly<Record<string, JsonSchema>>,
+  { missing = [] }: { readonly missing?: readonly string[] } = {},
+): JsonSchema {
+  return { type: 'object', properties, required: Object.keys(properties).filter((name) => !missing.includes(name)) };
+}
+
+export function listOf(items: JsonSchema): JsonSchema {
+  return { type: 'array', items };
 }
 
 export function object(description: string): JsonSchema {

@@ -22,11 +22,12 @@ import { auditRequest } from './audit.js';
 import { callerOfRequest, routedUrl } from './call.js';
 import { jsonBodyText, parseJsonBody, unquoteScalars } from './json-body.js';
 import { chargeResponse, readBody } from './request-memory.js';
-import { type JsonSchema, type Routes, routesOf, validatorOf } from './route.js';
+import type { RouteSink } from './route.js';
+import { type JsonSchema, routesOf, validatorOf } from './route.js';
 import { laterFeature } from './routes/base/later-features.js';
 
 export interface HttpServerOptions {
-  addRoutes(routes: Routes): void;
+  addRoutes(routes: RouteSink): void;
   clock: Clock;
   random: Random;
   logger: Logger;

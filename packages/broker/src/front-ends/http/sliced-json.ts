@@ -1,7 +1,14 @@
 import { stringifyJson } from '@daybook/proto';
+import type { Clock } from '@daybook/runtime';
+import { inSlices } from '@daybook/runtime/internal';
 import { type Answer, jsonAnswer } from './answer.js';
 
 const stepLength = 64 * 1024;
+
+/** For an object with long lists or maps as its members. */
+export function largeAnswer({ clock }: { readonly clock: Clock }, owner: string, value: object): Promise<Answer> {
+  return inSlices(clock, owner, slicedJsonAnswer(value, 2));
+}
 
 /** Like {@link jsonAnswer} for a large value, as a job for `inSlices`. Whatever is nested `depth` levels deep is written at once. */
 export function* slicedJsonAnswer(value: unknown, depth: number): Generator<void, Answer> {

@@ -8,7 +8,7 @@ import { Forwarder } from '../shared/forward.js';
 import { frontEndUnderTest, rest, TestClient } from '../shared/testing/front-end-under-test.js';
 import { as, tokenOf, withTokens } from '../shared/testing/tokens.js';
 import { textAnswer } from './answer.js';
-import type { Routes } from './route.js';
+import type { RouteSink } from './route.js';
 import { addRoutes } from './routes/add-routes.js';
 import type { RouteContext } from './routes/base/route-context.js';
 import { createHttpServer } from './server.js';
@@ -86,7 +86,7 @@ t.test('every route × everybody → nobody gets in where they do not belong, no
   const app = createHttpServer({
     addRoutes: (routes) => {
       // The routes as they are, but for what they do.
-      const doors: Routes = {
+      const doors: RouteSink = {
         add(method, path, rule) {
           all.push({ method, path, rule });
           routes.add(method, path, rule, { summary: '', response: {} }, () => textAnswer(200, 'in'));

@@ -1,7 +1,7 @@
 import type { Metrics } from '@daybook/runtime';
 import { type DescribedRoute, noting } from '../api-document.js';
 import { withStrictRequests } from '../destructive-routes.js';
-import type { Routes } from '../route.js';
+import type { RouteSink } from '../route.js';
 import { addIssuerRoutes } from './access/issuers.js';
 import { addPermissionRoutes } from './access/permissions.js';
 import { addRevokedUserRoutes } from './access/revoked-users.js';
@@ -49,7 +49,7 @@ import { addTransactionTopicRoutes } from './transactions/transaction-topics.js'
 import { addTransactionRoutes } from './transactions/transactions.js';
 
 /** Everything that REST answers. */
-export function addRoutes(server: Routes, context: RouteContext, metrics: Metrics | undefined): void {
+export function addRoutes(server: RouteSink, context: RouteContext, metrics: Metrics | undefined): void {
   const shown: DescribedRoute[] = [];
   const guarded = guardingSubscriptions(withStrictRequests(server), context);
   const routes = noting(forwardingToOwners(guarded, context), shown);

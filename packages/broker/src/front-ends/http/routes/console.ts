@@ -5,7 +5,7 @@ import { gzip } from 'node:zlib';
 import { consoleFolder } from '@daybook/console';
 import { administeredTenants } from '../../../cluster/auth/administered.js';
 import { passes } from '../../../cluster/auth/passes.js';
-import type { Identity, Rule } from '../../../common/contract/gate.js';
+import type { Rule } from '../../../common/contract/gate.js';
 import { Refused } from '../../shared/error-mapping.js';
 import { type Answer, answerWith } from '../answer.js';
 import type { Call } from '../call.js';
@@ -66,14 +66,14 @@ export function addConsoleRoutes(routes: Routes, { broker, isConsoleReadOnly = f
     .add('GET', '/console/*', 'anybody', schema, serve)
     .add('GET', '/console/settings', 'known', settings, async (call) => {
       const { clusterName, version, brokerId } = broker;
-      const tenants = await administeredTenants(broker, call.identity as Identity);
+      const tenants = await administeredTenants(broker, call.identity);
       const access = { role: call.caller.role, isSuperuser: tenants === 'all', tenants: tenants === 'all' ? [] : tenants };
       return { clusterName, version, brokerId, isReadOnly: isConsoleReadOnly, access };
     })
     .add('GET', '/console/rights/:domain/:tenant/:namespace/:topic', 'known', rights, async (call) => {
       const topic = call.topic(call.parameter('domain'));
       const target = { tenant: topic.tenant, namespaceName: topic.namespaceName, topic };
-      const may = (rule: Rule): Promise<boolean> => passes(broker.gate, rule, call.identity as Identity, target);
+      const may = (rule: Rule): Promise<boolean> => passes(broker.gate, rule, call.identity, target);
       return { mayProduce: await may('producer'), mayConsume: await may('consumer'), isAdmin: await may('topic admin') };
     });
 }

@@ -1,5 +1,5 @@
 import { type DescribedRoute, noting } from '../api-document.js';
-import type { Routes } from '../route.js';
+import type { RouteSink } from '../route.js';
 import { addRoutes } from '../routes/add-routes.js';
 import type { RouteContext } from '../routes/base/route-context.js';
 
@@ -8,7 +8,7 @@ const anything: unknown = new Proxy({}, { get: () => anything });
 /** All routes that the API's document shows, without a broker. */
 export function describedRoutes(): readonly DescribedRoute[] {
   const shown: DescribedRoute[] = [];
-  const nobody: Routes = { add: () => nobody };
+  const nobody: RouteSink = { add: () => nobody };
   addRoutes(noting(nobody, shown), anything as RouteContext, undefined);
   return shown;
 }

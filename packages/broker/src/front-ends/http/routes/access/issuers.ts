@@ -2,8 +2,7 @@ import { isIssuerName, issuerPem, issuersMax } from '../../../../cluster/auth/te
 import { Refused } from '../../../shared/error-mapping.js';
 import { does, type JsonSchema, type Routes, tells, text } from '../../route.js';
 import type { RouteContext } from '../base/route-context.js';
-
-const root = '/admin/v2/tenants/:tenant/issuers';
+import { requireTenant } from '../base/route-context.js';
 
 const keySchema: JsonSchema = {
   type: 'object',
@@ -13,15 +12,13 @@ const keySchema: JsonSchema = {
 };
 
 /** The keys that sign user tokens for one tenant. */
-export function addIssuerRoutes(routes: Routes, { broker: { directory, revocationCopies } }: RouteContext): void {
+export function addIssuerRoutes(routes: Routes, { broker }: RouteContext): void {
+  const { directory, revocationCopies } = broker;
   const listing = tells("Returns the public keys of a tenant's token issuers, by name", { type: 'object', additionalProperties: text });
   routes
-    .add('GET', root, 'tenant admin', listing, async (call) => {
-      const tenant = await directory.tenant(call.tenant());
-      if (tenant === undefined) throw new Refused(404, 'Tenant does not exist');
-      return tenant.issuers ?? {};
-    })
-    .add('PUT', `${root}/:issuer`, 'tenant admin', does('Adds an issuer of user tokens to a tenant', { body: keySchema }), async (call) => {
+    .at('/admin/v2/tenants/:tenant/issuers', 'tenant admin')
+    .get('', listing, async (call) => (await requireTenant(broker, call)).issuers ?? {})
+    .put('/:issuer', does('Adds an issuer of user tokens to a tenant', { body: keySchema }), async (call) => {
       const name = call.parameter('issuer');
       if (!isIssuerName(name)) throw new Refused(400, "An issuer's name has 1 to 64 letters, digits, - or _");
       const pem = pemOf(call.json<{ publicKey: string }>()?.publicKey ?? '');
@@ -32,7 +29,7 @@ export function addIssuerRoutes(routes: Routes, { broker: { directory, revocatio
         return all;
       });
     })
-    .add('DELETE', `${root}/:issuer`, 'tenant admin', does('Removes an issuer, and disconnects the users of its tokens'), async (call) => {
+    .delete('/:issuer', does('Removes an issuer, and disconnects the users of its tokens'), async (call) => {
       const name = call.parameter('issuer');
       await directory.updateIssuers(call.tenant(), (issuers) => {
         if (!Object.hasOwn(issuers, name)) throw new Refused(404, 'Issuer does not exist');

@@ -1,16 +1,15 @@
 import { parseTopicName } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
 import { type Action, actions, Grants } from '../../../../cluster/policies/grants.js';
-import type { Identity } from '../../../../common/contract/gate.js';
 import { Refused } from '../../../shared/error-mapping.js';
 import { noContent, Unreadable } from '../../answer.js';
 import { byRole } from '../../answer-schemas.js';
 import type { Call } from '../../call.js';
+import { namespacePath } from '../../call.js';
 import { does, doesIfMatch, type JsonSchema, names, type Routes, tells, text } from '../../route.js';
 import { type RouteContext, requireNamespace, requireTopic } from '../base/route-context.js';
 import { requireVersion, versionedAnswer } from '../base/versions.js';
 
-const namespace = '/admin/v2/namespaces/:tenant/:namespace/permissions';
 const topics = ['persistent', 'scalable'].map((domain) => `/admin/v2/${domain}/:tenant/:namespace/:topic/permissions`);
 
 const actionsSchema: JsonSchema = { type: 'array', items: { enum: actions }, description: `permissions must be an array of ${actions.join(', ')}` };
@@ -32,32 +31,25 @@ export function addPermissionRoutes(routes: Routes, { broker }: RouteContext): v
     return { ...noContent, audited: { permissions: granted?.join() } };
   };
   routes
-    .add('GET', namespace, 'tenant admin', tells('Returns the permissions on a namespace, by role', byRole), (call) => show(call, 'inNamespace'))
-    .add('POST', `${namespace}/:role`, 'tenant admin', doesIfMatch('Grants a role permissions on a namespace', { body: actionsSchema }), (call) => {
+    .at(`${namespacePath}/permissions`, 'tenant admin')
+    .get('', tells('Returns the permissions on a namespace, by role', byRole), (call) => show(call, 'inNamespace'))
+    .post('/:role', doesIfMatch('Grants a role permissions on a namespace', { body: actionsSchema }), (call) => {
       const granted = given<Action>(call, actionsSchema);
       return change(call, (grants) => grants.withInNamespace(call.parameter('role'), granted), granted);
     })
-    .add('DELETE', `${namespace}/:role`, 'tenant admin', doesIfMatch('Revokes the permissions of a role on a namespace'), (call) =>
+    .delete('/:role', doesIfMatch('Revokes the permissions of a role on a namespace'), (call) =>
       change(call, (grants) => grants.withInNamespace(call.parameter('role'), undefined)),
     )
-    .add('DELETE', namespace, 'tenant admin', doesIfMatch('Revokes the namespace-level permissions of all roles'), (call) =>
+    .delete('', doesIfMatch('Revokes the namespace-level permissions of all roles'), (call) =>
       change(call, (grants) => grants.withoutNamespaceRoles()),
     )
-    .add('GET', `${namespace}/subscription`, 'tenant admin', tells('Lists the subscriptions that are restricted to certain roles', byRole), (call) =>
-      show(call, 'ofSubscriptions'),
-    )
-    .add(
-      'POST',
-      `${namespace}/subscription/:subscription`,
-      'tenant admin',
-      doesIfMatch('Grants roles access to a subscription', { body: rolesSchema }),
-      (call) => {
-        const roles = given<string>(call, rolesSchema);
-        return change(call, (grants) => grants.withSubscription(call.subscription(), roles));
-      },
-    )
+    .get('/subscription', tells('Lists the subscriptions that are restricted to certain roles', byRole), (call) => show(call, 'ofSubscriptions'))
+    .post('/subscription/:subscription', doesIfMatch('Grants roles access to a subscription', { body: rolesSchema }), (call) => {
+      const roles = given<string>(call, rolesSchema);
+      return change(call, (grants) => grants.withSubscription(call.subscription(), roles));
+    })
     // Pulsar's own path, unlike that of POST.
-    .add('DELETE', `${namespace}/:subscription/:role`, 'tenant admin', doesIfMatch("Revokes a role's access to a subscription"), (call) => {
+    .delete('/:subscription/:role', doesIfMatch("Revokes a role's access to a subscription"), (call) => {
       const role = call.parameter('role');
       return change(call, (grants) =>
         grants.withSubscription(
@@ -81,19 +73,20 @@ function addTopicRoutes(routes: Routes, broker: RouteContext['broker']): void {
   };
   for (const topic of topics)
     routes
-      .add('GET', topic, 'tenant admin', tells('Returns the permissions on a topic, by role', byRole), async (call) => {
+      .at(topic, 'tenant admin')
+      .get('', tells('Returns the permissions on a topic, by role', byRole), async (call) => {
         const { full, namespaceName } = call.topic();
         const policies = await broker.directory.withTopicGrants(namespaceName, await requireNamespace(broker, namespaceName), full);
         return versionedAnswer(new Grants(policies).forTopic(full));
       })
-      .add('POST', `${topic}/:role`, 'tenant admin', doesIfMatch('Grants a role permissions on a topic', { body: actionsSchema }), (call) => {
+      .post('/:role', doesIfMatch('Grants a role permissions on a topic', { body: actionsSchema }), (call) => {
         const granted = given<Action>(call, actionsSchema);
         return changeTopic(call, (grants, full) => grants.withOnTopic(full, call.parameter('role'), granted), granted);
       })
-      .add('DELETE', topic, 'tenant admin', doesIfMatch('Revokes the topic-level permissions of all roles'), (call) =>
+      .delete('', doesIfMatch('Revokes the topic-level permissions of all roles'), (call) =>
         changeTopic(call, (grants, full) => grants.withoutTopicRoles(full)),
       )
-      .add('DELETE', `${topic}/:role`, 'tenant admin', doesIfMatch('Revokes the permissions of a role on a topic'), (call) =>
+      .delete('/:role', doesIfMatch('Revokes the permissions of a role on a topic'), (call) =>
         changeTopic(call, (grants, full) => grants.withOnTopic(full, call.parameter('role'), undefined)),
       );
 }
@@ -123,7 +116,7 @@ function addBulkRoutes(routes: Routes, broker: RouteContext['broker']): void {
       if (namespaceName === undefined || changes.some(({ name }) => name.namespaceName !== namespaceName))
         throw new Refused(400, 'The namespace should be the same: name one or more topics of one namespace');
       if (changes.some(({ role }) => role === '')) throw new Refused(400, 'A role must not be empty');
-      await broker.gate.check('tenant admin', call.identity as Identity, () => ({ tenant, namespaceName }));
+      await broker.gate.check('tenant admin', call.identity, () => ({ tenant, namespaceName }));
       // A grant on a missing topic can still be revoked.
       if (isGrant) await forEachOf(changes, lookupsAtOnceMax, ({ name }) => requireTopic(broker, name));
       const items = changes.map((one) => ({ ...one, topic: one.name.full }));

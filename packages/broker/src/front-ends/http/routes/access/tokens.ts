@@ -1,41 +1,35 @@
 import { Refused } from '../../../shared/error-mapping.js';
-import { does, type JsonSchema, object, type Routes, tells, text } from '../../route.js';
+import { does, type JsonSchema, names, object, objectWith, query, type Routes, tells, text } from '../../route.js';
 import type { RouteContext } from '../base/route-context.js';
 
-const root = '/admin/v2/tokens/revoked';
 const idLengthMax = 256;
 /** Until then no token can be good. */
 const neverS = 253_402_300_799;
 
-const texts: JsonSchema = { type: 'array', items: text };
-const signInSchema: JsonSchema = {
-  type: 'object',
-  properties: { issuer: text, clientId: text, clientSecret: text, commandClientId: text, scopes: texts, audiences: texts, roleClaim: text },
-  required: ['issuer', 'clientId', 'scopes', 'audiences', 'roleClaim'],
-};
+const signInSchema: JsonSchema = objectWith(
+  { issuer: text, clientId: text, clientSecret: text, commandClientId: text, scopes: names, audiences: names, roleClaim: text },
+  { missing: ['clientSecret', 'commandClientId'] },
+);
 
 /** Where to get a token, and which tokens are refused before they expire: on all brokers, and on connections that are open. */
 export function addTokenRoutes(routes: Routes, { broker: { gate, revocationCopies } }: RouteContext): void {
+  routes.add(
+    'GET',
+    '/admin/v2/tokens/sign-in',
+    'anybody',
+    tells('Returns the OpenID Connect issuer, client id and scopes for signing in', signInSchema),
+    () => {
+      if (gate.signIn === undefined) throw new Refused(404, 'Sign-in is disabled: the broker has no openIDClientId');
+      return gate.signIn;
+    },
+  );
   routes
-    .add(
-      'GET',
-      '/admin/v2/tokens/sign-in',
-      'anybody',
-      tells('Returns the OpenID Connect issuer, client id and scopes for signing in', signInSchema),
-      () => {
-        if (gate.signIn === undefined) throw new Refused(404, 'Sign-in is disabled: the broker has no openIDClientId');
-        return gate.signIn;
-      },
-    )
-    .add('GET', root, 'superuser', tells('Lists revoked token ids with their expiry, in Unix seconds', object('seconds by id')), () =>
-      gate.revokedTokens.list(),
-    )
-    .add(
-      'PUT',
-      `${root}/:id`,
-      'superuser',
+    .at('/admin/v2/tokens/revoked', 'superuser')
+    .get('', tells('Lists revoked token ids with their expiry, in Unix seconds', object('seconds by id')), () => gate.revokedTokens.list())
+    .put(
+      '/:id',
       does('Revokes a token', {
-        querystring: { type: 'object', properties: { expires: { type: 'string', description: "the token's expiry, in Unix seconds" } } },
+        querystring: query({ expires: { type: 'string', description: "the token's expiry, in Unix seconds" } }),
       }),
       async (call) => {
         const id = call.parameter('id');

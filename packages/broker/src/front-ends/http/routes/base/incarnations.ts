@@ -1,5 +1,7 @@
 import type { Deletion } from '../../../../common/contract/admin.js';
+import type { Action } from '../../../../common/contract/admin-calls.js';
 import type { Call } from '../../call.js';
+import { namespacePath } from '../../call.js';
 import { flag, type JsonSchema, query, type RouteSchema, type Routes, tells, text } from '../../route.js';
 import type { RouteContext } from './route-context.js';
 
@@ -11,6 +13,11 @@ export function deletionOf(call: Call): Deletion {
   return { force: call.flag('force'), tag: call.query.incarnation, ifConsumed: call.flag('ifConsumed') };
 }
 
+export function unsubscribeAction(call: Call): Action {
+  const { force: isForced, tag, ifConsumed = false } = deletionOf(call);
+  return { kind: 'unsubscribe', subscription: call.subscription(), isForced, tag, ifConsumed };
+}
+
 /** Daybook's own routes. They return what a deletion takes as `incarnation`. */
 export function addIncarnationRoutes(routes: Routes, context: RouteContext): void {
   const { admin } = context.broker;
@@ -18,7 +25,7 @@ export function addIncarnationRoutes(routes: Routes, context: RouteContext): voi
   const schemaFor = (kind: string): RouteSchema =>
     tells(`Returns the id that tells a ${kind} from a later one of the same name`, query({ incarnation: text }));
   routes
-    .add('GET', '/admin/v2/namespaces/:tenant/:namespace/incarnation', 'tenant admin', schemaFor('namespace'), async (call) => ({
+    .add('GET', `${namespacePath}/incarnation`, 'tenant admin', schemaFor('namespace'), async (call) => ({
       incarnation: await admin.namespaceTag(call.namespaceName()),
     }))
     .add('GET', `${topic}/incarnation`, 'topic user', schemaFor('topic'), async (call) => ({

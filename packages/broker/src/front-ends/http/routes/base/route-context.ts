@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { TopicName } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
 import type { Action, BrokerCalls, TopicCalls } from '../../../../common/contract/admin-calls.js';
-import type { BrokerApi } from '../../../../common/contract/broker.js';
+import type { BrokerApi, TenantInfo } from '../../../../common/contract/broker.js';
 import { type BodyOf, type ResultOf, resultsOf, type TopicRef } from '../../../../common/contract/calls.js';
 import { isChangingHands, topicErrors } from '../../../../common/contract/errors.js';
 import type { Topic } from '../../../../common/contract/topic.js';
@@ -146,6 +146,18 @@ export async function askBrokers<N extends keyof BrokerCalls>(
 export async function checkForceAllowed({ broker }: RouteContext, kind: 'Namespace' | 'Tenant'): Promise<void> {
   if (await broker.settings.isEnabled(`forceDelete${kind}Allowed`)) return;
   throw new Refused(405, `Broker doesn't allow forced deletion of ${kind.toLowerCase()}s: enable the setting forceDelete${kind}Allowed`);
+}
+
+export async function requireCluster({ directory }: BrokerApi, call: Call): Promise<Record<string, unknown>> {
+  const record = await directory.cluster(call.parameter('cluster'));
+  if (record === undefined) throw new Refused(404, 'Cluster does not exist');
+  return record;
+}
+
+export async function requireTenant({ directory }: BrokerApi, call: Call): Promise<TenantInfo> {
+  const info = await directory.tenant(call.tenant());
+  if (info === undefined) throw new Refused(404, 'Tenant does not exist');
+  return info;
 }
 
 export async function requireNamespace(broker: Pick<BrokerApi, 'directory'>, namespaceName: string): Promise<Record<string, unknown>> {

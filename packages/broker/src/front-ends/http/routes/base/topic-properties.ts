@@ -1,9 +1,10 @@
 import { Unreadable } from '../../answer.js';
 import type { Call } from '../../call.js';
+import { topicPath } from '../../call.js';
 import { atOwner, does, type JsonSchema, query, type Routes, tells, text } from '../../route.js';
 import { partitionsOf, type RouteContext, singleTopic } from './route-context.js';
 
-const path = '/admin/v2/persistent/:tenant/:namespace/:topic/properties';
+const path = `${topicPath}/properties`;
 
 export const propertiesSchema: JsonSchema = {
   type: ['object', 'null'],
@@ -13,19 +14,20 @@ export const propertiesSchema: JsonSchema = {
 
 /** Texts that users keep with a topic. PUT adds to what is there, DELETE takes one key away. */
 export function addTopicProperties(routes: Routes, context: RouteContext): void {
+  routes.add('GET', path, 'topic user', tells("Returns a topic's properties", propertiesSchema, atOwner), async (call) => {
+    const name = call.topic();
+    const whole = (await partitionsOf(context, name)).length > 0 ? await context.broker.partitionedTopics.find(name) : undefined;
+    return Object.fromEntries((whole ?? (await singleTopic(context, call))).properties);
+  });
   routes
-    .add('GET', path, 'topic user', tells("Returns a topic's properties", propertiesSchema, atOwner), async (call) => {
-      const name = call.topic();
-      const whole = (await partitionsOf(context, name)).length > 0 ? await context.broker.partitionedTopics.find(name) : undefined;
-      return Object.fromEntries((whole ?? (await singleTopic(context, call))).properties);
-    })
-    .add('PUT', path, 'topic admin', does('Adds or updates topic properties', { ...atOwner, body: propertiesSchema }), (call) => {
+    .at(path, 'topic admin')
+    .put('', does('Adds or updates topic properties', { ...atOwner, body: propertiesSchema }), (call) => {
       const given = propertiesOf(call);
       return change(context, call, (properties) => {
         for (const [key, value] of given) properties.set(key, value);
       });
     })
-    .add('DELETE', path, 'topic admin', does('Deletes a topic property', { ...atOwner, querystring: query({ key: text }) }), (call) => {
+    .delete('', does('Deletes a topic property', { ...atOwner, querystring: query({ key: text }) }), (call) => {
       const key = call.query.key;
       if (key === undefined || key === '') throw new Unreadable('the key parameter is required: DELETE .../properties?key=NAME');
       return change(context, call, (properties) => properties.delete(key));

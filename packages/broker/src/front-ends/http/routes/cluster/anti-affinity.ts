@@ -1,10 +1,11 @@
 import { Refused } from '../../../shared/error-mapping.js';
 import type { Call } from '../../call.js';
-import { doesIfMatch, type JsonSchema, names, type Routes, tells, text } from '../../route.js';
+import { namespacePath } from '../../call.js';
+import { doesIfMatch, type JsonSchema, names, query, type Routes, tells, text } from '../../route.js';
 import type { RouteContext } from '../base/route-context.js';
 import { changeNamespacePolicies } from '../base/versions.js';
 
-const one = '/admin/v2/namespaces/:tenant/:namespace/antiAffinity';
+const one = `${namespacePath}/antiAffinity`;
 const field = 'antiAffinityGroup';
 const bareName: JsonSchema = { description: 'the name of the group, with or without quotes', contentMediaType: 'text/plain' };
 
@@ -20,7 +21,7 @@ export function addAntiAffinity(routes: Routes, context: RouteContext): void {
     return found.filter((name) => tenant === undefined || name.startsWith(`${tenant}/`));
   };
   // pulsar-admin calls the tenant a property.
-  const querystring = { type: 'object', properties: { tenant: text, property: text } };
+  const querystring = query({ tenant: text, property: text });
   routes
     .add(
       'POST',

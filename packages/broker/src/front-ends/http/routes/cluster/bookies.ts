@@ -5,7 +5,7 @@ import type { BookieOperations, Erasure } from '../../../../common/contract/book
 import { Refused } from '../../../shared/error-mapping.js';
 import type { Call } from '../../call.js';
 import { isJsonObject } from '../../json-body.js';
-import { does, type JsonSchema, object, type Routes, tells, text } from '../../route.js';
+import { does, type JsonSchema, listOf, object, query, type Routes, tells, text } from '../../route.js';
 import type { RouteContext } from '../base/route-context.js';
 import { answerWaitMs } from '../base/route-context.js';
 
@@ -20,7 +20,7 @@ const bookieInfo: JsonSchema = {
 /** `/admin/v2/bookies`: who is there, and in which racks. Ledger clients and repair follow what is set here. */
 export function addBookieRoutes(routes: Routes, { broker }: RouteContext): void {
   const { bookies, racks } = broker;
-  const setRack = does("Sets a bookie's rack placement", { querystring: { type: 'object', properties: { group: text } }, body: bookieInfo });
+  const setRack = does("Sets a bookie's rack placement", { querystring: query({ group: text }), body: bookieInfo });
   const set = async (call: Call) => {
     const id = bookieOf(call);
     const group = call.query.group;
@@ -31,72 +31,59 @@ export function addBookieRoutes(routes: Routes, { broker }: RouteContext): void 
   addOperations(routes, broker.bookieOperations);
   addErasure(routes, broker.erasure);
   routes
-    .add('GET', `${root}/members`, 'superuser', tells('Lists all bookies with their states', { type: 'array', items: object('a bookie') }), () =>
-      broker.bookieMembers(),
-    )
-    .add(
-      'GET',
-      `${root}/rebalance`,
-      'superuser',
+    .at(root, 'superuser')
+    .get('/members', tells('Lists all bookies with their states', listOf(object('a bookie'))), () => broker.bookieMembers())
+    .get(
+      '/rebalance',
       tells('Returns the progress of the bookie rebalance', object('state')),
       async () => (await broker.rebalancing.read()) ?? { state: 'none' },
     )
-    .add(
-      'PUT',
-      `${root}/rebalance`,
-      'superuser',
+    .put(
+      '/rebalance',
       does('Starts a rebalance, which moves old ledgers to bookies with less data', {
-        querystring: { type: 'object', properties: { bytesPerSecond: { type: 'string', description: 'a whole number of at least 1000' } } },
+        querystring: query({ bytesPerSecond: { type: 'string', description: 'a whole number of at least 1000' } }),
       }),
       (call) => broker.bookieOperations.rebalance(rateOf(call)),
     )
-    .add('DELETE', `${root}/rebalance`, 'superuser', does('Stops the bookie rebalance'), () => broker.rebalancing.stop())
-    .add('GET', `${root}/all`, 'superuser', tells('Lists the available bookies', object('bookies')), () => ({
+    .delete('/rebalance', does('Stops the bookie rebalance'), () => broker.rebalancing.stop())
+    .get('/all', tells('Lists the available bookies', object('bookies')), () => ({
       bookies: bookies.list().map((bookie) => ({ bookieId: bookie.bookieId })),
     }))
-    .add('GET', `${root}/racks-info`, 'superuser', tells('Returns the rack placement of all bookies, by group', object('groups')), () => racks.read())
-    .add('GET', `${root}/racks-info/:bookie`, 'superuser', tells("Returns a bookie's rack placement", bookieInfo), async (call) =>
-      existing(await racks.read(), bookieOf(call)),
-    )
-    .add('DELETE', `${root}/racks-info/:bookie`, 'superuser', does("Removes a bookie's rack placement"), async (call) => {
+    .get('/racks-info', tells('Returns the rack placement of all bookies, by group', object('groups')), () => racks.read())
+    .get('/racks-info/:bookie', tells("Returns a bookie's rack placement", bookieInfo), async (call) => existing(await racks.read(), bookieOf(call)))
+    .delete('/racks-info/:bookie', does("Removes a bookie's rack placement"), async (call) => {
       const id = bookieOf(call);
       await racks.update((all) => {
         existing(all, id);
         return withoutBookieRack(all, id);
       });
     })
-    .add('POST', `${root}/racks-info/:bookie`, 'superuser', setRack, set)
-    .add('PUT', `${root}/racks-info/:bookie`, 'superuser', setRack, set);
+    .post('/racks-info/:bookie', setRack, set)
+    .put('/racks-info/:bookie', setRack, set);
 }
 
 function addOperations(routes: Routes, operations: BookieOperations): void {
-  const path = `${root}/decommission/:bookie`;
   const report = tells("Returns each bookie's data, and the progress of decommissions, repair and rebalance", object('bookies, survey, rebalance'));
   routes
-    .add('GET', `${root}/storage`, 'superuser', report, () => operations.report(answerWaitMs))
-    .add('PUT', path, 'superuser', does("Starts moving a bookie's replicas to other bookies, if there are enough"), (call) =>
+    .at(root, 'superuser')
+    .get('/storage', report, () => operations.report(answerWaitMs))
+    .delete('/members/:bookie', does('Removes a stopped bookie that has left: deletes its cookie'), (call) => operations.remove(bookieOf(call)))
+    .put('/decommission/:bookie', does("Starts moving a bookie's replicas to other bookies, if there are enough"), (call) =>
       operations.decommission(bookieOf(call)),
     )
-    .add('DELETE', `${root}/members/:bookie`, 'superuser', does('Removes a stopped bookie that has left: deletes its cookie'), (call) =>
-      operations.remove(bookieOf(call)),
-    )
-    .add('DELETE', path, 'superuser', does("Cancels a bookie's decommission; replicas that have moved stay where they are"), (call) =>
+    .delete('/decommission/:bookie', does("Cancels a bookie's decommission; replicas that have moved stay where they are"), (call) =>
       operations.cancelDecommission(bookieOf(call)),
     );
 }
 
 function addErasure(routes: Routes, erasure: Erasure): void {
-  const path = `${root}/erasure`;
   const status = object('state, startedAtMs, parts');
   const answer = () => erasure.status();
   routes
-    .add('GET', path, 'superuser', tells('Returns which brokers, bookies and stores have confirmed the latest erasure', status), answer)
-    .add(
-      'POST',
-      path,
-      'superuser',
-      tells('Starts erasing deleted, truncated and expired messages from all disks and the offload store', status),
-      () => erasure.start().then(answer),
+    .at(`${root}/erasure`, 'superuser')
+    .get('', tells('Returns which brokers, bookies and stores have confirmed the latest erasure', status), answer)
+    .post('', tells('Starts erasing deleted, truncated and expired messages from all disks and the offload store', status), () =>
+      erasure.start().then(answer),
     );
 }
 

@@ -5,7 +5,7 @@ import { clockHeader } from '../../../shared/broker-probes.js';
 import { Refused } from '../../../shared/error-mapping.js';
 import { type Answer, answerWith, notSupported, textAnswer } from '../../answer.js';
 import type { Call } from '../../call.js';
-import { does, done, names, notYet, object, oneOf, plainText, type RouteSchema, type Routes, tells, text } from '../../route.js';
+import { does, done, names, notYet, object, oneOf, plainText, query, type RouteSchema, type Routes, tells, text } from '../../route.js';
 import type { RouteContext } from '../base/route-context.js';
 import { forwardTo } from '../base/route-context.js';
 
@@ -26,13 +26,12 @@ export function addBrokerRoutes(routes: Routes, context: RouteContext): void {
   const brokersSchema = tells('Lists the active brokers', names);
   const brokers = () => broker.liveBrokers();
   routes
-    .add('GET', root, 'superuser', brokersSchema, brokers)
-    .add(
-      'GET',
-      `${root}/health`,
-      'superuser',
+    .at(root, 'superuser')
+    .get('', brokersSchema, brokers)
+    .get(
+      '/health',
       tells('Checks health with a test message', plainText, {
-        querystring: { type: 'object', properties: { topicVersion: oneOf('topicVersion', 'V1', 'V2'), brokerId: text } },
+        querystring: query({ topicVersion: oneOf('topicVersion', 'V1', 'V2'), brokerId: text }),
       }),
       async (call) => {
         const { brokerId } = call.query;
@@ -41,28 +40,24 @@ export function addBrokerRoutes(routes: Routes, context: RouteContext): void {
         return 'ok';
       },
     )
-    .add('GET', `${root}/ready`, 'anybody', tells('Checks readiness to serve', plainText), () => ready(broker))
-    .add('GET', `${root}/version`, 'known', tells("Returns the broker's version", plainText), () => broker.version)
-    .add('GET', `${root}/leaderBroker`, 'superuser', tells('Returns the leader broker', object('brokerId, serviceUrl')), async () => {
+    .get('/leaderBroker', tells('Returns the leader broker', object('brokerId, serviceUrl')), async () => {
       const leader = await broker.leaderBroker();
       if (leader === undefined) throw new Refused(404, "Couldn't find leader broker");
       return { brokerId: leader, serviceUrl: `http://${leader}` };
     })
     // They are looked at with each message: a pass over them has nothing to do.
-    .add('GET', `${root}/backlog-quota-check`, 'superuser', does('Triggers a backlog quota check'), () => {})
-    .add('GET', `${root}/configuration`, 'superuser', tells('Lists the dynamic settings', names), () => settings.names)
-    .add('GET', `${root}/configuration/values`, 'superuser', tells('Returns overridden settings', object('strings by name')), () => settings.values())
-    .add('GET', `${root}/configuration/runtime`, 'superuser', tells('Returns the current settings', object('strings by name')), async () => ({
+    .get('/backlog-quota-check', does('Triggers a backlog quota check'), () => {})
+    .get('/configuration', tells('Lists the dynamic settings', names), () => settings.names)
+    .get('/configuration/values', tells('Returns overridden settings', object('strings by name')), () => settings.values())
+    .get('/configuration/runtime', tells('Returns the current settings', object('strings by name')), async () => ({
       ...settings.initial,
       ...(await settings.values()),
     }))
-    .add('POST', `${root}/configuration/:setting/:value`, 'superuser', tells('Overrides a dynamic setting on all brokers', done), (call) =>
+    .post('/configuration/:setting/:value', tells('Overrides a dynamic setting on all brokers', done), (call) =>
       settings.set(call.parameter('setting'), call.parameter('value')),
     )
-    .add('DELETE', `${root}/configuration/:setting`, 'superuser', tells('Removes the override of a dynamic setting', done), (call) =>
-      settings.unset(call.parameter('setting')),
-    )
-    .add('GET', `${root}/internal-configuration`, 'superuser', tells('Returns the metadata store addresses', object('addresses')), () => {
+    .delete('/configuration/:setting', tells('Removes the override of a dynamic setting', done), (call) => settings.unset(call.parameter('setting')))
+    .get('/internal-configuration', tells('Returns the metadata store addresses', object('addresses')), () => {
       const { metadataStoreUrl } = broker;
       return {
         zookeeperServers: metadataStoreUrl,
@@ -72,11 +67,12 @@ export function addBrokerRoutes(routes: Routes, context: RouteContext): void {
         ledgersRootPath: '/ledgers',
       };
     })
-    .add('GET', `${root}/:cluster`, 'superuser', brokersSchema, brokers)
-    .add('GET', `${root}/:cluster/:broker/ownedNamespaces`, 'superuser', tells('Lists the bundles that a broker owns', object('by bundle')), (call) =>
-      bundlesOf(call, context),
-    )
-    .add('POST', `${root}/shutdown`, 'superuser', does('Shuts down the broker that gets the request, as SIGTERM does'), () => shutDown(context))
+    .get('/:cluster', brokersSchema, brokers)
+    .get('/:cluster/:broker/ownedNamespaces', tells('Lists the bundles that a broker owns', object('by bundle')), (call) => bundlesOf(call, context))
+    .post('/shutdown', does('Shuts down the broker that gets the request, as SIGTERM does'), () => shutDown(context));
+  routes
+    .add('GET', `${root}/ready`, 'anybody', tells('Checks readiness to serve', plainText), () => ready(broker))
+    .add('GET', `${root}/version`, 'known', tells("Returns the broker's version", plainText), () => broker.version)
     .add('*', `${root}/*`, 'superuser', notYet, (call) => {
       throw notSupported(`${call.method} ${call.parameter('*')} of a broker`);
     })

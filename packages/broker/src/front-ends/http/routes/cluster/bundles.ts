@@ -4,27 +4,26 @@ import { passes } from '../../../../cluster/auth/passes.js';
 import { type Bundles, bundleOf, bundlesOf, checkBundle, splitBundle } from '../../../../cluster/policies/bundles.js';
 import type { NamespaceChange, NamespacePart } from '../../../../common/contract/admin-calls.js';
 import { resultsOf } from '../../../../common/contract/calls.js';
-import type { Identity } from '../../../../common/contract/gate.js';
 import { Refused } from '../../../shared/error-mapping.js';
 import { requireSuperuser } from '../../admit.js';
 import type { Call } from '../../call.js';
+import { namespacePath } from '../../call.js';
 import { discards, does, flag, object, query, type Routes, tells, text } from '../../route.js';
 import { type RouteContext, requireNamespace } from '../base/route-context.js';
 import { namesWhere } from '../base/topic-names.js';
 
-const one = '/admin/v2/namespaces/:tenant/:namespace';
 const ways = ['range_equally_divide', 'topic_count_equally_divide', 'specified_positions_divide', 'flow_or_qps_equally_divide'];
 
 /** What concerns all topics of a namespace, or of one of its bundles: the brokers that serve them do it. */
 export function addBundleRoutes(routes: Routes, context: RouteContext): void {
   const unload = does('Unloads topics, so that they are assigned to brokers again', {
-    querystring: { type: 'object', properties: { destinationBroker: text } },
+    querystring: query({ destinationBroker: text }),
   });
   const clear = discards('Clears the backlog of the matching subscriptions');
   const forget = discards('Deletes the named subscription from each topic');
   for (const [path, bundleIn] of [
-    [one, () => undefined],
-    [`${one}/:bundle`, (call: Call) => call.parameter('bundle')],
+    [namespacePath, () => undefined],
+    [`${namespacePath}/:bundle`, (call: Call) => call.parameter('bundle')],
   ] as const) {
     const changing = (kind: NamespaceChange['kind']) => async (call: Call) => {
       const subscription = kind === 'skip' && call.parameter('subscription') === '' ? undefined : call.subscription();
@@ -32,17 +31,20 @@ export function addBundleRoutes(routes: Routes, context: RouteContext): void {
       await context.broker.admin.changeNamespace({ kind, namespaceName: call.namespaceName(), bundle, subscription }, call);
     };
     routes
-      .add('PUT', `${path}/unload`, 'tenant admin', unload, (call) => unloadAll(context, call, bundleIn(call)))
-      .add('POST', `${path}/clearBacklog`, 'tenant admin', clear, changing('skip'))
-      .add('POST', `${path}/clearBacklog/:subscription`, 'tenant admin', clear, changing('skip'))
-      .add('POST', `${path}/unsubscribe/:subscription`, 'tenant admin', forget, changing('unsubscribe'));
+      .at(path, 'tenant admin')
+      .put('/unload', unload, (call) => unloadAll(context, call, bundleIn(call)))
+      .post('/clearBacklog', clear, changing('skip'))
+      .post('/clearBacklog/:subscription', clear, changing('skip'))
+      .post('/unsubscribe/:subscription', forget, changing('unsubscribe'));
   }
-  const splitting = { type: 'object', properties: { unload: flag, splitAlgorithmName: text } };
+  const splitting = query({ unload: flag, splitAlgorithmName: text });
   routes
-    .add('PUT', `${one}/:bundle/split`, 'superuser', does('Splits a bundle', { querystring: splitting, body: {} }), (call) => split(call, context))
+    .add('PUT', `${namespacePath}/:bundle/split`, 'superuser', does('Splits a bundle', { querystring: splitting, body: {} }), (call) =>
+      split(call, context),
+    )
     .add(
       'GET',
-      `${one}/:bundle/topicHashPositions`,
+      `${namespacePath}/:bundle/topicHashPositions`,
       'tenant admin',
       tells("Returns the hash positions of a bundle's topics", object('hashes by topic'), { querystring: query({ topics: text }) }),
       async (call) => {
@@ -62,7 +64,7 @@ async function unloadAll(context: RouteContext, call: Call, asked: string | unde
   const { gate } = context.broker;
   if (call.query.destinationBroker !== undefined) await requireSuperuser(gate, call.identity);
   const bundle = await existing(context, call, asked);
-  if (bundle !== undefined && (await passes(gate, 'superuser', call.identity as Identity, {}))) await place(context, call, bundle);
+  if (bundle !== undefined && (await passes(gate, 'superuser', call.identity, {}))) await place(context, call, bundle);
   return unloadEverywhere(context, call, { namespaceName: call.namespaceName(), bundle });
 }
 

@@ -2,10 +2,11 @@ import type { MigrationTarget } from '../../../../common/contract/cluster-migrat
 import { checkClusterRecord } from '../../../../features/replication/remote/cluster-access.js';
 import { Refused } from '../../../shared/error-mapping.js';
 import type { Call } from '../../call.js';
+import { namespacePath } from '../../call.js';
 import { does, flag, type JsonSchema, object, query, type Routes, tells } from '../../route.js';
 import type { RouteContext } from '../base/route-context.js';
+import { requireCluster } from '../base/route-context.js';
 
-const path = '/admin/v2/clusters/:cluster/migrate';
 const urlFields = ['serviceUrl', 'serviceUrlTls', 'brokerServiceUrl', 'brokerServiceUrlTls'] as const;
 const targetSchema: JsonSchema = {
   type: ['object', 'null'],
@@ -17,19 +18,18 @@ const targetSchema: JsonSchema = {
 export function addClusterMigrationRoutes(routes: Routes, { broker }: RouteContext): void {
   const { settings, directory, clusterName } = broker;
   const isLocal = async (call: Call): Promise<boolean> => {
-    if ((await directory.cluster(call.parameter('cluster'))) === undefined) throw new Refused(404, 'Cluster does not exist');
+    await requireCluster(broker, call);
     return call.parameter('cluster') === clusterName;
   };
   routes
-    .add('GET', path, 'superuser', tells("Returns this cluster's migration state", object('migrated, migratedClusterUrl')), async (call) => {
+    .at('/admin/v2/clusters/:cluster/migrate', 'superuser')
+    .get('', tells("Returns this cluster's migration state", object('migrated, migratedClusterUrl')), async (call) => {
       const migration = (await isLocal(call)) ? await settings.migration() : undefined;
       if (migration === undefined) throw new Refused(404, 'The cluster has not migrated');
       return migration;
     })
-    .add(
-      'POST',
-      path,
-      'superuser',
+    .post(
+      '',
       does("Sends this cluster's clients to another cluster, or stops that", { body: targetSchema, querystring: query({ migrated: flag }) }),
       async (call) => {
         if (!(await isLocal(call))) throw new Refused(412, `This is cluster ${clusterName}: send the request to the cluster that is migrated`);
@@ -40,19 +40,19 @@ export function addClusterMigrationRoutes(routes: Routes, { broker }: RouteConte
           throw new Refused(400, 'A migration needs the brokerServiceUrl or brokerServiceUrlTls of the new cluster');
         await settings.setMigration(isCleared ? undefined : { migrated, migratedClusterUrl: target });
       },
-    )
-    .add(
-      'POST',
-      '/admin/v2/namespaces/:tenant/:namespace/migration',
-      'superuser',
-      does("Sends a namespace's clients to another cluster, or stops that", { body: { type: 'boolean', description: 'true or false' } }),
-      async (call) => {
-        const migrated = call.json<boolean>() === true;
-        if (migrated && (await settings.migration()) === undefined)
-          throw new Refused(412, `Set the new cluster's addresses first: POST /admin/v2/clusters/${clusterName}/migrate?migrated=false`);
-        await directory.updateNamespace(call.namespaceName(), (before) => ({ ...before, migrated }));
-      },
     );
+  routes.add(
+    'POST',
+    `${namespacePath}/migration`,
+    'superuser',
+    does("Sends a namespace's clients to another cluster, or stops that", { body: { type: 'boolean', description: 'true or false' } }),
+    async (call) => {
+      const migrated = call.json<boolean>() === true;
+      if (migrated && (await settings.migration()) === undefined)
+        throw new Refused(412, `Set the new cluster's addresses first: POST /admin/v2/clusters/${clusterName}/migrate?migrated=false`);
+      await directory.updateNamespace(call.namespaceName(), (before) => ({ ...before, migrated }));
+    },
+  );
 }
 
 function givenTarget(call: Call): MigrationTarget {

@@ -1,7 +1,7 @@
 import { columns, healthNamespace, isListed, mergePartitions } from '../../../../admin/diagnosis/topic-rows.js';
 import { topicErrors } from '../../../../common/contract/errors.js';
 import type { Call } from '../../call.js';
-import { flag, object, type Routes, tells, text } from '../../route.js';
+import { flag, object, query, type Routes, tells, text } from '../../route.js';
 import { answerWaitMs, askBrokers, type RouteContext } from '../base/route-context.js';
 
 const root = '/admin/v2/broker-stats';
@@ -10,29 +10,25 @@ const rowsMax = 100_000;
 
 /** The whole cluster in one answer, for whoever looks at it. */
 export function addClusterStatsRoutes(routes: Routes, context: RouteContext): void {
-  const querystring = {
-    type: 'object',
-    properties: { filter: text, mergePartitions: flag, max: { type: 'string', pattern: '^\\d{1,9}$', description: 'max must be a number' } },
-  };
+  const querystring = query({
+    filter: text,
+    mergePartitions: flag,
+    max: { type: 'string', pattern: '^\\d{1,9}$', description: 'max must be a number' },
+  });
   const rows = object('total, columns, rows');
   routes
-    .add(
-      'GET',
-      `${root}/cluster`,
-      'superuser',
-      tells('Returns the load and storage of all brokers and bookies', object('brokers, bookies, under-replicated ledgers')),
-      (call) => clusterStats(context, call),
+    .at(`${root}/cluster`, 'superuser')
+    .get('', tells('Returns the load and storage of all brokers and bookies', object('brokers, bookies, under-replicated ledgers')), (call) =>
+      clusterStats(context, call),
     )
-    .add('GET', `${root}/cluster/topics`, 'superuser', tells('Returns the rates and backlogs of all topics', rows, { querystring }), (call) =>
-      topicRows(context, call, undefined),
-    )
-    .add(
-      'GET',
-      '/admin/v2/tenants/:tenant/topics',
-      'tenant admin',
-      tells("Returns the rates and backlogs of a tenant's topics", rows, { querystring }),
-      (call) => topicRows(context, call, call.tenant()),
-    );
+    .get('/topics', tells('Returns the rates and backlogs of all topics', rows, { querystring }), (call) => topicRows(context, call, undefined));
+  routes.add(
+    'GET',
+    '/admin/v2/tenants/:tenant/topics',
+    'tenant admin',
+    tells("Returns the rates and backlogs of a tenant's topics", rows, { querystring }),
+    (call) => topicRows(context, call, call.tenant()),
+  );
 }
 
 async function topicRows(context: RouteContext, call: Call, tenant: string | undefined): Promise<object> {

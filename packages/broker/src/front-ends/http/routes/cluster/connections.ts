@@ -8,15 +8,14 @@ import type { ListedConnection } from '../../../shared/client-connections.js';
 import { Refused } from '../../../shared/error-mapping.js';
 import { type Answer, noContent } from '../../answer.js';
 import type { Call } from '../../call.js';
-import { does, type JsonSchema, names, oneOf, query, type Routes, tells, text } from '../../route.js';
+import { topicPath } from '../../call.js';
+import { does, integer, type JsonSchema, listOf, names, oneOf, query, type Routes, tells, text } from '../../route.js';
 import { askBrokers, forwardTo, type RouteContext, requireTopic } from '../base/route-context.js';
 
-const root = '/admin/v2/connections';
 const listedMax = 500;
 const usesListedMax = 10;
 const nameLengthMax = 200;
 
-const count: JsonSchema = { type: 'integer' };
 const use: JsonSchema = {
   type: 'object',
   properties: { kind: { enum: ['producer', 'consumer', 'reader', 'presence'] }, topic: text, subscription: text, name: text },
@@ -25,17 +24,18 @@ const row: JsonSchema = {
   type: 'object',
   properties: {
     ...{ id: text, broker: text, protocol: text, address: text, role: text, clientVersion: text, through: text },
-    ...{ sinceMs: count, usesCount: count, uses: { type: 'array', items: use } },
+    ...{ sinceMs: integer, usesCount: integer, uses: listOf(use) },
   },
 };
-const listSchema: JsonSchema = { type: 'object', properties: { total: count, connections: { type: 'array', items: row }, silent: names } };
+const listSchema: JsonSchema = { type: 'object', properties: { total: integer, connections: listOf(row), silent: names } };
 
 /** The clients of all brokers. */
 export function addConnectionRoutes(routes: Routes, context: RouteContext): void {
   const querystring = query({ filter: text, protocol: oneOf('protocol', 'binary', 'websocket', 'rest') });
   const lists = tells(`Lists the client connections of all brokers; at most ${listedMax}`, listSchema, { querystring });
   routes
-    .add('GET', root, 'superuser', lists, async (call) => {
+    .at('/admin/v2/connections', 'superuser')
+    .get('', lists, async (call) => {
       const { results, silent } = await askBrokers(context, call, 'connections', { filter: call.query.filter ?? '', protocol: call.query.protocol });
       const lists = [...results.values()];
       return {
@@ -44,16 +44,14 @@ export function addConnectionRoutes(routes: Routes, context: RouteContext): void
         silent,
       };
     })
-    .add('DELETE', `${root}/:broker/:id`, 'superuser', does('Closes a client connection; the client may reconnect'), (call) =>
-      disconnect(context, call),
-    )
-    .add(
-      'DELETE',
-      '/admin/v2/persistent/:tenant/:namespace/:topic/subscription/:subscription/connections',
-      'superuser',
-      does("Closes the connections of a subscription's consumers, on all brokers; the clients may reconnect"),
-      (call) => disconnectConsumers(context, call),
-    );
+    .delete('/:broker/:id', does('Closes a client connection; the client may reconnect'), (call) => disconnect(context, call));
+  routes.add(
+    'DELETE',
+    `${topicPath}/subscription/:subscription/connections`,
+    'superuser',
+    does("Closes the connections of a subscription's consumers, on all brokers; the clients may reconnect"),
+    (call) => disconnectConsumers(context, call),
+  );
 }
 
 type ClientParts = Pick<RouteContext, 'broker' | 'clients' | 'clock'>;

@@ -1,5 +1,5 @@
 import { deletionHoldPath, holdStateOf, returnPeriodMs } from '../../../../common/rules/deletion-hold.js';
-import { flag, object, type Routes, tells } from '../../route.js';
+import { flag, object, query, type Routes, tells } from '../../route.js';
 import type { RouteContext } from '../base/route-context.js';
 
 /** The hold on automatic deletion that a reconciliation leaves. */
@@ -15,8 +15,9 @@ export function addDeletionHoldRoutes(routes: Routes, { broker, clock }: RouteCo
   };
   const releases = tells('Resumes expiry, eviction and trimming after a reconciliation', status);
   routes
-    .add('GET', deletionHoldPath, 'superuser', tells('Returns whether automatic deletion is on hold after a reconciliation', status), answer)
-    .add('DELETE', deletionHoldPath, 'superuser', { ...releases, querystring: { type: 'object', properties: { final: flag } } }, async (call) => {
+    .at(deletionHoldPath, 'superuser')
+    .get('', tells('Returns whether automatic deletion is on hold after a reconciliation', status), answer)
+    .delete('', { ...releases, querystring: query({ final: flag }) }, async (call) => {
       await deletionHold.release({ isFinal: call.flag('final') });
       return answer();
     });

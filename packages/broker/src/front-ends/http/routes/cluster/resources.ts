@@ -2,11 +2,11 @@ import { namespaceMetrics } from '../../../../admin/diagnosis/topic-rows.js';
 import type { TopicStats } from '../../../../common/contract/topic-stats.js';
 import { Refused } from '../../../shared/error-mapping.js';
 import type { Call } from '../../call.js';
-import { does, doesIfMatch, type JsonSchema, names, object, type Routes, tells } from '../../route.js';
+import { namespacePath } from '../../call.js';
+import { does, doesIfMatch, type JsonSchema, listOf, names, number, object, type Routes, tells } from '../../route.js';
 import { type RouteContext, requireNamespace } from '../base/route-context.js';
 import { changeNamespacePolicies } from '../base/versions.js';
 
-const number: JsonSchema = { type: 'number' };
 const quotaSchema: JsonSchema = {
   type: 'object',
   description: 'a quota must be {"msgRateIn", "msgRateOut", "bandwidthIn", "bandwidthOut", "memory": numbers, "dynamic": true or false}',
@@ -20,7 +20,6 @@ const groupSchema: JsonSchema = {
 const noRates = { publishRateInMsgs: -1, publishRateInBytes: -1, dispatchRateInMsgs: -1, dispatchRateInBytes: -1 };
 const defaultQuota = { msgRateIn: 40, msgRateOut: 120, bandwidthIn: 100_000, bandwidthOut: 300_000, memory: 80, dynamic: true };
 const quotas = '/admin/v2/resource-quotas';
-const groups = '/admin/v2/resourcegroups/:group';
 
 /** Resource groups, whose rates namespaces share, and quotas, which are kept and shown for Pulsar's tools: no broker moves a bundle for them. */
 export function addResourceRoutes(routes: Routes, { broker }: RouteContext): void {
@@ -29,14 +28,13 @@ export function addResourceRoutes(routes: Routes, { broker }: RouteContext): voi
   const quotaOf = (call: Call) => (call.parameter('bundle') === '' ? 'default' : `${call.namespaceName()}/${call.parameter('bundle')}`);
   for (const path of [quotas, `${quotas}/:tenant/:namespace/:bundle`]) {
     routes
-      .add(
-        'GET',
-        path,
-        'superuser',
+      .at(path, 'superuser')
+      .get(
+        '',
         tells('Returns the resource quota for a bundle', quotaSchema),
         async (call) => (await resourceQuotas.get(quotaOf(call))) ?? (await resourceQuotas.get('default')) ?? defaultQuota,
       )
-      .add('POST', path, 'superuser', does(`Sets the resource quota for a bundle${kept}`, { body: quotaSchema }), (call) =>
+      .post('', does(`Sets the resource quota for a bundle${kept}`, { body: quotaSchema }), (call) =>
         resourceQuotas.set(quotaOf(call), call.json<Record<string, unknown>>() ?? defaultQuota),
       );
   }
@@ -51,16 +49,18 @@ export function addResourceRoutes(routes: Routes, { broker }: RouteContext): voi
     )
     .add('GET', '/admin/v2/resourcegroups', 'superuser', tells('Lists the resource groups', names), async () =>
       Object.keys(await resourceGroups.all()),
-    )
-    .add('GET', groups, 'superuser', tells("Returns a resource group's rate limits, which its namespaces share", groupSchema), async (call) => ({
+    );
+  routes
+    .at('/admin/v2/resourcegroups/:group', 'superuser')
+    .get('', tells("Returns a resource group's rate limits, which its namespaces share", groupSchema), async (call) => ({
       ...noRates,
       ...(await existing(call)),
     }))
-    .add('PUT', groups, 'superuser', does('Creates or updates a resource group', { body: groupSchema }), async (call) => {
+    .put('', does('Creates or updates a resource group', { body: groupSchema }), async (call) => {
       const group = call.parameter('group');
       await resourceGroups.set(group, { ...(await resourceGroups.get(group)), ...call.json<Record<string, unknown>>() });
     })
-    .add('DELETE', groups, 'superuser', does('Deletes an unused resource group'), async (call) => {
+    .delete('', does('Deletes an unused resource group'), async (call) => {
       await existing(call);
       const group = call.parameter('group');
       for (const tenant of await broker.directory.tenants()) {
@@ -75,20 +75,20 @@ export function addResourceRoutes(routes: Routes, { broker }: RouteContext): voi
 /** Puts a namespace into a group that exists. */
 export function addResourceGroupOfNamespace(routes: Routes, context: RouteContext): void {
   const { broker } = context;
-  const path = '/admin/v2/namespaces/:tenant/:namespace/resourcegroup';
+  const path = `${namespacePath}/resourcegroup`;
   const change = (call: Call, group: string | undefined) =>
     changeNamespacePolicies(context, call, (before) => ({ ...before, resource_group_name: group }));
   routes
-    .add('POST', `${path}/:group`, 'superuser', doesIfMatch('Assigns a namespace to a resource group'), async (call) => {
+    .at(path, 'superuser')
+    .post('/:group', doesIfMatch('Assigns a namespace to a resource group'), async (call) => {
       await requireNamespace(broker, call.namespaceName());
       const group = call.parameter('group');
       if ((await broker.directory.resourceGroups.get(group)) === undefined) throw new Refused(412, 'ResourceGroup does not exist');
       await change(call, group);
     })
-    .add('DELETE', path, 'superuser', doesIfMatch('Removes a namespace from its resource group'), (call) => change(call, undefined));
+    .delete('', doesIfMatch('Removes a namespace from its resource group'), (call) => change(call, undefined));
 }
 
-const stats = '/admin/v2/broker-stats';
 /** How Java divides its memory. */
 const noArenas = {
   numDirectArenas: 0,
@@ -112,49 +112,30 @@ function below(tree: Tree, name: string): Tree {
 
 /** What this broker serves, for tools that ask each broker. */
 export function addBrokerStatsRoutes(routes: Routes, { broker, clock }: RouteContext): void {
-  const metricsSchema: JsonSchema = { type: 'array', items: object('metrics, dimensions') };
+  const metricsSchema: JsonSchema = listOf(object('metrics, dimensions'));
   const byNamespace = () => namespaceMetrics(broker.topics.served(), clock);
   routes
-    .add(
-      'GET',
-      `${stats}/topics`,
-      'superuser',
-      tells("Returns statistics of this broker's topics", object('by namespace, bundle, domain and topic')),
-      () => {
-        const tree: Tree = {};
-        for (const topic of broker.topics.served()) {
-          const { namespaceName, domain, full } = topic.name;
-          const place = [namespaceName, broker.bundleOf(topic.name), domain].reduce(below, tree);
-          place[full] = topic.stats();
-        }
-        return tree;
-      },
-    )
-    .add('GET', `${stats}/metrics`, 'superuser', tells('Returns metrics by namespace; /metrics has more', metricsSchema), byNamespace)
-    .add('GET', `${stats}/mbeans`, 'superuser', tells('Returns metrics by namespace, for tools that request MBeans', metricsSchema), byNamespace)
+    .at('/admin/v2/broker-stats', 'superuser')
+    .get('/topics', tells("Returns statistics of this broker's topics", object('by namespace, bundle, domain and topic')), () => {
+      const tree: Tree = {};
+      for (const topic of broker.topics.served()) {
+        const { namespaceName, domain, full } = topic.name;
+        const place = [namespaceName, broker.bundleOf(topic.name), domain].reduce(below, tree);
+        place[full] = topic.stats();
+      }
+      return tree;
+    })
+    .get('/metrics', tells('Returns metrics by namespace; /metrics has more', metricsSchema), byNamespace)
+    .get('/mbeans', tells('Returns metrics by namespace, for tools that request MBeans', metricsSchema), byNamespace)
     // Bundles lie where their hash says: no broker reports its load.
-    .add('GET', `${stats}/load-report`, 'superuser', does('Returns no content: load reports are not implemented'), () => {})
-    .add(
-      'GET',
-      `${stats}/allocator-stats/:allocator`,
-      'superuser',
-      tells("Returns the broker's memory usage, in bytes", object('usedHeapMemory, usedDirectMemory')),
-      () => {
-        const { heapUsed: usedHeapMemory, external: usedDirectMemory } = process.memoryUsage();
-        return { ...noArenas, usedHeapMemory, usedDirectMemory };
-      },
-    )
-    .add(
-      'GET',
-      `${stats}/bookieops`,
-      'superuser',
-      tells('Returns an empty object: see /metrics for pending bookie operations', object('empty')),
-      () => ({}),
-    )
-    .add(
-      'GET',
-      `${stats}/broker-resource-availability/:tenant/:namespace`,
-      'superuser',
+    .get('/load-report', does('Returns no content: load reports are not implemented'), () => {})
+    .get('/allocator-stats/:allocator', tells("Returns the broker's memory usage, in bytes", object('usedHeapMemory, usedDirectMemory')), () => {
+      const { heapUsed: usedHeapMemory, external: usedDirectMemory } = process.memoryUsage();
+      return { ...noArenas, usedHeapMemory, usedDirectMemory };
+    })
+    .get('/bookieops', tells('Returns an empty object: see /metrics for pending bookie operations', object('empty')), () => ({}))
+    .get(
+      '/broker-resource-availability/:tenant/:namespace',
       tells('Not supported: brokers do not report resource availability', object('none')),
       () => {
         throw new Refused(409, 'Topics are assigned by the hash of their bundles: brokers do not report resource availability');

@@ -9,6 +9,7 @@ import type { Survey } from '../../../../common/contract/diagnosis.js';
 import { Refused } from '../../../shared/error-mapping.js';
 import type { Answer } from '../../answer.js';
 import type { Call } from '../../call.js';
+import { topicPath } from '../../call.js';
 import { flag, object, query, type Routes, tells, text } from '../../route.js';
 import { slicedJsonAnswer } from '../../sliced-json.js';
 import { askBrokers, partitionsOf, type RouteContext, requireTopic } from '../base/route-context.js';
@@ -34,19 +35,13 @@ export function addDiagnosisRoutes(routes: Routes, context: RouteContext): void 
     .add('GET', `${root}/history`, 'superuser', tells("Returns the last hour of the cluster's rates and backlog", series), (call) =>
       history(context, call, undefined),
     )
-    .add(
-      'GET',
-      '/admin/v2/persistent/:tenant/:namespace/:topic/history',
-      'topic user',
-      tells("Returns the last hour of a topic's rates and backlog", series),
-      async (call) => {
-        const name = call.topic();
-        // Only its owner knows a non-persistent topic.
-        if (name.domain === 'persistent') await requireTopic(context.broker, name);
-        const partitions = await partitionsOf(context, name);
-        return history(context, call, partitions.length === 0 ? [name] : partitions);
-      },
-    );
+    .add('GET', `${topicPath}/history`, 'topic user', tells("Returns the last hour of a topic's rates and backlog", series), async (call) => {
+      const name = call.topic();
+      // Only its owner knows a non-persistent topic.
+      if (name.domain === 'persistent') await requireTopic(context.broker, name);
+      const partitions = await partitionsOf(context, name);
+      return history(context, call, partitions.length === 0 ? [name] : partitions);
+    });
 }
 
 async function listSubscriptions(context: RouteContext, call: Call): Promise<Answer> {

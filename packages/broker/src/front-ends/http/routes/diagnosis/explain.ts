@@ -11,38 +11,31 @@ import { holdIn, holdReasons } from '../../../../common/rules/deletion-hold.js';
 import { Refused, statusOf } from '../../../shared/error-mapping.js';
 import { subscriptionReasons } from '../../answer-schemas.js';
 import type { Call } from '../../call.js';
+import { topicPath } from '../../call.js';
 import { atOwner, object, type Routes, tells } from '../../route.js';
 import { askPartitions, mergedAnswer, type PartitionResult, type RouteContext, requireNamespace, singleTopic } from '../base/route-context.js';
-
-const topicPath = '/admin/v2/persistent/:tenant/:namespace/:topic';
 
 /** Why nothing moves: computed when somebody asks, for a subscription, a topic or a ledger. */
 export function addExplainRoutes(routes: Routes, context: RouteContext): void {
   const { broker } = context;
   routes
-    .add(
-      'GET',
-      `${topicPath}/subscription/:subscription/explain`,
-      'consumer',
-      tells('Explains why a subscription receives no messages', subscriptionReasons),
-      (call) => explained(context, call, askPartitions(context, call, 'explainSubscription', { subscription: call.subscription() })),
+    .at(topicPath, 'consumer')
+    .get('/subscription/:subscription/explain', tells('Explains why a subscription receives no messages', subscriptionReasons), (call) =>
+      explained(context, call, askPartitions(context, call, 'explainSubscription', { subscription: call.subscription() })),
     )
+    .get('/message/:message/explain', tells('Explains why a message is still kept', object('reasons'), atOwner), (call) =>
+      explainKept(context, call),
+    );
+  routes
     .add(
       'GET',
       `${topicPath}/explain`,
       'topic user',
       tells('Explains why publishing, delivery or replication on a topic is stalled', object('publishing, subscriptions, replication')),
       async (call) => {
-        const isSuperuser = await passes(broker.gate, 'superuser', call.identity ?? { role: undefined }, {});
+        const isSuperuser = await passes(broker.gate, 'superuser', call.identity, {});
         return explained(context, call, askPartitions(context, call, 'explain', { isSuperuser }));
       },
-    )
-    .add(
-      'GET',
-      `${topicPath}/message/:message/explain`,
-      'consumer',
-      tells('Explains why a message is still kept', object('reasons'), atOwner),
-      (call) => explainKept(context, call),
     )
     .add(
       'GET',

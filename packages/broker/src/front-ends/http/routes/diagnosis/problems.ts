@@ -8,10 +8,9 @@ import { type Judging, surveyFindings, tenantQuotaFinding, transactionFinding } 
 import { sliceOwner } from '../../../../admin/diagnosis/topic-survey.js';
 import { unsubscribedFindings } from '../../../../admin/diagnosis/unsubscribed-findings.js';
 import { type ProblemReport, problemKinds, problemsPath, type Survey, severities } from '../../../../common/contract/diagnosis.js';
-import { Refused } from '../../../shared/error-mapping.js';
 import type { Call } from '../../call.js';
-import { type JsonSchema, names, object, query, type Routes, tells, text } from '../../route.js';
-import { slicedJsonAnswer } from '../../sliced-json.js';
+import { type JsonSchema, listOf, names, object, objectWith, query, type Routes, tells, text } from '../../route.js';
+import { largeAnswer } from '../../sliced-json.js';
 import type { RouteContext } from '../base/route-context.js';
 import { answerWaitMs } from '../base/route-context.js';
 import { unfinished } from '../transactions/transactions.js';
@@ -33,55 +32,41 @@ interface Checked {
   readonly freeBytes?: number;
 }
 
-const problem: JsonSchema = {
-  type: 'object',
-  properties: {
-    kind: { enum: problemKinds },
-    severity: { enum: severities },
-    subject: object('topic, subscription, tenant, bookie, broker, transaction, cluster'),
-    summary: text,
-    cause: text,
-    since: { type: ['integer', 'null'] },
-    remedy: object('text, command, actions'),
-  },
-  required: ['kind', 'severity', 'subject', 'summary', 'cause', 'since', 'remedy'],
-};
-const report: JsonSchema = {
-  type: 'object',
-  properties: {
+const problem: JsonSchema = objectWith({
+  kind: { enum: problemKinds },
+  severity: { enum: severities },
+  subject: object('topic, subscription, tenant, bookie, broker, transaction, cluster'),
+  summary: text,
+  cause: text,
+  since: { type: ['integer', 'null'] },
+  remedy: object('text, command, actions'),
+});
+const report: JsonSchema = objectWith(
+  {
     atMs: { type: 'integer' },
     scope: { enum: ['cluster', 'permitted'] },
-    problems: { type: 'array', items: problem },
+    problems: listOf(problem),
     omittedCount: { type: 'integer' },
     incomplete: names,
     scaling: object('mode, atMs, replicas, desired, reason, obstacle, daysUntilFull, decisions'),
   },
-  required: ['atMs', 'scope', 'problems', 'omittedCount', 'incomplete'],
-};
+  { missing: ['scaling'] },
+);
 
 export function addProblemsRoute(routes: Routes, context: RouteContext): void {
   const querystring = query({ max: text, minAgeSeconds: text });
   const schema = tells("Lists the cluster's problems that the caller may see, worst first, with causes and remedies", report, { querystring });
-  routes.add('GET', problemsPath, 'known', schema, async (call) =>
-    inSlices(context.clock, sliceOwner, slicedJsonAnswer(await diagnose(context, call), 2)),
-  );
+  routes.add('GET', problemsPath, 'known', schema, async (call) => largeAnswer(context, sliceOwner, await diagnose(context, call)));
 }
 
 /** The query parameter `max`. */
 export function listedCountOf(call: Call): number {
-  return wholeNumberOf(call, 'max', listedMax) ?? listedDefault;
-}
-
-function wholeNumberOf(call: Call, name: string, max: number): number | undefined {
-  const given = call.query[name];
-  if (given === undefined) return undefined;
-  if (!/^\d+$/.test(given) || Number(given) > max) throw new Refused(400, `${name} must be a whole number from 0 to ${max}`);
-  return Number(given);
+  return call.wholeNumber('max', listedMax) ?? listedDefault;
 }
 
 async function diagnose(context: RouteContext, call: Call): Promise<ProblemReport> {
   const { clock } = context;
-  const [countMax, minAgeS] = [listedCountOf(call), wholeNumberOf(call, 'minAgeSeconds', 365 * 86_400)];
+  const [countMax, minAgeS] = [listedCountOf(call), call.wholeNumber('minAgeSeconds', 365 * 86_400)];
   const viewer = await viewerOfCall(context, call);
   const judging = { viewer, hasLasted: lasting(minAgeS === undefined ? undefined : minAgeS * 1000) };
   const attempt = async (source: string, checking: Promise<Checked>): Promise<Checked> => {

@@ -17,15 +17,13 @@ export interface ClusterSurvey {
 
 export function viewerOfCall({ broker, clock }: RouteContext, { identity }: Call): Promise<Viewer> {
   const late = (): Error => new Refused(503, "the caller's permissions cannot be read: the metadata store is not responding");
-  return within(clock, answerWaitMs, viewerOf(broker, clock, identity ?? { role: undefined }), late);
+  return within(clock, answerWaitMs, viewerOf(broker, clock, identity), late);
 }
 
 /** The surveys of all live brokers, and what is missing from them. */
 export async function surveyCluster({ broker, clock }: RouteContext, call: Call, purpose: SurveyRequest['purpose']): Promise<ClusterSurvey> {
   const ask = (brokerIds: readonly string[]) =>
-    broker.cluster
-      .everywhere(call, { brokerIds, timeoutMs: answerWaitMs })
-      .call('survey', { purpose, identity: call.identity ?? { role: undefined } });
+    broker.cluster.everywhere(call, { brokerIds, timeoutMs: answerWaitMs }).call('survey', { purpose, identity: call.identity });
   const listing = within(clock, metadataWaitMs, broker.liveBrokers()).catch(() => undefined);
   const [own, others] = await Promise.all([ask([broker.brokerId]), listing.then((ids) => ids && ask(ids.filter((id) => id !== broker.brokerId)))]);
   resultsOf(own);

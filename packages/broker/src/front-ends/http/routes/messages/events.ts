@@ -38,7 +38,7 @@ async function stream({ events }: RouteContext, call: Call): Promise<Answer> {
   const messageId = resumed ?? startAfter;
   if (messageId === endId) return noContent;
   if (messageId !== undefined && messageId.length > idLengthMax) throw new Refused(400, `An event's id has at most ${idLengthMax} characters`);
-  if (call.method === 'HEAD' || identity === null) return answerWith(200, eventHeaders);
+  if (call.method === 'HEAD') return answerWith(200, eventHeaders);
   const isResumed = resumed !== undefined;
   const parameters = isResumed ? { messageId, filter } : { messageId, filter, last, startTime };
   const writeBody = await events.open({ topic: call.topic(call.parameter('domain')), identity, caller, socket, isResumed, parameters });

@@ -7,12 +7,12 @@ import { type UnpackWork, unpack } from '../../../../common/payloads/unpack.js';
 import { Refused } from '../../../shared/error-mapping.js';
 import { type Answer, answerWith } from '../../answer.js';
 import type { Call } from '../../call.js';
+import { topicPath } from '../../call.js';
 import { atOwner, type JsonSchema, object, query, type Routes, tells } from '../../route.js';
 import { type RouteContext, singleTopic } from '../base/route-context.js';
 import { backlogPage } from './backlog-page.js';
 import { addScanRoutes } from './scan.js';
 
-const topicPath = '/admin/v2/persistent/:tenant/:namespace/:topic';
 export const rawMessage: JsonSchema = {
   type: 'string',
   contentMediaType: 'application/octet-stream',
@@ -24,10 +24,9 @@ const count: JsonSchema = { type: 'string', pattern: '^\\d{1,15}$', title: 'whol
 export function addPeekRoutes(routes: Routes, context: RouteContext): void {
   addScanRoutes(routes, context);
   routes
-    .add(
-      'GET',
-      `${topicPath}/subscription/:subscription/peek`,
-      'consumer',
+    .at(topicPath, 'consumer')
+    .get(
+      '/subscription/:subscription/peek',
       tells(
         'Lists unacknowledged messages as JSON, with batches unpacked; at most 1,000 entries or about 1 MiB per page',
         object('messages, next, nextIndex'),
@@ -44,24 +43,20 @@ export function addPeekRoutes(routes: Routes, context: RouteContext): void {
         return reading(context, call, (topic) => backlogPage(workOn(context, topic), topic, request));
       },
     )
-    .add(
-      'GET',
-      `${topicPath}/subscription/:subscription/position/:number`,
-      'consumer',
+    .get(
+      '/subscription/:subscription/position/:number',
       tells('Peeks at the nth unacknowledged message of a subscription', rawMessage, {
         ...atOwner,
-        params: { type: 'object', properties: { number: count } },
+        params: query({ number: count }),
       }),
       (call) =>
         reading(context, call, async (topic) =>
           messageAnswer(context, topic, await topic.peek(call.subscription(), Math.max(1, Number(call.parameter('number')))), 'Message not found'),
         ),
     )
-    .add(
-      'GET',
-      `${topicPath}/ledger/:ledger/entry/:entry`,
-      'consumer',
-      tells('Returns a message by its id', rawMessage, { ...atOwner, params: { type: 'object', properties: { ledger: count, entry: count } } }),
+    .get(
+      '/ledger/:ledger/entry/:entry',
+      tells('Returns a message by its id', rawMessage, { ...atOwner, params: query({ ledger: count, entry: count }) }),
       (call) => {
         const position = { ledgerId: ledgerId(Number(call.parameter('ledger'))), entryId: entryId(Number(call.parameter('entry'))) };
         return reading(context, call, async (topic) => messageAnswer(context, topic, await topic.read(position), 'Message id not found'));

@@ -14,8 +14,6 @@ import { type JsonSchema, type Routes, tells } from '../../route.js';
 import { partitionsOf, patienceMs, type RouteContext } from '../base/route-context.js';
 import { publishToSegments } from './publish-to-segments.js';
 
-const one = '/topics/:domain/:tenant/:namespace/:topic';
-
 const results: JsonSchema = {
   type: 'object',
   properties: {
@@ -44,21 +42,20 @@ export function addPublishRoutes(routes: Routes, context: RouteContext): void {
   const publisher = new Publisher(context);
   const body = givenMessages;
   const asSession = async ({ identity }: Call, publish: () => Promise<object>): Promise<object> => {
-    const slot = identity && context.broker.accounts.occupy(identity, 'sessions');
+    const slot = context.broker.accounts.occupy(identity, 'sessions');
     try {
       return publish();
     } finally {
-      slot?.stop();
+      slot.stop();
     }
   };
   routes
-    .add('POST', one, 'producer', tells('Publishes messages', results, { body, isClientUse: true }), (call) =>
+    .at('/topics/:domain/:tenant/:namespace/:topic', 'producer')
+    .post('', tells('Publishes messages', results, { body, isClientUse: true }), (call) =>
       asSession(call, () => publisher.publish(call, nameOf(call))),
     )
-    .add(
-      'POST',
-      `${one}/partitions/:partition`,
-      'producer',
+    .post(
+      '/partitions/:partition',
       tells('Publishes messages to one partition', results, {
         body,
         isClientUse: true,

@@ -1,18 +1,17 @@
 import { comparePositions } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
-import { inSlices } from '@daybook/runtime/internal';
 import type { TopicRef } from '../../../../common/contract/calls.js';
 import { type ScanConditions, type ScanCursor, type ScanRequest, type ScanResult, scanLimits } from '../../../../common/contract/scan.js';
 import { pathOf } from '../../../../common/workers/value-filter.js';
 import { Refused } from '../../../shared/error-mapping.js';
 import type { Answer } from '../../answer.js';
 import type { Call } from '../../call.js';
+import { topicPath } from '../../call.js';
 import { MergedScan, parseCursors, type ScanCursors } from '../../merged-scan.js';
-import { type JsonSchema, object, oneOf, type Routes, tells, text } from '../../route.js';
-import { slicedJsonAnswer } from '../../sliced-json.js';
+import { integer, type JsonSchema, listOf, object, oneOf, type Routes, tells, text } from '../../route.js';
+import { largeAnswer } from '../../sliced-json.js';
 import { patienceMs, type RouteContext, targetsOf } from '../base/route-context.js';
 
-const topicPath = '/admin/v2/persistent/:tenant/:namespace/:topic';
 const partitionsAtOnceMax = 8;
 const propertiesMax = 16;
 
@@ -50,15 +49,14 @@ const options = {
   }),
 };
 
-const count: JsonSchema = { type: 'integer' };
 const pageSchema: JsonSchema = {
   type: 'object',
   properties: {
-    messages: { type: 'array', items: object('as peek returns it, with decoded; or {lines} in the format export') },
+    messages: listOf(object('as peek returns it, with decoded; or {lines} in the format export')),
     stoppedBy: { enum: ['count', 'scan-limit', 'end'] },
-    ...{ cursor: text, end: text, scannedCount: count, unreadableCount: count },
+    ...{ cursor: text, end: text, scannedCount: integer, unreadableCount: integer },
     startsAfterDeleted: { type: 'boolean' },
-    heldBy: { type: 'array', items: object('topic, transaction, position, entriesCount') },
+    heldBy: listOf(object('topic, transaction, position, entriesCount')),
   },
 };
 
@@ -90,7 +88,7 @@ async function scanTopic(context: RouteContext, call: Call): Promise<Answer> {
     const request = { direction, count, format, filter, partitions, cursor: cursors[index] };
     merged.add(index, await scanAtOwner(context, call, topic, request));
   });
-  return inSlices(context.clock, name.tenant, slicedJsonAnswer(merged.page(), 2));
+  return largeAnswer(context, name.tenant, merged.page());
 }
 
 /** A single message id positions the partition that stores the message. With `isAligned`, the others start at its publish time. */

@@ -2,14 +2,13 @@ import { checkAllowedClusters, checkReplicationClusters } from '../../../../clus
 import { Refused } from '../../../shared/error-mapping.js';
 import { refuseOnScalable } from '../../../shared/scalable-for-client.js';
 import type { Call } from '../../call.js';
+import { namespacePath, topicPath } from '../../call.js';
 import { doesIfMatch, done, type JsonSchema, names, type Routes, tells } from '../../route.js';
 import { type RouteContext, requireNamespace } from '../base/route-context.js';
 import { changeNamespacePolicies } from '../base/versions.js';
 import { applyClusterLists } from './apply-cluster-lists.js';
 import { changeTopicPolicy, globalFlag } from './topic-policy-changes.js';
 
-const namespace = '/admin/v2/namespaces/:tenant/:namespace';
-const topic = '/admin/v2/persistent/:tenant/:namespace/:topic';
 const body: JsonSchema = { ...names, description: 'the clusters must be an array of strings' };
 
 /** The clusters of a namespace or topic: docs/geo-replication.md. */
@@ -39,19 +38,18 @@ export function addClusterListRoutes(routes: Routes, context: RouteContext): voi
     await context.broker.replication.remoteTopics.spread(call.topic());
   };
   routes
-    .add('POST', `${namespace}/replication`, 'tenant admin', tells(setsClusters('namespace'), done, { body, isConditional: true }), async (call) => {
+    .at(namespacePath, 'tenant admin')
+    .post('/replication', tells(setsClusters('namespace'), done, { body, isConditional: true }), async (call) => {
       await set(call, 'replication_clusters', await replicationClusters(call));
       await applyClusterLists(context, call);
     })
-    .add('POST', `${topic}/replication`, 'tenant admin', doesIfMatch(setsClusters('topic'), { body, querystring: globalFlag }), setOnTopic)
-    .add('PUT', `${topic}/replication`, 'tenant admin', doesIfMatch(setsClusters('topic'), { body, querystring: globalFlag }), setOnTopic)
-    .add(
-      'POST',
-      `${namespace}/allowedClusters`,
-      'tenant admin',
-      tells("Sets a namespace's allowed clusters", done, { body, isConditional: true }),
-      async (call) => set(call, 'allowed_clusters', await givenClusters(context, call)),
+    .post('/allowedClusters', tells("Sets a namespace's allowed clusters", done, { body, isConditional: true }), async (call) =>
+      set(call, 'allowed_clusters', await givenClusters(context, call)),
     );
+  routes
+    .at(`${topicPath}/replication`, 'tenant admin')
+    .post('', doesIfMatch(setsClusters('topic'), { body, querystring: globalFlag }), setOnTopic)
+    .put('', doesIfMatch(setsClusters('topic'), { body, querystring: globalFlag }), setOnTopic);
 }
 
 /** The clusters in the body, which must exist and be allowed for the tenant. */

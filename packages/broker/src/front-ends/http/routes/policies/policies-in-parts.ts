@@ -5,13 +5,11 @@ import { ownRatesField } from '../../../../cluster/policies/rates.js';
 import { entryKey } from '../../../../cluster/policies/topic-policies.js';
 import { Refused } from '../../../shared/error-mapping.js';
 import type { Call } from '../../call.js';
+import { namespacePath, topicPath } from '../../call.js';
 import { doesIfMatch, flag, type JsonSchema, query, type Routes, tells, text } from '../../route.js';
 import { askPartitions, mergedAnswer, type RouteContext, requireNamespace } from '../base/route-context.js';
 import { changeNamespacePolicies } from '../base/versions.js';
 import { askedPolicies, changeTopicPolicy, globalFlag, scopeFlags } from './topic-policy-changes.js';
-
-const namespacePath = '/admin/v2/namespaces/:tenant/:namespace';
-const topicPath = '/admin/v2/persistent/:tenant/:namespace/:topic';
 
 const quotaField = 'backlog_quota_map';
 
@@ -43,16 +41,13 @@ export function addBacklogQuota(routes: Routes, context: RouteContext): void {
   const unsets = (querystring: JsonSchema) => doesIfMatch('Removes a backlog quota', { querystring });
   const [forNamespace, forTopic] = [query({ backlogQuotaType: text }), query({ backlogQuotaType: text, ...scopeFlags })];
   routes
-    .add(
-      'POST',
-      `${namespacePath}/backlogQuota`,
-      'tenant admin',
-      sets(forNamespace),
-      ofNamespace(given((call) => `namespace[${call.namespaceName()}]`)),
-    )
-    .add('DELETE', `${namespacePath}/backlogQuota`, 'tenant admin', unsets(forNamespace), ofNamespace(none))
-    .add('POST', `${topicPath}/backlogQuota`, 'tenant admin', sets(forTopic), ofTopic(given((call) => `topic[${call.topic().full}]`)))
-    .add('DELETE', `${topicPath}/backlogQuota`, 'tenant admin', unsets(forTopic), ofTopic(none));
+    .at(`${namespacePath}/backlogQuota`, 'tenant admin')
+    .post('', sets(forNamespace), ofNamespace(given((call) => `namespace[${call.namespaceName()}]`)))
+    .delete('', unsets(forNamespace), ofNamespace(none));
+  routes
+    .at(`${topicPath}/backlogQuota`, 'tenant admin')
+    .post('', sets(forTopic), ofTopic(given((call) => `topic[${call.topic().full}]`)))
+    .delete('', unsets(forTopic), ofTopic(none));
 }
 
 function quotaType(call: Call): QuotaType {
@@ -70,23 +65,20 @@ export function addBookieAffinity(routes: Routes, context: RouteContext): void {
     const value = groups === undefined || groups === null ? undefined : kind?.check(groups, 'bookieAffinity');
     await changeNamespacePolicies(context, call, (before) => ({ ...before, [field]: value }));
   };
+  routes.add(
+    'GET',
+    `${namespacePath}/${path}`,
+    'tenant admin',
+    {
+      summary: "Returns a namespace's bookie affinity groups",
+      response: { 200: { type: 'object', description: 'the configured groups' }, 204: { type: 'null', description: 'not set' } },
+    },
+    async (call) => (await requireNamespace(context.broker, call.namespaceName()))[field],
+  );
   routes
-    .add(
-      'GET',
-      `${namespacePath}/${path}`,
-      'tenant admin',
-      {
-        summary: "Returns a namespace's bookie affinity groups",
-        response: { 200: { type: 'object', description: 'the configured groups' }, 204: { type: 'null', description: 'not set' } },
-      },
-      async (call) => (await requireNamespace(context.broker, call.namespaceName()))[field],
-    )
-    .add('POST', `${namespacePath}/${path}`, 'superuser', doesIfMatch("Sets a namespace's bookie affinity groups", { body: affinity }), (call) =>
-      change(call, call.json()),
-    )
-    .add('DELETE', `${namespacePath}/${path}`, 'superuser', doesIfMatch("Removes a namespace's bookie affinity groups"), (call) =>
-      change(call, undefined),
-    );
+    .at(`${namespacePath}/${path}`, 'superuser')
+    .post('', doesIfMatch("Sets a namespace's bookie affinity groups", { body: affinity }), (call) => change(call, call.json()))
+    .delete('', doesIfMatch("Removes a namespace's bookie affinity groups"), (call) => change(call, undefined));
 }
 
 const affinity: JsonSchema = {
@@ -97,14 +89,12 @@ const affinity: JsonSchema = {
 
 /** The rate of one subscription, over that of all of its topic. */
 export function addSubscriptionRates(routes: Routes, context: RouteContext): void {
-  const one = `${topicPath}/:subscription/dispatchRate`;
   const { kind } = policyTable.find(({ topic }) => topic === 'dispatchRate') as Policy;
   const change = (call: Call, value: unknown) => changeTopicPolicy(context, call, { key: entryKey(ownRatesField, call.subscription()), value });
   routes
-    .add(
-      'GET',
-      one,
-      'tenant admin',
+    .at(`${topicPath}/:subscription/dispatchRate`, 'tenant admin')
+    .get(
+      '',
       tells(
         "Returns a subscription's dispatch rate limit",
         { description: 'DispatchRate, or an empty body' },
@@ -124,17 +114,13 @@ export function addSubscriptionRates(routes: Routes, context: RouteContext): voi
         return mergedAnswer(all, shown);
       },
     )
-    .add(
-      'POST',
-      one,
-      'tenant admin',
+    .post(
+      '',
       doesIfMatch("Sets a subscription's dispatch rate limit", {
         querystring: globalFlag,
         body: { description: "same format as a topic's dispatchRate" },
       }),
       (call) => change(call, kind?.check(call.json(), 'dispatchRate')),
     )
-    .add('DELETE', one, 'tenant admin', doesIfMatch("Removes a subscription's dispatch rate limit", { querystring: globalFlag }), (call) =>
-      change(call, undefined),
-    );
+    .delete('', doesIfMatch("Removes a subscription's dispatch rate limit", { querystring: globalFlag }), (call) => change(call, undefined));
 }

@@ -8,6 +8,7 @@ import { Refused } from '../../../shared/error-mapping.js';
 import { requireSuperuser } from '../../admit.js';
 import { type Answer, emptyAnswer, jsonAnswer, noContent, notSupported, textAnswer } from '../../answer.js';
 import type { Call } from '../../call.js';
+import { namespacePath, topicPath } from '../../call.js';
 import { isJsonObject, type JsonValue } from '../../json-body.js';
 import { doesIfMatch, done, flag, query, type Routes, refuseCondition, tells, text } from '../../route.js';
 import { askPartitions, mergedAnswer, type RouteContext, requireNamespace, requireTopic } from '../base/route-context.js';
@@ -16,9 +17,6 @@ import { deleteBundle } from '../cluster/bundles.js';
 import { addBacklogQuota, addBookieAffinity, addSubscriptionRates } from './policies-in-parts.js';
 import { isExemptFromExpiry } from './policy-sources.js';
 import { askedPolicies, changeTopicPolicy, scopeFlags } from './topic-policy-changes.js';
-
-const namespacePath = '/admin/v2/namespaces/:tenant/:namespace';
-const topicPath = '/admin/v2/persistent/:tenant/:namespace/:topic';
 
 type Level = 'namespace' | 'topic';
 type Act = (call: Call, policy: Policy) => Promise<unknown>;
@@ -110,7 +108,7 @@ function addLevel(routes: Routes, level: Level, path: string, { require, get, se
     if (act === unset && other !== undefined) return other(call);
     throw notSupported(`${call.method} ${name} of a ${level}`);
   };
-  const params = { type: 'object', properties: { policy: { type: 'string', description: [...policies.keys()].join(', ') } } };
+  const params = query({ policy: { type: 'string', description: [...policies.keys()].join(', ') } });
   const scope = level === 'topic' ? scopeFlags : {};
   const querystring = query({ applied: flag, ...(level === 'topic' && { isGlobal: flag }) });
   const nothing = { type: 'null', description: 'not set; sent as a 200 without a body' };
@@ -124,18 +122,12 @@ function addLevel(routes: Routes, level: Level, path: string, { require, get, se
     isConditional: true,
     response: { 200: done, 204: done },
   };
-  const one = `${path}/:policy`;
   routes
-    .add(
-      'GET',
-      one,
-      'tenant admin',
-      { ...tells(`Returns a ${level} policy`, said, { params, querystring }), response: { 200: said, 204: nothing } },
-      withPolicy(get),
-    )
-    .add('PUT', one, 'tenant admin', sets, withPolicy(set))
-    .add('POST', one, 'tenant admin', sets, withPolicy(set))
-    .add('DELETE', one, 'tenant admin', doesIfMatch('Removes a policy', { params, querystring: query(scope) }), withPolicy(unset));
+    .at(`${path}/:policy`, 'tenant admin')
+    .get('', { ...tells(`Returns a ${level} policy`, said, { params, querystring }), response: { 200: said, 204: nothing } }, withPolicy(get))
+    .put('', sets, withPolicy(set))
+    .post('', sets, withPolicy(set))
+    .delete('', doesIfMatch('Removes a policy', { params, querystring: query(scope) }), withPolicy(unset));
 }
 
 /** What nobody said is left to the broker, or to the default of a rate or strategy. */

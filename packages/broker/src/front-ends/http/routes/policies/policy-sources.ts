@@ -3,7 +3,8 @@ import { explainPolicies } from '../../../../cluster/policies/explain-policies.j
 import type { PolicyLevels } from '../../../../cluster/policies/policy-table.js';
 import { topicErrors } from '../../../../common/contract/errors.js';
 import type { Call } from '../../call.js';
-import { atOwner, object, type Routes, tells } from '../../route.js';
+import { namespacePath, topicPath } from '../../call.js';
+import { atOwner, listOf, object, type Routes, tells } from '../../route.js';
 import { askPartitions, type RouteContext, requireNamespace, singleTopic } from '../base/route-context.js';
 import { policyState, versionedAnswer } from '../base/versions.js';
 
@@ -22,11 +23,11 @@ export async function isExemptFromExpiry(context: RouteContext, call: Call, leve
 /** All policies at once, each with the level it comes from. */
 export function addPolicySourceRoutes(routes: Routes, context: RouteContext): void {
   const { broker } = context;
-  const schema = { type: 'array', items: object('name, value, from, topic, namespace, broker, scopes, settings, accepts, isObeyed') };
+  const schema = listOf(object('name, value, from, topic, namespace, broker, scopes, settings, accepts, isObeyed'));
   routes
     .add(
       'GET',
-      '/admin/v2/namespaces/:tenant/:namespace/policies/explain',
+      `${namespacePath}/policies/explain`,
       'tenant admin',
       tells("Returns a namespace's effective policies and their sources", schema),
       async (call) => {
@@ -36,7 +37,7 @@ export function addPolicySourceRoutes(routes: Routes, context: RouteContext): vo
     )
     .add(
       'GET',
-      '/admin/v2/persistent/:tenant/:namespace/:topic/policies/explain',
+      `${topicPath}/policies/explain`,
       'topic admin',
       tells("Returns a topic's effective policies and their sources", schema, atOwner),
       async (call) => {

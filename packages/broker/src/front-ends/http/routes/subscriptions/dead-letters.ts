@@ -3,20 +3,15 @@ import type { RedriveRequest, RedriveStatus } from '../../../../common/contract/
 import { Refused } from '../../../shared/error-mapping.js';
 import { requireSuperuser } from '../../admit.js';
 import type { Call } from '../../call.js';
-import { type JsonSchema, type Routes, tells, text } from '../../route.js';
+import { topicPath } from '../../call.js';
+import { integer, type JsonSchema, names, objectWith, type Routes, tells, text } from '../../route.js';
 import { askPartitions, type RouteContext } from '../base/route-context.js';
 
-const topicPath = '/admin/v2/persistent/:tenant/:namespace/:topic';
 const messageIdsMax = 100;
-const count: JsonSchema = { type: 'integer' };
 /** A partitioned topic has the first of these that any partition has. */
 const statuses: readonly RedriveStatus['status'][] = ['RUNNING', 'CANCELLED', 'SUCCESS', 'NOT_RUN'];
 
-const statusSchema: JsonSchema = {
-  type: 'object',
-  properties: { status: { enum: statuses }, moved: count, skipped: count, pending: count, lastError: text },
-  required: ['status', 'moved', 'skipped', 'pending', 'lastError'],
-};
+const statusSchema: JsonSchema = objectWith({ status: { enum: statuses }, moved: integer, skipped: integer, pending: integer, lastError: text });
 
 const requestSchema: JsonSchema = {
   description:
@@ -25,7 +20,7 @@ const requestSchema: JsonSchema = {
   properties: {
     allowOtherTenants: { type: 'boolean' },
     subscription: text,
-    messageIds: { type: 'array', items: text },
+    messageIds: names,
   },
   additionalProperties: false,
 };
@@ -40,11 +35,16 @@ function normalizedId(given: string): string {
 export function addDeadLetterRoutes(routes: Routes, context: RouteContext): void {
   const path = `${topicPath}/redrive`;
   const starts = tells('Starts moving dead letters back to their original topics', statusSchema, { body: requestSchema });
+  routes.add(
+    'GET',
+    path,
+    'topic user',
+    tells('Returns the number of pending dead letters and the progress of the last redrive', statusSchema),
+    (call) => redrive(context, call, undefined),
+  );
   routes
-    .add('GET', path, 'topic user', tells('Returns the number of pending dead letters and the progress of the last redrive', statusSchema), (call) =>
-      redrive(context, call, undefined),
-    )
-    .add('POST', path, 'topic admin', starts, async (call) => {
+    .at(path, 'topic admin')
+    .post('', starts, async (call) => {
       const {
         subscription,
         messageIds: given,
@@ -53,10 +53,10 @@ export function addDeadLetterRoutes(routes: Routes, context: RouteContext): void
       const messageIds = given?.map(normalizedId);
       if ((messageIds?.length ?? 0) > messageIdsMax) throw new Refused(400, `messageIds may name at most ${messageIdsMax} messages`);
       // Any producer can write the property that names a letter's topic.
-      if (mayLeaveTenant) await requireSuperuser(context.broker.gate, call.identity ?? { role: undefined });
+      if (mayLeaveTenant) await requireSuperuser(context.broker.gate, call.identity);
       return redrive(context, call, { subscription, messageIds, mayLeaveTenant });
     })
-    .add('DELETE', path, 'topic admin', tells('Cancels a running redrive', statusSchema), (call) => redrive(context, call, 'cancel'));
+    .delete('', tells('Cancels a running redrive', statusSchema), (call) => redrive(context, call, 'cancel'));
 }
 
 /** Returns one status for the topic, or for all its partitions. */

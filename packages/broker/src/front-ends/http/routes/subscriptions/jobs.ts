@@ -8,10 +8,10 @@ import { findPartitioned } from '../../../shared/scalable-for-client.js';
 import { jsonAnswer } from '../../answer.js';
 import { cancelledJob, jobList } from '../../answer-schemas.js';
 import type { Call } from '../../call.js';
+import { topicPath } from '../../call.js';
 import { query, type Routes, tells, text } from '../../route.js';
 import { askPartitions, type RouteContext, targetsOf } from '../base/route-context.js';
 
-const path = '/admin/v2/persistent/:tenant/:namespace/:topic/subscription/:subscription/jobs';
 const pageSize = { usual: 100, max: 1000 };
 
 /** A subscription's unacknowledged messages as jobs. */
@@ -24,8 +24,9 @@ export function addJobRoutes(routes: Routes, context: RouteContext): void {
     isDestructive: true,
   });
   routes
-    .add('GET', path, 'consumer', lists, (call) => list(context, call))
-    .add('POST', `${path}/:id/cancel`, 'consumer', cancels, async (call) => {
+    .at(`${topicPath}/subscription/:subscription/jobs`, 'consumer')
+    .get('', lists, (call) => list(context, call))
+    .post('/:id/cancel', cancels, async (call) => {
       const state = await cancel(context, call);
       return { ...jsonAnswer({ state }), audited: { state } };
     });
@@ -40,9 +41,8 @@ function partsOf(context: RouteContext, call: Call): Promise<TopicRef[]> {
 
 async function list(context: RouteContext, call: Call): Promise<JobList> {
   const state = call.query.state as JobState | undefined;
-  const count = Number(call.query.count ?? pageSize.usual);
+  const count = call.wholeNumber('count', pageSize.max) ?? pageSize.usual;
   if (state !== undefined && !jobStates.includes(state)) throw new Refused(400, `state must be one of ${jobStates.join(', ')}`);
-  if (!Number.isInteger(count) || count < 0 || count > pageSize.max) throw new Refused(400, `count must be a whole number from 0 to ${pageSize.max}`);
   const parts = await partsOf(context, call);
   const request = { subscription: call.subscription(), state, count, partitions: parts.length };
   const all = (await askPartitions(context, call, 'jobs', request, parts)).map(({ result }) => result);

@@ -42,7 +42,7 @@ function refusingOthers(context: RouteContext, change: Handler): Handler {
 /** The caller's roles. None for an admin, and where the topic keeps no backlog. */
 async function restrictedRoles({ broker }: RouteContext, call: Call): Promise<readonly string[]> {
   const { identity } = call;
-  if (identity?.role === undefined) return [];
+  if (identity.role === undefined) return [];
   const { tenant, namespaceName, domain } = call.topic();
   return domain === 'non-persistent' || (await passes(broker.gate, 'tenant admin', identity, { tenant, namespaceName })) ? [] : rolesOf(identity);
 }

@@ -1,22 +1,21 @@
 import type { Call } from '../../call.js';
+import { topicPath } from '../../call.js';
 import { discards, does, flag, type JsonSchema, query, type Routes, tells } from '../../route.js';
 import { applyTo, askPartitions, mergedAnswer, type RouteContext } from '../base/route-context.js';
 import { propertiesOf, propertiesSchema } from '../base/topic-properties.js';
 
-const one = '/admin/v2/persistent/:tenant/:namespace/:topic/subscription/:subscription';
 const flags: JsonSchema = { type: 'object', additionalProperties: { type: 'boolean' }, description: 'true or false, by topic' };
 
 /** What operators keep with a subscription. */
 export function addSubscriptionNotes(routes: Routes, context: RouteContext): void {
   const notesOf = (call: Call) => askPartitions(context, call, 'notes', { subscription: call.subscription() });
   routes
-    .add('GET', `${one}/properties`, 'consumer', tells("Returns a subscription's properties", propertiesSchema), async (call) =>
+    .at(`${topicPath}/subscription/:subscription`, 'consumer')
+    .get('/properties', tells("Returns a subscription's properties", propertiesSchema), async (call) =>
       mergedAnswer(await notesOf(call), ({ properties }) => Object.fromEntries(properties)),
     )
-    .add(
-      'PUT',
-      `${one}/properties`,
-      'consumer',
+    .put(
+      '/properties',
       discards("Replaces a subscription's properties; a new filter needs discard=true to drop unconsumed messages", {
         querystring: query({ discard: flag }),
         body: propertiesSchema,
@@ -29,17 +28,11 @@ export function addSubscriptionNotes(routes: Routes, context: RouteContext): voi
           mayDiscard: call.flag('discard'),
         }),
     )
-    .add(
-      'GET',
-      `${one}/replicatedSubscriptionStatus`,
-      'consumer',
-      tells('Returns whether a subscription is marked as replicated', flags),
-      async (call) => Object.fromEntries((await notesOf(call)).map(({ partition, result }) => [partition.full, result.isReplicated])),
+    .get('/replicatedSubscriptionStatus', tells('Returns whether a subscription is marked as replicated', flags), async (call) =>
+      Object.fromEntries((await notesOf(call)).map(({ partition, result }) => [partition.full, result.isReplicated])),
     )
-    .add(
-      'POST',
-      `${one}/replicatedSubscriptionStatus`,
-      'consumer',
+    .post(
+      '/replicatedSubscriptionStatus',
       does('Starts or stops replicating a subscription to the other clusters', {
         body: { type: ['boolean', 'null'], description: 'the body must be true or false' },
       }),

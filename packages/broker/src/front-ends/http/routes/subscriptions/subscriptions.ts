@@ -7,13 +7,13 @@ import { hasGapFrom } from '../../../routing/history/reader-start.js';
 import { Refused } from '../../../shared/error-mapping.js';
 import { type Answer, noContent, notSupported, Unreadable } from '../../answer.js';
 import type { Call } from '../../call.js';
+import { topicPath } from '../../call.js';
 import { isJsonObject, type JsonValue } from '../../json-body.js';
 import { atOwner, discards, does, flag, type JsonSchema, names, notYet, object, query, type Routes, tells, text } from '../../route.js';
-import { deletionQuery } from '../base/incarnations.js';
+import { deletionQuery, unsubscribeAction } from '../base/incarnations.js';
 import { applyTo, askPartitions, mergedAnswer, type RouteContext, singleTopic } from '../base/route-context.js';
 import { propertiesSchema, textsOf } from '../base/topic-properties.js';
 
-const topicPath = '/admin/v2/persistent/:tenant/:namespace/:topic';
 const one = `${topicPath}/subscription/:subscription`;
 
 const startSchema: JsonSchema = {
@@ -32,32 +32,24 @@ function wholeNumber(unit: string): JsonSchema {
 
 /** `/admin/v2/persistent/.../subscription`: answered by the topic's owner. */
 export function addSubscriptionRoutes(routes: Routes, context: RouteContext): void {
+  routes.add('GET', `${topicPath}/subscriptions`, 'consumer', tells("Lists a topic's subscriptions", names), async (call) =>
+    mergedAnswer(await askPartitions(context, call, 'subscriptions', {}), (all) => all),
+  );
   routes
-    .add('GET', `${topicPath}/subscriptions`, 'consumer', tells("Lists a topic's subscriptions", names), async (call) =>
-      mergedAnswer(await askPartitions(context, call, 'subscriptions', {}), (all) => all),
-    )
-    .add(
-      'PUT',
-      one,
-      'consumer',
+    .at(one, 'consumer')
+    .put(
+      '',
       does('Creates a subscription at the position in the body; by default at the end, or at the beginning if it is the first', {
-        querystring: { type: 'object', properties: { replicated: flag } },
+        querystring: query({ replicated: flag }),
         body: startSchema,
       }),
       (call) => createSubscription(call, context),
     )
-    .add('DELETE', one, 'consumer', discards('Deletes a subscription; requires force if it has consumers', { querystring: deletionQuery }), (call) =>
-      applyTo(context, call, {
-        kind: 'unsubscribe',
-        subscription: call.subscription(),
-        isForced: call.flag('force'),
-        tag: call.query.incarnation,
-        ifConsumed: call.flag('ifConsumed'),
-      }),
+    .delete('', discards('Deletes a subscription; requires force if it has consumers', { querystring: deletionQuery }), (call) =>
+      applyTo(context, call, unsubscribeAction(call)),
     );
   addPlaceRoutes(routes, context);
   addReplayRoute(routes, context);
-  addSkipRoute(routes, context);
   addBacklogRoutes(routes, context);
   routes.add('*', `${one}/*`, 'consumer', notYet, async (call) => {
     const subscription = call.subscription();
@@ -69,64 +61,48 @@ export function addSubscriptionRoutes(routes: Routes, context: RouteContext): vo
 
 /** Where a subscription goes on: further on, or back. */
 function addPlaceRoutes(routes: Routes, context: RouteContext): void {
+  const skipSummary = 'Skips the message or entry with that id, or a number of entries; with exact=true a number of messages, also inside a batch';
+  const byAge = { params: query({ seconds: wholeNumber('s') }) };
   routes
-    .add('POST', `${one}/skip_all`, 'consumer', discards("Clears a subscription's backlog"), (call) =>
+    .at(one, 'consumer')
+    .post('/skip_all', discards("Clears a subscription's backlog"), (call) =>
       applyTo(context, call, { kind: 'skip', subscription: call.subscription() }),
     )
-    .add(
-      'POST',
-      `${one}/resetcursor/:time`,
-      'consumer',
-      discards('Resets a subscription to a publish time', {
-        params: { type: 'object', properties: { time: wholeNumber('ms since 1970') } },
-      }),
+    .post('/skip/:what', discards(skipSummary, { ...atOwner, querystring: query({ exact: flag }) }), async (call) => {
+      const what = skipped(call.parameter('what'));
+      const topic = await singleTopic(context, call);
+      await topic.skip(call.subscription(), typeof what === 'number' && call.flag('exact') ? { messagesCount: what } : what, call.caller);
+    })
+    .post(
+      '/resetcursor/:time',
+      discards('Resets a subscription to a publish time', { params: query({ time: wholeNumber('ms since 1970') }) }),
       async (call) => {
         const to = { publishTimeMs: Number(call.parameter('time')) };
         await applyTo(context, call, { kind: 'seek', subscription: call.subscription(), ...to });
         return resetAnswer(context, call, to);
       },
     )
-    .add(
-      'POST',
-      `${one}/resetcursor`,
-      'consumer',
-      discards('Resets a subscription to a message, or to just after it', { ...atOwner, body: startSchema }),
-      async (call) => {
-        const to = requiredPosition(call.json());
-        const topic = await singleTopic(context, call);
-        await topic.seek(call.subscription(), to, call.caller);
-        return resetAnswer(context, call, to);
-      },
+    .post('/resetcursor', discards('Resets a subscription to a message, or to just after it', { ...atOwner, body: startSchema }), async (call) => {
+      const to = requiredPosition(call.json());
+      const topic = await singleTopic(context, call);
+      await topic.seek(call.subscription(), to, call.caller);
+      return resetAnswer(context, call, to);
+    })
+    .post('/expireMessages/:seconds', discards("Expires a subscription's messages older than the given age", byAge), (call) =>
+      expire(call, context, call.subscription()),
     )
-    .add(
-      'POST',
-      `${one}/expireMessages/:seconds`,
-      'consumer',
-      discards("Expires a subscription's messages older than the given age", {
-        params: { type: 'object', properties: { seconds: wholeNumber('s') } },
-      }),
-      (call) => expire(call, context, call.subscription()),
-    )
-    .add(
-      'POST',
-      `${one}/expireMessages`,
-      'consumer',
-      discards("Expires a subscription's messages up to a message id", { ...atOwner, body: startSchema }),
-      async (call) => {
-        const to = requiredPosition(call.json(), 'before');
-        const topic = await singleTopic(context, call);
-        if (to !== 'earliest') await topic.expire(call.subscription(), to === 'latest' ? topic.lastPosition : to.position, call.caller);
-      },
-    )
-    .add(
-      'POST',
-      `${topicPath}/all_subscription/expireMessages/:seconds`,
-      'topic admin',
-      discards('Expires messages older than the given age on all subscriptions', {
-        params: { type: 'object', properties: { seconds: wholeNumber('s') } },
-      }),
-      (call) => expire(call, context, undefined),
-    );
+    .post('/expireMessages', discards("Expires a subscription's messages up to a message id", { ...atOwner, body: startSchema }), async (call) => {
+      const to = requiredPosition(call.json(), 'before');
+      const topic = await singleTopic(context, call);
+      if (to !== 'earliest') await topic.expire(call.subscription(), to === 'latest' ? topic.lastPosition : to.position, call.caller);
+    });
+  routes.add(
+    'POST',
+    `${topicPath}/all_subscription/expireMessages/:seconds`,
+    'topic admin',
+    discards('Expires messages older than the given age on all subscriptions', byAge),
+    (call) => expire(call, context, undefined),
+  );
 }
 
 /** Pulsar's clients expect 204, so a header tells of a gap. */
@@ -156,15 +132,6 @@ function addReplayRoute(routes: Routes, context: RouteContext): void {
       return (await hasGapFrom({ broker: context.broker, caller: call.caller }, call.topic(), to)) ? { gap: true } : undefined;
     },
   );
-}
-
-function addSkipRoute(routes: Routes, context: RouteContext): void {
-  const summary = 'Skips the message or entry with that id, or a number of entries; with exact=true a number of messages, also inside a batch';
-  routes.add('POST', `${one}/skip/:what`, 'consumer', discards(summary, { ...atOwner, querystring: query({ exact: flag }) }), async (call) => {
-    const what = skipped(call.parameter('what'));
-    const topic = await singleTopic(context, call);
-    await topic.skip(call.subscription(), typeof what === 'number' && call.flag('exact') ? { messagesCount: what } : what, call.caller);
-  });
 }
 
 /** How much is before a subscription. */

@@ -5,13 +5,12 @@ import { Refused } from '../../../shared/error-mapping.js';
 import { lookUpTopics } from '../../../shared/lookups.js';
 import { requireSuperuser } from '../../admit.js';
 import type { Call } from '../../call.js';
-import { discards, does, type JsonSchema, names, notYet, object, oneOf, plainText, type Routes, tells, text } from '../../route.js';
+import { namespacePath } from '../../call.js';
+import { discards, does, type JsonSchema, names, notYet, object, oneOf, plainText, query, type Routes, tells, text } from '../../route.js';
 import { deletionOf, namespaceDeletionQuery } from '../base/incarnations.js';
-import { checkForceAllowed, type RouteContext, requireNamespace } from '../base/route-context.js';
+import { checkForceAllowed, type RouteContext, requireNamespace, requireTenant } from '../base/route-context.js';
 import { namesAnswer } from '../base/topic-names.js';
 import { addClusterListRoutes } from '../policies/cluster-lists.js';
-
-const one = '/admin/v2/namespaces/:tenant/:namespace';
 
 /** What the other fields may say is the directory's business. */
 const policiesSchema: JsonSchema = {
@@ -33,36 +32,32 @@ export function addNamespaceRoutes(routes: Routes, context: RouteContext): void 
   const { broker } = context;
   const { directory } = broker;
   const policiesOf = (call: Call) => requireNamespace(broker, call.namespaceName());
+  routes.add('GET', '/admin/v2/namespaces/:tenant', 'tenant admin', tells("Lists a tenant's namespaces", names), async (call) => {
+    const tenant = call.tenant();
+    if ((await directory.tenant(tenant)) === undefined) throw new Refused(404, 'Tenant not found');
+    return directory.namespaces(tenant);
+  });
   routes
-    .add('GET', '/admin/v2/namespaces/:tenant', 'tenant admin', tells("Lists a tenant's namespaces", names), async (call) => {
-      const tenant = call.tenant();
-      if ((await directory.tenant(tenant)) === undefined) throw new Refused(404, 'Tenant not found');
-      return directory.namespaces(tenant);
-    })
-    .add('GET', one, 'tenant admin', tells('Returns all policies of a namespace', policiesSchema), async (call) => {
+    .at(namespacePath, 'tenant admin')
+    .get('', tells('Returns all policies of a namespace', policiesSchema), async (call) => {
       const policies = await directory.withTopicGrants(call.namespaceName(), await policiesOf(call));
       // Its older name, for older tools.
       return { ...policies, clusterDispatchRate: policies.topicDispatchRate ?? {} };
     })
-    .add('PUT', one, 'tenant admin', does('Creates a namespace', { body: policiesSchema }), (call) => createNamespace(call, context))
-    .add(
-      'DELETE',
-      one,
-      'tenant admin',
-      discards('Deletes an empty namespace; with force, also its topics', { querystring: namespaceDeletionQuery }),
-      async (call) => {
-        const name = call.namespaceName();
-        if ((await directory.namespace(name)) === undefined) throw new Refused(404, `Namespace ${name} does not exist.`);
-        if (call.flag('force')) await checkForceAllowed(context, 'Namespace');
-        await broker.admin.deleteNamespace(name, deletionOf(call), call);
-      },
-    )
-    .add(
-      'GET',
-      `${one}/topics`,
-      'namespace user',
+    .put('', does('Creates a namespace', { body: policiesSchema }), (call) => createNamespace(call, context))
+    .delete('', discards('Deletes an empty namespace; with force, also its topics', { querystring: namespaceDeletionQuery }), async (call) => {
+      const name = call.namespaceName();
+      if ((await directory.namespace(name)) === undefined) throw new Refused(404, `Namespace ${name} does not exist.`);
+      if (call.flag('force')) await checkForceAllowed(context, 'Namespace');
+      await broker.admin.deleteNamespace(name, deletionOf(call), call);
+    })
+    .get('/replication', tells("Lists a namespace's clusters", names), async (call) => (await policiesOf(call)).replication_clusters);
+  routes
+    .at(namespacePath, 'namespace user')
+    .get(
+      '/topics',
       tells("Lists the full names of a namespace's topics", names, {
-        querystring: { type: 'object', properties: { mode: oneOf('mode', 'PERSISTENT', 'NON_PERSISTENT', 'ALL') } },
+        querystring: query({ mode: oneOf('mode', 'PERSISTENT', 'NON_PERSISTENT', 'ALL') }),
       }),
       async (call) => {
         const name = call.namespaceName();
@@ -70,20 +65,7 @@ export function addNamespaceRoutes(routes: Routes, context: RouteContext): void 
         return lookUpTopics(broker, { namespaceName: name, mode: call.query.mode }, () => broker.admin.liveTopics(name, call), namesAnswer);
       },
     )
-    .add(
-      'GET',
-      `${one}/bundles`,
-      'namespace user',
-      tells("Returns a namespace's bundles", object('boundaries, numBundles')),
-      async (call) => (await policiesOf(call)).bundles,
-    )
-    .add(
-      'GET',
-      `${one}/replication`,
-      'tenant admin',
-      tells("Lists a namespace's clusters", names),
-      async (call) => (await policiesOf(call)).replication_clusters,
-    );
+    .get('/bundles', tells("Returns a namespace's bundles", object('boundaries, numBundles')), async (call) => (await policiesOf(call)).bundles);
   addPropertyRoutes(routes, context);
   addClusterListRoutes(routes, context);
   routes.add(
@@ -96,7 +78,7 @@ export function addNamespaceRoutes(routes: Routes, context: RouteContext): void 
       return [];
     },
   );
-  routes.add('*', `${one}/*`, 'tenant admin', notYet, async (call) => {
+  routes.add('*', `${namespacePath}/*`, 'tenant admin', notYet, async (call) => {
     await requireNamespace(broker, call.namespaceName());
     throw new Refused(404, `Not Found: a namespace has no ${call.parameter('*').slice(0, 60)}`);
   });
@@ -114,18 +96,17 @@ function addPropertyRoutes(routes: Routes, { broker }: RouteContext): void {
   // A name may be one that every object has.
   const own = (texts: Record<string, string>, name: string) => (Object.hasOwn(texts, name) ? (texts[name] ?? '') : '');
   routes
-    .add('GET', `${one}/properties`, 'tenant admin', tells("Returns a namespace's properties", texts), read)
-    .add('PUT', `${one}/properties`, 'tenant admin', does('Adds or updates namespace properties', { body: texts }), (call) =>
+    .at(namespacePath, 'tenant admin')
+    .get('/properties', tells("Returns a namespace's properties", texts), read)
+    .put('/properties', does('Adds or updates namespace properties', { body: texts }), (call) =>
       write(call, (before) => ({ ...before, ...call.json<Record<string, string>>() })),
     )
-    .add('DELETE', `${one}/properties`, 'tenant admin', does('Deletes all namespace properties'), (call) => write(call, () => ({})))
-    .add('GET', `${one}/property/:key`, 'tenant admin', tells('Returns a namespace property', plainText), async (call) =>
-      own(await read(call), key(call)),
-    )
-    .add('PUT', `${one}/property/:key/:value`, 'tenant admin', does('Sets a namespace property'), (call) =>
+    .delete('/properties', does('Deletes all namespace properties'), (call) => write(call, () => ({})))
+    .get('/property/:key', tells('Returns a namespace property', plainText), async (call) => own(await read(call), key(call)))
+    .put('/property/:key/:value', does('Sets a namespace property'), (call) =>
       write(call, (before) => ({ ...before, [key(call)]: call.parameter('value') })),
     )
-    .add('DELETE', `${one}/property/:key`, 'tenant admin', tells('Deletes a namespace property and returns its value', plainText), async (call) => {
+    .delete('/property/:key', tells('Deletes a namespace property and returns its value', plainText), async (call) => {
       const was = own(await read(call), key(call));
       await write(call, ({ [key(call)]: _, ...others }) => others);
       return was;
@@ -134,12 +115,10 @@ function addPropertyRoutes(routes: Routes, { broker }: RouteContext): void {
 
 async function createNamespace(call: Call, { broker }: RouteContext): Promise<void> {
   const name = call.namespaceName();
-  const { directory } = broker;
-  const [tenant] = name.split('/') as [string];
-  if ((await directory.tenant(tenant)) === undefined) throw new Refused(404, 'Tenant does not exist');
+  await requireTenant(broker, call);
   const asked = call.json<Record<string, unknown>>() ?? {};
   if (policyTable.some(({ isPlacement, field }) => isPlacement && (asked[field] ?? null) !== null))
     await requireSuperuser(broker.gate, call.identity);
-  const isSuperuser = call.identity === null || (await passes(broker.gate, 'superuser', call.identity, {}));
-  await directory.createNamespace(name, asked, { inheritsGroup: !isSuperuser });
+  const isSuperuser = await passes(broker.gate, 'superuser', call.identity, {});
+  await broker.directory.createNamespace(name, asked, { inheritsGroup: !isSuperuser });
 }

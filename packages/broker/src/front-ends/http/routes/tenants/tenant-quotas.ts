@@ -3,7 +3,7 @@ import { type QuotaValues, quotaNames, quotaUnits, sumOfUsage } from '../../../.
 import { Refused } from '../../../shared/error-mapping.js';
 import { noContent } from '../../answer.js';
 import type { Call } from '../../call.js';
-import { doesIfMatch, type JsonSchema, type Routes, tells } from '../../route.js';
+import { doesIfMatch, type JsonSchema, objectWith, type Routes, tells } from '../../route.js';
 import type { RouteContext } from '../base/route-context.js';
 import { requireVersion, versionedAnswer } from '../base/versions.js';
 
@@ -17,28 +17,27 @@ const quotasSchema: JsonSchema = {
     quotaNames.map((name) => [name, { type: 'integer', description: `${name} (${quotaUnits[name]}) must be ${valueText}; 0 is no limit` }]),
   ),
 };
-const amount: JsonSchema = { type: 'object', properties: { used: { type: 'integer' }, limit: { type: 'integer' } }, required: ['used', 'limit'] };
+const amount: JsonSchema = objectWith({ used: { type: 'integer' }, limit: { type: 'integer' } });
 const usageSchema: JsonSchema = { type: 'object', properties: Object.fromEntries(quotaNames.map((name) => [name, amount])) };
 
 /** Daybook's own routes: Pulsar has no quotas for tenants. */
 export function addTenantQuotaRoutes(routes: Routes, context: RouteContext): void {
   const { quotas } = context.broker;
   const path = `${tenantPath}/quotas`;
+  routes.add('GET', path, 'tenant admin', tells("Returns a tenant's quotas", quotasSchema), async (call) =>
+    versionedAnswer(await quotas.get(call.tenant())),
+  );
   routes
-    .add('GET', path, 'tenant admin', tells("Returns a tenant's quotas", quotasSchema), async (call) =>
-      versionedAnswer(await quotas.get(call.tenant())),
-    )
-    .add('PUT', path, 'superuser', doesIfMatch("Replaces a tenant's quotas", { body: quotasSchema }), async (call) => {
+    .at(path, 'superuser')
+    .put('', doesIfMatch("Replaces a tenant's quotas", { body: quotasSchema }), async (call) => {
       const given = givenQuotas(call);
       await quotas.set(call.tenant(), given, (before) => requireVersion(call, before));
       return { ...noContent, audited: given };
     })
-    .add('DELETE', path, 'superuser', doesIfMatch("Removes a tenant's quotas"), (call) =>
-      quotas.set(call.tenant(), {}, (before) => requireVersion(call, before)),
-    )
-    .add('GET', `${tenantPath}/usage`, 'tenant admin', tells("Returns a tenant's usage and limit for each quota", usageSchema), (call) =>
-      usageOf(context, call),
-    );
+    .delete('', doesIfMatch("Removes a tenant's quotas"), (call) => quotas.set(call.tenant(), {}, (before) => requireVersion(call, before)));
+  routes.add('GET', `${tenantPath}/usage`, 'tenant admin', tells("Returns a tenant's usage and limit for each quota", usageSchema), (call) =>
+    usageOf(context, call),
+  );
 }
 
 function givenQuotas(call: Call): QuotaValues {

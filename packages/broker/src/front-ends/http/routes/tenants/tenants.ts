@@ -3,7 +3,7 @@ import type { TenantInfo } from '../../../../common/contract/broker.js';
 import { Refused } from '../../../shared/error-mapping.js';
 import type { Call } from '../../call.js';
 import { discards, does, doesIfMatch, force, type JsonSchema, names, type Routes, tells } from '../../route.js';
-import { checkForceAllowed, type RouteContext } from '../base/route-context.js';
+import { checkForceAllowed, type RouteContext, requireTenant } from '../base/route-context.js';
 import { requireVersion, versionedAnswer } from '../base/versions.js';
 
 const tenantSchema: JsonSchema = {
@@ -25,38 +25,25 @@ export function addTenantRoutes(routes: Routes, context: RouteContext): void {
     return info;
   };
   routes
-    .add('GET', '/admin/v2/tenants', 'superuser', tells('Lists the tenants', names), () => directory.tenants())
-    .add(
-      'GET',
-      '/admin/v2/tenants/:tenant',
-      'superuser',
-      tells("Returns a tenant's admin roles and allowed clusters", tenantSchema),
-      async (call) => {
-        const info = await directory.tenant(call.tenant());
-        if (info === undefined) throw new Refused(404, 'Tenant does not exist');
-        return versionedAnswer(shown(info));
-      },
+    .at('/admin/v2/tenants', 'superuser')
+    .get('', tells('Lists the tenants', names), () => directory.tenants())
+    .get('/:tenant', tells("Returns a tenant's admin roles and allowed clusters", tenantSchema), async (call) =>
+      versionedAnswer(shown(await requireTenant(context.broker, call))),
     )
-    .add('PUT', '/admin/v2/tenants/:tenant', 'superuser', does('Creates a tenant', { body: tenantSchema }), async (call) => {
+    .put('/:tenant', does('Creates a tenant', { body: tenantSchema }), async (call) => {
       const name = call.tenant();
       await directory.createTenant(name, await infoOf(call));
     })
-    .add('POST', '/admin/v2/tenants/:tenant', 'superuser', doesIfMatch('Updates a tenant', { body: tenantSchema }), async (call) =>
+    .post('/:tenant', doesIfMatch('Updates a tenant', { body: tenantSchema }), async (call) =>
       directory.updateTenant(call.tenant(), await infoOf(call), (before) => requireVersion(call, shown(before))),
     )
-    .add(
-      'DELETE',
-      '/admin/v2/tenants/:tenant',
-      'superuser',
-      discards('Deletes an empty tenant; with force, also its namespaces and topics', { querystring: force }),
-      async (call) => {
-        const name = call.tenant();
-        if ((await directory.tenant(name)) === undefined) throw new Refused(404, "Tenant doesn't exist");
-        if (call.flag('force')) await checkForceAllowed(context, 'Tenant');
-        if (call.flag('force') && (await directory.namespaces(name)).length > 0) await checkForceAllowed(context, 'Namespace');
-        await (call.flag('force') ? context.broker.admin.deleteTenant(name, call) : directory.deleteTenant(name));
-      },
-    );
+    .delete('/:tenant', discards('Deletes an empty tenant; with force, also its namespaces and topics', { querystring: force }), async (call) => {
+      const name = call.tenant();
+      if ((await directory.tenant(name)) === undefined) throw new Refused(404, "Tenant doesn't exist");
+      if (call.flag('force')) await checkForceAllowed(context, 'Tenant');
+      if (call.flag('force') && (await directory.namespaces(name)).length > 0) await checkForceAllowed(context, 'Namespace');
+      await (call.flag('force') ? context.broker.admin.deleteTenant(name, call) : directory.deleteTenant(name));
+    });
 }
 
 function shown({ adminRoles, allowedClusters }: TenantInfo): TenantInfo {

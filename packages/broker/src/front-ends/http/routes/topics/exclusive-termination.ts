@@ -1,16 +1,16 @@
+import { passes } from '../../../../cluster/auth/passes.js';
 import { isSystemTopic } from '../../../../cluster/policies/names.js';
-import { authErrors } from '../../../../common/contract/auth-errors.js';
-import type { Identity } from '../../../../common/contract/gate.js';
 import { Refused } from '../../../shared/error-mapping.js';
 import { parseTopicEpochs } from '../../../shared/topic-epochs.js';
 import type { Call } from '../../call.js';
+import { topicPath } from '../../call.js';
 import { does, query, type Routes, text } from '../../route.js';
 import type { RouteContext } from '../base/route-context.js';
 
 export function addExclusiveTerminationRoute(routes: Routes, context: RouteContext): void {
   routes.add(
     'PUT',
-    '/admin/v2/persistent/:tenant/:namespace/:topic/terminate/exclusive',
+    `${topicPath}/terminate/exclusive`,
     'producer',
     does('Terminates a topic of any shape for its exclusive producer, unless another has replaced it', { querystring: query({ topicEpochs: text }) }),
     (call) => terminate(call, context),
@@ -26,12 +26,7 @@ async function terminate(call: Call, { broker }: RouteContext): Promise<void> {
   const refusal = broker.features.refusal('producerTermination');
   // Its usual status, 412, tells a producer that the topic is terminated.
   if (refusal !== undefined) throw new Refused(503, refusal.message);
-  const identity = call.identity as Identity;
-  const isAdmin = await broker.gate
-    .check('topic admin', identity, () => ({ tenant: topic.tenant, namespaceName: topic.namespaceName, topic }))
-    .then(
-      () => true,
-      (error: unknown) => (authErrors.FORBIDDEN.is(error) ? false : Promise.reject(error)),
-    );
+  const { identity } = call;
+  const isAdmin = await passes(broker.gate, 'topic admin', identity, { tenant: topic.tenant, namespaceName: topic.namespaceName, topic });
   await broker.admin.apply(topic, { kind: 'terminate', producer: { epoch, role: isAdmin ? undefined : (identity.role ?? '') } }, call);
 }

@@ -1,15 +1,16 @@
 import { messageIdForms, parseAnyMessageId } from '@daybook/proto/browser';
-import { inSlices, OneAtATime } from '@daybook/runtime/internal';
+import { OneAtATime } from '@daybook/runtime/internal';
 import { passes } from '../../../../cluster/auth/passes.js';
 import type { OffloadRequest, OffloadStatus } from '../../../../storage/offload/offload-api.js';
 import { Refused } from '../../../shared/error-mapping.js';
 import { offloadStatus } from '../../answer-schemas.js';
 import type { Call } from '../../call.js';
-import { does, object, type Routes, tells } from '../../route.js';
-import { slicedJsonAnswer } from '../../sliced-json.js';
+import { namespacePath, topicPath } from '../../call.js';
+import { does, object, query, type Routes, tells } from '../../route.js';
+import { largeAnswer } from '../../sliced-json.js';
 import { askPartitions, type RouteContext, requireNamespace } from '../base/route-context.js';
 
-const path = '/admin/v2/persistent/:tenant/:namespace/:topic/offload';
+const path = `${topicPath}/offload`;
 const keepBytes = {
   type: 'string',
   pattern: '^\\d{1,19}$',
@@ -22,7 +23,7 @@ const statusByUrgency = ['ERROR', 'RUNNING', 'SUCCESS', 'NOT_RUN'];
 export function addOffloadRoutes(routes: Routes, context: RouteContext): void {
   const starts = does('Starts moving the closed ledgers before a message to tiered storage', {
     body: { type: ['object', 'string', 'null'], description: 'MessageId, as an object or as text' },
-    querystring: { type: 'object', properties: { keepBytes } },
+    querystring: query({ keepBytes }),
   });
   routes
     .add('PUT', path, 'topic admin', starts, async (call) => {
@@ -39,14 +40,14 @@ export function addOffloadRoutes(routes: Routes, context: RouteContext): void {
 function addScanRoute(routes: Routes, { broker, clock }: RouteContext): void {
   const schema = tells("Compares a namespace's offloaded ledgers with the objects in tiered storage", object('objects, total, errors, unknown'));
   const scans = new OneAtATime();
-  routes.add('GET', '/admin/v2/namespaces/:tenant/:namespace/scanOffloadedLedgers', 'tenant admin', schema, async (call) => {
+  routes.add('GET', `${namespacePath}/scanOffloadedLedgers`, 'tenant admin', schema, async (call) => {
     await requireNamespace(broker, call.namespaceName());
     // An object without a record may have been any tenant's.
-    const withUnknown = call.identity === null || (await passes(broker.gate, 'superuser', call.identity, {}));
+    const withUnknown = await passes(broker.gate, 'superuser', call.identity, {});
     const objects = await scans.run(call.tenant(), () => broker.scanOffloaded({ logPrefix: `${call.namespaceName()}/`, withUnknown }));
     const countOf = (wanted: string): number => objects.filter(({ status }) => status === wanted).length;
     const [total, unknown] = [objects.length, countOf('UNKNOWN')];
-    return inSlices(clock, call.tenant(), slicedJsonAnswer({ objects, total, errors: total - unknown - countOf('OK'), unknown }, 2));
+    return largeAnswer({ clock }, call.tenant(), { objects, total, errors: total - unknown - countOf('OK'), unknown });
   });
 }
 

@@ -1,4 +1,4 @@
-import { hasPartitionMark, type Position } from '@daybook/proto';
+import { hasPartitionMark } from '@daybook/proto';
 import { inSlices } from '@daybook/runtime/internal';
 import { isSystemTopic } from '../../../../cluster/policies/names.js';
 import type { StatsOptions } from '../../../../common/contract/admin-calls.js';
@@ -6,11 +6,11 @@ import { topicErrors } from '../../../../common/contract/errors.js';
 import { Refused } from '../../../shared/error-mapping.js';
 import { checkClassicTopic, lookUpPartitions } from '../../../shared/lookups.js';
 import { Unreadable } from '../../answer.js';
-import { partitionedStats, partitionsInfo } from '../../answer-schemas.js';
+import { partitionedStats, partitionsInfo, shownMessageId } from '../../answer-schemas.js';
 import type { Call } from '../../call.js';
 import { isJsonObject } from '../../json-body.js';
 import { atOwner, discards, does, flag, type JsonSchema, names, object, query, type Routes, tells } from '../../route.js';
-import { slicedJsonAnswer } from '../../sliced-json.js';
+import { largeAnswer } from '../../sliced-json.js';
 import { deletionOf, deletionQuery } from '../base/incarnations.js';
 import {
   askPartitions,
@@ -64,11 +64,11 @@ export function addPartitionedTopicRoutes(routes: Routes, context: RouteContext)
         const segmentIds = layout?.segments.map(({ segmentId }) => segmentId);
         return { partitions, deleted: false, segmentIds, ...(properties?.size && { properties: Object.fromEntries(properties) }) };
       },
-    )
-    .add(
-      'PUT',
-      `${one}/partitions`,
-      'tenant admin',
+    );
+  routes
+    .at(one, 'tenant admin')
+    .put(
+      '/partitions',
       does('Creates a partitioned topic, also in its remote clusters', {
         ...atOwner,
         body: countSchema,
@@ -76,24 +76,20 @@ export function addPartitionedTopicRoutes(routes: Routes, context: RouteContext)
       }),
       (call) => createPartitioned(call, context),
     )
-    .add(
-      'POST',
-      `${one}/partitions`,
-      'tenant admin',
+    .post(
+      '/partitions',
       does('Adds partitions; the body is the new total', { ...atOwner, body: countSchema, querystring: query({ updateLocalTopicOnly: flag }) }),
       async (call) => {
         await broker.admin.grow(call.topic(), asked(call).partitions, call);
         if (!call.flag('updateLocalTopicOnly')) await broker.replication.remoteTopics.spread(call.topic());
       },
     )
-    .add('POST', `${one}/createMissedPartitions`, 'tenant admin', does('Has no effect: partitions are never missing'), async (call) => {
+    .post('/createMissedPartitions', does('Has no effect: partitions are never missing'), async (call) => {
       const name = call.topic();
       if ((await partitionsOf(context, name)).length === 0) throw new Refused(404, `Topic ${name.full} does not exist`);
     })
-    .add(
-      'DELETE',
-      `${one}/partitions`,
-      'tenant admin',
+    .delete(
+      '/partitions',
       discards('Deletes a partitioned topic; requires force if it is in use or replicated', { querystring: deletionQuery }),
       (call) => deletePartitioned(call, context),
     );
@@ -112,7 +108,7 @@ async function terminatePartitioned(call: Call, context: RouteContext): Promise<
   if ((await partitionsOf(context, call.topic())).length === 0) throw new Refused(405, refusal);
   const positions = await context.broker.admin.apply(call.topic(), { kind: 'terminate' }, call);
   const partitions = await partitionsOf(context, call.topic());
-  return Object.fromEntries(positions.map((position, at) => [partitions[at]?.partition ?? at, lastMessageId(position)]));
+  return Object.fromEntries(positions.map((position, at) => [partitions[at]?.partition ?? at, shownMessageId(position)]));
 }
 
 function addPartitionedStats(routes: Routes, context: RouteContext): void {
@@ -121,52 +117,35 @@ function addPartitionedStats(routes: Routes, context: RouteContext): void {
     if ((await partitionsOf(context, call.topic())).length === 0) throw new Refused(404, `Partitioned Topic ${call.topic().full} not found`);
   };
   const byName = (all: readonly PartitionResult<object>[]) => Object.fromEntries(all.map(({ partition, result }) => [partition.full, result]));
-  const largeAnswer = (call: Call, value: object) => inSlices(context.clock, call.topic().tenant, slicedJsonAnswer(value, 2));
   routes
-    .add(
-      'GET',
-      `${one}/partitioned-stats`,
-      'topic user',
-      tells('Returns aggregated and per-partition statistics', partitionedStats, { querystring }),
-      async (call) => {
-        await requirePartitioned(call);
-        const stats = await askPartitions(context, call, 'stats', statsOptions(call));
-        const partitions = call.query.perPartition?.toLowerCase() === 'false' ? {} : byName(stats);
-        const together = await inSlices(context.clock, call.topic().tenant, togetherOf(stats.map(({ result }) => result)));
-        return largeAnswer(call, { ...together, metadata: { partitions: stats.length, deleted: false }, partitions });
-      },
-    )
-    .add(
-      'GET',
-      `${one}/internal-info`,
-      'topic user',
+    .at(one, 'topic user')
+    .get('/partitioned-stats', tells('Returns aggregated and per-partition statistics', partitionedStats, { querystring }), async (call) => {
+      await requirePartitioned(call);
+      const stats = await askPartitions(context, call, 'stats', statsOptions(call));
+      const partitions = call.query.perPartition?.toLowerCase() === 'false' ? {} : byName(stats);
+      const together = await inSlices(context.clock, call.topic().tenant, togetherOf(stats.map(({ result }) => result)));
+      return largeAnswer(context, call.topic().tenant, { ...together, metadata: { partitions: stats.length, deleted: false }, partitions });
+    })
+    .get(
+      '/internal-info',
       tells('Returns the stored ledger and cursor metadata of a topic, or of each partition', object('ManagedLedgerInfo')),
       async (call) => {
         const all = await askPartitions(context, call, 'internalInfo', {});
         const [first] = all;
-        return first?.partition.full === call.topic().full ? first.result : largeAnswer(call, { version: 0, partitions: byName(all) });
+        return first?.partition.full === call.topic().full
+          ? first.result
+          : largeAnswer(context, call.topic().tenant, { version: 0, partitions: byName(all) });
       },
     )
-    .add(
-      'GET',
-      `${one}/partitioned-internalStats`,
-      'topic user',
-      tells('Returns the ledgers and cursors of each partition', object('by partition')),
-      async (call) => {
-        await requirePartitioned(call);
-        const stats = await askPartitions(context, call, 'internalStats', { withMetadata: call.flag('metadata') });
-        return largeAnswer(call, { metadata: { partitions: stats.length, deleted: false }, partitions: byName(stats) });
-      },
-    );
+    .get('/partitioned-internalStats', tells('Returns the ledgers and cursors of each partition', object('by partition')), async (call) => {
+      await requirePartitioned(call);
+      const stats = await askPartitions(context, call, 'internalStats', { withMetadata: call.flag('metadata') });
+      return largeAnswer(context, call.topic().tenant, { metadata: { partitions: stats.length, deleted: false }, partitions: byName(stats) });
+    });
 }
 
 export function statsOptions(call: Call): StatsOptions {
   return Object.fromEntries(Object.keys(statsFlags).map((name) => [name, call.flag(name)]));
-}
-
-/** Shows the end of a terminated topic. */
-export function lastMessageId(last: Position | null | undefined): object {
-  return { ledgerId: last?.ledgerId ?? -1, entryId: last?.entryId ?? -1, partitionIndex: -1, batchSize: 0, batchIndex: -1 };
 }
 
 async function createPartitioned(call: Call, context: RouteContext): Promise<void> {

@@ -11,7 +11,7 @@ import { activeSegments, bucketSplits, isConverting, segmentOf } from '../../../
 import { Refused } from '../../../shared/error-mapping.js';
 import type { Call } from '../../call.js';
 import { atOwner, discards, does, flag, force, names, object, query, type Routes, tells, text } from '../../route.js';
-import { deletionQuery } from '../base/incarnations.js';
+import { deletionQuery, unsubscribeAction } from '../base/incarnations.js';
 import { applyTo, askPartitions, patienceMs, type RouteContext, requireNamespace } from '../base/route-context.js';
 import { propertiesOf, propertiesSchema } from '../base/topic-properties.js';
 import { deletePartitioned, statsOptions } from './partitioned-topics.js';
@@ -28,21 +28,29 @@ export function addScalableTopicRoutes(routes: Routes, context: RouteContext): v
   const layoutOf = (call: Call): Promise<Layout> => scalableTopics.layoutOf(call.topic('topic'));
   const listing = tells("Lists a namespace's scalable topics", names, { querystring: query({ property: text }) });
   const creation = does('Creates a scalable topic', { querystring: query({ numInitialSegments: text }), body: propertiesSchema });
+  routes.add('GET', namespace, 'namespace user', listing, async (call) => {
+    await requireNamespace(broker, call.namespaceName());
+    const filters = call.values('property').map((filter) => filter.split(/=(.*)/s, 2));
+    if (filters.some(({ length }) => length < 2)) throw new Refused(412, 'A property filter must be key=value');
+    return (await scalableTopics.list(call.namespaceName(), filters as [string, string][])).map(scalableNameOf);
+  });
   routes
-    .add('GET', namespace, 'namespace user', listing, async (call) => {
-      await requireNamespace(broker, call.namespaceName());
-      const filters = call.values('property').map((filter) => filter.split(/=(.*)/s, 2));
-      if (filters.some(({ length }) => length < 2)) throw new Refused(412, 'A property filter must be key=value');
-      return (await scalableTopics.list(call.namespaceName(), filters as [string, string][])).map(scalableNameOf);
-    })
-    .add('PUT', scalablePath, 'tenant admin', { ...creation, ...atOwner }, async (call) => {
+    .at(scalablePath, 'tenant admin')
+    .put('', { ...creation, ...atOwner }, async (call) => {
       const name = call.topic('topic');
       if (isSystemTopic(name)) throw topicErrors.SYSTEM_TOPIC(name.full);
       const segmentsCount = wholeNumber('numInitialSegments', call.query.numInitialSegments ?? '1');
       await broker.admin.createPartitioned({ ...name, isScalable: true }, { partitions: segmentsCount, properties: propertiesOf(call) }, call);
       await broker.replication.remoteTopics.spread(name);
     })
-    .add('GET', scalablePath, 'topic user', tells("Returns a scalable topic's layout", object('epoch, segments, properties')), async (call) => {
+    .delete('', discards('Deletes a scalable topic; requires force if it is in use', { querystring: deletionQuery }), async (call) => {
+      // An interrupted deletion can be repeated.
+      if ((await broker.partitionedTopics.find(call.topic()))?.layout === undefined) throw topicErrors.NOT_FOUND(call.topic().full);
+      return deletePartitioned(call, context);
+    });
+  routes
+    .at(scalablePath, 'topic user')
+    .get('', tells("Returns a scalable topic's layout", object('epoch, segments, properties')), async (call) => {
       const [layout, topic] = await Promise.all([layoutOf(call), broker.partitionedTopics.find(call.topic())]);
       return {
         ...shownLayout(call.topic(), layout),
@@ -50,41 +58,16 @@ export function addScalableTopicRoutes(routes: Routes, context: RouteContext): v
         autoScalePolicy: topic?.policies?.[scalingPolicyField],
       };
     })
-    .add(
-      'DELETE',
-      scalablePath,
-      'tenant admin',
-      discards('Deletes a scalable topic; requires force if it is in use', { querystring: deletionQuery }),
-      async (call) => {
-        // An interrupted deletion can be repeated.
-        if ((await broker.partitionedTopics.find(call.topic()))?.layout === undefined) throw topicErrors.NOT_FOUND(call.topic().full);
-        return deletePartitioned(call, context);
-      },
-    )
-    .add(
-      'GET',
-      `${scalablePath}/stats`,
-      'topic user',
-      tells("Returns a scalable topic's statistics", object('rates, layout, subscriptions')),
-      async (call) => {
-        const layout = await layoutOf(call);
-        const [segments, { brokerId }] = await Promise.all([askPartitions(context, call, 'stats', statsOptions(call)), broker.owner(call.topic())]);
-        return scalableStats({ name: call.topic(), layout, controllerBroker: brokerId, segments });
-      },
-    )
-    .add(
-      'GET',
-      `${scalablePath}/segments/:id/stats`,
-      'topic user',
-      tells("Returns one segment's statistics", object('as for a topic, with producers and terminated')),
-      async (call) => {
-        const { segmentId: id, state } = segmentOf(await layoutOf(call), segmentId(call, 'id'));
-        const stats = await broker.cluster
-          .at({ name: partitionOf(call.topic(), id) }, call, { patienceMs })
-          .call('topic', 'stats', statsOptions(call));
-        return { ...segmentStats(stats), terminated: state === 'SEALED' };
-      },
-    );
+    .get('/stats', tells("Returns a scalable topic's statistics", object('rates, layout, subscriptions')), async (call) => {
+      const layout = await layoutOf(call);
+      const [segments, { brokerId }] = await Promise.all([askPartitions(context, call, 'stats', statsOptions(call)), broker.owner(call.topic())]);
+      return scalableStats({ name: call.topic(), layout, controllerBroker: brokerId, segments });
+    })
+    .get('/segments/:id/stats', tells("Returns one segment's statistics", object('as for a topic, with producers and terminated')), async (call) => {
+      const { segmentId: id, state } = segmentOf(await layoutOf(call), segmentId(call, 'id'));
+      const stats = await broker.cluster.at({ name: partitionOf(call.topic(), id) }, call, { patienceMs }).call('topic', 'stats', statsOptions(call));
+      return { ...segmentStats(stats), terminated: state === 'SEALED' };
+    });
   addChangeRoutes(routes, context);
   addMigrationRoute(routes, context);
   addSubscriptionRoutes(routes, context);
@@ -96,13 +79,12 @@ function addChangeRoutes(routes: Routes, { broker }: RouteContext): void {
   };
   const rebucket = does('Replaces a segment by one with another number of entry buckets', { querystring: query({ bucketCount: text }) });
   routes
-    .add('POST', `${scalablePath}/split/:id`, 'superuser', does('Splits a segment in two'), (call) =>
-      change(call, { kind: 'split', segmentId: segmentId(call, 'id') }),
-    )
-    .add('POST', `${scalablePath}/merge/:id/:other`, 'superuser', does('Merges two adjacent segments'), (call) =>
+    .at(scalablePath, 'superuser')
+    .post('/split/:id', does('Splits a segment in two'), (call) => change(call, { kind: 'split', segmentId: segmentId(call, 'id') }))
+    .post('/merge/:id/:other', does('Merges two adjacent segments'), (call) =>
       change(call, { kind: 'merge', segmentIds: [segmentId(call, 'id'), segmentId(call, 'other')] }),
     )
-    .add('POST', `${scalablePath}/rebucket/:id`, 'superuser', rebucket, (call) =>
+    .post('/rebucket/:id', rebucket, (call) =>
       change(call, { kind: 'rebucket', segmentId: segmentId(call, 'id'), bucketsCount: wholeNumber('bucketCount', call.query.bucketCount) }),
     );
 }
@@ -142,7 +124,8 @@ function addSubscriptionRoutes(routes: Routes, context: RouteContext): void {
     querystring: query({ type: text }),
   });
   routes
-    .add('PUT', subscriptionPath, 'consumer', creation, async (call) => {
+    .at(subscriptionPath, 'consumer')
+    .put('', creation, async (call) => {
       if (!['STREAM', 'QUEUE', undefined].includes(call.query.type)) throw new Refused(412, 'type must be STREAM or QUEUE');
       const name = call.topic('topic');
       const partitions = activeSegments(await broker.scalableTopics.layoutOf(name)).map(({ segmentId: id }) => partitionOf(name, id));
@@ -150,29 +133,16 @@ function addSubscriptionRoutes(routes: Routes, context: RouteContext): void {
       const create = () => broker.scalableTopics.createSubscription(name, call.subscription(), start, { isStartUnnamed: true });
       await broker.quotas.admitToPartitions({ name, partitions }, call.subscription(), create);
     })
-    .add(
-      'DELETE',
-      subscriptionPath,
-      'consumer',
+    .delete(
+      '',
       discards('Deletes a subscription without consumers from all segments', { querystring: query({ incarnation: text, ifConsumed: flag }) }),
-      (call) =>
-        onSegments(call, {
-          kind: 'unsubscribe',
-          subscription: call.subscription(),
-          isForced: false,
-          tag: call.query.incarnation,
-          ifConsumed: call.flag('ifConsumed'),
-        }),
+      (call) => onSegments(call, unsubscribeAction(call)),
     )
-    .add('POST', `${subscriptionPath}/skip-all`, 'consumer', discards("Clears a subscription's backlog in all segments"), (call) =>
+    .post('/skip-all', discards("Clears a subscription's backlog in all segments"), (call) =>
       onSegments(call, { kind: 'skip', subscription: call.subscription() }),
     )
-    .add(
-      'POST',
-      `${subscriptionPath}/seek`,
-      'consumer',
-      discards('Moves a subscription to a time', { querystring: query({ timestamp: text }) }),
-      (call) => onSegments(call, { kind: 'seek', subscription: call.subscription(), publishTimeMs: wholeNumber('timestamp', call.query.timestamp) }),
+    .post('/seek', discards('Moves a subscription to a time', { querystring: query({ timestamp: text }) }), (call) =>
+      onSegments(call, { kind: 'seek', subscription: call.subscription(), publishTimeMs: wholeNumber('timestamp', call.query.timestamp) }),
     );
 }
 

@@ -4,8 +4,6 @@ import type { Call } from '../../call.js';
 import { does, flag, object, query, type Routes, tells } from '../../route.js';
 import { type RouteContext, requireNamespace } from '../base/route-context.js';
 
-const namespace = `/admin/v2/namespaces/:tenant/:namespace/${scalingPolicyField}`;
-const topic = '/admin/v2/scalable/:tenant/:namespace/:topic/autoScalePolicy';
 const body = object('a scaling policy must be a JSON object, such as {"minSegments": 2}');
 
 /** When scalable topics split and merge by themselves: docs/scalable-topics.md. */
@@ -30,16 +28,17 @@ export function addScalingPolicyRoutes(routes: Routes, { broker }: RouteContext)
   };
   const reading = (summary: string) => ({ ...tells(summary, body), response: { 200: body, 204: { type: 'null', description: 'none is set' } } });
   routes
-    .add('GET', namespace, 'tenant admin', reading("Returns a namespace's scaling policy"), ofNamespace)
-    .add('POST', namespace, 'tenant admin', does("Sets a namespace's scaling policy", { body }), (call) => setOnNamespace(call, given(call)))
-    .add('DELETE', namespace, 'tenant admin', does("Removes a namespace's scaling policy"), (call) => setOnNamespace(call, undefined))
-    .add('GET', topic, 'tenant admin', { ...reading("Returns a topic's scaling policy"), querystring: query({ applied: flag }) }, async (call) => {
+    .at(`/admin/v2/namespaces/:tenant/:namespace/${scalingPolicyField}`, 'tenant admin')
+    .get('', reading("Returns a namespace's scaling policy"), ofNamespace)
+    .post('', does("Sets a namespace's scaling policy", { body }), (call) => setOnNamespace(call, given(call)))
+    .delete('', does("Removes a namespace's scaling policy"), (call) => setOnNamespace(call, undefined));
+  routes
+    .at('/admin/v2/scalable/:tenant/:namespace/:topic/autoScalePolicy', 'tenant admin')
+    .get('', { ...reading("Returns a topic's scaling policy"), querystring: query({ applied: flag }) }, async (call) => {
       const name = call.topic('topic');
       await scalableTopics.layoutOf(name);
       return call.flag('applied') ? scalableTopics.autoScaler.policyOf(name) : (await partitionedTopics.find(name))?.policies?.[scalingPolicyField];
     })
-    .add('POST', topic, 'tenant admin', does("Sets a topic's scaling policy", { body }), async (call) =>
-      setOnTopic(call, given(call, await ofNamespace(call))),
-    )
-    .add('DELETE', topic, 'tenant admin', does("Removes a topic's scaling policy"), (call) => setOnTopic(call, undefined));
+    .post('', does("Sets a topic's scaling policy", { body }), async (call) => setOnTopic(call, given(call, await ofNamespace(call))))
+    .delete('', does("Removes a topic's scaling policy"), (call) => setOnTopic(call, undefined));
 }

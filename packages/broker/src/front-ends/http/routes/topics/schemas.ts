@@ -1,4 +1,3 @@
-import { inSlices } from '@daybook/runtime/internal';
 import { schemaStrategy } from '../../../../cluster/policies/schema-strategy.js';
 import type { Schema, SchemaStrategy, StoredSchema } from '../../../../common/contract/schemas.js';
 import { schemaErrors } from '../../../../common/schemas/errors.js';
@@ -7,8 +6,8 @@ import { Refused } from '../../../shared/error-mapping.js';
 import { jsonAnswer } from '../../answer.js';
 import type { Call } from '../../call.js';
 import { withoutNullDefinition } from '../../given-messages.js';
-import { force, type JsonSchema, type Routes, tells } from '../../route.js';
-import { slicedJsonAnswer } from '../../sliced-json.js';
+import { force, type JsonSchema, listOf, objectWith, type Routes, tells } from '../../route.js';
+import { largeAnswer } from '../../sliced-json.js';
 import { partitionsOf, type RouteContext } from '../base/route-context.js';
 
 const one = '/admin/v2/schemas/:tenant/:namespace/:topic';
@@ -23,12 +22,14 @@ const givenSchema: JsonSchema = {
   description: 'a schema must be {"type": "AVRO", "schema": "the definition, as a string", "properties": {}}',
   properties: { type: { type: 'string' }, schema: { type: ['string', 'null'] }, properties: texts },
 };
-const storedSchema: JsonSchema = {
-  type: 'object',
-  required: ['version', 'type', 'timestamp', 'data', 'properties'],
-  properties: { version: { type: 'integer' }, type: { type: 'string' }, timestamp: { type: 'integer' }, data: { type: 'string' }, properties: texts },
-};
-const versionSchema: JsonSchema = { type: 'object', required: ['version'], properties: { version: { type: 'integer' } } };
+const storedSchema: JsonSchema = objectWith({
+  version: { type: 'integer' },
+  type: { type: 'string' },
+  timestamp: { type: 'integer' },
+  data: { type: 'string' },
+  properties: texts,
+});
+const versionSchema: JsonSchema = objectWith({ version: { type: 'integer' } });
 
 const versionParameter: JsonSchema = { type: 'object', properties: { version: { type: 'string', pattern: '^-?\\d{1,19}$', title: 'whole number' } } };
 const decodedAtOnceMax = 1000;
@@ -37,46 +38,28 @@ const decodedAtOnceMax = 1000;
 export function addSchemaRoutes(routes: Routes, context: RouteContext): void {
   const { schemas } = context.broker;
   routes
-    .add('GET', `${one}/schema`, 'topic user', tells("Returns a topic's latest schema", storedSchema, { isClientUse: true }), async (call) =>
+    .at(one, 'topic user')
+    .get('/schema', tells("Returns a topic's latest schema", storedSchema, { isClientUse: true }), async (call) =>
       shown(await schemas.find(call.topic())),
     )
-    .add(
-      'GET',
-      `${one}/schema/:version`,
-      'topic user',
+    .get(
+      '/schema/:version',
       tells('Returns one schema version', storedSchema, {
         params: versionParameter,
         isClientUse: true,
       }),
       async (call) => shown(await schemas.find(call.topic(), Number(call.parameter('version')))),
     )
-    .add(
-      'GET',
-      `${one}/schemas`,
-      'topic user',
-      tells('Returns all schema versions, oldest first', {
-        type: 'object',
-        required: ['getSchemaResponses'],
-        properties: { getSchemaResponses: { type: 'array', items: storedSchema } },
-      }),
-      async (call) =>
-        inSlices(context.clock, call.topic().tenant, slicedJsonAnswer({ getSchemaResponses: (await schemas.list(call.topic())).map(shown) }, 2)),
+    .get('/schemas', tells('Returns all schema versions, oldest first', objectWith({ getSchemaResponses: listOf(storedSchema) })), async (call) =>
+      largeAnswer(context, call.topic().tenant, { getSchemaResponses: (await schemas.list(call.topic())).map(shown) }),
     )
-    .add(
-      'GET',
-      `${one}/metadata`,
-      'topic user',
-      tells('Returns the index of schema versions', { description: 'info and index, or an empty body' }),
-      async (call) => {
-        // Schemas are in the metadata, and in no ledger.
-        const index = (await schemas.list(call.topic())).map(({ version }) => ({ ledgerId: -1, entryId: -1, version }));
-        return index.length === 0 ? undefined : { info: index.at(-1), index };
-      },
-    )
-    .add(
-      'POST',
-      `${one}/version`,
-      'topic user',
+    .get('/metadata', tells('Returns the index of schema versions', { description: 'info and index, or an empty body' }), async (call) => {
+      // Schemas are in the metadata, and in no ledger.
+      const index = (await schemas.list(call.topic())).map(({ version }) => ({ ledgerId: -1, entryId: -1, version }));
+      return index.length === 0 ? undefined : { info: index.at(-1), index };
+    })
+    .post(
+      '/version',
       tells('Returns the version of a given schema, or -1 if it is not registered', versionSchema, { body: givenSchema, isClientUse: true }),
       async (call) => ({ version: (await schemas.versionOf(call.topic(), given(call))) ?? -1 }),
     );
@@ -86,7 +69,7 @@ export function addSchemaRoutes(routes: Routes, context: RouteContext): void {
 
 function addDecoding(routes: Routes, { broker, clock }: RouteContext): void {
   const body: JsonSchema = { type: 'array', items: { type: 'string' }, description: 'the body must be a list of base64 payloads' };
-  const values: JsonSchema = { type: 'array', items: { type: 'object', description: 'text, or error' } };
+  const values: JsonSchema = listOf({ type: 'object', description: 'text, or error' });
   routes.add(
     'POST',
     `${one}/schema/:version/decode`,
@@ -105,32 +88,20 @@ function addDecoding(routes: Routes, { broker, clock }: RouteContext): void {
 function addChanges(routes: Routes, context: RouteContext): void {
   const { schemas } = context.broker;
   routes
-    .add(
-      'POST',
-      `${one}/schema`,
-      'topic admin',
-      tells(
-        'Registers a schema version, unless it already exists',
-        { type: 'object', required: ['version'], properties: { version: versionSchema } },
-        { body: givenSchema },
-      ),
+    .at(one, 'topic admin')
+    .post(
+      '/schema',
+      tells('Registers a schema version, unless it already exists', objectWith({ version: versionSchema }), { body: givenSchema }),
       (call) => withStrategy(context, call, async (strategy) => ({ version: { version: await schemas.add(call.topic(), given(call), strategy) } })),
     )
-    .add(
-      'POST',
-      `${one}/compatibility`,
-      'topic admin',
-      { summary: "Checks a schema's compatibility", body: givenSchema, response: { 202: object } },
-      (call) =>
-        withStrategy(context, call, async (strategy) => {
-          const reason = await schemas.objection(call.topic(), given(call), strategy);
-          return jsonAnswer({ compatibility: reason === undefined, schemaCompatibilityStrategy: strategy, reason }, 202);
-        }),
+    .post('/compatibility', { summary: "Checks a schema's compatibility", body: givenSchema, response: { 202: verdictSchema } }, (call) =>
+      withStrategy(context, call, async (strategy) => {
+        const reason = await schemas.objection(call.topic(), given(call), strategy);
+        return jsonAnswer({ compatibility: reason === undefined, schemaCompatibilityStrategy: strategy, reason }, 202);
+      }),
     )
-    .add(
-      'DELETE',
-      `${one}/schema`,
-      'topic admin',
+    .delete(
+      '/schema',
       tells("Deletes a topic's schema; with force, also its older versions", versionSchema, { querystring: force, isDestructive: true }),
       async (call) => {
         const keepsNumbers = call.flag('force') && (await context.broker.admin.mayHaveMessages(call.topic()));
@@ -141,11 +112,10 @@ function addChanges(routes: Routes, context: RouteContext): void {
     );
 }
 
-const object: JsonSchema = {
-  type: 'object',
-  required: ['compatibility', 'schemaCompatibilityStrategy'],
-  properties: { compatibility: { type: 'boolean' }, schemaCompatibilityStrategy: { type: 'string' }, reason: { type: 'string' } },
-};
+const verdictSchema: JsonSchema = objectWith(
+  { compatibility: { type: 'boolean' }, schemaCompatibilityStrategy: { type: 'string' }, reason: { type: 'string' } },
+  { missing: ['reason'] },
+);
 
 /** A schema may exist before its topic. */
 async function withStrategy(context: RouteContext, call: Call, act: (strategy: SchemaStrategy) => Promise<object>): Promise<object> {

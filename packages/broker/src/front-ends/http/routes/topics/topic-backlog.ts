@@ -1,11 +1,12 @@
 import { managedLedgerName } from '@daybook/proto';
+import { topicPath } from '../../call.js';
 import { atOwner, object, type Routes, tells } from '../../route.js';
 import { type RouteContext, singleTopic } from '../base/route-context.js';
 
 /** Pulsar's estimate for a topic that is not loaded. Daybook loads the topic, so the numbers are exact. */
 export function addTopicBacklogRoute(routes: Routes, context: RouteContext): void {
   const schema = tells("Returns the backlog of each of a topic's subscriptions", object('PersistentOfflineTopicStats'), atOwner);
-  routes.add('GET', '/admin/v2/persistent/:tenant/:namespace/:topic/backlog', 'topic user', schema, async (call) => {
+  routes.add('GET', `${topicPath}/backlog`, 'topic user', schema, async (call) => {
     const topic = await singleTopic(context, call);
     const { log } = topic.internalStats();
     const { subscriptions } = topic.stats();

@@ -6,7 +6,7 @@ import type { Topic } from '../../../../common/contract/topic.js';
 import { Refused } from '../../../shared/error-mapping.js';
 import { refuseOnScalable } from '../../../shared/scalable-for-client.js';
 import { notSupported } from '../../answer.js';
-import { jobStatus, messageId, topicStats } from '../../answer-schemas.js';
+import { jobStatus, messageId, shownMessageId, topicStats } from '../../answer-schemas.js';
 import type { Call } from '../../call.js';
 import { atOwner, discards, does, flag, names, notYet, object, query, type Routes, tells, text } from '../../route.js';
 import { deletionOf, deletionQuery } from '../base/incarnations.js';
@@ -14,7 +14,7 @@ import { askPartitions, partitionsOf, type RouteContext, requireNamespace, requi
 import { namesAnswer } from '../base/topic-names.js';
 import { addTopicProperties, propertiesOf, propertiesSchema } from '../base/topic-properties.js';
 import { addExclusiveTerminationRoute } from './exclusive-termination.js';
-import { lastMessageId, statsFlags, statsOptions } from './partitioned-topics.js';
+import { statsFlags, statsOptions } from './partitioned-topics.js';
 import { addTopicBacklogRoute } from './topic-backlog.js';
 
 const namespace = '/admin/v2/persistent/:tenant/:namespace';
@@ -25,34 +25,25 @@ export function addTopicRoutes(routes: Routes, context: RouteContext): void {
   const { broker } = context;
   const at = (call: Call) => broker.cluster.at({ name: call.topic() }, call, { patienceMs: 0 });
   routes
-    .add('PUT', one, 'tenant admin', does('Creates a topic', { ...atOwner, body: propertiesSchema }), (call) => createTopic(call, context))
-    .add(
-      'DELETE',
-      one,
-      'tenant admin',
-      discards('Deletes a topic; requires force if it is in use or replicated', { querystring: deletionQuery }),
-      async (call) => {
-        const name = call.topic();
-        if ((await partitionsOf(context, name)).length > 0) {
-          throw new Refused(409, `${name.full} is a partitioned topic, instead of calling delete topic, please call delete-partitioned-topic.`);
-        }
-        await refuseOnScalable(broker, name, 'Deleting one segment');
-        await refuseOnePartition(context, name);
-        if (!call.flag('force') && (await broker.topics.exists(name))) await requireUnreplicated(broker, name);
-        await broker.admin.deleteTopic(name, deletionOf(call), call);
-      },
+    .at(one, 'tenant admin')
+    .put('', does('Creates a topic', { ...atOwner, body: propertiesSchema }), (call) => createTopic(call, context))
+    .delete('', discards('Deletes a topic; requires force if it is in use or replicated', { querystring: deletionQuery }), async (call) => {
+      const name = call.topic();
+      if ((await partitionsOf(context, name)).length > 0) {
+        throw new Refused(409, `${name.full} is a partitioned topic, instead of calling delete topic, please call delete-partitioned-topic.`);
+      }
+      await refuseOnScalable(broker, name, 'Deleting one segment');
+      await refuseOnePartition(context, name);
+      if (!call.flag('force') && (await broker.topics.exists(name))) await requireUnreplicated(broker, name);
+      await broker.admin.deleteTopic(name, deletionOf(call), call);
+    });
+  routes
+    .at(one, 'topic user')
+    .get('/stats', tells("Returns a topic's statistics and connected clients", topicStats, { ...atOwner, querystring: query(statsFlags) }), (call) =>
+      at(call).call('topic', 'stats', statsOptions(call)),
     )
-    .add(
-      'GET',
-      `${one}/stats`,
-      'topic user',
-      tells("Returns a topic's statistics and connected clients", topicStats, { ...atOwner, querystring: query(statsFlags) }),
-      (call) => at(call).call('topic', 'stats', statsOptions(call)),
-    )
-    .add(
-      'GET',
-      `${one}/internalStats`,
-      'topic user',
+    .get(
+      '/internalStats',
       tells("Returns a topic's ledgers and cursors", object('PersistentTopicInternalStats'), { ...atOwner, querystring: query({ metadata: flag }) }),
       (call) => at(call).call('topic', 'internalStats', { withMetadata: call.flag('metadata') }),
     );
@@ -84,8 +75,9 @@ function addTopicLists(routes: Routes, context: RouteContext): void {
   };
   const all = tells("Lists the full names of a namespace's topics", names, { querystring: query({ bundle: text }) });
   routes
-    .add('GET', namespace, 'namespace user', all, (call) => list(call, call.query.bundle))
-    .add('GET', `${namespace}/:bundle`, 'namespace user', tells("Lists the full names of a bundle's topics", names), async (call) => {
+    .at(namespace, 'namespace user')
+    .get('', all, (call) => list(call, call.query.bundle))
+    .get('/:bundle', tells("Lists the full names of a bundle's topics", names), async (call) => {
       const bundle = call.parameter('bundle');
       if (!/^0x[\da-f]{8}_0x[\da-f]{8}$/i.test(bundle)) throw new Refused(405, 'Method Not Allowed: a topic takes PUT and DELETE; see its /stats');
       checkBundle(bundle, call.namespaceName(), bundlesOf(await requireNamespace(broker, call.namespaceName()), 1));
@@ -100,7 +92,8 @@ function addTopicActs(routes: Routes, context: RouteContext): void {
   const load = (call: Call): Promise<Topic> => broker.topics.load(call.topic(), { create: false }, call.caller);
   addExclusiveTerminationRoute(routes, context);
   routes
-    .add('POST', `${one}/terminate`, 'topic admin', tells('Terminates a topic: it permanently stops accepting messages', messageId), async (call) => {
+    .at(one, 'topic admin')
+    .post('/terminate', tells('Terminates a topic: it permanently stops accepting messages', messageId), async (call) => {
       const name = call.topic();
       if (name.domain === 'non-persistent') throw new Refused(406, 'Need to provide a persistent topic name');
       if (isSystemTopic(name)) throw new Refused(405, 'Termination of a system topic is not allowed');
@@ -108,11 +101,13 @@ function addTopicActs(routes: Routes, context: RouteContext): void {
       const divided = name.partition === undefined ? await broker.partitionedTopics.find(name) : undefined;
       if (divided?.isDeleting === false && divided.layout === undefined) throw new Refused(405, 'Termination of a partitioned topic is not allowed');
       const last = (await broker.admin.apply(name, { kind: 'terminate' }, call)).at(-1);
-      return lastMessageId(last);
+      return shownMessageId(last);
     })
-    .add('PUT', `${one}/compaction`, 'topic admin', does('Starts compaction, which lets readers fetch only the latest message of each key'), (call) =>
+    .put('/compaction', does('Starts compaction, which lets readers fetch only the latest message of each key'), (call) =>
       askPartitions(context, call, 'compact', {}),
     )
+    .put('/unload', does('Unloads a topic, so that the next broker to open it serves it'), (call) => askPartitions(context, call, 'unload', {}));
+  routes
     .add(
       'GET',
       `${one}/compaction`,
@@ -127,10 +122,7 @@ function addTopicActs(routes: Routes, context: RouteContext): void {
       if (name.domain === 'non-persistent') throw topicErrors.NOT_PERSISTENT('GetLastMessageId');
       const batchSize = (await topic.read(lastPosition))?.message?.metadata.messagesInBatch ?? 0;
       return { ledgerId, entryId, partitionIndex: name.partition ?? -1, batchSize, batchIndex: batchSize - 1 };
-    })
-    .add('PUT', `${one}/unload`, 'topic admin', does('Unloads a topic, so that the next broker to open it serves it'), (call) =>
-      askPartitions(context, call, 'unload', {}),
-    );
+    });
 }
 
 const numericSuffix = /^(.*)-partition-(?:-?\d+)$/s;

@@ -7,7 +7,7 @@ import { coordinatorOf, coordinatorsTopic, transactionErrors, transactionIdParts
 import { Refused } from '../../../shared/error-mapping.js';
 import type { Call } from '../../call.js';
 import type { JsonSchema, Routes } from '../../route.js';
-import { does, object, tells } from '../../route.js';
+import { does, listOf, object, tells } from '../../route.js';
 import type { RouteContext } from '../base/route-context.js';
 import { answerWaitMs } from '../base/route-context.js';
 import { inBufferStats, inPendingAckStats, numbers, stateLogStats, transactionInPath, transactionsRoot } from './transaction-topics.js';
@@ -20,21 +20,15 @@ export function addTransactionRoutes(routes: Routes, context: RouteContext): voi
   const { broker, clock } = context;
   const { transactions } = broker;
   routes
-    .add(
-      'GET',
-      `${transactionsRoot}/coordinators`,
-      'superuser',
-      tells('Lists the transaction coordinators', { type: 'array', items: object('id, brokerServiceUrl') }),
-      (call) =>
-        eachCoordinator(broker, call, async (topic) => {
-          const addresses = await broker.binaryAddressesOf((await broker.owner(topic)).brokerId);
-          return { id: topic.partition, brokerServiceUrl: addresses?.own.brokerServiceUrl };
-        }),
+    .at(transactionsRoot, 'superuser')
+    .get('/coordinators', tells('Lists the transaction coordinators', listOf(object('id, brokerServiceUrl'))), (call) =>
+      eachCoordinator(broker, call, async (topic) => {
+        const addresses = await broker.binaryAddressesOf((await broker.owner(topic)).brokerId);
+        return { id: topic.partition, brokerServiceUrl: addresses?.own.brokerServiceUrl };
+      }),
     )
-    .add(
-      'GET',
-      `${transactionsRoot}/coordinatorStats`,
-      'superuser',
+    .get(
+      '/coordinatorStats',
       tells('Returns the statistics of one coordinator, or of all by id', object('state, leastSigBits, lowWaterMark, ongoingTxnSize'), {
         querystring,
       }),
@@ -45,10 +39,8 @@ export function addTransactionRoutes(routes: Routes, context: RouteContext): voi
         return call.query.coordinatorId === undefined ? { ...all } : all[0];
       },
     )
-    .add(
-      'GET',
-      `${transactionsRoot}/slowTransactions/:timeout`,
-      'superuser',
+    .get(
+      '/slowTransactions/:timeout',
       tells(
         'Lists transactions that are at least so many milliseconds old; the oldest 1,000 of each coordinator',
         object('metadata by transaction id'),
@@ -62,10 +54,8 @@ export function addTransactionRoutes(routes: Routes, context: RouteContext): voi
         return Object.fromEntries(await Promise.all(slow.map(async (one) => [pulsarText(one.id), await metadataOf(transactions, one)])));
       },
     )
-    .add(
-      'GET',
-      `${transactionsRoot}/transactionMetadata/:most/:least`,
-      'superuser',
+    .get(
+      '/transactionMetadata/:most/:least',
       tells('Describes an unfinished transaction', object('status, owner, topics and subscriptions')),
       async (call) => {
         const id = transactionInPath(call);
@@ -81,15 +71,14 @@ function addOperations(routes: Routes, context: RouteContext): void {
   const { transactions, partitionedTopics } = context.broker;
   const lists = tells('Lists the oldest 1,000 unfinished transactions, without loading their topics', object('atMs, total, transactions, silent'));
   routes
-    .add('GET', `${transactionsRoot}/unfinished`, 'superuser', lists, () => unfinished(context))
-    .add('POST', `${transactionsRoot}/abortTransaction/:most/:least`, 'superuser', does('Aborts an open transaction'), async (call) => {
+    .at(transactionsRoot, 'superuser')
+    .get('/unfinished', lists, () => unfinished(context))
+    .post('/abortTransaction/:most/:least', does('Aborts an open transaction'), async (call) => {
       const id = transactionInPath(call);
       await transactions.call(coordinatorOf(id), 'end', { id, role: call.caller.role, outcome: 'aborted', isByOperator: true });
     })
-    .add(
-      'POST',
-      `${transactionsRoot}/transactionCoordinator/replicas`,
-      'superuser',
+    .post(
+      '/transactionCoordinator/replicas',
       does('Raises the number of transaction coordinators', {
         body: { type: 'integer', description: 'the body must be the number of coordinators' },
       }),
@@ -98,10 +87,8 @@ function addOperations(routes: Routes, context: RouteContext): void {
         await partitionedTopics.grow(coordinatorsTopic, Number(call.json() ?? 0), call.caller);
       },
     )
-    .add(
-      'GET',
-      `${transactionsRoot}/coordinatorInternalStats/:coordinator`,
-      'superuser',
+    .get(
+      '/coordinatorInternalStats/:coordinator',
       tells("Describes a coordinator's log", object('transactionLogStats'), { ownerOf: coordinatorIn }),
       async (call) => {
         await transactions.coordinatorsCount();
