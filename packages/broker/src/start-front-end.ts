@@ -94,8 +94,8 @@ export async function startFrontEnd(options: FrontEndOptions): Promise<FrontEnd>
   const clients = new ClientConnections(options);
   const parts = { broker, clock, random, logger, forwarder, access, connections, clients };
   const earlier = new EarlierSessions();
-  const publisher = new MessagePublisher(parts);
   const peers = new Peers(parts, forwarder);
+  const publisher = new MessagePublisher({ ...parts, ownerAt: peers.ownersFor(undefined) });
   const presence = new PresenceRooms({ ...parts, peers });
   const peerServer = new PeerServer(parts, earlier, {
     ...publisher.service,
@@ -116,7 +116,7 @@ export async function startFrontEnd(options: FrontEndOptions): Promise<FrontEnd>
   const binary = new BinaryFrontEnd({ ...parts, messageBytesMax: limits.messageBytesMax }, connections);
   const settings = { messageBytesMax: limits.messageBytesMax, isConsoleReadOnly: options.consoleReadOnly, shutDown: options.shutDown };
   const app = createHttpServer({
-    addRoutes: (routes) => addRoutes(routes, { ...parts, ...settings, peers, publisher, presence, events }, options.metrics),
+    addRoutes: (routes) => addRoutes(routes, { ...parts, ...settings, publisher, presence, events }, options.metrics),
     ...parts,
     ...{ bodyBytesMax: limits.bodyBytesMax, memory: broker.memory, gate },
     upgrade(request, socket, head) {

@@ -23,8 +23,6 @@ export interface Publication<M> {
   readonly stopsAtError?: boolean;
   /** Lets other tenants' work run between the messages. */
   readonly clock?: Clock;
-  /** For all messages together. It needs `clock`. */
-  readonly timeoutMs?: number;
 }
 
 const messagesPerTurn = 100;
@@ -32,11 +30,9 @@ const messageMs = 0.02;
 
 /** Publishes messages in order with a producer of their own, and resolves with the outcome of each. */
 export async function publishAll<M>(topic: Pick<Topic, 'name' | 'addProducer'>, publication: Publication<M>): Promise<Published[]> {
-  const { options, encode, stopsAtError, clock, timeoutMs } = publication;
+  const { options, encode, stopsAtError, clock } = publication;
   const receipts = new Receipts(topic.name.full);
   const producer = await topic.addProducer({ ...options, initialSequenceId: undefined }, receipts);
-  const timer =
-    timeoutMs === undefined ? undefined : clock?.after(timeoutMs, () => receipts.giveUp(`the message was not stored within ${timeoutMs / 1000} s`));
   try {
     const messages = await publication.messages(producer);
     for (const [index, message] of messages.entries()) {
@@ -52,7 +48,6 @@ export async function publishAll<M>(topic: Pick<Topic, 'name' | 'addProducer'>, 
     while (receipts.failure === undefined && receipts.isWaiting) await receipts.changed();
     return messages.map((_, index) => receipts.outcomes[index] ?? receipts.failure ?? (receipts.firstError as Error));
   } finally {
-    timer?.cancel();
     producer.close();
   }
 }
@@ -109,11 +104,6 @@ class Receipts implements ProducerSession {
     if (outcome instanceof Error) this.firstError ??= outcome;
   }
 
-  giveUp(why: string): void {
-    this.failure ??= topicErrors.UNAVAILABLE(this.#topicName, why);
-    this.#wake();
-  }
-
   published({ ledgerId, entryId }: Position, count: number, original?: StoredId): void {
     if (original !== undefined) this.#answer({ ledgerId, entryId, original });
     else for (let i = 0; i < count; i++) this.#answer({ ledgerId, entryId: entryId < 0 ? entryId : ((entryId + i) as EntryId) });
@@ -125,7 +115,8 @@ class Receipts implements ProducerSession {
   }
 
   ended(): void {
-    this.giveUp('it was closed during the request');
+    this.failure ??= topicErrors.UNAVAILABLE(this.#topicName, 'it was closed during the request');
+    this.#wake();
   }
 
   #answer(outcome: Published): void {

@@ -7,7 +7,6 @@ import { parseFilter } from '../../common/filters/parse-filter.js';
 import { activeSegments } from '../../common/rules/segment-layout.js';
 import { ClientOrigins } from '../routing/client-origins.js';
 import { parseReaderStart } from '../routing/history/reader-start.js';
-import { PeerOwner } from '../routing/peers/peer-owner.js';
 import { isOrigin } from '../routing/topic-origin.js';
 import { topicSetOf } from '../routing/topic-sets.js';
 import type { ClientConnections } from '../shared/client-connections.js';
@@ -119,7 +118,7 @@ export class EventStreams implements EventService {
         logger,
         topic,
         spread: topics && { topics, isScalable },
-        ownerAt: async (brokerId) => new PeerOwner(await peers.connectionTo(brokerId), undefined),
+        ownerAt: peers.ownersFor(undefined),
         subscribe: { ...readerOptions, subscription, caller, initial, filter: parameters.filter, hasHadTurn: topics === undefined },
         partitionStarts,
         search,

@@ -1,16 +1,18 @@
+import type { TopicName } from '@daybook/proto';
 import { type LiteralJson, NumberText, type OutgoingMessage, parseJson, parseLiteralJson, stringifyJson } from '@daybook/proto';
 import { DaybookError } from '@daybook/runtime';
 import { inSlices, mapInSteps } from '@daybook/runtime/internal';
 import { parseOffsetTime } from '../../common/codecs/iso-time.js';
 import type { BrokerApi } from '../../common/contract/broker.js';
-import { idempotencyDigest, idempotencyProperty, routingKeyOf } from '../../common/contract/idempotency.js';
+import { idempotencyDigest, idempotencyProperty } from '../../common/contract/idempotency.js';
 import { type Schema, type StoredSchema, schemaVersionBytes } from '../../common/contract/schemas.js';
-import type { Caller, Topic } from '../../common/contract/topic.js';
+import type { Caller } from '../../common/contract/topic.js';
 import type { Work } from '../../common/contract/work.js';
 import { schemaErrors } from '../../common/schemas/errors.js';
 import { schemaJsonLimits, withoutComments } from '../../common/schemas/schema-json.js';
 import type { EncodedTexts } from '../../common/schemas/value-encoder.js';
 import { inWorker, inWorkerIfLarge } from '../../common/workers/in-worker.js';
+import type { RoutedMessage } from '../routing/partition-router.js';
 import { versionOfClientSchema } from '../shared/client-schema.js';
 import type { JsonSchema } from './route.js';
 
@@ -93,7 +95,7 @@ export interface GivenMessages {
   readonly messages: readonly GivenMessage[];
 }
 
-export function idempotencyKeyOf({ idempotencyKey, properties }: GivenMessage): string | undefined {
+function idempotencyKeyOf({ idempotencyKey, properties }: GivenMessage): string | undefined {
   return idempotencyKey ?? properties?.[idempotencyProperty]?.toString();
 }
 
@@ -102,11 +104,14 @@ function storedProperties({ properties }: GivenMessage): Readonly<Record<string,
   return Object.fromEntries(Object.entries(properties).filter(([name]) => name !== idempotencyProperty));
 }
 
-/** The text that chooses a message's partition or segment, if it has one. */
-export function routingKeyOfGiven(given: GivenMessage, caller: Caller): string | undefined {
-  const { key } = given;
+/** What chooses a message's partition. */
+export function routedFormOf(given: GivenMessage, caller: Caller): RoutedMessage {
   const idempotencyKey = idempotencyKeyOf(given);
-  return routingKeyOf({ partitionKey: key?.toString(), idempotencyDigest: idempotencyKey ? idempotencyDigest(caller, idempotencyKey) : undefined });
+  return {
+    partitionKey: given.key ?? undefined,
+    idempotencyDigest: idempotencyKey ? idempotencyDigest(caller, idempotencyKey) : undefined,
+    ownSequenceId: /^\d+$/.test(String(given.sequenceId)) ? BigInt(String(given.sequenceId)) : undefined,
+  };
 }
 
 /** Turns numbers and booleans in payloads, keys and properties into strings, spelled as in `source`: 1.50 stays "1.50". */
@@ -129,15 +134,18 @@ export function withScalarsAsText(body: GivenMessages, source: () => string): Gi
 /** The schema that the body names, or brings; else the topic's own; else none. */
 export async function schemaFor(
   broker: BrokerApi,
-  topic: Topic,
+  name: TopicName,
   { schemaVersion, keySchema, valueSchema }: GivenMessages,
   caller: Caller,
 ): Promise<StoredSchema | undefined> {
   const wanted = wholeNumber(schemaVersion);
   const isNamed = wanted !== undefined && wanted >= 0n;
   const given = isNamed ? undefined : givenSchema(keySchema, valueSchema);
-  if (given !== undefined) return { ...given, version: await versionOfClientSchema(broker, topic, given, caller), timestampMs: 0 };
-  const found = await broker.schemas.find(topic.name, isNamed ? Number(wanted) : undefined);
+  if (given !== undefined) {
+    const topic = { name, policies: await broker.directory.topicPolicies(name) };
+    return { ...given, version: await versionOfClientSchema(broker, topic, given, caller), timestampMs: 0 };
+  }
+  const found = await broker.schemas.find(name, isNamed ? Number(wanted) : undefined);
   if (found === undefined && isNamed) throw schemaErrors.NOT_FOUND();
   return found;
 }

@@ -1,114 +1,139 @@
-import { MessageEncoder, parseJson, parseTopicName, type TopicName } from '@daybook/proto';
-import { withIdempotencyDigest } from '@daybook/proto/internal';
+import type { TopicName } from '@daybook/proto';
+import { parseJson, parseTopicName, partitionOf } from '@daybook/proto';
+import type { Random } from '@daybook/runtime';
 import { DaybookError } from '@daybook/runtime';
+import { OneAtATime } from '@daybook/runtime/internal';
+import type { PartitionedTopic } from '../../common/contract/broker.js';
 import { topicErrors } from '../../common/contract/errors.js';
-import { idempotencyDigest, idempotencyKeyFault } from '../../common/contract/idempotency.js';
-import type { Caller, Topic, TopicProducer } from '../../common/contract/topic.js';
-import { type EncodedMessage, type Published, publishAll } from '../../common/rules/publish-all.js';
-import type { RoutingParts } from '../routing/local-owner.js';
+import { routingKeyOf } from '../../common/contract/idempotency.js';
+import type { Layout } from '../../common/contract/scalable-topics.js';
+import type { Caller } from '../../common/contract/topic.js';
+import { ownProducerName } from '../../common/contract/users.js';
+import type { RoutingParameters } from '../routing/partition-router.js';
+import { PartitionRouter } from '../routing/partition-router.js';
 import type { Handlers } from '../routing/peers/peer-messages.js';
-import { type GivenMessages, type Publishable, readMessages, schemaFor } from './given-messages.js';
-
-export interface PublishResult {
-  readonly messageId?: string;
-  readonly duplicate?: true;
-  readonly errorCode: number;
-  readonly errorMsg?: string;
-  readonly schemaVersion: number;
-}
+import { RoutedProducer } from '../routing/routed-producer.js';
+import type { RoutesOptions } from '../routing/routes.js';
+import { SegmentedProducer } from '../routing/segmented-producer.js';
+import { findPartitioned, layoutForClient, refuseOnScalable } from '../shared/scalable-for-client.js';
+import type { GivenMessage, GivenMessages } from './given-messages.js';
+import { readMessages, routedFormOf, schemaFor } from './given-messages.js';
+import { type Outcome, Publication } from './publication.js';
 
 export interface PublishAnswer {
-  readonly messagePublishResults: readonly PublishResult[];
+  readonly messagePublishResults: readonly object[];
   readonly schemaVersion: number;
-  /** The indexes of the messages that a terminated topic or a sealed segment has refused. Clients do not see this field. */
-  readonly terminatedIndexes?: readonly number[];
 }
 
-const timeoutMs = 30_000;
+type PublisherParts = Omit<RoutesOptions, 'topic'> & { readonly random: Random };
 
-/** Publishes the messages of REST requests to topics of this broker. A message that fails concerns no other. */
+interface Published {
+  readonly outcomes: readonly Outcome[];
+  readonly schemaVersion: number;
+}
+
+/** How long a request waits for a topic that is changing owners. */
+const patienceMs = 5000;
+
+/** Publishes the messages of REST requests, each request with producers of its own. A message that fails concerns no other. */
 export class MessagePublisher {
-  /** For requests that came in at other brokers. */
   readonly service: Handlers = {
-    publishRest: ({ topic, caller }, [body]) => this.publish(parseTopicName(topic), parseJson(String(body)) as GivenMessages, caller),
+    publishRest: async ({ topic, caller }, [body]) => {
+      const published = await this.#publishTo(parseTopicName(topic), parseJson(String(body)) as GivenMessages, caller);
+      return {
+        ...answerOf(published),
+        terminatedIndexes: published.outcomes.flatMap((outcome, at) => (topicErrors.TERMINATED.is(outcome) ? at : [])),
+      };
+    },
   };
-  readonly #parts: RoutingParts;
-  /** Requests with one producer name run one after another, because only one producer can have the name. */
-  readonly #turns = new Map<string, Promise<unknown>>();
+  readonly #parts: PublisherParts;
+  /** The requests with one producer name wait here, and not at the owner, which would time them out. */
+  readonly #named = new OneAtATime();
+  /** For messages without a key: each request begins with another partition. */
+  #next = 0;
 
-  constructor(parts: RoutingParts) {
+  constructor(parts: PublisherParts) {
     this.#parts = parts;
   }
 
   async publish(name: TopicName, body: GivenMessages, caller: Caller): Promise<PublishAnswer> {
-    const topic = await this.#parts.broker.topics.load(name, { create: true }, caller);
-    const publishing = () => this.#publishAll(topic, body, caller);
-    return body.producerName ? this.#inTurn(`${name.full} ${body.producerName}`, publishing) : publishing();
-  }
-
-  async #publishAll(topic: Topic, body: GivenMessages, caller: Caller): Promise<PublishAnswer> {
-    const { broker, clock } = this.#parts;
-    let schemaVersion = -1;
-    const outcomes = await publishAll<Publishable | Error>(topic, {
-      options: { producerName: body.producerName || undefined, hasSchema: true, caller },
-      clock,
-      timeoutMs,
-      // Only an admitted producer may give the topic a schema.
-      messages: async () => {
-        const schema = await schemaFor(broker, topic, body, caller);
-        schemaVersion = schema?.version ?? -1;
-        return readMessages({ clock, owner: topic.name.tenant }, schema, body.messages);
-      },
-      encode: (message, producer) => (message instanceof Error ? message : this.#encode(message, producer, caller)),
-    });
-    const terminatedIndexes: number[] = [];
-    for (const [at, outcome] of outcomes.entries()) {
-      if (!(outcome instanceof Error)) continue;
-      broker.gate.audit.refused({ caller, action: 'POST', target: { topic: topic.name.full } }, outcome);
-      if (topicErrors.TERMINATED.is(outcome)) terminatedIndexes.push(at);
-    }
-    return { messagePublishResults: outcomes.map((outcome) => resultOf(outcome, topic.name, schemaVersion)), schemaVersion, terminatedIndexes };
-  }
-
-  #encode(message: Publishable, producer: TopicProducer, caller: Caller): EncodedMessage | Error {
-    const { clock } = this.#parts;
-    const { producerName } = producer;
-    const sequenceId = producer.nextSequenceId(message.ownSequenceId);
-    const facts = { producerName, sequenceId, publishTimeMs: clock.wallMs(), partitionKey: message.key, ...message };
-    const entry = new MessageEncoder(producerName).encodeShared(facts);
-    if (message.idempotencyKey === undefined) return { entry, facts };
-    const fault = idempotencyKeyFault(message.idempotencyKey);
-    if (fault !== undefined) return fault;
-    const digest = idempotencyDigest(caller, message.idempotencyKey);
-    return { entry: withIdempotencyDigest(entry, digest), facts: { idempotencyDigest: digest, ...facts } };
-  }
-
-  async #inTurn<T>(name: string, work: () => Promise<T>): Promise<T> {
-    const before = this.#turns.get(name);
-    const done = before === undefined ? work() : before.then(work);
-    const settled = done.then(
-      () => undefined,
-      () => undefined,
-    );
-    this.#turns.set(name, settled);
+    const { broker } = this.#parts;
+    if (name.partition !== undefined) await refuseOnScalable(broker, name, 'Publishing to one segment');
+    const layout = await layoutForClient(broker, name, caller);
+    const found = layout === undefined && name.partition === undefined ? await findPartitioned(broker, name) : undefined;
+    if (found !== undefined && !found.isDeleting) return answerOf(await this.#spread(name, found, body, caller));
     try {
-      return await done;
-    } finally {
-      if (this.#turns.get(name) === settled) this.#turns.delete(name);
+      return answerOf(await this.#publishTo(name, body, caller, layout));
+    } catch (error) {
+      // It was made in this very moment, as its namespace wants new topics to be so.
+      if (topicErrors.IS_PARTITIONED.is(error) && found === undefined) return this.publish(name, body, caller);
+      throw error;
     }
+  }
+
+  /** A request attaches only to the partitions that get one of its messages. Those without a key or sequence id go to each in turn. */
+  async #spread(name: TopicName, topic: PartitionedTopic, body: GivenMessages, caller: Caller): Promise<Published> {
+    const router = new PartitionRouter(routingOf(body, caller), { u32: () => 0 }, topic);
+    const shares = new Map<number, number[]>();
+    for (const [place, message] of body.messages.entries()) {
+      const routed = routedFormOf(message, caller);
+      const isFree = (routingKeyOf(routed) ?? routed.ownSequenceId) === undefined;
+      const index = isFree ? this.#next++ % topic.partitions : (router.routeList([routed], topic.partitions)[0] as number);
+      if (shares.get(index)?.push(place) === undefined) shares.set(index, [place]);
+    }
+    const all = { outcomes: [] as Outcome[], schemaVersion: -1 };
+    const publishing = Array.from(shares, async ([index, places]) => {
+      const messages = places.map((place) => body.messages[place] as GivenMessage);
+      const { outcomes, schemaVersion } = await this.#publishTo(partitionOf(name, index), { ...body, messages }, caller);
+      all.schemaVersion = schemaVersion;
+      for (const [at, place] of places.entries()) all.outcomes[place] = outcomes[at] as Outcome;
+    });
+    await Promise.all(publishing);
+    return all;
+  }
+
+  /** For a plain topic, a partition, or with its `layout` a scalable topic. */
+  #publishTo(topic: TopicName, body: GivenMessages, caller: Caller, layout?: Layout): Promise<Published> {
+    const { broker, clock } = this.#parts;
+    const routing = routingOf(body, caller);
+    const { producerName } = routing;
+    const publish = async (): Promise<Published> => {
+      const request = {
+        producerName,
+        sharesName: producerName !== undefined,
+        initialSequenceId: undefined,
+        sendTimeoutMs: 0,
+        hasSchema: true,
+        caller,
+      };
+      const options = { topic, ...this.#parts };
+      const publication = new Publication(options, caller);
+      const producer =
+        layout === undefined ? new RoutedProducer(options, request, publication) : new SegmentedProducer(options, request, publication, routing);
+      try {
+        // Only an admitted producer may give the topic a schema.
+        await producer.open({ create: true, patienceMs });
+        const schema = await schemaFor(broker, topic, body, caller);
+        const messages = await readMessages({ clock, owner: topic.tenant }, schema, body.messages);
+        return { outcomes: await publication.send(producer, messages), schemaVersion: schema?.version ?? -1 };
+      } finally {
+        producer.close();
+      }
+    };
+    return producerName === undefined ? publish() : this.#named.run(`${topic.full} ${producerName}`, publish);
   }
 }
 
-function resultOf(published: Published, { partition = -1 }: TopicName, schemaVersion: number): PublishResult {
-  if (!(published instanceof Error)) {
-    const { ledgerId, entryId, original } = published;
-    const messageId = (original?.slice(0, original[3] < 0 ? 3 : 4) ?? [ledgerId, entryId, partition]).join(':');
-    return entryId < 0 ? { messageId, duplicate: true, errorCode: 0, schemaVersion } : { messageId, errorCode: 0, schemaVersion };
-  }
-  const isLater = !(published instanceof DaybookError) || published.retry === 'later';
-  return {
-    errorCode: isLater ? 1 : 2,
-    errorMsg: published.message,
-    schemaVersion,
+function routingOf({ producerName }: GivenMessages, caller: Caller): RoutingParameters {
+  return { producerName: ownProducerName(caller, producerName || undefined), hashingScheme: 'JavaStringHash', isRoundRobin: true };
+}
+
+function answerOf({ outcomes, schemaVersion }: Published): PublishAnswer {
+  const resultOf = (outcome: Outcome): object => {
+    if (!(outcome instanceof Error))
+      return { messageId: outcome.messageId, duplicate: outcome.isDuplicate || undefined, errorCode: 0, schemaVersion };
+    const isLater = !(outcome instanceof DaybookError) || outcome.retry === 'later';
+    return { errorCode: isLater ? 1 : 2, errorMsg: outcome.message, schemaVersion };
   };
+  return { messagePublishResults: outcomes.map(resultOf), schemaVersion };
 }

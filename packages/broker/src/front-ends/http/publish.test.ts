@@ -1,5 +1,9 @@
 import { parseTopicName } from '@daybook/proto';
+import { silentLogger } from '@daybook/runtime';
+import { RealClock } from '@daybook/runtime/real';
 import t from 'tap';
+import { Peers } from '../routing/peers/peers.js';
+import { Forwarder } from '../shared/forward.js';
 import { frontEndUnderTest, rest, TestClient, TestCluster } from '../shared/testing/front-end-under-test.js';
 
 interface Answer {
@@ -106,6 +110,37 @@ t.test('HTTP: a partitioned topic on two brokers gets each message once, those o
   t.match(direct.json.messagePublishResults, [{ messageId: /:3$/ }]);
   t.equal((await publish(base, 'persistent/public/default/p/partitions/8', { messages: [{ payload: 'x' }] })).status, 404);
   t.match((await rest(base, 'GET', '/admin/v2/persistent/public/default/p/partitioned-stats')).json, { msgInCounter: 41 });
+});
+
+t.test('HTTP: requests of one producer name through two brokers → all are stored, and none as a duplicate', async (t) => {
+  const cluster = new TestCluster();
+  const bases = [(await frontEndUnderTest(t, { cluster })).base, (await frontEndUnderTest(t, { cluster })).base];
+  await rest(bases[0] as string, 'POST', '/admin/v2/namespaces/public/default/deduplication', 'true');
+  await rest(bases[0] as string, 'PUT', '/admin/v2/scalable/public/default/segmented?numInitialSegments=4');
+  for (const topic of ['persistent/public/default/plain', 'topic/public/default/segmented']) {
+    const body = { producerName: 'mine', messages: ['a', 'b', 'c'].map((key) => ({ key, payload: 'x' })) };
+    const answers = await Promise.all(Array.from({ length: 20 }, (_, index) => publish(bases[index % 2] as string, topic, body)));
+    const ids = answers.flatMap(({ json }) => json.messagePublishResults.map(({ messageId }) => messageId));
+    t.equal(new Set(ids.filter((id) => /^\d+:\d+:/.test(id ?? ''))).size, 60, topic);
+  }
+});
+
+t.test('HTTP: the share that a broker of release 0.6.0 sends → stored, with the results that it expects', async (t) => {
+  const cluster = new TestCluster();
+  const { base, broker } = await frontEndUnderTest(t, { cluster });
+  const clock = new RealClock();
+  const forwarder = new Forwarder(broker, clock);
+  const peers = new Peers({ broker, clock, logger: silentLogger }, forwarder);
+  t.teardown(() => peers.close().then(() => forwarder.close()));
+  const share = { topic: 'persistent://public/default/t', caller: { role: undefined, address: '/127.0.0.1:1' } };
+  const attachments = [Buffer.from('{"messages":[{"payload":"x"},{"payload":"y","eventTime":"soon"}]}')];
+  const answer = await peers.call(broker.brokerId, 'publishRest', share, { attachments });
+  t.match(answer, {
+    messagePublishResults: [{ messageId: /^\d+:0:-1$/, errorCode: 0 }, { errorCode: 2 }],
+    schemaVersion: -1,
+    terminatedIndexes: { length: 0 },
+  });
+  t.match((await rest(base, 'GET', '/admin/v2/persistent/public/default/t/stats')).json, { msgInCounter: 1 });
 });
 
 t.test('HTTP: numbers in place of strings keep their spelling; other types → an error that names the member', async (t) => {

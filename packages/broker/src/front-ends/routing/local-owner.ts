@@ -1,7 +1,9 @@
+import { once } from 'node:events';
 import type { Clock, Logger } from '@daybook/runtime';
+import { OneAtATime } from '@daybook/runtime/internal';
 import type { BrokerApi } from '../../common/contract/broker.js';
 import { isChangingHands, topicErrors } from '../../common/contract/errors.js';
-import type { SubscribeOptions } from '../../common/contract/topic.js';
+import type { SubscribeOptions, Topic } from '../../common/contract/topic.js';
 import { LocalConsumer, type PresentedOrigin } from './local-consumer.js';
 import { LocalProducer } from './local-producer.js';
 import { TopicOrigin } from './topic-origin.js';
@@ -12,6 +14,9 @@ export interface RoutingParts {
   readonly clock: Clock;
   readonly logger: Logger;
 }
+
+/** The producers of each topic that share names. */
+const nameQueues = new WeakMap<Topic, OneAtATime>();
 
 /** Attaches to the topics of this broker. */
 export class LocalOwner implements TopicOwner {
@@ -27,8 +32,8 @@ export class LocalOwner implements TopicOwner {
     listener: ProducerListener<Tag>,
   ): Promise<void> {
     const topic = await this.#parts.broker.topics.load(name, { create }, request.caller);
-    if (signal.aborted) return;
-    const joining = new LocalProducer(this.#parts, topic, request, listener).join(signal);
+    const join = async (): Promise<void> => (signal.aborted ? undefined : new LocalProducer(this.#parts, topic, request, listener).join(signal));
+    const joining = request.sharesName ? joinWhenNameIsFree(topic, request.producerName ?? '', signal, join) : join();
     if (request.accessMode !== 'WaitForExclusive') return joining;
     joining.catch((error: Error) => {
       const reason = error.message;
@@ -50,4 +55,13 @@ export class LocalOwner implements TopicOwner {
     }
     if (!signal.aborted) await new LocalConsumer(this.#parts.broker, topic, options, listener, origin).join(options);
   }
+}
+
+/** The name stays taken until `left` aborts, or `join` fails. */
+function joinWhenNameIsFree(topic: Topic, name: string, left: AbortSignal, join: () => Promise<void>): Promise<void> {
+  const queue = nameQueues.get(topic) ?? new OneAtATime();
+  nameQueues.set(topic, queue);
+  const joined = queue.run(name, join);
+  void queue.run(name, () => joined.then(() => (left.aborted ? undefined : once(left, 'abort'))).catch(() => {}));
+  return joined;
 }

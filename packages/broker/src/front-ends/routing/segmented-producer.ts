@@ -9,7 +9,7 @@ import { activeSegments, isConverting } from '../../common/rules/segment-layout.
 import { LocalProducer } from './local-producer.js';
 import type { RoutingParameters } from './partition-router.js';
 import { type Partition, type ProducerClient, RoutedProducer } from './routed-producer.js';
-import type { Opening, RoutesOptions, Spread } from './routes.js';
+import type { Opening, RoutesOptions } from './routes.js';
 import { SegmentRouter, sequenceBlockSize } from './segment-router.js';
 import { type Ending, type ProducerRequest, topicDeleted } from './topic-owner.js';
 
@@ -254,8 +254,6 @@ export class SegmentedProducer<Tag> implements Partition<Tag> {
 
   async #attach(segmentId: number, how: Opening, { isLock }: { isLock: boolean }): Promise<void> {
     const topic = partitionOf(this.#options.topic, segmentId);
-    const topics = { isOpen: false, list: async () => [topic], watch: () => ({ stop: () => {} }) };
-    const spread = { ...(this.#options.spread as Spread), topics };
     const request = {
       ...this.#request,
       initialSequenceId: undefined,
@@ -264,7 +262,7 @@ export class SegmentedProducer<Tag> implements Partition<Tag> {
     };
     const member: Member<Tag> = {
       producer: new RoutedProducer(
-        { ...this.#options, topic, spread },
+        { ...this.#options, topic, spread: undefined },
         request,
         this.#clientFor(() => member),
       ),

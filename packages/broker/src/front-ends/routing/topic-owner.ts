@@ -54,6 +54,8 @@ export const ownerLost: Ending = { kind: 'moved', reason: ownerLostReason };
 export interface ProducerRequest extends Omit<ProducerOptions, 'giveUp' | 'queued'> {
   /** Counts from the moment at which the topic takes an entry. 0: none. */
   readonly sendTimeoutMs: number;
+  /** It waits for earlier producers that have its name and this option, instead of being refused. */
+  readonly sharesName?: boolean;
 }
 
 /** A `TopicProducer` that may be on another broker. There, `isDuplicate` is also true for possible duplicates. */

@@ -12,7 +12,6 @@ import type { SubscribeOptions } from '../../common/contract/topic.js';
 import { ownProducerName } from '../../common/contract/users.js';
 import type { PresenceRooms } from '../presence/presence-rooms.js';
 import { ClientOrigins } from '../routing/client-origins.js';
-import { PeerOwner } from '../routing/peers/peer-owner.js';
 import type { Peers } from '../routing/peers/peers.js';
 import type { Opening } from '../routing/routes.js';
 import { topicSetOf } from '../routing/topic-sets.js';
@@ -89,7 +88,7 @@ export class SessionOpener {
 
   constructor(parts: SessionOpenerParts) {
     this.#parts = parts;
-    this.#ownerAt = peerOwners(parts.peers, undefined);
+    this.#ownerAt = parts.peers.ownersFor(undefined);
     this.#abandoned = new AbandonedHandshakes(parts.clock);
   }
 
@@ -171,7 +170,7 @@ export class SessionOpener {
     for (const name of Array.isArray(asked.several) ? asked.several : []) if (name.isScalable) await layoutForClient(broker, name, caller);
     const topics = isPlain ? undefined : await topicSetOf(broker, { ...asked, deadLetterTopic });
     const isRouted = topics !== undefined || pending.forward === undefined;
-    const ownerAt = isRouted ? (turn === undefined ? this.#ownerAt : peerOwners(this.#parts.peers, turn)) : undefined;
+    const ownerAt = isRouted ? (turn === undefined ? this.#ownerAt : this.#parts.peers.ownersFor(turn)) : undefined;
     const parts = { broker, clock, random, logger, limits, session, topic: asked.topic, ownerAt, spread: topics && { topics, isScalable } };
     const opening = { create: true, patienceMs: limits.handshakeMs, likelyOwner, isOver: () => pending.hasLeft() };
     // A plain topic may need forwarding before the upgrade. It has no use for the positions of many partitions anyway.
@@ -292,10 +291,6 @@ function withInbox(handler: ProducerSocket | ConsumerSocket, parts: SessionParts
     query: asked.query,
     consumer: handler as ConsumerSocket,
   });
-}
-
-function peerOwners(peers: Peers, turn: Turn | undefined): SessionParts['ownerAt'] {
-  return async (brokerId) => new PeerOwner(await peers.connectionTo(brokerId), turn);
 }
 
 function usesOf(asked: SessionRequest): ConnectionUse[] {

@@ -38,7 +38,7 @@ export interface PeerMessages {
   // To the service channel.
   openProducer(body: OpenChannel & { request: Omit<ProducerRequest, 'initialSequenceId'> }): void;
   openConsumer(body: OpenChannel & { options: SubscribeOptions }): void;
-  /** With one partition's share of a REST request body. The result is the response body. */
+  /** Only release 0.6.0 sends it, with one partition's share of a REST request body. The result is the response body. */
   publishRest(body: { topic: string; caller: Caller }): unknown;
   admin(request: CallRequest): unknown;
   presence(update: PresenceUpdate): PresenceReceipt;

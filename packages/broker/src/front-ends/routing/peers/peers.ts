@@ -1,9 +1,12 @@
 import type { TopicName } from '@daybook/proto';
+import type { Turn } from '../../shared/earlier-sessions.js';
 import { Refused } from '../../shared/error-mapping.js';
 import type { Forwarder } from '../../shared/forward.js';
 import type { RoutingParts } from '../local-owner.js';
+import type { TopicOwner } from '../topic-owner.js';
 import { type CallOptions, PeerConnection } from './peer-connection.js';
 import { type Body, type Handlers, type MessageName, peerPath, type Result, serviceChannel } from './peer-messages.js';
+import { PeerOwner } from './peer-owner.js';
 import { SharedDeliveriesIn } from './shared-deliveries.js';
 
 const callTimeoutMs = 60_000;
@@ -28,6 +31,11 @@ export class Peers {
     const connecting = this.#connect(brokerId).finally(() => this.#connecting.delete(brokerId));
     this.#connecting.set(brokerId, connecting);
     return connecting;
+  }
+
+  /** Reaches the owners of a client's topics. With `turn`, they end that client's earlier sessions. */
+  ownersFor(turn: Turn | undefined): (brokerId: string) => Promise<TopicOwner> {
+    return async (brokerId) => new PeerOwner(await this.connectionTo(brokerId), turn);
   }
 
   /** The broker that serves this topic to a client of this one. It has ended those channels if it no longer does, or is about to. */

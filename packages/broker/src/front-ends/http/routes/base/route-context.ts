@@ -8,7 +8,6 @@ import { isChangingHands, topicErrors } from '../../../../common/contract/errors
 import type { Topic } from '../../../../common/contract/topic.js';
 import { partitionRefs } from '../../../../common/contract/topic-groups.js';
 import type { PresenceRooms } from '../../../presence/presence-rooms.js';
-import type { Peers } from '../../../routing/peers/peers.js';
 import type { ClientConnections } from '../../../shared/client-connections.js';
 import { Refused } from '../../../shared/error-mapping.js';
 import type { EventService } from '../../../shared/event-request.js';
@@ -26,7 +25,6 @@ export interface RouteContext {
   clock: Clock;
   clients: ClientConnections;
   forwarder: Forwarder;
-  peers: Peers;
   publisher: MessagePublisher;
   presence: PresenceRooms;
   events: EventService;
