@@ -182,12 +182,12 @@ export interface AdminCalls {
     "namespaces/{tenant}": { query: never; body: undefined; answer: string[] };
     /** Returns all policies of a namespace */
     "namespaces/{tenant}/{namespace}": { query: never; body: undefined; answer: { bundles?: { numBundles?: number | null } | null; replication_clusters?: string[] | null; properties?: Record<string, string> | null } | null };
+    /** Lists a namespace's clusters */
+    "namespaces/{tenant}/{namespace}/replication": { query: never; body: undefined; answer: string[] };
     /** Lists the full names of a namespace's topics */
     "namespaces/{tenant}/{namespace}/topics": { query: "mode"; body: undefined; answer: string[] };
     /** Returns a namespace's bundles */
     "namespaces/{tenant}/{namespace}/bundles": { query: never; body: undefined; answer: Record<string, unknown> };
-    /** Lists a namespace's clusters */
-    "namespaces/{tenant}/{namespace}/replication": { query: never; body: undefined; answer: string[] };
     /** Returns a namespace's properties */
     "namespaces/{tenant}/{namespace}/properties": { query: never; body: undefined; answer: Record<string, string> };
     /** Returns a namespace property */
@@ -218,10 +218,10 @@ export interface AdminCalls {
     "persistent/{tenant}/{namespace}/{topic}/{policy}": { query: "applied" | "isGlobal"; body: undefined; answer: unknown | undefined };
     /** Explains why a subscription receives no messages */
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/explain": { query: never; body: undefined; answer: { topic: string; broker?: string; subscription?: string; backlog?: number; reasons: Reason[] } };
-    /** Explains why publishing, delivery or replication on a topic is stalled */
-    "persistent/{tenant}/{namespace}/{topic}/explain": { query: never; body: undefined; answer: Record<string, unknown> };
     /** Explains why a message is still kept */
     "persistent/{tenant}/{namespace}/{topic}/message/{message}/explain": { query: never; body: undefined; answer: Record<string, unknown> };
+    /** Explains why publishing, delivery or replication on a topic is stalled */
+    "persistent/{tenant}/{namespace}/{topic}/explain": { query: never; body: undefined; answer: Record<string, unknown> };
     /** Explains whether a ledger is readable and writable */
     "ledgers/{ledger}/explain": { query: never; body: undefined; answer: Record<string, unknown> };
     /** Lists a topic's subscriptions */
@@ -308,10 +308,6 @@ export interface AdminCalls {
     "brokers": { query: never; body: undefined; answer: string[] };
     /** Checks health with a test message */
     "brokers/health": { query: "topicVersion" | "brokerId"; body: undefined; answer: string };
-    /** Checks readiness to serve */
-    "brokers/ready": { query: never; body: undefined; answer: string };
-    /** Returns the broker's version */
-    "brokers/version": { query: never; body: undefined; answer: string };
     /** Returns the leader broker */
     "brokers/leaderBroker": { query: never; body: undefined; answer: Record<string, unknown> };
     /** Triggers a backlog quota check */
@@ -328,6 +324,10 @@ export interface AdminCalls {
     "brokers/{cluster}": { query: never; body: undefined; answer: string[] };
     /** Lists the bundles that a broker owns */
     "brokers/{cluster}/{broker}/ownedNamespaces": { query: never; body: undefined; answer: Record<string, unknown> };
+    /** Checks readiness to serve */
+    "brokers/ready": { query: never; body: undefined; answer: string };
+    /** Returns the broker's version */
+    "brokers/version": { query: never; body: undefined; answer: string };
     /** Returns whether automatic deletion is on hold after a reconciliation */
     "brokers/deletionHold": { query: never; body: undefined; answer: Record<string, unknown> };
     /** Returns each bookie's data, and the progress of decommissions, repair and rebalance */
@@ -480,10 +480,10 @@ export interface AdminCalls {
     "tenants/{tenant}": { query: never; body: { adminRoles?: string[] | null; allowedClusters?: string[] | null } | null | undefined; answer: undefined };
     /** Sets a namespace's replication clusters, which must include this one */
     "namespaces/{tenant}/{namespace}/replication": { query: never; body: string[]; answer: undefined };
-    /** Sets a topic's replication clusters, which must include this one */
-    "persistent/{tenant}/{namespace}/{topic}/replication": { query: "isGlobal" | "updateLocalTopicOnly"; body: string[]; answer: undefined };
     /** Sets a namespace's allowed clusters */
     "namespaces/{tenant}/{namespace}/allowedClusters": { query: never; body: string[]; answer: undefined };
+    /** Sets a topic's replication clusters, which must include this one */
+    "persistent/{tenant}/{namespace}/{topic}/replication": { query: "isGlobal" | "updateLocalTopicOnly"; body: string[]; answer: undefined };
     /** Sets a namespace's anti-affinity group, whose members should not share a broker */
     "namespaces/{tenant}/{namespace}/antiAffinity": { query: never; body: unknown; answer: undefined };
     /** Clears the backlog of the matching subscriptions */
@@ -526,6 +526,8 @@ export interface AdminCalls {
     "persistent/{tenant}/{namespace}/{topic}/{policy}": { query: "messageTTL" | "isGlobal" | "updateLocalTopicOnly"; body: unknown; answer: undefined };
     /** Clears a subscription's backlog */
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/skip_all": { query: never; body: undefined; answer: undefined };
+    /** Skips the message or entry with that id, or a number of entries; with exact=true a number of messages, also inside a batch */
+    "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/skip/{what}": { query: "exact"; body: undefined; answer: undefined };
     /** Resets a subscription to a publish time */
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/resetcursor/{time}": { query: never; body: undefined; answer: undefined };
     /** Resets a subscription to a message, or to just after it */
@@ -538,8 +540,6 @@ export interface AdminCalls {
     "persistent/{tenant}/{namespace}/{topic}/all_subscription/expireMessages/{seconds}": { query: never; body: undefined; answer: undefined };
     /** Delivers the messages from a publish time (ms since 1970) or from a message id on again, and skips none */
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/replay": { query: "timestamp" | "messageId"; body: undefined; answer: Record<string, unknown> | undefined };
-    /** Skips the message or entry with that id, or a number of entries; with exact=true a number of messages, also inside a batch */
-    "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/skip/{what}": { query: "exact"; body: undefined; answer: undefined };
     /** Counts a subscription's backlog, optionally from a given message */
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/analyzeBacklog": { query: never; body: string | null | { ledgerId?: unknown; entryId?: unknown; partitionIndex?: unknown; batchIndex?: unknown; excluded?: unknown; properties?: Record<string, string | number | boolean> | null } | undefined; answer: Record<string, unknown> };
     /** Starts or stops replicating a subscription to the other clusters */
