@@ -48,6 +48,6 @@ export function badArgument(text: string): ClientError {
   return new ClientError('BAD_ARGUMENT', text);
 }
 
-export function noMoreMessages(handle: string): ClientError {
-  return new ClientError('CLOSED', `the ${handle} is closed, so no message will come: loop over messages() to end without an error`);
+export function noMoreMessages(): ClientError {
+  return new ClientError('CLOSED', 'the handle is closed, so no message will come');
 }

@@ -180,7 +180,7 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
     const begun = new Date();
     const message = await this.#take(options, this.#claimOf(false));
     if (message !== undefined) tracing?.received(message, begun, this.subscription);
-    else if (options.timeoutMs === undefined) throw noMoreMessages('consumer');
+    else if (options.timeoutMs === undefined) throw noMoreMessages();
     return message as ConsumerMessage<T> | undefined;
   }
 

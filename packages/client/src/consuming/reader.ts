@@ -126,7 +126,7 @@ export class Reader<T = unknown> extends Handle<ReceiverEvents> implements Async
     const begun = new Date();
     const message = await this.#take(options);
     if (message !== undefined) tracing?.received(message, begun);
-    else if (options.timeoutMs === undefined) throw noMoreMessages('reader');
+    else if (options.timeoutMs === undefined) throw noMoreMessages();
     return message as Message<T> | undefined;
   }
 

@@ -121,7 +121,7 @@ export class UserInbox<T = unknown> extends Handle<InboxEvents> implements Async
     if (!this.#isReading) void this.#read();
     const message = await taken;
     if (message !== undefined) this.#changed();
-    else if (options.timeoutMs === undefined) throw noMoreMessages('inbox');
+    else if (options.timeoutMs === undefined) throw noMoreMessages();
     return message as Message<T> | undefined;
   }
 
