@@ -16,7 +16,7 @@ const rooms: Readonly<Record<string, string>> = {
   'cli/src/tools': 'autoscaler|shell|backup apply|migrate',
   'broker/src': 'storage common cluster features topics admin front-ends',
   'broker/src/common': 'memory contract rules filters config codecs schemas workers payloads sockets',
-  'broker/src/cluster': 'policies auth audit schemas ownership quotas calls',
+  'broker/src/cluster': 'policies audit auth schemas ownership quotas calls',
   'broker/src/features': 'subscriptions compaction transactions dead-letters replication',
   'broker/src/features/subscriptions': 'base dispatchers books reading dispatch readers',
   'broker/src/topics': 'base partitions|upkeep|parts publish topic registry metrics',

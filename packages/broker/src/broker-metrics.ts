@@ -1,18 +1,15 @@
 import type { Clock, Logger, Metrics } from '@daybook/runtime';
-import type { ClusterBackups } from './admin/backup/cluster-backups.js';
+import type { BrokerApi } from './admin/broker-api.js';
 import { addQuotaMetrics } from './cluster/quotas/quota-metrics.js';
-import type { TenantQuotas } from './cluster/quotas/tenant-quotas.js';
 import type { BrokerConfig } from './common/config/config.js';
-import type { BrokerApi } from './common/contract/broker.js';
 import type { Tier } from './storage/offload/tier.js';
 import { addLabelledMetrics } from './topics/metrics/labelled-metrics.js';
 import { addOffloadMetrics } from './topics/metrics/offload-metrics.js';
 import { addTopicMetrics } from './topics/metrics/topic-metrics.js';
-import type { ServedTopics } from './topics/registry/topics.js';
 
 export function addBrokerMetrics(
   metrics: Metrics,
-  broker: Pick<BrokerApi, 'cutOff' | 'memory'> & { topics: ServedTopics; quotas: TenantQuotas; backups: ClusterBackups },
+  broker: BrokerApi,
   { clock, logger, config, tier }: { clock: Clock; logger: Logger; config: BrokerConfig; tier: Tier | undefined },
 ): void {
   addTopicMetrics(metrics, broker.topics, clock);

@@ -4,6 +4,7 @@ import { Metrics } from '@daybook/runtime';
 import t from 'tap';
 import { ClusterWorld, topicName } from './cluster/ownership/testing/cluster-world.js';
 import { names } from './features/subscriptions/testing/topic-world.js';
+import { createSubscriptionIn } from './testing/create-subscription.js';
 
 const orders = topicName('orders');
 
@@ -144,7 +145,7 @@ t.test('broker: delete without sessions → the next client makes it anew at onc
     t.equal(p.positions[0]!.entryId, 0);
     ledgers.add(p.positions[0]!.ledgerId);
     p.producer.close();
-    await world.complete(broker.topics.createSubscription(orders, 's', 'earliest').then(() => broker.topics.delete(orders, { force: false })));
+    await world.complete(createSubscriptionIn(broker.topics, orders, 's', 'earliest').then(() => broker.topics.delete(orders, { force: false })));
     t.equal(await world.complete(broker.topics.exists(orders)), false);
   }
   t.equal(ledgers.size, 5);
@@ -175,9 +176,9 @@ t.test('broker: many create and delete one thing at once → as if one after the
         exists: () => topics.exists(orders),
       },
       TOPIC_SUBSCRIPTION: {
-        create: () => topics.createSubscription(other, 's', 'latest'),
+        create: () => createSubscriptionIn(topics, other, 's', 'latest'),
         delete: async () => (await topics.load(other, { create: false })).deleteSubscription('s', false),
-        use: async () => (await topics.load(other, { create: false })).skip('s', 1),
+        use: async () => (await topics.load(other, { create: false })).storage.skip('s', 1),
         exists: async () => (await topics.load(other, { create: false })).subscriptionNames.includes('s'),
       },
     };

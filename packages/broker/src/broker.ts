@@ -21,16 +21,19 @@ import type { CertificateFiles } from '@daybook/runtime/real';
 import { ClusterBackups } from './admin/backup/cluster-backups.js';
 import { ClusterBookies } from './admin/bookies/bookie-operations.js';
 import { storageState } from './admin/bookies/storage-state.js';
+import type { BrokerApi } from './admin/broker-api.js';
 import { BrokerDiagnosis } from './admin/diagnosis/broker-diagnosis.js';
 import { ClusterAdmin } from './admin/operations/cluster-admin.js';
 import { ClusterErasure } from './admin/operations/erasure.js';
 import { type ReplicationParts, ReplicationService } from './admin/replication/replication-service.js';
 import { ClusterScalableTopics } from './admin/scalable/cluster-scalable-topics.js';
-import { siblingQuestions } from './admin/scalable/siblings.js';
+import { olderValuesAmong } from './admin/scalable/older-values.js';
+import { SiblingKeys } from './admin/scalable/sibling-keys.js';
 import { addBrokerMetrics } from './broker-metrics.js';
 import { AuditLog } from './cluster/audit/audit-log.js';
 import { BrokerGate } from './cluster/auth/gate.js';
 import { RevocationCopies } from './cluster/auth/revocation-copies.js';
+import type { ClusterCalls } from './cluster/calls/cluster-calls.js';
 import { watchClockSkew } from './cluster/ownership/clock-skew.js';
 import { ClusterFeatures } from './cluster/ownership/cluster-features.js';
 import { Isolation } from './cluster/ownership/isolation.js';
@@ -53,17 +56,7 @@ import { TenantQuotas } from './cluster/quotas/tenant-quotas.js';
 import { StoredSchemas } from './cluster/schemas/stored-schemas.js';
 import type { BrokerConfig } from './common/config/config.js';
 import { Accounts } from './common/contract/accounts.js';
-import type {
-  BinaryAddresses,
-  BookieRackRecord,
-  BrokerApi,
-  BrokerProbes,
-  Owner,
-  PeerServices,
-  StorageState,
-  ToBrokers,
-} from './common/contract/broker.js';
-import type { Cluster } from './common/contract/calls.js';
+import type { BinaryAddresses, BookieRackRecord, BrokerProbes, Owner, PeerServices, StorageState, ToBrokers } from './common/contract/broker.js';
 import { MessageMemory } from './common/memory/message-memory.js';
 import { holdIn } from './common/rules/deletion-hold.js';
 import { connectCluster } from './connect-cluster.js';
@@ -86,7 +79,8 @@ import { StoredPartitions } from './topics/partitions/partitioned-topics.js';
 import { producerNames } from './topics/publish/producer-names.js';
 import { HealthCheck } from './topics/registry/health-check.js';
 import { IdleTopics } from './topics/registry/idle-topics.js';
-import { type ServedTopic, ServedTopics } from './topics/registry/topics.js';
+import { ServedTopics } from './topics/registry/topics.js';
+import type { Topic } from './topics/topic/topic.js';
 
 export interface BrokerParts extends Pick<ReplicationParts, 'remoteLink'> {
   config: BrokerConfig;
@@ -117,7 +111,6 @@ export interface BrokerParts extends Pick<ReplicationParts, 'remoteLink'> {
 
 /** A broker without its front ends: hand it to `startFrontEnd`. */
 export interface Broker extends BrokerApi {
-  readonly topics: ServedTopics;
   /**
    * It is about to be closed: not ready any more, so that new clients are sent elsewhere, while it goes on serving. Resolves when the other brokers may know: from then
    * on its front end may be closed, and they still leave it its topics.
@@ -152,7 +145,7 @@ class RunningBroker implements Broker {
   readonly version: string;
   readonly features: ClusterFeatures & Features;
   readonly settings: StoredSettings;
-  readonly cluster: Cluster;
+  readonly cluster: ClusterCalls;
   readonly admin: ClusterAdmin;
   readonly topics: ServedTopics;
   readonly partitionedTopics: StoredPartitions;
@@ -187,7 +180,7 @@ class RunningBroker implements Broker {
   #isEnding = false;
   #election: LeaderElection | undefined;
   #housekeeping: Housekeeping | undefined;
-  #inactiveTopics: InactiveTopics<ServedTopic> | undefined;
+  #inactiveTopics: InactiveTopics<Topic> | undefined;
   #peers: PeerServices | undefined;
   #closing: Promise<void> | undefined;
 
@@ -226,9 +219,10 @@ class RunningBroker implements Broker {
     const ledgerOptions = parts.hasOneBookie ? () => limits.ledgers : ledgerOptionsBy(limits.ledgers);
     this.partitionedTopics = new StoredPartitions({
       ...{ store, clock, random, forget, ledgers: this.#managedLedgers, ledgerOptions, policies, tombstones, logger },
-      admit: (...creation) => this.topics.admit(...creation),
+      admit: (...creation) => this.topics.creation.admit(...creation),
       accountOf: (tenant) => this.quotas.account(tenant),
-      ...siblingQuestions(this, clock, limits.deduplication.idempotencyWindowMs),
+      siblingKeys: new SiblingKeys(this, { clock, windowMs: limits.deduplication.idempotencyWindowMs }),
+      olderValuesAmong: (partition, keys, everywhere) => olderValuesAmong(this, partition, keys, everywhere),
       saw: (name, topic) => this.admin.notice(name, topic),
     });
     this.replication = new ReplicationService(this.#parts, this, { ownership: this.#ownership, ledgers: this.#managedLedgers }, this.#stop.signal);
@@ -287,7 +281,7 @@ class RunningBroker implements Broker {
       ],
       policiesOf: (name: TopicName) => readOwnPolicies(this.#managedLedgers, this.partitionedTopics, name),
       finishDeletionsIn: async (namespaceName: string, view: MetadataStore) => {
-        await this.topics.finishDeletionsIn(namespaceName, view);
+        await this.topics.deletions.finishIn(namespaceName, view);
         await this.schemas.forgetAllIn(namespaceName, view);
       },
     };

@@ -1,16 +1,12 @@
-import type { AdminParts } from './admin/operations/admin-parts.js';
+import type { AdminServiceParts } from './admin/operations/admin-service.js';
 import { AdminService } from './admin/operations/admin-service.js';
 import { ClusterCalls } from './cluster/calls/cluster-calls.js';
 import type { PeerServices } from './common/contract/broker.js';
-import type { Cluster } from './common/contract/calls.js';
 import { topicErrors } from './common/contract/errors.js';
 import type { ClusterTransactions } from './features/transactions/cluster-transactions.js';
 
 /** Joins the calls between brokers to their transport and to the services of this broker. */
-export function connectCluster(
-  parts: AdminParts & { readonly broker: { readonly transactions: Pick<ClusterTransactions, 'serve'> } },
-  peers: () => PeerServices | undefined,
-): Cluster {
+export function connectCluster(parts: AdminServiceParts & { readonly broker: { readonly transactions: ClusterTransactions } }, peers: () => PeerServices | undefined): ClusterCalls {
   const { broker } = parts;
   const admin = new AdminService(parts);
   return new ClusterCalls({

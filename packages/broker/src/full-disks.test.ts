@@ -2,6 +2,7 @@ import { createLedgerRecords } from '@daybook/metadata';
 import t from 'tap';
 import { ClusterWorld, topicName } from './cluster/ownership/testing/cluster-world.js';
 import { names } from './features/subscriptions/testing/topic-world.js';
+import { createSubscriptionIn } from './testing/create-subscription.js';
 
 const consumed = topicName('consumed');
 const unread = topicName('unread');
@@ -19,7 +20,7 @@ t.test(
     const world = new ClusterWorld();
     const first = await world.broker('a:8080');
     for (const name of [consumed, unread]) {
-      await world.complete(first.broker.topics.createSubscription(name, 's', 'earliest'));
+      await world.complete(createSubscriptionIn(first.broker.topics, name, 's', 'earliest'));
       const topic = await world.complete(first.broker.topics.load(name, { create: false }));
       await world.publish(await world.producer(topic), ...names('m', 5));
       if (name === unread) continue;

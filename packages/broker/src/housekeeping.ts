@@ -56,7 +56,7 @@ export class Housekeeping {
     this.#parts = parts;
     const healthChecks = new HealthCheckCleanup(parts);
     const chores: Chore[] = [
-      { name: 'deletions of topics', isLeaders: false, everyRounds: 1, dueRound: 0, run: () => topics.finishDeletions() },
+      { name: 'deletions of topics', isLeaders: false, everyRounds: 1, dueRound: 0, run: () => topics.deletions.finishOwn() },
       { name: 'deletions of namespaces', isLeaders: true, deletes: true, everyRounds: 10, dueRound: 0, run: () => directory.finishDeletions() },
       { name: 'split bundles', isLeaders: false, everyRounds: 1, dueRound: 1, run: () => topics.unloadSplitBundles() },
       { name: 'compaction', isLeaders: false, deletes: true, everyRounds: 1, dueRound: 1, run: async () => topics.compactDue() },

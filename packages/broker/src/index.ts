@@ -1,15 +1,16 @@
+export type { BrokerApi } from './admin/broker-api.js';
 export { type Broker, openBroker } from './broker.js';
 export { checkBrokerConfig } from './check-config.js';
 export { policyRows } from './cluster/policies/policy-table.js';
 export { type BrokerConfig, brokerConfigSchema } from './common/config/config.js';
 export type { ErasureStatus } from './common/contract/bookie-operations.js';
-export type { BrokerApi } from './common/contract/broker.js';
 export type { RedriveStatus } from './common/contract/dead-letters.js';
 export { topicErrors } from './common/contract/errors.js';
-export type { CompactionStatus, ConsumerSession, Delivery, ProducerSession, Topic } from './common/contract/topic.js';
+export type { CompactionStatus, ConsumerSession, Delivery, ProducerSession } from './common/contract/topic.js';
 export { isLoopback } from './front-ends/shared/access.js';
 export { brokerConfigErrors } from './limits.js';
 export { type FrontEnd, type FrontEndOptions, startFrontEnd } from './start-front-end.js';
 export type { Cursor, ManagedLedger, ManagedLedgerOptions, ManagedLedgers, StoredEntry } from './storage/managed-ledger-api.js';
 export { createManagedLedgers } from './storage/managed-ledgers.js';
 export type { ManagedLedgersSettings } from './storage/settings.js';
+export type { Topic } from './topics/topic/topic.js';

@@ -4,6 +4,7 @@ import t from 'tap';
 import { ClusterWorld, type TestBroker, topicName } from './cluster/ownership/testing/cluster-world.js';
 import type { SubscribeOptions } from './common/contract/topic.js';
 import { names, testCaller } from './features/subscriptions/testing/topic-world.js';
+import { createSubscriptionIn } from './testing/create-subscription.js';
 import type { PersistentTopic } from './topics/topic/persistent-topic.js';
 
 const namespaceName = 'acme/orders';
@@ -43,7 +44,7 @@ class Scene {
   async prepare(): Promise<void> {
     await this.directory.createTenant('acme', { adminRoles: [], allowedClusters: ['standalone'] });
     await this.directory.createNamespace(namespaceName, {});
-    await this.topics.createSubscription(topic, 's', 'earliest');
+    await createSubscriptionIn(this.topics, topic, 's', 'earliest');
     await this.publish(...names('m', 8));
     await this.acknowledge('m0', 'm5');
   }
@@ -158,7 +159,7 @@ class Scene {
 /** Each is one thing that somebody asks a broker for, or that it does by itself, and takes several writes. */
 const operations: Record<string, (scene: Scene) => Promise<unknown>> = {
   'create a topic with properties': ({ topics }) => topics.create(topicName('acme/orders/other'), new Map([['owner', 'billing']])),
-  'create a subscription': ({ topics }) => topics.createSubscription(topic, 'more', 'earliest'),
+  'create a subscription': ({ topics }) => createSubscriptionIn(topics, topic, 'more', 'earliest'),
   'delete a subscription': async (scene) => (await scene.load()).deleteSubscription('s', true),
   'publish over several ledgers': (scene) => scene.publish(...names('n', 8)),
   'acknowledge and trim': async (scene) => {
@@ -191,7 +192,7 @@ const operations: Record<string, (scene: Scene) => Promise<unknown>> = {
   'make, add and delete partitions': async (scene) => {
     const { topics, partitionedTopics } = scene;
     await partitionedTopics.create(partitioned, 1, new Map(), testCaller);
-    await topics.createSubscription(partitionOf(partitioned, 0), 's', 'earliest');
+    await createSubscriptionIn(topics, partitionOf(partitioned, 0), 's', 'earliest');
     await partitionedTopics.grow(partitioned, 2, testCaller);
     await scene.deletePartitioned();
   },

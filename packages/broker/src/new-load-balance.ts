@@ -1,18 +1,16 @@
 import { type MetadataStore, paths } from '@daybook/metadata';
 import type { Clock, Logger } from '@daybook/runtime';
+import type { BrokerApi } from './admin/broker-api.js';
 import type { Isolation } from './cluster/ownership/isolation.js';
 import { LoadBalance, partsOfBundle } from './cluster/ownership/load-balance.js';
-import type { StoredDirectory } from './cluster/policies/directory.js';
 import { StoredRecords } from './cluster/policies/named-records.js';
 import type { BrokerConfig } from './common/config/config.js';
-import type { BrokerApi } from './common/contract/broker.js';
 import { bundleLoads } from './topics/metrics/topic-metrics.js';
-import type { ServedTopics } from './topics/registry/topics.js';
 
 /** Connects the load balancer to a broker's records and topics. */
 export function newLoadBalance(
   { store, clock, logger, config }: { store: MetadataStore; clock: Clock; logger: Logger; config: BrokerConfig },
-  broker: Pick<BrokerApi, 'brokerId' | 'liveBrokers'> & { topics: ServedTopics; directory: StoredDirectory },
+  broker: BrokerApi,
   isolation: Isolation,
 ): LoadBalance {
   const { brokerId, directory, topics } = broker;
@@ -26,6 +24,6 @@ export function newLoadBalance(
     liveBrokers: () => broker.liveBrokers(),
     ownLoads: () => bundleLoads(topics, clock.monoMs()),
     split: (bundle, hashes) => directory.splitAutomatically(...partsOfBundle(bundle), hashes),
-    unload: (bundle) => topics.unloadAll(...partsOfBundle(bundle)),
+    unload: (bundle) => topics.handover.unload(...partsOfBundle(bundle)),
   });
 }

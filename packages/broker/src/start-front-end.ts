@@ -2,7 +2,7 @@ import type { Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { Clock, Logger, Metrics, Random } from '@daybook/runtime';
 import { within } from '@daybook/runtime/internal';
-import type { BrokerApi } from './common/contract/broker.js';
+import type { BrokerApi } from './admin/broker-api.js';
 import type { BinaryOptions } from './front-ends/binary/binary-front-end.js';
 import { BinaryFrontEnd } from './front-ends/binary/binary-front-end.js';
 import { relayPath } from './front-ends/binary/relay.js';

@@ -179,7 +179,7 @@ class AdminLife {
         if (countsWrites && writesCount === metadata.writesCount) return held;
         writesCount = metadata.writesCount;
         if (--stepsLeft !== 0) return held;
-        if (fault === 'unload') return void broker.topics.unloadAll(name.namespaceName, undefined, testCaller).catch(() => {});
+        if (fault === 'unload') return void broker.topics.handover.unload(name.namespaceName, undefined, testCaller).catch(() => {});
         if (fault === 'kill') return void victim.crash();
         held = hold();
         clock.pause();

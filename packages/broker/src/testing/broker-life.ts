@@ -3,8 +3,10 @@ import { below, DaybookError } from '@daybook/runtime';
 import { type EventQueue, SimClock, type SimRandom } from '@daybook/runtime/sim';
 import type { Broker } from '../broker.js';
 import { ClusterWorld, type TestBroker } from '../cluster/ownership/testing/cluster-world.js';
-import type { SubscriptionType, Topic } from '../common/contract/topic.js';
+import type { SubscriptionType } from '../common/contract/topic.js';
 import { testCaller } from '../features/subscriptions/testing/topic-world.js';
+import type { Topic } from '../topics/topic/topic.js';
+import { persistent } from '../topics/topic/topic.js';
 import { attach, consume, pick, produce, type Surroundings } from './life-clients.js';
 import { SubscriptionModel, type Tenure, TopicModel } from './life-model.js';
 import { runLifecycle } from './lifecycle.js';
@@ -336,7 +338,7 @@ class Life implements Surroundings {
     const to = this.random.chance(0.5) ? 'earliest' : 'latest';
     this.note('nemesis', `moves ${model.name} of ${model.topic.name} to ${to}`);
     model.movingBegan();
-    const open = (topic: Topic) => topic.seek(model.name, to, testCaller);
+    const open = (topic: Topic) => persistent(topic, 'A test').seek(model.name, to, testCaller);
     // Otherwise it may still happen.
     if ((await attach(this, parseTopicName(model.topic.name), { open })) !== undefined) model.moved();
   }

@@ -9,11 +9,11 @@ import type {
   MessageIds,
   ProducerSession,
   SubscribeOptions,
-  Topic,
   TopicConsumer,
   TopicProducer,
 } from '../common/contract/topic.js';
 import { testCaller, testSubscription, textOf } from '../features/subscriptions/testing/topic-world.js';
+import type { Topic } from '../topics/topic/topic.js';
 import type { Holder, Place, Sent, SubscriptionModel, Tenure, TopicModel } from './life-model.js';
 
 /** `settling`: nothing goes wrong any more, and everything has to come to an end. */

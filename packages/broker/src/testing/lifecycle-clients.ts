@@ -1,7 +1,9 @@
 import { batchIn, encodeSharedBatch, entryId, MessageEncoder } from '@daybook/proto';
 import type { SimClock, SimRandom } from '@daybook/runtime/sim';
-import type { MessageIds, SubscribeOptions, Topic, TopicConsumer } from '../common/contract/topic.js';
+import type { MessageIds, SubscribeOptions, TopicConsumer } from '../common/contract/topic.js';
 import { TestConsumer, TestProducer, testCaller, testSubscription } from '../features/subscriptions/testing/topic-world.js';
+import type { Topic } from '../topics/topic/topic.js';
+import { persistent } from '../topics/topic/topic.js';
 import { messagesOf } from './life-clients.js';
 
 /** Longer than any drawn rate or delay makes a client wait: after this much silence it has everything, or has stalled. */
@@ -70,7 +72,7 @@ export async function storedTexts(topic: Topic): Promise<string[]> {
   const texts: string[] = [];
   for (const { ledgerId, entries } of topic.internalStats().log.ledgers) {
     for (let entry = 0; entry < entries; entry++) {
-      const message = (await topic.read({ ledgerId, entryId: entryId(entry) }))?.message;
+      const message = (await persistent(topic, 'A test').read({ ledgerId, entryId: entryId(entry) }))?.message;
       if (message !== undefined) texts.push(...(batchIn(message) ?? [message]).map(({ payload }) => payload.toString()));
     }
   }

@@ -7,8 +7,9 @@ import type { SimClock, SimRandom } from '@daybook/runtime/sim';
 import type { Broker } from '../broker.js';
 import type { ClusterWorld, TestBroker } from '../cluster/ownership/testing/cluster-world.js';
 import { changeRecord } from '../cluster/policies/records.js';
-import type { Topic } from '../common/contract/topic.js';
 import { testCaller } from '../features/subscriptions/testing/topic-world.js';
+import type { Topic } from '../topics/topic/topic.js';
+import { persistent } from '../topics/topic/topic.js';
 import { pick } from './life-clients.js';
 import type { Drained } from './lifecycle-clients.js';
 import { publishAll, receiver, storedTexts } from './lifecycle-clients.js';
@@ -167,7 +168,7 @@ class Lifecycle {
     } else {
       for (const { name } of topic.logs) {
         await this.#using(name, async (loaded) => {
-          for (const [field, value] of Object.entries(drawn)) await loaded.setPolicy(field, value, testCaller);
+          for (const [field, value] of Object.entries(drawn)) await loaded.setPolicy(field, value);
         });
       }
     }
@@ -257,7 +258,7 @@ class Lifecycle {
     return this.#using(log.name, async (topic) => {
       await this.#subscribe(topic);
       const isSkip = this.#random.chance(0.5);
-      await (isSkip ? topic.skip(subscription, 'all', testCaller) : topic.seek(subscription, 'earliest', testCaller));
+      await (isSkip ? topic.storage.skip(subscription, 'all', testCaller) : persistent(topic, 'A test').seek(subscription, 'earliest', testCaller));
       this.#age();
       for (const message of log.messages)
         Object.assign(message, { isOwed: !isSkip && (message.isOwed || message.isRetained), isAcknowledged: isSkip });
@@ -283,7 +284,7 @@ class Lifecycle {
       const { brokerId, directory } = this.#broker;
       const bundle = this.#broker.bundleOf(name);
       await directory.bundlePlaces.set(`${namespaceName}/${bundle}`, { brokerId });
-      for (const { broker } of this.#brokers) await broker.topics.unloadAll(namespaceName, bundle);
+      for (const { broker } of this.#brokers) await broker.topics.handover.unload(namespaceName, bundle);
       check((await this.#broker.owner(name)).brokerId === brokerId, `the bundle of ${name.local} did not move`);
     });
   }

@@ -4,9 +4,10 @@ import { below, DaybookError } from '@daybook/runtime';
 import type { SimRandom } from '@daybook/runtime/sim';
 import type { Broker } from '../broker.js';
 import type { ClusterWorld, TestBroker } from '../cluster/ownership/testing/cluster-world.js';
-import type { Delivery, MessageIds, Topic } from '../common/contract/topic.js';
+import type { Delivery, MessageIds } from '../common/contract/topic.js';
 import type { TransactionId, TransactionOutcome } from '../common/contract/transactions.js';
 import { coordinatorOf, coordinatorsTopic, isTransactionRefusal, transactionIdParts } from '../common/contract/transactions.js';
+import type { Topic } from '../topics/topic/topic.js';
 import { pick } from './life-clients.js';
 import { TransferModel } from './transfer-model.js';
 

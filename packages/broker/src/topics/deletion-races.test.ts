@@ -209,7 +209,7 @@ for (const [level, path] of Object.entries(policyLevels)) {
     const trimmed = async () => {
       await topic.checkAges();
       await topic.log.trimIfConsumed();
-      return topic.storageBytes === 0;
+      return topic.log.totalBytes === 0;
     };
     const { store } = cluster.server;
     const get = store.get.bind(store);

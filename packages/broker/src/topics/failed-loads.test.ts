@@ -1,6 +1,7 @@
 import { metadataErrors } from '@daybook/metadata';
 import t from 'tap';
 import { ClusterWorld, topicName } from '../cluster/ownership/testing/cluster-world.js';
+import { createSubscriptionIn } from '../testing/create-subscription.js';
 
 const name = topicName('orders');
 
@@ -16,6 +17,6 @@ t.test('a load fails at any metadata read, and the session is then lost → the 
     if (stepsLeft > 0) return void t.ok(step > 3);
     store.expire();
     await world.settle(15_000);
-    await t.resolves(world.complete(broker.topics.createSubscription(name, 's', 'earliest')), `step ${step}`);
+    await t.resolves(world.complete(createSubscriptionIn(broker.topics, name, 's', 'earliest')), `step ${step}`);
   }
 });

@@ -23,7 +23,7 @@ async function twoLedgers() {
       return call(...parameters).finally(() => world.clock.sleep(500));
     };
   };
-  const trim = () => topic.skip('s', 'all', testCaller).then(() => topic.log.trim());
+  const trim = () => topic.storage.skip('s', 'all', testCaller).then(() => topic.log.trim());
   return { world, topic, trim, slowOnce, positionOfC: producer.positions[0] };
 }
 

@@ -3,7 +3,7 @@ import { managedLedgerName, type Position, type TopicName } from '@daybook/proto
 import type { Clock, Random } from '@daybook/runtime';
 import { readRecord } from '../../cluster/policies/records.js';
 import type {
-  Backups,
+  Definitions,
   EntryPage,
   EntryRange,
   LoadStatus,
@@ -16,7 +16,7 @@ import type {
   TopicStart,
 } from '../../common/contract/backups.js';
 import { backupErrors, holdLeaseMs, origin } from '../../common/contract/backups.js';
-import type { BrokerApi } from '../../common/contract/broker.js';
+import type { BrokerCore } from '../../common/contract/broker.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import { isCoordinatorTopic } from '../../common/contract/transactions.js';
 import { isReplicatorCursor } from '../../storage/cursor-kinds.js';
@@ -26,11 +26,13 @@ import type { TopicHost } from '../../topics/base/topic-host.js';
 import { withIdentity } from '../../topics/registry/topic-identities.js';
 import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
 import { graceMs, setHold } from '../../topics/upkeep/backup-holds.js';
+import type { ReplicationService } from '../replication/replication-service.js';
 import { BackupHistory } from './backup-history.js';
 import { listTopics, readDefinitions } from './definitions.js';
 import { readPage } from './entry-pages.js';
 import { MigrationRecords } from './migration-records.js';
 import { withAllowedClusters } from './portable-policies.js';
+import type { TargetParts } from './restore-target.js';
 import { prepareTarget, skipSourceIds } from './restore-target.js';
 import { restoreEntries } from './restored-entries.js';
 import {
@@ -46,7 +48,7 @@ import {
 import { endOfTopic, startOfTopic } from './topic-snapshot.js';
 
 export interface BackupParts {
-  readonly broker: BrokerApi;
+  readonly broker: TargetParts['broker'] & Pick<BrokerCore, 'transactions'> & { readonly replication: ReplicationService };
   readonly clock: Clock;
   readonly random: Random;
   readonly store: MetadataStore;
@@ -54,8 +56,10 @@ export interface BackupParts {
   readonly ledgerOptions: TopicHost['ledgerOptions'];
 }
 
-export class ClusterBackups implements Backups {
+/** The broker's part of backup, restore, export and import: docs/internals/backups.md. Every call can be repeated. */
+export class ClusterBackups {
   readonly history: BackupHistory;
+  /** The record of `daybook migrate` for each source cluster. It consists of texts by key, where a missing text is empty. */
   readonly migrations: MigrationRecords;
   readonly #parts: BackupParts;
   /** Topics with a step of a load in progress. */
@@ -67,7 +71,7 @@ export class ClusterBackups implements Backups {
     this.migrations = new MigrationRecords(parts);
   }
 
-  async definitions(): ReturnType<Backups['definitions']> {
+  async definitions(): Promise<Definitions & { readonly topics: readonly string[] }> {
     const restoring = await readRecord(this.#parts.store, paths.restore);
     if (restoring !== undefined) throw backupErrors.RESTORE_UNFINISHED(String(restoring.record.id));
     // In this order, every listed topic has its namespace and partition count among the records.
@@ -76,6 +80,7 @@ export class ClusterBackups implements Backups {
     return { ...(await readDefinitions(this.#parts)), ...source, topics };
   }
 
+  /** `BACKUP_TARGET_NOT_EMPTY` or `BACKUP_TOPIC_NOT_EMPTY`, unless the messages are those of an interrupted restore of this backup. */
   async beginRestore(id: string, request: RestoreRequest): Promise<RestorePlan> {
     return prepareTarget(this.#parts, id, request, request.clusterId === (await this.history.clusterId()));
   }
@@ -84,10 +89,12 @@ export class ClusterBackups implements Backups {
     await deleteKey(this.#parts.store, paths.restore);
   }
 
+  /** Moves new ledger ids far beyond those of another cluster, so that its entries can keep their positions here. */
   async skipLedgerIds(sourceNextId: number): Promise<void> {
     await skipSourceIds(this.#parts, sourceNextId, false);
   }
 
+  /** Takes or renews a hold, which stops trimming. */
   async hold(name: TopicName, id: string): Promise<void> {
     const { log } = await this.#setHold(name, id, holdLeaseMs);
     // Waits for a trim that began before the hold.
@@ -115,10 +122,12 @@ export class ClusterBackups implements Backups {
     return { ...statusOf(topic.log), hasMessages: await hasMessages(topic) };
   }
 
+  /** Begins an import, which closes the topic to clients. */
   beginLoad(name: TopicName, id: string): Promise<LoadStatus> {
     return this.#exclusively(name, async () => statusOf((await this.#begin(name, { id }, undefined)).log));
   }
 
+  /** Creates the topic, or requires it to be empty. It is closed to clients, and its policies are suspended. */
   beginTopicRestore(name: TopicName, id: string, { properties, lastTrimmed }: RestoredTopic): Promise<LoadStatus> {
     return this.#exclusively(name, async () => {
       const { log, isLoading } = await this.#begin(name, { id, keepsIds: true }, properties);
@@ -129,6 +138,7 @@ export class ClusterBackups implements Backups {
     });
   }
 
+  /** `page.reached` is the entry before the page. Returns the last entry that the topic has, after which the caller continues. */
   restoreEntries(name: TopicName, id: string, page: EntryPage, isLast: boolean): Promise<Position> {
     return this.#exclusively(name, async () => {
       const topic = await this.#topic(name);
@@ -138,6 +148,7 @@ export class ClusterBackups implements Backups {
     });
   }
 
+  /** Deletes the topic, unless this load has finished. */
   deleteUnfinished(name: TopicName, id: string): Promise<void> {
     return this.#exclusively(name, async () => {
       earlierCountOf(await this.#topic(name), id);
@@ -145,6 +156,7 @@ export class ClusterBackups implements Backups {
     });
   }
 
+  /** `BACKUP_TOPIC_NOT_EMPTY`. */
   deleteEmpty(name: TopicName): Promise<void> {
     return this.#exclusively(name, async () => {
       // Its clients are disconnected as by an unload, so they reconnect. A deletion would end them for good.
@@ -153,6 +165,7 @@ export class ClusterBackups implements Backups {
     });
   }
 
+  /** `offset` counts the load's earlier entries. Those that are already stored are only compared. */
   append(name: TopicName, id: string, offset: number, entries: readonly Buffer[]): Promise<void> {
     return this.#exclusively(name, async () => {
       const topic = await this.#topic(name);
@@ -170,6 +183,7 @@ export class ClusterBackups implements Backups {
     });
   }
 
+  /** Reopens the topic with what has been stored so far. */
   cancelLoad(name: TopicName): Promise<void> {
     return this.#exclusively(name, async () => {
       const topic = await this.#topic(name);

@@ -3,18 +3,20 @@ import { parseTopicName, stringifyJson } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
 import { heartbeatBroker } from '../../cluster/ownership/lookup.js';
 import { withoutClusterSecrets } from '../../cluster/policies/cluster-secrets.js';
+import type { StoredDirectory } from '../../cluster/policies/directory.js';
 import { directoryErrors } from '../../cluster/policies/errors.js';
 import type { Policies } from '../../cluster/policies/namespace-policies.js';
 import { readRecord } from '../../cluster/policies/records.js';
 import type { Definitions } from '../../common/contract/backups.js';
-import type { BrokerApi } from '../../common/contract/broker.js';
+import type { BrokerCore } from '../../common/contract/broker.js';
 import { clusterMigrationKey } from '../../common/contract/cluster-migration.js';
 import { coordinatorsTopic, isCoordinatorTopic } from '../../common/contract/transactions.js';
+import type { ServedTopics } from '../../topics/registry/topics.js';
 import { portablePolicies } from './portable-policies.js';
 
 export interface DefinitionParts {
   readonly store: MetadataStore;
-  readonly broker: Pick<BrokerApi, 'clusterName' | 'directory' | 'topics'>;
+  readonly broker: Pick<BrokerCore, 'clusterName'> & { readonly directory: StoredDirectory; readonly topics: ServedTopics };
 }
 
 /** The metadata that describes applications rather than machines. */

@@ -2,19 +2,16 @@ import { type MetadataStore, paths } from '@daybook/metadata';
 import { updateKey } from '@daybook/metadata/internal';
 import { forEachOf } from '@daybook/runtime';
 import { cuttingOverKey } from '../../cluster/policies/auto-creation.js';
-import type { Backups } from '../../common/contract/backups.js';
-import type { BrokerApi } from '../../common/contract/broker.js';
-
-type Migrations = Backups['migrations'];
+import type { StoredDirectory } from '../../cluster/policies/directory.js';
 
 const readsAtOnceMax = 32;
 
-/** Stores the plan and progress of `daybook migrate`. Only the command interprets the parts of a record. */
-export class MigrationRecords implements Migrations {
+/** The plan and progress of `daybook migrate` for each source cluster: texts by key, which only the command interprets. A missing text is empty. */
+export class MigrationRecords {
   readonly #store: MetadataStore;
-  readonly #broker: Pick<BrokerApi, 'directory'>;
+  readonly #broker: { readonly directory: StoredDirectory };
 
-  constructor({ store, broker }: { readonly store: MetadataStore; readonly broker: Pick<BrokerApi, 'directory'> }) {
+  constructor({ store, broker }: { readonly store: MetadataStore; readonly broker: { readonly directory: StoredDirectory } }) {
     this.#store = store;
     this.#broker = broker;
   }
@@ -29,6 +26,7 @@ export class MigrationRecords implements Migrations {
     return Object.fromEntries(parts);
   }
 
+  /** Stores `text` if the key has the `expected` one. Returns the key's text afterwards. */
   async replace(id: string, key: string, { expected, text }: { expected: string; text: string }): Promise<string> {
     let stored = '';
     await updateKey(this.#store, paths.record(paths.record(paths.migrations, id), key), (found) => {
@@ -40,6 +38,7 @@ export class MigrationRecords implements Migrations {
     return stored;
   }
 
+  /** During a cut-over, clients that would create a topic in the namespace wait, because the source may have it. */
   setCuttingOver(namespaceName: string, isCuttingOver: boolean): Promise<void> {
     return this.#broker.directory.updateNamespace(namespaceName, ({ [cuttingOverKey]: _before, ...policies }) =>
       isCuttingOver ? { ...policies, [cuttingOverKey]: true } : policies,

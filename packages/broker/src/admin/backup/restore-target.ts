@@ -4,22 +4,29 @@ import { managedLedgerName, parseJson, parseTopicName, partitionedTopicOf, type 
 import { below, forEachOf, type Random } from '@daybook/runtime';
 import { usersIn } from '../../cluster/auth/revoked-users.js';
 import { withKeptFields } from '../../cluster/policies/cluster-secrets.js';
+import type { StoredDirectory } from '../../cluster/policies/directory.js';
 import { Grants } from '../../cluster/policies/grants.js';
 import { newIncarnation } from '../../cluster/policies/incarnation.js';
 import { splitNamespaceName } from '../../cluster/policies/names.js';
 import type { Policies } from '../../cluster/policies/namespace-policies.js';
 import { changeRecord, createRecord, readRecord } from '../../cluster/policies/records.js';
 import { backupErrors, type RestorePlan, type RestoreRequest } from '../../common/contract/backups.js';
-import type { BrokerApi } from '../../common/contract/broker.js';
+import type { BrokerCore } from '../../common/contract/broker.js';
 import { revocationScopesOf } from '../../common/contract/users.js';
 import { compactedLogNames, type ManagedLedgers } from '../../storage/managed-ledger-api.js';
 import { loadedKey, loadingKey } from '../../topics/base/log-properties.js';
+import type { StoredPartitions } from '../../topics/partitions/partitioned-topics.js';
+import type { ServedTopics } from '../../topics/registry/topics.js';
 import { type DefinitionParts, isBackedUp, isBelow, listTopics, namespaceAt, recordsAtOnceMax, withoutIdentity } from './definitions.js';
 import { withClusterRenamed, withOnlyClusters } from './portable-policies.js';
 import { type LoadMark, unfinishedRestoreText } from './topic-load.js';
 
 export interface TargetParts extends DefinitionParts {
-  readonly broker: Pick<BrokerApi, 'clusterName' | 'directory' | 'topics' | 'partitionedTopics'>;
+  readonly broker: Pick<BrokerCore, 'clusterName'> & {
+    readonly directory: StoredDirectory;
+    readonly topics: ServedTopics;
+    readonly partitionedTopics: StoredPartitions;
+  };
   readonly ledgers: ManagedLedgers;
   readonly random: Random;
 }

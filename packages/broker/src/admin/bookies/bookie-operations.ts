@@ -13,7 +13,7 @@ import type { BookieId } from '@daybook/proto';
 import { DaybookError, type Random, silentLogger } from '@daybook/runtime';
 import { within } from '@daybook/runtime/internal';
 import type { BrokerConfig } from '../../common/config/config.js';
-import { type BookieOperations, type BookieReport, bookieOperationErrors, type StorageReport } from '../../common/contract/bookie-operations.js';
+import { type BookieReport, bookieOperationErrors, type StorageReport } from '../../common/contract/bookie-operations.js';
 import { type BookieSurvey, surveyBookies } from './bookie-survey.js';
 import { type StorageParts, storageState } from './storage-state.js';
 
@@ -32,7 +32,8 @@ const surveyPauseMsMin = 2000;
 /** Loaded on first use, because brokers repair nothing. */
 const repair = (): Promise<typeof import('@daybook/ledger/repair')> => import('@daybook/ledger/repair');
 
-export class ClusterBookies implements BookieOperations {
+/** Requests to autorecovery, which does the work. They are the records that `daybook shell` writes. */
+export class ClusterBookies {
   readonly #parts: BookieOperationsParts;
   readonly #departures: Departures;
   readonly #rebalancing: RebalancingRecord;
@@ -76,6 +77,7 @@ export class ClusterBookies implements BookieOperations {
     };
   }
 
+  /** Idempotent. The bookie becomes read-only and its replicas are copied to others; its cookie and disks are not touched. */
   async decommission(bookieId: BookieId): Promise<void> {
     // As in the shell, an operator's request replaces that of a scale-down.
     if (isDeparting(await this.#member(bookieId))) return this.#departures.begin(bookieId, 'operator');
@@ -99,6 +101,7 @@ export class ClusterBookies implements BookieOperations {
     await this.#departures.cancel(bookieId);
   }
 
+  /** Deletes the cookie of a bookie that has left and is stopped. Its disks are not touched. */
   async remove(bookieId: BookieId): Promise<void> {
     const { store, registry, stop } = this.#parts;
     // After an interrupted removal, the bookie is no member any more, but its departure record remains.

@@ -4,6 +4,7 @@ import type { Broker } from '../../broker.js';
 import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster-world.js';
 import { names } from '../../features/subscriptions/testing/topic-world.js';
 import { MemoryObjectStore } from '../../storage/offload/objects/testing/memory-store.js';
+import { createSubscriptionIn } from '../../testing/create-subscription.js';
 import { rowOf, wholeSubscriptions } from './subscription-list.js';
 import { lasting } from './thresholds.js';
 import { surveyFindings } from './topic-findings.js';
@@ -21,7 +22,7 @@ async function kindsOf(world: ClusterWorld, broker: Broker): Promise<string[]> {
 
 async function started(world = new ClusterWorld()) {
   const { broker, crash } = await world.broker('a:8080');
-  await world.complete(broker.topics.createSubscription(orders, 's', 'earliest'));
+  await world.complete(createSubscriptionIn(broker.topics, orders, 's', 'earliest'));
   const topic = await world.complete(broker.topics.load(orders, { create: false }));
   const producer = await world.producer(topic);
   /** The kinds of problems after some more time. */
@@ -118,7 +119,7 @@ t.test('a bucket that keeps failing → a problem, until it works again', async 
   await world.publish(producer, 'a');
   const { fault } = bucket;
   bucket.fault = () => Promise.reject(new Error('access denied'));
-  await world.complete(topic.storage.offload.request({ before: Number.MAX_SAFE_INTEGER, keepBytes: 0 }));
+  await world.complete(topic.storage.log.offload.request({ before: Number.MAX_SAFE_INTEGER, keepBytes: 0 }));
   t.same(await after(60_000), ['no-consumers', 'failing-offload']);
   bucket.fault = fault;
   t.same(await after(600_000), ['no-consumers']);

@@ -17,10 +17,10 @@ import { readHold } from '../../cluster/policies/deletion-hold.js';
 import { readRecord } from '../../cluster/policies/records.js';
 import type { TenantAccount } from '../../cluster/quotas/tenant-account.js';
 import type { TenantQuotas } from '../../cluster/quotas/tenant-quotas.js';
-import type { ClusterFacts, Diagnosis, History, Survey, SurveyRequest } from '../../common/contract/diagnosis.js';
+import type { ClusterFacts, History, Survey, SurveyRequest } from '../../common/contract/diagnosis.js';
 import type { Reason } from '../../common/contract/explanation.js';
-import type { ServedTopic } from '../../topics/registry/topics.js';
 import { PersistentTopic } from '../../topics/topic/persistent-topic.js';
+import type { Topic } from '../../topics/topic/topic.js';
 import { totalBacklog } from '../../topics/upkeep/idle-backlogs.js';
 import type { BackupHistory } from '../backup/backup-history.js';
 import { Refreshed } from './refreshed.js';
@@ -45,7 +45,7 @@ const quotasMaxMs = 500;
 const totalKey = '';
 
 /** Samples this broker's topics in the background, for their history and for the duration of their conditions. */
-export class BrokerDiagnosis implements Diagnosis {
+export class BrokerDiagnosis {
   readonly #parts: BrokerDiagnosisParts;
   readonly #watch: TopicWatch;
   readonly #survey: TopicSurvey;
@@ -81,14 +81,17 @@ export class BrokerDiagnosis implements Diagnosis {
     return this.#survey.run(request);
   }
 
+  /** The last hour of the sum over these topics, or over all, as far as this broker served them. */
   history(names?: readonly TopicName[]): Promise<History> {
     return inSlices(this.#parts.clock, sliceOwner, this.#history(names));
   }
 
+  /** The tenants that have quotas. */
   limitedTenants(): string[] {
     return this.#parts.quotas.accounts().map(({ tenant }) => tenant);
   }
 
+  /** The quotas that a tenant has reached; undefined if the first measurement takes too long. */
   async reachedQuotas(tenant: string): Promise<readonly Reason[] | undefined> {
     const { clock, quotas } = this.#parts;
     const limits = quotas.account(tenant)?.quotas;
@@ -226,7 +229,7 @@ export class BrokerDiagnosis implements Diagnosis {
   }
 
   /** Adds the messages since the last call to both histories. */
-  #count(topic: ServedTopic): void {
+  #count(topic: Topic): void {
     const inCount = this.#increase(topic.inflow, topic.inflow.messagesCount);
     const outCount =
       topic instanceof PersistentTopic
@@ -248,7 +251,7 @@ function unlessCorrupt(error: unknown): undefined {
   if (!metadataErrors.CORRUPT.is(error)) throw error;
 }
 
-function backlogOf(topic: ServedTopic): number {
+function backlogOf(topic: Topic): number {
   if (!(topic instanceof PersistentTopic)) return 0;
   return topic.subscriptions.durableCursors().reduce((sum, cursor) => sum + (cursor.backlog > 0 ? cursor.backlogMessages : 0), 0);
 }

@@ -2,7 +2,7 @@ import { ledgerErrors } from '@daybook/ledger';
 import { formEncode, type LedgerId, type LedgerMetadata } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
 import { isoTime } from '../../common/codecs/iso-time.js';
-import type { BrokerApi } from '../../common/contract/broker.js';
+import type { BrokerCore } from '../../common/contract/broker.js';
 import type { SubscriptionReading, TopicInternalStats } from '../../common/contract/topic.js';
 import { creationKeys } from '../../features/subscriptions/base/creation-time.js';
 import { subscriptionIdKey } from '../../features/subscriptions/base/subscription-id.js';
@@ -112,7 +112,7 @@ const readAtOnceMax = 16;
 
 /** What the metadata says of each ledger, as Pulsar writes it. One that was deleted meanwhile has none. */
 export async function ledgerRecords(
-  broker: Pick<BrokerApi, 'ledgerMetadata'>,
+  broker: Pick<BrokerCore, 'ledgerMetadata'>,
   { log }: TopicInternalStats,
 ): Promise<ReadonlyMap<LedgerId, LedgerMetadata>> {
   const records = new Map<LedgerId, LedgerMetadata>();

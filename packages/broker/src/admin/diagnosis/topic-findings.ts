@@ -196,7 +196,7 @@ export function transactionFinding(report: TransactionReport, nowMs: number, { v
   return { kind: 'blocking-transaction', severity: isHolding ? 'critical' : 'warning', forMs, describe };
 }
 
-/** `reason` comes from `Quotas.explain`. */
+/** `reason` comes from `TenantQuotas.explain`. */
 export function tenantQuotaFinding(tenant: string, quotas: QuotaValues, reason: Reason, viewer: Viewer): Finding {
   const reached = { quota: reason.quota as QuotaName, used: Number(reason.used) };
   const isSize = reached.quota === 'maxStoredBytes';

@@ -1,9 +1,13 @@
 import type { Clock } from '@daybook/runtime';
+import { eachInSteps, inSlices } from '@daybook/runtime/internal';
 import type { ReportCalls } from '../../common/contract/admin-calls.js';
-import type { BrokerApi } from '../../common/contract/broker.js';
+import type { BrokerCore } from '../../common/contract/broker.js';
 import type { BodyOf } from '../../common/contract/calls.js';
 import type { NamespaceMetrics, TopicRow } from '../../common/contract/diagnosis.js';
-import type { Topic } from '../../common/contract/topic.js';
+import type { ServedTopics } from '../../topics/registry/topics.js';
+import type { Topic } from '../../topics/topic/topic.js';
+import { totalBacklog } from '../../topics/upkeep/idle-backlogs.js';
+import { sliceOwner } from './topic-survey.js';
 
 /** What a row says of a topic. `msgBacklog` is the sum over its subscriptions. */
 export const columns = [
@@ -54,14 +58,20 @@ export function isListed(topic: string, { tenant, filter }: RowFilter): boolean 
   return (tenant === undefined || topic.split('/', 3)[2] === tenant) && topic.toLowerCase().includes(filter.toLowerCase());
 }
 
-export async function ownRows(broker: Pick<BrokerApi, 'brokerId' | 'topics'>, clock: Clock, wanted: RowFilter): Promise<TopicRow[]> {
+export async function ownRows(
+  broker: Pick<BrokerCore, 'brokerId'> & { readonly topics: ServedTopics },
+  clock: Clock,
+  wanted: RowFilter,
+): Promise<TopicRow[]> {
   const rows: TopicRow[] = [];
   const topics = broker.topics.served().filter(({ name }) => name.namespaceName !== healthNamespace(broker.brokerId) && isListed(name.full, wanted));
-  await inTurns(topics, clock, (topic) => rows.push(rowOf(topic, broker.brokerId)));
-  const [backlogs, deadLetters] = [broker.topics.idleBacklogCounts(), broker.topics.idleDeadLetterCounts()];
-  for (const name of new Set([...backlogs.keys(), ...deadLetters.keys()])) {
-    const letters = deadLetters.has(name) ? [null, null, null, null, deadLetters.get(name) as number] : [];
-    if (isListed(name, wanted)) rows.push([name, broker.brokerId, 0, 0, 0, 0, backlogs.get(name) ?? 0, ...letters]);
+  const add = (topic: Topic): unknown => rows.push(rowOf(topic, broker.brokerId));
+  await inSlices(clock, sliceOwner, eachInSteps(topics, 100, add));
+  for (const { name, subscriptions, deadLetters } of broker.topics.idleBacklogs.topics()) {
+    const backlog = totalBacklog(subscriptions);
+    const letters = deadLetters === undefined ? [] : [null, null, null, null, deadLetters.backlog];
+    if ((backlog > 0 || deadLetters !== undefined) && isListed(name.full, wanted))
+      rows.push([name.full, broker.brokerId, 0, 0, 0, 0, backlog, ...letters]);
   }
   return rows;
 }
@@ -83,7 +93,7 @@ function rowOf(topic: Topic, brokerId: string): TopicRow {
 /** What goes through each namespace, in Pulsar's shape. */
 export async function namespaceMetrics(topics: readonly Topic[], clock: Clock): Promise<NamespaceMetrics[]> {
   const sums = new Map<string, Record<string, number>>();
-  await inTurns(topics, clock, (topic) => {
+  const add = (topic: Topic): void => {
     const { msgRateIn, msgThroughputIn, msgRateOut, msgThroughputOut, storageSize, publishers, subscriptions } = topic.stats();
     const { namespaceName } = topic.name;
     const sum = sums.get(namespaceName) ?? {};
@@ -102,16 +112,7 @@ export async function namespaceMetrics(topics: readonly Topic[], clock: Clock): 
       brk_msg_backlog: all.reduce((count, { msgBacklog }) => count + msgBacklog, 0),
     };
     for (const [name, value] of Object.entries(own)) sum[name] = (sum[name] ?? 0) + value;
-  });
+  };
+  await inSlices(clock, sliceOwner, eachInSteps(topics, 100, add));
   return Array.from(sums, ([namespace, metrics]) => ({ metrics, dimensions: { namespace } }));
-}
-
-const topicsAtOnce = 100;
-
-/** Thousands of topics take a while: messages pass in between. */
-async function inTurns(topics: readonly Topic[], clock: Clock, look: (topic: Topic) => void): Promise<void> {
-  for (const [index, topic] of topics.entries()) {
-    if (index % topicsAtOnce === topicsAtOnce - 1) await new Promise<void>((resolve) => clock.endOfTurn(resolve));
-    look(topic);
-  }
 }

@@ -1,10 +1,11 @@
 import type { TopicName } from '@daybook/proto';
 import { type Clock, forEachOf } from '@daybook/runtime';
 import { takeTurn } from '@daybook/runtime/internal';
+import type { BrokerGate } from '../../cluster/auth/gate.js';
 import { passes } from '../../cluster/auth/passes.js';
 import { isAllowed } from '../../cluster/auth/rules.js';
+import type { StoredDirectory } from '../../cluster/policies/directory.js';
 import { directoryErrors } from '../../cluster/policies/errors.js';
-import type { BrokerApi } from '../../common/contract/broker.js';
 import type { Identity, Rule } from '../../common/contract/gate.js';
 import { rolesOf } from '../../common/contract/gate.js';
 import { sliceOwner } from './topic-survey.js';
@@ -18,7 +19,11 @@ export interface Viewer {
 
 const readAtOnceMax = 16;
 
-export async function viewerOf({ gate, directory }: Pick<BrokerApi, 'gate' | 'directory'>, clock: Clock, identity: Identity): Promise<Viewer> {
+export async function viewerOf(
+  { gate, directory }: { readonly gate: BrokerGate; readonly directory: StoredDirectory },
+  clock: Clock,
+  identity: Identity,
+): Promise<Viewer> {
   if (await passes(gate, 'superuser', identity, {})) return { isSuperuser: true, administers: () => true, may: () => true };
   const roles = rolesOf(identity);
   const includesOwn = (listed: readonly string[] = []): boolean => roles.some((role) => listed.includes(role));

@@ -3,7 +3,7 @@ import type { Random } from '@daybook/runtime';
 import type { Action, ExclusiveProducer, Mark } from '../../common/contract/admin-calls.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import { scalableErrors } from '../../common/contract/scalable-topics.js';
-import type { Caller, Topic } from '../../common/contract/topic.js';
+import type { Caller } from '../../common/contract/topic.js';
 import { subscriptionIdOf, withNewSubscriptionId } from '../../features/subscriptions/base/subscription-id.js';
 import type { ListedSubscription } from '../../features/subscriptions/reading/listed-subscription.js';
 import type { Cursor } from '../../storage/managed-ledger-api.js';
@@ -11,6 +11,8 @@ import { admitSubscription } from '../../topics/base/admission.js';
 import { startInView } from '../../topics/base/start-position.js';
 import { hasExpired } from '../../topics/parts/unused-subscriptions.js';
 import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
+import type { Topic } from '../../topics/topic/topic.js';
+import { persistent } from '../../topics/topic/topic.js';
 import { checkLoss } from './loss-checks.js';
 import { checkEpoch, checkProducer, producerOf } from './producer-termination.js';
 
@@ -117,15 +119,20 @@ export async function applyAction(topic: Topic, action: Action, caller: Caller, 
       break;
     }
     case 'unsubscribe':
-      await topic.deleteSubscription(action.subscription, action.isForced || mark !== undefined, caller).catch(unlessDone);
+      await topic.deleteSubscription(action.subscription, action.isForced || mark !== undefined).catch(unlessDone);
       break;
     case 'seek': {
       const to = afterMark ?? { publishTimeMs: action.publishTimeMs };
-      await (action.isReplay ? topic.storage.replay(action.subscription, to, caller) : topic.seek(action.subscription, to, caller)).catch(unlessDone);
+      await (action.isReplay
+        ? topic.storage.replay(action.subscription, to, caller)
+        : persistent(topic, 'Reset-cursor').seek(action.subscription, to, caller)
+      ).catch(unlessDone);
       break;
     }
     case 'skip':
-      await topic.skip(action.subscription, position ? { upTo: position } : 'all', caller).catch(unlessDone);
+      await persistent(topic, 'Skip messages')
+        .storage.skip(action.subscription, position ? { upTo: position } : 'all', caller)
+        .catch(unlessDone);
       break;
     case 'expire':
       await expire(topic, action.subscription === undefined ? topic.subscriptionNames : [action.subscription], action.publishTimeMs, caller);
@@ -134,7 +141,7 @@ export async function applyAction(topic: Topic, action: Action, caller: Caller, 
       await topic.storage.truncate(caller, position);
       break;
     case 'terminate':
-      return terminate(topic as PersistentTopic, action.producer, caller, mark !== undefined);
+      return terminate(persistent(topic, 'Termination'), action.producer, caller, mark !== undefined);
   }
   return null;
 }
@@ -150,10 +157,12 @@ function terminate(topic: PersistentTopic, producer: ExclusiveProducer | undefin
 async function expire(topic: Topic, subscriptions: readonly string[], publishTimeMs: number, caller: Caller): Promise<void> {
   const idle: unknown[] = [];
   for (const subscription of subscriptions) {
-    await topic.expire(subscription, { publishTimeMs }, caller).catch((error: unknown) => {
-      if (!topicErrors.NOTHING_TO_EXPIRE.is(error)) throw error;
-      idle.push(error);
-    });
+    await persistent(topic, 'Expire messages')
+      .storage.expire(subscription, { publishTimeMs }, caller)
+      .catch((error: unknown) => {
+        if (!topicErrors.NOTHING_TO_EXPIRE.is(error)) throw error;
+        idle.push(error);
+      });
   }
   if (idle.length > 0 && idle.length === subscriptions.length) throw idle[0];
 }

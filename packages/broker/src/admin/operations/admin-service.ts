@@ -14,19 +14,22 @@ import { applyAction, applyNamespaceStep, applyStep, checkAction } from './actio
 import { type AdminParts, callerOf } from './admin-parts.js';
 import { deleteIfConsumed, prepareDeletion } from './consumed-deletion.js';
 import { deletePartitionedHere } from './deletions.js';
+import type { ClusterErasure } from './erasure.js';
 import { findKeys } from './find-keys.js';
 import { checkTag } from './incarnation-tags.js';
 import { loadedTopicCalls } from './loaded-topic-calls.js';
 import { checkConsumed, checkLoss } from './loss-checks.js';
 import { checkNamespace } from './namespace-operations.js';
 
+export type AdminServiceParts = AdminParts & { readonly broker: { readonly erasure: ClusterErasure } };
+
 /** The receiving end of the services `topic` and `broker`. */
 export class AdminService {
-  readonly #parts: AdminParts;
+  readonly #parts: AdminServiceParts;
   readonly #turns = new OneAtATime();
   readonly #inboxes: InboxService;
 
-  constructor(parts: AdminParts) {
+  constructor(parts: AdminServiceParts) {
     this.#parts = parts;
     this.#inboxes = new InboxService({ clock: parts.clock, memory: parts.broker.memory, accounts: parts.broker.accounts }, parts.stop);
   }
@@ -134,7 +137,7 @@ export class AdminService {
       refreshPolicies: ({ topic }) => partitionedTopics.refreshPolicies(parseTopicName(topic)),
       applyClusters: ({ namespaceName, topic }) => replication.applyLists(namespaceName, topic === undefined ? undefined : parseTopicName(topic)),
       usage: ({ tenant }) => quotas.brokerUsage(tenant),
-      unload: ({ namespaceName, bundle }) => topics.unloadAll(namespaceName, bundle, caller),
+      unload: ({ namespaceName, bundle }) => topics.handover.unload(namespaceName, bundle, caller),
       sweep: (request) => broker.erasure.sweep(request),
       checkNamespace: (change) => checkNamespace(this.#parts, change, caller),
     };

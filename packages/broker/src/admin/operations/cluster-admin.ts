@@ -1,6 +1,6 @@
 import { type Position, partitionedTopicOf, type TopicName } from '@daybook/proto';
 import { directoryErrors } from '../../cluster/policies/errors.js';
-import type { Admin, Deletion, NewPartitionedTopic } from '../../common/contract/admin.js';
+import type { Deletion, NewPartitionedTopic } from '../../common/contract/admin.js';
 import type { Action, NamespaceChange } from '../../common/contract/admin-calls.js';
 import type { PartitionedTopic } from '../../common/contract/broker.js';
 import { type Requester, resultsOf } from '../../common/contract/calls.js';
@@ -16,8 +16,8 @@ import { checkRequest } from './loss-checks.js';
 import { Operations } from './operations.js';
 import { isAlreadyDone } from './outcomes.js';
 
-/** The entry point of administration, which any broker serves for any topic. */
-export class ClusterAdmin implements Admin {
+/** Operations on whole topics, namespaces and tenants, which any broker serves: docs/internals/administration.md. */
+export class ClusterAdmin {
   readonly operations: Operations;
   readonly #parts: AdminParts;
 
@@ -26,6 +26,10 @@ export class ClusterAdmin implements Admin {
     this.operations = new Operations(parts);
   }
 
+  /**
+   * Applies an action to a plain topic, a partition, or all partitions or segments of a topic. For `terminate`, it resolves
+   * with the last position of each.
+   */
   async apply(name: TopicName, action: Action, requester: Requester = {}): Promise<(Position | null)[]> {
     const { cluster, partitionedTopics, quotas, topics } = this.#parts.broker;
     checkRequest(action);
@@ -60,6 +64,7 @@ export class ClusterAdmin implements Admin {
     this.operations.notice(name, topic);
   }
 
+  /** `convert` makes a partitioned topic scalable. */
   async changeLayout(name: TopicName, change: LayoutChange | 'convert', { caller }: Requester = {}): Promise<void> {
     const { partitionedTopics, scalableTopics } = this.#parts.broker;
     const topic = await partitionedTopics.find(name);
@@ -70,6 +75,7 @@ export class ClusterAdmin implements Admin {
     );
   }
 
+  /** Scalable if the name says so. Call it at the owner of the name, which may be refusing automatic creation. */
   async createPartitioned(name: TopicName, { partitions, properties }: NewPartitionedTopic, requester: Requester = {}): Promise<void> {
     const { partitionedTopics, scalableTopics } = this.#parts.broker;
     await partitionedTopics.finishDeletion(name, partitionDeleter(this.#parts, requester));
@@ -81,18 +87,22 @@ export class ClusterAdmin implements Admin {
     await this.#parts.broker.partitionedTopics.grow(name, partitions, requester.caller, () => this.#lastSequenceIds(name, requester));
   }
 
+  /** A plain topic or one partition. */
   deleteTopic(name: TopicName, options: Deletion, requester: Requester = {}): Promise<void> {
     return deleteTopic(this.#parts, name, options, requester);
   }
 
+  /** `TOPIC_IN_USE` unless forced. */
   deletePartitioned(name: TopicName, options: Deletion, requester: Requester = {}): Promise<void> {
     return deletePartitioned(this.#parts, name, options, requester);
   }
 
+  /** Every topic is checked first, so a refusal changes nothing. */
   changeNamespace(change: NamespaceChange, requester: Requester = {}): Promise<void> {
     return this.operations.namespaces.change(change, requester);
   }
 
+  /** If forced, with all its topics. After a failure, the remaining topics are intact and the call can be repeated. */
   async deleteNamespace(name: string, { force, tag }: Deletion, requester: Requester = {}): Promise<void> {
     const { directory } = this.#parts.broker;
     const incarnation = await directory.incarnationOf(name);
@@ -102,12 +112,14 @@ export class ClusterAdmin implements Admin {
     else await directory.deleteNamespace(name, incarnation);
   }
 
+  /** With all its namespaces. */
   async deleteTenant(name: string, requester: Requester = {}): Promise<void> {
     const incarnation = await this.#parts.broker.directory.incarnationOf(name);
     if (incarnation === undefined) throw directoryErrors.TENANT_NOT_FOUND(name);
     await this.operations.namespaces.run([{ kind: 'deleteTenant', name, incarnation }], requester);
   }
 
+  /** Identifies the present incarnation of a topic, or of one of its subscriptions. */
   topicTag(name: TopicName, subscription: string | undefined, requester: Requester = {}): Promise<string> {
     return topicTag(this.#parts, name, subscription, requester);
   }
@@ -116,6 +128,7 @@ export class ClusterAdmin implements Admin {
     return namespaceTag(this.#parts, namespaceName);
   }
 
+  /** False only if the topic is missing, or none of its partitions has ever stored a message. */
   async mayHaveMessages(given: TopicName): Promise<boolean> {
     const { cluster, partitionedTopics } = this.#parts.broker;
     const name = partitionedTopicOf(given);
@@ -126,6 +139,7 @@ export class ClusterAdmin implements Admin {
     return outcomes.some((one) => ('error' in one ? !isAlreadyDone(one.error) : one.result[1] >= 0));
   }
 
+  /** The full names of a namespace's non-persistent topics, sorted. */
   liveTopics(namespaceName: string, requester: Requester = {}): Promise<string[]> {
     return liveTopics(this.#parts, namespaceName, requester);
   }

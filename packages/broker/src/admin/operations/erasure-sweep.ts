@@ -5,6 +5,7 @@ import { isUsersTopic } from '../../cluster/ownership/lookup.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import { indexKey } from '../../features/subscriptions/reading/index-store.js';
 import { overdueTopics, topicsWhose } from '../../topics/registry/overdue-topics.js';
+import { applyLimitsNow } from '../../topics/topic/free-space.js';
 import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
 import { LaterKeySearch } from '../scalable/later-keys.js';
 import type { AdminParts } from './admin-parts.js';
@@ -22,7 +23,7 @@ const namedMax = 5;
 export async function sweepOwnTopics(parts: AdminParts, isPeriodic: boolean): Promise<string[]> {
   const { broker, clock, stop } = parts;
   const { topics } = broker;
-  await topics.finishDeletions();
+  await topics.deletions.finishOwn();
   const loaded = Array.from(topics.loaded(), ({ name }) => name);
   await topics.idleBacklogs.readAll(stop, (name) => topics.isLoaded(name));
   const idle = topics.idleBacklogs.all();
@@ -68,7 +69,7 @@ async function sweep(parts: AdminParts, topic: PersistentTopic, search: LaterKey
   if (topic.deletionRules.isOutdated) throw new Error('deletion is on hold until its changed policies can be read');
   const isCompacted = compaction.isWanted(Number(topic.effectivePolicies?.compaction_threshold ?? 0));
   const erasure = isCompacted ? await compact(parts, topic, search) : undefined;
-  await topic.applyLimitsNow();
+  await applyLimitsNow(topic);
   await log.trimIfConsumed();
   // The records of failed jobs have their keys and reasons.
   for (const cursor of topic.subscriptions.durableCursors()) await cursor.dropHistory();

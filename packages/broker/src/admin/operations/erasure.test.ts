@@ -62,7 +62,7 @@ t.test('an erasure → deletes the consumed open ledger of another broker, keeps
   await world.complete(topic.createSubscription('s', 'earliest'));
   await publish('secret');
   t.match([await erase(), await isStored('secret')], [{ state: 'confirmed' }, true]);
-  await world.complete(topic.skip('s', 'all'));
+  await world.complete(topic.storage.skip('s', 'all'));
   await begin();
   await confirm('b1', 'b2');
   t.match(await status(), { state: 'running', 'broker a:8080': 'confirmed', 'ledger metadata': 'confirmed', 'bookie b3': /not begun/ });

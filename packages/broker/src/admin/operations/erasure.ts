@@ -3,7 +3,7 @@ import { type ErasurePart, ErasureRecords, type ErasureRequest } from '@daybook/
 import { type BookieId, bookieId } from '@daybook/proto';
 import { uuid } from '@daybook/runtime';
 import { OneAtATime, within } from '@daybook/runtime/internal';
-import type { Erasure, ErasureStatus, SweepRequest } from '../../common/contract/bookie-operations.js';
+import type { ErasureStatus, SweepRequest } from '../../common/contract/bookie-operations.js';
 import { holdIn, holdReasons, releaseCommand } from '../../common/rules/deletion-hold.js';
 import type { ManagedLedgers } from '../../storage/managed-ledger-api.js';
 import type { AdminParts } from './admin-parts.js';
@@ -25,8 +25,8 @@ const dayMs = 24 * 3_600_000;
 const sweepIntervalMs = 7 * dayMs;
 const keptSweepsMax = 8;
 
-/** In the first stage, the brokers delete ledgers and objects. In the second, each bookie erases what is deleted, and reports on that. */
-export class ClusterErasure implements Erasure {
+/** Forces deleted messages off all storage: docs/internals/erasure.md. The brokers delete ledgers and objects, and then each bookie erases them. */
+export class ClusterErasure {
   readonly #parts: ErasureParts;
   readonly #records: ErasureRecords;
   readonly #turns = new OneAtATime();
@@ -41,6 +41,7 @@ export class ClusterErasure implements Erasure {
     this.#records = new ErasureRecords(parts.store);
   }
 
+  /** Replaces any earlier request, and resolves once the new one is stored. `TOPIC_UPGRADE_PENDING`. */
   async start(): Promise<void> {
     const { clock, random, logger } = this.#parts;
     const nowMs = Math.floor(clock.wallMs());
@@ -50,6 +51,7 @@ export class ClusterErasure implements Erasure {
     this.#lead(request).catch((error: unknown) => logger.warn({ error }, 'an erasure was interrupted: run `daybook admin erase` again'));
   }
 
+  /** Of the latest request. */
   async status(): Promise<ErasureStatus> {
     const request = await this.#records.request();
     if (request === undefined) return { state: 'none', parts: [] };
@@ -71,6 +73,7 @@ export class ClusterErasure implements Erasure {
     return clock.monoMs() - this.#seen.sinceMs >= silenceMsMax || clock.wallMs() - updatedAtMs > dayMs;
   }
 
+  /** See `BrokerCalls.sweep`. */
   async sweep({ id, isPeriodic = false }: SweepRequest): Promise<readonly string[] | null> {
     const run = (): Promise<string[]> =>
       this.#sweeps.has(id) ? sweepOwnTopics(this.#parts, isPeriodic) : Promise.resolve(['later requests have replaced it']);

@@ -3,15 +3,15 @@ import { heartbeatBroker } from '../../cluster/ownership/lookup.js';
 import { resultsOf } from '../../common/contract/calls.js';
 import { partitionRefs } from '../../common/contract/topic-groups.js';
 import { InactiveTopics } from '../../topics/base/inactive-topics.js';
-import type { ServedTopic } from '../../topics/registry/topics.js';
 import { PersistentTopic } from '../../topics/topic/persistent-topic.js';
+import type { Topic } from '../../topics/topic/topic.js';
 import type { AdminParts } from './admin-parts.js';
 
 /** Deletes this broker's inactive topics, and the terminated ones that retain nothing, until it is closed. */
-export function deleteInactiveTopics(parts: AdminParts, frequencyMs: number): InactiveTopics<ServedTopic> {
+export function deleteInactiveTopics(parts: AdminParts, frequencyMs: number): InactiveTopics<Topic> {
   const { broker, clock, logger } = parts;
   const { topics, schemas, directory } = broker;
-  const hasStoredState = async ({ name }: ServedTopic): Promise<boolean> =>
+  const hasStoredState = async ({ name }: Topic): Promise<boolean> =>
     (name.domain === 'persistent' && (await schemas.find(name)) !== undefined) || (await directory.hasTopicGrants(name));
   return new InactiveTopics({
     clock,
@@ -32,7 +32,7 @@ export function deleteInactiveTopics(parts: AdminParts, frequencyMs: number): In
 }
 
 /** A sealed segment is terminated too, but its topic goes on. */
-function isLast(topic: ServedTopic): boolean {
+function isLast(topic: Topic): boolean {
   return topic instanceof PersistentTopic && topic.isFinished && !topic.isSealed;
 }
 

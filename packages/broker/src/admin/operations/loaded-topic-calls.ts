@@ -1,11 +1,13 @@
 import { within } from '@daybook/runtime/internal';
 import type { LoadedTopicCalls, StatsOptions } from '../../common/contract/admin-calls.js';
 import type { Reason, TopicExplanation } from '../../common/contract/explanation.js';
-import type { Caller, Topic } from '../../common/contract/topic.js';
+import type { Caller } from '../../common/contract/topic.js';
 import type { TopicStats } from '../../common/contract/topic-stats.js';
 import { withReadMemory } from '../../common/memory/message-memory.js';
 import { causeForTenants } from '../../features/replication/replicator-status.js';
 import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
+import type { Topic } from '../../topics/topic/topic.js';
+import { persistent } from '../../topics/topic/topic.js';
 import { explainLedger } from '../diagnosis/explain-ledger.js';
 import { internalInfoJson, internalStatsJson, ledgerRecords } from '../diagnosis/internal-stats.js';
 import { historyCalls } from '../scan/history-calls.js';
@@ -77,16 +79,16 @@ export function loadedTopicCalls({ broker, clock }: AdminParts, topic: Topic, ca
       return topic.policies;
     },
     async setPolicy({ key, value, expected }) {
-      if (value !== undefined || Object.keys({ ...topic.policies, ...expected }).length > 0) await topic.setPolicy(key, value, caller, expected);
+      if (value !== undefined || Object.keys({ ...topic.policies, ...expected }).length > 0) await topic.setPolicy(key, value, expected);
     },
     isExemptFromExpiry: async () => topic.storage.deadLetters.isExemptFromExpiry,
-    compact: async () => topic.compact(caller),
+    compact: async () => persistent(topic, 'Compaction').compact(caller),
     async trim() {
       await topic.storage.index.prepareTrim();
       await topic.storage.trim();
     },
     offload: (request) => topic.storage.startOffload(request, caller),
-    offloadStatus: async () => ({ ...topic.storage.offload.status, isEnabled: topic.storage.offload.isEnabled }),
+    offloadStatus: async () => ({ ...topic.storage.log.offload.status, isEnabled: topic.storage.log.offload.isEnabled }),
     async redrive({ change }) {
       const { deadLetters } = topic.storage;
       if (change !== undefined) await (change === 'cancel' ? deadLetters.cancelRedrive() : deadLetters.redrive(change));

@@ -84,7 +84,7 @@ t.test('a resumed truncation → keeps a later message that only the retention h
   const last = owner.topics.loadedAs(partitions[2]);
   (await world.complete(world.attachProducer(last))).publish('later');
   await world.settle(100);
-  await world.complete(last.log.roll().then(() => last.skip('s', 'all')));
+  await world.complete(last.log.roll().then(() => last.storage.skip('s', 'all')));
   repair();
   await world.settle(120_000);
   t.same(

@@ -5,13 +5,11 @@ import { backoffMs, WakeUp } from '@daybook/runtime/internal';
 import type { Ownership } from '../../cluster/ownership/ownership.js';
 import type { StoredDirectory } from '../../cluster/policies/directory.js';
 import { effectivePolicies } from '../../cluster/policies/policy-table.js';
+import type { StoredSettings } from '../../cluster/policies/shared-settings.js';
 import { noPolicies, partitionPolicies } from '../../cluster/policies/topic-policies.js';
+import type { StoredSchemas } from '../../cluster/schemas/stored-schemas.js';
 import type { BrokerConfig } from '../../common/config/config.js';
-import type { SharedSettings } from '../../common/contract/broker.js';
 import type { MigrationTarget } from '../../common/contract/cluster-migration.js';
-import type { Replication } from '../../common/contract/replication.js';
-import type { ScalableTopics } from '../../common/contract/scalable-topics.js';
-import type { Schemas } from '../../common/contract/schemas.js';
 import { FairBudget } from '../../common/memory/fair-budget.js';
 import { ancestorsOf } from '../../common/rules/segment-layout.js';
 import { GlobalPolicies } from '../../features/replication/policies/global-policies.js';
@@ -26,6 +24,7 @@ import { storedIn } from '../../topics/base/own-policies.js';
 import type { StoredPartitions } from '../../topics/partitions/partitioned-topics.js';
 import type { ServedTopics } from '../../topics/registry/topics.js';
 import { PersistentTopic } from '../../topics/topic/persistent-topic.js';
+import type { ClusterScalableTopics } from '../scalable/cluster-scalable-topics.js';
 
 export interface ReplicationParts {
   readonly config: BrokerConfig;
@@ -40,11 +39,11 @@ export interface ReplicationParts {
 
 export interface ReplicatingBroker {
   readonly directory: StoredDirectory;
-  readonly schemas: Schemas;
+  readonly schemas: StoredSchemas;
   readonly partitionedTopics: StoredPartitions;
-  readonly scalableTopics: Pick<ScalableTopics, 'layoutOf' | 'call'>;
+  readonly scalableTopics: Pick<ClusterScalableTopics, 'layoutOf' | 'call'>;
   readonly topics: ServedTopics;
-  readonly settings: SharedSettings;
+  readonly settings: StoredSettings;
   readonly clusterName: string;
 }
 
@@ -60,7 +59,7 @@ const emptyRoundMs = 600_000;
 const loadedAtOnceMax = 8;
 
 /** A broker's sending side of geo-replication: what its replicators share, and the loop that keeps their topics loaded. */
-export class ReplicationService implements Replication, ReplicationHost {
+export class ReplicationService implements ReplicationHost {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -69,9 +68,10 @@ export class ReplicationService implements Replication, ReplicationHost {
   readonly queueSize: number;
   readonly snapshotIntervalMs: number;
   readonly link: RemoteLink;
+  /** `spread` creates a partitioned topic, or its new partitions, in its remote clusters. It waits only briefly and never rejects. */
   readonly remoteTopics: RemoteTopics;
   readonly globalPolicies: GlobalPolicies;
-  readonly schemas: Schemas;
+  readonly schemas: StoredSchemas;
   readonly #createsSubscriptions: boolean;
   readonly #store: MetadataStore;
   readonly #broker: ReplicatingBroker;
@@ -147,7 +147,7 @@ export class ReplicationService implements Replication, ReplicationHost {
     return remoteClustersOf(this.clusterName, namespace, effective);
   }
 
-  /** A topic that is not loaded creates its cursors before it admits a producer. */
+  /** Resolves once the loaded topics of a namespace, or one of them, follow the stored cluster lists. The others do before they admit a producer. */
   async applyLists(namespaceName: string, topic: TopicName | undefined): Promise<void> {
     const { topics, partitionedTopics } = this.#broker;
     await this.#store.confirmQuorum?.();

@@ -68,7 +68,7 @@ t.test('a sealed segment stays for a backlog and retention, and its children wai
   await stays('a backlog');
   await world.complete(broker.partitionedTopics.setPolicy(name, 'retention_policies', { retentionTimeInMinutes: 2, retentionSizeInMB: -1 }));
   await world.settle();
-  await world.complete((await segment(0)).skip('s', 'all', testCaller));
+  await world.complete((await segment(0)).storage.skip('s', 'all', testCaller));
   await stays('retention');
   await world.settle(150_000);
   t.same(await ids(), [2, 3, 4]);
@@ -112,7 +112,7 @@ t.test('a subscription that is created between the inspection and the pruning lo
   }
   // It keeps acknowledged messages, which a new subscription could read.
   const holder = await world.complete(parent.log.openCursor('holder', parent.log.beforeFirst));
-  await world.complete(parent.skip('s', 'all', testCaller));
+  await world.complete(parent.storage.skip('s', 'all', testCaller));
   await world.settle(20_000);
   t.same([await ids(), backlog], [[0, 1, 2], undefined], 'a segment that has messages is never prunable');
   await world.complete(parent.log.deleteCursor(holder.name));

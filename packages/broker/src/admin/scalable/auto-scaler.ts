@@ -1,11 +1,13 @@
 import { partitionOf, type TopicName } from '@daybook/proto';
 import { type Clock, forEachOf, type Logger } from '@daybook/runtime';
+import type { ClusterCalls } from '../../cluster/calls/cluster-calls.js';
+import type { StoredDirectory } from '../../cluster/policies/directory.js';
 import type { BrokerConfig } from '../../common/config/config.js';
 import { contradictionIn, rateKinds, type ScalingPolicy, scalingPolicy, scalingPolicyField } from '../../common/config/scaling-policy.js';
-import type { BrokerApi } from '../../common/contract/broker.js';
+import type { BrokerCore } from '../../common/contract/broker.js';
 import type { TopicRef } from '../../common/contract/calls.js';
 import { topicErrors } from '../../common/contract/errors.js';
-import type { Layout, LayoutChange, ScalableTopics, SegmentReport } from '../../common/contract/scalable-topics.js';
+import type { Layout, LayoutChange, SegmentReport } from '../../common/contract/scalable-topics.js';
 import { pruned, segmentOf } from '../../common/rules/segment-layout.js';
 import type { StoredPartitions } from '../../topics/partitions/partitioned-topics.js';
 import { decideScaling, isCold, type Rates, type SegmentLoad } from './scaling-decision.js';
@@ -14,8 +16,12 @@ export interface AutoScalerParts {
   readonly config: BrokerConfig;
   readonly clock: Clock;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
-  readonly broker: Pick<BrokerApi, 'directory' | 'owner'> & { readonly partitionedTopics: StoredPartitions };
-  readonly topics: Pick<ScalableTopics, 'layoutOf' | 'change' | 'call'> & { find(topic: TopicRef): Promise<{ layout: Layout; incarnation: string }> };
+  readonly broker: Pick<BrokerCore, 'owner'> & { readonly directory: StoredDirectory; readonly partitionedTopics: StoredPartitions };
+  readonly cluster: ClusterCalls;
+  readonly topics: {
+    change(name: TopicName, change: LayoutChange): Promise<Layout>;
+    find(topic: TopicRef): Promise<{ layout: Layout; incarnation: string }>;
+  };
   /** What each broker last reported to the load balancer; empty if that is off. */
   brokerLoads(): Promise<ReadonlyMap<string, number>>;
   /** The size of the topic's largest group of stream consumers. */
@@ -85,12 +91,12 @@ export class AutoScaler {
 
   /** An urgent evaluation uses the last rates, because a short sample would be noise. */
   async #evaluate(name: TopicName, watched: Watched, isDue: boolean): Promise<void> {
-    const { topics, clock } = this.#parts;
+    const { topics, cluster, clock } = this.#parts;
     const [{ layout, incarnation }, policy] = await Promise.all([topics.find({ name }), this.policyOf(name)]);
     if (layout.pending !== undefined) return;
     const reports = new Map<number, SegmentReport>();
     await forEachOf(isDue ? layout.segments : [], callsAtOnceMax, async ({ segmentId }) => {
-      reports.set(segmentId, await topics.call(partitionOf(name, segmentId), 'inspect', {}));
+      reports.set(segmentId, await cluster.at({ name: partitionOf(name, segmentId) }).call('segment', 'inspect', {}));
     });
     if (isDue) watched.samples = new Map(Array.from(reports, ([id, report]) => [id, this.#sampled(report, watched.samples.get(id), policy)]));
     const restored = new Map([...reports].filter(([, { isJustRestored }]) => isJustRestored));
@@ -117,13 +123,14 @@ export class AutoScaler {
 
   /** A backup that was taken during a split can restore segments that disagree with the layout. Returns whether the layout changed. */
   async #repair({ name, incarnation }: TopicRef, layout: Layout, reports: ReadonlyMap<number, SegmentReport>): Promise<boolean> {
-    const { topics } = this.#parts;
+    const { topics, cluster } = this.#parts;
     for (const { segmentId, state, bucketsCount } of layout.segments) {
       const isTerminated = reports.get(segmentId)?.isTerminated;
-      if (state === 'SEALED' && isTerminated === false) await topics.call(partitionOf(name, segmentId), 'seal', {}, incarnation);
+      if (state === 'SEALED' && isTerminated === false)
+        await cluster.at({ name: partitionOf(name, segmentId), incarnation }).call('segment', 'seal', {});
       if (state !== 'ACTIVE' || isTerminated !== true || layout.isTerminated) continue;
       // The report may be newer than the layout.
-      const { epoch, pending } = await topics.layoutOf(name);
+      const { epoch, pending } = (await topics.find({ name })).layout;
       if (epoch === layout.epoch && pending === undefined) await topics.change(name, { kind: 'rebucket', segmentId, bucketsCount });
       return true;
     }
@@ -132,7 +139,7 @@ export class AutoScaler {
 
   /** A segment leaves the layout first, with a note that has its log deleted also after a crash. */
   async #prune({ name, incarnation }: TopicRef, before: Layout, reports: ReadonlyMap<number, SegmentReport>, watched: Watched): Promise<void> {
-    const { topics, broker, clock, logger } = this.#parts;
+    const { cluster, broker, clock, logger } = this.#parts;
     const sealed = before.segments.filter(({ state }) => state === 'SEALED');
     const seenMs = new Map(sealed.map(({ segmentId }) => [segmentId, watched.sealedSeenMs?.get(segmentId) ?? clock.monoMs()]));
     watched.sealedSeenMs = seenMs;
@@ -147,7 +154,7 @@ export class AutoScaler {
     }
     const { prunedIds = [] } = layout;
     if (prunedIds.length === 0) return;
-    for (const id of prunedIds) await topics.call(partitionOf(name, id), 'remove', {});
+    for (const id of prunedIds) await cluster.at({ name: partitionOf(name, id) }).call('segment', 'remove', {});
     await broker.partitionedTopics.changeLayout({ name, incarnation }, (stored) => ({
       ...stored,
       prunedIds: stored.prunedIds?.filter((id) => !prunedIds.includes(id)),

@@ -1,17 +1,17 @@
 import { parseTopicName, type TopicName } from '@daybook/proto';
-import type { Cluster } from '../../common/contract/calls.js';
+import type { ClusterCalls } from '../../cluster/calls/cluster-calls.js';
 import { type CallRequest, dispatch } from '../../common/contract/calls.js';
-import type { ConsumerGroups, GroupCalls } from '../../common/contract/consumer-groups.js';
+import type { GroupCalls } from '../../common/contract/consumer-groups.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import { GroupController, type GroupControllerParts } from './group-controller.js';
 
 export interface ConsumerGroupsParts extends GroupControllerParts {
   readonly stop: AbortSignal;
-  readonly cluster: Cluster;
+  readonly cluster: ClusterCalls;
 }
 
 /** Routes calls to the controller of a topic's consumer groups, and keeps the controllers of this broker. */
-export class ClusterConsumerGroups implements ConsumerGroups {
+export class ClusterConsumerGroups {
   readonly #parts: ConsumerGroupsParts;
   readonly #controllers = new Map<string, GroupController>();
 
@@ -27,6 +27,7 @@ export class ClusterConsumerGroups implements ConsumerGroups {
     return this.#controllers.get(topic.full)?.consumersCount ?? 0;
   }
 
+  /** Runs at the controller, which is the owner of the topic's name. */
   call<N extends keyof GroupCalls>(topic: TopicName, name: N, body: Parameters<GroupCalls[N]>[0]): ReturnType<GroupCalls[N]> {
     return this.#parts.cluster.at({ name: topic }).call('group', name, body as never) as ReturnType<GroupCalls[N]>;
   }

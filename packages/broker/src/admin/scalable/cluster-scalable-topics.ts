@@ -1,15 +1,17 @@
 import { deleteKey, type MetadataStore, paths } from '@daybook/metadata';
 import { parseTopicName, partitionedTopicOf, partitionOf, type TopicName } from '@daybook/proto';
 import { type Clock, forEachOf, type Logger } from '@daybook/runtime';
+import type { ClusterCalls } from '../../cluster/calls/cluster-calls.js';
 import type { BundleLoads } from '../../cluster/ownership/load-balance.js';
+import type { StoredDirectory } from '../../cluster/policies/directory.js';
 import { StoredRecords } from '../../cluster/policies/named-records.js';
 import { isSystemTopic } from '../../cluster/policies/names.js';
 import type { BrokerConfig } from '../../common/config/config.js';
-import type { BrokerApi, PartitionedTopic } from '../../common/contract/broker.js';
-import type { Cluster, TopicRef } from '../../common/contract/calls.js';
+import type { BrokerCore, PartitionedTopic } from '../../common/contract/broker.js';
+import type { TopicRef } from '../../common/contract/calls.js';
 import { type CallRequest, dispatch } from '../../common/contract/calls.js';
 import { topicErrors } from '../../common/contract/errors.js';
-import type { Layout, LayoutChange, ScalableTopics, SegmentCalls, SegmentReport, SpreadOptions } from '../../common/contract/scalable-topics.js';
+import type { Layout, LayoutChange, SegmentCalls, SegmentReport, SpreadOptions } from '../../common/contract/scalable-topics.js';
 import { scalableErrors } from '../../common/contract/scalable-topics.js';
 import type { Caller } from '../../common/contract/topic.js';
 import { partitionRefs } from '../../common/contract/topic-groups.js';
@@ -28,11 +30,12 @@ export interface ScalableTopicsParts {
   readonly stop: AbortSignal;
   readonly config: BrokerConfig;
   readonly store: MetadataStore;
-  readonly broker: Pick<BrokerApi, 'directory' | 'owner' | 'features'> & {
+  readonly broker: Pick<BrokerCore, 'owner' | 'features'> & {
+    readonly directory: StoredDirectory;
     readonly partitionedTopics: StoredPartitions;
-    readonly topics: Pick<ServedTopics, 'loadExisting' | 'admit' | 'delete'>;
+    readonly topics: Pick<ServedTopics, 'loadExisting' | 'creation' | 'delete'>;
   };
-  readonly cluster: Cluster;
+  readonly cluster: ClusterCalls;
 }
 
 const firstEvaluationMs = 1000;
@@ -42,7 +45,7 @@ const callsAtOnceMax = 16;
  * Creates scalable topics and changes their layouts. A change is stored first, its steps can be repeated, and a compare-and-set
  * ends it. So it needs no lock, and any broker can complete it after a crash.
  */
-export class ClusterScalableTopics implements ScalableTopics {
+export class ClusterScalableTopics {
   readonly autoScaler: AutoScaler;
   readonly groups: ClusterConsumerGroups;
   readonly #parts: ScalableTopicsParts;
@@ -78,6 +81,7 @@ export class ClusterScalableTopics implements ScalableTopics {
       throw scalableErrors.NOT_APPLICABLE('A conversion during geo-replication, which would leave the remote clusters with partitions,', name.full);
   }
 
+  /** `TOPIC_NOT_FOUND` unless it is a scalable topic. */
   async layoutOf(name: TopicName): Promise<Layout> {
     return (await this.find({ name })).layout;
   }
@@ -90,6 +94,7 @@ export class ClusterScalableTopics implements ScalableTopics {
     return { layout: topic.layout, incarnation: topic.incarnation };
   }
 
+  /** Those with all these properties, sorted. */
   async list(namespaceName: string, wanted: readonly (readonly [string, string])[] = []): Promise<TopicName[]> {
     const matches = ({ layout, isDeleting, properties }: PartitionedTopic): boolean =>
       layout !== undefined && !isDeleting && wanted.every(([key, value]) => properties.get(key) === value);
@@ -98,6 +103,7 @@ export class ClusterScalableTopics implements ScalableTopics {
     );
   }
 
+  /** See {@link SegmentCalls.isFirst}. */
   async isFirstSubscription(name: TopicName, subscription: string, isUsersFilter = false): Promise<boolean> {
     const { layout, incarnation } = await this.find({ name });
     const { segmentId } = activeSegments(layout)[0] as Layout['segments'][number];
@@ -107,7 +113,10 @@ export class ClusterScalableTopics implements ScalableTopics {
     return subscriptions.every((one) => one.name === subscription);
   }
 
-  /** A parent that is sealed meanwhile does not pass the subscription on, so this goes on until no new segment appears. */
+  /**
+   * Creates a subscription in every segment that lacks it, until no new one appears: a parent that is sealed meanwhile does not pass it on.
+   * `active`: at the start of the active segments. Those newer than `asOf` start at their earliest message. The caller checks the quota.
+   */
   async createSubscription(
     name: TopicName,
     subscription: string,
@@ -134,6 +143,7 @@ export class ClusterScalableTopics implements ScalableTopics {
     }
   }
 
+  /** Resolves with the layout after the change. If it rejects after the change was stored, the change is completed later. */
   async change(name: TopicName, change: LayoutChange, caller?: Caller, wanted?: string): Promise<Layout> {
     const { broker, clock, logger } = this.#parts;
     const begin = (layout: Layout): Layout => begun(layout, change, clock.wallMs());
@@ -145,12 +155,15 @@ export class ClusterScalableTopics implements ScalableTopics {
     for (const id of parentIds) await this.call(partitionOf(name, id), 'inspect', {}, incarnation);
     // A repeated write must not take its own first attempt for another change.
     const beginOnce = (layout: Layout): Layout => (isSameChange(layout, begin(before)) ? layout : begin(layout));
-    const layout = await broker.topics.admit(name, children.length, () => broker.partitionedTopics.changeLayout({ name, incarnation }, beginOnce));
+    const layout = await broker.topics.creation.admit(name, children.length, () =>
+      broker.partitionedTopics.changeLayout({ name, incarnation }, beginOnce),
+    );
     const after = await this.complete(name, { layout, incarnation });
     logger.info({ topic: name.full, ...change, epoch: after.epoch, caller: caller?.address }, 'layout changed');
     return after;
   }
 
+  /** Makes a partitioned topic scalable. Its partitions become sealed segments, and the parents of as many new ones. */
   async migrate(name: TopicName, caller?: Caller): Promise<void> {
     const { broker, clock, logger } = this.#parts;
     if (isSystemTopic(name) || isCoordinatorTopic(name)) throw topicErrors.SYSTEM_TOPIC(name.full);
@@ -164,7 +177,7 @@ export class ClusterScalableTopics implements ScalableTopics {
     });
     const layoutFor = (partitions: number): Layout => migratingLayout(partitions, clock.wallMs());
     const begin = (): Promise<Layout> => broker.partitionedTopics.changeLayout({ name, incarnation }, (layout) => layout, layoutFor);
-    await this.complete(name, { incarnation, layout: topic.layout ?? (await broker.topics.admit(name, topic.partitions, begin)) });
+    await this.complete(name, { incarnation, layout: topic.layout ?? (await broker.topics.creation.admit(name, topic.partitions, begin)) });
     logger.info({ topic: name.full, caller: caller?.address }, 'partitioned topic migrated');
   }
 

@@ -3,18 +3,19 @@ import { partitionOf, type TopicName } from '@daybook/proto';
 import { type Clock, forEachOf, type Logger } from '@daybook/runtime';
 import { WakeUp, within } from '@daybook/runtime/internal';
 import { encodeRecord, readRecord } from '../../cluster/policies/records.js';
-import type { BrokerApi, PartitionedTopic } from '../../common/contract/broker.js';
+import type { BrokerCore, PartitionedTopic } from '../../common/contract/broker.js';
 import type { Assignment, GroupCalls, GroupKind, MemberState, Registration } from '../../common/contract/consumer-groups.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import { type Layout, type Segment, type SegmentReport, scalableErrors } from '../../common/contract/scalable-topics.js';
 import { clientLayout } from '../../common/rules/segment-layout.js';
+import type { StoredPartitions } from '../../topics/partitions/partitioned-topics.js';
 import { ConsumerGroup } from './consumer-group.js';
 
 export interface GroupControllerParts {
   readonly clock: Clock;
   readonly store: MetadataStore;
   readonly logger: Pick<Logger, 'info'>;
-  readonly broker: Pick<BrokerApi, 'owner' | 'partitionedTopics'>;
+  readonly broker: Pick<BrokerCore, 'owner'> & { readonly partitionedTopics: StoredPartitions };
   readonly graceMs: number;
   inspect(segment: TopicName): Promise<SegmentReport>;
   /** A consumer has registered. */

@@ -1,7 +1,9 @@
 import { partitionedTopicOf, partitionOf, type TopicName } from '@daybook/proto';
-import type { BrokerApi } from '../../common/contract/broker.js';
+import type { BrokerCore } from '../../common/contract/broker.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { KeyCursor, KeyPage } from '../../common/contract/scalable-topics.js';
+import type { StoredPartitions } from '../../topics/partitions/partitioned-topics.js';
+import type { ClusterScalableTopics } from './cluster-scalable-topics.js';
 import { olderLogs } from './older-values.js';
 
 /** A message in another log of the topic. */
@@ -16,7 +18,7 @@ export interface LaterKey {
 /** Lists the messages. It can be called again. */
 export type LaterKeys = () => AsyncIterable<LaterKey>;
 
-type Parts = Pick<BrokerApi, 'partitionedTopics' | 'scalableTopics' | 'features'>;
+type Parts = Pick<BrokerCore, 'features'> & { readonly partitionedTopics: StoredPartitions; readonly scalableTopics: ClusterScalableTopics };
 
 /** Finds what replaces a partition's or segment's values from outside, for one sweep. */
 export class LaterKeySearch {

@@ -1,7 +1,9 @@
 import { partitionedTopicOf, partitionOf, type TopicName } from '@daybook/proto';
-import type { BrokerApi, PartitionedTopic } from '../../common/contract/broker.js';
+import type { PartitionedTopic } from '../../common/contract/broker.js';
 import type { DeletedKeys } from '../../common/contract/scalable-topics.js';
 import { ancestorsOf } from '../../common/rules/segment-layout.js';
+import type { StoredPartitions } from '../../topics/partitions/partitioned-topics.js';
+import type { ClusterScalableTopics } from './cluster-scalable-topics.js';
 
 /** Each question reads the whole log of the other partition. Beyond this many, tombstones simply stay. */
 const questionsMax = 64;
@@ -12,7 +14,7 @@ const keyBytesPerQuestion = 1024 * 1024;
  * Clients hash keys in different ways, so `everywhere` asks the other partitions even if none was ever added, however many they are.
  */
 export async function olderValuesAmong(
-  { partitionedTopics, scalableTopics }: Pick<BrokerApi, 'partitionedTopics' | 'scalableTopics'>,
+  { partitionedTopics, scalableTopics }: { readonly partitionedTopics: StoredPartitions; readonly scalableTopics: ClusterScalableTopics },
   partition: TopicName,
   deleted: DeletedKeys,
   everywhere: boolean = false,

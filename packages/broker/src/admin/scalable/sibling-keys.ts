@@ -2,13 +2,20 @@ import type { EntryId, LedgerId } from '@daybook/proto';
 import { partitionedTopicOf, partitionOf, type TopicName } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
 import { recentValues } from '@daybook/runtime/internal';
-import type { BrokerApi, PartitionedTopic } from '../../common/contract/broker.js';
+import type { ClusterCalls } from '../../cluster/calls/cluster-calls.js';
+import type { BrokerCore, PartitionedTopic } from '../../common/contract/broker.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { FoundKeys, KeySiblings, SiblingAnswer, StoredId } from '../../common/contract/idempotency.js';
 import { partitionIndexes } from '../../common/contract/topic-groups.js';
 import { ancestorsOf } from '../../common/rules/segment-layout.js';
+import type { StoredPartitions } from '../../topics/partitions/partitioned-topics.js';
+import type { ClusterScalableTopics } from './cluster-scalable-topics.js';
 
-type Source = Pick<BrokerApi, 'partitionedTopics' | 'scalableTopics' | 'cluster' | 'features'>;
+type Source = Pick<BrokerCore, 'features'> & {
+  readonly partitionedTopics: StoredPartitions;
+  readonly scalableTopics: ClusterScalableTopics;
+  readonly cluster: ClusterCalls;
+};
 
 interface Question {
   readonly partition: number;

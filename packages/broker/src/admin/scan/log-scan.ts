@@ -1,8 +1,9 @@
 import { comparePositions, type Position, type TopicName } from '@daybook/proto';
 import { atOnce, inSlices } from '@daybook/runtime/internal';
+import type { StoredSchemas } from '../../cluster/schemas/stored-schemas.js';
 import { gapAfter, gapBefore } from '../../common/contract/history.js';
 import { type ScanConditions, type ScanCursor, type ScanMatch, type ScanRequest, type ScanResult, scanLimits } from '../../common/contract/scan.js';
-import type { Schemas, StoredSchema } from '../../common/contract/schemas.js';
+import type { StoredSchema } from '../../common/contract/schemas.js';
 import { transactionOf } from '../../common/contract/transactions.js';
 import { type Condition, MessageFilter, Subject } from '../../common/filters/message-filter.js';
 import { versionNumber } from '../../common/payloads/message-line-format.js';
@@ -24,7 +25,7 @@ const groupMax = { messages: 2000, bytes: 256 * 1024 };
 export interface ScanParts extends IndexedLog {
   readonly name: TopicName;
   readonly work: UnpackWork;
-  readonly schemas: Pick<Schemas, 'find'>;
+  readonly schemas: Pick<StoredSchemas, 'find'>;
 }
 
 /** A message that has passed the conditions on its metadata. */

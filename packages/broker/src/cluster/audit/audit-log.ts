@@ -1,6 +1,6 @@
 import type { Clock, Logger } from '@daybook/runtime';
 import { printable } from '@daybook/runtime/text';
-import { type Attempt, type Audit, type AuditTarget, refusedRoleOf } from '../../common/contract/audit.js';
+import { type Attempt, type AuditTarget, refusedRoleOf } from '../../common/contract/audit.js';
 import { quotaNamedBy } from '../../common/contract/quotas.js';
 import { FloodLimit } from './flood-limit.js';
 
@@ -19,8 +19,8 @@ const refusalCodes = new RegExp(
 );
 const refusalStatuses: readonly unknown[] = [401, 403, 413, 429];
 
-/** Writes the audit entries of all protocols to the broker's log. */
-export class AuditLog implements Audit {
+/** Writes who changed what, and who was refused, to the broker's log. See "Audit log" in docs/security.md. */
+export class AuditLog {
   readonly #logger: Logger;
   readonly #floods: FloodLimit;
 
@@ -29,24 +29,29 @@ export class AuditLog implements Audit {
     this.#floods = new FloodLimit(clock, (summary) => this.#logger.info(summary, 'entries suppressed'));
   }
 
+  /** Never suppressed. */
   changed(attempt: Attempt): void {
     this.#writeChange(attempt);
   }
 
+  /** A change that a request caused without asking for it, such as a producer's new topic. Never suppressed. */
   created(attempt: Attempt): void {
     this.#writeChange(attempt, 'created automatically');
   }
 
+  /** Records the error if it is a refusal: of credentials, of a permission, or by a limit or policy. */
   refused(attempt: Attempt, error: unknown): void {
     if (isRefusal(error)) this.failed(attempt, error);
   }
 
+  /** Records any error of a change, which may have taken effect in part. */
   failed(attempt: Attempt, error: unknown): void {
     const named = { ...attempt, caller: { ...attempt.caller, role: attempt.caller.role ?? refusedRoleOf(error) } };
     const result = { outcome: isRefusal(error) ? 'refused' : 'failed', code: codeOf(error) };
     if (this.#admits(named, result)) this.#write(named, { ...result, quota: quotaNamedBy(error) });
   }
 
+  /** Records the outcome of a change, and passes it on. */
   async change<T>(attempt: Attempt, work: Promise<T>): Promise<T> {
     const result = await work.catch((error: unknown) => {
       this.failed(attempt, error);

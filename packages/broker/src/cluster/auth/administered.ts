@@ -1,12 +1,16 @@
 import { forEachOf } from '@daybook/runtime';
-import type { BrokerApi } from '../../common/contract/broker.js';
 import type { Identity } from '../../common/contract/gate.js';
+import type { StoredDirectory } from '../policies/directory.js';
+import type { BrokerGate } from './gate.js';
 import { passes } from './passes.js';
 
 const tenantsAtOnceMax = 16;
 
 /** The tenants of which a client is an admin, sorted; `all` for a superuser. */
-export async function administeredTenants({ gate, directory }: Pick<BrokerApi, 'gate' | 'directory'>, identity: Identity): Promise<'all' | string[]> {
+export async function administeredTenants(
+  { gate, directory }: { readonly gate: BrokerGate; readonly directory: StoredDirectory },
+  identity: Identity,
+): Promise<'all' | string[]> {
   if (await passes(gate, 'superuser', identity, {})) return 'all';
   const tenants: string[] = [];
   await forEachOf(await directory.tenants(), tenantsAtOnceMax, async (tenant) => {

@@ -5,13 +5,14 @@ import type { Clock, Counter, Logger, Metrics, Random } from '@daybook/runtime';
 import { recentValues } from '@daybook/runtime/internal';
 import { checkMetricsSettings, multiRolesProvider, protectsMetrics, signInSettings } from '../../common/config/auth-settings.js';
 import type { BrokerConfig } from '../../common/config/config.js';
-import { type Audit, refusalOfRole } from '../../common/contract/audit.js';
+import { refusalOfRole } from '../../common/contract/audit.js';
 import { authConfigErrors, authErrors } from '../../common/contract/auth-errors.js';
-import type { Directory } from '../../common/contract/broker.js';
-import type { Credentials, Gate, Identity, Rule, SignInSettings, Target, TokenKeySettings } from '../../common/contract/gate.js';
+import type { Credentials, Identity, Rule, SignInSettings, Target, TokenKeySettings } from '../../common/contract/gate.js';
 import { rolesOf, rules } from '../../common/contract/gate.js';
 import { hasLetterSuffix, patternText, permissionOf, type User } from '../../common/contract/users.js';
 import { allOf } from '../../common/contract/watches.js';
+import type { AuditLog } from '../audit/audit-log.js';
+import type { StoredDirectory } from '../policies/directory.js';
 import { Grants } from '../policies/grants.js';
 import { BrokerTokens } from './broker-tokens.js';
 import { FailedAttempts } from './failed-attempts.js';
@@ -28,13 +29,13 @@ import { readToken, type TokenOptions } from './tokens.js';
 
 export interface GateParts {
   readonly config: BrokerConfig;
-  readonly directory: Pick<Directory, 'tenant' | 'namespace' | 'withTopicGrants'>;
+  readonly directory: Pick<StoredDirectory, 'tenant' | 'namespace' | 'withTopicGrants'>;
   readonly store: MetadataStore;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
   readonly brokerId: string;
-  readonly audit: Audit;
+  readonly audit: AuditLog;
   readonly metrics?: Metrics | undefined;
   readonly features: Pick<Features, 'refusal'>;
   /** By which the tokens of clients expire. Default: `clock`. */
@@ -51,12 +52,15 @@ const verifiedSignaturesMax = 65_536;
 const nobody: Identity = { role: undefined };
 
 /** Says who somebody is and what they may do, by the settings of the broker. Without `authenticationEnabled` everybody may do everything. */
-export class BrokerGate implements Gate {
+export class BrokerGate {
   readonly revokedTokens: RevokedTokens;
   readonly revokedUsers: RevokedUsers;
-  readonly audit: Audit;
+  readonly audit: AuditLog;
+  /** The setting `authenticateMetricsEndpoint`. */
   readonly protectsMetrics: boolean;
+  /** The setting `authorizationAllowWildcardsMatching`. */
   readonly allowsWildcards: boolean;
+  /** Undefined if sign-in is disabled. */
   readonly signIn: SignInSettings | undefined;
   readonly #parts: GateParts;
   readonly #tenantIssuers: TenantIssuers;
@@ -112,16 +116,19 @@ export class BrokerGate implements Gate {
     this.revokedTokens.close();
   }
 
+  /** The provider's origins that a browser calls to sign in. Never rejects. */
   async signInOrigins(): Promise<readonly string[]> {
     return this.signIn === undefined ? [] : await this.#issuers.originsOf(this.signIn.issuer);
   }
 
+  /** Verifies tokens with these keys from now on, and ends the connections of keys that are gone. `AUTH_CONFIG_BAD_KEY` changes nothing. */
   replaceTokenKeys(settings: TokenKeySettings): void {
     if (this.#tokens === undefined) return;
     this.#tokens = { ...this.#tokens, keys: tokenKeys(settings, { isNeeded: needsTokenKey(this.#parts.config) }) };
     this.#dismissWithdrawn();
   }
 
+  /** `AUTH_MISSING`, `AUTH_REFUSED`, `AUTH_TOO_MANY_FAILED`. */
   async identify({ token, certificate, address = 'unknown', brokerToken }: Credentials): Promise<Identity> {
     if (this.#tokens === undefined) return nobody;
     const { anonymousUserRole } = this.#parts.config;
@@ -152,6 +159,7 @@ export class BrokerGate implements Gate {
     return this.revokedUsers.admitted(identity);
   }
 
+  /** `AUTH_FORBIDDEN`. The target is asked for only where it matters. */
   async check(rule: Rule, identity: Identity, target: () => Target): Promise<void> {
     const { config, directory } = this.#parts;
     const { role, user, readsOnlyMetrics } = identity;
@@ -197,6 +205,7 @@ export class BrokerGate implements Gate {
     return new Grants(policies, this.allowsWildcards).hasOnSomeTopic(role, 'consume');
   }
 
+  /** Calls `ended` once when what showed the identity is good no longer: it expired, or was revoked. */
   watch(identity: Identity, ended: (why: string) => void): Watch {
     const { tokenClock: clock = this.#parts.clock } = this.#parts;
     const { issuer, user, expiresAtMs } = identity;
@@ -229,6 +238,7 @@ export class BrokerGate implements Gate {
     );
   }
 
+  /** Calls `lost` when an identity no longer passes a rule that it has passed, for example after a grant is revoked. */
   watchPermission(rule: Rule, identity: Identity, target: Target, lost: (why: string) => void): Watch {
     const { role, user } = identity;
     const checkAgain = (): unknown => this.check(rule, identity, () => target).catch((error: Error) => lost(error.message));
@@ -237,10 +247,12 @@ export class BrokerGate implements Gate {
     return this.#permissions.watch(target, (facts) => this.#isAllowed(rule, identity, { ...target, ...facts }) || checkAgain());
   }
 
+  /** A token for a call to another broker, for this broker itself or a client that it knows; undefined where nobody asks for one. */
   async brokerToken(client?: Identity): Promise<string | undefined> {
     return this.#tokens === undefined ? undefined : this.#brokerTokens.make(client);
   }
 
+  /** Whether another broker made this token. Where nobody asks for one, whoever says to be a broker is believed. */
   async isBroker(brokerToken: string | undefined): Promise<boolean> {
     if (this.#tokens === undefined) return true;
     if (brokerToken === undefined) return false;

@@ -1,5 +1,7 @@
 import { authErrors } from '../../common/contract/auth-errors.js';
-import type { Gate, Identity, Rule, Target } from '../../common/contract/gate.js';
+import type { Identity, Rule, Target } from '../../common/contract/gate.js';
+
+type Gate = { check(rule: Rule, identity: Identity, target: () => Target): Promise<void> };
 
 /** Whether a client has a permission that its request does not depend on. */
 export async function passes(gate: Gate, rule: Rule, identity: Identity, target: Target): Promise<boolean> {

@@ -1,8 +1,8 @@
 import { type MetadataStore, paths, type Watch } from '@daybook/metadata';
 import type { Clock, Logger } from '@daybook/runtime';
-import type { Directory } from '../../common/contract/broker.js';
 import type { Target } from '../../common/contract/gate.js';
 import { allOf } from '../../common/contract/watches.js';
+import type { StoredDirectory } from '../policies/directory.js';
 import { Grants } from '../policies/grants.js';
 import { LiveRecords } from '../policies/live-records.js';
 import { readRecord } from '../policies/records.js';
@@ -14,7 +14,7 @@ export interface PermissionWatchesParts {
   readonly store: MetadataStore;
   readonly clock: Clock;
   readonly logger: Pick<Logger, 'info'>;
-  readonly directory: Pick<Directory, 'tenant' | 'namespace'>;
+  readonly directory: Pick<StoredDirectory, 'tenant' | 'namespace'>;
 }
 
 /** Notices when a connected client may have lost a permission. All clients share one read of each changed record. */

@@ -1,7 +1,6 @@
 import { type MetadataStore, paths, type Watch } from '@daybook/metadata';
 import type { Clock, Logger } from '@daybook/runtime';
 import { authErrors } from '../../common/contract/auth-errors.js';
-import type { RevokedTokenRecord } from '../../common/contract/gate.js';
 import { changeRecord, readRecord } from '../policies/records.js';
 
 /** They are one record, which every broker holds in memory. */
@@ -26,7 +25,7 @@ export interface RevokedTokensParts {
  * Tokens that are refused before they expire, as the whole cluster sees them. No revocation depends on a clock: once an
  * entry is dropped, every token that expires no later is refused.
  */
-export class RevokedTokens implements RevokedTokenRecord {
+export class RevokedTokens {
   readonly #parts: RevokedTokensParts;
   readonly #changed: () => void;
   /** Only grows, so that a late read or restored metadata revives no token. */
@@ -55,10 +54,12 @@ export class RevokedTokens implements RevokedTokenRecord {
     return this.#ids.has(tokenId) || expiresAtS <= this.#droppedUpToS;
   }
 
+  /** Each with the second since 1970 when it would have expired. */
   async list(): Promise<Readonly<Expiries>> {
     return Object.fromEntries(Object.entries(await this.#read()).filter(([id, expiresAtS]) => id !== droppedKey && !this.#hasExpired(expiresAtS)));
   }
 
+  /** `AUTH_TOO_MANY_REVOKED`. */
   async add(tokenId: string, expiresAtS: number): Promise<void> {
     await changeRecord(this.#parts.store, paths.revokedTokens, (before) => this.#with(before as Expiries, tokenId, expiresAtS), {});
     this.#learn({ [tokenId]: expiresAtS });

@@ -3,7 +3,7 @@ import { partitionedTopicOf, type TopicName } from '@daybook/proto';
 import type { Clock, Logger } from '@daybook/runtime';
 import { refusalOfRole } from '../../common/contract/audit.js';
 import { authErrors } from '../../common/contract/auth-errors.js';
-import type { Identity, RevokedUserRecords } from '../../common/contract/gate.js';
+import type { Identity } from '../../common/contract/gate.js';
 import { revocationShardOf, tenantOfPermission, tenantsOf, type User } from '../../common/contract/users.js';
 import { allOf } from '../../common/contract/watches.js';
 import { LiveRecords } from '../policies/live-records.js';
@@ -19,7 +19,7 @@ export interface RevokedUsersParts {
 }
 
 /** The users that are locked out of a tenant or a topic until that is lifted, whoever has signed their tokens. It depends on no clock. */
-export class RevokedUsers implements RevokedUserRecords {
+export class RevokedUsers {
   readonly #store: MetadataStore;
   readonly #live: LiveRecords;
 
@@ -32,6 +32,7 @@ export class RevokedUsers implements RevokedUserRecords {
     return usersIn((await readRecord(this.#store, paths.revokedUsers(tenant)))?.record);
   }
 
+  /** `AUTH_TOO_MANY_REVOKED_USERS`. */
   async set(tenant: string, user: string, isRevoked: boolean): Promise<void> {
     const changed = (record: Record<string, unknown>): Record<string, unknown> => {
       const users = usersIn(record).filter((other) => other !== user);
@@ -42,6 +43,7 @@ export class RevokedUsers implements RevokedUserRecords {
     await this.#live.refresh(tenant);
   }
 
+  /** The single topics, as `TENANT/NAMESPACE/TOPIC`. */
   async listTopics(tenant: string, user: string): Promise<readonly string[]> {
     const entries = await this.list(revocationShardOf(tenant, user));
     return entries.filter((entry) => entry.startsWith(`${user}\0`)).map((entry) => entry.slice(user.length + 1));

@@ -3,14 +3,14 @@ import type { TopicName } from '@daybook/proto';
 import { type Clock, DaybookError, forEachOf } from '@daybook/runtime';
 import { backoffMs, recentValues, takeTurn, within } from '@daybook/runtime/internal';
 import type { BrokerCalls, TopicCalls } from '../../common/contract/admin-calls.js';
-
-import type { BrokerApi, Owner } from '../../common/contract/broker.js';
+import type { BrokerCore, Owner } from '../../common/contract/broker.js';
 import type {
+  BodyOf,
   Broadcast,
   BrokerOutcome,
   CallRequest,
-  Cluster,
   Outcome,
+  OwnerServices,
   Patience,
   Requester,
   ResultOf,
@@ -23,10 +23,26 @@ export interface ClusterCallsParts {
   readonly clock: Clock;
   readonly stop: AbortSignal;
   readonly store: Pick<MetadataStore, 'session'>;
-  readonly broker: Pick<BrokerApi, 'brokerId' | 'liveBrokers' | 'owner'>;
+  readonly broker: Pick<BrokerCore, 'brokerId' | 'liveBrokers' | 'owner'>;
   /** See `PeerServices.call`. */
   send(brokerId: string, request: CallRequest): Promise<unknown>;
   serve(request: CallRequest): Promise<unknown>;
+}
+
+interface OwnerCalls {
+  call<S extends keyof OwnerServices, N extends keyof OwnerServices[S]>(
+    service: S,
+    name: N,
+    body: BodyOf<OwnerServices[S][N]>,
+  ): Promise<ResultOf<OwnerServices[S][N]>>;
+}
+
+interface PartitionCalls {
+  call<N extends keyof TopicCalls>(name: N, bodyFor: (partition: TopicName) => BodyOf<TopicCalls[N]>): Promise<Outcome<ResultOf<TopicCalls[N]>>[]>;
+}
+
+interface BroadcastCalls {
+  call<N extends keyof BrokerCalls>(name: N, body: BodyOf<BrokerCalls[N]>): Promise<BrokerOutcome<ResultOf<BrokerCalls[N]>>[]>;
 }
 
 type UncheckedRequest = Omit<CallRequest, 'name' | 'body'> & { readonly name: PropertyKey; readonly body: unknown };
@@ -40,7 +56,7 @@ const partitionCpuMs = 0.1;
 const broadcastsMax = 3;
 
 /** Routes every typed call between brokers, and retries while a topic moves. */
-export class ClusterCalls implements Cluster {
+export class ClusterCalls {
   readonly #parts: ClusterCallsParts;
   readonly #owners = recentValues<Owner>(ownersMax);
 
@@ -48,11 +64,12 @@ export class ClusterCalls implements Cluster {
     this.#parts = parts;
   }
 
-  at(topic: TopicRef, { caller }: Requester = {}, { patienceMs = patienceDefaultMs }: Patience = {}): ReturnType<Cluster['at']> {
+  at(topic: TopicRef, { caller }: Requester = {}, { patienceMs = patienceDefaultMs }: Patience = {}): OwnerCalls {
     return { call: (service, name, body) => this.#atOwner(topic, { service, name, body, caller }, patienceMs) };
   }
 
-  atEach(partitions: readonly TopicRef[], requester?: Requester, options?: Patience): ReturnType<Cluster['atEach']> {
+  /** The outcomes are in the order of `partitions`. */
+  atEach(partitions: readonly TopicRef[], requester?: Requester, options?: Patience): PartitionCalls {
     return {
       call: async (name, bodyFor) => {
         const outcomes: Outcome<ResultOf<TopicCalls[typeof name]>>[] = [];
@@ -69,7 +86,8 @@ export class ClusterCalls implements Cluster {
     };
   }
 
-  everywhere({ caller }: Requester = {}, { timeoutMs, brokerIds }: Broadcast = {}): ReturnType<Cluster['everywhere']> {
+  /** Starts over if a broker leaves the cluster instead of responding, because others then have its topics. */
+  everywhere({ caller }: Requester = {}, { timeoutMs, brokerIds }: Broadcast = {}): BroadcastCalls {
     const { broker, clock } = this.#parts;
     return {
       call: async (name, body) => {
@@ -91,6 +109,7 @@ export class ClusterCalls implements Cluster {
     };
   }
 
+  /** The receiving end. */
   serve(request: CallRequest): Promise<unknown> {
     return this.#parts.serve(request);
   }
@@ -111,7 +130,7 @@ export class ClusterCalls implements Cluster {
     }
   }
 
-  /** The types of `Cluster` tie each service and name to their body and result. */
+  /** The types of the calls tie each service and name to their body and result. */
   async #deliver<T>({ isSelf, brokerId }: Owner, request: UncheckedRequest): Promise<T> {
     return (isSelf ? this.serve(request as CallRequest) : this.#parts.send(brokerId, request as CallRequest)) as Promise<T>;
   }

@@ -1,6 +1,6 @@
 import type { Clock } from '@daybook/runtime';
-import type { NamedRecords } from '../../common/contract/broker.js';
 import { directoryErrors } from '../policies/errors.js';
+import type { StoredRecords } from '../policies/named-records.js';
 
 /** A namespace isolation policy, as Pulsar has them. */
 export interface IsolationRule {
@@ -84,11 +84,11 @@ const rememberedMs = 1_000;
 
 /** The rules of a cluster, as they are stored now. */
 export class Isolation {
-  readonly #records: Pick<NamedRecords, 'all'>;
+  readonly #records: Pick<StoredRecords, 'all'>;
   readonly #clock: Pick<Clock, 'monoMs'>;
   #read: { readonly atMs: number; readonly rules: Promise<readonly IsolationRule[]> } | undefined;
 
-  constructor(records: Pick<NamedRecords, 'all'>, clock: Pick<Clock, 'monoMs'>) {
+  constructor(records: Pick<StoredRecords, 'all'>, clock: Pick<Clock, 'monoMs'>) {
     this.#records = records;
     this.#clock = clock;
   }

@@ -1,5 +1,5 @@
 import type { Clock, Logger } from '@daybook/runtime';
-import type { NamedRecords } from '../../common/contract/broker.js';
+import type { StoredRecords } from '../policies/named-records.js';
 import { keepApart } from './anti-affinity.js';
 import { splitPoints, type TopicLoad } from './bundle-splits.js';
 import { chooseBroker } from './lookup.js';
@@ -57,11 +57,11 @@ export interface LoadBalanceParts {
   readonly clock: Pick<Clock, 'wallMs'>;
   readonly logger: Logger;
   /** Undefined: bundles move only where they may not be. */
-  readonly loads: NamedRecords | undefined;
+  readonly loads: StoredRecords | undefined;
   /** Where bundles are to be served, as `{brokerId}` by their names: over what their hash says. */
-  readonly places: NamedRecords;
+  readonly places: StoredRecords;
   /** As `{brokers}` by name. */
-  readonly failureDomains: Pick<NamedRecords, 'all'>;
+  readonly failureDomains: Pick<StoredRecords, 'all'>;
   liveBrokers(): Promise<readonly string[]>;
   /** Which of these brokers may serve a namespace. */
   allowed(namespaceName: string, brokerIds: readonly string[]): Promise<readonly string[]>;

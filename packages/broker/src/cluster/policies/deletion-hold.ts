@@ -1,7 +1,6 @@
 import { type MetadataStore, paths } from '@daybook/metadata';
 import { deleteEmptyKey, type HoldRecord } from '@daybook/metadata/internal';
 import type { Clock } from '@daybook/runtime';
-import type { DeletionHold } from '../../common/contract/broker.js';
 import { changeRecord, encodeRecord, readRecord } from './records.js';
 
 /** Replaces the hold of an earlier reconciliation, released or not. */
@@ -12,6 +11,12 @@ export async function holdDeletion({ store, clock }: { store: MetadataStore; clo
 
 export async function readHold(store: MetadataStore): Promise<HoldRecord | undefined> {
   return (await readRecord(store, paths.rollback.hold))?.record as HoldRecord | undefined;
+}
+
+export interface DeletionHold {
+  read(): Promise<HoldRecord | undefined>;
+  /** Does nothing without a hold. `isFinal` also ends the period in which lost subscriptions can return. */
+  release(options: { readonly isFinal: boolean }): Promise<void>;
 }
 
 /** `changed` resolves once this broker has applied the stored record. */

@@ -3,7 +3,7 @@ import { deleteEmptyKey, inOneSession } from '@daybook/metadata/internal';
 import { parseTopicName, type TopicName } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
 import { OneAtATime } from '@daybook/runtime/internal';
-import type { Directory, Issuers, TenantInfo } from '../../common/contract/broker.js';
+import type { Issuers, TenantInfo } from '../../common/contract/broker.js';
 import { revocationScopesOf } from '../../common/contract/users.js';
 import { attemptEach } from '../../common/rules/attempt-each.js';
 import { automaticBundlesMax, bundleRanges, bundlesOf, splitBundle } from './bundles.js';
@@ -55,11 +55,12 @@ const clusterDefaults = {
  *
  * A namespace is deleted in steps. It is marked first and does not exist from then on; whoever comes across the mark afterwards goes on.
  */
-export class StoredDirectory implements Directory {
+export class StoredDirectory {
   readonly #store: MetadataStore;
   readonly #options: DirectoryOptions;
   readonly resourceGroups: StoredRecords;
   readonly resourceQuotas: StoredRecords;
+  /** Where bundles (`tenant/namespace/0x..._0x...`) are to be served, as `{brokerId}`; for all others their hash decides. */
   readonly bundlePlaces: StoredRecords;
   /** The dead-letter topics on which a redrive may be running. */
   readonly redrives: StoredRecords;
@@ -89,6 +90,7 @@ export class StoredDirectory implements Directory {
     return (await readRecord(this.#store, paths.cluster(name)))?.record;
   }
 
+  /** Calls `listener` when the cluster's record may have changed. */
   watchCluster(name: string, listener: () => void): Watch {
     return this.#store.watch(paths.cluster(name), listener);
   }
@@ -103,6 +105,7 @@ export class StoredDirectory implements Directory {
     if (!(await changeRecord(this.#store, paths.cluster(name), () => clusterRecord(data)))) throw directoryErrors.CLUSTER_NOT_FOUND();
   }
 
+  /** `DIRECTORY_CLUSTER_IN_USE` while tenants or namespaces name it. */
   async deleteCluster(name: string): Promise<void> {
     if ((await this.cluster(name)) === undefined) throw directoryErrors.CLUSTER_NOT_FOUND();
     for (const tenant of await this.tenants()) {
@@ -119,6 +122,7 @@ export class StoredDirectory implements Directory {
     await this.#store.delete(paths.cluster(name), 'any');
   }
 
+  /** The other clusters to which a topic, partition or partitioned topic is replicated, by its stored policies. */
   async remoteClustersOf(name: TopicName): Promise<string[]> {
     const allowed = (await this.tenant(name.tenant))?.allowedClusters.filter((cluster) => cluster !== this.#options.clusterName) ?? [];
     if (allowed.length === 0 || name.domain !== 'persistent') return [];
@@ -127,14 +131,17 @@ export class StoredDirectory implements Directory {
     return allowed.filter((cluster) => listed.includes(cluster));
   }
 
+  /** The topic-level policies of a topic, partition or partitioned topic, without loading it. */
   topicPolicies(name: TopicName): Promise<Readonly<Policies>> {
     return this.#options.topics.policiesOf(name);
   }
 
+  /** Brokers that fail together. */
   failureDomains(cluster: string): StoredRecords {
     return new StoredRecords(this.#store, paths.failureDomains(cluster));
   }
 
+  /** Which brokers serve which namespaces. */
   isolationRules(cluster: string): StoredRecords {
     return new StoredRecords(this.#store, paths.isolationRules(cluster));
   }
@@ -151,6 +158,7 @@ export class StoredDirectory implements Directory {
     return { adminRoles: texts(adminRoles), allowedClusters: texts(allowedClusters), ...(issuers !== undefined && { issuers: issuers as Issuers }) };
   }
 
+  /** By compare-and-set. */
   async updateIssuers(name: string, change: (issuers: Issuers) => Issuers): Promise<void> {
     checkEntityName('Tenant', name);
     const changed = (record: Record<string, unknown>) => ({ ...record, issuers: change((record.issuers ?? {}) as Issuers) });
@@ -163,6 +171,7 @@ export class StoredDirectory implements Directory {
     if (!(await this.#create(undefined, paths.tenant(name), tenantRecord(info)))) throw directoryErrors.TENANT_EXISTS();
   }
 
+  /** `check` sees what the update replaces, and may refuse it. */
   async updateTenant(name: string, info: TenantInfo, check?: (before: TenantInfo) => void): Promise<void> {
     const before = await this.tenant(name);
     if (before === undefined) throw directoryErrors.TENANT_NOT_FOUND(name);
@@ -182,6 +191,7 @@ export class StoredDirectory implements Directory {
     return found === undefined || found.record.deleted === true ? undefined : incarnationOf(found.record);
   }
 
+  /** `DIRECTORY_TENANT_NOT_EMPTY`. */
   deleteTenant(name: string, wanted?: string): Promise<void> {
     return inOneSession(this.#store, async (view) => {
       checkEntityName('Tenant', name);
@@ -205,6 +215,7 @@ export class StoredDirectory implements Directory {
     });
   }
 
+  /** `tenant/namespace`, sorted; `DIRECTORY_TENANT_NOT_FOUND`. */
   async namespaces(tenant: string): Promise<string[]> {
     if ((await this.tenant(tenant)) === undefined) throw directoryErrors.TENANT_NOT_FOUND(tenant);
     const names = (await this.#store.children(paths.tenant(tenant))).map((namespace) => `${tenant}/${namespace}`);
@@ -212,6 +223,7 @@ export class StoredDirectory implements Directory {
     return names.filter((_, index) => exists[index]);
   }
 
+  /** Pulsar's Policies object (2.5.3) as stored, or undefined. */
   async namespace(namespaceName: string): Promise<Policies | undefined> {
     const policies = await this.storedPolicies(namespaceName);
     return policies?.deleted === true ? undefined : policies;
@@ -224,6 +236,7 @@ export class StoredDirectory implements Directory {
     return found === undefined ? undefined : shownPolicies(found.record);
   }
 
+  /** Of each anti-affinity group its namespaces, with their bundles. */
   async antiAffinityGroups(): Promise<Map<string, Map<string, string[]>>> {
     const groups = new Map<string, Map<string, string[]>>();
     for (const name of Object.keys(await this.#grouped.all())) {
@@ -237,6 +250,7 @@ export class StoredDirectory implements Directory {
     return groups;
   }
 
+  /** With `inheritsGroup`, it joins a resource group if all namespaces of its tenant are in one, or the last one was. */
   async createNamespace(namespaceName: string, asked: Policies, { inheritsGroup } = { inheritsGroup: false }): Promise<void> {
     const { tenant, namespace } = splitNamespaceName(namespaceName);
     checkNewEntityName('Namespace', namespace);
@@ -285,6 +299,7 @@ export class StoredDirectory implements Directory {
     throw directoryErrors.NAMESPACE_NOT_FOUND(isTenant ? 'Namespace' : 'Tenant');
   }
 
+  /** By compare-and-set: `change` may run more than once. What is undefined goes. `DIRECTORY_NAMESPACE_NOT_FOUND`. */
   async updateNamespace(namespaceName: string, change: (policies: Policies) => Policies): Promise<void> {
     await this.#prepareUpdate(namespaceName);
     let changed: Policies = {};
@@ -305,14 +320,17 @@ export class StoredDirectory implements Directory {
     });
   }
 
+  /** Adds the grants that are stored apart from these policies: at least those on `topic`, or all. */
   withTopicGrants(namespaceName: string, policies: Policies, topic?: string): Promise<Policies> {
     return this.#topicGrants.merged(namespaceName, policies, topic);
   }
 
+  /** The reverse of {@link withTopicGrants}: stores many grants apart, and returns the record for the namespace. */
   storablePolicies(namespaceName: string, policies: Policies): Promise<Policies> {
     return this.#topicGrants.storable(namespaceName, policies);
   }
 
+  /** Changes the grants on each item's topic, by compare-and-set. `change` returns nothing to leave them. */
   updateTopicGrants<T extends { readonly topic: string }>(
     namespaceName: string,
     items: readonly T[],
@@ -337,6 +355,7 @@ export class StoredDirectory implements Directory {
       .catch((error: unknown) => (directoryErrors.NAMESPACE_NOT_FOUND.is(error) ? undefined : Promise.reject(error)));
   }
 
+  /** `DIRECTORY_NAMESPACE_NOT_FOUND`, `DIRECTORY_NAMESPACE_NOT_EMPTY`. */
   deleteNamespace(namespaceName: string, wanted?: string): Promise<void> {
     return inOneSession(this.#store, async (store) => {
       splitNamespaceName(namespaceName);

@@ -1,6 +1,5 @@
 import { type MetadataStore, metadataErrors, paths } from '@daybook/metadata';
 import { formDecode, isAddressableFreeName, isValidFreeName, nameBytesMax } from '@daybook/proto';
-import type { NamedRecords } from '../../common/contract/broker.js';
 import { directoryErrors } from './errors.js';
 import { changeRecord, readRecord } from './records.js';
 
@@ -8,7 +7,7 @@ import { changeRecord, readRecord } from './records.js';
 const keyedByExistingNames: ReadonlySet<string> = new Set([paths.bundlePlaces, paths.redrives, paths.antiAffinity]);
 
 /** JSON objects of one kind, each below its own key. */
-export class StoredRecords implements NamedRecords {
+export class StoredRecords {
   readonly #store: MetadataStore;
   readonly #parent: string;
 
@@ -33,6 +32,7 @@ export class StoredRecords implements NamedRecords {
     await changeRecord(this.#store, paths.record(this.#parent, name), () => record, {});
   }
 
+  /** False when there is none. */
   async delete(name: string): Promise<boolean> {
     if (!isAddressableFreeName(name)) return false;
     try {

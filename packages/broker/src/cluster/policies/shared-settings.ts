@@ -2,10 +2,10 @@ import { type MetadataStore, metadataErrors, paths, type Watch } from '@daybook/
 import type { HoldRecord } from '@daybook/metadata/internal';
 import type { Clock, Logger, Timer } from '@daybook/runtime';
 import { type BrokerConfig, brokerConfigSchema } from '../../common/config/config.js';
-import type { DeletionHold, SharedSettings } from '../../common/contract/broker.js';
 import { type ClusterMigration, clusterMigrationKey } from '../../common/contract/cluster-migration.js';
 import { allOf } from '../../common/contract/watches.js';
 import { type HoldState, holdKey, holdStateOf, returnPeriodMs } from '../../common/rules/deletion-hold.js';
+import type { DeletionHold } from './deletion-hold.js';
 import { readHold, storedHold } from './deletion-hold.js';
 import { directoryErrors } from './errors.js';
 import type { Policies } from './namespace-policies.js';
@@ -25,7 +25,7 @@ export interface SharedSettingsParts {
 }
 
 /** Settings that an operator changes for all brokers while they run, over those that each was started with: the lowest level of the policies. */
-export class StoredSettings implements SharedSettings {
+export class StoredSettings {
   readonly names: readonly string[] = [
     ...brokerSettingNames,
     'createTopicToRemoteClusterForReplication',
@@ -34,6 +34,7 @@ export class StoredSettings implements SharedSettings {
     'maxTenants',
     'maxNamespacesPerTenant',
   ].sort();
+  /** With what this broker was started, as texts. */
   readonly initial: Readonly<Record<string, string>>;
   readonly deletionHold: DeletionHold;
   readonly #parts: SharedSettingsParts;
@@ -95,6 +96,7 @@ export class StoredSettings implements SharedSettings {
     return this.#policies;
   }
 
+  /** Those that were changed, as texts. */
   async values(): Promise<Record<string, string>> {
     return (await this.#stored()).values;
   }
@@ -112,10 +114,12 @@ export class StoredSettings implements SharedSettings {
     return { values: values as Record<string, string>, migration: migration as ClusterMigration | undefined };
   }
 
+  /** Reads the stored value, so a change through another broker counts at once. */
   async isEnabled(name: keyof BrokerConfig): Promise<boolean> {
     return (await this.#current(name)) === true;
   }
 
+  /** The same for a limit; 0 is no limit. */
   async limit(name: 'maxTenants' | 'maxNamespacesPerTenant'): Promise<number> {
     return Number((await this.#current(name)) ?? 0);
   }
@@ -125,6 +129,7 @@ export class StoredSettings implements SharedSettings {
     return text === undefined ? this.#parts.config[name] : this.#parsed(name, text);
   }
 
+  /** `DIRECTORY_INVALID` for one that cannot be changed so, and for what is no value of it. */
   async set(name: string, text: string): Promise<void> {
     const { store, config } = this.#parts;
     const parsed = this.#parsed(name, text);

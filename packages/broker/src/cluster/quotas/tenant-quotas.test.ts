@@ -171,7 +171,7 @@ t.test('maxStoredBytes refuses messages on every broker and after a restart, unt
   const session = await world.consumer(await run(load(topics[0].name)));
   await world.settle();
   t.equal(session.texts.length, 30, 'nothing was deleted');
-  await run((await run(load(topics[0].name))).skip('s', 'all'));
+  await run((await run(load(topics[0].name))).storage.skip('s', 'all'));
   await world.settle(5000);
   await world.publish(await world.producer(fresh), kilobyte);
   t.ok((await usage()).maxStoredBytes < 25_000);
@@ -217,7 +217,7 @@ t.test('deleting a topic frees its bytes, and so does a topic that was consumed 
     await run(topic.createSubscription('s', 'earliest'));
     await world.publish(await world.producer(topic), kilobyte);
   }
-  await run(topics[0].skip('s', 'all'));
+  await run(topics[0].storage.skip('s', 'all'));
   for (const { name } of topics) await run((await run(ownerOf(name))).topics.unload(name));
   t.ok((await usage()).maxStoredBytes > 2000);
   await setQuotas({ maxStoredBytes: 1 });

@@ -2,11 +2,10 @@ import { type MetadataStore, metadataErrors, nameOfPart, paths, type Watch } fro
 import { partitionOf, type TopicName } from '@daybook/proto';
 import { casLoop } from '@daybook/runtime';
 import { inOneSlice, OneAtATime } from '@daybook/runtime/internal';
-import type { BrokerApi } from '../../common/contract/broker.js';
+import type { BrokerCore } from '../../common/contract/broker.js';
 import type { Reason } from '../../common/contract/explanation.js';
 import {
   type QuotaName,
-  type Quotas,
   type QuotaValues,
   quotaErrors,
   quotaNames,
@@ -15,9 +14,11 @@ import {
   sumOfUsage,
 } from '../../common/contract/quotas.js';
 import { coordinatorsTopic } from '../../common/contract/transactions.js';
+import type { StoredDirectory } from '../policies/directory.js';
 import { directoryErrors } from '../policies/errors.js';
 import { LiveRecords } from '../policies/live-records.js';
 import { encodeRecord, readRecord } from '../policies/records.js';
+import type { StoredSettings } from '../policies/shared-settings.js';
 import type { CountLimit } from './count-limits.js';
 import { StoredBytes } from './stored-bytes.js';
 import { type QuotaRecord, TenantAccount, type TenantAccountParts } from './tenant-account.js';
@@ -26,7 +27,10 @@ import { UsageReports, type UsageReportsParts } from './usage-reports.js';
 
 export interface TenantQuotasParts extends Omit<TenantAccountParts, 'reports'>, UsageReportsParts {
   readonly store: MetadataStore;
-  readonly broker: Pick<BrokerApi, 'directory' | 'partitionedTopics' | 'settings' | 'transactions'>;
+  readonly broker: Pick<BrokerCore, 'partitionedTopics' | 'transactions'> & {
+    readonly directory: StoredDirectory;
+    readonly settings: StoredSettings;
+  };
   /** The tenant's topics must apply its quotas again. */
   changed(tenant: string): void;
 }
@@ -43,7 +47,7 @@ const waysOut: { readonly [Name in QuotaName]?: string } = {
 const refusingQuotas = Object.keys(waysOut) as QuotaName[];
 
 /** The stored quotas of all tenants, with an account for each tenant that has any. */
-export class TenantQuotas implements Quotas {
+export class TenantQuotas {
   readonly #parts: TenantQuotasParts;
   readonly #reports: UsageReports;
   readonly #records: LiveRecords;
@@ -94,12 +98,13 @@ export class TenantQuotas implements Quotas {
     return [...this.#accounts.values()];
   }
 
+  /** `DIRECTORY_TENANT_NOT_FOUND`. */
   async get(tenant: string): Promise<QuotaValues> {
     await this.#requireTenant(tenant);
     return valuesIn((await this.#read(tenant)) ?? {});
   }
 
-  /** `check` sees the quotas that the write replaces, and may throw. */
+  /** Replaces all quotas of a tenant: on this broker when it resolves, and on the others shortly. `check` sees the old ones, and may throw. */
   async set(tenant: string, quotas: QuotaValues, check?: (before: QuotaValues) => void): Promise<void> {
     const { store, clock } = this.#parts;
     const path = paths.tenantQuota(tenant);
@@ -131,6 +136,7 @@ export class TenantQuotas implements Quotas {
     return this.#parts.limits.admit(await (tenant === undefined ? this.#tenantLimit() : this.#namespaceLimit(tenant)), 1, create);
   }
 
+  /** Runs `create` if `maxSubscriptions` has room for the subscription on all partitions that lack it. `TENANT_QUOTA_REACHED`. */
   async admitToPartitions<T>(
     topic: { name: TopicName; partitions: readonly TopicName[] },
     subscription: string,
@@ -164,6 +170,7 @@ export class TenantQuotas implements Quotas {
     return { key: `maxNamespaces of ${tenant}`, max, count, refusal };
   }
 
+  /** The usage that the metadata and the transaction coordinators know of. */
   storedUsage(tenant: string, wanted: readonly QuotaName[] = quotaNames): Promise<QuotaValues> {
     const { counts } = this.#parts;
     return this.#measuring.run(tenant, async () => ({
@@ -175,6 +182,7 @@ export class TenantQuotas implements Quotas {
     }));
   }
 
+  /** The usage that only this broker knows of. A tenant's usage is the sum of all brokers' and {@link storedUsage}. */
   brokerUsage(tenant: string): Promise<QuotaValues> {
     return this.#measuring.run(tenant, async () => {
       const bytes = this.account(tenant)?.storage?.bytes ?? new StoredBytes(this.#parts, tenant);
@@ -185,6 +193,7 @@ export class TenantQuotas implements Quotas {
     });
   }
 
+  /** The quotas that refuse producers, consumers, subscriptions, transactions or messages at present. */
   async explain(tenant: string): Promise<Reason[]> {
     const account = this.account(tenant);
     if (account === undefined) return [];

@@ -5,7 +5,7 @@ import { formDecode, partitionedTopicOf, type TopicName, topicNameOf } from '@da
 import { type Clock, forEachOf } from '@daybook/runtime';
 import { inOneSlice, OneAtATime, recentValues } from '@daybook/runtime/internal';
 import { quotaErrors } from '../../common/contract/quotas.js';
-import type { Schema, SchemaDeletion, SchemaStrategy, Schemas, StoredSchema } from '../../common/contract/schemas.js';
+import type { Schema, SchemaDeletion, SchemaStrategy, StoredSchema } from '../../common/contract/schemas.js';
 import type { Work } from '../../common/contract/work.js';
 import { schemaErrors } from '../../common/schemas/errors.js';
 import { inWorker, inWorkerIfLarge } from '../../common/workers/in-worker.js';
@@ -33,7 +33,7 @@ interface Summary extends Pick<Version, 'version' | 'type' | 'timestamp' | 'isDe
 type Admit = (tenant: string, write: () => Promise<boolean>) => Promise<boolean>;
 
 /** Schemas of topics in the metadata. Any broker may change them, so what is cached is verified before each use. */
-export class StoredSchemas implements Schemas {
+export class StoredSchemas {
   readonly #store: MetadataStore;
   readonly #clock: Clock;
   readonly #admit: Admit;
@@ -50,16 +50,19 @@ export class StoredSchemas implements Schemas {
     this.#admit = admit;
   }
 
+  /** The newest one, or that version; undefined when there is none, or it was deleted. */
   async find(topic: TopicName, version?: number): Promise<StoredSchema | undefined> {
     const wanted = version ?? (await this.#numbers(topic)).at(-1);
     const found = wanted === undefined ? undefined : await this.#read(topic, wanted);
     return found === undefined || found.isDeleted ? undefined : shown(found);
   }
 
+  /** All versions since the last deletion, the oldest first. */
   async list(topic: TopicName): Promise<StoredSchema[]> {
     return sinceDeletion(await this.#readAll(topic, await this.#numbers(topic), (version) => version)).map(shown);
   }
 
+  /** The version of a schema that is there already; else it becomes the next one. `SCHEMA_INVALID`, `SCHEMA_INCOMPATIBLE`, `SCHEMA_TOO_MANY_VERSIONS`, `TENANT_QUOTA_REACHED`. */
   add(topic: TopicName, schema: Schema, strategy: SchemaStrategy, onAdded?: (version: number) => void): Promise<number> {
     return this.#checks.run(pathOf(topic), async () => {
       for (;;) {
@@ -79,6 +82,7 @@ export class StoredSchemas implements Schemas {
     });
   }
 
+  /** Adds another cluster's version under its own number, unchecked. `SCHEMA_INCOMPATIBLE` if that number has another schema. */
   adopt(topic: TopicName, { version, timestampMs: timestamp, ...schema }: StoredSchema): Promise<void> {
     return this.#checks.run(pathOf(topic), async () => {
       const last = (await this.#numbers(topic)).at(-1) ?? version;
@@ -91,6 +95,7 @@ export class StoredSchemas implements Schemas {
     });
   }
 
+  /** Why it could not be added; undefined when it could. `SCHEMA_INVALID`. */
   objection(topic: TopicName, schema: Schema, strategy: SchemaStrategy): Promise<string | undefined> {
     return this.#check(topic, schema, async (current, known) => {
       if (known !== undefined) return undefined;
@@ -99,6 +104,7 @@ export class StoredSchemas implements Schemas {
     });
   }
 
+  /** Why a consumer with this schema cannot read the topic; undefined when it can. `SCHEMA_INVALID`. */
   readerObjection(topic: TopicName, schema: Schema, strategy: SchemaStrategy): Promise<string | undefined> {
     return this.#check(topic, schema, async (current, known) => {
       if (known === undefined) await this.#validate(topic, schema);
@@ -113,6 +119,7 @@ export class StoredSchemas implements Schemas {
     return this.#check(topic, schema, async (_, known) => known?.version);
   }
 
+  /** The topic has no schema any more; older versions can still be found by their number, unless forced. Resolves with the version that says so; undefined when there was none. */
   async delete(topic: TopicName, { force, keepsNumbers = false }: SchemaDeletion): Promise<number | undefined> {
     for (;;) {
       const numbers = await this.#numbers(topic);
@@ -132,6 +139,7 @@ export class StoredSchemas implements Schemas {
     }
   }
 
+  /** Calls `changed` after versions were added or removed. A forced deletion can free their numbers for other schemas. */
   watch(topic: TopicName, changed: () => void): Watch {
     return this.#store.watch(pathOf(topic), changed);
   }

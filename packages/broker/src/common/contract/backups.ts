@@ -1,4 +1,4 @@
-import type { Position, TopicName } from '@daybook/proto';
+import type { Position } from '@daybook/proto';
 import { defineErrors } from '@daybook/runtime';
 import type { StoredEntry } from '../../storage/managed-ledger-api.js';
 import type { AttemptsRecord } from './jobs.js';
@@ -115,7 +115,7 @@ export interface LoadStatus {
   readonly startedMs: number;
   /** What the unfinished load has stored; without one, the size of the topic. */
   readonly entriesCount: number;
-  /** Includes the compacted view. Only from {@link Backups.loadStatus}. */
+  /** Includes the compacted view. Only from `ClusterBackups.loadStatus`. */
   readonly hasMessages?: boolean;
   /** The progress of a migration that release 0.4.0 began. */
   readonly note?: string;
@@ -143,53 +143,4 @@ export interface RestoredTopic {
   readonly properties: TextPairs;
   /** Entries up to here go to the compacted view. */
   readonly lastTrimmed?: Position | undefined;
-}
-
-/** The broker's part of backup, restore, export and import: docs/internals/backups.md. Every call can be repeated. */
-export interface Backups {
-  readonly history: {
-    clusterId(): Promise<string>;
-    /** Returns the backup that was recorded before. */
-    record(backup: CompletedBackup): Promise<CompletedBackup | undefined>;
-  };
-  /** The record of `daybook migrate` for each source cluster. It consists of texts by key, where a missing text is empty. */
-  readonly migrations: {
-    read(id: string): Promise<Record<string, string>>;
-    /** Stores `text` if the key has the `expected` one. Returns the key's text afterwards. */
-    replace(id: string, key: string, change: { expected: string; text: string }): Promise<string>;
-    /** During a cut-over, clients that would create a topic in the namespace wait, because the source may have it. */
-    setCuttingOver(namespaceName: string, isCuttingOver: boolean): Promise<void>;
-  };
-  definitions(): Promise<Definitions & { readonly topics: readonly string[] }>;
-  /** `BACKUP_TARGET_NOT_EMPTY` or `BACKUP_TOPIC_NOT_EMPTY`, unless the messages are those of an interrupted restore of this backup. */
-  beginRestore(id: string, request: RestoreRequest): Promise<RestorePlan>;
-  finishRestore(): Promise<void>;
-  /** Moves new ledger ids far beyond those of another cluster, so that its entries can keep their positions here. */
-  skipLedgerIds(sourceNextId: number): Promise<void>;
-
-  /* The rest runs on the topic's owner. */
-
-  /** Takes or renews a hold, which stops trimming. */
-  hold(name: TopicName, id: string): Promise<void>;
-  release(name: TopicName, id: string): Promise<void>;
-  start(name: TopicName): Promise<TopicStart>;
-  end(name: TopicName): Promise<TopicEnd>;
-  read(name: TopicName, range: EntryRange): Promise<EntryPage>;
-
-  loadStatus(name: TopicName): Promise<LoadStatus>;
-  /** Begins an import, which closes the topic to clients. */
-  beginLoad(name: TopicName, id: string): Promise<LoadStatus>;
-  /** `offset` counts the load's earlier entries. Those that are already stored are only compared. */
-  append(name: TopicName, id: string, offset: number, entries: readonly Buffer[]): Promise<void>;
-  /** Creates the topic, or requires it to be empty. It is closed to clients, and its policies are suspended. */
-  beginTopicRestore(name: TopicName, id: string, topic: RestoredTopic): Promise<LoadStatus>;
-  /** `page.reached` is the entry before the page. Returns the last entry that the topic has, after which the caller continues. */
-  restoreEntries(name: TopicName, id: string, page: EntryPage, isLast: boolean): Promise<Position>;
-  /** Deletes the topic, unless this load has finished. */
-  deleteUnfinished(name: TopicName, id: string): Promise<void>;
-  /** `BACKUP_TOPIC_NOT_EMPTY`. */
-  deleteEmpty(name: TopicName): Promise<void>;
-  finishLoad(name: TopicName, id: string, restored?: RestoredState): Promise<void>;
-  /** Reopens the topic with what has been stored so far. */
-  cancelLoad(name: TopicName): Promise<void>;
 }

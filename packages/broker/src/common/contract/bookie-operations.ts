@@ -1,7 +1,6 @@
 import type { DiskSpace } from '@daybook/ledger';
 import type { BookieMember, Rebalancing } from '@daybook/metadata';
 import type { BookieScaling, ErasurePart } from '@daybook/metadata/internal';
-import type { BookieId } from '@daybook/proto';
 import { defineErrors } from '@daybook/runtime';
 
 export const bookieOperationErrors = defineErrors('STORAGE', {
@@ -42,33 +41,12 @@ export interface StorageReport {
   readonly scaling?: BookieScaling | undefined;
 }
 
-/** Requests to autorecovery, which does the work. They are the records that `daybook shell` writes. */
-export interface BookieOperations {
-  report(waitMaxMs: number): Promise<StorageReport>;
-  /** Idempotent. The bookie becomes read-only and its replicas are copied to others; its cookie and disks are not touched. */
-  decommission(bookieId: BookieId): Promise<void>;
-  cancelDecommission(bookieId: BookieId): Promise<void>;
-  /** Deletes the cookie of a bookie that has left and is stopped. Its disks are not touched. */
-  remove(bookieId: BookieId): Promise<void>;
-  rebalance(bytesPerSecond: number): Promise<void>;
-}
-
 export interface ErasureStatus {
   /** `confirmed` only if every part is; `failed` once none is running any more. */
   readonly state: ErasurePart['state'] | 'none';
   /** It covers what was deleted before this time. */
   readonly startedAtMs?: number;
   readonly parts: readonly ErasurePart[];
-}
-
-/** Forces deleted, truncated and expired messages off the bookies' disks and the offload store: docs/internals/erasure.md. */
-export interface Erasure {
-  /** Replaces any earlier request, and resolves once the new one is stored. `TOPIC_UPGRADE_PENDING`. */
-  start(): Promise<void>;
-  /** Of the latest request. */
-  status(): Promise<ErasureStatus>;
-  /** See `BrokerCalls.sweep`. */
-  sweep(request: SweepRequest): Promise<readonly string[] | null>;
 }
 
 export interface SweepRequest {

@@ -67,38 +67,6 @@ export interface Broadcast {
 
 export type BrokerOutcome<T> = Outcome<T> & { readonly brokerId: string };
 
-/** Calls between brokers. This broker's own share is served in place. */
-export interface Cluster {
-  at(
-    topic: TopicRef,
-    requester?: Requester,
-    options?: Patience,
-  ): {
-    call<S extends keyof OwnerServices, N extends keyof OwnerServices[S]>(
-      service: S,
-      name: N,
-      body: BodyOf<OwnerServices[S][N]>,
-    ): Promise<ResultOf<OwnerServices[S][N]>>;
-  };
-  /** The outcomes are in the order of `partitions`. */
-  atEach(
-    partitions: readonly TopicRef[],
-    requester?: Requester,
-    options?: Patience,
-  ): {
-    call<N extends keyof TopicCalls>(name: N, bodyFor: (partition: TopicName) => BodyOf<TopicCalls[N]>): Promise<Outcome<ResultOf<TopicCalls[N]>>[]>;
-  };
-  /** Starts over if a broker leaves the cluster instead of responding, because others then have its topics. */
-  everywhere(
-    requester?: Requester,
-    options?: Broadcast,
-  ): {
-    call<N extends keyof BrokerCalls>(name: N, body: BodyOf<BrokerCalls[N]>): Promise<BrokerOutcome<ResultOf<BrokerCalls[N]>>[]>;
-  };
-  /** The receiving end. */
-  serve(request: CallRequest): Promise<unknown>;
-}
-
 /** Throws the first error. */
 export function resultsOf<T>(outcomes: readonly Outcome<T>[]): T[] {
   return outcomes.map((outcome) => {

@@ -1,5 +1,3 @@
-import type { TopicName } from '@daybook/proto';
-
 /* Groups of Pulsar 5's ordered consumers: docs/internals/scalable-topics.md. Bodies and results travel as JSON. */
 
 /** A stream group has a subscription and keeps key order. A checkpoint group only divides the segments among readers. */
@@ -37,9 +35,4 @@ export interface GroupCalls {
   poll(body: Registration & { readonly version: number }): Promise<MemberState>;
   /** Unless `isFinal`, the consumer keeps its segments for the grace period. */
   leave(body: Registration & { readonly isFinal: boolean }): Promise<void>;
-}
-
-export interface ConsumerGroups {
-  /** Runs at the controller, which is the owner of the topic's name. */
-  call<N extends keyof GroupCalls>(topic: TopicName, name: N, body: Parameters<GroupCalls[N]>[0]): ReturnType<GroupCalls[N]>;
 }

@@ -56,12 +56,3 @@ export interface RedriveStatus {
   /** Why the redrive is retrying, or why it skipped a message; empty otherwise. */
   readonly lastError: string;
 }
-
-/** A topic in its role as a dead-letter topic. */
-export interface TopicDeadLetters {
-  readonly isExemptFromExpiry: boolean;
-  readonly status: RedriveStatus;
-  /** Starts a redrive, durably. Repeating the request of a running one has no effect. `TOPIC_REDRIVE_RUNNING`, `TOPIC_NO_DEAD_LETTERS`. */
-  redrive(request: RedriveRequest): Promise<void>;
-  cancelRedrive(): Promise<void>;
-}

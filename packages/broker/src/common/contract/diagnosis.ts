@@ -193,15 +193,3 @@ export interface ClusterFacts {
   readonly withoutZone: readonly string[];
   readonly scaling: BookieScaling | undefined;
 }
-
-/** This broker's part of the cluster's diagnosis. It loads no topic. */
-export interface Diagnosis {
-  survey(request: SurveyRequest): Promise<Survey>;
-  /** The last hour of the sum over these topics, or over all, as far as this broker served them. */
-  history(topics?: readonly TopicName[]): Promise<History>;
-  clusterFacts(): Promise<ClusterFacts>;
-  /** The tenants that have quotas. */
-  limitedTenants(): string[];
-  /** The quotas that a tenant has reached; undefined if the first measurement takes too long. */
-  reachedQuotas(tenant: string): Promise<readonly Reason[] | undefined>;
-}

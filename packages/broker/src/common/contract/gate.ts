@@ -1,6 +1,4 @@
-import type { Watch } from '@daybook/metadata';
 import type { TopicName } from '@daybook/proto';
-import type { Audit } from './audit.js';
 import type { User } from './users.js';
 
 /** What a client shows to say who it is. */
@@ -66,53 +64,6 @@ export interface Target {
   readonly isClientUse?: boolean | undefined;
   /** It reads alone, through a non-durable subscription that has a reader's name. */
   readonly isReader?: boolean | undefined;
-}
-
-/** Everybody who comes in passes here, whatever the protocol: first {@link identify}, then {@link check}. */
-export interface Gate {
-  /** `AUTH_MISSING`, `AUTH_REFUSED`, `AUTH_TOO_MANY_FAILED`. */
-  identify(credentials: Credentials): Promise<Identity>;
-  /** `AUTH_FORBIDDEN`. The target is asked for only where it matters. */
-  check(rule: Rule, identity: Identity, target: () => Target): Promise<void>;
-  /** Calls `ended` once when what showed the identity is good no longer: it expired, or was revoked. */
-  watch(identity: Identity, ended: (why: string) => void): Watch;
-  /** Calls `lost` when an identity no longer passes a rule that it has passed, for example after a grant is revoked. */
-  watchPermission(rule: Rule, identity: Identity, target: Target, lost: (why: string) => void): Watch;
-  /** The setting `authorizationAllowWildcardsMatching`. */
-  readonly allowsWildcards?: boolean;
-  /** A token for a call to another broker, for this broker itself or a client that it knows; undefined where nobody asks for one. */
-  brokerToken(client?: Identity): Promise<string | undefined>;
-  /** Whether another broker made this token. Where nobody asks for one, whoever says to be a broker is believed. */
-  isBroker(brokerToken: string | undefined): Promise<boolean>;
-  /** Verifies tokens with these keys from now on, and ends the connections of keys that are gone. `AUTH_CONFIG_BAD_KEY` changes nothing. */
-  replaceTokenKeys?(settings: TokenKeySettings): void;
-  /** Undefined if sign-in is disabled. */
-  readonly signIn?: SignInSettings | undefined;
-  /** The provider's origins that a browser calls to sign in. Never rejects. */
-  signInOrigins?(): Promise<readonly string[]>;
-  readonly revokedTokens: RevokedTokenRecord;
-  readonly revokedUsers: RevokedUserRecords;
-  readonly audit: Audit;
-  /** The setting `authenticateMetricsEndpoint`. */
-  readonly protectsMetrics?: boolean;
-}
-
-/** Tokens that are refused before they expire. */
-export interface RevokedTokenRecord {
-  /** Each with the second since 1970 when it would have expired. */
-  list(): Promise<Readonly<Record<string, number>>>;
-  /** `AUTH_TOO_MANY_REVOKED`. */
-  add(tokenId: string, expiresAtS: number): Promise<void>;
-}
-
-/** By tenant, the users whose tokens are refused for its topics. */
-export interface RevokedUserRecords {
-  list(tenant: string): Promise<readonly string[]>;
-  /** `AUTH_TOO_MANY_REVOKED_USERS`. */
-  set(tenant: string, user: string, isRevoked: boolean): Promise<void>;
-  /** The single topics, as `TENANT/NAMESPACE/TOPIC`. */
-  listTopics(tenant: string, user: string): Promise<readonly string[]>;
-  setTopic(topic: TopicName, user: string, isRevoked: boolean): Promise<void>;
 }
 
 /** Who may use a route or a socket, in words for whoever may not. Superusers may use everything. */

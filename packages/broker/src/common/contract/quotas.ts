@@ -1,6 +1,4 @@
-import type { TopicName } from '@daybook/proto';
 import { defineErrors } from '@daybook/runtime';
-import type { Reason } from './explanation.js';
 
 /** What each quota limits. The rates have the names of Pulsar's resource groups. Persisted. */
 export const quotaUnits = {
@@ -56,22 +54,6 @@ export const quotaErrors = defineErrors('TENANT', {
     text: (reached: string) => `${reached}. To continue, ${storageWayOut}`,
   },
 });
-
-/** The limits that superusers set for whole tenants. Any broker can answer. */
-export interface Quotas {
-  /** `DIRECTORY_TENANT_NOT_FOUND`. */
-  get(tenant: string): Promise<QuotaValues>;
-  /** Replaces all quotas of a tenant. They apply on this broker when it resolves, and on the others shortly. */
-  set(tenant: string, quotas: QuotaValues, check?: (before: QuotaValues) => void): Promise<void>;
-  /** The usage that the metadata and the transaction coordinators know of. */
-  storedUsage(tenant: string): Promise<QuotaValues>;
-  /** The usage that only this broker knows of. A tenant's usage is the sum of all brokers' and {@link storedUsage}. */
-  brokerUsage(tenant: string): Promise<QuotaValues>;
-  /** Runs `create` if `maxSubscriptions` has room for the subscription on all partitions that lack it. `TENANT_QUOTA_REACHED`. */
-  admitToPartitions<T>(topic: { name: TopicName; partitions: readonly TopicName[] }, subscription: string, create: () => Promise<T>): Promise<T>;
-  /** The quotas that refuse producers, consumers, subscriptions, transactions or messages at present. */
-  explain(tenant: string): Promise<Reason[]>;
-}
 
 export function sumOfUsage(parts: readonly QuotaValues[]): Required<QuotaValues> {
   return Object.fromEntries(quotaNames.map((name) => [name, parts.reduce((sum, part) => sum + (part[name] ?? 0), 0)])) as Required<QuotaValues>;

@@ -1,4 +1,4 @@
-import type { Position, TopicName } from '@daybook/proto';
+import type { Position } from '@daybook/proto';
 import type { Reason } from './explanation.js';
 
 /*
@@ -55,23 +55,4 @@ export interface ReplicatorStatus {
   readonly backlog: number;
   /** The age of the oldest waiting entry; undefined without a backlog, or before that entry has been read. */
   readonly oldestAgeMs: number | undefined;
-}
-
-/** A broker's sending side. */
-export interface Replication {
-  readonly globalPolicies: GlobalPolicyChanges;
-  /** `spread` creates a partitioned topic, or its new partitions, in its remote clusters. It waits only briefly and never rejects. */
-  readonly remoteTopics: { spread(name: TopicName): Promise<void> };
-  /** Makes the topic's owner keep it loaded for as long as it has replicators. Durable when it resolves. */
-  register(topic: TopicName): Promise<void>;
-  /** Resolves once this broker's topics follow the stored cluster lists of a namespace, or of one topic in it. */
-  applyLists(namespaceName: string, topic: TopicName | undefined): Promise<void>;
-}
-
-/** Both resolve once the change is stored for delivery. For keys, see cluster/policies/topic-policies.ts. */
-export interface GlobalPolicyChanges {
-  /** A global policy of a topic was set here, or removed if `value` is undefined. */
-  changed(name: TopicName, key: string, value: unknown): Promise<void>;
-  /** All global policies that a topic has in a remote Pulsar; undefined if it was deleted there. */
-  received(source: string, name: TopicName, policies: ReadonlyMap<string, unknown> | undefined): Promise<void>;
 }

@@ -1,8 +1,7 @@
-import type { Position, TopicName } from '@daybook/proto';
+import type { Position } from '@daybook/proto';
 import { defineErrors } from '@daybook/runtime';
-import type { ConsumerGroups } from './consumer-groups.js';
 import type { StoredKey } from './idempotency.js';
-import type { Caller, NewSubscription } from './topic.js';
+import type { NewSubscription } from './topic.js';
 
 /*
  * Scalable topics: docs/internals/scalable-topics.md. A scalable topic is a partitioned topic with a layout, and segment N is
@@ -156,39 +155,6 @@ export interface SegmentCalls {
   idempotencyKeys(body: object): Promise<StoredKey[]>;
   /** Terminates the segment, after the receipts of everything that it has stored. */
   seal(body: object): Promise<SegmentReport>;
-}
-
-/** Any broker can serve these. Read and watch a layout through `PartitionedTopics`, which also deletes the topic. */
-export interface ScalableTopics {
-  create(name: TopicName, segmentsCount: number, properties: ReadonlyMap<string, string>, caller?: Caller): Promise<void>;
-  /** `TOPIC_NOT_FOUND` unless it is a scalable topic. */
-  layoutOf(name: TopicName): Promise<Layout>;
-  /** Those with all these properties, sorted. */
-  list(namespaceName: string, properties?: readonly (readonly [string, string])[]): Promise<TopicName[]>;
-  /**
-   * Creates a subscription in every segment that lacks it, also while the layout changes. `active`: at the start of the active
-   * segments. Segments that are newer than `asOf` start at their earliest message. The caller checks the tenant's quota.
-   */
-  createSubscription(name: TopicName, subscription: string, start: 'earliest' | 'active' | 'latest', how?: SpreadOptions): Promise<void>;
-  /** See {@link SegmentCalls.isFirst}. */
-  isFirstSubscription(name: TopicName, subscription: string, isUsersFilter?: boolean): Promise<boolean>;
-  /** Resolves with the layout after the change. If it rejects after the change was stored, the change is completed later. */
-  change(name: TopicName, change: LayoutChange, caller?: Caller): Promise<Layout>;
-  call<N extends keyof SegmentCalls>(
-    segment: TopicName,
-    name: N,
-    body: Parameters<SegmentCalls[N]>[0],
-    incarnation?: string,
-  ): ReturnType<SegmentCalls[N]>;
-  readonly autoScaler: {
-    evaluate(name: TopicName, options?: { readonly isUrgent?: boolean }): Promise<void>;
-    /** The broker's settings with these overrides, of a namespace and a topic, contradict each other in this way. */
-    contradictionWith(...levels: readonly unknown[]): string | undefined;
-    policyOf(name: TopicName): Promise<object>;
-  };
-  /** Makes a partitioned topic scalable. Its partitions become sealed segments, and the parents of as many new ones. */
-  migrate(name: TopicName, caller?: Caller): Promise<void>;
-  readonly groups: ConsumerGroups;
 }
 
 /** Pulsar 5's client sets this to `true` in the metadata of its producers and queue consumers on ordinary topics. */

@@ -1,13 +1,9 @@
 import type { Position, StoredMessage, TopicName } from '@daybook/proto';
 import type { ManagedLedger, ManagedLedgerStats, StoredEntry } from '../../storage/managed-ledger-api.js';
-import type { Offload, OffloadRequest } from '../../storage/offload/offload-api.js';
 import type { MigrationTarget } from './cluster-migration.js';
-import type { Failure, TopicDeadLetters } from './dead-letters.js';
-import type { SubscriptionExplanation, TopicExplanation } from './explanation.js';
+import type { Failure } from './dead-letters.js';
 import type { StoredId } from './idempotency.js';
 import type { Attempt, WorkerNotice, WorkerReport } from './jobs.js';
-import type { LogIndex } from './log-index.js';
-import type { TopicStats } from './topic-stats.js';
 import type { User } from './users.js';
 
 /** Who asks: part of every call that a client causes. */
@@ -34,17 +30,18 @@ export interface SessionOrigin {
   isAdmitted?: boolean | undefined;
 }
 
-/** What front ends may ask of any topic served by this broker: docs/internals/front-ends.md. Errors: `topicErrors`. */
-export interface Topic extends TopicAdministration {
+/** What the layers below `topics` may ask of a topic that this broker serves. Errors: `topicErrors`. */
+export interface LoadedTopic {
   readonly name: TopicName;
-  /** Producers and consumers. */
-  readonly connectionsCount: number;
+  readonly subscriptionNames: readonly string[];
   /** `TOPIC_PRODUCER_BUSY` when a live producer has that name, `TOPIC_TOO_MANY_PRODUCERS`; `TOPIC_TAKEN` and `TOPIC_PRODUCER_FENCED` when one has the topic for itself. `WaitForExclusive` resolves when it is its turn. */
   addProducer(options: ProducerOptions, session: ProducerSession): Promise<TopicProducer>;
-  /** `TOPIC_CONSUMER_BUSY` (Exclusive taken, other type connected), `TOPIC_TYPE_DISABLED`, `TOPIC_TOO_MANY_...`. Creates the subscription when it is new. */
-  subscribe(options: SubscribeOptions, session: ConsumerSession): Promise<TopicConsumer>;
-  /** The same for a reader with a window that reads every key of the log. A non-persistent topic lacks it. */
-  openReader?(options: SubscribeOptions, session: ConsumerSession): Promise<TopicReader>;
+  setPolicy(field: string, value: unknown): Promise<void>;
+  readonly storage: {
+    readonly log: ManagedLedger;
+    readUncommitted(position: Position): Promise<ReadEntry | undefined>;
+    examine(from: 'latest', number: number): Promise<ReadEntry | undefined>;
+  };
 }
 
 export interface NewSubscription {
@@ -54,105 +51,6 @@ export interface NewSubscription {
   readonly isFiltered?: boolean | undefined;
   /** That consumer is a user's. */
   readonly isUsersFilter?: boolean | undefined;
-}
-
-/** What operators do with a topic. None of it is on the path of a message. */
-export interface TopicAdministration {
-  readonly subscriptionNames: readonly string[];
-  /** `TOPIC_SUBSCRIPTION_EXISTS`. */
-  createSubscription(name: string, initial: InitialPosition, caller?: Caller, how?: NewSubscription): Promise<void>;
-  /** The position before the first stored message. */
-  readonly beforeFirst?: Position;
-  /** `TOPIC_SUBSCRIPTION_NOT_FOUND`; `TOPIC_SUBSCRIPTION_IN_USE` unless forced (then its sessions end with `subscription-deleted`). */
-  deleteSubscription(name: string, force: boolean, caller?: Caller): Promise<void>;
-  /** Acknowledges one message, so many of the first that are unacknowledged, or all, also what cannot be read. `TOPIC_SUBSCRIPTION_NOT_FOUND`. */
-  skip(subscription: string, what: SkipTarget, caller: Caller): Promise<void>;
-  /** Moves a subscription, see {@link TopicConsumer.seek}. `TOPIC_SUBSCRIPTION_NOT_FOUND`. */
-  seek(subscription: string, to: SeekTarget, caller: Caller): Promise<void>;
-  /** Acknowledges everything up to a message, or that the broker stored until then. `TOPIC_SUBSCRIPTION_NOT_FOUND`, `TOPIC_NOTHING_TO_EXPIRE`, `TOPIC_FOREIGN_MESSAGE_ID`. */
-  expire(subscription: string, upTo: MessageIds | { readonly publishTimeMs: number }, caller: Caller): Promise<void>;
-  readonly properties: ReadonlyMap<string, string>;
-  /** Durable when it resolves. */
-  setProperties(change: (properties: Map<string, string>) => void, caller?: Caller): Promise<void>;
-  /** What is said for this topic alone, by field. */
-  readonly policies: Readonly<Record<string, unknown>>;
-  /** Durable when it resolves, and holds at once; undefined takes it back: then its namespace's word holds. */
-  setPolicy(field: string, value: unknown, caller: Caller, expected?: Readonly<Record<string, unknown>>): Promise<void>;
-  /** Takes no more messages, for good; resolves with the last one's position, each time. Publishing and new producers fail with `TOPIC_TERMINATED`. */
-  terminate(caller: Caller): Promise<Position>;
-  /** Begins to keep the last message of each key, for readers that want only those. `TOPIC_COMPACTION_RUNNING`. */
-  compact(caller: Caller): void;
-  readonly compactionStatus: CompactionStatus;
-  stats(): TopicStats;
-  /** Reads the oldest unacknowledged message, or that of each subscription, so that {@link stats} knows the age, and counts the backlogs in messages. What cannot be read in time has no age, and an estimated count. */
-  lookAtAges(waitMaxMs: number, options: { readonly ofAll: boolean }): Promise<void>;
-  /** About how many bytes the messages have that a subscription would get from there on. */
-  bytesFrom(initial: InitialPosition): number;
-  /** Why producers and subscriptions wait, if they do. */
-  explain(): TopicExplanation;
-  /** `TOPIC_SUBSCRIPTION_NOT_FOUND`. */
-  explainSubscription(name: string): SubscriptionExplanation;
-  internalStats(): TopicInternalStats;
-  /** `TOPIC_NOT_PERSISTENT` when nothing is. */
-  readonly storage: TopicStorage;
-  readonly lastPosition: Position;
-  /** The last entry that consumers can receive now; undefined if transactions hide none. */
-  readonly lastReadablePosition?: Position | undefined;
-  /** Undefined if there is no such subscription. */
-  markDeleteOf?(subscription: string): Position | undefined;
-  /** Undefined unless the subscription was created since the topic was loaded. */
-  subscriptionCreatedMs?(subscription: string): number | undefined;
-  /** Undefined when there is no such entry (any more). */
-  read(position: Position): Promise<ReadEntry | undefined>;
-  /** The `number`th message that a subscription has not acknowledged, from 1 on; it stays there. `TOPIC_SUBSCRIPTION_NOT_FOUND`. */
-  peek(subscription: string, number: number): Promise<ReadEntry | undefined>;
-}
-
-/** What is kept of a topic, for those who look after it. Subscriptions that are not there: `TOPIC_SUBSCRIPTION_NOT_FOUND`. */
-export interface TopicStorage {
-  /** The largest backlog, or the pending dead letters. With neither subscriptions nor dead letters, all entries are unconsumed. */
-  unconsumedCount(): number;
-  /** Takes out of the backlogs what filters have rejected lately. */
-  applyFilters(): void;
-  /** Whether the topic cannot have issued this id. */
-  isForeignId(id: Position): boolean;
-  /** Delivers the messages from the target on again, and skips none before it. */
-  replay(subscription: string, to: SeekTarget, caller: Caller): Promise<void>;
-  readonly offload: Pick<Offload, 'isEnabled' | 'status'>;
-  startOffload(request: OffloadRequest, caller: Caller): Promise<void>;
-  readonly deadLetters: TopicDeadLetters;
-  /** For reading only. It includes the entries that transactions hide: apply `visibility.ts`. */
-  readonly log: ManagedLedger;
-  readonly index: LogIndex;
-  /** The log that holds the topic's transaction state, if it has any. */
-  stateLog(): Promise<Pick<ManagedLedger, 'name' | 'internalStats'> | undefined>;
-  /** Also finds entries that transactions hide. Not for showing to users. */
-  readUncommitted(position: Position): Promise<ReadEntry | undefined>;
-  /** The highest stored sequence id of each producer; empty without deduplication. */
-  lastSequenceIds(): Promise<ReadonlyMap<string, bigint>>;
-  /** The first entry that was published then or later; where the next one comes when there is none. */
-  positionAt(publishTimeMs: number): Promise<Position>;
-  /** Resolves a seek target to the start of a new subscription. */
-  startOf(to: SeekTarget): Promise<InitialPosition>;
-  /** The last message that a consumer can receive, under the filter of its subscription; undefined if there is none. `batchIndex` is -1 outside a batch. */
-  lastMessage(options: {
-    readonly isCompacted: boolean;
-    readonly subscription?: string;
-    readonly caller?: Caller;
-  }): Promise<(Position & { readonly batchIndex: number }) | undefined>;
-  /** The `number`th entry from that end, from 1 on; the last one of so many when there are fewer. Undefined: there is none at all. */
-  examine(from: 'earliest' | 'latest', number: number): Promise<ReadEntry | undefined>;
-  /** Gives back whole ledgers that nobody needs, without waiting for the time when that happens by itself. */
-  trim(): Promise<void>;
-  /** Everything that was published is gone, for everybody, also what a retention keeps. The entries after `mark` stay. */
-  truncate(caller: Caller, mark?: Position): Promise<void>;
-  /** Counts what a subscription has not acknowledged, or everything from a place on; some of it when there is much. */
-  analyzeBacklog(subscription: string, from: InitialPosition | undefined): Promise<BacklogAnalysis>;
-  /** The indexes of the acknowledged messages in a partly acknowledged batch of `size`. */
-  acknowledgedInBatch(subscription: string, position: Position, size: number): readonly number[];
-  notesOf(subscription: string): SubscriptionNotes;
-  /** Durable when it resolves. */
-  setNotes(subscription: string, notes: Partial<SubscriptionNotes>): Promise<void>;
 }
 
 /** One entry or message, a number of entries (a batch counts as one), an exact number of messages, or the whole backlog. */

@@ -3,7 +3,7 @@ import { type Clock, DaybookError } from '@daybook/runtime';
 import { takeTurn } from '@daybook/runtime/internal';
 import { topicErrors } from '../contract/errors.js';
 import type { StoredId } from '../contract/idempotency.js';
-import type { MessageFacts, ProducerOptions, ProducerSession, Topic, TopicProducer } from '../contract/topic.js';
+import type { LoadedTopic, MessageFacts, ProducerOptions, ProducerSession, TopicProducer } from '../contract/topic.js';
 
 /** Where a message is stored, or why it is not known to be. */
 export type Published = (Position & { readonly original?: StoredId }) | Error;
@@ -29,7 +29,7 @@ const messagesPerTurn = 100;
 const messageMs = 0.02;
 
 /** Publishes messages in order with a producer of their own, and resolves with the outcome of each. */
-export async function publishAll<M>(topic: Pick<Topic, 'name' | 'addProducer'>, publication: Publication<M>): Promise<Published[]> {
+export async function publishAll<M>(topic: Pick<LoadedTopic, 'name' | 'addProducer'>, publication: Publication<M>): Promise<Published[]> {
   const { options, encode, stopsAtError, clock } = publication;
   const receipts = new Receipts(topic.name.full);
   const producer = await topic.addProducer({ ...options, initialSequenceId: undefined }, receipts);

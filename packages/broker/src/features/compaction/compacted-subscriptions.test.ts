@@ -20,8 +20,8 @@ const put = (world, ...entries) => world.publishEntries(...entries.map((one) => 
 
 async function compact(world) {
   world.topic.compact();
-  while (world.topic.compactionStatus.status === 'RUNNING') await world.advance(1);
-  if (world.topic.compactionStatus.status !== 'SUCCESS') throw new Error(world.topic.compactionStatus.lastError);
+  while (world.topic.compaction.status.status === 'RUNNING') await world.advance(1);
+  if (world.topic.compaction.status.status !== 'SUCCESS') throw new Error(world.topic.compaction.status.lastError);
 }
 
 async function trim(world) {

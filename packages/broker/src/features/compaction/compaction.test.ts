@@ -10,8 +10,8 @@ const publish = (world: TopicWorld, ...messages: Words[]) => world.publishMessag
 
 async function compact(world: TopicWorld): Promise<void> {
   world.topic.compact();
-  while (world.topic.compactionStatus.status === 'RUNNING') await world.advance(10);
-  if (world.topic.compactionStatus.status !== 'SUCCESS') throw new Error(world.topic.compactionStatus.lastError);
+  while (world.topic.compaction.status.status === 'RUNNING') await world.advance(10);
+  if (world.topic.compaction.status.status !== 'SUCCESS') throw new Error(world.topic.compaction.status.lastError);
 }
 
 let readersCount = 0;

@@ -1,15 +1,14 @@
 import { type EntryId, encodeMessage, murmur3, type Position, parseTopicName, partitionedTopicOf, partitionOf, type TopicName } from '@daybook/proto';
 import { sourcePositionKey } from '@daybook/proto/internal';
 import type { Clock } from '@daybook/runtime';
-
 import { recentValues } from '@daybook/runtime/internal';
+import type { ClusterCalls } from '../../cluster/calls/cluster-calls.js';
+import type { StoredSchemas } from '../../cluster/schemas/stored-schemas.js';
 
 import type { PartitionedTopics } from '../../common/contract/broker.js';
-import type { Cluster } from '../../common/contract/calls.js';
 import type { DeadLetterPublisher, Letter, Sender } from '../../common/contract/dead-letters.js';
 import { topicErrors } from '../../common/contract/errors.js';
-import type { Schemas } from '../../common/contract/schemas.js';
-import type { Caller, Topic, TopicProducer } from '../../common/contract/topic.js';
+import type { Caller, LoadedTopic, TopicProducer } from '../../common/contract/topic.js';
 import { qualifiedUuid } from '../../common/payloads/chunks.js';
 import {
   defaultDeadLetterTopic,
@@ -33,7 +32,7 @@ const epochsMax = 10_000;
 
 export interface LocalDeadLetterPublisherParts {
   readonly clock: Clock;
-  load(name: TopicName, options: { create: boolean }): Promise<Topic>;
+  load(name: TopicName, options: { create: boolean }): Promise<LoadedTopic>;
   /** Clients need permissions, so one subscription must not write into the default dead-letter topic of another. */
   readonly isAuthorizing?: boolean | undefined;
 }
@@ -97,7 +96,7 @@ export class LocalDeadLetterPublisher implements DeadLetterPublisher {
     for (const outcome of outcomes) if (outcome instanceof Error) throw outcome;
   }
 
-  async #existing(name: TopicName): Promise<Topic | undefined> {
+  async #existing(name: TopicName): Promise<LoadedTopic | undefined> {
     try {
       return await this.#parts.load(name, { create: false });
     } catch (error) {
@@ -108,9 +107,9 @@ export class LocalDeadLetterPublisher implements DeadLetterPublisher {
 }
 
 export interface ClusterDeadLetterPublisherParts {
-  readonly cluster: Cluster;
+  readonly cluster: ClusterCalls;
   readonly partitioned: Pick<PartitionedTopics, 'find'>;
-  readonly schemas: Schemas;
+  readonly schemas: StoredSchemas;
   readonly replication?: ClusterReach | undefined;
 }
 
@@ -147,7 +146,7 @@ export class ClusterDeadLetterPublisher implements DeadLetterPublisher {
   }
 
   /** A call is never repeated here. After a failure some letters may be stored, and the sender searches for them first. */
-  #at(name: TopicName): ReturnType<Cluster['at']> {
+  #at(name: TopicName): ReturnType<ClusterCalls['at']> {
     return this.#parts.cluster.at({ name }, {}, { patienceMs: 0 });
   }
 }
@@ -156,7 +155,7 @@ export class ClusterDeadLetterPublisher implements DeadLetterPublisher {
  * Subscription `billing` of `orders-eu` has the same default as `eu-billing` of `orders`. The latter needs a permission
  * for it (front-ends/websocket/session-rules.ts). The former needs none, and is refused here if the letters are the other's.
  */
-async function checkNotTaken(clock: Clock, target: Topic, { topicName, subscription }: Sender): Promise<void> {
+async function checkNotTaken(clock: Clock, target: LoadedTopic, { topicName, subscription }: Sender): Promise<void> {
   const name = partitionedTopicOf(target.name).full;
   if (subscription === undefined || defaultDeadLetterTopic(parseTopicName(topicName), subscription) !== name) return;
   const last = await target.storage.examine('latest', 1);
@@ -168,7 +167,7 @@ async function checkNotTaken(clock: Clock, target: Topic, { topicName, subscript
 }
 
 /** A redriven message that no subscription gets would be lost. */
-function checkSubscriptionsExist({ name, subscriptionNames }: Topic, letters: readonly Letter[]): void {
+function checkSubscriptionsExist({ name, subscriptionNames }: LoadedTopic, letters: readonly Letter[]): void {
   const missing = letters.map(({ message }) => originSubscriptionOf(message)).find((one) => one !== undefined && !subscriptionNames.includes(one));
   if (missing !== undefined) throw topicErrors.MESSAGE_INVALID(`its subscription ${missing} no longer exists on ${name.full}: create it again`);
 }
@@ -191,9 +190,9 @@ function encoded(producer: TopicProducer, letter: Letter, sender: Sender, publis
 }
 
 /** Backwards from the end. */
-function* newestPositions(topic: Topic, countMax: number): Generator<Position> {
+function* newestPositions(topic: LoadedTopic, countMax: number): Generator<Position> {
   let left = countMax;
-  for (const { ledgerId, entries } of [...topic.internalStats().log.ledgers].reverse()) {
+  for (const { ledgerId, entries } of topic.storage.log.ledgers().reverse()) {
     for (let entry = entries - 1; entry >= 0; entry--) {
       if (left-- === 0) return;
       yield { ledgerId, entryId: entry as EntryId };

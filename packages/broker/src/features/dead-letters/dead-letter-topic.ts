@@ -1,6 +1,6 @@
 import type { Position } from '@daybook/proto';
 import { comparePositions, decodeMessage } from '@daybook/proto';
-import type { RedriveRequest, RedriveStatus, TopicDeadLetters } from '../../common/contract/dead-letters.js';
+import type { RedriveRequest, RedriveStatus } from '../../common/contract/dead-letters.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { TopicFeature } from '../../common/contract/topic-feature.js';
 import { firstLetterIn, originTopicOf } from '../../common/payloads/letter-format.js';
@@ -41,7 +41,7 @@ export async function holdDeadLetters(log: ManagedLedger): Promise<Cursor> {
  * A topic in its role as a dead-letter topic. An internal cursor holds every message until a durable subscription
  * acknowledges it or a redrive moves it, so dead letters need no subscription to survive.
  */
-export class DeadLetterTopic implements TopicDeadLetters, TopicFeature {
+export class DeadLetterTopic implements TopicFeature {
   readonly #parts: DeadLetterTopicParts;
   #cursor: Cursor | undefined;
   #redrive: Redrive | undefined;
@@ -123,6 +123,7 @@ export class DeadLetterTopic implements TopicDeadLetters, TopicFeature {
     await cursor.flush();
   }
 
+  /** Starts a redrive, durably. Repeating the request of a running one has no effect. `TOPIC_REDRIVE_RUNNING`, `TOPIC_NO_DEAD_LETTERS`. */
   async redrive(request: RedriveRequest): Promise<void> {
     if (this.#redrive === undefined && !(await this.#endsWithDeadLetter())) throw topicErrors.NO_DEAD_LETTERS(this.#parts.name.full);
     await this.#hold();

@@ -48,13 +48,13 @@ interface Session {
   end(reason: 'unloaded'): void;
 }
 
-interface ServedTopic extends LetterTopic {
+interface Topic extends LetterTopic {
   readonly publishing: { readonly producers: { list(): readonly Session[] } };
   readonly subscriptions: { listAll(): readonly { readonly consumers: readonly Session[] }[] };
 }
 
 /** Disconnects the users that joined before the topic took dead letters. They are refused when they return. */
-export function dismissPatternUsers(topic: ServedTopic): void {
+export function dismissPatternUsers(topic: Topic): void {
   const consumers = topic.subscriptions.listAll().flatMap((subscription) => subscription.consumers);
   for (const producer of topic.publishing.producers.list()) if (letterRefusal(topic, producer.caller, 'produce')) producer.end('unloaded');
   for (const consumer of consumers) if (letterRefusal(topic, consumer.caller, 'consume')) consumer.end('unloaded');

@@ -1,14 +1,15 @@
 import type { TopicName } from '@daybook/proto';
 import { parseTopicName } from '@daybook/proto';
+import type { StoredSchemas } from '../../cluster/schemas/stored-schemas.js';
 import type { Letter, Sender } from '../../common/contract/dead-letters.js';
 import { topicErrors } from '../../common/contract/errors.js';
-import type { Schema, Schemas } from '../../common/contract/schemas.js';
+import type { Schema } from '../../common/contract/schemas.js';
 
 /**
  * Schema versions are numbered per topic, so a moved message needs the target's number for its schema. A dead-letter
  * topic receives the schemas that it lacks, whatever its compatibility strategy. A redrive never adds a schema.
  */
-export async function withTargetSchemas(schemas: Schemas, target: TopicName, sender: Sender, letters: readonly Letter[]): Promise<Letter[]> {
+export async function withTargetSchemas(schemas: StoredSchemas, target: TopicName, sender: Sender, letters: readonly Letter[]): Promise<Letter[]> {
   const versions = new Map<number, Buffer>();
   const translated: Letter[] = [];
   for (const { position, message } of letters) {
@@ -30,7 +31,7 @@ export async function withTargetSchemas(schemas: Schemas, target: TopicName, sen
 }
 
 /** Undefined when the source has no such version: the message then keeps its number. */
-async function versionInTarget(schemas: Schemas, target: TopicName, sender: Sender, version: number): Promise<number | undefined> {
+async function versionInTarget(schemas: StoredSchemas, target: TopicName, sender: Sender, version: number): Promise<number | undefined> {
   const source = parseTopicName(sender.topicName);
   const schema = version < 0 ? undefined : await schemas.find(source, version);
   if (schema === undefined) return undefined;

@@ -2,7 +2,7 @@ import type { Position, TopicName } from '@daybook/proto';
 import { comparePositions, decodeMessage } from '@daybook/proto';
 import type { Clock, Logger, Random } from '@daybook/runtime';
 import { Backoff } from '@daybook/runtime';
-import type { NamedRecords } from '../../common/contract/broker.js';
+import type { StoredRecords } from '../../cluster/policies/named-records.js';
 import type { DeadLetterPublisher, Letter, MessageRef, RedriveRequest, RedriveStatus } from '../../common/contract/dead-letters.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { MessageIds } from '../../common/contract/topic.js';
@@ -26,7 +26,7 @@ export interface RedriveParts {
     readonly random: Random;
     readonly logger: Pick<Logger, 'info' | 'warn'>;
     readonly letterbox: DeadLetterPublisher;
-    readonly redrives: Pick<NamedRecords, 'set'>;
+    readonly redrives: Pick<StoredRecords, 'set'>;
   };
   readonly name: TopicName;
   readonly log: ManagedLedger;

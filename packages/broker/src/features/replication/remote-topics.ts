@@ -3,7 +3,9 @@ import { segmentText } from '@daybook/proto/internal';
 import type { Clock, Logger } from '@daybook/runtime';
 import { KeyedSlots, within } from '@daybook/runtime/internal';
 import { z } from 'zod';
-import type { BrokerApi } from '../../common/contract/broker.js';
+import type { StoredDirectory } from '../../cluster/policies/directory.js';
+import type { StoredSettings } from '../../cluster/policies/shared-settings.js';
+import type { BrokerCore } from '../../common/contract/broker.js';
 import type { HashRange, Segment } from '../../common/contract/scalable-topics.js';
 import { activeSegments } from '../../common/rules/segment-layout.js';
 import { replicationErrors } from './errors.js';
@@ -16,7 +18,7 @@ const attemptsPerClusterMax = 8;
 const layoutLengthMax = 1024 * 1024;
 
 export interface RemoteTopicsParts {
-  readonly broker: Pick<BrokerApi, 'directory' | 'partitionedTopics' | 'settings'>;
+  readonly broker: Pick<BrokerCore, 'partitionedTopics'> & { readonly directory: StoredDirectory; readonly settings: StoredSettings };
   readonly clock: Clock;
   readonly logger: Pick<Logger, 'info'>;
   readonly stop?: AbortSignal | undefined;

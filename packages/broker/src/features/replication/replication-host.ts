@@ -1,15 +1,14 @@
 import type { TopicName } from '@daybook/proto';
 import type { Clock, Logger, Random } from '@daybook/runtime';
 import type { Policies } from '../../cluster/policies/namespace-policies.js';
+import type { StoredSchemas } from '../../cluster/schemas/stored-schemas.js';
 import type { MigrationTarget } from '../../common/contract/cluster-migration.js';
-import type { Replication } from '../../common/contract/replication.js';
-import type { Schemas } from '../../common/contract/schemas.js';
 import type { FairBudget } from '../../common/memory/fair-budget.js';
 import type { ClusterReach } from '../dead-letters/letter-clusters.js';
 import type { RemoteLink } from './remote-link.js';
 
 /** What the replicators of a broker share. */
-export interface ReplicationHost extends Pick<Replication, 'register'>, ClusterReach {
+export interface ReplicationHost extends ClusterReach {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
@@ -18,9 +17,11 @@ export interface ReplicationHost extends Pick<Replication, 'register'>, ClusterR
   readonly queueSize: number;
   readonly snapshotIntervalMs: number;
   readonly link: RemoteLink;
+  /** Makes the topic's owner keep it loaded for as long as it has replicators. Durable when it resolves. */
+  register(topic: TopicName): Promise<void>;
   /** For entries between the log and the socket. Each remote cluster has its own, which the tenants share. */
   memoryFor(cluster: string): FairBudget;
-  readonly schemas: Pick<Schemas, 'find' | 'versionOf' | 'watch'>;
+  readonly schemas: Pick<StoredSchemas, 'find' | 'versionOf' | 'watch'>;
   /** Creates it at the earliest message, unless it exists or `clusterMigrationAutoResourceCreation` is off. */
   createSubscriptionAt(target: MigrationTarget, topic: TopicName, subscription: string, stop: AbortSignal): Promise<void>;
   /** Resolves once the segment's ancestors have sent everything to the cluster, which keeps each key in order there. */

@@ -203,8 +203,8 @@ t.test('an entry that is too large, or unreadable → paused with its position, 
   const [, large] = await site.publish('m0', 'x'.repeat(20_000), 'm1');
   await world.settle(20_000);
   t.match(site.status, { state: 'paused', backlog: 2, cause: { code: 'entry-refused', position: `${large.ledgerId}:1` } });
-  t.same((await world.complete(topic.peek('pulsar.repl.b', 1))).entry.position, large);
-  await world.complete(topic.skip('pulsar.repl.b', large));
+  t.same((await world.complete(topic.storage.peek('pulsar.repl.b', 1))).entry.position, large);
+  await world.complete(topic.storage.skip('pulsar.repl.b', large));
   const { read } = topic.log;
   topic.log.read = async (after, limits) => {
     const entries = await read.call(topic.log, after, limits);
@@ -214,7 +214,7 @@ t.test('an entry that is too large, or unreadable → paused with its position, 
   await site.publish('m2', 'damaged', 'm3');
   await world.settle(20_000);
   t.match(site.status, { state: 'paused', backlog: 2, cause: { code: 'entry-unreadable', text: /:4 cannot be read: bad digest/ } });
-  await world.complete(topic.skip('pulsar.repl.b', 1));
+  await world.complete(topic.storage.skip('pulsar.repl.b', 1));
   await world.settle(100);
   t.same([remote.texts, site.status.state], [numbered(4), 'caught-up']);
 });

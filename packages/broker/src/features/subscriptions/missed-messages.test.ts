@@ -52,7 +52,7 @@ t.test('subscription: passes messages and has them removed → nothing is missed
   consumer.consumer.permit(5);
   await publish(world, topic, names('m', 20));
   consumer.ack(...consumer.texts);
-  await world.complete(topic.skip('s', 10));
+  await world.complete(topic.storage.skip('s', 10));
   await world.settle(60_000);
   consumer.consumer.permit(100);
   await world.settle();

@@ -105,11 +105,11 @@ t.test('skip all, expire → passed with everything that was held, delayed or gi
   c.nack('given back');
   await world.advance(1000);
   await world.publishMessages({ text: 'young' });
-  await world.complete(world.topic.expire('s', { publishTimeMs: beganMs + 500 }));
+  await world.complete(world.topic.storage.expire('s', { publishTimeMs: beganMs + 500 }));
   t.match(world.topic.stats().subscriptions.s, { msgBacklog: 1, unackedMessages: 1, totalMsgExpired: 3 });
-  await world.complete(world.topic.skip('s', 'all'));
+  await world.complete(world.topic.storage.skip('s', 'all'));
   t.match(world.topic.stats().subscriptions.s, { msgBacklog: 0, unackedMessages: 0 });
-  await t.rejects(world.topic.expire('s', { publishTimeMs: beganMs }), { code: 'TOPIC_NOTHING_TO_EXPIRE' });
+  await t.rejects(world.topic.storage.expire('s', { publishTimeMs: beganMs }), { code: 'TOPIC_NOTHING_TO_EXPIRE' });
   c.take();
   await world.advance(10_000);
   await world.publish('next');

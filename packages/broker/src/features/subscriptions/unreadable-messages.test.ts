@@ -2,6 +2,7 @@ import type { Position } from '@daybook/proto';
 import t from 'tap';
 import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster-world.js';
 import type { SubscriptionType } from '../../common/contract/topic.js';
+import { createSubscriptionIn } from '../../testing/create-subscription.js';
 import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
 import { names } from './testing/topic-world.js';
 
@@ -11,7 +12,7 @@ const orders = topicName('orders');
 async function stored(): Promise<{ world: ClusterWorld; topic: PersistentTopic; positions: Position[]; reload(): Promise<PersistentTopic> }> {
   const world = new ClusterWorld();
   const { broker } = await world.broker('a:8080', { managedLedgerDefaultEnsembleSize: 2 });
-  await world.complete(broker.topics.createSubscription(orders, 's', 'earliest'));
+  await world.complete(createSubscriptionIn(broker.topics, orders, 's', 'earliest'));
   const producer = await world.producer(await world.complete(broker.topics.load(orders, { create: false })));
   await world.publish(producer, ...names('m', 10));
   const reload = async () => {
@@ -50,7 +51,7 @@ for (const type of ['Exclusive', 'Shared'] satisfies SubscriptionType[]) {
     t.match(world.warnings, [{ fields: { topic: orders.full, subscription: 's', position: id } }]);
     t.equal(world.warnings.length, 1, 'one line, however often it is tried');
 
-    await world.complete(topic.skip('s', bad));
+    await world.complete(topic.storage.skip('s', bad));
     await world.settle();
     t.same(consumer.texts, [...names('m', 5), ...names('m', 4, 6)], 'what is held by the consumer stays with it');
     t.equal(stats().reason, undefined);
@@ -73,7 +74,7 @@ t.test('unreadable messages: given back and damaged then → the same', async (t
   damage(world, positions[5] as Position, 3);
   await world.settle(10_000);
   t.match(topic.stats().subscriptions.s!.reason, /cannot be read/);
-  await world.complete(topic.skip('s', 1));
+  await world.complete(topic.storage.skip('s', 1));
   await world.settle();
   t.same(consumer.texts.slice(10), ['m6']);
 });
@@ -94,11 +95,11 @@ t.test('skip: so many → the first unacknowledged ones, whoever has them; more 
   const consumer = await world.consumer(topic, { flow: { kind: 'window', size: 4 } });
   await world.settle();
   consumer.ack('m1');
-  await world.complete(topic.skip('s', 3));
+  await world.complete(topic.storage.skip('s', 3));
   await world.settle();
   t.same(consumer.texts, names('m', 8), 'room for four more');
   t.equal(topic.stats().subscriptions.s!.msgBacklog, 6);
-  await world.complete(topic.skip('s', 1_000_000));
+  await world.complete(topic.storage.skip('s', 1_000_000));
   t.equal(topic.stats().subscriptions.s!.msgBacklog, 0);
-  await t.rejects(world.complete(topic.skip('none', 1)), { code: 'TOPIC_SUBSCRIPTION_NOT_FOUND' });
+  await t.rejects(world.complete(topic.storage.skip('none', 1)), { code: 'TOPIC_SUBSCRIPTION_NOT_FOUND' });
 });

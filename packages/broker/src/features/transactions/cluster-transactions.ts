@@ -1,11 +1,12 @@
 import type { TopicName } from '@daybook/proto';
 import { parseTopicName } from '@daybook/proto';
+import type { ClusterCalls } from '../../cluster/calls/cluster-calls.js';
 import type { TenantQuotas } from '../../cluster/quotas/tenant-quotas.js';
 import type { BrokerConfig } from '../../common/config/config.js';
-import type { BrokerApi } from '../../common/contract/broker.js';
+import type { BrokerCore } from '../../common/contract/broker.js';
 import { type CallRequest, dispatch } from '../../common/contract/calls.js';
 import { topicErrors } from '../../common/contract/errors.js';
-import type { Topic } from '../../common/contract/topic.js';
+import type { LoadedTopic } from '../../common/contract/topic.js';
 import type {
   CoordinatorCalls,
   ParticipantCalls,
@@ -19,11 +20,14 @@ import type { CoordinatorRules } from './coordinator-state.js';
 
 export interface ClusterTransactionsParts {
   readonly config: BrokerConfig;
-  readonly broker: Pick<BrokerApi, 'cluster' | 'partitionedTopics' | 'topics'> & { readonly quotas: Pick<TenantQuotas, 'account'> };
+  readonly broker: Pick<BrokerCore, 'partitionedTopics' | 'topics'> & {
+    readonly cluster: ClusterCalls;
+    readonly quotas: Pick<TenantQuotas, 'account'>;
+  };
 }
 
 /** Every persistent topic is one. */
-type TransactionalTopic = Topic & { readonly transactions: ParticipantCalls & { coordinator(): Promise<CoordinatorCalls> } };
+type TransactionalTopic = LoadedTopic & { readonly transactions: ParticipantCalls & { coordinator(): Promise<CoordinatorCalls> } };
 
 /** Routes calls to coordinators and participants, on this broker or another. */
 export class ClusterTransactions implements Transactions {

@@ -72,7 +72,7 @@ t.test('a transaction acknowledges a message that exists only in the compacted v
   await world.publish(producer, keyed('a'), keyed('b'));
   topic.compact();
   await world.settle(1000);
-  for (const step of [() => topic.skip('s', 'all'), () => topic.log.roll(), () => topic.log.trim(), () => topic.seek('s', 'earliest')])
+  for (const step of [() => topic.storage.skip('s', 'all'), () => topic.log.roll(), () => topic.log.trim(), () => topic.seek('s', 'earliest')])
     await world.complete(step());
   await call(name, 'acknowledge', { id, subscription: 's', ids: [producer.positions[1]] });
   await call(coordinator, 'end', { id, outcome: 'committed' });

@@ -1,4 +1,4 @@
-import type { BrokerApi } from '../../common/contract/broker.js';
+import type { BrokerApi } from '../../admin/broker-api.js';
 
 type Registry = Pick<BrokerApi, 'brokerId' | 'liveBrokers' | 'binaryAddressesOf'>;
 

@@ -12,7 +12,6 @@ import type {
   KeyRange,
   MessageIds,
   SubscribeOptions,
-  Topic,
   TopicConsumer,
 } from '../../common/contract/topic.js';
 import type { TransactionId } from '../../common/contract/transactions.js';
@@ -23,6 +22,8 @@ import { filterProperty } from '../../common/filters/message-filter.js';
 import { bucketsMax } from '../../common/rules/segment-layout.js';
 import { comingFilter } from '../../features/subscriptions/subscription-filter.js';
 import { positionText } from '../../storage/managed-ledger-api.js';
+import type { Topic } from '../../topics/topic/topic.js';
+import { persistent } from '../../topics/topic/topic.js';
 import { AccumulatedAcks } from './accumulated-acks.js';
 import { CondensedBatches } from './condensed-batches.js';
 import { acknowledgedBy, ackSetOf, bitsCountOf, entryPositionOf, startAt, withAllIndexes } from './message-ids.js';
@@ -240,7 +241,7 @@ export class BinaryConsumer implements ConsumerSession {
 
   /** The size of a batch as the client has got it. */
   async #batchSizeOf(id: MessageIds): Promise<number | undefined> {
-    return this.#condensed?.sizeOf(id) ?? (await this.#ready().topic.read(id))?.message?.metadata.messagesInBatch;
+    return this.#condensed?.sizeOf(id) ?? (await persistent(this.#ready().topic, 'Get messages').read(id))?.message?.metadata.messagesInBatch;
   }
 
   #isAcknowledged({ batchIndexes, batchSize = 0, ...position }: MessageIds): boolean {
@@ -284,7 +285,7 @@ export class BinaryConsumer implements ConsumerSession {
     if (to === undefined) throw new Rejection('MetadataError', 'A seek needs a message id or a publish time');
     this.#seeksCount++;
     try {
-      await this.#audited('seek', topic, topic.seek(this.#command.subscription, to, this.#peer.caller));
+      await this.#audited('seek', topic, persistent(topic, 'Reset-cursor').seek(this.#command.subscription, to, this.#peer.caller));
     } finally {
       this.#seeksCount--;
       this.#sendClose();
@@ -302,7 +303,7 @@ export class BinaryConsumer implements ConsumerSession {
     const { subscription } = this.#command;
     if (!force) await consumer.unsubscribe();
     this.close();
-    if (force && topic.subscriptionNames.includes(subscription)) await topic.deleteSubscription(subscription, true, this.#peer.caller);
+    if (force && topic.subscriptionNames.includes(subscription)) await topic.deleteSubscription(subscription, true);
   }
 
   /** As in Pulsar, a consumer sets the properties only of a subscription that has none, and never clears the replicated mark. */

@@ -196,7 +196,7 @@ t.test('a segment reports pending acknowledgements until their transaction ends,
 
 async function moveController(from, to) {
   await from.broker.directory.bundlePlaces.set('acme/shop/0x00000000_0xffffffff', { brokerId: to.broker.brokerId });
-  await from.broker.topics.unloadAll('acme/shop', undefined);
+  await from.broker.topics.handover.unload('acme/shop', undefined);
 }
 
 t.test('a controller moves → its members keep their connections and segments, and follow the next one', async (t) => {

@@ -1,10 +1,11 @@
 import type { KeyValue, TopicName } from '@daybook/proto';
 import { partitionedTopicOf } from '@daybook/proto';
 import { scalableNameOf, segmentText } from '@daybook/proto/internal';
-import type { BrokerApi } from '../../common/contract/broker.js';
+import type { BrokerApi } from '../../admin/broker-api.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import { type Layout, managedKey, type Segment } from '../../common/contract/scalable-topics.js';
-import type { NewSubscription, Topic } from '../../common/contract/topic.js';
+import type { NewSubscription } from '../../common/contract/topic.js';
+import type { Topic } from '../../topics/topic/topic.js';
 import { needsLayout } from '../shared/lookups.js';
 import type { Peer } from './peer.js';
 import { ownTopic } from './peer.js';

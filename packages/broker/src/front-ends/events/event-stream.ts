@@ -2,8 +2,9 @@ import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Clock, Timer } from '@daybook/runtime';
 import { flushAtEndOfTurn } from '@daybook/runtime/internal';
+import type { AuditLog } from '../../cluster/audit/audit-log.js';
 import type { UserConnection } from '../../common/contract/accounts.js';
-import { type Audit, evicted } from '../../common/contract/audit.js';
+import { evicted } from '../../common/contract/audit.js';
 import type { Caller } from '../../common/contract/topic.js';
 import type { MemoryAccount } from '../../common/memory/fair-budget.js';
 import { type MessageMemory, smallMessageBytes } from '../../common/memory/message-memory.js';
@@ -15,7 +16,7 @@ import type { WebSocketLimits } from '../websocket/limits.js';
 export interface StreamHost {
   readonly clock: Clock;
   readonly memory: MessageMemory;
-  readonly audit: Pick<Audit, 'refused'>;
+  readonly audit: Pick<AuditLog, 'refused'>;
   readonly limits: WebSocketLimits;
 }
 

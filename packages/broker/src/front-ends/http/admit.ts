@@ -1,7 +1,8 @@
 import { type TopicName, topicNameOf } from '@daybook/proto';
 import type { FastifyRequest } from 'fastify';
+import type { BrokerGate } from '../../cluster/auth/gate.js';
 import { authErrors } from '../../common/contract/auth-errors.js';
-import type { Gate, Identity, Rule, Target } from '../../common/contract/gate.js';
+import type { Identity, Rule, Target } from '../../common/contract/gate.js';
 import { credentialsOf } from '../shared/credentials.js';
 import { Refused } from '../shared/error-mapping.js';
 import { lookupRule } from '../shared/lookups.js';
@@ -11,7 +12,7 @@ import { domainOf } from './call.js';
 const refusedWith401: ReadonlySet<Rule> = new Set(['superuser', 'topic admin', 'topic user', 'producer', 'consumer']);
 
 /** Finds out who calls, and whether they may. Paths without a route tell strangers nothing. */
-export async function admit(request: FastifyRequest, gate: Pick<Gate, 'identify' | 'check'>): Promise<void> {
+export async function admit(request: FastifyRequest, gate: Pick<BrokerGate, 'identify' | 'check'>): Promise<void> {
   const { rule = 'known', isLookup, isClientUse = isLookup, isReader } = request.routeOptions.config;
   if (rule === 'anybody') return;
   const identity = await gate.identify(credentialsOf(request.raw));
@@ -29,7 +30,7 @@ export async function admit(request: FastifyRequest, gate: Pick<Gate, 'identify'
 }
 
 /** For the part of a route that only superusers may use. */
-export async function requireSuperuser(gate: Pick<Gate, 'check'>, identity: Identity): Promise<void> {
+export async function requireSuperuser(gate: Pick<BrokerGate, 'check'>, identity: Identity): Promise<void> {
   await gate.check('superuser', identity, () => ({})).catch((error: unknown) => Promise.reject(asPulsarRefuses(error, 'superuser')));
 }
 

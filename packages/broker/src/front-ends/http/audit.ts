@@ -1,5 +1,6 @@
 import type { FastifyRequest } from 'fastify';
-import { type Audit, refusalOfRole, refusedRoleOf } from '../../common/contract/audit.js';
+import type { AuditLog } from '../../cluster/audit/audit-log.js';
+import { refusalOfRole, refusedRoleOf } from '../../common/contract/audit.js';
 import { withoutQuery } from '../shared/credentials.js';
 import { Refused } from '../shared/error-mapping.js';
 import type { Answer } from './answer.js';
@@ -8,7 +9,7 @@ import type { JsonSchema } from './route.js';
 import { readMethods } from './route.js';
 
 /** Records the outcome of a request, whether or not its client still waits. Reading and publishing are no changes. */
-export function auditRequest(audit: Audit, request: FastifyRequest, { status, code, error, audited }: Answer): void {
+export function auditRequest(audit: AuditLog, request: FastifyRequest, { status, code, error, audited }: Answer): void {
   const { rule, isRead, isClientUse } = request.routeOptions.config;
   const isChange = rule !== undefined && !(rule === 'producer' && isClientUse) && !isRead && !readMethods.includes(request.method);
   if (status < 400 && !isChange) return;

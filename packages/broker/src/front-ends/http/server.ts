@@ -5,7 +5,7 @@ import type { Clock, DaybookError, Logger, Random } from '@daybook/runtime';
 import { keepDescriptorReserve, takeTurn } from '@daybook/runtime/internal';
 import { rareWarnings } from '@daybook/runtime/real';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
-import type { Gate } from '../../common/contract/gate.js';
+import type { BrokerGate } from '../../cluster/auth/gate.js';
 import type { MessageMemory } from '../../common/memory/message-memory.js';
 import { hangUpRefusing } from '../../common/sockets/hang-up.js';
 import type { Access } from '../shared/access.js';
@@ -36,7 +36,7 @@ export interface HttpServerOptions {
   access: Access;
   connections: Pick<ConnectionLimits, 'opened' | 'refusalOf'>;
   clients?: Pick<ClientConnections, 'requested'>;
-  gate: Pick<Gate, 'identify' | 'check' | 'isBroker' | 'audit'>;
+  gate: Pick<BrokerGate, 'identify' | 'check' | 'isBroker' | 'audit'>;
   /** Takes over the connection. */
   upgrade(request: IncomingMessage, socket: Socket, head: Buffer): void;
 }

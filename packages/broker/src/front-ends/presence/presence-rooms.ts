@@ -1,7 +1,7 @@
 import { partitionedTopicOf, type TopicName } from '@daybook/proto';
 import type { Clock, Random, Timer } from '@daybook/runtime';
 import { within } from '@daybook/runtime/internal';
-import type { BrokerApi } from '../../common/contract/broker.js';
+import type { BrokerApi } from '../../admin/broker-api.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { Peers } from '../routing/peers/peers.js';
 import { Refused } from '../shared/error-mapping.js';

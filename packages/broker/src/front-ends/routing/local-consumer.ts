@@ -1,5 +1,5 @@
 import type { Position, TopicName } from '@daybook/proto';
-import type { BrokerApi } from '../../common/contract/broker.js';
+import type { BrokerApi } from '../../admin/broker-api.js';
 import type { Failure } from '../../common/contract/dead-letters.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { Attempt, WorkerNotice, WorkerReport } from '../../common/contract/jobs.js';
@@ -13,13 +13,13 @@ import type {
   NextAttempt,
   SeekTarget,
   SubscribeOptions,
-  Topic,
   TopicConsumer,
   TopicReader,
   UndeliverableReport,
 } from '../../common/contract/topic.js';
 import type { ResizableWindow } from '../../common/memory/resizable-window.js';
 import { positionText } from '../../storage/managed-ledger-api.js';
+import type { Topic } from '../../topics/topic/topic.js';
 import type { TopicOrigin } from './topic-origin.js';
 import {
   type ConsumerListener,

@@ -1,9 +1,10 @@
 import { once } from 'node:events';
 import type { Clock, Logger } from '@daybook/runtime';
 import { OneAtATime } from '@daybook/runtime/internal';
-import type { BrokerApi } from '../../common/contract/broker.js';
+import type { BrokerApi } from '../../admin/broker-api.js';
 import { isChangingHands, topicErrors } from '../../common/contract/errors.js';
-import type { SubscribeOptions, Topic } from '../../common/contract/topic.js';
+import type { SubscribeOptions } from '../../common/contract/topic.js';
+import type { Topic } from '../../topics/topic/topic.js';
 import { LocalConsumer, type PresentedOrigin } from './local-consumer.js';
 import { LocalProducer } from './local-producer.js';
 import { TopicOrigin } from './topic-origin.js';

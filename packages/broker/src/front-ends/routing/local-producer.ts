@@ -1,8 +1,9 @@
 import type { EntryId, Position } from '@daybook/proto';
 import { type Clock, DaybookError, type Logger, type Timer } from '@daybook/runtime';
 import type { StoredId } from '../../common/contract/idempotency.js';
-import type { EndReason, MessageFacts, ProducerSession, Topic, TopicProducer } from '../../common/contract/topic.js';
+import type { EndReason, MessageFacts, ProducerSession, TopicProducer } from '../../common/contract/topic.js';
 import { isTransactionRefusal } from '../../common/contract/transactions.js';
+import type { Topic } from '../../topics/topic/topic.js';
 import { Refused } from '../shared/error-mapping.js';
 import { ownerLost, type PartitionProducer, type ProducerListener, type ProducerRequest, topicDeleted } from './topic-owner.js';
 import { publishOverheadBytes, UnansweredRing } from './unanswered.js';

@@ -1,7 +1,7 @@
 import { mixed, partitionOf, type TopicName } from '@daybook/proto';
 import { wholeMurmur3 } from '@daybook/proto/internal';
 import { forEachOf } from '@daybook/runtime';
-import type { BrokerApi } from '../../common/contract/broker.js';
+import type { BrokerApi } from '../../admin/broker-api.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { HashRange, Layout, Segment } from '../../common/contract/scalable-topics.js';
 import { activeSegments } from '../../common/rules/segment-layout.js';

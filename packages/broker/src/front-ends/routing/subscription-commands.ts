@@ -1,6 +1,6 @@
 import { type Position, parseTopicName, partitionedTopicOf, type TopicName } from '@daybook/proto';
+import type { BrokerApi } from '../../admin/broker-api.js';
 import type { Action } from '../../common/contract/admin-calls.js';
-import type { BrokerApi } from '../../common/contract/broker.js';
 import { idBefore } from '../../common/contract/history.js';
 import { scalableErrors } from '../../common/contract/scalable-topics.js';
 import type { InitialPosition, SeekTarget, SubscribeOptions } from '../../common/contract/topic.js';

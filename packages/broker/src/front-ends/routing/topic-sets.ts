@@ -1,7 +1,8 @@
 import type { Watch } from '@daybook/metadata';
 import { parseTopicName, partitionedTopicOf, partitionOf, type TopicName } from '@daybook/proto';
 import { inSlices, mapInSteps } from '@daybook/runtime/internal';
-import type { BrokerApi, Growth } from '../../common/contract/broker.js';
+import type { BrokerApi } from '../../admin/broker-api.js';
+import type { Growth } from '../../common/contract/broker.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import { sortedNames, type TopicGroup } from '../../common/contract/topic-groups.js';
 import { allOf } from '../../common/contract/watches.js';
@@ -104,7 +105,7 @@ function matching({ topics, partitionedTopics }: Source, { namespaceName, local 
     return (yield* mapInSteps(names, 500, (full) => parseTopicName(full))).concat(scalable);
   }
   const list = async (): Promise<TopicName[]> => {
-    const { groups, names } = await topics.withGroups(namespaceName, async (all, work) => {
+    const { groups, names } = await topics.listing.withGroups(namespaceName, async (all, work) => {
       const groups = (await matched(work, local, all)).filter(({ name }) => !isExcluded(name));
       return { groups, names: await inSlices(work.clock, work.owner, namesOf(groups)) };
     });

@@ -1,7 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Clock } from '@daybook/runtime';
-import type { BrokerApi } from '../../common/contract/broker.js';
+import type { BrokerApi } from '../../admin/broker-api.js';
 import type { Caller } from '../../common/contract/topic.js';
 import { hangUpRefusing } from '../../common/sockets/hang-up.js';
 import type { ConnectionLimits } from './connection-limits.js';

@@ -1,5 +1,6 @@
 import { type HttpResponse, httpRequest } from '@daybook/runtime/internal';
-import type { BrokerApi, BrokerProbes } from '../../common/contract/broker.js';
+import type { BrokerApi } from '../../admin/broker-api.js';
+import type { BrokerProbes } from '../../common/contract/broker.js';
 import { Refused } from './error-mapping.js';
 import { readRefusal } from './forward.js';
 

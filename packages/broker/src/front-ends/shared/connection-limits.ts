@@ -1,7 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Clock, DaybookError, Metrics } from '@daybook/runtime';
-import type { Gate } from '../../common/contract/gate.js';
+import type { BrokerGate } from '../../cluster/auth/gate.js';
 import { accessErrors } from './access.js';
 import { isFromBroker } from './forward.js';
 
@@ -16,7 +16,7 @@ export interface ConnectionLimitsOptions {
   readonly connectionsMax: number;
   readonly connectionsPerAddressMax: number;
   readonly clock: Clock;
-  readonly gate: Pick<Gate, 'isBroker'>;
+  readonly gate: Pick<BrokerGate, 'isBroker'>;
   readonly metrics: Metrics | undefined;
   /** A label of the metrics. */
   readonly clusterName?: string;

@@ -10,9 +10,10 @@ import {
 import type { Socket } from 'node:net';
 import type { Clock } from '@daybook/runtime';
 import { hasSpareDescriptor } from '@daybook/runtime/internal';
-import type { BrokerApi } from '../../common/contract/broker.js';
+import type { BrokerApi } from '../../admin/broker-api.js';
+import type { BrokerGate } from '../../cluster/auth/gate.js';
 import { topicErrors } from '../../common/contract/errors.js';
-import type { Gate, Identity } from '../../common/contract/gate.js';
+import type { Identity } from '../../common/contract/gate.js';
 import type { Caller } from '../../common/contract/topic.js';
 import { hangUp, hangUpRefusing } from '../../common/sockets/hang-up.js';
 import { callerOf } from './access.js';
@@ -37,7 +38,7 @@ export function brokerTokenIn(headers: IncomingHttpHeaders): string | undefined 
   return headers[brokerTokenHeader]?.toString();
 }
 
-export async function isFromBroker({ headers }: IncomingMessage, gate: Pick<Gate, 'isBroker'>): Promise<boolean> {
+export async function isFromBroker({ headers }: IncomingMessage, gate: Pick<BrokerGate, 'isBroker'>): Promise<boolean> {
   return headers[forwardedHeader] !== undefined && (await gate.isBroker(brokerTokenIn(headers)));
 }
 
@@ -47,7 +48,7 @@ export function clientHeaders({ address }: Caller): Record<string, string> {
 }
 
 /** The client of a request, at whichever broker it came in. Its role is not known yet. */
-export async function clientOf(request: IncomingMessage, gate: Pick<Gate, 'isBroker'>, protocol: Caller['protocol']): Promise<Caller> {
+export async function clientOf(request: IncomingMessage, gate: Pick<BrokerGate, 'isBroker'>, protocol: Caller['protocol']): Promise<Caller> {
   const caller = { ...callerOf(request.socket, undefined), protocol };
   if (!(await isFromBroker(request, gate))) return caller;
   const { [clientAddressHeader]: address = caller.address, [forwardedHeader]: through } = request.headers;

@@ -1,7 +1,7 @@
 import type { TopicName } from '@daybook/proto';
 import { type Clock, DaybookError } from '@daybook/runtime';
 import { backoffMs } from '@daybook/runtime/internal';
-import type { BrokerApi } from '../../common/contract/broker.js';
+import type { BrokerApi } from '../../admin/broker-api.js';
 import { isLimitReached, topicErrors } from '../../common/contract/errors.js';
 
 /** What became of something that only a topic's own broker can do. */

@@ -1,8 +1,9 @@
 import { parseTopicName, partitionedTopicOf, type TopicName } from '@daybook/proto';
 import { scalableNameOf } from '@daybook/proto/internal';
 import { eachInSteps, inSlices } from '@daybook/runtime/internal';
+import type { BrokerApi } from '../../admin/broker-api.js';
 import { isSystemTopic } from '../../cluster/policies/names.js';
-import type { BrokerApi, Listener } from '../../common/contract/broker.js';
+import type { Listener } from '../../common/contract/broker.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { Rule } from '../../common/contract/gate.js';
 import { scalableErrors } from '../../common/contract/scalable-topics.js';
@@ -61,7 +62,7 @@ export async function lookUpPartitions(broker: BrokerApi, name: TopicName, optio
 }
 
 /**
- * Calls `use` as `Topics.withGroups` does, without the topics that classic clients cannot use. `nonPersistent` asks every broker
+ * Calls `use` as `TopicListing.withGroups` does, without the topics that classic clients cannot use. `nonPersistent` asks every broker
  * for the non-persistent topics that it serves.
  */
 export async function lookUpTopics<T>(
@@ -79,7 +80,7 @@ export async function lookUpTopics<T>(
     yield* eachInSteps(live, 500, (full) => add({ name: parseTopicName(full), partitions: 0 }));
     return groups;
   }
-  return broker.topics.withGroups(namespaceName, async (stored, work) => use(await inSlices(work.clock, work.owner, visible(stored)), work));
+  return broker.topics.listing.withGroups(namespaceName, async (stored, work) => use(await inSlices(work.clock, work.owner, visible(stored)), work));
 }
 
 export async function checkNamespace({ directory }: BrokerApi, namespaceName: string): Promise<void> {

@@ -1,9 +1,9 @@
 import type { TopicName } from '@daybook/proto';
 import { hasPartitionMark } from '@daybook/proto';
+import type { BrokerApi } from '../../admin/broker-api.js';
 import { topicCreation } from '../../cluster/policies/auto-creation.js';
 import { isSystemTopic } from '../../cluster/policies/names.js';
 import { effectivePolicies } from '../../cluster/policies/policy-table.js';
-import type { BrokerApi } from '../../common/contract/broker.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { Caller } from '../../common/contract/topic.js';
 import { isPolicyEventsTopic } from '../../features/replication/policies/policy-events.js';

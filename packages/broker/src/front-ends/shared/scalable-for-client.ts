@@ -1,5 +1,6 @@
 import { partitionedTopicOf, type TopicName } from '@daybook/proto';
-import type { BrokerApi, PartitionedTopic } from '../../common/contract/broker.js';
+import type { BrokerApi } from '../../admin/broker-api.js';
+import type { PartitionedTopic } from '../../common/contract/broker.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import { type Layout, scalableErrors } from '../../common/contract/scalable-topics.js';
 import type { Caller } from '../../common/contract/topic.js';
@@ -21,7 +22,7 @@ export async function layoutForClient(broker: BrokerApi, name: TopicName, caller
   if (!name.isScalable) return undefined;
   if (found?.isDeleting) throw topicErrors.RECENTLY_DELETED(name.full);
   if (found !== undefined || (await topics.exists(name))) throw scalableErrors.INVALID(`${name.full} is not a scalable topic`);
-  await topics.checkAutomaticCreation(name);
+  await topics.creation.checkAutomatic(name);
   await scalableTopics.create(name, 1, new Map(), caller).then(
     () => broker.gate.audit.created({ caller, action: 'create-topic', target: { topic: name.full } }),
     (error: unknown) => (topicErrors.EXISTS.is(error) ? undefined : Promise.reject(error)),

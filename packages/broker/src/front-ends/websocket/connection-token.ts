@@ -1,7 +1,8 @@
 import type { Watch } from '@daybook/metadata';
 import type { Logger } from '@daybook/runtime';
+import type { BrokerGate } from '../../cluster/auth/gate.js';
 import { authErrors } from '../../common/contract/auth-errors.js';
-import type { Gate, Identity } from '../../common/contract/gate.js';
+import type { Identity } from '../../common/contract/gate.js';
 import type { Caller } from '../../common/contract/topic.js';
 import { closeCodes } from '../shared/close-codes.js';
 import { statusOf } from '../shared/error-mapping.js';
@@ -14,7 +15,7 @@ const renewed = '{"authenticated":true}';
 const answerStart = '{"authenticated":';
 
 export interface ConnectionTokenParts {
-  readonly gate: Gate;
+  readonly gate: BrokerGate;
   readonly session: ClientSession;
   readonly logger: Pick<Logger, 'error'>;
   readonly identity: Identity;
@@ -64,7 +65,7 @@ export class ConnectionToken {
 }
 
 /** Closes a socket or stream when its token expires or is revoked. */
-export function watchToken(gate: Gate, session: Pick<ClientSession, 'caller' | 'close'>, identity: Identity): Watch {
+export function watchToken(gate: BrokerGate, session: Pick<ClientSession, 'caller' | 'close'>, identity: Identity): Watch {
   return gate.watch(identity, (why) => {
     gate.audit.refused({ caller: session.caller, action: 'stay-connected' }, authErrors.REFUSED);
     session.close(closeCodes.policyViolation, why);

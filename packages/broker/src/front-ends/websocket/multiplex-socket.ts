@@ -1,9 +1,10 @@
 import type { Watch } from '@daybook/metadata';
 import type { Clock } from '@daybook/runtime';
 import { takeTurn } from '@daybook/runtime/internal';
+import type { BrokerGate } from '../../cluster/auth/gate.js';
 import type { Accounts } from '../../common/contract/accounts.js';
 import type { ConnectionUse } from '../../common/contract/connections.js';
-import type { Gate, Identity } from '../../common/contract/gate.js';
+import type { Identity } from '../../common/contract/gate.js';
 import type { Caller } from '../../common/contract/topic.js';
 import { allOf } from '../../common/contract/watches.js';
 import { closeCodes } from '../shared/close-codes.js';
@@ -37,7 +38,7 @@ const trailerBytes = 4;
 const hash = 0x23;
 
 export interface MultiplexParts {
-  readonly gate: Gate;
+  readonly gate: BrokerGate;
   readonly clock: Clock;
   readonly opener: SessionOpener;
   readonly earlier: EarlierSessions;

@@ -1,5 +1,5 @@
 import { messageIdText, type TopicName } from '@daybook/proto';
-import type { BrokerApi } from '../../common/contract/broker.js';
+import type { BrokerApi } from '../../admin/broker-api.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { Resends } from '../../common/contract/idempotency.js';
 import { partitionRefs } from '../../common/contract/topic-groups.js';

@@ -1,5 +1,5 @@
 import type { Logger } from '@daybook/runtime';
-import type { Audit } from '../../common/contract/audit.js';
+import type { AuditLog } from '../../cluster/audit/audit-log.js';
 import { Refused, statusOf } from '../shared/error-mapping.js';
 import { octets } from './answer-frames.js';
 import { holds } from './holds.js';
@@ -12,7 +12,7 @@ const runningMax = 1000;
 export class Responder {
   readonly #session: ClientSession;
   readonly #logger: Pick<Logger, 'error'>;
-  readonly #audit: Audit;
+  readonly #audit: AuditLog;
   #runningCount = 0;
 
   constructor({ session, logger, broker }: Pick<SessionParts, 'session' | 'logger' | 'broker'>) {

@@ -1,9 +1,9 @@
 import type { Watch } from '@daybook/metadata';
 import { protoErrors, type TopicName } from '@daybook/proto';
 import type { Clock, DaybookError, Logger, Random } from '@daybook/runtime';
+import type { BrokerApi } from '../../admin/broker-api.js';
 import { directoryErrors } from '../../cluster/policies/errors.js';
 import { authErrors } from '../../common/contract/auth-errors.js';
-import type { BrokerApi } from '../../common/contract/broker.js';
 import type { ConnectionUse } from '../../common/contract/connections.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { Identity } from '../../common/contract/gate.js';

@@ -1,7 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Watch } from '@daybook/metadata';
+import type { BrokerGate } from '../../cluster/auth/gate.js';
 import { authErrors } from '../../common/contract/auth-errors.js';
-import type { Gate, Identity } from '../../common/contract/gate.js';
+import type { Identity } from '../../common/contract/gate.js';
 import { permissionOf } from '../../common/contract/users.js';
 import { closeCodes } from '../shared/close-codes.js';
 import type { SessionRule } from './session-rules.js';
@@ -14,7 +15,7 @@ export class SessionRights {
   readonly #rules: readonly SessionRule[];
   readonly #watches: readonly Watch[];
 
-  constructor(gate: Gate, session: Pick<ClientSession, 'caller' | 'close' | 'isForbidden'>, identity: Identity, rules: readonly SessionRule[]) {
+  constructor(gate: BrokerGate, session: Pick<ClientSession, 'caller' | 'close' | 'isForbidden'>, identity: Identity, rules: readonly SessionRule[]) {
     this.#session = session;
     this.#identity = identity;
     this.#rules = rules;

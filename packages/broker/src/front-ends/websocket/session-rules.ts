@@ -1,6 +1,6 @@
 import { parseTopicName, partitionedTopicOf, type TopicName } from '@daybook/proto';
+import type { BrokerApi } from '../../admin/broker-api.js';
 import { passes } from '../../cluster/auth/passes.js';
-import type { BrokerApi } from '../../common/contract/broker.js';
 import type { Identity, Rule, Target } from '../../common/contract/gate.js';
 import { refuseUser } from '../../common/contract/users.js';
 import { defaultDeadLetterTopic } from '../../common/payloads/letter-format.js';

@@ -1,8 +1,9 @@
 import type { Socket } from 'node:net';
 import type { BudgetWaiter, Clock } from '@daybook/runtime';
 import { onInput, TextOutput } from '@daybook/runtime/internal';
+import type { AuditLog } from '../../cluster/audit/audit-log.js';
 import type { Accounts } from '../../common/contract/accounts.js';
-import { type Audit, evicted } from '../../common/contract/audit.js';
+import { evicted } from '../../common/contract/audit.js';
 import type { Caller } from '../../common/contract/topic.js';
 import type { MemoryAccount } from '../../common/memory/fair-budget.js';
 import { type Direction, evictionReasons, type MessageMemory, smallMessageBytes } from '../../common/memory/message-memory.js';
@@ -71,7 +72,7 @@ export interface SessionHost {
   readonly limits: WebSocketLimits;
   readonly memory: MessageMemory;
   readonly accounts: Accounts;
-  readonly audit?: Pick<Audit, 'refused'>;
+  readonly audit?: Pick<AuditLog, 'refused'>;
   /** The connection of a socket that was opened is gone. */
   gone(session: SessionSocket): void;
 }

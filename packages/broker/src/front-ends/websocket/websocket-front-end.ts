@@ -2,8 +2,8 @@ import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Watch } from '@daybook/metadata';
 import type { Clock } from '@daybook/runtime';
+import type { AuditLog } from '../../cluster/audit/audit-log.js';
 import type { Accounts } from '../../common/contract/accounts.js';
-import type { Audit } from '../../common/contract/audit.js';
 import type { ConnectionUse } from '../../common/contract/connections.js';
 import type { Identity } from '../../common/contract/gate.js';
 import type { Caller } from '../../common/contract/topic.js';
@@ -61,7 +61,7 @@ export class WebSocketFrontEnd implements SessionHost {
   readonly keepAlive: KeepAlive;
   readonly limits: WebSocketLimits;
   readonly memory: MessageMemory;
-  readonly audit: Audit;
+  readonly audit: AuditLog;
   readonly accounts: Accounts;
   readonly #sessions = new Set<SessionSocket>();
   /** The sockets whose upgrade has no response yet. The HTTP server waits for them, but can no longer close them. */

@@ -54,7 +54,7 @@ class Shop {
     await this.world.settle(2000);
   }
   async setPolicy(field, value) {
-    await this.world.complete(this.topic.setPolicy(field, value, testCaller));
+    await this.world.complete(this.topic.setPolicy(field, value));
     await this.world.settle(2000);
   }
   /** Runs `act` before the nth request from now, which waits for it. */
@@ -64,7 +64,7 @@ class Shop {
     return () => count >= number;
   }
   get status() {
-    return this.topic.storage.offload.status;
+    return this.topic.storage.log.offload.status;
   }
   /** Where each closed ledger really is. */
   async tiers() {
@@ -255,7 +255,7 @@ for (const [state, skewMs] of [
 t.test('retention by time → removes objects without reading them', async (t) => {
   const shop = await Shop.open({ defaultRetentionTimeInMinutes: 5, defaultRetentionSizeInMB: -1 });
   await shop.offload();
-  await shop.world.complete(shop.topic.skip('s', 'all', testCaller));
+  await shop.world.complete(shop.topic.storage.skip('s', 'all', testCaller));
   shop.bucket.fault = (operation) => (operation === 'get' ? 'refused' : undefined);
   await shop.world.settle(7 * 60_000);
   t.same([shop.bucket.objects.size, shop.world.warnings], [0, []]);

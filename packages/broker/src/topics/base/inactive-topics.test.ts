@@ -6,6 +6,7 @@ import { brokerPolicies, effectivePolicies } from '../../cluster/policies/policy
 import { brokerConfigSchema } from '../../common/config/config.js';
 import type { Topic } from '../../common/contract/topic.js';
 import { testCaller } from '../../features/subscriptions/testing/topic-world.js';
+import { createSubscriptionIn } from '../../testing/create-subscription.js';
 import { lifeWithoutUseMs, type Usage } from './inactive-topics.js';
 
 const nobody: Usage = { producersCount: 0, consumersCount: 0, subscriptionsCount: 0, hasBacklog: false, publishedCount: 5 };
@@ -47,7 +48,7 @@ t.test('inactive topics: unused for a minute → gone; used meanwhile, subscribe
   const { broker } = await world.broker('a:8080');
   const load = (name: string) => world.complete(broker.topics.load(topicName(name), { create: true }));
   const [, used, subscribed] = [await load('unused'), await load('used'), await load('subscribed')];
-  await world.complete(broker.topics.createSubscription(subscribed.name, 's', 'latest'));
+  await world.complete(createSubscriptionIn(broker.topics, subscribed.name, 's', 'latest'));
   await world.complete(broker.partitionedTopics.create(topicName('p'), 1, new Map(), testCaller));
   await load('p-partition-0');
   for (let minute = 0; minute < 3; minute++) {
@@ -71,7 +72,7 @@ t.test('inactive topics: with state that a user gave them → kept, in either mo
       'by-client-DLQ': () => {},
       compacted: (topic) => topic.compact(testCaller),
       granted: ({ name }) => broker.directory.updateNamespace('public/default', (all) => new Grants(all).withOnTopic(name.full, 'r', ['consume'])),
-      policy: (topic) => topic.setPolicy('max_producers_per_topic', 3, testCaller),
+      policy: (topic) => topic.setPolicy('max_producers_per_topic', 3),
       property: (topic) => topic.setProperties((all) => all.set('owner', 'me'), testCaller),
       schema: ({ name }) => broker.schemas.add(name, { type: 'STRING', data: '', properties: {} }, 'FULL'),
     };

@@ -17,7 +17,7 @@ t.test('age of a backlog: of the first message that a durable subscription has n
   quick.ack('a');
   await world.advance(5000);
   t.same(await look(), [15, 'slow']);
-  await world.complete(world.topic.skip('slow', 'all'));
+  await world.complete(world.topic.storage.skip('slow', 'all'));
   t.same(await look(), [5, 'quick']);
   t.equal(world.topic.stats().earliestMsgPublishTimeInBacklogs, world.clock.wallMs() - 5000);
   quick.ack('b');

@@ -79,7 +79,7 @@ for (const how of ['skipped', 'passed by a first subscription', 'skipped while l
     await (how.endsWith('loaded') ? world.settle(8 * hourMs) : later(30 * dayMs));
     const topic = await load();
     await world.complete(topic.policiesApplied());
-    await world.complete(how.startsWith('skipped') ? topic.skip('s', 'all') : topic.createSubscription('s', 'latest'));
+    await world.complete(how.startsWith('skipped') ? topic.storage.skip('s', 'all') : topic.createSubscription('s', 'latest'));
     await world.settle(120_000);
     t.same([...(await load()).properties], []);
     await later(7 * dayMs - hourMs);
@@ -127,7 +127,7 @@ for (const how of ['skip', 'seek', 'deletion']) {
       await world.complete(topic.createSubscription('other', other));
       await world.complete(topic.subscriptions.get('other').commit([{ message: topic.lastPosition, isCumulative: true }]));
       const discard = {
-        skip: () => topic.skip('s', 'all'),
+        skip: () => topic.storage.skip('s', 'all'),
         seek: () => topic.seek('s', 'latest'),
         deletion: () => topic.deleteSubscription('s', false),
       };
@@ -207,7 +207,7 @@ for (const isLoaded of [true, false]) {
     const { world, broker, load, publish, later, storedCount, consume } = await setUp();
     await consume();
     await publish('unread');
-    const maxStoredBytes = Math.ceil((await load()).storageBytes * 1.05);
+    const maxStoredBytes = Math.ceil((await load()).log.totalBytes * 1.05);
     if (!isLoaded) await later(1000);
     await world.complete(broker().quotas.set('public', { maxStoredBytes }));
     await world.settle(60_000);

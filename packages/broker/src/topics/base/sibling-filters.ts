@@ -1,14 +1,14 @@
 import { partitionedTopicOf, type TopicName } from '@daybook/proto';
+import type { ClusterCalls } from '../../cluster/calls/cluster-calls.js';
 import { isTransient } from '../../cluster/calls/cluster-calls.js';
 import type { PartitionedTopic } from '../../common/contract/broker.js';
-import type { Cluster } from '../../common/contract/calls.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import { partitionRefs } from '../../common/contract/topic-groups.js';
 import { filterProperty } from '../../common/filters/message-filter.js';
 import type { FilterChange } from '../../features/subscriptions/filter-changes.js';
 
 interface SiblingFiltersParts {
-  readonly cluster: Pick<Cluster, 'atEach'>;
+  readonly cluster: Pick<ClusterCalls, 'atEach'>;
   readonly partitioned: { find(name: TopicName): Promise<PartitionedTopic | undefined> };
 }
 

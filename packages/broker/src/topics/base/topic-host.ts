@@ -1,11 +1,11 @@
 import type { TopicName } from '@daybook/proto';
 import type { Clock, Logger, Random } from '@daybook/runtime';
+import type { AuditLog } from '../../cluster/audit/audit-log.js';
 import type { MessageRate } from '../../cluster/policies/message-rate.js';
+import type { StoredRecords } from '../../cluster/policies/named-records.js';
 import type { Policies } from '../../cluster/policies/namespace-policies.js';
 import type { TenantAccount } from '../../cluster/quotas/tenant-account.js';
 import type { Accounts } from '../../common/contract/accounts.js';
-import type { Audit } from '../../common/contract/audit.js';
-import type { NamedRecords } from '../../common/contract/broker.js';
 import type { DeadLetterPublisher } from '../../common/contract/dead-letters.js';
 import type { FairBudget } from '../../common/memory/fair-budget.js';
 import type { ReplicationHost } from '../../features/replication/replication-host.js';
@@ -32,13 +32,13 @@ export interface TopicHost {
   /** For messages read for subscriptions. */
   readonly memory: FairBudget;
   readonly accounts: Accounts;
-  readonly audit?: Pick<Audit, 'created'> | undefined;
+  readonly audit?: Pick<AuditLog, 'created'> | undefined;
   readonly letterbox: DeadLetterPublisher;
   /** Undefined where topics run without a broker. */
   readonly siblingFilters?: SiblingFilters | undefined;
   readonly transactions: TransactionHost['transactions'];
   /** Lists the topics with a running redrive, so that their next owner loads them. */
-  readonly redrives: Pick<NamedRecords, 'set'>;
+  readonly redrives: Pick<StoredRecords, 'set'>;
   /** Undefined where topics run without a broker. */
   readonly replication?: ReplicationHost | undefined;
   /** What holds where nobody sets a policy. */

@@ -28,8 +28,8 @@ export function addLabelledMetrics(metrics: Metrics, topics: ServedTopics, optio
   };
   ofTopic('messages_in_total', 'Messages published since the topic was loaded.', 'computedCounter', ({ loaded }) => loaded?.inflow.messagesCount);
   ofTopic('in_bytes_total', 'Bytes published since the topic was loaded.', 'computedCounter', ({ loaded }) => loaded?.inflow.bytesCount);
-  ofTopic('storage_bytes', 'Bytes of stored messages.', 'computedGauge', ({ loaded }) => loaded?.storageBytes);
-  ofTopic('offloaded_bytes', 'Bytes in tiered storage.', 'computedGauge', ({ loaded }) => loaded?.storage.offload.status.offloadedBytes);
+  ofTopic('storage_bytes', 'Bytes of stored messages.', 'computedGauge', ({ loaded }) => loaded?.log.totalBytes);
+  ofTopic('offloaded_bytes', 'Bytes in tiered storage.', 'computedGauge', ({ loaded }) => loaded?.log.offload.status.offloadedBytes);
   ofTopic('producers', 'Connected producers.', 'computedGauge', ({ loaded }) => loaded?.publishing.producers.count ?? 0);
   addSubscriptionMetrics(metrics, select);
   addBacklogMetrics(metrics, select, options.clock);

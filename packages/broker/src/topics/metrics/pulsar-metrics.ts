@@ -2,9 +2,10 @@ import type { Labels, Metrics } from '@daybook/runtime';
 import { eachInSteps, inOneSlice, inSlices } from '@daybook/runtime/internal';
 import { noSubscriptionStats, noTopicStats, type SubscriptionStats } from '../../common/contract/topic-stats.js';
 import { noStorageCounts } from '../../storage/storage-meter.js';
-import type { ServedTopic, ServedTopics } from '../registry/topics.js';
+import type { ServedTopics } from '../registry/topics.js';
 import { NonPersistentTopic } from '../topic/non-persistent-topic.js';
 import { PersistentTopic } from '../topic/persistent-topic.js';
+import type { Topic } from '../topic/topic.js';
 import type { SubscriptionBacklog } from '../upkeep/idle-backlogs.js';
 import type { LabelledMetricsOptions, RankedTopic, Selection } from './metrics-selection.js';
 import {
@@ -22,7 +23,7 @@ import {
 const namespacesMax = 1000;
 
 type Rows<From> = [labels: Labels<string>, from: From][];
-type Candidate = Pick<RankedTopic, 'topic' | 'idle'> & { readonly loaded?: ServedTopic };
+type Candidate = Pick<RankedTopic, 'topic' | 'idle'> & { readonly loaded?: Topic };
 
 interface NamespaceSums {
   readonly labels: Labels<string>;
@@ -133,7 +134,7 @@ function addTo(sums: (number | undefined)[], all: readonly Series<TopicReading>[
   }
 }
 
-function readingOf(topic: ServedTopic): TopicReading {
+function readingOf(topic: Topic): TopicReading {
   const stats = topic.stats();
   const storage = topic instanceof NonPersistentTopic ? { counts: noStorageCounts, replicasCount: 0 } : topic.storageUse;
   return { stats, storage, subscriptions: Object.entries(stats.subscriptions) };

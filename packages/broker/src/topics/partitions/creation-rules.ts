@@ -1,4 +1,5 @@
 import { checkNewTopicName, type TopicName } from '@daybook/proto';
+import type { AuditLog } from '../../cluster/audit/audit-log.js';
 import { heartbeatBroker } from '../../cluster/ownership/lookup.js';
 import { cuttingOverKey, type TopicCreation, topicCreation } from '../../cluster/policies/auto-creation.js';
 import { isSystemTopic } from '../../cluster/policies/names.js';
@@ -8,7 +9,6 @@ import { topicLimits } from '../../cluster/policies/topic-limits.js';
 import type { CountLimit, CountLimits } from '../../cluster/quotas/count-limits.js';
 import type { StoredCounts } from '../../cluster/quotas/stored-counts.js';
 import type { TenantQuotas } from '../../cluster/quotas/tenant-quotas.js';
-import type { Audit } from '../../common/contract/audit.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { Caller } from '../../common/contract/topic.js';
 import type { Tombstones } from '../base/tombstones.js';
@@ -24,7 +24,7 @@ export interface CreationParts {
   brokerPolicies: () => Readonly<Policies>;
   partitioned: StoredPartitions;
   tombstones: Tombstones;
-  audit?: Pick<Audit, 'created'> | undefined;
+  audit?: Pick<AuditLog, 'created'> | undefined;
   countLimits: CountLimits;
   counts: StoredCounts;
   quotas: Pick<TenantQuotas, 'account' | 'currentAccount'>;

@@ -69,6 +69,7 @@ export class StoredPartitions implements PartitionedTopics {
     return found && topicOfRecord(found.record);
   }
 
+  /** Like {@link find}, without a read while a partition is loaded here. It may miss the latest change. */
   async recent(name: TopicName): Promise<PartitionedTopic | undefined> {
     const record = this.#followed.known(name.full);
     return record?.partitions === undefined ? this.find(name) : topicOfRecord(record);
@@ -81,6 +82,7 @@ export class StoredPartitions implements PartitionedTopics {
     return layout && hashRangeOf(layout, name.partition);
   }
 
+  /** Calls with the recent record, soon, and in order after each change; with undefined if there is none, or it is being deleted. All callers share one read. */
   follow(name: TopicName, listener: (topic: PartitionedTopic | undefined) => void): Watch {
     return this.#followed.follow(name.full, (record) =>
       listener(record.partitions === undefined || record.deleted ? undefined : topicOfRecord(record)),
@@ -121,6 +123,7 @@ export class StoredPartitions implements PartitionedTopics {
     });
   }
 
+  /** To so many partitions, which is nothing when there are as many. `TOPIC_NOT_PARTITIONED`, `TOPIC_FEWER_PARTITIONS`, `TOPIC_PARTITIONS_INVALID`. */
   grow(name: TopicName, partitions: number, caller?: Caller, lastSequenceIds?: LastSequenceIds): Promise<void> {
     return this.#turns.run(name.tenant, async () => {
       checkCount(partitions);
@@ -128,6 +131,7 @@ export class StoredPartitions implements PartitionedTopics {
     });
   }
 
+  /** Makes a {@link grow} that is in flight on any broker read the partitions' subscriptions again. */
   async fenceGrowth(name: TopicName): Promise<void> {
     let growthFence: number | undefined;
     await changeRecord(this.#parts.store, paths.partitionedTopic(name), (record) => {
@@ -229,6 +233,7 @@ export class StoredPartitions implements PartitionedTopics {
     return this.#followed.known(name.full) !== undefined;
   }
 
+  /** Resolves when this broker's partitions of the topic apply its stored policies. */
   refreshPolicies(name: TopicName): Promise<void> {
     return this.#followed.refresh(partitionedTopicOf(name).full);
   }
@@ -264,6 +269,7 @@ export class StoredPartitions implements PartitionedTopics {
     };
   }
 
+  /** The topic is gone for everybody at once; then `deletePartition` is called for each partition that holds anything. To be called again when it did not resolve. */
   delete(
     name: TopicName,
     { force, incarnation, operationId }: { force: boolean; incarnation?: string | undefined; operationId?: string },
@@ -324,6 +330,7 @@ export class StoredPartitions implements PartitionedTopics {
     await deleteKey(view, paths.deletedLog(managedLedgerName(name)));
   }
 
+  /** Full names, sorted. */
   async list(namespaceName: string, domain: TopicName['domain']): Promise<string[]> {
     return (await this.recordsIn(namespaceName, domain)).filter(({ topic }) => !topic.isDeleting).map(({ name }) => name.full);
   }
@@ -339,6 +346,7 @@ export class StoredPartitions implements PartitionedTopics {
     return (await this.recordsIn(namespaceName, 'persistent')).filter(({ topic }) => topic.isDeleting).map(({ name }) => name);
   }
 
+  /** Calls after each change of one, also when it is made or deleted. */
   watch(name: TopicName, changed: () => void): Watch {
     return this.#parts.store.watch(paths.partitionedTopic(name), changed);
   }

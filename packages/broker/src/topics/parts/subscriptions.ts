@@ -1,12 +1,12 @@
 import { comparePositions, type Position, type TopicName } from '@daybook/proto';
 import type { Logger, Random } from '@daybook/runtime';
 import { LazyMap, OneAtATime } from '@daybook/runtime/internal';
+import type { AuditLog } from '../../cluster/audit/audit-log.js';
 import { noRates } from '../../cluster/policies/message-rate.js';
 import type { Policies } from '../../cluster/policies/namespace-policies.js';
 import { type TopicLimits, topicLimits } from '../../cluster/policies/topic-limits.js';
 import type { TenantAccount } from '../../cluster/quotas/tenant-account.js';
 import type { Account, Accounts } from '../../common/contract/accounts.js';
-import type { Audit } from '../../common/contract/audit.js';
 import type { DeadLetterPublisher } from '../../common/contract/dead-letters.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type {
@@ -71,7 +71,7 @@ export interface SubscriptionsHost extends DispatchRatesHost {
   readonly limits: DispatchLimits;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
   readonly memory: FairBudget;
-  readonly audit?: Pick<Audit, 'created'> | undefined;
+  readonly audit?: Pick<AuditLog, 'created'> | undefined;
   readonly letterbox: DeadLetterPublisher;
   /** Undefined where topics run without a broker. */
   readonly siblingFilters?: SiblingFilters | undefined;

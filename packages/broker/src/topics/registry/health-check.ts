@@ -3,7 +3,8 @@ import { type Clock, type Random, uuid } from '@daybook/runtime';
 import { within } from '@daybook/runtime/internal';
 import { healthCheckTopic } from '../../cluster/ownership/lookup.js';
 import { topicErrors } from '../../common/contract/errors.js';
-import type { Caller, ConsumerSession, Delivery, ProducerSession, Topic } from '../../common/contract/topic.js';
+import type { Caller, ConsumerSession, Delivery, ProducerSession } from '../../common/contract/topic.js';
+import type { Topic } from '../topic/topic.js';
 
 const itself: Caller = { role: undefined, address: '' };
 /** The whole of one check. */

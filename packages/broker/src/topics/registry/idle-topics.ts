@@ -4,6 +4,7 @@ import type { Clock, Logger } from '@daybook/runtime';
 import type { Ownership } from '../../cluster/ownership/ownership.js';
 import type { StoredDirectory } from '../../cluster/policies/directory.js';
 import type { ManagedLedgerOptions, ManagedLedgers } from '../../storage/managed-ledger-api.js';
+import { applyLimitsNow } from '../topic/free-space.js';
 import type { PersistentTopic } from '../topic/persistent-topic.js';
 import { overdueTopics, type PolicySources } from './overdue-topics.js';
 import type { ServedTopics } from './topics.js';
@@ -60,7 +61,7 @@ export class IdleTopics {
       const roundsCount = known !== undefined && known.ledgerId === space?.oldestLedgerEnd.ledgerId ? known.roundsCount + 1 : 1;
       this.#overdue.set(name.full, { ledgerId: space?.oldestLedgerEnd.ledgerId, roundsCount });
       const isDue = roundsCount % pauseRoundsMax === 0 || Number.isInteger(Math.log2(roundsCount));
-      if (isDue && !stop.aborted && !broker.topics.isLoaded(name)) await this.#visit(name, (topic) => topic.applyLimitsNow());
+      if (isDue && !stop.aborted && !broker.topics.isLoaded(name)) await this.#visit(name, (topic) => applyLimitsNow(topic));
     }
   }
 

@@ -1,9 +1,9 @@
 import { type MetadataStore, paths } from '@daybook/metadata';
 import { type TopicName, topicNameOfManagedLedger } from '@daybook/proto';
 import type { Logger } from '@daybook/runtime';
+import type { ClusterCalls } from '../../cluster/calls/cluster-calls.js';
 import type { Ownership } from '../../cluster/ownership/ownership.js';
 import type { DeletePartition } from '../../common/contract/broker.js';
-import type { Cluster } from '../../common/contract/calls.js';
 import { attemptEach } from '../../common/rules/attempt-each.js';
 import { logOfCompacted, type ManagedLedgers } from '../../storage/managed-ledger-api.js';
 import type { StoredPartitions } from '../partitions/partitioned-topics.js';
@@ -12,7 +12,7 @@ import { PersistentTopic } from '../topic/persistent-topic.js';
 interface DeletionParts {
   logger: Logger;
   store: MetadataStore;
-  cluster: Cluster;
+  cluster: ClusterCalls;
   ledgers: ManagedLedgers;
   ownership: Ownership;
   partitioned: StoredPartitions;

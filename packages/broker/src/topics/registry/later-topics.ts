@@ -21,7 +21,7 @@ interface Log {
   createdMs: number;
 }
 
-/** See `Topics.laterThan`. It reads only the metadata, and the cursors of one log. */
+/** See `ServedTopics.laterThan`. It reads only the metadata, and the cursors of one log. */
 export async function laterTopics(parts: Parts, subscription: string, names: readonly TopicName[]): Promise<Set<string>> {
   const { store, ledgers } = parts;
   const logs = await logsOf(parts, names);

@@ -1,15 +1,17 @@
 import { partitionedTopicOf, type TopicName } from '@daybook/proto';
 import { ageLimits } from '../../cluster/policies/ageing.js';
 import { backlogLimits } from '../../cluster/policies/backlog-quota.js';
+import type { StoredDirectory } from '../../cluster/policies/directory.js';
 import type { Policies } from '../../cluster/policies/namespace-policies.js';
 import { effectivePolicies } from '../../cluster/policies/policy-table.js';
 import { noPolicies, partitionPolicies, type RevisedPolicies } from '../../cluster/policies/topic-policies.js';
-import type { BrokerApi } from '../../common/contract/broker.js';
+import type { BrokerCore } from '../../common/contract/broker.js';
 import { holdIn } from '../../common/rules/deletion-hold.js';
 import type { StoredPartitions } from '../partitions/partitioned-topics.js';
 import type { IdleTopic } from '../upkeep/idle-backlogs.js';
 
-export interface PolicySources extends Pick<BrokerApi, 'directory' | 'policies'> {
+export interface PolicySources extends Pick<BrokerCore, 'policies'> {
+  readonly directory: StoredDirectory;
   readonly partitionedTopics: Pick<StoredPartitions, 'sharedPoliciesOf'>;
 }
 

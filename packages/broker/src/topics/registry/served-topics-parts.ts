@@ -1,12 +1,12 @@
 import type { MetadataStore } from '@daybook/metadata';
 import type { TopicName } from '@daybook/proto';
 import type { Clock, Logger, Random } from '@daybook/runtime';
+import type { ClusterCalls } from '../../cluster/calls/cluster-calls.js';
 import type { Ownership } from '../../cluster/ownership/ownership.js';
 import type { RateLimit } from '../../cluster/policies/message-rate.js';
+import type { StoredRecords } from '../../cluster/policies/named-records.js';
+import type { StoredSchemas } from '../../cluster/schemas/stored-schemas.js';
 import type { Accounts } from '../../common/contract/accounts.js';
-import type { NamedRecords } from '../../common/contract/broker.js';
-import type { Cluster } from '../../common/contract/calls.js';
-import type { Schemas } from '../../common/contract/schemas.js';
 import type { FairBudget } from '../../common/memory/fair-budget.js';
 import type { DispatchLimits } from '../../features/subscriptions/reading/subscription-parts.js';
 import type { ManagedLedgers } from '../../storage/managed-ledger-api.js';
@@ -20,7 +20,7 @@ export interface ServedTopicsParts extends CreationParts {
   random: Random;
   logger: Logger;
   store: MetadataStore;
-  cluster: Cluster;
+  cluster: ClusterCalls;
   ledgers: ManagedLedgers;
   ledgerOptions: TopicHost['ledgerOptions'];
   ownership: Ownership;
@@ -29,10 +29,10 @@ export interface ServedTopicsParts extends CreationParts {
   /** Of all topics together; undefined: not limited. */
   publishRate: RateLimit | undefined;
   dispatchRate: RateLimit | undefined;
-  schemas: Schemas;
+  schemas: StoredSchemas;
   /** Removes the grants and the schema of a deleted topic. */
   forget(topic: TopicName): Promise<void>;
-  redrives: NamedRecords;
+  redrives: StoredRecords;
   transactions: TopicHost['transactions'];
   replication: TopicHost['replication'];
   limits: DispatchLimits;

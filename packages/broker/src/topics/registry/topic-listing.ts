@@ -21,6 +21,7 @@ export class TopicListing {
     this.#parts = parts;
   }
 
+  /** The topics in no order, without naming partitions. The tenant's next list waits until `use` has ended, so `use` must not list. */
   withGroups<T>(namespaceName: string, use: (groups: readonly TopicGroup[], work: Work) => Promise<T>): Promise<T> {
     const work = { clock: this.#parts.clock, owner: namespaceName.split('/')[0] as string };
     return this.#lists.run(work.owner, async () => use(await this.#groupsIn(namespaceName, work), work));

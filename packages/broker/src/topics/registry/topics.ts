@@ -1,4 +1,4 @@
-import { type MetadataStore, paths, type Watch } from '@daybook/metadata';
+import { paths, type Watch } from '@daybook/metadata';
 import { managedLedgerName, parseTopicName, partitionedTopicOf, type TopicName } from '@daybook/proto';
 import { DaybookError } from '@daybook/runtime';
 import { inSlices, KeyedSlots, takeTurn } from '@daybook/runtime/internal';
@@ -6,16 +6,14 @@ import { heartbeatBroker } from '../../cluster/ownership/lookup.js';
 import { cuttingOverKey } from '../../cluster/policies/auto-creation.js';
 import { LiveRecords } from '../../cluster/policies/live-records.js';
 import { MessageRate } from '../../cluster/policies/message-rate.js';
-import type { TopicDeletion } from '../../common/contract/admin.js';
 import type { Topics } from '../../common/contract/broker.js';
 import type { TopicRef } from '../../common/contract/calls.js';
 import type { DeadLetterPublisher } from '../../common/contract/dead-letters.js';
 import { topicErrors } from '../../common/contract/errors.js';
-import type { Caller, InitialPosition } from '../../common/contract/topic.js';
-import { partitionIndexes, sortedNames, type TopicGroup } from '../../common/contract/topic-groups.js';
+import type { Caller } from '../../common/contract/topic.js';
+import { partitionIndexes, sortedNames } from '../../common/contract/topic-groups.js';
 import { isCoordinatorTopic, transactionErrors } from '../../common/contract/transactions.js';
 import { allOf } from '../../common/contract/watches.js';
-import type { Work } from '../../common/contract/work.js';
 import { hasDeadLetterName, possibleSourcesOf } from '../../common/payloads/letter-format.js';
 import { attemptEach } from '../../common/rules/attempt-each.js';
 import { ClusterDeadLetterPublisher, LocalDeadLetterPublisher } from '../../features/dead-letters/dead-letter-publisher.js';
@@ -32,6 +30,7 @@ import type { LosableTopic, TopicHost } from '../base/topic-host.js';
 import { type Creation, CreationRules, checkNotCuttingOver } from '../partitions/creation-rules.js';
 import { NonPersistentTopic } from '../topic/non-persistent-topic.js';
 import { PersistentTopic } from '../topic/persistent-topic.js';
+import type { Topic } from '../topic/topic.js';
 import { IdleBacklogs } from '../upkeep/idle-backlogs.js';
 import { BundledTopics } from './bundled-topics.js';
 import { Handover, type HandoverParts } from './handover.js';
@@ -50,14 +49,21 @@ interface OpenRequest {
   caller?: Caller | undefined;
 }
 
+/** A deletion at the topic's owner. */
+interface TopicDeletion {
+  readonly force: boolean;
+  readonly incarnation?: string | undefined;
+  /** Runs in the turn that closes the topic, which must be loaded, and throws to keep it. */
+  readonly check?: ((topic: Topic) => void) | undefined;
+}
+
 type CheckedRequest = OpenRequest & { isNew: boolean; epoch: number };
 type RecoveredTopic = { recovered: RecoveredParticipant | undefined; shared: SharedPolicies | undefined };
 
-export type ServedTopic = PersistentTopic | NonPersistentTopic;
-type OpeningEntry = { at: 'opening'; opened: Promise<ServedTopic>; bundle: string | undefined };
-type ServedEntry = { at: 'served'; topic: ServedTopic; bundle: string | undefined };
+type OpeningEntry = { at: 'opening'; opened: Promise<Topic>; bundle: string | undefined };
+type ServedEntry = { at: 'served'; topic: Topic; bundle: string | undefined };
 /** opening -> served -> ending (then it leaves the map). One per topic, so that whatever happens to a topic happens one after the other. */
-type Entry = OpeningEntry | ServedEntry | { at: 'ending'; ended: Promise<void>; bundle: string | undefined; topic?: ServedTopic };
+type Entry = OpeningEntry | ServedEntry | { at: 'ending'; ended: Promise<void>; bundle: string | undefined; topic?: Topic };
 
 /** For each tenant, so that one that opens many topics at once delays neither the event loop nor the others' loads. */
 const openingSlots = { slotsMax: 64, holdMaxMs: 1000 };
@@ -68,18 +74,19 @@ export class ServedTopics implements Topics {
   readonly #parts: ServedTopicsParts;
   readonly #host: TopicHost;
   readonly #entries = new BundledTopics<Entry>();
-  readonly #listing: TopicListing;
-  readonly #creation: CreationRules;
+  readonly listing: TopicListing;
+  readonly creation: CreationRules;
   readonly #opening: KeyedSlots;
-  readonly #deletions: InterruptedDeletions;
+  readonly deletions: InterruptedDeletions;
   readonly #live: LiveRecords;
   readonly #groupRates: GroupRates;
   /** Of topics that are not loaded. */
   readonly idleBacklogs: IdleBacklogs;
   readonly handover: Handover;
+  /** Stores dead letters and redriven messages in the topics of this broker. */
   readonly letterbox: DeadLetterPublisher;
   /** Called when a topic has been unloaded, deleted or lost, and its counters are final. */
-  onEnded: ((topic: ServedTopic) => void) | undefined;
+  onEnded: ((topic: Topic) => void) | undefined;
   /** For a topic that was loaded, this follows `onEnded`. */
   onDeleted: ((name: TopicName) => void) | undefined;
   /** Counts the sessions lost: a topic that was being opened in an earlier one is not served. */
@@ -129,10 +136,10 @@ export class ServedTopics implements Topics {
       lost: (topic, error) => this.#lost(topic, error),
       hasSchema: async (topic) => (await parts.schemas.find(topic)) !== undefined,
     };
-    this.#listing = new TopicListing(parts);
-    this.#creation = new CreationRules(parts, (tenant) => this.servedOf(tenant));
+    this.listing = new TopicListing(parts);
+    this.creation = new CreationRules(parts, (tenant) => this.servedOf(tenant));
     this.#opening = new KeyedSlots(clock, openingSlots);
-    this.#deletions = new InterruptedDeletions(parts, {
+    this.deletions = new InterruptedDeletions(parts, {
       entryOf: (name) => this.#entries.get(name.full),
       underWay: (name) => this.#underWay(name),
       delete: (name, incarnation) => this.delete(name, { force: true, incarnation }),
@@ -148,28 +155,29 @@ export class ServedTopics implements Topics {
     });
   }
 
-  load(name: TopicName, options: { create: boolean }, caller?: Caller): Promise<ServedTopic> {
+  load(name: TopicName, options: { create: boolean }, caller?: Caller): Promise<Topic> {
     return this.#load(name, options.create ? 'automatic' : 'never', caller);
   }
 
   /** Rejects with `TOPIC_NOT_FOUND` if the topic is missing, or is another incarnation. */
-  async loadExisting(ref: TopicRef): Promise<ServedTopic> {
+  async loadExisting(ref: TopicRef): Promise<Topic> {
     const topic = await this.#load(ref.name, 'never', undefined);
     await checkIncarnation(this.#parts, ref);
     return topic;
   }
 
   /** The topic if it is being unloaded, or has just been. */
-  ending(name: TopicName): ServedTopic | undefined {
+  ending(name: TopicName): Topic | undefined {
     const entry = this.#entries.get(name.full);
     return entry?.at === 'ending' ? entry.topic : undefined;
   }
 
+  /** Names the incarnation that exists now, or rejects with `TOPIC_NOT_FOUND`. */
   refTo(name: TopicName): Promise<TopicRef> {
     return refTo(this.#parts, name);
   }
 
-  async #load(name: TopicName, creation: Creation, caller: Caller | undefined): Promise<ServedTopic> {
+  async #load(name: TopicName, creation: Creation, caller: Caller | undefined): Promise<Topic> {
     for (;;) {
       const entry = this.#entries.get(name.full);
       // The caller that opens the topic resumes first, so an exclusive producer keeps its place before one that waits.
@@ -192,7 +200,7 @@ export class ServedTopics implements Topics {
 
   async #mayBeDeadLetters(name: TopicName, role: string): Promise<boolean> {
     if ((await this.#parts.consumesIn?.(name.namespaceName, role)) !== false) return true;
-    for (const source of possibleSourcesOf(name)) if ((await this.exists(source)) || (await this.#creation.isPartitioned(source))) return true;
+    for (const source of possibleSourcesOf(name)) if ((await this.exists(source)) || (await this.creation.isPartitioned(source))) return true;
     return false;
   }
 
@@ -204,7 +212,7 @@ export class ServedTopics implements Topics {
     return this.loadedAs(name) !== undefined;
   }
 
-  loadedAs(name: TopicName): ServedTopic | undefined {
+  loadedAs(name: TopicName): Topic | undefined {
     const entry = this.#entries.get(name.full);
     return entry?.at === 'served' ? entry.topic : undefined;
   }
@@ -214,19 +222,22 @@ export class ServedTopics implements Topics {
     return this.served().filter((topic) => topic instanceof PersistentTopic);
   }
 
-  served(): readonly ServedTopic[] {
+  /** Loaded here, in no order. */
+  served(): readonly Topic[] {
     return servedIn(this.#entries.values());
   }
 
-  servedOf(tenant: string): readonly ServedTopic[] {
+  servedOf(tenant: string): readonly Topic[] {
     return servedIn(this.#entries.ofTenant(tenant));
   }
 
+  /** Full names of the namespace's non-persistent topics that this broker serves, sorted: nobody else knows them. */
   live(namespaceName: string): string[] {
     const topics = this.served().filter(({ name }) => name.domain === 'non-persistent' && name.namespaceName === namespaceName);
     return topics.map(({ name }) => name.full).sort();
   }
 
+  /** Creates a topic by name; `TOPIC_EXISTS`. */
   async create(name: TopicName, properties: ReadonlyMap<string, string>): Promise<void> {
     while (this.#underWay(name) !== undefined) await this.#underWay(name);
     if (this.#entries.has(name.full)) throw topicErrors.EXISTS();
@@ -234,6 +245,7 @@ export class ServedTopics implements Topics {
     await this.#open({ name, creation: 'explicit', properties: new Map(userProperties(properties)).set(namedKey, '') });
   }
 
+  /** `TOPIC_NOT_FOUND`; `TOPIC_IN_USE` unless forced (then all sessions end with `topic-deleted`). Refuses automatic creation for a few seconds afterwards. */
   async delete(name: TopicName, { force, incarnation, check }: TopicDeletion, caller?: Caller): Promise<void> {
     const { ledgers, ownership } = this.#parts;
     if (isCoordinatorTopic(name)) throw transactionErrors.COORDINATOR_TOPIC();
@@ -272,13 +284,14 @@ export class ServedTopics implements Topics {
   }
 
   /** One that was found unused in this very turn. */
-  async deleteUnused(topic: ServedTopic): Promise<boolean> {
+  async deleteUnused(topic: Topic): Promise<boolean> {
     const entry = this.#entries.get(topic.name.full);
     if (entry?.at !== 'served' || entry.topic !== topic) return false;
     await this.#deleteServed(entry, false, undefined);
     return true;
   }
 
+  /** Sessions get `unloaded`; the topic's state is made durable; the ownership is given up. `TOPIC_NOT_FOUND`. */
   async unload(name: TopicName, caller?: Caller): Promise<void> {
     const wasLoaded = await this.#unloadIf(name, () => true, caller);
     if (!wasLoaded && !(await this.exists(name))) throw topicErrors.NOT_FOUND(name.full);
@@ -294,31 +307,15 @@ export class ServedTopics implements Topics {
     return true;
   }
 
-  async createSubscription(name: TopicName, subscription: string, initial: InitialPosition, caller?: Caller): Promise<void> {
-    if (name.domain !== 'persistent') throw topicErrors.ONLY_BY_CLIENTS();
-    const topic = await this.load(name, { create: true }, caller);
-    await topic.createSubscription(subscription, initial);
-  }
-
+  /** Full names of all topics of a namespace, sorted, from the metadata: any broker can answer. */
   list(namespaceName: string): Promise<string[]> {
-    return this.withGroups(namespaceName, (groups, { clock, owner }) => inSlices(clock, owner, sortedNames(groups)));
+    return this.listing.withGroups(namespaceName, (groups, { clock, owner }) => inSlices(clock, owner, sortedNames(groups)));
   }
 
-  withGroups<T>(namespaceName: string, use: (groups: readonly TopicGroup[], work: Work) => Promise<T>): Promise<T> {
-    return this.#listing.withGroups(namespaceName, use);
-  }
-
+  /** Calls when a namespace may have other topics. */
   watch(namespaceName: string, changed: () => void): Watch {
     const { store } = this.#parts;
     return allOf([paths.topicsOfNamespace(namespaceName), paths.partitionedTopics(namespaceName)].map((path) => store.watch(path, changed)));
-  }
-
-  finishDeletions(): Promise<void> {
-    return this.#deletions.finishOwn();
-  }
-
-  finishDeletionsIn(namespaceName: string, store?: MetadataStore): Promise<void> {
-    return this.#deletions.finishIn(namespaceName, store);
   }
 
   /** Those with more to compact than their policies want. */
@@ -328,14 +325,6 @@ export class ServedTopics implements Topics {
       // A sealed segment will never reach the threshold.
       if (threshold > 0 && compaction.bytesSince >= (isSealed ? 1 : threshold) && compaction.status.status !== 'RUNNING') compaction.start();
     }
-  }
-
-  idleBacklogCounts(): ReadonlyMap<string, number> {
-    return this.idleBacklogs.known();
-  }
-
-  idleDeadLetterCounts(): ReadonlyMap<string, number> {
-    return new Map(this.idleBacklogs.topics().flatMap(({ name, deadLetters }) => (deadLetters ? [[name.full, deadLetters.backlog]] : [])));
   }
 
   /** The broker's settings have changed. */
@@ -352,16 +341,13 @@ export class ServedTopics implements Topics {
     this.#live.tellAgain((_, namespaceName) => namespaceName.startsWith(`${tenant}/`));
   }
 
-  unloadAll(namespaceName: string, bundle: string | undefined, caller?: Caller): Promise<void> {
-    return this.handover.unload(namespaceName, bundle, caller);
-  }
-
   /** Completes splits whose unload did not arrive. Other brokers can already claim the new bundles. */
   async unloadSplitBundles(): Promise<void> {
     const obsolete = this.#parts.ownership.obsoleteBundles((namespaceName) => this.#live.known(namespaceName));
-    await attemptEach(obsolete, ({ namespaceName, range }) => this.unloadAll(namespaceName, range));
+    await attemptEach(obsolete, ({ namespaceName, range }) => this.handover.unload(namespaceName, range));
   }
 
+  /** Of all topics of a namespace, or of one of its bundles, those that this broker serves, or would. */
   async own(namespaceName: string, bundle?: string): Promise<TopicName[]> {
     const { ownership, clock } = this.#parts;
     const all = await this.list(namespaceName);
@@ -374,6 +360,7 @@ export class ServedTopics implements Topics {
     return own;
   }
 
+  /** The full names of those topics that lack a durable subscription, and were created after another of them got it. */
   laterThan(subscription: string, names: readonly TopicName[]): Promise<ReadonlySet<string>> {
     return laterTopics(this.#parts, subscription, names);
   }
@@ -428,7 +415,7 @@ export class ServedTopics implements Topics {
     return entry?.at === 'opening' ? entry.opened.catch(() => {}) : undefined;
   }
 
-  #open(request: OpenRequest): Promise<ServedTopic> {
+  #open(request: OpenRequest): Promise<Topic> {
     const { name } = request;
     if (this.#isClosed) throw topicErrors.UNAVAILABLE(name.full, 'this broker is shutting down');
     const opened = Promise.resolve().then(() => this.#openNow(request, entry));
@@ -437,20 +424,20 @@ export class ServedTopics implements Topics {
     return opened;
   }
 
-  async #openNow(request: OpenRequest, entry: OpeningEntry): Promise<ServedTopic> {
+  async #openNow(request: OpenRequest, entry: OpeningEntry): Promise<Topic> {
     const { name } = request;
     const epoch = this.#epoch;
-    const serve = async (isNew: boolean): Promise<ServedTopic> => {
+    const serve = async (isNew: boolean): Promise<Topic> => {
       const topic = await this.#openTopic({ ...request, isNew, epoch }, entry);
       this.#entries.set(name.full, { at: 'served', topic, bundle: entry.bundle });
       this.idleBacklogs.forget(name.full);
       return topic;
     };
     // A new topic holds no slot while it waits for its limits. Its namespace may be deleted meanwhile.
-    const create = (): Promise<ServedTopic> => this.#inSlot(name, () => this.#creation.checkNamespace(name).then(() => serve(true)));
+    const create = (): Promise<Topic> => this.#inSlot(name, () => this.creation.checkNamespace(name).then(() => serve(true)));
     try {
       const existing = await this.#inSlot(name, async () => ((await this.#checkOpening(request)) ? undefined : serve(false)));
-      return existing ?? (await (heartbeatBroker(name) === undefined ? this.#creation.admit(name, 1, create, request.caller) : serve(true)));
+      return existing ?? (await (heartbeatBroker(name) === undefined ? this.creation.admit(name, 1, create, request.caller) : serve(true)));
     } catch (error) {
       this.#entries.delete(name.full);
       throw asUnavailable(name, error);
@@ -474,12 +461,12 @@ export class ServedTopics implements Topics {
   async #checkOpening({ name, creation, caller }: OpenRequest): Promise<boolean> {
     const isNew = name.partition === undefined && !(await this.#parts.ledgers.exists(managedLedgerName(name)));
     if (name.partition !== undefined && !(await this.#isPartition(name))) throw topicErrors.NOT_FOUND(name.full);
-    if (isNew) await this.#creation.check(name, creation, caller);
+    if (isNew) await this.creation.check(name, creation, caller);
     else if (creation === 'explicit') throw topicErrors.EXISTS();
     return isNew;
   }
 
-  async #openTopic({ name, creation, properties = new Map(), caller, isNew, epoch }: CheckedRequest, entry: OpeningEntry): Promise<ServedTopic> {
+  async #openTopic({ name, creation, properties = new Map(), caller, isNew, epoch }: CheckedRequest, entry: OpeningEntry): Promise<Topic> {
     const { ledgers, ownership, clock, logger } = this.#parts;
     const startMs = clock.monoMs();
     const lease = await ownership.claim(name);
@@ -499,7 +486,7 @@ export class ServedTopics implements Topics {
     this.#checkSession(name, epoch);
     const log = await ledgers.open(managedLedgerName(name), options, withIdentity(this.#parts, name, properties), lease?.store);
     const prepare = async (): Promise<RecoveredTopic> => {
-      if (isNew && (await this.#creation.isPartitioned(name))) {
+      if (isNew && (await this.creation.isPartitioned(name))) {
         await log.delete();
         throw topicErrors.IS_PARTITIONED(name.full);
       }
@@ -525,14 +512,6 @@ export class ServedTopics implements Topics {
     if (hasDeadLetterName(name)) await holdDeadLetters(log);
     const shared = await this.#parts.partitioned.sharedPoliciesOf(name);
     return { shared, recovered: log.properties.has(transactionsKey) ? await recoverParticipant(this.#host, log) : undefined };
-  }
-
-  checkAutomaticCreation(name: TopicName): Promise<void> {
-    return this.#creation.checkAutomatic(name);
-  }
-
-  admit<T>(name: TopicName, newCount: number, create: () => Promise<T>, caller?: Caller): Promise<T> {
-    return this.#creation.admit(name, newCount, create, caller);
   }
 
   async #deleteServed({ topic, bundle }: ServedEntry, force: boolean, caller: Caller | undefined): Promise<void> {
@@ -586,8 +565,8 @@ export class ServedTopics implements Topics {
   }
 }
 
-function servedIn(entries: Iterable<Entry>): ServedTopic[] {
-  const topics: ServedTopic[] = [];
+function servedIn(entries: Iterable<Entry>): Topic[] {
+  const topics: Topic[] = [];
   for (const entry of entries) if (entry.at === 'served') topics.push(entry.topic);
   return topics;
 }

@@ -1,4 +1,4 @@
-import type { Position, TopicName } from '@daybook/proto';
+import type { TopicName } from '@daybook/proto';
 import { recentMonoMs } from '@daybook/runtime/internal';
 import type { DeletionRules } from '../../cluster/policies/deletion-rules.js';
 import { deletionRules } from '../../cluster/policies/deletion-rules.js';
@@ -11,19 +11,16 @@ import type { TenantAccount } from '../../cluster/quotas/tenant-account.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { Reason, SubscriptionExplanation, TopicExplanation } from '../../common/contract/explanation.js';
 import type {
-  CompactionStatus,
   ConsumerSession,
   EndReason,
+  LoadedTopic,
   MessageFacts,
   ProducerOptions,
   ProducerSession,
-  ReadEntry,
   SubscribeOptions,
-  Topic,
   TopicConsumer,
   TopicInternalStats,
   TopicProducer,
-  TopicStorage,
 } from '../../common/contract/topic.js';
 import type { TopicStats } from '../../common/contract/topic-stats.js';
 import { Inflow } from '../../common/contract/traffic.js';
@@ -40,6 +37,7 @@ import { rateReason } from '../publish/explain-publishing.js';
 import { type Producer, type ProducerOwner, Producers } from '../publish/producers.js';
 import { PublishControl, publishRates } from '../publish/publish-control.js';
 import { noLog, nonPersistentTopicStats } from './non-persistent-topic-stats.js';
+import type { StoredMessages } from './stored-messages.js';
 import { followMigration } from './topic-migration.js';
 
 const notReplicated: Reason = {
@@ -49,7 +47,7 @@ const notReplicated: Reason = {
 };
 
 /** A topic that stores nothing: a message goes to the consumers that have permits at that moment. It exists while its broker serves it. */
-export class NonPersistentTopic implements Topic, ProducerOwner {
+export class NonPersistentTopic implements LoadedTopic, ProducerOwner {
   readonly name: TopicName;
   readonly producers: Producers;
   readonly inflow = new Inflow();
@@ -255,39 +253,7 @@ export class NonPersistentTopic implements Topic, ProducerOwner {
     subscription.close('subscription-deleted');
   }
 
-  async skip(): Promise<void> {
-    throw topicErrors.NOT_PERSISTENT('Skip messages');
-  }
-
-  async seek(): Promise<void> {
-    throw topicErrors.NOT_PERSISTENT('Reset-cursor');
-  }
-
-  async expire(): Promise<void> {
-    throw topicErrors.NOT_PERSISTENT('Expire messages');
-  }
-
-  compact(): void {
-    throw topicErrors.NOT_PERSISTENT('Compaction');
-  }
-
-  get compactionStatus(): CompactionStatus {
-    throw topicErrors.NOT_PERSISTENT('Compaction');
-  }
-
-  async terminate(): Promise<Position> {
-    throw topicErrors.NOT_PERSISTENT('Termination');
-  }
-
-  async read(): Promise<ReadEntry | undefined> {
-    throw topicErrors.NOT_PERSISTENT('Get messages');
-  }
-
-  async peek(): Promise<ReadEntry | undefined> {
-    throw topicErrors.NOT_PERSISTENT('Peek messages');
-  }
-
-  get storage(): TopicStorage {
+  get storage(): StoredMessages {
     throw topicErrors.NOT_PERSISTENT('Managing stored messages');
   }
 

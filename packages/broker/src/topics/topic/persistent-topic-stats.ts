@@ -43,7 +43,7 @@ export interface MeasuredTopic {
   policiesApplied(): Promise<void>;
 }
 
-/** See `Topic.lookAtAges`. */
+/** See `PersistentTopic.lookAtAges`. */
 export async function lookAtAges(topic: MeasuredTopic, clock: Clock, waitMaxMs: number, ofAll: boolean): Promise<void> {
   if (waitMaxMs <= 0) return;
   let isWanted = true;

@@ -17,19 +17,16 @@ import type { SubscriptionExplanation, TopicExplanation } from '../../common/con
 import type { Inheritance } from '../../common/contract/scalable-topics.js';
 import type {
   Caller,
-  CompactionStatus,
   ConsumerSession,
   EndReason,
   InitialPosition,
-  MessageIds,
+  LoadedTopic,
   NewSubscription,
   ProducerOptions,
   ProducerSession,
   ReadEntry,
   SeekTarget,
-  SkipTarget,
   SubscribeOptions,
-  Topic,
   TopicConsumer,
   TopicInternalStats,
   TopicProducer,
@@ -71,7 +68,7 @@ import { Publishing } from '../publish/publishing.js';
 import { Ageing } from '../upkeep/ageing.js';
 import { whenHoldsLapse } from '../upkeep/backup-holds.js';
 import { explainSubscription, explainTopic } from './explain-topic.js';
-import { applyLimitsNow, evictBacklogs, freeForQuota } from './free-space.js';
+import { evictBacklogs, freeForQuota } from './free-space.js';
 import { lookAtAges, persistentTopicInternalStats, persistentTopicStats } from './persistent-topic-stats.js';
 import { StoredMessages } from './stored-messages.js';
 import { followMigration } from './topic-migration.js';
@@ -87,7 +84,7 @@ const expiryWaitMaxMs = 2000;
  * open -> closing (unload: publishes under way are answered, nobody new gets in) -> closed (sessions ended). Loss of the log goes to closed at once. The
  * log is this topic's alone, and ends with it.
  */
-export class PersistentTopic implements Topic {
+export class PersistentTopic implements LoadedTopic {
   readonly name: TopicName;
   readonly publishing: Publishing;
   readonly transactions: TopicTransactions;
@@ -184,6 +181,7 @@ export class PersistentTopic implements Topic {
     return this.subscriptions.hasDurable;
   }
 
+  /** The position before the first stored message. */
   get beforeFirst(): Position {
     return this.#log.beforeFirst;
   }
@@ -192,20 +190,19 @@ export class PersistentTopic implements Topic {
     return this.#log.lastConfirmed;
   }
 
+  /** The last entry that consumers can receive now; undefined if transactions hide none. */
   get lastReadablePosition(): Position | undefined {
     return this.#log.visibility && lastReadable(this.#log);
   }
 
+  /** Undefined if there is no such subscription. */
   markDeleteOf(subscription: string): Position | undefined {
     return this.subscriptions.findListed(subscription)?.cursor.markDelete;
   }
 
+  /** Undefined unless the subscription was created since the topic was loaded. */
   subscriptionCreatedMs(subscription: string): number | undefined {
     return this.subscriptions.find(subscription)?.createdMs;
-  }
-
-  get storageBytes(): number {
-    return this.#log.totalBytes;
   }
 
   /** What the log wrote and read in the last complete period, and how many copies it keeps. */
@@ -246,10 +243,6 @@ export class PersistentTopic implements Topic {
 
   freeAcknowledged(quota: { isReached: boolean }): Promise<void> {
     return freeForQuota(this, quota);
-  }
-
-  applyLimitsNow(): Promise<void> {
-    return applyLimitsNow(this);
   }
 
   /** Connected producers and consumers. */
@@ -300,6 +293,7 @@ export class PersistentTopic implements Topic {
     return this.publishing.producers.migration === undefined && Number.isFinite(this.deletionRules.finishedTopicMaxMs);
   }
 
+  /** `TOPIC_NOT_PERSISTENT` when nothing is. */
   get storage(): StoredMessages {
     return new StoredMessages(this.#host, this, this.#log);
   }
@@ -308,15 +302,18 @@ export class PersistentTopic implements Topic {
     return userProperties(this.#log.properties);
   }
 
+  /** Durable when it resolves. */
   async setProperties(change: (properties: Map<string, string>) => void): Promise<void> {
     await this.#update(() => this.#log.setProperties((all) => changeUserProperties(all, change)));
   }
 
+  /** What is said for this topic alone, by field. */
   get policies(): Readonly<Record<string, unknown>> {
     return this.#ownPolicies.values;
   }
 
-  async setPolicy(key: string, value: unknown, _caller?: Caller, expected?: Readonly<Policies>): Promise<void> {
+  /** Durable when it resolves, and holds at once; undefined takes it back: then its namespace's word holds. */
+  async setPolicy(key: string, value: unknown, expected?: Readonly<Policies>): Promise<void> {
     await this.#update(() => this.#ownPolicies.set(key, value, expected));
     this.#applyPolicies();
   }
@@ -390,6 +387,7 @@ export class PersistentTopic implements Topic {
     this.features.push(this.replication);
   }
 
+  /** Reads the oldest unacknowledged message, or that of each subscription, so that {@link stats} knows the age, and counts the backlogs in messages. What cannot be read in time has no age, and an estimated count. */
   lookAtAges(waitMaxMs: number, { ofAll }: { ofAll: boolean }): Promise<void> {
     return lookAtAges(this, this.#host.clock, waitMaxMs, ofAll);
   }
@@ -432,6 +430,7 @@ export class PersistentTopic implements Topic {
     return joinWithoutLetters(this, options.caller, 'produce', () => this.publishing.addProducer(options, session));
   }
 
+  /** `TOPIC_CONSUMER_BUSY` (Exclusive taken, other type connected), `TOPIC_TYPE_DISABLED`, `TOPIC_TOO_MANY_...`. Creates the subscription when it is new. */
   subscribe(options: SubscribeOptions, session: ConsumerSession): Promise<TopicConsumer> {
     return this.#join(options, session, async () => {
       const { subscription, isCompacted, needsDeletions, initial: start } = options;
@@ -443,6 +442,7 @@ export class PersistentTopic implements Topic {
     });
   }
 
+  /** The same for a reader with a window that reads every key of the log. */
   openReader(options: SubscribeOptions, session: ConsumerSession): Promise<TopicReader> {
     return this.#join(options, session, () => this.subscriptions.openReader(options, session));
   }
@@ -454,36 +454,31 @@ export class PersistentTopic implements Topic {
     return joinWithoutLetters(this, options.caller, 'consume', () => account?.connect(session, options, join) ?? join());
   }
 
+  /** Undefined when there is no such entry (any more). */
   async read(position: Position): Promise<ReadEntry | undefined> {
     if (isHeld(this.#log, position) || isAborted(this.#log, position)) return undefined;
     const entry = await this.#log.readOne(position);
     return entry && new EntryDelivery(entry);
   }
 
-  peek(subscription: string, number: number): Promise<ReadEntry | undefined> {
-    return this.storage.peek(subscription, number);
-  }
-
+  /** `TOPIC_SUBSCRIPTION_EXISTS`. */
   async createSubscription(name: string, initial: InitialPosition, _caller?: Caller, how?: NewSubscription): Promise<void> {
     await this.#knownLimits();
     const wanted = afterReconciliation(this.effectivePolicies, { ...how, initial });
     await this.subscriptions.create(name, wanted.initial, wanted);
   }
 
+  /** `TOPIC_SUBSCRIPTION_NOT_FOUND`; `TOPIC_SUBSCRIPTION_IN_USE` unless forced (then its sessions end with `subscription-deleted`). */
   async deleteSubscription(name: string, force: boolean): Promise<void> {
     this.assertOpen();
     await this.subscriptions.delete(name, force);
   }
 
+  /** Moves a subscription, see {@link TopicConsumer.seek}. `TOPIC_SUBSCRIPTION_NOT_FOUND`. */
   async seek(subscription: string, to: SeekTarget, caller?: Caller): Promise<void> {
     this.assertOpen();
     await this.subscriptions.listed(subscription).seek(to);
     this.#host.logger.info({ topic: this.name.full, subscription, to, caller: caller?.address }, 'subscription reset on request');
-  }
-
-  async expire(name: string, upTo: MessageIds | { readonly publishTimeMs: number }, caller?: Caller): Promise<void> {
-    this.assertOpen();
-    await this.storage.expire(name, upTo, caller);
   }
 
   /** A subscription, or a replicator by the name of its cursor. Throws `TOPIC_SUBSCRIPTION_NOT_FOUND`. */
@@ -491,19 +486,11 @@ export class PersistentTopic implements Topic {
     return this.replication?.backlogNamed(name) ?? this.subscriptions.listed(name);
   }
 
-  async skip(subscription: string, what: SkipTarget, caller?: Caller): Promise<void> {
-    this.assertOpen();
-    await this.storage.skip(subscription, what, caller);
-  }
-
+  /** Begins to keep the last message of each key, for readers that want only those. `TOPIC_COMPACTION_RUNNING`. */
   compact(caller?: Caller): void {
     this.assertOpen();
     this.compaction.start();
     this.#host.logger.info({ topic: this.name.full, caller: caller?.address }, 'compaction started');
-  }
-
-  get compactionStatus(): CompactionStatus {
-    return this.compaction.status;
   }
 
   stats(): TopicStats {
@@ -512,6 +499,7 @@ export class PersistentTopic implements Topic {
     return persistentTopicStats(this, this.#log, { monoMs: clock.monoMs(), wallMs: clock.wallMs() });
   }
 
+  /** About how many bytes the messages have that a subscription would get from there on. */
   bytesFrom(initial: InitialPosition): number {
     return this.#log.bytesAfter(startOf(this.#log, initial));
   }
@@ -527,14 +515,17 @@ export class PersistentTopic implements Topic {
     return layout !== undefined && this.#log.terminatedAt !== undefined && !isLast;
   }
 
+  /** Why producers and subscriptions wait, if they do. */
   explain(): TopicExplanation {
     return explainTopic(this);
   }
 
+  /** `TOPIC_SUBSCRIPTION_NOT_FOUND`. */
   explainSubscription(name: string): SubscriptionExplanation {
     return explainSubscription(this, name, this.#shared?.layout);
   }
 
+  /** Takes no more messages, for good; resolves with the last one's position, each time. Publishing and new producers fail with `TOPIC_TERMINATED`. */
   terminate(caller?: Caller): Promise<Position> {
     return this.publishing.terminate(caller);
   }

@@ -1,5 +1,4 @@
 import { comparePositions, entryId, type LedgerId, type Position, type TopicName } from '@daybook/proto';
-import type { TopicDeadLetters } from '../../common/contract/dead-letters.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { LogIndex } from '../../common/contract/log-index.js';
 import type {
@@ -11,10 +10,10 @@ import type {
   SeekTarget,
   SkipTarget,
   SubscriptionNotes,
-  TopicStorage,
 } from '../../common/contract/topic.js';
 import type { TopicFeature } from '../../common/contract/topic-feature.js';
 import type { Compaction } from '../../features/compaction/compaction.js';
+import type { DeadLetterTopic } from '../../features/dead-letters/dead-letter-topic.js';
 import { deletedGeneration } from '../../features/replication/deleted-subscriptions.js';
 import type { TopicReplication } from '../../features/replication/topic-replication.js';
 import { EntryDelivery } from '../../features/subscriptions/base/consumer.js';
@@ -28,7 +27,7 @@ import { isReplicated, replicatedMark } from '../../features/subscriptions/repli
 import { isSubscriptionCursor } from '../../storage/cursor-kinds.js';
 import type { ManagedLedger, StoredEntry } from '../../storage/managed-ledger-api.js';
 import { deadLetterCursor, waitingCursor } from '../../storage/managed-ledger-api.js';
-import type { Offload, OffloadRequest } from '../../storage/offload/offload-api.js';
+import type { OffloadRequest } from '../../storage/offload/offload-api.js';
 import { isAborted, isPassed, lastReadable, lastStable } from '../../storage/visibility.js';
 import { checkOwnId, checkOwnMessageId, isOwnId } from '../base/foreign-ids.js';
 import { waitingAfter, waitingCursorOf } from '../base/retention-rule.js';
@@ -45,14 +44,17 @@ interface StoredTopic {
   readonly compaction: Compaction;
   readonly transactions: TopicTransactions;
   readonly publishing: { readonly deduplication: DeduplicationLog; takeSnapshots(): Promise<void> };
-  readonly deadLetters: TopicDeadLetters;
+  readonly deadLetters: DeadLetterTopic;
   readonly features: readonly TopicFeature[];
   readonly replication: Pick<TopicReplication, 'subscriptions'> | undefined;
   backlogOf(name: string): Pick<ListedSubscription, 'cursor' | 'skip' | 'expire'>;
   policiesApplied(): Promise<void>;
   checkAges(): Promise<void>;
+  assertOpen(): void;
   read(position: Position): Promise<ReadEntry | undefined>;
 }
+
+type LastMessage = (Position & { readonly batchIndex: number }) | undefined;
 
 /** Bounds the reads for the id of the last message. */
 const redrivenSkippedMax = 10_000;
@@ -61,7 +63,7 @@ const redrivenSkippedMax = 10_000;
 const analyzedEntriesMax = 10_000;
 
 /** A persistent topic as its operators see it: made for one call. */
-export class StoredMessages implements TopicStorage {
+export class StoredMessages {
   readonly #host: TopicHost;
   readonly #topic: StoredTopic;
   readonly #log: ManagedLedger;
@@ -72,38 +74,38 @@ export class StoredMessages implements TopicStorage {
     this.#log = log;
   }
 
+  /** For reading only. It includes the entries that transactions hide: apply `visibility.ts`. */
   get log(): ManagedLedger {
     return this.#log;
   }
 
-  get deadLetters(): TopicDeadLetters {
+  get deadLetters(): DeadLetterTopic {
     return this.#topic.deadLetters;
   }
 
-  applyFilters(): void {
-    this.#topic.subscriptions.applyFilters();
-  }
-
+  /** The largest backlog, or the pending dead letters. With neither subscriptions nor dead letters, all entries are unconsumed. */
   unconsumedCount(): number {
-    this.applyFilters();
+    this.#topic.subscriptions.applyFilters();
     const log = this.#log;
     const cursors = [...log.cursors.values()].filter((cursor) => isSubscriptionCursor(cursor) || cursor.name === deadLetterCursor);
     if (waitingAfter(log) !== undefined) cursors.push(waitingCursorOf(log) ?? log.openTransientCursor(waitingCursor, log.beforeFirst));
     return cursors.reduce((max, { backlog, backlogMessages }) => Math.max(max, backlog, backlogMessages), 0);
   }
 
-  /** The start of a ledger passes, because empty ledgers are dropped. So does any id while there has been no message to skip. */
+  /** Whether the topic cannot have issued this id. The start of a dropped, empty ledger passes, and any id while there has been no message. */
   isForeignId(id: Position): boolean {
     const hasHadMessages = this.#log.entriesCount > 0 || this.#log.lastTrimmed !== undefined;
     return hasHadMessages && id.entryId >= 0 && !isOwnId(this.#log, id);
   }
 
+  /** Delivers the messages from the target on again, and skips none before it. */
   async replay(subscription: string, to: SeekTarget, caller: Caller): Promise<void> {
     if (typeof to === 'object' && 'position' in to) checkOwnMessageId(this.#log, this.#topic.name.full, to.position);
     await this.#topic.subscriptions.listed(subscription).seek(to, { isReplay: true });
     this.#host.logger.info({ topic: this.#topic.name.full, subscription, to, caller: caller.address }, 'subscription replayed on request');
   }
 
+  /** The highest stored sequence id of each producer; empty without deduplication. */
   async lastSequenceIds(): Promise<ReadonlyMap<string, bigint>> {
     // A migration adds partitions to a topic that is still closed.
     if (this.#topic.isLoading) return new Map();
@@ -112,11 +114,13 @@ export class StoredMessages implements TopicStorage {
     return this.#topic.publishing.deduplication.lastSequenceIds();
   }
 
+  /** Also finds entries that transactions hide. Not for showing to users. */
   async readUncommitted(position: Position): Promise<ReadEntry | undefined> {
     const entry = await this.#log.readOne(position);
     return entry && new EntryDelivery(entry);
   }
 
+  /** The `number`th message that a subscription has not acknowledged, from 1 on. */
   async peek(subscription: string, number: number): Promise<ReadEntry | undefined> {
     await this.#topic.policiesApplied();
     const { cursor } = this.#topic.backlogOf(subscription);
@@ -127,7 +131,9 @@ export class StoredMessages implements TopicStorage {
     return entry && this.#topic.read(entry.position);
   }
 
-  async expire(name: string, upTo: MessageIds | { readonly publishTimeMs: number }, caller: Caller | undefined): Promise<void> {
+  /** Acknowledges everything up to a message, or that the broker stored until then. `TOPIC_NOTHING_TO_EXPIRE`, `TOPIC_FOREIGN_MESSAGE_ID`. */
+  async expire(name: string, upTo: MessageIds | { readonly publishTimeMs: number }, caller?: Caller): Promise<void> {
+    this.#topic.assertOpen();
     const topic = this.#topic.name.full;
     const subscription = this.#topic.backlogOf(name);
     if (subscription.cursor.backlog === 0) throw topicErrors.NOTHING_TO_EXPIRE(name, topic);
@@ -137,7 +143,9 @@ export class StoredMessages implements TopicStorage {
     this.#host.logger.info({ topic, subscription: name, expiredCount, caller: caller?.address }, 'messages expired on request');
   }
 
-  async skip(name: string, what: SkipTarget, caller: Caller | undefined): Promise<void> {
+  /** Also skips what cannot be read. */
+  async skip(name: string, what: SkipTarget, caller?: Caller): Promise<void> {
+    this.#topic.assertOpen();
     const log = this.#log;
     const topic = this.#topic.name.full;
     if (typeof what === 'object' && 'ledgerId' in what) checkOwnId(log, topic, what);
@@ -150,6 +158,7 @@ export class StoredMessages implements TopicStorage {
     this.#host.logger.info({ topic, subscription: name, skippedCount, caller: caller?.address }, 'messages skipped on request');
   }
 
+  /** The first entry that was published then or later; where the next one comes when there is none. */
   async positionAt(publishTimeMs: number): Promise<Position> {
     const log = this.#log;
     const before = await beforeFirstPublished(log, publishTimeMs);
@@ -159,6 +168,7 @@ export class StoredMessages implements TopicStorage {
       : log.next(before);
   }
 
+  /** Resolves a seek target to the start of a new subscription. */
   startOf(to: SeekTarget): Promise<InitialPosition> {
     return resolvedStart(this.#log, to, this.#topic.compaction);
   }
@@ -167,7 +177,8 @@ export class StoredMessages implements TopicStorage {
     return this.#topic.subscriptions.index;
   }
 
-  async lastMessage({ isCompacted, subscription, caller }: Parameters<TopicStorage['lastMessage']>[0]): ReturnType<TopicStorage['lastMessage']> {
+  /** The last message that a consumer can receive, under the filter of its subscription; undefined if there is none. `batchIndex` is -1 outside a batch. */
+  async lastMessage({ isCompacted, subscription, caller }: { isCompacted: boolean; subscription?: string; caller?: Caller }): Promise<LastMessage> {
     const { compaction, subscriptions, name } = this.#topic;
     const { filter, cursor } = (subscription === undefined ? undefined : subscriptions.find(subscription)) ?? {};
     if (filter === undefined) return this.#lastUnfiltered(isCompacted);
@@ -185,7 +196,7 @@ export class StoredMessages implements TopicStorage {
     return found === 'unknown' ? this.#lastUnfiltered(isCompacted) : found;
   }
 
-  async #lastUnfiltered(isCompacted: boolean): ReturnType<TopicStorage['lastMessage']> {
+  async #lastUnfiltered(isCompacted: boolean): Promise<LastMessage> {
     const log = this.#log;
     const { compaction } = this.#topic;
     const view = isCompacted ? compaction.view : undefined;
@@ -209,7 +220,7 @@ export class StoredMessages implements TopicStorage {
     return entry;
   }
 
-  /** With too few entries, it returns the one at the other end. */
+  /** The `number`th entry from that end, from 1 on. With too few entries, it returns the one at the other end. */
   async examine(from: 'earliest' | 'latest', number: number): Promise<ReadEntry | undefined> {
     const log = this.#log;
     if (log.visibility !== undefined) return this.#examineVisible(from === 'latest', number);
@@ -239,12 +250,9 @@ export class StoredMessages implements TopicStorage {
     return found && this.#topic.read(found);
   }
 
-  stateLog(): ReturnType<TopicStorage['stateLog']> {
+  /** The log that holds the topic's transaction state, if it has any. */
+  stateLog(): ReturnType<TopicTransactions['stateLog']> {
     return this.#topic.transactions.stateLog();
-  }
-
-  get offload(): Offload {
-    return this.#log.offload;
   }
 
   async startOffload(request: OffloadRequest, caller: Caller): Promise<void> {
@@ -253,6 +261,7 @@ export class StoredMessages implements TopicStorage {
     this.#host.logger.info({ topic: this.#topic.name.full, caller: caller.address }, 'offload requested');
   }
 
+  /** Gives back whole ledgers that nobody needs, without waiting for the time when that happens by itself. */
   async trim(): Promise<void> {
     await this.#topic.checkAges();
     await this.#log.trim();
@@ -266,6 +275,7 @@ export class StoredMessages implements TopicStorage {
     return log.lastConfirmed;
   }
 
+  /** Everything that was published is gone, for everybody, also what a retention keeps. The entries after `mark` stay. */
   async truncate(caller: Caller, mark?: Position): Promise<void> {
     const log = this.#log;
     const { name, subscriptions, features, publishing, isLoading } = this.#topic;
@@ -282,6 +292,7 @@ export class StoredMessages implements TopicStorage {
     this.#host.logger.info({ topic: name.full, caller: caller.address }, 'topic truncated on request');
   }
 
+  /** Counts what a subscription has not acknowledged, or everything from a place on; some of it when there is much. */
   async analyzeBacklog(subscription: string, from: InitialPosition | undefined): Promise<BacklogAnalysis> {
     const log = this.#log;
     const { cursor } = this.#topic.backlogOf(subscription);
@@ -299,6 +310,7 @@ export class StoredMessages implements TopicStorage {
     return { ...found, isAborted: false };
   }
 
+  /** The indexes of the acknowledged messages in a partly acknowledged batch of `size`. */
   acknowledgedInBatch(subscription: string, position: Position, size: number): readonly number[] {
     return this.#topic.backlogOf(subscription).cursor.acknowledgedPart(position, size);
   }
@@ -308,6 +320,7 @@ export class StoredMessages implements TopicStorage {
     return { properties: cursor.notes, isReplicated: isReplicated(cursor) };
   }
 
+  /** Durable when it resolves. */
   async setNotes(subscription: string, notes: Partial<SubscriptionNotes>): Promise<void> {
     const found = this.#topic.subscriptions.get(subscription);
     const { cursor, replicationRole } = found;

@@ -11,7 +11,7 @@ async function ledgers(world: TopicWorld, texts: readonly string[]): Promise<voi
     await world.complete(world.log.roll());
     await world.advance(180_000);
   }
-  await world.complete(world.topic.skip('s', texts.length - 1));
+  await world.complete(world.topic.storage.skip('s', texts.length - 1));
 }
 
 async function left(world: TopicWorld): Promise<string[]> {

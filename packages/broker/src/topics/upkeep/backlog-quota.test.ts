@@ -39,7 +39,7 @@ t.test('backlog quota: producer_request_hold → messages wait, and are stored i
   await world.advance(60_000);
   t.equal(p.positions.length, 5);
   t.equal(p.producer.isFull, false, 'so that a producer hears of its time-out');
-  await world.complete(world.topic.skip('s', 'all'));
+  await world.complete(world.topic.storage.skip('s', 'all'));
   await world.advance(100);
   t.equal(p.positions.length, 8);
   for (const text of padded(names('n', 4))) p.publish(text);
@@ -83,7 +83,7 @@ t.test('backlog quota: by age → as soon as the oldest message is too old, unti
     });
     if (policy === 'producer_exception') t.throws(() => p.publish('x'), { code: 'TOPIC_QUOTA_EXCEEDED' });
     else p.publish('held');
-    await world.complete(world.topic.skip('s', 1));
+    await world.complete(world.topic.storage.skip('s', 1));
     await world.advance(100);
     p.publish('y');
     await world.settle();

@@ -2,6 +2,7 @@ import { Metrics } from '@daybook/runtime';
 import t from 'tap';
 import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster-world.js';
 import { names } from '../../features/subscriptions/testing/topic-world.js';
+import { createSubscriptionIn } from '../../testing/create-subscription.js';
 
 const orders = topicName('orders');
 const invoices = topicName('invoices');
@@ -20,7 +21,7 @@ async function prepared(world: ClusterWorld): Promise<void> {
     [orders, 'more'],
     [invoices, 's'],
   ] as const) {
-    await world.complete(broker.topics.createSubscription(topic, subscription, 'earliest'));
+    await world.complete(createSubscriptionIn(broker.topics, topic, subscription, 'earliest'));
   }
   for (const [topic, texts] of [
     [orders, names('m', 12)],

@@ -89,13 +89,8 @@ export class IdleBacklogs {
   total(isLoaded: (full: string) => boolean): number | undefined {
     if (this.#counts === undefined) return undefined;
     let total = 0;
-    for (const [full, count] of this.known()) if (!isLoaded(full)) total += count;
+    for (const [full, subscriptions] of this.subscriptions()) if (!isLoaded(full)) total += totalBacklog(subscriptions);
     return total;
-  }
-
-  /** Each that is known, by full name. */
-  known(): ReadonlyMap<string, number> {
-    return new Map(this.subscriptions().map(([full, subscriptions]) => [full, totalBacklog(subscriptions)]));
   }
 
   /** The subscriptions of each topic that has a backlog. */

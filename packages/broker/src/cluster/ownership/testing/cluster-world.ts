@@ -10,11 +10,12 @@ import { type BrokerConfig, brokerConfigSchema } from '../../../common/config/co
 import type { BrokerProbes } from '../../../common/contract/broker.js';
 import type { CallRequest } from '../../../common/contract/calls.js';
 import { topicErrors } from '../../../common/contract/errors.js';
-import type { SubscribeOptions, Topic } from '../../../common/contract/topic.js';
+import type { SubscribeOptions } from '../../../common/contract/topic.js';
 import type { RemoteLink } from '../../../features/replication/remote-link.js';
 import { TestConsumer, TestProducer, testCaller, testSubscription } from '../../../features/subscriptions/testing/topic-world.js';
 import { Refused } from '../../../front-ends/shared/error-mapping.js';
 import { MemoryObjectStore } from '../../../storage/offload/objects/testing/memory-store.js';
+import type { Topic } from '../../../topics/topic/topic.js';
 import { CreepingClock } from './creeping-clock.js';
 import { Links } from './links.js';
 import { MortalStore } from './mortal-store.js';

@@ -1,12 +1,14 @@
 import type { Watch } from '@daybook/metadata';
 import { isAddressableName } from '@daybook/proto';
+import type { BrokerGate } from '../../../cluster/auth/gate.js';
 import { passes } from '../../../cluster/auth/passes.js';
-import type { BrokerApi } from '../../../common/contract/broker.js';
+import type { StoredDirectory } from '../../../cluster/policies/directory.js';
+import type { BrokerCore } from '../../../common/contract/broker.js';
 import type { Identity } from '../../../common/contract/gate.js';
 import { rolesOf } from '../../../common/contract/gate.js';
 import { claimedSource } from './source-position.js';
 
-type Authority = Pick<BrokerApi, 'clusterName' | 'directory' | 'gate'>;
+type Authority = Pick<BrokerCore, 'clusterName'> & { readonly directory: StoredDirectory; readonly gate: BrokerGate };
 
 /** Starts the refusal of a replicator that has reached another cluster than it means. The sender recognises it. */
 const wrongClusterText = 'Wrong cluster';

@@ -3,12 +3,12 @@ import { formDecode, parseTopicName, stringifyJson, type TopicName } from '@dayb
 import type { Clock, Logger, Random } from '@daybook/runtime';
 import { backoffMs, WakeUp } from '@daybook/runtime/internal';
 import type { Ownership } from '../../../cluster/ownership/ownership.js';
+import type { StoredDirectory } from '../../../cluster/policies/directory.js';
 import { incarnationOf, incarnationStore, newIncarnation, unlessFenced } from '../../../cluster/policies/incarnation.js';
 import { changeRecord, createRecord, readRecord } from '../../../cluster/policies/records.js';
 import { globalKey } from '../../../cluster/policies/topic-policies.js';
-import type { BrokerApi } from '../../../common/contract/broker.js';
+import type { BrokerCore } from '../../../common/contract/broker.js';
 import { topicErrors } from '../../../common/contract/errors.js';
-import type { GlobalPolicyChanges } from '../../../common/contract/replication.js';
 import { remoteErrors } from '../remote/errors.js';
 import { callRemoteAdmin, refusalIn } from '../remote/remote-admin.js';
 import type { RemoteTopics } from '../remote-topics.js';
@@ -25,7 +25,7 @@ export interface GlobalPoliciesParts {
   readonly random: Random;
   readonly logger: Logger;
   readonly store: MetadataStore;
-  readonly broker: Pick<BrokerApi, 'clusterName' | 'directory' | 'partitionedTopics' | 'topics'>;
+  readonly broker: Pick<BrokerCore, 'clusterName' | 'partitionedTopics' | 'topics'> & { readonly directory: StoredDirectory };
   readonly ownership: Pick<Ownership, 'isOwn'>;
   readonly remoteTopics: RemoteTopics;
   readonly stop: AbortSignal;
@@ -43,7 +43,7 @@ interface Change {
  * Carries changes of global topic policies to their clusters. Each waits in the metadata, where a later change of the same policy
  * replaces it, until the topic's broker has delivered it. Changes from Pulsar wait there for this cluster, which may lack the topic yet.
  */
-export class GlobalPolicies implements GlobalPolicyChanges {
+export class GlobalPolicies {
   readonly #parts: GlobalPoliciesParts;
   readonly #wakeUp: WakeUp;
   /** Those whose failure has been logged. */
@@ -54,6 +54,7 @@ export class GlobalPolicies implements GlobalPolicyChanges {
     this.#wakeUp = new WakeUp(parts.clock, parts.stop);
   }
 
+  /** A global policy of a topic was set here, or removed if `value` is undefined. */
   async changed(name: TopicName, key: string, value: unknown): Promise<void> {
     for (const cluster of await this.#parts.broker.directory.remoteClustersOf(name))
       for (const change of crossingChanges(key, value)) await this.#queue(cluster, name, ...change);
@@ -141,9 +142,7 @@ export class GlobalPolicies implements GlobalPolicyChanges {
     if (cluster === broker.clusterName) {
       if (!exists) throw topicErrors.NOT_FOUND(name.full);
       const change = [globalKey(key), checkedValue(key, value)] as const;
-      return isPartitioned
-        ? partitionedTopics.setPolicy(name, ...change)
-        : (await topics.load(name, { create: false })).setPolicy(...change, { role: undefined, address: cluster });
+      return isPartitioned ? partitionedTopics.setPolicy(name, ...change) : (await topics.load(name, { create: false })).setPolicy(...change);
     }
     const record = await directory.cluster(cluster);
     if (!exists || record === undefined || !(await directory.remoteClustersOf(name)).includes(cluster)) return;

@@ -1,9 +1,10 @@
 import { decodeMessage, type LedgerId, noEntry, parseJson, parseTopicName, partitionedTopicOf, type TopicName } from '@daybook/proto';
 import type { Clock, Logger } from '@daybook/runtime';
-import type { BrokerApi } from '../../../common/contract/broker.js';
+import type { StoredSchemas } from '../../../cluster/schemas/stored-schemas.js';
 import type { MessageFacts, ProducerSession, TopicProducer } from '../../../common/contract/topic.js';
 import { inWorker } from '../../../common/workers/in-worker.js';
 import { policiesInEvent } from './crossing-policies.js';
+import type { GlobalPolicies } from './global-policies.js';
 
 const eventBytesMax = 256 * 1024;
 const waitingMax = 16;
@@ -14,7 +15,7 @@ export function isPolicyEventsTopic(name: TopicName): boolean {
 }
 
 export interface PolicyEventsParts {
-  readonly broker: Pick<BrokerApi, 'replication' | 'schemas'>;
+  readonly broker: { readonly schemas: StoredSchemas; readonly replication: { readonly globalPolicies: GlobalPolicies } };
   readonly clock: Clock;
   readonly logger: Pick<Logger, 'warn'>;
 }

@@ -50,7 +50,7 @@ t.test('an operator skips what a reader has not got → it is told of the gap, a
   let gapsCount = 0;
   Object.assign(one, { missed: () => gapsCount++ });
   await world.publish('a', 'b', 'c');
-  await world.complete(world.topic.skip('r', 'all'));
+  await world.complete(world.topic.storage.skip('r', 'all'));
   await world.publish('d');
   t.same([one.texts, gapsCount], [['a', 'd'], 1]);
 });

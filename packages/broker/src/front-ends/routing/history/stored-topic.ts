@@ -1,6 +1,6 @@
 import type { TopicName } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
-import type { BrokerApi } from '../../../common/contract/broker.js';
+import type { BrokerApi } from '../../../admin/broker-api.js';
 import type { BodyOf, ResultOf, TopicRef } from '../../../common/contract/calls.js';
 import { topicErrors } from '../../../common/contract/errors.js';
 import type { InboxCalls } from '../../../common/contract/history.js';

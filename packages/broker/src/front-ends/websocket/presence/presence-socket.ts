@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
 import { partitionedTopicOf } from '@daybook/proto';
 import type { Clock, Random, Timer } from '@daybook/runtime';
+import type { BrokerApi } from '../../../admin/broker-api.js';
 import { passes } from '../../../cluster/auth/passes.js';
-import type { BrokerApi } from '../../../common/contract/broker.js';
 import type { ConnectionUse } from '../../../common/contract/connections.js';
 import type { Identity, Target } from '../../../common/contract/gate.js';
 import { permissionOf } from '../../../common/contract/users.js';

@@ -1,12 +1,13 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { TopicName } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
+import type { BrokerApi } from '../../../../admin/broker-api.js';
 import type { Action, BrokerCalls, TopicCalls } from '../../../../common/contract/admin-calls.js';
-import type { BrokerApi, TenantInfo } from '../../../../common/contract/broker.js';
+import type { TenantInfo } from '../../../../common/contract/broker.js';
 import { type BodyOf, type ResultOf, resultsOf, type TopicRef } from '../../../../common/contract/calls.js';
 import { isChangingHands, topicErrors } from '../../../../common/contract/errors.js';
-import type { Topic } from '../../../../common/contract/topic.js';
 import { partitionRefs } from '../../../../common/contract/topic-groups.js';
+import type { Topic } from '../../../../topics/topic/topic.js';
 import type { PresenceRooms } from '../../../presence/presence-rooms.js';
 import type { ClientConnections } from '../../../shared/client-connections.js';
 import { Refused } from '../../../shared/error-mapping.js';

@@ -42,7 +42,7 @@ async function change(context: RouteContext, call: Call, act: (properties: Map<s
   const changed = new Map(topic.properties);
   act(changed);
   if (changed.size !== topic.properties.size || [...changed].some(([key, value]) => topic.properties.get(key) !== value)) {
-    await topic.setProperties(act, call.caller);
+    await topic.setProperties(act);
   }
 }
 

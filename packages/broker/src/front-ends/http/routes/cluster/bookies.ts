@@ -1,7 +1,8 @@
 import { type BookieRack, type BookieRacks, bookieRackOf, withBookieRack, withoutBookieRack } from '@daybook/metadata';
 import { rebalanceRateDefault } from '@daybook/metadata/internal';
 import { type BookieId, bookieId } from '@daybook/proto';
-import type { BookieOperations, Erasure } from '../../../../common/contract/bookie-operations.js';
+import type { ClusterBookies } from '../../../../admin/bookies/bookie-operations.js';
+import type { ClusterErasure } from '../../../../admin/operations/erasure.js';
 import { Refused } from '../../../shared/error-mapping.js';
 import type { Call } from '../../call.js';
 import { isJsonObject } from '../../json-body.js';
@@ -62,7 +63,7 @@ export function addBookieRoutes(routes: Routes, { broker }: RouteContext): void 
     .put('/racks-info/:bookie', setRack, set);
 }
 
-function addOperations(routes: Routes, operations: BookieOperations): void {
+function addOperations(routes: Routes, operations: ClusterBookies): void {
   const report = tells("Returns each bookie's data, and the progress of decommissions, repair and rebalance", object('bookies, survey, rebalance'));
   routes
     .at(root, 'superuser')
@@ -76,7 +77,7 @@ function addOperations(routes: Routes, operations: BookieOperations): void {
     );
 }
 
-function addErasure(routes: Routes, erasure: Erasure): void {
+function addErasure(routes: Routes, erasure: ClusterErasure): void {
   const status = object('state, startedAtMs, parts');
   const answer = () => erasure.status();
   routes

@@ -1,6 +1,6 @@
 import type { BookieRegistry } from '@daybook/metadata';
 import type { Metrics } from '@daybook/runtime';
-import type { BrokerApi } from '../../../../common/contract/broker.js';
+import type { BrokerApi } from '../../../../admin/broker-api.js';
 import { clockHeader } from '../../../shared/broker-probes.js';
 import { Refused } from '../../../shared/error-mapping.js';
 import { type Answer, answerWith, notSupported, textAnswer } from '../../answer.js';

@@ -95,7 +95,7 @@ async function unloadEverywhere({ broker }: RouteContext, call: Call, part: Name
 
 async function topicsIn({ broker, clock }: RouteContext, call: Call, bundle: string): Promise<TopicName[]> {
   const bundles = bundlesOf(await requireNamespace(broker, call.namespaceName()), 1);
-  const names = await broker.topics.list(call.namespaceName(), call.caller);
+  const names = await broker.topics.list(call.namespaceName());
   const isInBundle = (name: TopicName): boolean => bundleOf(name, bundles) === bundle;
   return inSlices(clock, call.parameter('tenant'), namesWhere(names, isInBundle));
 }

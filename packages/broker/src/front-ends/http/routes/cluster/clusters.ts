@@ -1,6 +1,7 @@
+import type { BrokerApi } from '../../../../admin/broker-api.js';
 import { isolationOf, isolationRule } from '../../../../cluster/ownership/isolation.js';
 import { withKeptFields, withoutClusterSecrets } from '../../../../cluster/policies/cluster-secrets.js';
-import type { BrokerApi, NamedRecords } from '../../../../common/contract/broker.js';
+import type { StoredRecords } from '../../../../cluster/policies/named-records.js';
 import { checkClusterRecord } from '../../../../features/replication/remote/cluster-access.js';
 import { Refused } from '../../../shared/error-mapping.js';
 import { notSupported } from '../../answer.js';
@@ -142,7 +143,7 @@ interface RecordRoutes {
   readonly what: string;
   readonly schema: JsonSchema;
   readonly deletedStatus: 200 | 204;
-  records(call: Call): NamedRecords;
+  records(call: Call): StoredRecords;
   missing(name: string, cluster: string): string;
   /** Refuses what the schema cannot. */
   check?(record: Record<string, unknown>): void;

@@ -1,7 +1,9 @@
 import { type BatchedMessage, messageIdText } from '@daybook/proto';
 import { isoTime } from '../../../../common/codecs/iso-time.js';
-import type { ReadEntry, Topic } from '../../../../common/contract/topic.js';
+import type { ReadEntry } from '../../../../common/contract/topic.js';
 import { readUnpacked, type UnpackWork } from '../../../../common/payloads/unpack.js';
+import type { Topic } from '../../../../topics/topic/topic.js';
+import { persistent } from '../../../../topics/topic/topic.js';
 import { Refused } from '../../../shared/error-mapping.js';
 
 const entriesMax = 1_000;
@@ -30,7 +32,7 @@ export async function backlogPage(work: UnpackWork, topic: Topic, { subscription
   const messages: object[] = [];
   let next = start;
   for (let bytes = 0; messages.length < Math.min(count, batchLimits.values) && bytes < bytesMax && next - start < entriesMax; next++) {
-    const found = await topic.peek(subscription, next);
+    const found = await persistent(topic, 'Peek messages').storage.peek(subscription, next);
     if (found === undefined) return { messages };
     const nextIndex = await addUnacknowledged(work, found, { topic, subscription, from: next === start ? startIndex : 0 }, messages);
     if (nextIndex !== undefined) return { messages, next, nextIndex };

@@ -1,9 +1,11 @@
 import { entryId, ledgerId } from '@daybook/proto';
 import { codecOf } from '../../../../common/codecs/decompress.js';
 import { isoTime } from '../../../../common/codecs/iso-time.js';
-import type { ReadEntry, Topic } from '../../../../common/contract/topic.js';
+import type { ReadEntry } from '../../../../common/contract/topic.js';
 import { withReadMemory } from '../../../../common/memory/message-memory.js';
 import { type UnpackWork, unpack } from '../../../../common/payloads/unpack.js';
+import type { Topic } from '../../../../topics/topic/topic.js';
+import { persistent } from '../../../../topics/topic/topic.js';
 import { Refused } from '../../../shared/error-mapping.js';
 import { type Answer, answerWith } from '../../answer.js';
 import type { Call } from '../../call.js';
@@ -51,7 +53,12 @@ export function addPeekRoutes(routes: Routes, context: RouteContext): void {
       }),
       (call) =>
         reading(context, call, async (topic) =>
-          messageAnswer(context, topic, await topic.peek(call.subscription(), Math.max(1, Number(call.parameter('number')))), 'Message not found'),
+          messageAnswer(
+            context,
+            topic,
+            await persistent(topic, 'Peek messages').storage.peek(call.subscription(), Math.max(1, Number(call.parameter('number')))),
+            'Message not found',
+          ),
         ),
     )
     .get(
@@ -59,7 +66,9 @@ export function addPeekRoutes(routes: Routes, context: RouteContext): void {
       tells('Returns a message by its id', rawMessage, { ...atOwner, params: query({ ledger: count, entry: count }) }),
       (call) => {
         const position = { ledgerId: ledgerId(Number(call.parameter('ledger'))), entryId: entryId(Number(call.parameter('entry'))) };
-        return reading(context, call, async (topic) => messageAnswer(context, topic, await topic.read(position), 'Message id not found'));
+        return reading(context, call, async (topic) =>
+          messageAnswer(context, topic, await persistent(topic, 'Get messages').read(position), 'Message id not found'),
+        );
       },
     );
 }

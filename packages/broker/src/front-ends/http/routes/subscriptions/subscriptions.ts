@@ -3,6 +3,7 @@ import { messageIdForms, parseAnyMessageId } from '@daybook/proto/browser';
 import { topicErrors } from '../../../../common/contract/errors.js';
 import { idBefore } from '../../../../common/contract/history.js';
 import type { BacklogAnalysis, InitialPosition, MessageIds, SeekTarget } from '../../../../common/contract/topic.js';
+import { persistent } from '../../../../topics/topic/topic.js';
 import { hasGapFrom } from '../../../routing/history/reader-start.js';
 import { Refused } from '../../../shared/error-mapping.js';
 import { type Answer, noContent, notSupported, Unreadable } from '../../answer.js';
@@ -71,7 +72,11 @@ function addPlaceRoutes(routes: Routes, context: RouteContext): void {
     .post('/skip/:what', discards(skipSummary, { ...atOwner, querystring: query({ exact: flag }) }), async (call) => {
       const what = skipped(call.parameter('what'));
       const topic = await singleTopic(context, call);
-      await topic.skip(call.subscription(), typeof what === 'number' && call.flag('exact') ? { messagesCount: what } : what, call.caller);
+      await persistent(topic, 'Skip messages').storage.skip(
+        call.subscription(),
+        typeof what === 'number' && call.flag('exact') ? { messagesCount: what } : what,
+        call.caller,
+      );
     })
     .post(
       '/resetcursor/:time',
@@ -85,7 +90,7 @@ function addPlaceRoutes(routes: Routes, context: RouteContext): void {
     .post('/resetcursor', discards('Resets a subscription to a message, or to just after it', { ...atOwner, body: startSchema }), async (call) => {
       const to = requiredPosition(call.json());
       const topic = await singleTopic(context, call);
-      await topic.seek(call.subscription(), to, call.caller);
+      await persistent(topic, 'Reset-cursor').seek(call.subscription(), to, call.caller);
       return resetAnswer(context, call, to);
     })
     .post('/expireMessages/:seconds', discards("Expires a subscription's messages older than the given age", byAge), (call) =>
@@ -94,7 +99,12 @@ function addPlaceRoutes(routes: Routes, context: RouteContext): void {
     .post('/expireMessages', discards("Expires a subscription's messages up to a message id", { ...atOwner, body: startSchema }), async (call) => {
       const to = requiredPosition(call.json(), 'before');
       const topic = await singleTopic(context, call);
-      if (to !== 'earliest') await topic.expire(call.subscription(), to === 'latest' ? topic.lastPosition : to.position, call.caller);
+      if (to !== 'earliest')
+        await persistent(topic, 'Expire messages').storage.expire(
+          call.subscription(),
+          to === 'latest' ? topic.lastPosition : to.position,
+          call.caller,
+        );
     });
   routes.add(
     'POST',

@@ -1,4 +1,4 @@
-import type { Topic } from '../../../../common/contract/topic.js';
+import type { Topic } from '../../../../topics/topic/topic.js';
 import { Refused } from '../../../shared/error-mapping.js';
 import type { Answer } from '../../answer.js';
 import { messageId, shownMessageId } from '../../answer-schemas.js';

@@ -2,7 +2,8 @@ import { parseTopicName, partitionedTopicOf, type TopicName } from '@daybook/pro
 import { bundlesOf, checkBundle } from '../../../../cluster/policies/bundles.js';
 import { isSystemTopic } from '../../../../cluster/policies/names.js';
 import { topicErrors } from '../../../../common/contract/errors.js';
-import type { Topic } from '../../../../common/contract/topic.js';
+import type { Topic } from '../../../../topics/topic/topic.js';
+import { persistent } from '../../../../topics/topic/topic.js';
 import { Refused } from '../../../shared/error-mapping.js';
 import { refuseOnScalable } from '../../../shared/scalable-for-client.js';
 import { notSupported } from '../../answer.js';
@@ -70,7 +71,7 @@ function addTopicLists(routes: Routes, context: RouteContext): void {
     const name = call.namespaceName();
     await requireNamespace(broker, name);
     const isWanted = bundle === undefined ? undefined : (topic: TopicName) => broker.bundleOf(topic) === bundle;
-    if (call.domain === 'persistent') return broker.topics.withGroups(name, (groups, work) => namesAnswer(groups, work, isWanted));
+    if (call.domain === 'persistent') return broker.topics.listing.withGroups(name, (groups, work) => namesAnswer(groups, work, isWanted));
     return (await broker.admin.liveTopics(name, call)).filter((full) => isWanted?.(parseTopicName(full)) ?? true);
   };
   const all = tells("Lists the full names of a namespace's topics", names, { querystring: query({ bundle: text }) });
@@ -113,14 +114,14 @@ function addTopicActs(routes: Routes, context: RouteContext): void {
       `${one}/compaction`,
       'topic user',
       tells('Returns the compaction status', jobStatus, atOwner),
-      async (call) => (await load(call)).compactionStatus,
+      async (call) => persistent(await load(call), 'Compaction').compaction.status,
     )
     .add('GET', `${one}/lastMessageId`, 'consumer', tells("Returns the id of a topic's last message", messageId, atOwner), async (call) => {
       const topic = await load(call);
       const { name, lastReadablePosition: lastPosition = topic.lastPosition } = topic;
       const { ledgerId, entryId } = lastPosition;
       if (name.domain === 'non-persistent') throw topicErrors.NOT_PERSISTENT('GetLastMessageId');
-      const batchSize = (await topic.read(lastPosition))?.message?.metadata.messagesInBatch ?? 0;
+      const batchSize = (await persistent(topic, 'Get messages').read(lastPosition))?.message?.metadata.messagesInBatch ?? 0;
       return { ledgerId, entryId, partitionIndex: name.partition ?? -1, batchSize, batchIndex: batchSize - 1 };
     });
 }
@@ -141,5 +142,5 @@ async function createTopic(call: Call, context: RouteContext): Promise<void> {
   }
   if (isSystemTopic(name)) throw topicErrors.EXISTS();
   const { topics, scalableTopics } = context.broker;
-  await (name.isScalable ? scalableTopics.create(name, 1, properties, call.caller) : topics.create(name, properties, call.caller));
+  await (name.isScalable ? scalableTopics.create(name, 1, properties, call.caller) : topics.create(name, properties));
 }

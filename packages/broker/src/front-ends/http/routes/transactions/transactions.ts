@@ -1,7 +1,7 @@
 import type { TopicName } from '@daybook/proto';
 import { parseTopicName, partitionOf } from '@daybook/proto';
 import { within } from '@daybook/runtime/internal';
-import type { BrokerApi } from '../../../../common/contract/broker.js';
+import type { BrokerApi } from '../../../../admin/broker-api.js';
 import type { CoordinatorReport, TransactionId, TransactionReport, Transactions } from '../../../../common/contract/transactions.js';
 import { coordinatorOf, coordinatorsTopic, transactionErrors, transactionIdParts } from '../../../../common/contract/transactions.js';
 import { Refused } from '../../../shared/error-mapping.js';
