@@ -2,16 +2,15 @@ import { DaybookError, definedErrors } from '@daybook/runtime';
 import t from 'tap';
 import '../../index.js';
 import { topicErrors } from '../../common/contract/errors.js';
-import { mappedCodes, statusOf } from './error-mapping.js';
+import { statusOf, statusOfCode } from './error-mapping.js';
 
 /** Areas whose errors end a process or a command before there is a request to answer, or never leave their package. */
 const startUpAreas = new Set(['AUTH_CONFIG', 'BROKER_CONFIG', 'BYTES', 'CLUSTER', 'CONFIG', 'LIFECYCLE', 'TEXT', 'TLS']);
 
 t.test('error mapping: every code that the broker can meet → has a status', async (t) => {
-  const mapped = mappedCodes();
   for (const { area, table } of definedErrors()) {
     if (startUpAreas.has(area)) continue;
-    for (const key of Object.keys(table)) t.ok(mapped.has(`${area}_${key}`), `${area}_${key} has a row in error-mapping.ts`);
+    for (const key of Object.keys(table)) t.ok(statusOfCode.has(`${area}_${key}`), `${area}_${key} has a row in error-mapping.ts`);
   }
 });
 

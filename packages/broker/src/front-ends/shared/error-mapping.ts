@@ -31,10 +31,15 @@ export class Refused extends Error {
 
 /** `internal`: never the fault of the request, so that its text is not for the client: 500 without details, logged. */
 type Status = 400 | 401 | 403 | 404 | 405 | 406 | 409 | 412 | 413 | 422 | 429 | 503 | 'internal';
-type StatusTable<T> = { readonly [Key in keyof T]: Status };
+
+export const statusOfCode: Map<string, Status> = new Map();
 
 /** One row for each error a request can meet; a new code does not compile before it has a row. */
-const topicStatus: StatusTable<typeof topicErrors> = {
+function add<Key extends string>(errors: Record<Key, { readonly code: string }>, statuses: Record<NoInfer<Key>, Status>): void {
+  for (const key of Object.keys(errors) as Key[]) statusOfCode.set(errors[key].code, statuses[key]);
+}
+
+add(topicErrors, {
   NOT_FOUND: 404,
   EXISTS: 409,
   NAMESPACE_NOT_FOUND: 404,
@@ -95,9 +100,9 @@ const topicStatus: StatusTable<typeof topicErrors> = {
   SYSTEM_TOPIC: 403,
   INITIAL_SUBSCRIPTION_REFUSED: 412,
   DEAD_LETTERS_TAKEN: 409,
-};
+});
 
-const transactionStatus: StatusTable<typeof transactionErrors> = {
+add(transactionErrors, {
   DISABLED: 405,
   ID_INVALID: 400,
   NOT_FOUND: 404,
@@ -110,22 +115,22 @@ const transactionStatus: StatusTable<typeof transactionErrors> = {
   QUOTA_REACHED: 429,
   TOO_LARGE: 413,
   COORDINATOR_TOPIC: 405,
-};
+});
 
-const scalableStatus: StatusTable<typeof scalableErrors> = { INVALID: 412, SEGMENT_NOT_FOUND: 404, CHANGING: 409, NOT_APPLICABLE: 405 };
+add(scalableErrors, { INVALID: 412, SEGMENT_NOT_FOUND: 404, CHANGING: 409, NOT_APPLICABLE: 405 });
 
-const quotaStatus: StatusTable<typeof quotaErrors> = { QUOTA_REACHED: 412, STORAGE_QUOTA_REACHED: 503 };
+add(quotaErrors, { QUOTA_REACHED: 412, STORAGE_QUOTA_REACHED: 503 });
 
-const bookieOperationStatus: StatusTable<typeof bookieOperationErrors> = {
+add(bookieOperationErrors, {
   STANDALONE: 412,
   BOOKIE_UNKNOWN: 404,
   NOT_REMOVABLE: 409,
   NOT_LEAVING: 409,
   NO_AUTORECOVERY: 412,
   TOO_FEW_BOOKIES: 412,
-};
+});
 
-const backupStatus: StatusTable<typeof backupErrors> = {
+add(backupErrors, {
   NOT_FOUND: 'internal',
   NOT_CHOSEN: 'internal',
   DAMAGED: 'internal',
@@ -136,9 +141,9 @@ const backupStatus: StatusTable<typeof backupErrors> = {
   LOAD_CONFLICT: 409,
   ENTRY_TOO_LARGE: 413,
   INVALID: 400,
-};
+});
 
-const authStatus: StatusTable<typeof authErrors> = {
+add(authErrors, {
   NOT_FOR_USERS: 403,
   KEY_FORBIDDEN: 403,
   USER_REVOKED: 403,
@@ -152,16 +157,16 @@ const authStatus: StatusTable<typeof authErrors> = {
   TOO_MANY_FAILED: 429,
   FORBIDDEN: 403,
   TOO_MANY_REVOKED: 409,
-};
+});
 
-const accessStatus: StatusTable<typeof accessErrors> = {
+add(accessErrors, {
   ORIGIN_REFUSED: 403,
   HOST_REFUSED: 403,
   TOO_MANY_CONNECTIONS: 503,
   TOO_MANY_CONNECTIONS_OF_ADDRESS: 503,
-};
+});
 
-const directoryStatus: StatusTable<typeof directoryErrors> = {
+add(directoryErrors, {
   CLUSTER_EXISTS: 409,
   CLUSTER_NOT_FOUND: 404,
   CLUSTER_IN_USE: 412,
@@ -177,9 +182,9 @@ const directoryStatus: StatusTable<typeof directoryErrors> = {
   POLICY_UNSUPPORTED: 405,
   POLICY_MALFORMED: 400,
   INVALID: 412,
-};
+});
 
-const schemaStatus: StatusTable<typeof schemaErrors> = {
+add(schemaErrors, {
   INVALID: 422,
   INCOMPATIBLE: 409,
   NOT_FOUND: 404,
@@ -188,9 +193,9 @@ const schemaStatus: StatusTable<typeof schemaErrors> = {
   UNWRITABLE: 422,
   VALUE_INVALID: 422,
   TOO_MANY_VERSIONS: 409,
-};
+});
 
-const metadataStatus: StatusTable<typeof metadataErrors> = {
+add(metadataErrors, {
   EXISTS: 409,
   NOT_FOUND: 404,
   BAD_VERSION: 409,
@@ -203,9 +208,9 @@ const metadataStatus: StatusTable<typeof metadataErrors> = {
   NOT_ALLOWED: 503,
   CLOSED: 503,
   CORRUPT: 'internal',
-};
+});
 
-const ledgerStatus: StatusTable<typeof ledgerErrors> = {
+add(ledgerErrors, {
   NOT_FOUND: 'internal',
   EXISTS: 'internal',
   DUPLICATE_ENTRY: 'internal',
@@ -225,9 +230,9 @@ const ledgerStatus: StatusTable<typeof ledgerErrors> = {
   RECOVERY_FAILED: 503,
   APPEND_FAILED: 503,
   TOO_LARGE: 413,
-};
+});
 
-const managedLedgerStatus: StatusTable<typeof managedLedgerErrors> = {
+add(managedLedgerErrors, {
   FENCED: 503,
   CLOSED: 503,
   IN_USE: 412,
@@ -239,17 +244,17 @@ const managedLedgerStatus: StatusTable<typeof managedLedgerErrors> = {
   NO_OFFLOAD_DRIVER: 503,
   WRONG_OFFLOAD_TARGET: 503,
   BAD_CURSOR_STATE: 'internal',
-};
+});
 
-const objectStatus: StatusTable<typeof objectErrors> = {
+add(objectErrors, {
   NOT_FOUND: 503,
   CORRUPT: 503,
   NEWER_FORMAT: 503,
   STORE_FAILED: 503,
   KEY_INVALID: 'internal',
-};
+});
 
-const protoStatus: StatusTable<typeof protoErrors> = {
+add(protoErrors, {
   COMMAND_MALFORMED: 400,
   ENTRY_TOO_SHORT: 'internal',
   ENTRY_DIGEST_MISMATCH: 'internal',
@@ -269,54 +274,29 @@ const protoStatus: StatusTable<typeof protoErrors> = {
   JSON_MALFORMED: 400,
   JSON_TOO_DEEP: 400,
   JSON_TOO_LONG: 413,
-};
+});
 
-const diskStatus: StatusTable<typeof diskErrors> = {
+add(diskErrors, {
   NOT_FOUND: 'internal',
   EXISTS: 'internal',
   FULL: 503,
   IO: 'internal',
   LOCKED: 'internal',
-};
+});
 
-const byteBudgetStatus: StatusTable<typeof byteBudgetErrors> = { TOO_LARGE: 413, STOPPED: 503 };
+add(byteBudgetErrors, { TOO_LARGE: 413, STOPPED: 503 });
 
-const casStatus: StatusTable<typeof casErrors> = { CONTENDED: 409 };
+add(casErrors, { CONTENDED: 409 });
 
-const remoteStatus: StatusTable<typeof remoteErrors> = { CLUSTER_INVALID: 412, UNREACHABLE: 503, REFUSED: 503 };
+add(remoteErrors, { CLUSTER_INVALID: 412, UNREACHABLE: 503, REFUSED: 503 });
 
-const replicationStatus: StatusTable<typeof replicationErrors> = {
+add(replicationErrors, {
   ENTRY_UNREADABLE: 503,
   ENTRY_REFUSED: 503,
   SCHEMA_REFUSED: 503,
   PARTITIONS_DIFFER: 412,
   UNCONFIRMED: 503,
-};
-
-const statusOfCode = new Map<string, Status>();
-function add<Key extends string>(errors: { readonly [K in Key]: { readonly code: string } }, statuses: { readonly [K in Key]: Status }): void {
-  for (const key of Object.keys(errors) as Key[]) statusOfCode.set(errors[key].code, statuses[key]);
-}
-add(accessErrors, accessStatus);
-add(authErrors, authStatus);
-add(backupErrors, backupStatus);
-add(topicErrors, topicStatus);
-add(transactionErrors, transactionStatus);
-add(quotaErrors, quotaStatus);
-add(scalableErrors, scalableStatus);
-add(bookieOperationErrors, bookieOperationStatus);
-add(directoryErrors, directoryStatus);
-add(schemaErrors, schemaStatus);
-add(metadataErrors, metadataStatus);
-add(ledgerErrors, ledgerStatus);
-add(managedLedgerErrors, managedLedgerStatus);
-add(objectErrors, objectStatus);
-add(protoErrors, protoStatus);
-add(diskErrors, diskStatus);
-add(byteBudgetErrors, byteBudgetStatus);
-add(casErrors, casStatus);
-add(remoteErrors, remoteStatus);
-add(replicationErrors, replicationStatus);
+});
 
 /** The HTTP status of an expected error, whose text then goes to the client; undefined for everything else: 500, logged, no text. */
 export function statusOf(error: unknown): number | undefined {
@@ -324,9 +304,4 @@ export function statusOf(error: unknown): number | undefined {
   if (!(error instanceof DaybookError)) return undefined;
   const status = statusOfCode.get(error.code);
   return status === 'internal' ? undefined : status;
-}
-
-/** Every code that has a row, for the test that compares them with the codes defined. */
-export function mappedCodes(): ReadonlySet<string> {
-  return new Set(statusOfCode.keys());
 }
