@@ -1,6 +1,5 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
-import type { Timer } from '@daybook/runtime';
 import { keepDescriptorReserve } from '@daybook/runtime/internal';
 import { rareWarnings } from '@daybook/runtime/real';
 import type { Listener } from '../../common/contract/broker.js';
@@ -8,6 +7,7 @@ import type { Caller } from '../../common/contract/topic.js';
 import { callerOf } from '../shared/access.js';
 import type { ConnectionLimits } from '../shared/connection-limits.js';
 import { parseListeners } from '../shared/listeners.js';
+import { TickedSet } from '../shared/ticked-set.js';
 import type { TlsListener, TlsOptions } from '../shared/tls-listener.js';
 import { listenWithTls } from '../shared/tls-listener.js';
 import { BrokerAddresses } from './broker-addresses.js';
@@ -33,15 +33,15 @@ export class BinaryFrontEnd {
   urls: Listener = {};
   readonly #parts: BinaryParts;
   readonly #limits: ConnectionLimits;
-  readonly #connections = new Set<Connection>();
+  readonly #connections: Set<Connection>;
   readonly server = createServer((socket) => this.#accept(socket));
   #tls: TlsListener | undefined;
-  #timer: Timer | undefined;
   #isClosed = false;
 
   constructor(parts: Omit<BinaryParts, 'holders' | 'addresses'>, limits: ConnectionLimits) {
     this.#parts = { ...parts, holders: new Map(), addresses: new BrokerAddresses(parts.broker) };
     this.#limits = limits;
+    this.#connections = new TickedSet<Connection>(parts.clock, tickMs, (connection) => connection.tick());
     keepDescriptorReserve(this.server, rareWarnings(parts));
   }
 
@@ -71,11 +71,12 @@ export class BinaryFrontEnd {
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    this.#timer?.cancel();
+    const connections = [...this.#connections];
+    this.#connections.clear();
     const closed = Promise.all([new Promise((resolve) => this.server.close(resolve)), this.#tls?.close()]);
     const stop = new AbortController();
     const deadline = this.#parts.clock.sleep(drainMs, stop.signal);
-    await Promise.all([...this.#connections].map((connection) => connection.shutDown(deadline)));
+    await Promise.all(connections.map((connection) => connection.shutDown(deadline)));
     stop.abort();
     await closed;
   }
@@ -95,15 +96,5 @@ export class BinaryFrontEnd {
     const connection = new Connection(this.#parts, arrival);
     this.#connections.add(connection);
     arrival.socket.once('close', () => this.#connections.delete(connection));
-    this.#arm();
-  }
-
-  /** One timer for all connections, and none while there are none. */
-  #arm(): void {
-    this.#timer ??= this.#parts.clock.after(tickMs, () => {
-      this.#timer = undefined;
-      for (const connection of this.#connections) connection.tick();
-      if (this.#connections.size > 0) this.#arm();
-    });
   }
 }

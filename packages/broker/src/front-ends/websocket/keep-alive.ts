@@ -1,5 +1,7 @@
 import type { Clock, Timer } from '@daybook/runtime';
-import { ReadAhead } from './read-ahead.js';
+import { TickedSet } from '../shared/ticked-set.js';
+import type { HeldSocket } from './read-ahead.js';
+import { readingAhead } from './read-ahead.js';
 
 /** A socket as the keep-alive sees it. */
 export interface Pinged {
@@ -39,45 +41,35 @@ const slowestBytesPerSecond = 64 * 1024;
  */
 export class KeepAlive {
   /** The other direction: keeps the pings of clients answered under back-pressure. */
-  readonly readAhead: ReadAhead;
+  readonly readAhead: Set<HeldSocket>;
   readonly #clock: Clock;
   readonly #periodMs: number;
-  readonly #watched = new Set<Watched>();
-  #timer: Timer | undefined;
+  readonly #watched: Set<Watched>;
 
   constructor(clock: Clock, periodMs: number) {
     this.#clock = clock;
-    this.readAhead = new ReadAhead(clock);
+    this.readAhead = readingAhead(clock);
+    this.#watched = new TickedSet<Watched>(clock, periodMs, (watched) => this.#tick(watched));
     this.#periodMs = periodMs;
   }
 
   watch(socket: Pinged): SocketWatch {
     const watched = new Watched(socket, this.#clock, this.#watched);
     this.#watched.add(watched);
-    this.#timer ??= this.#clock.after(this.#periodMs, this.#tick);
     return watched;
   }
 
   close(): void {
-    this.#timer?.cancel();
-    this.#timer = undefined;
     this.#watched.clear();
-    this.readAhead.close();
+    this.readAhead.clear();
   }
 
-  readonly #tick = (): void => {
-    this.#timer = this.#watched.size === 0 ? undefined : this.#clock.after(this.#periodMs, this.#tick);
-    const nowMs = this.#clock.monoMs();
-    for (const watched of [...this.#watched]) {
-      watched.look(nowMs);
-      if (watched.silentCount >= 2 + Math.floor(watched.readingMs / this.#periodMs)) {
-        watched.giveUp();
-        continue;
-      }
-      const { usesTextPings, sentBytes, readBytes } = watched.socket;
-      if (watched.silentCount++ > 0 || !usesTextPings || sentBytes - readBytes >= unconfirmedBytesMin) watched.socket.ping();
-    }
-  };
+  #tick(watched: Watched): void {
+    watched.look(this.#clock.monoMs());
+    if (watched.silentCount >= 2 + Math.floor(watched.readingMs / this.#periodMs)) return void watched.giveUp();
+    const { usesTextPings, sentBytes, readBytes } = watched.socket;
+    if (watched.silentCount++ > 0 || !usesTextPings || sentBytes - readBytes >= unconfirmedBytesMin) watched.socket.ping();
+  }
 }
 
 class Watched implements SocketWatch {
