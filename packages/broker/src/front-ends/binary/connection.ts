@@ -13,6 +13,7 @@ import { smallMessageBytes } from '../../common/memory/message-memory.js';
 import { connectionMemory } from '../../common/sockets/connection-memory.js';
 import type { FrameHandler } from '../../common/sockets/frame-socket.js';
 import { FrameSocket } from '../../common/sockets/frame-socket.js';
+import { hostOf } from '../shared/access.js';
 import { certificateOf } from '../shared/tls-listener.js';
 import type { BinaryParts, Peer } from './peer.js';
 import { auditRefusal, noRequest } from './peer.js';
@@ -239,7 +240,6 @@ export class Connection implements Peer, FrameHandler {
 
   #identify({ authMethodName, authData = Buffer.alloc(0) }: Pick<Command<'CONNECT'>, 'authMethodName' | 'authData'>): Promise<Identity> {
     const { socket, isRelayed } = this.#arrival;
-    const { address } = this.caller;
     const data = Buffer.from(authData);
     const token =
       authMethodName === 'basic' ? `Basic ${data.toString('base64')}` : authMethodName === 'token' ? data.toString('utf8').trim() : undefined;
@@ -247,7 +247,7 @@ export class Connection implements Peer, FrameHandler {
     return this.parts.broker.gate.identify({
       token,
       certificate: isRelayed ? undefined : certificateOf(socket),
-      address: address.slice(1, address.lastIndexOf(':')),
+      address: hostOf(this.caller),
     });
   }
 

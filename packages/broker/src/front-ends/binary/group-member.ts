@@ -6,7 +6,6 @@ import type { Assignment, MemberState, Registration } from '../../common/contrac
 import { refuseUser } from '../../common/contract/users.js';
 import { bucketRanges, clientLayout } from '../../common/rules/segment-layout.js';
 import { topicWithLayout } from './layout-session.js';
-import type { Peer } from './peer.js';
 import { authorized, evictDeadHolders, holdPlace } from './peer.js';
 import { PushedSession } from './pushed-session.js';
 import { Rejection } from './server-errors.js';
@@ -17,9 +16,12 @@ type WireAssignment = Command<'SCALABLE_TOPIC_ASSIGNMENT_UPDATE'>['assignment'];
 const busyRetryMs = 250;
 
 /** Commands 73 to 75 and 82: a stream or checkpoint consumer of this connection, registered with the topic's controller on any broker. */
-export class GroupMember extends PushedSession {
-  readonly #command: Command<'SCALABLE_TOPIC_SUBSCRIBE'>;
-  readonly #registration: Registration;
+export class GroupMember extends PushedSession<Command<'SCALABLE_TOPIC_SUBSCRIBE'>> {
+  readonly #registration: Registration = {
+    subscription: this.command.subscription,
+    consumerName: this.command.consumerName,
+    token: `${this.peer.parts.random.u32()}-${this.peer.parts.random.u32()}`,
+  };
   /** Set while the controller may know this consumer. */
   #topic: TopicName | undefined;
   #isFinal = false;
@@ -27,16 +29,9 @@ export class GroupMember extends PushedSession {
   /** The layout epoch of the latest assignment. */
   #epoch = 0;
 
-  constructor(peer: Peer, command: Command<'SCALABLE_TOPIC_SUBSCRIBE'>, removed: () => void) {
-    super(peer, removed);
-    const { random } = peer.parts;
-    this.#command = command;
-    this.#registration = { subscription: command.subscription, consumerName: command.consumerName, token: `${random.u32()}-${random.u32()}` };
-  }
-
   async open(): Promise<void> {
     const { peer } = this;
-    const { requestId, topic: text, subscription, consumerName } = this.#command;
+    const { requestId, topic: text, subscription, consumerName } = this.command;
     checkSubscriptionName(subscription);
     if (!isValidFreeName(consumerName)) throw new Rejection('NotAllowedError', 'A consumer name must not be blank, or longer than 1024 bytes');
     const target = await authorized(peer, 'consumer', text, subscription);
@@ -85,7 +80,7 @@ export class GroupMember extends PushedSession {
 
   async #join(name: TopicName): Promise<MemberState & { is: 'assigned' }> {
     const { broker, clock } = this.peer.parts;
-    const join = () => broker.scalableTopics.groups.call(name, 'join', { ...this.#registration, kind: this.#command.consumerType });
+    const join = () => broker.scalableTopics.groups.call(name, 'join', { ...this.#registration, kind: this.command.consumerType });
     try {
       let state = await join();
       if (state.is === 'busy') state = await clock.sleep(busyRetryMs).then(join);
@@ -98,7 +93,7 @@ export class GroupMember extends PushedSession {
   }
 
   #sendUpdate(name: TopicName, assignment: Assignment): void {
-    const { consumerId } = this.#command;
+    const { consumerId } = this.command;
     this.peer.send('SCALABLE_TOPIC_ASSIGNMENT_UPDATE', { consumerId, assignment: wireAssignment(name, assignment, this.#isPlain) });
   }
 

@@ -31,17 +31,10 @@ export async function topicWithLayout(
 }
 
 /** Commands 70 to 72: sends a topic's layout, and again after each change. */
-export class LayoutSession extends PushedSession {
-  readonly #command: Command<'SCALABLE_TOPIC_LOOKUP'>;
-
-  constructor(peer: Peer, command: Command<'SCALABLE_TOPIC_LOOKUP'>, removed: () => void) {
-    super(peer, removed);
-    this.#command = command;
-  }
-
+export class LayoutSession extends PushedSession<Command<'SCALABLE_TOPIC_LOOKUP'>> {
   async open(): Promise<void> {
     const { peer } = this;
-    const { sessionId, topic: text, createIfMissing = true } = this.#command;
+    const { sessionId, topic: text, createIfMissing = true } = this.command;
     try {
       const target = await authorized(peer, 'topic user', text);
       this.#follow(target.topic, await topicWithLayout(peer, target.topic, createIfMissing));
@@ -62,7 +55,7 @@ export class LayoutSession extends PushedSession {
       // A record can be older than the first one. A topic that was created again has a low epoch, but newer segments.
       if (epoch <= shown.epoch && lastId <= shown.lastId && createdAtMs <= shown.createdAtMs) return;
       shown = { epoch, lastId, createdAtMs };
-      const { sessionId } = this.#command;
+      const { sessionId } = this.command;
       this.push(() => this.peer.send('SCALABLE_TOPIC_UPDATE', { sessionId, dag: dagOf(name, topic), resolvedTopicName: scalableNameOf(name) }));
     };
     show(first);

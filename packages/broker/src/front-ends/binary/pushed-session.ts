@@ -5,15 +5,18 @@ import type { Peer } from './peer.js';
 import { watchPermission } from './peer.js';
 
 /** A session in which the broker sends the latest state of something. A client that does not read gets only the newest one. */
-export abstract class PushedSession {
+export abstract class PushedSession<C = unknown> {
   protected readonly peer: Peer;
+  /** The command that has opened it. */
+  protected readonly command: C;
   readonly #removed: () => void;
   readonly #stop = new AbortController();
   readonly #watches: Watch[] = [];
   #unsent: (() => void) | undefined;
 
-  constructor(peer: Peer, removed: () => void) {
+  constructor(peer: Peer, command: C, removed: () => void) {
     this.peer = peer;
+    this.command = command;
     this.#removed = removed;
   }
 

@@ -244,7 +244,7 @@ export class Requests {
 
   #seek(command: Command<'SEEK'>): Promise<void> {
     const consumer = this.#consumer(command);
-    return this.#seeks.run(consumer.sharedName, () => consumer.seek(command));
+    return this.#seeks.add(consumer.sharedName, consumer.seek(command));
   }
 
   #closeConsumer(command: Command<'CLOSE_CONSUMER'>): void {
@@ -255,13 +255,12 @@ export class Requests {
 
   #watch(command: Command<'WATCH_TOPIC_LIST'>): Promise<void> {
     this.#watchers.get(command.watcherId)?.close();
-    const watcher = new TopicListWatcher(this.#peer, command);
+    const watcher = new TopicListWatcher(this.#peer, command, () => this.#watchers.delete(command.watcherId));
     return this.#add(this.#watchers, command.watcherId, watcher, () => watcher.open());
   }
 
   #closeWatcher(command: Command<'WATCH_TOPIC_LIST_CLOSE'>): void {
     this.#watchers.get(command.watcherId)?.close();
-    this.#watchers.delete(command.watcherId);
     this.#peer.send('SUCCESS', command);
   }
 
@@ -274,7 +273,6 @@ export class Requests {
       await open();
     } catch (error) {
       session.close();
-      if (sessions.get(id) === session) sessions.delete(id);
       throw error;
     }
   }

@@ -5,25 +5,18 @@
  * A partition that resubscribes after its own seek therefore waits for the others.
  */
 export class RunningSeeks {
-  readonly #groups = new Map<string, { seeksCount: number; readonly waiters: (() => void)[] }>();
+  readonly #running = new Map<string, Promise<unknown>>();
 
-  async run(name: string, seek: () => Promise<void>): Promise<void> {
-    const group = this.#groups.get(name) ?? { seeksCount: 0, waiters: [] };
-    this.#groups.set(name, group);
-    group.seeksCount++;
-    try {
-      await seek();
-    } finally {
-      if (--group.seeksCount === 0) {
-        this.#groups.delete(name);
-        for (const resolve of group.waiters) resolve();
-      }
-    }
+  add(name: string, seek: Promise<void>): Promise<void> {
+    const all: Promise<unknown> = Promise.allSettled([this.#running.get(name), seek]).then(
+      () => this.#running.get(name) === all && this.#running.delete(name),
+    );
+    this.#running.set(name, all);
+    return seek;
   }
 
   /** Resolves once no seek of this name is running, whether they succeeded or failed. */
   async settled(name: string): Promise<void> {
-    const group = this.#groups.get(name);
-    if (group !== undefined) await new Promise<void>((resolve) => group.waiters.push(resolve));
+    while (this.#running.has(name)) await this.#running.get(name);
   }
 }

@@ -6,7 +6,6 @@ import { splitNamespaceName } from '../../cluster/policies/names.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import { coordinatorsTopic } from '../../common/contract/transactions.js';
 import { checkNamespace, lookUpTopic } from '../shared/lookups.js';
-import type { Peer } from './peer.js';
 import { PushedSession, revocation } from './pushed-session.js';
 import { Rejection } from './server-errors.js';
 import { hashOfList, listBytesMax, missingIn } from './topic-lists.js';
@@ -19,20 +18,14 @@ const filtersBytesMax = 64 * 1024;
 const coordinatorsCheckMs = 2000;
 
 /** Commands 76 to 78: the scalable topics of a namespace that have certain properties. */
-export class NamespaceWatch extends PushedSession {
-  readonly #command: Command<'WATCH_SCALABLE_TOPICS'>;
+export class NamespaceWatch extends PushedSession<Command<'WATCH_SCALABLE_TOPICS'>> {
   /** What the client has been sent. */
   #known: readonly string[] = [];
-
-  constructor(peer: Peer, command: Command<'WATCH_SCALABLE_TOPICS'>, removed: () => void) {
-    super(peer, removed);
-    this.#command = command;
-  }
 
   async open(): Promise<void> {
     const { peer } = this;
     const { broker, clock } = peer.parts;
-    const { watchId, namespace, currentHash, propertyFilters = [] } = this.#command;
+    const { watchId, namespace, currentHash, propertyFilters = [] } = this.command;
     if (JSON.stringify(propertyFilters).length > filtersBytesMax)
       throw new Rejection('NotAllowedError', `The property filters may have at most ${filtersBytesMax} characters`);
     const target = { tenant: splitNamespaceName(namespace).tenant, namespaceName: namespace };
@@ -49,7 +42,7 @@ export class NamespaceWatch extends PushedSession {
   }
 
   async #list(): Promise<string[]> {
-    const { namespace, propertyFilters = [] } = this.#command;
+    const { namespace, propertyFilters = [] } = this.command;
     const filters = propertyFilters.map(({ key, value }) => [key, value] as const);
     const topics = (await this.peer.parts.broker.scalableTopics.list(namespace, filters)).map(scalableNameOf);
     if (topics.reduce((sum, { length }) => sum + length, 0) > listBytesMax) throw topicErrors.LIST_TOO_LARGE(listBytesMax / 1024 / 1024);
@@ -68,7 +61,7 @@ export class NamespaceWatch extends PushedSession {
         if (this.#known !== known) return changed.call();
         if (added.length + removed.length === 0) return;
         this.#known = topics;
-        this.peer.send('WATCH_SCALABLE_TOPICS_UPDATE', { watchId: this.#command.watchId, diff: { added, removed } });
+        this.peer.send('WATCH_SCALABLE_TOPICS_UPDATE', { watchId: this.command.watchId, diff: { added, removed } });
       });
       await clock.sleep(listGapMs, this.closed);
     }
@@ -76,14 +69,8 @@ export class NamespaceWatch extends PushedSession {
 }
 
 /** Commands 79 to 81: the brokers of the transaction coordinators. */
-export class CoordinatorWatch extends PushedSession {
-  readonly #watchId: bigint;
+export class CoordinatorWatch extends PushedSession<Command<'WATCH_TC_ASSIGNMENTS'>> {
   #shown = '';
-
-  constructor(peer: Peer, { watchId }: Command<'WATCH_TC_ASSIGNMENTS'>, removed: () => void) {
-    super(peer, removed);
-    this.#watchId = watchId;
-  }
 
   async open(): Promise<void> {
     await this.#update();
@@ -108,6 +95,6 @@ export class CoordinatorWatch extends PushedSession {
     const snapshot = { parallelism, assignments };
     if (JSON.stringify(snapshot) === this.#shown) return;
     this.#shown = JSON.stringify(snapshot);
-    this.push(() => this.peer.send('WATCH_TC_ASSIGNMENTS_UPDATE', { watchId: this.#watchId, snapshot }));
+    this.push(() => this.peer.send('WATCH_TC_ASSIGNMENTS_UPDATE', { watchId: this.command.watchId, snapshot }));
   }
 }

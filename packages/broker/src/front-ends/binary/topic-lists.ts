@@ -1,4 +1,3 @@
-import type { Watch } from '@daybook/metadata';
 import type { Command } from '@daybook/proto';
 import { crc32c, DaybookError } from '@daybook/runtime';
 import { eachInSteps, inSlices } from '@daybook/runtime/internal';
@@ -8,6 +7,7 @@ import type { Work } from '../../common/contract/work.js';
 import { lookUpTopics } from '../shared/lookups.js';
 import { matchingTopics } from '../shared/topic-pattern.js';
 import type { Peer } from './peer.js';
+import { PushedSession } from './pushed-session.js';
 import { Rejection } from './server-errors.js';
 
 const retryMs = 1000;
@@ -74,34 +74,19 @@ export function* missingIn(others: readonly string[], topics: readonly string[])
 }
 
 /** Tells a pattern consumer about topics that are created or deleted. */
-export class TopicListWatcher {
-  readonly #peer: Peer;
-  readonly #command: Command<'WATCH_TOPIC_LIST'>;
-  #watch: Watch | undefined;
+export class TopicListWatcher extends PushedSession<Command<'WATCH_TOPIC_LIST'>> {
   #known: readonly TopicGroup[] = [];
   #isChanged = false;
   #isUpdating = false;
-  #isClosed = false;
-
-  constructor(peer: Peer, command: Command<'WATCH_TOPIC_LIST'>) {
-    this.#peer = peer;
-    this.#command = command;
-  }
 
   async open(): Promise<void> {
     await this.#withMatches((matches) => this.#confirm(matches));
-    if (this.#isClosed) return;
-    this.#watch = this.#peer.parts.broker.topics.watch(this.#command.namespace, () => void this.#update());
+    this.keep(this.peer.parts.broker.topics.watch(this.command.namespace, () => void this.#update()));
     void this.#update();
   }
 
-  close(): void {
-    this.#isClosed = true;
-    this.#watch?.stop();
-  }
-
   #withMatches(respond: (matches: readonly TopicGroup[]) => Generator<void, void>): Promise<void> {
-    return withTopics(this.#peer, this.#command, (_, matches) => {
+    return withTopics(this.peer, this.command, (_, matches) => {
       if (matches === undefined) throw new Rejection('NotAllowedError', 'The broker cannot evaluate this pattern: the client has to poll');
       return respond(matches);
     });
@@ -110,21 +95,21 @@ export class TopicListWatcher {
   *#confirm(matches: readonly TopicGroup[]): Generator<void, void> {
     const { topics, topicsHash } = yield* listOf(matches);
     this.#known = matches;
-    this.#peer.send('WATCH_TOPIC_LIST_SUCCESS', { ...this.#command, topic: topicsHash === this.#command.topicsHash ? [] : topics, topicsHash });
+    this.peer.send('WATCH_TOPIC_LIST_SUCCESS', { ...this.command, topic: topicsHash === this.command.topicsHash ? [] : topics, topicsHash });
   }
 
   async #update(): Promise<void> {
     this.#isChanged = true;
     if (this.#isUpdating) return;
     this.#isUpdating = true;
-    while (this.#isChanged && !this.#isClosed) {
+    while (this.#isChanged && !this.closed.aborted) {
       this.#isChanged = false;
       try {
         await this.#withMatches((matches) => this.#report(matches));
       } catch (error) {
         if (!(error instanceof DaybookError) || error.retry === 'never') break;
         this.#isChanged = true;
-        await this.#peer.parts.clock.sleep(retryMs);
+        await this.peer.parts.clock.sleep(retryMs);
       }
     }
     this.#isUpdating = false;
@@ -139,7 +124,7 @@ export class TopicListWatcher {
     const newTopics = yield* missingIn(before, topics);
     const deletedTopics = yield* missingIn(topics, before);
     this.#known = matches;
-    if (newTopics.length + deletedTopics.length === 0 || this.#isClosed) return;
-    this.#peer.send('WATCH_TOPIC_UPDATE', { watcherId: this.#command.watcherId, newTopics, deletedTopics, topicsHash });
+    if (newTopics.length + deletedTopics.length === 0 || this.closed.aborted) return;
+    this.peer.send('WATCH_TOPIC_UPDATE', { watcherId: this.command.watcherId, newTopics, deletedTopics, topicsHash });
   }
 }

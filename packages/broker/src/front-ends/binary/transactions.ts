@@ -32,18 +32,7 @@ export function coordinatorWork(peer: Peer, frame: PulsarFrame): (() => Promise<
 function workFor(peer: Peer, { type, command }: PulsarFrame): (() => Promise<void>) | undefined {
   if (type === 'TC_CLIENT_CONNECT_REQUEST') return () => connect(peer, command);
   if (type === 'NEW_TXN') return () => respond(peer, type, { ...command, txnidMostBits: BigInt(command.tcId ?? 0) }, begin(peer, command));
-  if (type === 'ADD_PARTITION_TO_TXN')
-    return () =>
-      respond(
-        peer,
-        type,
-        command,
-        enlist(
-          peer,
-          command,
-          command.partitions?.map((topic) => ({ topic })),
-        ),
-      );
+  if (type === 'ADD_PARTITION_TO_TXN') return () => respond(peer, type, command, enlist(peer, command, command.partitions));
   if (type === 'ADD_SUBSCRIPTION_TO_TXN') return () => respond(peer, type, command, enlist(peer, command, command.subscriptions));
   if (type === 'END_TXN') return () => respond(peer, type, command, end(peer, command));
   if (type === 'END_TXN_ON_PARTITION' || type === 'END_TXN_ON_SUBSCRIPTION')
@@ -78,9 +67,10 @@ async function begin({ parts, identity: { role } }: Peer, { tcId = 0, timeoutMs 
   return { txnidLeastBits: BigInt(transactionIdParts(id)[1]) };
 }
 
-async function enlist(peer: Peer, command: WireTransactionId, participants: readonly Participant[] = []): Promise<WireTransactionId> {
+async function enlist(peer: Peer, command: WireTransactionId, participants: readonly (Participant | string)[] = []): Promise<WireTransactionId> {
   const id = transactionIdIn(command);
-  for (const { topic: given, subscription } of participants) {
+  for (const participant of participants) {
+    const { topic: given, subscription }: Participant = typeof participant === 'string' ? { topic: participant } : participant;
     if (subscription !== undefined) checkSubscriptionName(subscription);
     const { topic } = await authorized(peer, subscription === undefined ? 'producer' : 'consumer', given, subscription);
     checkParticipant(topic);

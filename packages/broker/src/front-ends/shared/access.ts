@@ -30,6 +30,11 @@ export function callerOf({ remoteAddress = 'unknown', remotePort = 0 }: Socket, 
   return { role, address: `/${remoteAddress}:${remotePort}` };
 }
 
+/** Without the port, as the gate counts bad tokens by it. */
+export function hostOf({ address }: Caller): string {
+  return address.slice(1, address.lastIndexOf(':'));
+}
+
 export interface AccessOptions {
   /** `host:port` by which others know this broker. */
   brokerId: string;
@@ -87,10 +92,10 @@ export class Access {
 
   #isAllowed(origin: string, { host, 'x-forwarded-host': forwarded }: IncomingHttpHeaders): boolean {
     if (this.#origins.has(origin.toLowerCase())) return true;
-    const page = urlOf(origin);
-    if (page === undefined) return false;
+    const page = URL.parse(origin);
+    if (page === null) return false;
     // Read with the page's scheme, as the scheme's own port is left out on either side.
-    const isPageHost = (name: string): boolean => urlOf(`${page.protocol}//${name}`)?.host === page.host;
+    const isPageHost = (name: string): boolean => URL.parse(`${page.protocol}//${name}`)?.host === page.host;
     if (host !== undefined && isPageHost(host)) return true;
     // A foreign page cannot forge this header: it needs a preflight request, which comes without it and is refused.
     const proxyHost = forwarded?.toString().split(',')[0]?.trim();
@@ -99,17 +104,9 @@ export class Access {
   }
 }
 
-function urlOf(text: string): URL | undefined {
-  try {
-    return new URL(text);
-  } catch {
-    return undefined;
-  }
-}
-
 /** The host's name without its port, as URLs have it (`127.1` is `127.0.0.1`). */
 function nameIn(host: string): string {
-  return urlOf(`http://${host}`)?.hostname ?? host;
+  return URL.parse(`http://${host}`)?.hostname ?? host;
 }
 
 /** Whether only this machine can mean it. */
