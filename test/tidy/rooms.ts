@@ -21,7 +21,7 @@ const rooms: Readonly<Record<string, string>> = {
   'broker/src/features/subscriptions': 'base dispatchers books reading dispatch readers',
   'broker/src/topics': 'base partitions|upkeep|parts publish topic registry metrics',
   'broker/src/admin': 'scalable replication backup bookies diagnosis reconcile scan operations',
-  'broker/src/front-ends': 'shared routing presence binary|http|websocket events',
+  'broker/src/front-ends': 'shared routing presence binary|http|websocket|events',
   'broker/src/front-ends/http/routes': 'base access|cluster|messages|subscriptions|transactions policies|topics|diagnosis tenants',
 };
 

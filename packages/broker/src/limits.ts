@@ -4,7 +4,7 @@ import { rateLimit } from './cluster/policies/rates.js';
 import type { BrokerConfig } from './common/config/config.js';
 import type { MemoryLimits } from './common/memory/message-memory.js';
 import type { DispatchLimits } from './features/subscriptions/reading/subscription-parts.js';
-import { webSocketLimits } from './front-ends/websocket/limits.js';
+import { webSocketLimits } from './front-ends/shared/session-limits.js';
 import type { ManagedLedgerOptions } from './storage/managed-ledger-api.js';
 
 export const brokerConfigErrors = defineErrors('BROKER_CONFIG', {

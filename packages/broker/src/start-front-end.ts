@@ -22,8 +22,8 @@ import { ClientConnections } from './front-ends/shared/client-connections.js';
 import { ConnectionLimits } from './front-ends/shared/connection-limits.js';
 import { EarlierSessions } from './front-ends/shared/earlier-sessions.js';
 import { Forwarder, unlessOwnerDead } from './front-ends/shared/forward.js';
+import { webSocketLimits } from './front-ends/shared/session-limits.js';
 import { listenWithTls, type TlsOptions } from './front-ends/shared/tls-listener.js';
-import { webSocketLimits } from './front-ends/websocket/limits.js';
 import { WebSocketFrontEnd } from './front-ends/websocket/websocket-front-end.js';
 
 export interface FrontEndLimits {

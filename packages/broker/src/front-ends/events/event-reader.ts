@@ -4,13 +4,14 @@ import { LazyMap } from '@daybook/runtime/internal';
 import type { Delivery } from '../../common/contract/topic.js';
 import type { ConsumerClient } from '../routing/consumer-client.js';
 import { DeliveryQueue } from '../routing/delivery/delivery-queue.js';
+import { deliveryText } from '../routing/delivery/delivery-text.js';
 import { type DeliveredMessage, DeliveryWriter, type EncodedMessage, eventFormat } from '../routing/delivery/delivery-writer.js';
 import { ReaderPosition, type TopicStart } from '../routing/reader-position.js';
 import { RoutedConsumer, type RoutedConsumerOptions } from '../routing/routed-consumer.js';
 import type { Ending } from '../routing/topic-owner.js';
 import { endId } from '../shared/event-request.js';
 import { type ClientMessageId, idText } from '../shared/message-id-text.js';
-import { deliveryText, jsonText } from '../websocket/answer-frames.js';
+import { jsonText } from '../shared/octet-texts.js';
 import type { EventStream } from './event-stream.js';
 
 /** A stream ends after so many new partitions or segments. The next one starts without the segments that are finished. */

@@ -10,8 +10,8 @@ import type { MemoryAccount } from '../../common/memory/fair-budget.js';
 import { type MessageMemory, smallMessageBytes } from '../../common/memory/message-memory.js';
 import { connectionMemory } from '../../common/sockets/connection-memory.js';
 import { closedEvent, retryField } from '../shared/event-request.js';
-import { octets } from '../websocket/answer-frames.js';
-import type { WebSocketLimits } from '../websocket/limits.js';
+import { octets } from '../shared/octet-texts.js';
+import type { WebSocketLimits } from '../shared/session-limits.js';
 
 export interface StreamHost {
   readonly clock: Clock;
@@ -101,7 +101,7 @@ export class EventStream implements UserConnection {
     this.send(this.#unwritten === '' ? heartbeat : '');
   }
 
-  /** Takes octets: see answer-frames.ts. */
+  /** Takes octets: see octet-texts.ts. */
   send(text: string): void {
     if (this.isEnded) return;
     this.#unwritten += text;

@@ -1,5 +1,6 @@
 import type { Watch } from '@daybook/metadata';
 import type { TopicName } from '@daybook/proto';
+import type { Random } from '@daybook/runtime';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { SubscribeOptions } from '../../common/contract/topic.js';
 import { allOf } from '../../common/contract/watches.js';
@@ -7,6 +8,8 @@ import { parseFilter } from '../../common/filters/parse-filter.js';
 import { activeSegments } from '../../common/rules/segment-layout.js';
 import { ClientOrigins } from '../routing/client-origins.js';
 import { parseReaderStart } from '../routing/history/reader-start.js';
+import type { RoutingParts } from '../routing/local-owner.js';
+import type { Peers } from '../routing/peers/peers.js';
 import { isOrigin } from '../routing/topic-origin.js';
 import { topicSetOf } from '../routing/topic-sets.js';
 import type { ClientConnections } from '../shared/client-connections.js';
@@ -14,16 +17,17 @@ import { closeCodes } from '../shared/close-codes.js';
 import { Refused } from '../shared/error-mapping.js';
 import type { BodyWriter, EventRequest, EventService } from '../shared/event-request.js';
 import { onceMoreWithoutOwner } from '../shared/forward.js';
+import { awaitHandshakeTurn } from '../shared/handshake-turns.js';
 import { findPartitioned, layoutForClient } from '../shared/scalable-for-client.js';
-import { watchToken } from '../websocket/connection-token.js';
-import { awaitHandshakeTurn } from '../websocket/handshake.js';
-import type { SessionOpenerParts } from '../websocket/session-opener.js';
-import { SessionRights } from '../websocket/session-rights.js';
-import { readerRules } from '../websocket/session-rules.js';
+import type { WebSocketLimits } from '../shared/session-limits.js';
+import { readerRules, SessionRights, watchToken } from '../shared/session-rights.js';
 import { EventReader } from './event-reader.js';
 import { EventStream, type StreamHost } from './event-stream.js';
 
-export interface EventStreamsParts extends Pick<SessionOpenerParts, 'broker' | 'clock' | 'random' | 'logger' | 'limits' | 'peers'> {
+export interface EventStreamsParts extends RoutingParts {
+  readonly random: Random;
+  readonly limits: WebSocketLimits;
+  readonly peers: Peers;
   readonly clients: ClientConnections;
 }
 

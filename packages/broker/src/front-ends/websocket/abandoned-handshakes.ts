@@ -1,19 +1,13 @@
-import type { Watch } from '@daybook/metadata';
 import type { Clock } from '@daybook/runtime';
 import { OneAtATime, within } from '@daybook/runtime/internal';
 import { Refused } from '../shared/error-mapping.js';
+import type { Departure } from './session-parts.js';
 import type { SessionRequest } from './session-request.js';
 
 /** How long an abandoned handshake can delay others. */
 const delayMaxMs = 30_000;
 
 export const clientHasLeft = (): Refused => new Refused(400, 'the client closed the connection during the handshake');
-
-export interface Departure {
-  hasLeft(): boolean;
-  /** `left` may be called more than once. */
-  onLeft(left: () => void): Watch;
-}
 
 /**
  * The handshakes that are still attaching although their client has left, usually after a timeout. Each can hold a producer name or

@@ -3,9 +3,9 @@ import type { ConnectionUse } from '../../common/contract/connections.js';
 import type { Caller } from '../../common/contract/topic.js';
 import type { MemoryAccount } from '../../common/memory/fair-budget.js';
 import { closeCodes } from '../shared/close-codes.js';
-import { jsonText } from './answer-frames.js';
+import { jsonText } from '../shared/octet-texts.js';
+import type { SessionRights } from '../shared/session-rights.js';
 import { binaryTrailerOf, type Downloads } from './downloads.js';
-import type { SessionRights } from './session-rights.js';
 import type { ClientSession, SessionHandler, TooLargeMessage } from './session-socket.js';
 
 /** The client gets credit in steps of this. */

@@ -3,10 +3,10 @@ import type { Logger } from '@daybook/runtime';
 import type { BrokerGate } from '../../cluster/auth/gate.js';
 import { authErrors } from '../../common/contract/auth-errors.js';
 import type { Identity } from '../../common/contract/gate.js';
-import type { Caller } from '../../common/contract/topic.js';
-import { closeCodes } from '../shared/close-codes.js';
+import { hostOf } from '../shared/access.js';
 import { statusOf } from '../shared/error-mapping.js';
-import { jsonText } from './answer-frames.js';
+import { jsonText } from '../shared/octet-texts.js';
+import { watchToken } from '../shared/session-rights.js';
 import { holds } from './holds.js';
 import { tokenIn } from './renewal-frame.js';
 import type { ClientSession } from './session-socket.js';
@@ -62,17 +62,4 @@ export class ConnectionToken {
   end(): void {
     this.#watch.stop();
   }
-}
-
-/** Closes a socket or stream when its token expires or is revoked. */
-export function watchToken(gate: BrokerGate, session: Pick<ClientSession, 'caller' | 'close'>, identity: Identity): Watch {
-  return gate.watch(identity, (why) => {
-    gate.audit.refused({ caller: session.caller, action: 'stay-connected' }, authErrors.REFUSED);
-    session.close(closeCodes.policyViolation, why);
-  });
-}
-
-/** As the gate counts bad tokens by it: without the port. */
-function hostOf({ address }: Caller): string {
-  return address.slice(1, address.lastIndexOf(':'));
 }

@@ -2,7 +2,6 @@ import { MessageEncoder } from '@daybook/proto';
 import { silentLogger } from '@daybook/runtime';
 import t from 'tap';
 import { TopicWorld, testCaller, testSubscription, testTopicName } from '../../features/subscriptions/testing/topic-world.js';
-import { readCommand } from './command-frame.js';
 import { ConsumerSocket, type ConsumerSocketOptions } from './consumer-socket.js';
 
 t.test(
@@ -30,7 +29,7 @@ t.test(
       broker: { memory: {}, owner: async () => ({ isSelf: true }), topics: { load: async () => world.topic } },
       topic: testTopicName(),
       subscribe: testSubscription,
-      readCommand,
+      framing: { isBinary: false, isTopicNamed: false },
       clock,
       logger: silentLogger,
     } as unknown as ConsumerSocketOptions;

@@ -13,19 +13,9 @@ import type { ClientReport } from '../routing/worker-routes.js';
 import { closeCodes } from '../shared/close-codes.js';
 import { Refused, statusOf } from '../shared/error-mapping.js';
 import { type ClientMessageId, idText } from '../shared/message-id-text.js';
-import {
-  attachedNotice,
-  caughtUpAnswer,
-  endOfTopicAnswer,
-  gapNotice,
-  octets,
-  originNotice,
-  positionNotice,
-  resetNotice,
-  seekAnswer,
-  startAnswer,
-} from './answer-frames.js';
-import { type Command, scanAcknowledgements } from './command-frame.js';
+import { octets } from '../shared/octet-texts.js';
+import { gapNotice, resetNotice } from './answer-frames.js';
+import { type Command, readCommand, readReaderCommand, scanAcknowledgements } from './command-frame.js';
 import { FrameWriter } from './frame-writer.js';
 import { hasWrittenIds, withCompleteIds } from './history/written-ids.js';
 import { holds } from './holds.js';
@@ -41,16 +31,21 @@ const reportedMax = 200_000;
 const foreignId = 'the message id is from another cluster, or from an earlier topic or subscription of this name';
 const notHeld = 'the consumer no longer holds the message: it was settled, has timed out, or came on an earlier connection';
 
-export interface ConsumerSocketOptions extends SessionParts, RoutedConsumerOptions {
+/** The frames that a client has asked for. */
+export interface Framing {
   /** Messages go out in binary frames. */
   isBinary: boolean;
+  /** Messages say which topic they are from. */
   isTopicNamed: boolean;
   /** A frame says where the reader starts, so that it can reconnect there before it has received anything. */
   isStartTold?: boolean | undefined;
-  hasResetNotices?: boolean | undefined;
-  hasRedeliveryNotices?: boolean | undefined;
-  /** Reads what is not a plain acknowledgement. */
-  readCommand(frame: Buffer): Command;
+  /** The client is told when the subscription is reset. */
+  hasResetNotices?: boolean;
+  hasRedeliveryNotices?: boolean;
+}
+
+export interface ConsumerSocketOptions extends SessionParts, RoutedConsumerOptions {
+  readonly framing: Framing;
 }
 
 /** A consumer's or reader's WebSocket, on any number of topics. It turns frames into calls, and deliveries into frames. */
@@ -73,7 +68,7 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
     this.#options = options;
     this.#session = options.session;
     this.#consumer = new RoutedConsumer(options, this);
-    this.#writer = new FrameWriter(options.session, options);
+    this.#writer = new FrameWriter(options.session, options.clock, options.framing);
     this.#isWindowed = options.subscribe.flow.kind === 'window';
   }
 
@@ -93,7 +88,8 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
     const elsewhere = await this.#consumer.open(how);
     if (elsewhere !== undefined || this.#options.origins === undefined) return elsewhere;
     this.#hasForeignIds = this.#consumer.isOriginReset;
-    this.#session.send(attachedNotice(this.#hasForeignIds));
+    // This follows the origins of all topics that the client is attached to at first.
+    this.#session.send(`{"attached":true,"isReset":${this.#hasForeignIds}}`);
     return undefined;
   }
 
@@ -109,10 +105,11 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
 
   message(data: Buffer): void {
     if (data.length > smallMessageBytes) return void this.tooLargeMessage({ bytes: data.length });
-    if (this.#hasForeignIds) return void this.#obeyWithoutIds(this.#options.readCommand(data));
+    const read = this.#options.subscribe.isReader ? readReaderCommand : readCommand;
+    if (this.#hasForeignIds) return void this.#obeyWithoutIds(read(data));
     const acknowledged = scanAcknowledgements(data);
     if (acknowledged !== undefined) this.#consumer.acknowledge(acknowledged);
-    else this.#obey(this.#options.readCommand(data));
+    else this.#obey(read(data));
   }
 
   binaryMessage(): void {
@@ -142,7 +139,7 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
   }
 
   started(starts: readonly TopicStart[]): void {
-    if (this.#options.isStartTold) this.#session.send(startAnswer(new ReaderPosition(starts, this.#options.spread !== undefined).text));
+    if (this.#options.framing.isStartTold) this.#session.send(`{"start":"${new ReaderPosition(starts, this.#options.spread !== undefined).text}"}`);
   }
 
   missed(): void {
@@ -150,16 +147,16 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
   }
 
   passed(topic: TopicName, position: Position): void {
-    this.#sendInOrder(positionNotice(idText(position, topic.partition ?? -1)));
+    this.#sendInOrder(`{"passed":"${idText(position, topic.partition ?? -1)}"}`);
   }
 
   reachedEnd(): void {
     this.#isEndNoticeDue = this.#unsent?.isEmpty === false;
-    if (!this.#isEndNoticeDue) this.#session.send(endOfTopicAnswer(true));
+    if (!this.#isEndNoticeDue) this.#session.send('{"endOfTopic":true}');
   }
 
   originTold(origin: string, isChanged: boolean): void {
-    this.#session.send(originNotice(origin, isChanged));
+    this.#session.send(`{"origin":"${origin}","isReset":${isChanged}}`);
   }
 
   deliver(topic: TopicName, deliveries: readonly Delivery[]): void {
@@ -178,8 +175,8 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
   }
 
   discard(from: TopicName, isReset: boolean): number {
-    if (isReset && this.#options.hasResetNotices) this.#options.session.send(resetNotice(from));
-    if (!isReset && this.#options.hasRedeliveryNotices && (this.#options.spread ?? this.#options.subscribe.worker))
+    if (isReset && this.#options.framing.hasResetNotices) this.#options.session.send(resetNotice(from));
+    if (!isReset && this.#options.framing.hasRedeliveryNotices && (this.#options.spread ?? this.#options.subscribe.worker))
       this.#options.session.send(resetNotice(from, 'redelivering'));
     return this.#unsent?.discard(from) ?? 0;
   }
@@ -239,10 +236,10 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
         this.#permit(command.count);
         break;
       case 'is-end-of-topic':
-        this.#query('isEndOfTopic', endOfTopicAnswer);
+        this.#query('isEndOfTopic', (isEnd) => `{"endOfTopic":${isEnd}}`);
         break;
       case 'is-caught-up':
-        this.#query('isCaughtUp', (isCaughtUp) => caughtUpAnswer(isCaughtUp && this.#unsent?.isEmpty !== false));
+        this.#query('isCaughtUp', (isCaughtUp) => `{"caughtUp":${isCaughtUp && this.#unsent?.isEmpty !== false}}`);
         break;
       case 'unsubscribe':
         consumer.unsubscribe().catch((error: unknown) => this.#unsubscribeFailed(error, command.context));
@@ -281,7 +278,7 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
       await this.#consumer.seek(to, topic);
       // The client library has a general way to report this notice.
       if (hasGap && this.#options.origins !== undefined) this.missed();
-      session.send(seekAnswer(hasGap));
+      session.send(hasGap ? '{"seek":"done","gap":true}' : '{"seek":"done"}');
     } catch (error) {
       if (!staysOpen || (statusOf(error) ?? 500) >= 500) this.#commandFailed('seek', error);
       else session.send(octets(JSON.stringify({ seek: 'refused', errorMsg: `seek failed: ${(error as Error).message}` })));
@@ -304,7 +301,7 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
   }
 
   /** Earlier releases of `@daybook/client`, which use binary frames, also acknowledge messages from a previous connection. */
-  #isPartitionOnly({ isPartitionOnly = this.#options.isBinary }: { isPartitionOnly?: boolean }): boolean {
+  #isPartitionOnly({ isPartitionOnly = this.#options.framing.isBinary }: { isPartitionOnly?: boolean }): boolean {
     return isPartitionOnly;
   }
 

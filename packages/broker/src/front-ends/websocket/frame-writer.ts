@@ -1,8 +1,9 @@
 import { partitionedTopicOf, type StoredMessage, type TopicName } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
 import type { Delivery } from '../../common/contract/topic.js';
+import { deliveryText } from '../routing/delivery/delivery-text.js';
 import { type DeliveredMessage, DeliveryWriter, type EncodedMessage, flattened, sharedEncodings } from '../routing/delivery/delivery-writer.js';
-import { deliveryText, jsonText } from './answer-frames.js';
+import { jsonText } from '../shared/octet-texts.js';
 import type { ClientSession } from './session-socket.js';
 
 /** A binary frame with more is sent, and the next one begun. V8 would take new pages from the system for each much longer string. */
@@ -23,7 +24,7 @@ export class FrameWriter extends DeliveryWriter {
   #membersCount = 0;
   #payloads = '';
 
-  constructor(session: ClientSession, { clock, isBinary, isTopicNamed }: { clock: Clock; isBinary: boolean; isTopicNamed: boolean }) {
+  constructor(session: ClientSession, clock: Clock, { isBinary, isTopicNamed }: { isBinary: boolean; isTopicNamed: boolean }) {
     super(2 * Number(isBinary) + Number(isTopicNamed));
     this.#clock = clock;
     this.#session = session;

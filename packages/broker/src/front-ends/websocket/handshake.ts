@@ -2,35 +2,16 @@ import { createHash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Clock } from '@daybook/runtime';
-import { takeTurn } from '@daybook/runtime/internal';
-import type { Accounts } from '../../common/contract/accounts.js';
-import type { Identity } from '../../common/contract/gate.js';
 import { hangUp, hangUpRefusing } from '../../common/sockets/hang-up.js';
 import { closeFrame } from '../shared/close-codes.js';
 import { chosenProtocol, protocolsOf } from '../shared/credentials.js';
-import { Refused } from '../shared/error-mapping.js';
+import type { Refused } from '../shared/error-mapping.js';
 
 /** What every server appends to the client's key (RFC 6455 section 1.3). */
 const acceptSuffix = '258EAFA5-E914-47DA-95CA-C5AB0DC85B11';
 const keyPattern = /^[+/0-9A-Za-z]{22}==$/;
 /** A list of protocols as section 4.1 has it: tokens with commas between them. */
 const protocolsPattern = /^[!#$%&'*+\-.^_`|~0-9A-Za-z]+(?:[ \t]*,[ \t]*[!#$%&'*+\-.^_`|~0-9A-Za-z]+)*$/;
-
-/** An estimate for accepting a socket, forwarding one, or opening a few channels. */
-export const handshakeCpuMs = 0.2;
-
-/** Whose share of the event loop a handshake takes. The users of an application have one together. */
-export function handshakeOwner({ role, user }: Identity): string {
-  return user === undefined ? `role ${role}` : `users of ${user.tenant ?? 'the cluster'}`;
-}
-
-/** Charges a new connection to its user, and waits for its turn. Throws 429 if the user would have to wait for more than `waitMaxMs`. */
-export async function awaitHandshakeTurn(accounts: Accounts, clock: Clock, identity: Identity, waitMaxMs: number): Promise<void> {
-  if (accounts.debtMs(identity) > waitMaxMs) throw new Refused(429, 'the user opens connections and channels too often');
-  const debtMs = accounts.charge(identity);
-  if (debtMs > 0) await clock.sleep(debtMs);
-  await takeTurn(clock, handshakeOwner(identity), handshakeCpuMs);
-}
 
 /** Why a client's request cannot become a WebSocket, or undefined when it can. */
 export function handshakeFault({ headers }: IncomingMessage): string | undefined {

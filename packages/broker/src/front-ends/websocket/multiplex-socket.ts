@@ -11,15 +11,16 @@ import { closeCodes } from '../shared/close-codes.js';
 import { withoutQuery } from '../shared/credentials.js';
 import type { EarlierSessions, Turn } from '../shared/earlier-sessions.js';
 import { Refused } from '../shared/error-mapping.js';
+import { handshakeCpuMs, handshakeOwner } from '../shared/handshake-turns.js';
+import { jsonText } from '../shared/octet-texts.js';
+import { SessionRights } from '../shared/session-rights.js';
 import { clientHasLeft } from './abandoned-handshakes.js';
-import { jsonText } from './answer-frames.js';
 import { Channel, type ChannelHost, type ChannelInput } from './channel.js';
 import { Downloads } from './downloads.js';
-import { handshakeCpuMs, handshakeOwner } from './handshake.js';
 import { holds } from './holds.js';
 import { membersOf } from './renewal-frame.js';
-import type { OpenedSession, PendingSession, SessionOpener } from './session-opener.js';
-import { SessionRights } from './session-rights.js';
+import type { SessionOpener } from './session-opener.js';
+import type { OpenedSession, PendingSession } from './session-parts.js';
 import type { SessionHandler, SessionSocket, TooLargeMessage } from './session-socket.js';
 
 export const multiplexPath = '/ws/v2/multiplex';
@@ -196,6 +197,7 @@ export class MultiplexSocket implements SessionHandler, ChannelHost {
       const pending: PendingSession<Channel> = {
         url,
         identity,
+        caller: channel.caller,
         tracksOrigins,
         isFromBroker: false,
         sessionFor: (tenant) => {

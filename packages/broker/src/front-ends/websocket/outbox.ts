@@ -17,7 +17,7 @@ const earlyWriteBytes = 96 * 1024;
 
 /**
  * Server-to-client frames of one WebSocket. What is added during an event-loop turn goes out as one write, in order: the single largest saving on this
- * path. Texts are octet texts (answer-frames.ts). What the client's connection has no room for waits here, counted in `memory`.
+ * path. Texts are octet texts (octet-texts.ts). What the client's connection has no room for waits here, counted in `memory`.
  */
 export class Outbox {
   /** Bytes given to the connection so far. */

@@ -1,7 +1,7 @@
 import type { Logger } from '@daybook/runtime';
 import type { AuditLog } from '../../cluster/audit/audit-log.js';
 import { Refused, statusOf } from '../shared/error-mapping.js';
-import { octets } from './answer-frames.js';
+import { octets } from '../shared/octet-texts.js';
 import { holds } from './holds.js';
 import type { SessionParts } from './session-parts.js';
 import type { ClientSession } from './session-socket.js';

@@ -1,8 +1,9 @@
 import { smallMessageBytes } from '../../common/memory/message-memory.js';
 import { closeCodes } from '../shared/close-codes.js';
 import { Refused } from '../shared/error-mapping.js';
-import { jsonText } from './answer-frames.js';
+import { jsonText } from '../shared/octet-texts.js';
 import { holds } from './holds.js';
+import { membersOf } from './renewal-frame.js';
 import type { ClientSession, SessionHandler, TooLargeMessage } from './session-socket.js';
 
 /** Enough for the positions and origins of about 50,000 partitions. */
@@ -85,11 +86,6 @@ export class ResumingSocket implements SessionHandler {
 }
 
 function partIn(frame: Buffer): { query: string; isLast: boolean } | undefined {
-  if (frame.length > smallMessageBytes) return undefined;
-  try {
-    const { type, query, isLast } = JSON.parse(frame.toString('utf8')) as Record<string, unknown>;
-    return type === 'resume' && typeof query === 'string' ? { query, isLast: isLast === true } : undefined;
-  } catch {
-    return undefined;
-  }
+  const { type, query, isLast } = frame.length > smallMessageBytes ? {} : membersOf(frame);
+  return type === 'resume' && typeof query === 'string' ? { query, isLast: isLast === true } : undefined;
 }

@@ -1,4 +1,3 @@
-import type { Watch } from '@daybook/metadata';
 import { protoErrors, type TopicName } from '@daybook/proto';
 import type { Clock, DaybookError, Logger, Random } from '@daybook/runtime';
 import type { BrokerApi } from '../../admin/broker-api.js';
@@ -6,9 +5,7 @@ import { directoryErrors } from '../../cluster/policies/errors.js';
 import { authErrors } from '../../common/contract/auth-errors.js';
 import type { ConnectionUse } from '../../common/contract/connections.js';
 import { topicErrors } from '../../common/contract/errors.js';
-import type { Identity } from '../../common/contract/gate.js';
 import { quotaErrors } from '../../common/contract/quotas.js';
-import type { SubscribeOptions } from '../../common/contract/topic.js';
 import { ownProducerName } from '../../common/contract/users.js';
 import type { PresenceRooms } from '../presence/presence-rooms.js';
 import { ClientOrigins } from '../routing/client-origins.js';
@@ -20,18 +17,17 @@ import { type EarlierSessions, type Turn, turnOf } from '../shared/earlier-sessi
 import { Refused, statusOf } from '../shared/error-mapping.js';
 import { type Forwarder, onceMoreWithoutOwner } from '../shared/forward.js';
 import { layoutForClient, refuseOnScalable } from '../shared/scalable-for-client.js';
-import { AbandonedHandshakes, type Departure } from './abandoned-handshakes.js';
-import { readCommand, readReaderCommand } from './command-frame.js';
+import type { WebSocketLimits } from '../shared/session-limits.js';
+import { AbandonedHandshakes } from './abandoned-handshakes.js';
 import { ConsumerSocket } from './consumer-socket.js';
 import { InboxSocket } from './history/inbox-socket.js';
 import { sendPage } from './history/page-socket.js';
-import type { WebSocketLimits } from './limits.js';
 import { openPresence, presencePath } from './presence/presence-socket.js';
 import { ProducerSocket } from './producer-socket.js';
 import { ResumingSocket } from './resuming-socket.js';
-import type { SessionParts } from './session-parts.js';
+import type { PendingSession, SessionParts } from './session-parts.js';
 import { originsIn, parseSessionRequest, type SessionRequest } from './session-request.js';
-import { type SessionRule, sessionRules } from './session-rules.js';
+import { sessionRules } from './session-rules.js';
 import type { ClientSession, SessionHandler } from './session-socket.js';
 import { TransactionSocket, transactionsPath } from './transaction-socket.js';
 
@@ -45,31 +41,6 @@ export interface SessionOpenerParts {
   readonly peers: Peers;
   readonly earlier: EarlierSessions;
   readonly presence: PresenceRooms;
-}
-
-/** An authenticated client that asks for a producer, consumer or reader: with a WebSocket of its own, or on a channel. */
-export interface PendingSession<S extends ClientSession> extends Departure {
-  readonly url: string;
-  readonly identity: Identity;
-  /** Another broker has checked the request and forwards it. */
-  readonly isFromBroker: boolean;
-  readonly tracksOrigins: boolean;
-  sessionFor(tenant: string | undefined): S;
-  /** Hands the whole connection to the owner of a plain topic. Without it, this broker attaches the client there. */
-  forward?(brokerId: string, topic: string): Promise<void>;
-  /** Has to close the handler if it throws. */
-  opened(session: S, opened: OpenedSession): void;
-}
-
-export interface OpenedSession {
-  readonly handler: SessionHandler;
-  readonly rules: readonly SessionRule[];
-  readonly turn: Turn | undefined;
-  readonly uses: readonly ConnectionUse[];
-  /** The broker tells the origins of message ids. */
-  readonly hasOrigins: boolean;
-  /** Holds the user's slots for the further topics of a list. */
-  readonly listSlots?: Watch | undefined;
 }
 
 /** What a session needs of its request while it lasts. */
@@ -104,7 +75,7 @@ export class SessionOpener {
       return pending.opened(session, { handler, rules: [], turn: undefined, uses: [], hasOrigins: false });
     }
     if (url.startsWith(presencePath)) return openPresence(this.#parts, pending);
-    const asked = parseSessionRequest(url, identity.user?.name ?? identity.role);
+    const asked = parseSessionRequest(url, pending.caller);
     const rules = await sessionRules(broker, asked, pending);
     for (const [rule, target] of rules) await broker.gate.check(rule, identity, () => target);
     const { topic } = asked;
@@ -116,13 +87,14 @@ export class SessionOpener {
     const furtherCount = typeof asked.several === 'object' ? asked.several.length - 1 : 0;
     const listSlots = furtherCount > 0 ? broker.accounts.occupy(identity, 'sessions', furtherCount) : undefined;
     if (furtherCount > 0) broker.accounts.charge(identity, furtherCount);
+    const uses = usesOf(asked);
     const attach = async (): Promise<void> => {
       const session = pending.sessionFor(topic.tenant);
       if (turn !== undefined && !earlier.end(turn)) throw new Refused(409, 'a newer connection of this client has replaced this one');
       const handler = await ('page' in asked
         ? sendPage({ ...this.#parts, session, topic }, asked.page, asked.parameters, () => pending.hasLeft())
         : this.#attach(session, pending, { asked, turn, hasOrigins }));
-      if (handler !== undefined) pending.opened(session, { handler, rules, turn, uses: usesOf(asked), hasOrigins, listSlots });
+      if (handler !== undefined) pending.opened(session, { handler, rules, turn, uses, hasOrigins, listSlots });
     };
     try {
       await this.#abandoned.run(asked, pending, () => onceMoreWithoutOwner(attach));
@@ -137,7 +109,7 @@ export class SessionOpener {
 
   refusalOf(error: unknown, url: string | undefined): Refused {
     if (error instanceof Refused) return error;
-    // A name that is too long for a new topic or subscription.
+    // A name that is malformed, or too long for a new topic or subscription.
     if (protoErrors.TOPIC_NAME_INVALID.is(error) || directoryErrors.INVALID.is(error))
       return new Refused(400, `Invalid query params: ${error.message}`);
     // Clients reconnect after 503.
@@ -159,7 +131,7 @@ export class SessionOpener {
     const { broker, clock, random, logger, limits } = this.#parts;
     const { asked, turn, hasOrigins } = attachment;
     const { caller } = session;
-    const deadLetterTopic = asked.kind === 'consumer' ? asked.parameters.deadLetters?.topic : undefined;
+    const deadLetterTopic = asked.kind === 'consumer' ? asked.parameters.subscribe.deadLetters?.topic : undefined;
     // A topic whose own log is open, here or on a broker that serves it to this one, is a plain one. That saves a crowd its metadata reads.
     const mayBePlain = asked.several === undefined && !asked.topic.isScalable && asked.topic.domain === 'persistent';
     const isLocal = mayBePlain && broker.topics.isLoaded(asked.topic);
@@ -198,7 +170,10 @@ export class SessionOpener {
     const attach = async (query: string): Promise<SessionHandler> => {
       // Only positions are taken from the frames: the other parameters have passed the permission checks.
       const given = [...new URLSearchParams(query)].filter(([name]) => name === 'messageId' || name === 'origins');
-      const asked = parseSessionRequest(url.replace('?', () => `?${new URLSearchParams(given)}&`));
+      const asked = parseSessionRequest(
+        url.replace('?', () => `?${new URLSearchParams(given)}&`),
+        parts.session.caller,
+      );
       const handler = this.#handlerOf(parts, { asked, hasOrigins: true });
       await handler.open(opening);
       return handler;
@@ -213,43 +188,13 @@ export class SessionOpener {
         ...parts,
         parameters: { ...asked.parameters, producerName: ownProducerName(caller, asked.parameters.producerName) },
       });
-    const given = asked.parameters;
-    const isReader = asked.kind === 'reader';
-    const presented = hasOrigins ? originsIn(asked.query) : undefined;
-    // Literals, because V8 makes a large dictionary of what is merged from so many parts.
-    const subscribe: SubscribeOptions = {
-      subscription: isReader ? `reader-${this.#randomName()}` : asked.subscription,
-      // One name in all partitions: Failover spreads them by it.
-      consumerName: given.consumerName ?? (parts.spread && this.#randomName()),
-      caller,
-      type: given.type,
-      isDurable: given.isDurable,
-      isReader,
-      initial: given.initial,
-      isStartUnnamed: given.isStartUnnamed,
-      priorityLevel: given.priorityLevel,
-      keyRanges: given.keyRanges,
-      filter: given.filter,
-      negativeAckDelayMs: given.negativeAckDelayMs,
-      negativeAckDelayMaxMs: given.negativeAckDelayMaxMs,
-      ackTimeoutMs: given.ackTimeoutMs,
-      deadLetters: given.deadLetters,
-      flow: given.flow,
-      worker: given.worker,
-      heldPerKeyMax: given.heldPerKeyMax,
-      isPrioritized: given.isPrioritized,
-      isCompacted: given.isCompacted,
-      needsDeletions: given.needsDeletions,
-      hasGapNotices: given.hasGapNotices,
-      hasPositionNotices: given.hasPositionNotices,
-      hasEndNotice: given.hasEndNotice,
-      hasHadTurn: isReader && parts.spread === undefined,
-      isAdmitted: false,
-      joinsChunks: true,
-      origin: undefined,
-    };
     const { broker, clock, random, logger, limits, session, topic, ownerAt, spread } = parts;
-    const { isBinary, isTopicNamed, isStartTold, hasResetNotices, hasRedeliveryNotices, partitionStarts, search } = given;
+    const { subscribe, partitionStarts, search } = asked.parameters;
+    if (asked.kind === 'reader') subscribe.subscription = `reader-${this.#randomName()}`;
+    // One name in all partitions: Failover spreads them by it.
+    subscribe.consumerName ??= spread && this.#randomName();
+    subscribe.hasHadTurn = asked.kind === 'reader' && spread === undefined;
+    // A literal, because V8 gives each result of a spread a hidden class of its own.
     return new ConsumerSocket({
       broker,
       clock,
@@ -260,16 +205,11 @@ export class SessionOpener {
       topic,
       ownerAt,
       spread,
-      preferred: given.isPrioritized && typeof asked.several === 'object' ? asked.several : undefined,
-      isBinary,
-      isTopicNamed,
-      isStartTold,
-      hasResetNotices,
-      hasRedeliveryNotices,
+      preferred: subscribe.isPrioritized && typeof asked.several === 'object' ? asked.several : undefined,
+      framing: asked.parameters,
       partitionStarts,
       search,
-      readCommand: isReader ? readReaderCommand : readCommand,
-      origins: presented && new ClientOrigins(presented),
+      origins: hasOrigins ? new ClientOrigins(originsIn(asked.query)) : undefined,
       subscribe,
     });
   }
@@ -294,7 +234,7 @@ function withInbox(handler: ProducerSocket | ConsumerSocket, parts: SessionParts
 }
 
 function usesOf(asked: SessionRequest): ConnectionUse[] {
-  const name = asked.kind === 'producer' ? asked.parameters.producerName : asked.parameters.consumerName;
+  const name = asked.kind === 'producer' ? asked.parameters.producerName : asked.parameters.subscribe.consumerName;
   const subscription = asked.kind === 'consumer' ? asked.subscription : undefined;
   const topics = typeof asked.several === 'object' ? asked.several : [asked.topic];
   return topics.map(({ full }) => ({ kind: asked.kind, topic: full, subscription, name }));

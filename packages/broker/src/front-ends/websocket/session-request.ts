@@ -11,7 +11,7 @@ import {
 } from '@daybook/proto';
 import { recentValues } from '@daybook/runtime/internal';
 import { schemaVersionBytes } from '../../common/contract/schemas.js';
-import type { AccessMode, Flow, InitialPosition, KeyRange, SubscribeOptions, SubscriptionType } from '../../common/contract/topic.js';
+import type { AccessMode, Caller, InitialPosition, KeyRange, SubscribeOptions, SubscriptionType } from '../../common/contract/topic.js';
 import { parseFilter } from '../../common/filters/parse-filter.js';
 import { defaultDeadLetterTopic } from '../../common/payloads/letter-format.js';
 import { type PageRequest, parsePageRequest } from '../routing/history/history-page.js';
@@ -21,6 +21,7 @@ import { readEncryptionKeys } from '../shared/encryption.js';
 import { Refused } from '../shared/error-mapping.js';
 import { parseRequestTarget, type RequestTarget } from '../shared/request-target.js';
 import { parseTopicEpochs, type TopicEpochs } from '../shared/topic-epochs.js';
+import type { Framing } from './consumer-socket.js';
 
 /** A path or parameter that cannot be taken, in Pulsar's words. */
 export class InvalidParameter extends Refused {
@@ -55,40 +56,15 @@ export interface ProducerParameters {
   isRoundRobin: boolean;
 }
 
-export interface ConsumerParameters {
-  isBinary: boolean;
-  /** Messages say which topic they are from. */
-  isTopicNamed: boolean;
-  type: SubscriptionType;
-  isDurable: boolean;
-  initial: InitialPosition;
-  isStartUnnamed?: boolean;
-  hasGapNotices?: boolean;
-  hasPositionNotices?: boolean;
-  hasEndNotice?: boolean;
-  consumerName: string | undefined;
-  priorityLevel: number;
-  keyRanges?: readonly KeyRange[] | undefined;
-  filter?: string | undefined;
-  deadLetters?: SubscribeOptions['deadLetters'];
-  /** The client is told when the subscription is reset. */
-  hasResetNotices?: boolean;
-  hasRedeliveryNotices?: boolean;
-  worker?: string | undefined;
-  heldPerKeyMax?: number | undefined;
-  /** The earlier topics of a list get permits first. */
-  isPrioritized?: boolean;
-  /** Readers alone. */
-  isStartTold?: boolean;
-  isCompacted?: boolean;
-  needsDeletions?: boolean;
-  /** Where a reader begins in partitions that do not begin at `initial`. */
+export interface ConsumerParameters extends Framing {
+  /**
+   * One literal with all fields that are set later, because V8 makes a large dictionary of what is merged from several parts. A reader's
+   * subscription has no name yet.
+   */
+  subscribe: SubscribeOptions;
+  /** Where a reader begins in partitions that do not begin at `subscribe.initial`. */
   partitionStarts?: ReadonlyMap<number, InitialPosition>;
   search?: StartSearch | undefined;
-  negativeAckDelayMaxMs?: number;
-  negativeAckDelayMs: number;
-  ackTimeoutMs: number;
-  flow: Flow;
 }
 
 /** What a client asks for with the address of its WebSocket. */
@@ -116,33 +92,33 @@ const inboxQuery: Query = new Map(Object.entries({ subscriptionType: 'Shared', s
 
 /**
  * `/ws/v2/producer/{domain}/{tenant}/{namespace}/{topic}`, the same with `reader`, and `/ws/v2/consumer/.../{topic}/{subscription}`. The path is split while
- * it is still encoded, so that a subscription may contain `%2F`; a topic may not contain a slash at all. Throws {@link Refused}.
+ * it is still encoded, so that a subscription may contain `%2F`; a topic may not contain a slash at all. Throws {@link Refused} or `PROTO_TOPIC_NAME_INVALID`.
  * The subscription of an inbox has the client's own name.
  */
-export function parseSessionRequest(url: string, ownName = 'inbox'): SessionRequest {
+export function parseSessionRequest(url: string, caller: Caller): SessionRequest {
   const target = parseRequestTarget(url);
   if (target === undefined) throw new Refused(400, 'Bad Message 400: the path has a broken escape');
   const { segments, query } = target;
   const [root, version, kind, ...rest] = segments;
-  if (root === 'ws' && version === 'v3' && kind === 'consumer') return severalTopics(rest, target);
+  if (root === 'ws' && version === 'v3' && kind === 'consumer') return severalTopics(rest, target, caller);
   if (root === 'ws' && version === 'v2' && kind === 'inbox') {
-    const source = subscriptionOf([...rest, ownName], target);
+    const source = subscriptionOf([...rest, caller.user?.name ?? caller.role ?? 'inbox'], target);
     if (source.topic.domain !== 'persistent') throw new InvalidParameter('an inbox requires a persistent topic');
-    return { kind: 'consumer', query, ...source, parameters: consumerParameters(inboxQuery, source), inbox: filterIn(query) };
+    return { kind: 'consumer', query, ...source, parameters: consumerParameters(inboxQuery, source, caller), inbox: filterIn(query) };
   }
   if (root !== 'ws' || version !== 'v2' || (kind !== 'producer' && kind !== 'consumer' && kind !== 'reader' && kind !== 'history')) {
     throw new Refused(404, 'Not Found: WebSockets are at /ws/v2/{producer|consumer|reader}/persistent/{tenant}/{namespace}/{topic}');
   }
   if (kind === 'consumer') {
     const source = subscriptionOf(rest, target);
-    return { kind, query, ...source, parameters: consumerParameters(query, source) };
+    return { kind, query, ...source, parameters: consumerParameters(query, source, caller) };
   }
   const topic = topicOf(rest);
   if (rest.length > 4) throw new InvalidParameter('Invalid topic name format: a topic name must not contain a slash');
-  if (kind === 'history') return { kind: 'reader', query, topic, parameters: readerParameters(query), page: parsePageRequest(query) };
+  if (kind === 'history') return { kind: 'reader', query, topic, parameters: readerParameters(query, caller), page: parsePageRequest(query) };
   return kind === 'producer'
     ? { kind, query, topic, parameters: producerParameters(query) }
-    : { kind, query, topic, parameters: readerParameters(query) };
+    : { kind, query, topic, parameters: readerParameters(query, caller) };
 }
 
 interface Source {
@@ -165,47 +141,34 @@ export function topicOf([domain, tenant, namespace, local]: readonly string[]): 
   if (domain === undefined || tenant === undefined || namespace === undefined || local === undefined) {
     throw new InvalidParameter('Invalid topic name format');
   }
-  try {
-    const key = [domain, tenant, namespace, local].join('/');
-    const known = recentNames.get(key);
-    if (known !== undefined) return known;
-    topicNameOf(domain, tenant, namespace, local);
-    // It is valid, so no part has a slash. The parts of the URL would keep all of that in memory.
-    const name = topicNameOf(...(key.split('/') as [string, string, string, string]));
-    recentNames.set(key, name, { size: key.length + nameOverheadBytes });
-    return name;
-  } catch (error) {
-    if (protoErrors.TOPIC_NAME_INVALID.is(error)) throw new InvalidParameter(error.message);
-    throw error;
-  }
+  const key = [domain, tenant, namespace, local].join('/');
+  const known = recentNames.get(key);
+  if (known !== undefined) return known;
+  topicNameOf(domain, tenant, namespace, local);
+  // It is valid, so no part has a slash. The parts of the URL would keep all of that in memory.
+  const name = topicNameOf(...(key.split('/') as [string, string, string, string]));
+  recentNames.set(key, name, { size: key.length + nameOverheadBytes });
+  return name;
 }
 
 /** `/ws/v3/consumer/{subscription}?topics=T1,T2` or `?topicsPattern=...`: names as they are, short or in full. */
-function severalTopics([subscription, ...more]: readonly string[], { query }: RequestTarget): SessionRequest {
+function severalTopics([subscription, ...more]: readonly string[], { query }: RequestTarget, caller: Caller): SessionRequest {
   const [topics, pattern] = [query.get('topics'), query.get('topicsPattern')];
   if ((topics === undefined) === (pattern === undefined)) {
     throw new InvalidParameter(topics === undefined ? 'Should set topics or topicsPattern' : 'Topics must be null when use topicsPattern');
   }
   if (subscription === undefined) throw new InvalidParameter('Empty subscription name');
   if (more.length > 0 || !isValidFreeName(subscription)) throw new InvalidParameter('Subscription name is not valid');
-  const names = [...new Set((topics ?? pattern ?? '').split(topics === undefined ? /$^/ : ','))].map((text) => named(text.trim()));
+  const names = [...new Set((topics ?? pattern ?? '').split(topics === undefined ? /$^/ : ','))].map((text) => parseTopicName(text.trim()));
   const topic = names[0] as TopicName;
   if (pattern !== undefined && topic.domain !== 'persistent') throw new InvalidParameter('topicsPattern supports only persistent topics');
   const several = pattern === undefined ? names : 'pattern';
-  const parameters = consumerParameters(query, { topic, subscription });
-  const target = parameters.deadLetters && partitionedTopicOf(parameters.deadLetters.topic).full;
+  const parameters = consumerParameters(query, { topic, subscription }, caller);
+  const letters = parameters.subscribe.deadLetters;
+  const target = letters && partitionedTopicOf(letters.topic).full;
   if (names.some((name) => partitionedTopicOf(name).full === target))
     throw new InvalidParameter(`the dead-letter topic ${target} cannot be one of the consumer's topics`);
   return { kind: 'consumer', query, topic, several, subscription, parameters };
-}
-
-function named(text: string): TopicName {
-  try {
-    return parseTopicName(text);
-  } catch (error) {
-    if (protoErrors.TOPIC_NAME_INVALID.is(error)) throw new InvalidParameter(error.message);
-    throw error;
-  }
 }
 
 function producerParameters(query: Query): ProducerParameters {
@@ -262,7 +225,7 @@ function topicEpochs(query: Query, accessMode: AccessMode): TopicEpochs {
   return epochs;
 }
 
-function consumerParameters(query: Query, source: Source): ConsumerParameters {
+function consumerParameters(query: Query, source: Source, caller: Caller): ConsumerParameters {
   const ackTimeoutMs = int(query, 'ackTimeoutMillis', 0);
   if (ackTimeoutMs !== 0 && ackTimeoutMs < 1000) throw new InvalidParameter('Ack timeout should be greater than 1000 ms');
   const type = choice(query, 'subscriptionType', ['Exclusive', 'Shared', 'Failover', 'Key_Shared'], 'Exclusive');
@@ -282,30 +245,41 @@ function consumerParameters(query: Query, source: Source): ConsumerParameters {
   if (isCompacted && type !== 'Exclusive' && type !== 'Failover')
     throw new InvalidParameter('readCompacted requires subscriptionType=Exclusive or Failover');
   if (isCompacted && query.has('maxRedeliverCount')) throw new InvalidParameter('readCompacted cannot be combined with maxRedeliverCount');
+  const { worker, heldPerKeyMax, isPrioritized } = jobParameters(query, type);
   return {
     isBinary: bool(query, 'binary'),
     isTopicNamed: bool(query, 'topicNames'),
-    ...(bool(query, 'resetNotices') && { hasResetNotices: true }),
-    ...(bool(query, 'redeliveryNotices') && { hasRedeliveryNotices: true }),
-    isCompacted,
-    type,
-    isDurable,
-    initial: position === 'Earliest' ? 'earliest' : 'latest',
-    isStartUnnamed: !query.has('subscriptionInitialPosition'),
-    consumerName,
-    priorityLevel,
-    keyRanges: keyRanges(query, type),
-    ...filterIn(query),
-    ...jobParameters(query, type),
-    deadLetters: deadLetters(query, source),
-    negativeAckDelayMaxMs,
-    negativeAckDelayMs,
-    ackTimeoutMs,
-    flow: bool(query, 'pullMode') ? { kind: 'credit' } : { kind: 'window', size },
+    hasResetNotices: bool(query, 'resetNotices'),
+    hasRedeliveryNotices: bool(query, 'redeliveryNotices'),
+    subscribe: {
+      subscription: source.subscription,
+      caller,
+      isCompacted,
+      type,
+      isDurable,
+      initial: position === 'Earliest' ? 'earliest' : 'latest',
+      isStartUnnamed: !query.has('subscriptionInitialPosition'),
+      consumerName,
+      priorityLevel,
+      keyRanges: keyRanges(query, type),
+      filter: filterIn(query).filter,
+      worker,
+      heldPerKeyMax,
+      isPrioritized,
+      deadLetters: deadLetters(query, source),
+      negativeAckDelayMaxMs,
+      negativeAckDelayMs,
+      ackTimeoutMs,
+      flow: bool(query, 'pullMode') ? { kind: 'credit' } : { kind: 'window', size },
+      hasHadTurn: false,
+      isAdmitted: false,
+      joinsChunks: true,
+      origin: undefined,
+    },
   };
 }
 
-function jobParameters(query: Query, type: SubscriptionType): Pick<ConsumerParameters, 'worker' | 'heldPerKeyMax' | 'isPrioritized'> {
+function jobParameters(query: Query, type: SubscriptionType): Pick<SubscribeOptions, 'worker' | 'heldPerKeyMax' | 'isPrioritized'> {
   const [worker, isPrioritized] = [query.get('worker'), bool(query, 'prioritizeTopics')];
   if ((worker !== undefined || isPrioritized) && !bool(query, 'pullMode'))
     throw new InvalidParameter('worker and prioritizeTopics require pullMode=true');
@@ -339,7 +313,7 @@ function filterIn(query: Query): { filter?: string } {
   return filter === undefined ? {} : { filter };
 }
 
-function deadLetters(query: Query, { topic, subscription }: Source): ConsumerParameters['deadLetters'] {
+function deadLetters(query: Query, { topic, subscription }: Source): SubscribeOptions['deadLetters'] {
   const asked = query.get('deadLetterTopic');
   if (!query.has('maxRedeliverCount') && asked === undefined) return undefined;
   const maxRedeliverCount = int(query, 'maxRedeliverCount', 0);
@@ -360,7 +334,7 @@ function deadLetters(query: Query, { topic, subscription }: Source): ConsumerPar
  * A reader is an Exclusive consumer with a subscription of its own that lives in memory: it holds nothing back from trimming and ends with its socket. Only
  * acknowledgements of what was delivered to it free a slot.
  */
-function readerParameters(query: Query): ConsumerParameters {
+function readerParameters(query: Query, caller: Caller): ConsumerParameters {
   const readerName = query.get('readerName')?.trim();
   const { initial, partitionStarts, search } = parseReaderStart({
     messageId: query.get('messageId'),
@@ -372,24 +346,33 @@ function readerParameters(query: Query): ConsumerParameters {
   return {
     isBinary: bool(query, 'binary'),
     isTopicNamed: bool(query, 'topicNames'),
-    type: 'Exclusive',
-    isDurable: false,
-    consumerName: readerName === '' ? undefined : readerName,
-    priorityLevel: 0,
-    negativeAckDelayMs: 60_000,
-    ackTimeoutMs: 0,
-    flow: { kind: 'window', size: queueSize(query) },
-    initial,
+    isStartTold: bool(query, 'tellStart'),
     partitionStarts,
     search,
-    keyRanges: keyRanges(query, 'Exclusive'),
-    filter: filterIn(query).filter,
-    isStartTold: bool(query, 'tellStart'),
-    hasGapNotices: bool(query, 'gapNotices'),
-    hasPositionNotices: bool(query, 'positionNotices'),
-    hasEndNotice: bool(query, 'endNotice'),
-    isCompacted: bool(query, 'readCompacted'),
-    needsDeletions: bool(query, 'deletions'),
+    subscribe: {
+      subscription: '',
+      caller,
+      isReader: true,
+      type: 'Exclusive',
+      isDurable: false,
+      consumerName: readerName === '' ? undefined : readerName,
+      priorityLevel: 0,
+      negativeAckDelayMs: 60_000,
+      ackTimeoutMs: 0,
+      flow: { kind: 'window', size: queueSize(query) },
+      initial,
+      keyRanges: keyRanges(query, 'Exclusive'),
+      filter: filterIn(query).filter,
+      hasGapNotices: bool(query, 'gapNotices'),
+      hasPositionNotices: bool(query, 'positionNotices'),
+      hasEndNotice: bool(query, 'endNotice'),
+      isCompacted: bool(query, 'readCompacted'),
+      needsDeletions: bool(query, 'deletions'),
+      hasHadTurn: false,
+      isAdmitted: false,
+      joinsChunks: true,
+      origin: undefined,
+    },
   };
 }
 

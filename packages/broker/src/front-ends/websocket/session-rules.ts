@@ -1,15 +1,11 @@
 import { parseTopicName, partitionedTopicOf, type TopicName } from '@daybook/proto';
 import type { BrokerApi } from '../../admin/broker-api.js';
 import { passes } from '../../cluster/auth/passes.js';
-import type { Identity, Rule, Target } from '../../common/contract/gate.js';
+import type { Identity } from '../../common/contract/gate.js';
 import { refuseUser } from '../../common/contract/users.js';
 import { defaultDeadLetterTopic } from '../../common/payloads/letter-format.js';
+import { clientTarget, readerRules, type SessionRule } from '../shared/session-rights.js';
 import type { SessionRequest } from './session-request.js';
-
-export type SessionRule = readonly [Rule, Target];
-
-/** The readers of a topic share its rules. */
-const ofReaders = new WeakMap<TopicName, readonly SessionRule[]>();
 
 interface Client {
   readonly identity: Identity;
@@ -22,20 +18,21 @@ export async function sessionRules(broker: BrokerApi, asked: SessionRequest, cli
   const { topic } = asked;
   switch (asked.kind) {
     case 'producer':
-      return [['producer', targetOf(topic)]];
+      return [['producer', clientTarget(topic)]];
     case 'reader':
       return readerRules(topic);
     case 'consumer': {
       const { subscription, parameters } = asked;
-      const letters = parameters.deadLetters?.topic;
+      const letters = parameters.subscribe.deadLetters?.topic;
       if (letters !== undefined) refuseUser(client.identity, 'a dead-letter topic');
       const topics = asked.several ?? [topic];
       // A pattern stands for any topic of the namespace.
-      const targets = topics === 'pattern' ? [{ tenant: topic.tenant, namespaceName: topic.namespaceName, isClientUse: true }] : topics.map(targetOf);
+      const targets =
+        topics === 'pattern' ? [{ tenant: topic.tenant, namespaceName: topic.namespaceName, isClientUse: true }] : topics.map(clientTarget);
       const consuming = targets.map((one): SessionRule => ['consumer', { ...one, subscription }]);
       const isFree = letters === undefined || (await isOwnDefault(broker, { topic, subscription, letters }, client));
       // The broker publishes dead letters for the consumer, which could otherwise write anywhere.
-      return isFree ? consuming : [...consuming, ['producer', targetOf(letters)]];
+      return isFree ? consuming : [...consuming, ['producer', clientTarget(letters)]];
     }
   }
 }
@@ -55,18 +52,8 @@ async function isOwnDefault(
   if (letters.full !== defaultDeadLetterTopic(topic, subscription)) return false;
   for (let dash = subscription.indexOf('-'); dash >= 0; dash = subscription.indexOf('-', dash + 1)) {
     const other = parseTopicName(`${partitionedTopicOf(topic).full}-${subscription.slice(0, dash)}`);
-    if (await passes(gate, 'consumer', identity, { ...targetOf(other), subscription: subscription.slice(dash + 1) })) continue;
+    if (await passes(gate, 'consumer', identity, { ...clientTarget(other), subscription: subscription.slice(dash + 1) })) continue;
     if ((await topics.exists(other)) || (await partitionedTopics.find(other)) !== undefined) return false;
   }
   return true;
-}
-
-export function readerRules(topic: TopicName): readonly SessionRule[] {
-  const rules = ofReaders.get(topic) ?? [['consumer', { ...targetOf(topic), isReader: true }]];
-  ofReaders.set(topic, rules);
-  return rules;
-}
-
-function targetOf(topic: TopicName): Target {
-  return { tenant: topic.tenant, namespaceName: topic.namespaceName, topic, isClientUse: true };
 }

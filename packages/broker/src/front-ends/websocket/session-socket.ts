@@ -10,10 +10,11 @@ import { type Direction, evictionReasons, type MessageMemory, smallMessageBytes 
 import { connectionMemory } from '../../common/sockets/connection-memory.js';
 import { hangUp } from '../../common/sockets/hang-up.js';
 import { type CloseCode, closeCodes, closeFrame } from '../shared/close-codes.js';
+import type { WebSocketLimits } from '../shared/session-limits.js';
+import type { GuardedSession } from '../shared/session-rights.js';
 import { type FrameListener, FrameReader, textPing } from './frame-reader.js';
 import { type Hold, holds } from './holds.js';
 import type { KeepAlive, Pinged, SocketWatch } from './keep-alive.js';
-import type { WebSocketLimits } from './limits.js';
 import { Outbox } from './outbox.js';
 import type { HeldSocket } from './read-ahead.js';
 import { isRenewal } from './renewal-frame.js';
@@ -41,8 +42,7 @@ export interface SessionHandler {
 }
 
 /** What a producer or consumer asks of its client's socket. */
-export interface ClientSession {
-  readonly caller: Caller;
+export interface ClientSession extends GuardedSession {
   readonly isEnded: boolean;
   /** For what waits to be sent. It is closed with the session. */
   readonly memory: MemoryAccount;
@@ -50,19 +50,16 @@ export interface ClientSession {
   readonly wasCut: boolean;
   /** The client has ended it on purpose. */
   readonly wasClosedByClient?: boolean;
-  /** It has lost its permission, so its client will not return. */
-  isForbidden?: boolean;
+
   /** False while too many bytes wait for the client; {@link SessionHandler.writable} tells when that is over. */
   readonly isWritable: boolean;
-  /** Sends a text frame (octets, see answer-frames.ts) with this turn's write. */
+  /** Sends a text frame (octets, see octet-texts.ts) with this turn's write. */
   send(octets: string): void;
   /** The same as a binary frame. */
   sendBinary(octets: string): void;
   /** No message is taken from the client until {@link release}. Its pings are still answered. */
   hold(reason: Hold): void;
   release(reason: Hold): void;
-  /** What waits goes out first, then a close frame. */
-  close(code: CloseCode, reason: string): void;
 }
 
 /** What all sockets share. */

@@ -2,6 +2,7 @@ import { partitionOf } from '@daybook/proto';
 import { coordinatorOf, coordinatorsTopic } from '../../common/contract/transactions.js';
 import { clusterIdentity } from '../routing/topic-origin.js';
 import { Refused } from '../shared/error-mapping.js';
+import { membersOf } from './renewal-frame.js';
 import { Responder } from './responder.js';
 import type { SessionParts } from './session-parts.js';
 import type { SessionHandler } from './session-socket.js';
@@ -64,13 +65,5 @@ export class TransactionSocket implements SessionHandler {
       await transactions.call(coordinatorOf(id), 'end', { id, role, outcome: type === 'commit' ? 'committed' : 'aborted' });
       return { txnId: id };
     });
-  }
-}
-
-function membersOf(data: Buffer): Record<string, unknown> {
-  try {
-    return Object(JSON.parse(data.toString()));
-  } catch {
-    return {};
   }
 }

@@ -16,15 +16,17 @@ import { credentialsOf, withoutQuery } from '../shared/credentials.js';
 import { type Turn, turnOf } from '../shared/earlier-sessions.js';
 import { Refused } from '../shared/error-mapping.js';
 import { clientOf, forwardedHeader } from '../shared/forward.js';
+import { awaitHandshakeTurn } from '../shared/handshake-turns.js';
 import { merged } from '../shared/merged.js';
+import type { WebSocketLimits } from '../shared/session-limits.js';
+import { SessionRights } from '../shared/session-rights.js';
 import { clientHasLeft } from './abandoned-handshakes.js';
 import { ConnectionToken } from './connection-token.js';
-import { acceptUpgrade, awaitHandshakeTurn, handshakeFault, originsProtocol, refuseUpgrade, tracksOrigins } from './handshake.js';
+import { acceptUpgrade, handshakeFault, originsProtocol, refuseUpgrade, tracksOrigins } from './handshake.js';
 import { KeepAlive } from './keep-alive.js';
-import type { WebSocketLimits } from './limits.js';
 import { type MultiplexParts, MultiplexSocket, multiplexPath } from './multiplex-socket.js';
-import { type OpenedSession, SessionOpener, type SessionOpenerParts } from './session-opener.js';
-import { SessionRights } from './session-rights.js';
+import { SessionOpener, type SessionOpenerParts } from './session-opener.js';
+import type { OpenedSession } from './session-parts.js';
 import { type SessionHandler, type SessionHost, SessionSocket } from './session-socket.js';
 
 export interface WebSocketFrontEndOptions extends SessionOpenerParts {
@@ -161,7 +163,7 @@ export class WebSocketFrontEnd implements SessionHost {
     const { broker, forwarder, limits } = this.#options;
     const { brokerToken } = credentialsOf(request);
     await this.#opener.open({
-      ...{ url: request.url ?? '', identity, tracksOrigins: tracksOrigins(request), isFromBroker: await broker.gate.isBroker(brokerToken) },
+      ...{ url: request.url ?? '', identity, caller, tracksOrigins: tracksOrigins(request), isFromBroker: await broker.gate.isBroker(brokerToken) },
       sessionFor: (tenant) => new SessionSocket(this, socket, caller, tenant),
       hasLeft: () => !socket.readable || this.#isClosing,
       onLeft: (left) => {

@@ -4,7 +4,7 @@ import { type Attempt, jobKeyLengthMax, type WorkerNotice } from '../../common/c
 import { cutReason } from '../../common/payloads/letter-format.js';
 import type { ClientReport, Source } from '../routing/worker-routes.js';
 import { parseMessageId } from '../shared/message-id-text.js';
-import { octets } from './answer-frames.js';
+import { octets } from '../shared/octet-texts.js';
 
 /* The frames of a worker: docs/internals/jobs.md. */
 

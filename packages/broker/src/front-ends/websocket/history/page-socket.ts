@@ -1,5 +1,6 @@
 import { type PageRequest, readPage } from '../../routing/history/history-page.js';
-import { gapNotice, octets } from '../answer-frames.js';
+import { octets } from '../../shared/octet-texts.js';
+import { gapNotice } from '../answer-frames.js';
 import type { SessionParts } from '../session-parts.js';
 import type { ConsumerParameters } from '../session-request.js';
 import type { SessionHandler } from '../session-socket.js';
@@ -11,7 +12,7 @@ const idle: SessionHandler = { isReady: true, message() {}, binaryMessage() {}, 
 export async function sendPage(
   { broker, session, topic }: Pick<SessionParts, 'broker' | 'session' | 'topic'>,
   request: PageRequest,
-  { filter, isBinary }: ConsumerParameters,
+  { subscribe: { filter }, isBinary }: ConsumerParameters,
   isOver: () => boolean,
 ): Promise<SessionHandler> {
   const { caller } = session;

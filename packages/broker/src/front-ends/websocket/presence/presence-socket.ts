@@ -3,7 +3,6 @@ import { partitionedTopicOf } from '@daybook/proto';
 import type { Clock, Random, Timer } from '@daybook/runtime';
 import type { BrokerApi } from '../../../admin/broker-api.js';
 import { passes } from '../../../cluster/auth/passes.js';
-import type { ConnectionUse } from '../../../common/contract/connections.js';
 import type { Identity, Target } from '../../../common/contract/gate.js';
 import { permissionOf } from '../../../common/contract/users.js';
 import { presenceLimits } from '../../presence/limits.js';
@@ -12,13 +11,14 @@ import { keyOf, type PresenceSession, type Room, replacedReason } from '../../pr
 import { closeCodes } from '../../shared/close-codes.js';
 import { turnOf } from '../../shared/earlier-sessions.js';
 import { Refused } from '../../shared/error-mapping.js';
+import { jsonText } from '../../shared/octet-texts.js';
 import type { Tab } from '../../shared/presence-update.js';
 import { parseRequestTarget } from '../../shared/request-target.js';
-import { clientHasLeft, type Departure } from '../abandoned-handshakes.js';
-import { jsonText } from '../answer-frames.js';
+import type { SessionRule } from '../../shared/session-rights.js';
+import { clientHasLeft } from '../abandoned-handshakes.js';
 import { holds } from '../holds.js';
+import type { PendingSession } from '../session-parts.js';
 import { InvalidParameter, topicOf } from '../session-request.js';
-import type { SessionRule } from '../session-rules.js';
 import type { ClientSession, SessionHandler } from '../session-socket.js';
 
 export const presencePath = '/ws/v2/presence/';
@@ -36,14 +36,6 @@ interface Parts {
   readonly clock: Clock;
   readonly random: Random;
   readonly presence: PresenceRooms;
-}
-
-/** What presence needs of the session opener's `PendingSession`. */
-interface PendingSession<S> extends Departure {
-  readonly url: string;
-  readonly identity: Identity;
-  sessionFor(tenant: string): S;
-  opened(session: S, opened: { handler: SessionHandler; rules: SessionRule[]; turn: undefined; uses: ConnectionUse[]; hasOrigins: false }): void;
 }
 
 /** `/ws/v2/presence/{domain}/{tenant}/{namespace}/{topic}`. Whoever may read a topic may join it. */

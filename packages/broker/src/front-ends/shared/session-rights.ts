@@ -1,21 +1,53 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Watch } from '@daybook/metadata';
+import type { TopicName } from '@daybook/proto';
 import type { BrokerGate } from '../../cluster/auth/gate.js';
 import { authErrors } from '../../common/contract/auth-errors.js';
-import type { Identity } from '../../common/contract/gate.js';
+import type { Identity, Rule, Target } from '../../common/contract/gate.js';
+import type { Caller } from '../../common/contract/topic.js';
 import { permissionOf } from '../../common/contract/users.js';
-import { closeCodes } from '../shared/close-codes.js';
-import type { SessionRule } from './session-rules.js';
-import type { ClientSession } from './session-socket.js';
+import { type CloseCode, closeCodes } from './close-codes.js';
+
+export type SessionRule = readonly [Rule, Target];
+
+/** A socket, channel or event stream. */
+export interface GuardedSession {
+  readonly caller: Caller;
+  /** It has lost its permission, so its client will not return. */
+  isForbidden?: boolean;
+  /** What waits goes out first, and then the reason. */
+  close(code: CloseCode, reason: string): void;
+}
+
+/** The readers of a topic share its rules. */
+const ofReaders = new WeakMap<TopicName, readonly SessionRule[]>();
+
+export function readerRules(topic: TopicName): readonly SessionRule[] {
+  const rules = ofReaders.get(topic) ?? [['consumer', { ...clientTarget(topic), isReader: true }]];
+  ofReaders.set(topic, rules);
+  return rules;
+}
+
+export function clientTarget(topic: TopicName): Target {
+  return { tenant: topic.tenant, namespaceName: topic.namespaceName, topic, isClientUse: true };
+}
+
+/** Closes a socket or stream when its token expires or is revoked. */
+export function watchToken(gate: BrokerGate, session: GuardedSession, identity: Identity): Watch {
+  return gate.watch(identity, (why) => {
+    gate.audit.refused({ caller: session.caller, action: 'stay-connected' }, authErrors.REFUSED);
+    session.close(closeCodes.policyViolation, why);
+  });
+}
 
 /** Closes a session when the permissions with which it was opened no longer hold. */
 export class SessionRights {
-  readonly #session: Pick<ClientSession, 'caller' | 'close' | 'isForbidden'>;
+  readonly #session: GuardedSession;
   readonly #identity: Identity;
   readonly #rules: readonly SessionRule[];
   readonly #watches: readonly Watch[];
 
-  constructor(gate: BrokerGate, session: Pick<ClientSession, 'caller' | 'close' | 'isForbidden'>, identity: Identity, rules: readonly SessionRule[]) {
+  constructor(gate: BrokerGate, session: GuardedSession, identity: Identity, rules: readonly SessionRule[]) {
     this.#session = session;
     this.#identity = identity;
     this.#rules = rules;

@@ -1,6 +1,6 @@
 import { messageMetadataBytesMax } from '@daybook/proto';
 
-/** Bounds of the WebSocket side; all derived from the message limit or constants that nobody should have to tune. */
+/** Bounds of WebSockets and event streams; all derived from the message limit or constants that nobody should have to tune. */
 export interface WebSocketLimits {
   /** Decoded payload of one message (Pulsar's `maxMessageSize`). Larger ones are refused one by one. */
   messageBytesMax: number;
