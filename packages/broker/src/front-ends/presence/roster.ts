@@ -1,4 +1,5 @@
 import { partitionPoint } from '@daybook/runtime/internal';
+import { octets } from '../shared/octet-texts.js';
 import type { Tab } from '../shared/presence-update.js';
 import { presenceLimits } from './limits.js';
 
@@ -97,7 +98,7 @@ export class Roster {
     const users = [...this.#touched];
     this.#touched.clear();
     if (users.length > listedCount) return this.snapshot();
-    const left = octetsOf(JSON.stringify(users.filter((user) => !this.#isListed(user))));
+    const left = octets(JSON.stringify(users.filter((user) => !this.#isListed(user))));
     return `{"count":${this.count},"changed":[${this.#octetsOf(users.filter((user) => this.#isListed(user)))}],"left":${left}}`;
   }
 
@@ -117,7 +118,7 @@ export class Roster {
     if (state === member.state) return;
     const [index, isNew] = [this.#indexOf(user), member.state === ''];
     member.state = state;
-    member.octets = octetsOf(`{"user":${JSON.stringify(user)},"state":${state}}`);
+    member.octets = octets(`{"user":${JSON.stringify(user)},"state":${state}}`);
     if (isNew) {
       this.#members.set(user, member);
       this.#names.splice(index, 0, user);
@@ -151,8 +152,4 @@ export class Roster {
 /** All brokers must agree, also in a tie. */
 function isLater(tab: Tab, other: Tab): boolean {
   return tab.atMs === other.atMs ? tab.id > other.id : tab.atMs > other.atMs;
-}
-
-function octetsOf(text: string): string {
-  return Buffer.from(text).toString('latin1');
 }

@@ -1,7 +1,7 @@
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
 import { FairBudget } from '../../common/memory/fair-budget.js';
-import { octets } from './answer-frames.js';
+import { octets } from '../shared/octet-texts.js';
 import { Outbox } from './outbox.js';
 
 function world() {
