@@ -1,7 +1,7 @@
-import type { Clock, Logger, Metrics } from '@daybook/runtime';
+import type { Metrics } from '@daybook/runtime';
 import type { BrokerApi } from './admin/broker-api.js';
 import { addQuotaMetrics } from './cluster/quotas/quota-metrics.js';
-import type { BrokerConfig } from './common/config/config.js';
+import type { BrokerContext } from './common/broker-context.js';
 import type { Tier } from './storage/offload/tier.js';
 import { addLabelledMetrics } from './topics/metrics/labelled-metrics.js';
 import { addOffloadMetrics } from './topics/metrics/offload-metrics.js';
@@ -10,7 +10,7 @@ import { addTopicMetrics } from './topics/metrics/topic-metrics.js';
 export function addBrokerMetrics(
   metrics: Metrics,
   broker: BrokerApi,
-  { clock, logger, config, tier }: { clock: Clock; logger: Logger; config: BrokerConfig; tier: Tier | undefined },
+  { clock, logger, config, tier }: BrokerContext & { tier: Tier | undefined },
 ): void {
   addTopicMetrics(metrics, broker.topics, clock);
   addLabelledMetrics(metrics, broker.topics, { clock, logger, topicsMax: config.topicMetricsMax, clusterName: config.clusterName });

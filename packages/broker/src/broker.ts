@@ -25,6 +25,7 @@ import type { BrokerApi } from './admin/broker-api.js';
 import { BrokerDiagnosis } from './admin/diagnosis/broker-diagnosis.js';
 import { ClusterAdmin } from './admin/operations/cluster-admin.js';
 import { ClusterErasure } from './admin/operations/erasure.js';
+import { deleteInactiveTopics } from './admin/operations/inactive-deletion.js';
 import { type ReplicationParts, ReplicationService } from './admin/replication/replication-service.js';
 import { ClusterScalableTopics } from './admin/scalable/cluster-scalable-topics.js';
 import { olderValuesAmong } from './admin/scalable/older-values.js';
@@ -54,11 +55,11 @@ import { CountLimits } from './cluster/quotas/count-limits.js';
 import { StoredCounts } from './cluster/quotas/stored-counts.js';
 import { TenantQuotas } from './cluster/quotas/tenant-quotas.js';
 import { StoredSchemas } from './cluster/schemas/stored-schemas.js';
+import type { BrokerContext } from './common/broker-context.js';
 import type { BrokerConfig } from './common/config/config.js';
 import { Accounts } from './common/contract/accounts.js';
 import type { BinaryAddresses, BookieRackRecord, BrokerProbes, Owner, PeerServices, StorageState, ToBrokers } from './common/contract/broker.js';
 import { MessageMemory } from './common/memory/message-memory.js';
-import { holdIn } from './common/rules/deletion-hold.js';
 import { connectCluster } from './connect-cluster.js';
 import { ClusterTransactions } from './features/transactions/cluster-transactions.js';
 import { encryptedToBrokers } from './front-ends/shared/broker-connections.js';
@@ -67,7 +68,7 @@ import { brokerLimits } from './limits.js';
 import { newLoadBalance } from './new-load-balance.js';
 import { openTier } from './open-tier.js';
 import { isOutOfSpace } from './storage/chain/space.js';
-import type { ManagedLedgers } from './storage/managed-ledger-api.js';
+import type { ManagedLedgers } from './storage/managed-ledgers.js';
 import { createManagedLedgers } from './storage/managed-ledgers.js';
 import type { ObjectStore } from './storage/offload/objects/object-store.js';
 import type { ScannedObject, ScanRequest } from './storage/offload/offload-api.js';
@@ -137,7 +138,7 @@ export async function openBroker(parts: BrokerParts): Promise<Broker> {
 /** The remaining topics are then closed all at once. */
 const drainMaxMs = 10_000;
 
-type RunningParts = BrokerParts & { readonly tier: Tier | undefined };
+type OpeningParts = BrokerParts & { readonly tier: Tier | undefined };
 
 class RunningBroker implements Broker {
   readonly brokerId: string;
@@ -166,7 +167,7 @@ class RunningBroker implements Broker {
   readonly erasure: ClusterErasure;
   readonly memory: MessageMemory;
   readonly accounts: Accounts;
-  readonly #parts: RunningParts;
+  readonly #parts: OpeningParts & BrokerContext;
   readonly #audit: AuditLog;
   readonly #managedLedgers: ManagedLedgers;
   readonly #ownership: Ownership;
@@ -184,11 +185,11 @@ class RunningBroker implements Broker {
   #peers: PeerServices | undefined;
   #closing: Promise<void> | undefined;
 
-  constructor(parts: RunningParts) {
+  constructor(parts: OpeningParts) {
     const { config, brokerId, clock, random, store, registry } = parts;
     const limits = brokerLimits(config, parts.usableMemoryBytes);
     const logger = parts.logger.child({ component: 'broker' });
-    this.#parts = { ...parts, logger };
+    this.#parts = { ...parts, logger, stop: this.#stop.signal };
     this.#audit = new AuditLog(parts);
     this.brokerId = brokerId;
     this.clusterName = config.clusterName;
@@ -212,7 +213,7 @@ class RunningBroker implements Broker {
     this.#membership = this.#newMembership();
     this.#managedLedgers = this.#newManagedLedgers(limits);
     const counts = new StoredCounts({ store, clock, ledgers: this.#managedLedgers });
-    this.#countLimits = new CountLimits({ ...this.#parts, stop: this.#stop.signal, liveBrokers: () => this.liveBrokers() });
+    this.#countLimits = new CountLimits({ ...this.#parts, liveBrokers: () => this.liveBrokers() });
     this.quotas = this.#newQuotas(counts);
     const tombstones = new Tombstones(clock);
     const forget = this.#forget.bind(this);
@@ -225,8 +226,8 @@ class RunningBroker implements Broker {
       olderValuesAmong: (partition, keys, everywhere) => olderValuesAmong(this, partition, keys, everywhere),
       saw: (name, topic) => this.admin.notice(name, topic),
     });
-    this.replication = new ReplicationService(this.#parts, this, { ownership: this.#ownership, ledgers: this.#managedLedgers }, this.#stop.signal);
-    const shared = { ...this.#parts, stop: this.#stop.signal, broker: this };
+    this.replication = new ReplicationService(this.#parts, this, { ownership: this.#ownership, ledgers: this.#managedLedgers });
+    const shared = { ...this.#parts, broker: this };
     this.admin = new ClusterAdmin(shared);
     this.erasure = new ClusterErasure({ ...shared, logs: this.#managedLedgers });
     this.cluster = connectCluster(shared, () => this.#peers);
@@ -254,7 +255,7 @@ class RunningBroker implements Broker {
       isAuthorizing: config.authenticationEnabled && config.authorizationEnabled,
     });
     this.scalableTopics = new ClusterScalableTopics({ ...shared, cluster: this.cluster });
-    this.backups = new ClusterBackups({ broker: this, clock, random, store, ledgers: this.#managedLedgers, ledgerOptions });
+    this.backups = new ClusterBackups({ ...shared, ledgers: this.#managedLedgers, ledgerOptions });
     this.diagnosis = this.#newDiagnosis();
     this.#health = new HealthCheck({ brokerId, clock, random, topics: this.topics });
     if (parts.metrics !== undefined) addBrokerMetrics(parts.metrics, this, this.#parts);
@@ -299,7 +300,6 @@ class RunningBroker implements Broker {
     return new TenantQuotas({
       ...this.#parts,
       broker: this,
-      stop: this.#stop.signal,
       counts,
       limits: this.#countLimits,
       ledgers: this.#managedLedgers,
@@ -313,10 +313,10 @@ class RunningBroker implements Broker {
   #newDiagnosis(): BrokerDiagnosis {
     return new BrokerDiagnosis({
       ...this.#parts,
-      ...{ topics: this.topics, partitioned: this.partitionedTopics, quotas: this.quotas, backups: this.backups.history },
-      stop: this.#stop.signal,
-      brokerPolicies: () => this.policies,
-      policies: (namespaceName) => this.directory.storedPolicies(namespaceName),
+      broker: this,
+      topics: this.topics,
+      quotas: this.quotas,
+      backups: this.backups.history,
       liveBrokers: () => this.liveBrokers(),
     });
   }
@@ -326,7 +326,6 @@ class RunningBroker implements Broker {
     const webServiceUrlTls = brokerTls && `https://${this.brokerId.replace(/\d+$/, String(brokerTls.port))}`;
     return new Membership({
       ...this.#parts,
-      stop: this.#stop.signal,
       liveBrokers: this.#liveBrokers,
       record: { webServiceUrl: this.#webServiceUrl, webServiceUrlTls, brokerVersionString: this.version, featureLevel: ownFeatureLevel },
       abandonTopics: (error) => {
@@ -374,7 +373,7 @@ class RunningBroker implements Broker {
 
   #monitor(probes: BrokerProbes): void {
     const { store, ledgers, config } = this.#parts;
-    const parts = { ...this.#parts, probes, stop: this.#stop.signal, peers: () => this.#liveBrokers.others() };
+    const parts = { ...this.#parts, probes, peers: () => this.#liveBrokers.others() };
     void watchClockSkew({ ...parts, measured: (skewed) => this.diagnosis.skewMeasured(skewed) });
     // The embedded store has no sessions.
     if (store.sessionTimeoutMs === 0) return;
@@ -481,30 +480,15 @@ class RunningBroker implements Broker {
       onChange: (state) => logger.info({ state: state.at }, 'broker election'),
     });
     const isLeader = () => this.#election?.state.at === 'leading';
-    const { topics, directory } = this;
+    const shared = { ...this.#parts, broker: this, ledgers: this.#managedLedgers };
     this.#housekeeping = new Housekeeping({
-      clock: this.#parts.clock,
-      store,
-      logger,
-      topics,
-      directory,
-      ledgers: this.#managedLedgers,
-      admin: this.admin,
-      erasure: this.erasure,
+      ...shared,
       balance: newLoadBalance(this.#parts, this, this.#isolation),
-      idle: new IdleTopics({
-        ...this.#parts,
-        broker: this,
-        ledgers: this.#managedLedgers,
-        ledgerOptions: brokerLimits(config, this.#parts.usableMemoryBytes).ledgers,
-        ownership: this.#ownership,
-      }),
+      idle: new IdleTopics({ ...shared, ledgerOptions: brokerLimits(config, this.#parts.usableMemoryBytes).ledgers, ownership: this.#ownership }),
       revocationCopies: this.revocationCopies,
       isLeader,
-      isDeletionHeld: () => holdIn(this.policies) === 'held',
-      liveBrokers: () => this.#liveBrokers.list(),
     });
-    this.#inactiveTopics = this.admin.deleteInactiveTopics(config.brokerDeleteInactiveTopicsFrequencySeconds * 1000);
+    this.#inactiveTopics = deleteInactiveTopics(shared, config.brokerDeleteInactiveTopicsFrequencySeconds * 1000);
     void this.diagnosis.run();
     void this.replication.run(this.#stop.signal);
     logger.info({ broker: this.brokerId }, 'broker open');

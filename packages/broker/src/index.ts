@@ -10,7 +10,7 @@ export type { CompactionStatus, ConsumerSession, Delivery, ProducerSession } fro
 export { isLoopback } from './front-ends/shared/access.js';
 export { brokerConfigErrors } from './limits.js';
 export { type FrontEnd, type FrontEndOptions, startFrontEnd } from './start-front-end.js';
-export type { Cursor, ManagedLedger, ManagedLedgerOptions, ManagedLedgers, StoredEntry } from './storage/managed-ledger-api.js';
-export { createManagedLedgers } from './storage/managed-ledgers.js';
+export type { Cursor, ManagedLedger, ManagedLedgerOptions, StoredEntry } from './storage/managed-ledger-api.js';
+export { createManagedLedgers, type ManagedLedgers } from './storage/managed-ledgers.js';
 export type { ManagedLedgersSettings } from './storage/settings.js';
 export type { Topic } from './topics/topic/topic.js';

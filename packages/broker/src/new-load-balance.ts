@@ -1,18 +1,13 @@
-import { type MetadataStore, paths } from '@daybook/metadata';
-import type { Clock, Logger } from '@daybook/runtime';
+import { paths } from '@daybook/metadata';
 import type { BrokerApi } from './admin/broker-api.js';
 import type { Isolation } from './cluster/ownership/isolation.js';
 import { LoadBalance, partsOfBundle } from './cluster/ownership/load-balance.js';
 import { StoredRecords } from './cluster/policies/named-records.js';
-import type { BrokerConfig } from './common/config/config.js';
+import type { BrokerContext } from './common/broker-context.js';
 import { bundleLoads } from './topics/metrics/topic-metrics.js';
 
 /** Connects the load balancer to a broker's records and topics. */
-export function newLoadBalance(
-  { store, clock, logger, config }: { store: MetadataStore; clock: Clock; logger: Logger; config: BrokerConfig },
-  broker: BrokerApi,
-  isolation: Isolation,
-): LoadBalance {
+export function newLoadBalance({ store, clock, logger, config }: BrokerContext, broker: BrokerApi, isolation: Isolation): LoadBalance {
   const { brokerId, directory, topics } = broker;
   return new LoadBalance({
     ...{ brokerId, clock, logger },

@@ -1,10 +1,10 @@
 import type { BookieGroups } from '@daybook/ledger';
-import type { Feature, MetadataStore } from '@daybook/metadata';
+import type { Feature } from '@daybook/metadata';
 import { comparePositions, type EntryId, type LedgerId, type Position } from '@daybook/proto';
 import type { ChainLedger } from './chain/ledger-chain.js';
 import type { BatchPart } from './cursors/batch-acks.js';
 import type { EntryFacts, EntryStamp } from './entry-stamp.js';
-import type { Offload, OffloadedLedger, ScannedObject, ScanRequest } from './offload/offload-api.js';
+import type { Offload, OffloadedLedger } from './offload/offload-api.js';
 import type { StorageMeter } from './storage-meter.js';
 
 const topicsLog = /^([^/]+\/[^/]+)\/persistent\/(.*)$/s;
@@ -20,35 +20,17 @@ export function logOfCompacted(log: string): string | undefined {
   return compactedLog.test(log) ? log.replace(compactedLog, '$1/persistent/$2') : undefined;
 }
 
-/** The log beside a topic's own that holds its transaction state; undefined if `log` is not a topic's. */
-export function transactionLogName(log: string): string | undefined {
-  return topicsLog.test(log) ? log.replace(topicsLog, '$1/transactions/$2') : undefined;
-}
+/** Beside a topic's own log: its transaction state, the snapshots of its replicated subscriptions, its index, and its older keys and sends. */
+const sideLogKinds = ['transactions', 'snapshots', 'index', 'keys', 'sends'] as const;
 
-/** The log beside a topic's own that holds the snapshots of its replicated subscriptions; undefined if `log` is not a topic's. */
-export function snapshotLogName(log: string): string | undefined {
-  return topicsLog.test(log) ? log.replace(topicsLog, '$1/snapshots/$2') : undefined;
-}
-
-/** The log beside a topic's own that holds its index by key and properties; undefined if `log` is not a topic's. */
-export function indexLogName(log: string): string | undefined {
-  return topicsLog.test(log) ? log.replace(topicsLog, '$1/index/$2') : undefined;
-}
-
-/** The log beside a topic's own that holds its older idempotency keys; undefined if `log` is not a topic's. */
-export function keysLogName(log: string): string | undefined {
-  return topicsLog.test(log) ? log.replace(topicsLog, '$1/keys/$2') : undefined;
-}
-
-/** The log beside a topic's own that holds the older records of {@link sendsCursor}; undefined if `log` is not a topic's. */
-export function sendsLogName(log: string): string | undefined {
-  return topicsLog.test(log) ? log.replace(topicsLog, '$1/sends/$2') : undefined;
+/** Undefined if `log` is not a topic's. */
+export function sideLogName(log: string, kind: (typeof sideLogKinds)[number]): string | undefined {
+  return topicsLog.test(log) ? log.replace(topicsLog, `$1/${kind}/$2`) : undefined;
 }
 
 /** The names of all logs that a topic's log may have beside it. They are deleted with it. */
 export function sideLogNames(log: string): string[] {
-  const names = [transactionLogName, snapshotLogName, indexLogName, keysLogName, sendsLogName].flatMap((nameOf) => nameOf(log) ?? []);
-  return [...compactedLogNames(log), ...names];
+  return [...compactedLogNames(log), ...sideLogKinds.flatMap((kind) => sideLogName(log, kind) ?? [])];
 }
 
 /** A cursor of the broker itself, for deduplication: its mark says up to where the log is in the snapshot that its properties are. No subscription has this name. */
@@ -104,56 +86,6 @@ export function isBrokersCursor(name: string): boolean {
 export interface SideLogs {
   open(name: string, options: ManagedLedgerOptions): Promise<ManagedLedger>;
   delete(name: string): Promise<void>;
-}
-
-/** Opens topics' logs. One broker at a time may hold one open: the compare-and-set of the ledger list and fencing see to it. */
-export interface ManagedLedgers {
-  /**
-   * Recovers the last ledger (fencing any other broker's writer), appends a new one to the list, recovers the cursors. Opens of one name share one result. A log
-   * that is new has `properties` from the start. Here and in the deletions, `store` is that of the caller's lease, and replaces the shared one.
-   */
-  open(name: string, options: ManagedLedgerOptions, properties?: ReadonlyMap<string, string>, store?: MetadataStore): Promise<ManagedLedger>;
-  /** Deletes all ledgers, cursors and records of a log that nobody has open. Missing is fine. */
-  delete(name: string, store?: MetadataStore): Promise<void>;
-  /** What the metadata says, without opening. A log that is being deleted does not exist. */
-  exists(name: string): Promise<boolean>;
-  /** Names of all logs in the metadata, also of those that are being deleted. */
-  names(stop: AbortSignal): AsyncIterable<string>;
-  /** Of the durable cursors of a log, without opening it; none when there is no such log. */
-  cursorNames(name: string): Promise<string[]>;
-  /** Reads only the properties of a log; undefined when there is no such log. */
-  properties(name: string): Promise<ReadonlyMap<string, string> | undefined>;
-  /** The oldest ledger that a log still names, without opening it. Infinity if there is none. */
-  firstLedgerId(name: string): Promise<number>;
-  /** Reads the metadata of a log without opening it; undefined when there is no such log. */
-  describe(name: string): Promise<LogDescription | undefined>;
-  /** Whether a log has or has had entries, without opening it. */
-  contents(name: string): Promise<{ hasEntries: boolean; wasTrimmed: boolean }>;
-  /** The bytes of a log's entries, without opening it; 0 when there is no such log. */
-  storedBytes(name: string): Promise<number>;
-  /** Entries not acknowledged, over all cursors, without opening the log: as of what is stored now. */
-  backlog(name: string): Promise<number>;
-  /** The same for each cursor. */
-  backlogs(name: string): Promise<CursorBacklog[]>;
-  /** The same with the pending dead letters and the log's properties. */
-  inspect(name: string): Promise<StoredLog>;
-  /** While the bookies are nearly full: the logs that are not open here, and whose oldest ledger no cursor needs. */
-  consumed(options: ManagedLedgerOptions, stop: AbortSignal): AsyncIterable<string>;
-  /** Names of logs that somebody began to delete. Those that nobody is at any more {@link finishDeletion} ends. */
-  deletions(): Promise<string[]>;
-  /** Ends the deletion of a log if there was one. Nobody may make the log meanwhile. */
-  finishDeletion(name: string, store?: MetadataStore): Promise<void>;
-  /** Removes ledgers that a log made and nothing names, as something stopped its broker in between. To be called now and then, by one broker of a cluster. */
-  removeUnnamedLedgers(stop: AbortSignal, options?: OrphanOptions): Promise<number>;
-  /** The logs that have objects in tiered storage; none without a driver. */
-  offloadedLogs(): Promise<string[]>;
-  /** Compares tiered storage with the metadata; empty without a driver. */
-  scanOffloaded(request: ScanRequest): Promise<ScannedObject[]>;
-  /** Removes the objects of trimmed ledgers and deleted logs that a crash or an outage has left. One broker calls it periodically. */
-  removeUnlistedObjects(): Promise<void>;
-  /** The same, and resolves with what is left of them. Undefined if nothing is offloaded and no driver is configured. */
-  eraseUnlistedObjects(): Promise<string[] | undefined>;
-  close(): Promise<void>;
 }
 
 export interface LogDescription {

@@ -1,4 +1,5 @@
 import type { LedgerWriter } from '@daybook/ledger';
+import type { MetadataStore } from '@daybook/metadata';
 import { type Feature, LedgerIds } from '@daybook/metadata';
 import { comparePositions, type EntryId, type LedgerId, noEntry, type Position } from '@daybook/proto';
 import { within } from '@daybook/runtime/internal';
@@ -18,7 +19,6 @@ import type {
   ManagedLedger,
   ManagedLedgerOptions,
   ManagedLedgerStats,
-  ManagedLedgers,
   SideLogs,
   StoredEntry,
   TrimOptions,
@@ -31,7 +31,9 @@ import type { LogContext } from './settings.js';
 import { StorageMeter } from './storage-meter.js';
 
 /** Whoever holds the logs. */
-export interface LogKeeper extends Pick<ManagedLedgers, 'open' | 'delete'> {
+export interface LogKeeper {
+  open(name: string, options: ManagedLedgerOptions, properties: undefined, store: MetadataStore): Promise<ManagedLedger>;
+  delete(name: string, store: MetadataStore): Promise<void>;
   /** Called once, when the log can no longer be used here. */
   logEnded(log: OpenManagedLedger): void;
   /** The log needs a tick in every sweep, until a tick returns false. */

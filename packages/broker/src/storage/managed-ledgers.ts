@@ -9,19 +9,11 @@ import { chainLedger, isUnfinished, LedgerList, logNames, propertiesOf, withEnd,
 import { checkNotSwept, createLedger, discardLedger, dropLedgers, recoveredEnd } from './chain/next-ledger.js';
 import { isLowOnSpace, isOutOfSpace } from './chain/space.js';
 import { CursorRecord, cursorsOf } from './cursors/cursor-record.js';
-import { backlogOf, backlogsOf, contentsOf, inspectLog, storedBytesOf } from './cursors/stored-backlogs.js';
+import { backlogsOf, contentsOf, inspectLog, storedBytesOf } from './cursors/stored-backlogs.js';
 import { managedLedgerErrors } from './errors.js';
 import { LogSweep } from './log-sweep.js';
 import { type LogKeeper, OpenManagedLedger } from './managed-ledger.js';
-import type {
-  CursorBacklog,
-  LogDescription,
-  ManagedLedger,
-  ManagedLedgerOptions,
-  ManagedLedgers,
-  OrphanOptions,
-  StoredLog,
-} from './managed-ledger-api.js';
+import type { CursorBacklog, LogDescription, ManagedLedger, ManagedLedgerOptions, OrphanOptions, StoredLog } from './managed-ledger-api.js';
 import { discardAllUnlisted, eraseUnlisted, hasTier, offloadedLogs } from './offload/discard.js';
 import type { ScannedObject, ScanRequest } from './offload/offload-api.js';
 import { scanObjects } from './offload/scan-objects.js';
@@ -50,18 +42,12 @@ export interface ManagedLedgersParts {
 }
 
 /** The logs of one broker. The parts are the caller's: they are closed after this. */
-export function createManagedLedgers(parts: ManagedLedgersParts): ManagedLedgers & ManagedLedgersMetrics {
-  return new BrokerLogs(parts);
+export function createManagedLedgers(parts: ManagedLedgersParts): ManagedLedgers {
+  return new ManagedLedgers(parts);
 }
 
-/** For the metrics of a broker. */
-export interface ManagedLedgersMetrics {
-  readonly openCount: number;
-  readonly cachedBytes: number;
-  readonly unansweredAppendBytes: number;
-}
-
-export class BrokerLogs implements ManagedLedgers, ManagedLedgersMetrics, LogKeeper {
+/** Opens topics' logs. One broker at a time may hold one open: the compare-and-set of the ledger list and fencing see to it. */
+export class ManagedLedgers implements LogKeeper {
   /** Open logs and calls in flight keep the context of the session in which they began. */
   #context: LogContext;
   readonly #leasedContexts = new WeakMap<MetadataStore, LogContext>();
@@ -104,6 +90,10 @@ export class BrokerLogs implements ManagedLedgers, ManagedLedgersMetrics, LogKee
     return this.#context.budget.bytes;
   }
 
+  /**
+   * Recovers the last ledger (fencing any other broker's writer), appends a new one to the list, recovers the cursors. Opens of one name share one result. A log
+   * that is new has `properties` from the start. Here and in the deletions, `store` is that of the caller's lease, and replaces the shared one.
+   */
   async open(
     name: string,
     options: ManagedLedgerOptions,
@@ -125,30 +115,30 @@ export class BrokerLogs implements ManagedLedgers, ManagedLedgersMetrics, LogKee
     }
   }
 
+  /** Deletes all ledgers, cursors and records of a log that nobody has open. Missing is fine. */
   async delete(name: string, store?: MetadataStore): Promise<void> {
     if (this.#logs.has(name)) throw managedLedgerErrors.IN_USE(name);
     const context = this.#contextOf(store);
     await deleteLog(context, await LedgerList.read(context, name));
   }
 
+  /** What the metadata says, without opening. A log that is being deleted does not exist. */
   async exists(name: string): Promise<boolean> {
     return (await LedgerList.read(this.#context, name)).exists;
   }
 
+  /** Names of all logs in the metadata, also of those that are being deleted. */
   names(stop: AbortSignal): AsyncIterable<string> {
     return logNames({ ...this.#context, stop });
   }
 
-  async cursorNames(name: string): Promise<string[]> {
-    if (!(await this.exists(name))) return [];
-    return (await cursorsOf(this.#context, name)).map((cursor) => cursor.name);
-  }
-
+  /** Reads only the properties of a log; undefined when there is no such log. */
   async properties(name: string): Promise<ReadonlyMap<string, string> | undefined> {
     const list = await LedgerList.read(this.#context, name);
     return list.exists ? propertiesOf(list.info) : undefined;
   }
 
+  /** The oldest ledger that a log still names, without opening it. Infinity if there is none. */
   async firstLedgerId(name: string): Promise<number> {
     const list = await LedgerList.read(this.#context, name);
     if (!list.exists) return Number.POSITIVE_INFINITY;
@@ -156,6 +146,7 @@ export class BrokerLogs implements ManagedLedgers, ManagedLedgersMetrics, LogKee
     return lastTrimmed?.ledgerId ?? older[0]?.first ?? ledgers[0]?.ledgerId ?? Number.POSITIVE_INFINITY;
   }
 
+  /** Reads the metadata of a log without opening it; undefined when there is no such log. */
   async describe(name: string): Promise<LogDescription | undefined> {
     const list = await LedgerList.read(this.#context, name);
     if (!list.exists) return undefined;
@@ -167,26 +158,27 @@ export class BrokerLogs implements ManagedLedgers, ManagedLedgersMetrics, LogKee
     return { properties: propertiesOf(list.info), isTerminated: list.info.terminatedPosition !== undefined, cursors };
   }
 
-  contents(name: string): ReturnType<ManagedLedgers['contents']> {
+  /** Whether a log has or has had entries, without opening it. */
+  contents(name: string): ReturnType<typeof contentsOf> {
     return contentsOf(this.#context, name);
   }
 
+  /** The bytes of a log's entries, without opening it; 0 when there is no such log. */
   storedBytes(name: string): Promise<number> {
     return storedBytesOf(this.#context, name);
   }
 
-  backlog(name: string): Promise<number> {
-    return backlogOf(this.#context, name);
-  }
-
+  /** The stored backlog of each subscription, without opening the log. */
   backlogs(name: string): Promise<CursorBacklog[]> {
     return backlogsOf(this.#context, name);
   }
 
+  /** The same with the pending dead letters and the log's properties. */
   inspect(name: string): Promise<StoredLog> {
     return inspectLog(this.#context, name);
   }
 
+  /** While the bookies are nearly full: the logs that are not open here, and whose oldest ledger no cursor needs. */
   async *consumed(options: ManagedLedgerOptions, stop: AbortSignal): AsyncGenerator<string> {
     const { registry } = this.#context;
     if (!isOutOfSpace(options, registry) && !isLowOnSpace(options, registry)) return;
@@ -194,31 +186,38 @@ export class BrokerLogs implements ManagedLedgers, ManagedLedgersMetrics, LogKee
       if (!this.#logs.has(name) && (await this.inspect(name)).space?.acknowledgedStoredMs !== undefined) yield name;
   }
 
+  /** Names of logs that somebody began to delete. Those that nobody is at any more {@link finishDeletion} ends. */
   async deletions(): Promise<string[]> {
     const parts = await this.#context.store.children(paths.deletedLogs);
     return parts.map(nameOfPart).filter((name) => name !== undefined);
   }
 
+  /** Ends the deletion of a log if there was one. Nobody may make the log meanwhile. */
   async finishDeletion(name: string, store?: MetadataStore): Promise<void> {
     if (!this.#logs.has(name)) await finishDeletion(this.#contextOf(store), name);
   }
 
+  /** Removes ledgers that a log made and nothing names, as something stopped its broker in between. To be called now and then, by one broker of a cluster. */
   removeUnnamedLedgers(stop: AbortSignal, options?: OrphanOptions): Promise<number> {
     return removeUnnamedLedgers({ ...this.#context, stop }, options);
   }
 
+  /** The logs that have objects in tiered storage; none without a driver. */
   async offloadedLogs(): Promise<string[]> {
     return hasTier(this.#context) ? offloadedLogs(this.#context) : [];
   }
 
+  /** Compares tiered storage with the metadata; empty without a driver. */
   async scanOffloaded(request: ScanRequest): Promise<ScannedObject[]> {
     return hasTier(this.#context) ? scanObjects(this.#context, request) : [];
   }
 
+  /** Removes the objects of trimmed ledgers and deleted logs that a crash or an outage has left. One broker calls it periodically. */
   async removeUnlistedObjects(): Promise<void> {
     if (hasTier(this.#context)) await discardAllUnlisted(this.#context);
   }
 
+  /** The same, and resolves with what is left of them. Undefined if nothing is offloaded and no driver is configured. */
   eraseUnlistedObjects(): Promise<string[] | undefined> {
     return eraseUnlisted(this.#context);
   }

@@ -15,14 +15,17 @@ export interface SnapshotState {
   recovered?(): void;
   /** The snapshot covers at least the entries that are confirmed at the time of the call. */
   snapshot(): Snapshot | Promise<Snapshot>;
-  /** The latest snapshot is durable. */
-  snapshotStored?(): Promise<void>;
-  /** The time at which a part of the snapshot expires, so that a new one is due without any new entry. */
-  readonly expiresAtMs?: number | undefined;
+  readonly records?: SnapshotRecords;
   /** If true, the cursor is deleted. The next use creates it again. */
   readonly isUnused?: boolean;
+}
+
+/** Records that expire. A snapshot holds the latest ones, and says where the others are stored. */
+interface SnapshotRecords {
+  snapshotStored(): Promise<void>;
+  readonly expiresAtMs: number | undefined;
   /** Deletes what an unused state has stored elsewhere, before its cursor goes. */
-  discard?(): Promise<void>;
+  discard(): Promise<void>;
 }
 
 /** When a snapshot is due. It bounds the replay after a crash. */
@@ -197,8 +200,13 @@ export class SnapshotCursor {
     }
   }
 
+  /** A new snapshot is due then without any new entry. */
+  get #expiresAtMs(): number | undefined {
+    return this.#cursor && this.#state.records?.expiresAtMs;
+  }
+
   get #isOutdated(): boolean {
-    return this.#hasChanged || (this.#state.expiresAtMs ?? Number.POSITIVE_INFINITY) <= this.#host.clock.wallMs();
+    return this.#hasChanged || (this.#expiresAtMs ?? Number.POSITIVE_INFINITY) <= this.#host.clock.wallMs();
   }
 
   async #checkpoint(): Promise<void> {
@@ -208,7 +216,7 @@ export class SnapshotCursor {
     const snapshot = await this.#state.snapshot();
     this.#assertRunning();
     await this.#cursor?.checkpoint(snapshot, upTo);
-    await this.#state.snapshotStored?.();
+    await this.#state.records?.snapshotStored();
   }
 
   #removeIfUnused(): void {
@@ -225,12 +233,12 @@ export class SnapshotCursor {
   }
 
   async #remove(): Promise<void> {
-    await this.#state.discard?.();
+    await this.#state.records?.discard();
     await this.#host.log.deleteCursor(this.#options.name, { keepsOnFailure: true });
   }
 
   #armExpiry(): void {
-    const { expiresAtMs } = this.#state;
+    const expiresAtMs = this.#expiresAtMs;
     if (expiresAtMs !== undefined) this.#arm(Math.min(timerMaxMs, expiresAtMs - this.#host.clock.wallMs()));
   }
 

@@ -24,7 +24,7 @@ import { AckSet } from '../storage/cursors/ack-set.js';
 import { BatchAcks } from '../storage/cursors/batch-acks.js';
 import { CursorStore } from '../storage/cursors/cursor-store.js';
 import { beforeAll } from '../storage/managed-ledger-api.js';
-import { BrokerLogs } from '../storage/managed-ledgers.js';
+import { ManagedLedgers } from '../storage/managed-ledgers.js';
 import { Deduplication } from '../topics/publish/deduplication.js';
 import { PublishControl } from '../topics/publish/publish-control.js';
 import { StoredMessages } from '../topics/topic/stored-messages.js';
@@ -96,10 +96,10 @@ export const brokerDefects: readonly BrokerDefect[] = [
   ),
   instead(
     'new partitions get no policies',
-    BrokerLogs,
+    ManagedLedgers,
     'describe',
     (original) =>
-      async function (this: BrokerLogs, name) {
+      async function (this: ManagedLedgers, name) {
         const found = await original.call(this, name);
         return found && { ...found, properties: new Map() };
       },

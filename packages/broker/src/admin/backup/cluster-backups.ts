@@ -1,7 +1,7 @@
-import { deleteKey, LedgerIds, type MetadataStore, paths } from '@daybook/metadata';
+import { deleteKey, LedgerIds, paths } from '@daybook/metadata';
 import { managedLedgerName, type Position, type TopicName } from '@daybook/proto';
-import type { Clock, Random } from '@daybook/runtime';
 import { readRecord } from '../../cluster/policies/records.js';
+import type { BrokerContext } from '../../common/broker-context.js';
 import type {
   Definitions,
   EntryPage,
@@ -20,7 +20,7 @@ import type { BrokerCore } from '../../common/contract/broker.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import { isCoordinatorTopic } from '../../common/contract/transactions.js';
 import { isReplicatorCursor } from '../../storage/cursor-kinds.js';
-import type { ManagedLedgers } from '../../storage/managed-ledger-api.js';
+import type { ManagedLedgers } from '../../storage/managed-ledgers.js';
 import { createdKey, loadedKey, loadingKey } from '../../topics/base/log-properties.js';
 import type { TopicHost } from '../../topics/base/topic-host.js';
 import { withIdentity } from '../../topics/registry/topic-identities.js';
@@ -47,11 +47,8 @@ import {
 } from './topic-load.js';
 import { endOfTopic, startOfTopic } from './topic-snapshot.js';
 
-export interface BackupParts {
+export interface BackupParts extends BrokerContext {
   readonly broker: TargetParts['broker'] & Pick<BrokerCore, 'transactions'> & { readonly replication: ReplicationService };
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly store: MetadataStore;
   readonly ledgers: ManagedLedgers;
   readonly ledgerOptions: TopicHost['ledgerOptions'];
 }

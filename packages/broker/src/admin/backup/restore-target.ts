@@ -13,7 +13,8 @@ import { changeRecord, createRecord, readRecord } from '../../cluster/policies/r
 import { backupErrors, type RestorePlan, type RestoreRequest } from '../../common/contract/backups.js';
 import type { BrokerCore } from '../../common/contract/broker.js';
 import { revocationScopesOf } from '../../common/contract/users.js';
-import { compactedLogNames, type ManagedLedgers } from '../../storage/managed-ledger-api.js';
+import { compactedLogNames } from '../../storage/managed-ledger-api.js';
+import type { ManagedLedgers } from '../../storage/managed-ledgers.js';
 import { loadedKey, loadingKey } from '../../topics/base/log-properties.js';
 import type { StoredPartitions } from '../../topics/partitions/partitioned-topics.js';
 import type { ServedTopics } from '../../topics/registry/topics.js';

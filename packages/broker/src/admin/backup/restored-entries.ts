@@ -5,6 +5,7 @@ import { topicErrors } from '../../common/contract/errors.js';
 import type { Work } from '../../common/contract/work.js';
 import { isLeadingChunk } from '../../common/payloads/chunks.js';
 import { eachMessage, readUnpacked } from '../../common/payloads/unpack.js';
+import { groupedBy } from '../../common/rules/grouped-by.js';
 import { EntryDelivery } from '../../features/subscriptions/base/consumer.js';
 import type { AbortedWord } from '../../features/transactions/aborted-entries.js';
 import { justBefore, precedesTrimmed, type RestoredEntry } from '../../storage/managed-ledger-api.js';
@@ -41,7 +42,7 @@ export async function restoreEntries(work: Work, topic: PersistentTopic, page: E
     for (const entry of entries.filter(isInView))
       await compaction.restoreEntry({ entry, droppedIndexes: await compactedOutOf(work, entry), tombstoneIndexes: [] }, entry.facts.publishTimeMs);
     if (isLast || inLog.length > 0) await compaction.finishRestoredView();
-    for (const [ledgerId, ofLedger] of byLedger(inLog)) await writeLedger(topic, ledgerId, ofLedger);
+    for (const [ledgerId, ofLedger] of groupedBy(inLog, ({ position }) => position.ledgerId)) await writeLedger(topic, ledgerId, ofLedger);
     if (isLast) await log.restorer.finish();
   } catch (cause) {
     topic.lose(cause as Error);
@@ -74,12 +75,6 @@ async function compactedOutOf(work: Work, entry: Placed): Promise<number[]> {
     yield* eachMessage(unpacked?.batch ?? [], ({ metadata }, index) => metadata.isCompactedOut && indexes.push(index));
     return indexes;
   });
-}
-
-function byLedger(entries: readonly Placed[]): Map<LedgerId, Placed[]> {
-  const ledgers = new Map<LedgerId, Placed[]>();
-  for (const entry of entries) if (ledgers.get(entry.position.ledgerId)?.push(entry) === undefined) ledgers.set(entry.position.ledgerId, [entry]);
-  return ledgers;
 }
 
 /** A backup omits the entries of aborted and open transactions. Empty entries that are marked as aborted take their places. */

@@ -1,15 +1,6 @@
-import {
-  type BookieRegistry,
-  bookieRackOf,
-  createLedgerRecords,
-  type MetadataStore,
-  metadataErrors,
-  paths,
-  readBookieRacks,
-} from '@daybook/metadata';
+import { type BookieRegistry, bookieRackOf, createLedgerRecords, metadataErrors, paths, readBookieRacks } from '@daybook/metadata';
 import { readAccessState, readBookieScaling, readPlacementFacts, readRollback } from '@daybook/metadata/internal';
 import type { TopicName } from '@daybook/proto';
-import type { Logger } from '@daybook/runtime';
 import { eachInSteps, inSlices } from '@daybook/runtime/internal';
 import type { ClockSkew } from '../../cluster/ownership/clock-skew.js';
 import { isUsersTopic } from '../../cluster/ownership/lookup.js';
@@ -29,8 +20,6 @@ import { TopicWatch } from './topic-watch.js';
 import { TrafficHistory } from './traffic-history.js';
 
 export interface BrokerDiagnosisParts extends TopicSurveyParts {
-  readonly logger: Pick<Logger, 'error'>;
-  readonly store: MetadataStore;
   readonly registry: BookieRegistry;
   readonly quotas: TenantQuotas;
   readonly backups: Pick<BackupHistory, 'last'>;

@@ -1,15 +1,14 @@
-import { partitionedTopicOf, type TopicName } from '@daybook/proto';
-import { type Clock, forEachOf } from '@daybook/runtime';
+import { type TopicName } from '@daybook/proto';
+import { forEachOf } from '@daybook/runtime';
 import { eachInSteps, inSlices, takeTurn, within } from '@daybook/runtime/internal';
 import { isUsersTopic } from '../../cluster/ownership/lookup.js';
 import { defaultRetention } from '../../cluster/policies/ageing.js';
 import { backlogLimits } from '../../cluster/policies/backlog-quota.js';
-import type { Policies } from '../../cluster/policies/namespace-policies.js';
-import { effectivePolicies, type PolicyLevels } from '../../cluster/policies/policy-table.js';
-import { noPolicies, partitionPolicies, type RevisedPolicies } from '../../cluster/policies/topic-policies.js';
+import type { BrokerContext } from '../../common/broker-context.js';
 import type { Survey, SurveyRequest, TopicCondition } from '../../common/contract/diagnosis.js';
 import { type Cursor, deadLetterCursor, isBrokersCursor } from '../../storage/managed-ledger-api.js';
-import type { StoredPartitions } from '../../topics/partitions/partitioned-topics.js';
+import type { PolicySources } from '../../topics/registry/overdue-topics.js';
+import { topicsWhose } from '../../topics/registry/overdue-topics.js';
 import type { ServedTopics } from '../../topics/registry/topics.js';
 import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
 import { ageExcess, sizeExcess } from '../../topics/upkeep/backlog-quota.js';
@@ -18,13 +17,9 @@ import { firstOf } from './findings.js';
 import { Refreshed } from './refreshed.js';
 import { hasPrivateSubscriptions, slowestOf, type TopicWatch } from './topic-watch.js';
 
-export interface TopicSurveyParts {
-  readonly clock: Clock;
-  readonly stop: AbortSignal;
+export interface TopicSurveyParts extends BrokerContext {
   readonly topics: ServedTopics;
-  readonly partitioned: Pick<StoredPartitions, 'sharedPoliciesOf'>;
-  brokerPolicies(): Readonly<Policies>;
-  policies(namespaceName: string): Promise<Readonly<Policies> | undefined>;
+  readonly broker: PolicySources;
   liveBrokers(): Promise<readonly string[]>;
 }
 
@@ -174,63 +169,37 @@ export class TopicSurvey {
     survey.conditions.push({ kind: 'dead-letters', topic: name.full, forMs, count: deadLetters.backlog, isBeingHandled: false });
   }
 
-  /** Reads the policies of unloaded topics. */
-  async #policiesOf(topics: readonly IdleTopic[]): Promise<(topic: IdleTopic) => PolicyLevels> {
-    const { clock, partitioned, policies, brokerPolicies } = this.#parts;
-    const ofNamespaces = new Map<string, Readonly<Policies>>();
-    const ofPartitioned = new Map<string, RevisedPolicies>();
-    const namespaceNames = new Set<string>();
-    const partitions = new Map<string, TopicName>();
-    const collect = ({ name }: IdleTopic): void => {
-      namespaceNames.add(name.namespaceName);
-      if (name.partition !== undefined) partitions.set(partitionedTopicOf(name).full, name);
-    };
-    await inSlices(clock, sliceOwner, eachInSteps(topics, 200, collect));
-    await forEachOf(namespaceNames, readAtOnceMax, async (name) => {
-      await takeTurn(clock, sliceOwner, 0.02);
-      ofNamespaces.set(name, (await policies(name)) ?? {});
-    });
-    await forEachOf(partitions, readAtOnceMax, async ([full, partition]) => {
-      await takeTurn(clock, sliceOwner, 0.02);
-      // The topic may have been deleted since.
-      ofPartitioned.set(full, (await partitioned.sharedPoliciesOf(partition).catch(() => undefined))?.initial ?? noPolicies);
-    });
-    return ({ name, policies: own = noPolicies }) => ({
-      broker: brokerPolicies(),
-      namespace: ofNamespaces.get(name.namespaceName) ?? {},
-      topic: partitionPolicies(own, ofPartitioned.get(partitionedTopicOf(name).full) ?? noPolicies),
-    });
-  }
-
   /** Of the largest unloaded topics with waiting messages, those that have no retention. */
   async #idleUnsubscribed(topics: readonly IdleTopic[]): Promise<Survey['unsubscribed']> {
+    const { broker, clock } = this.#parts;
     const bytesOf = ({ space }: IdleTopic): number => space?.bytes ?? 0;
     const largest = await inSlices(
-      this.#parts.clock,
+      clock,
       sliceOwner,
       firstOf(topics, unsubscribedMax, (a, b) => bytesOf(b) - bytesOf(a)),
     );
-    const policiesOf = await this.#policiesOf(largest);
-    const growing = largest.filter((topic) => effectivePolicies(policiesOf(topic)).retention_policies === defaultRetention);
+    const growing = await topicsWhose(
+      broker,
+      { clock, owner: sliceOwner },
+      largest,
+      (_, effective) => effective.retention_policies === defaultRetention,
+    );
     return growing.map((topic) => ({ topic: topic.name.full, bytes: bytesOf(topic) }));
   }
 
   /** The backlog quotas that would stop the next producer of an unloaded topic. Also collects the topics with private subscriptions. */
   async #idleExcesses(backlogged: readonly IdleTopic[], privateTopics: Set<string>): Promise<TopicCondition[]> {
-    const { clock } = this.#parts;
-    const policiesOf = await this.#policiesOf(backlogged);
+    const { broker, clock } = this.#parts;
     const found: TopicCondition[] = [];
-    const check = (idle: IdleTopic): void => {
-      const { name, subscriptions } = idle;
-      const levels = policiesOf(idle);
+    await topicsWhose(broker, { clock, owner: sliceOwner }, backlogged, ({ name, subscriptions }, effective, levels) => {
       if (hasPrivateSubscriptions(levels.namespace)) privateTopics.add(name.full);
-      const limits = backlogLimits(effectivePolicies(levels));
+      const limits = backlogLimits(effective);
       const { name: slowest, bytes = 0, oldestMs } = slowestOf(subscriptions) ?? {};
       const excess = (bytes >= limits.bytes ? sizeExcess(limits, bytes) : undefined) ?? ageExcess(limits, this.#ageOf(oldestMs) ?? 0);
       if (excess !== undefined)
         found.push({ kind: 'backlog-quota', topic: name.full, forMs: null, excess, retention: levels.topic.retention_policies, slowest });
-    };
-    await inSlices(clock, sliceOwner, eachInSteps(backlogged, 100, check));
+      return excess !== undefined;
+    });
     return found;
   }
 

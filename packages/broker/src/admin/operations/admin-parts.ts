@@ -1,11 +1,10 @@
-import type { MetadataStore } from '@daybook/metadata';
-import type { Clock, Logger, Random } from '@daybook/runtime';
 import type { BrokerGate } from '../../cluster/auth/gate.js';
 import type { ClusterCalls } from '../../cluster/calls/cluster-calls.js';
 import type { StoredDirectory } from '../../cluster/policies/directory.js';
 import type { StoredSettings } from '../../cluster/policies/shared-settings.js';
 import type { TenantQuotas } from '../../cluster/quotas/tenant-quotas.js';
 import type { StoredSchemas } from '../../cluster/schemas/stored-schemas.js';
+import type { BrokerContext } from '../../common/broker-context.js';
 import type { BrokerCore } from '../../common/contract/broker.js';
 import type { Requester } from '../../common/contract/calls.js';
 import type { Caller } from '../../common/contract/topic.js';
@@ -30,12 +29,7 @@ export interface BrokerServices extends BrokerCore {
   readonly gate: BrokerGate;
 }
 
-export interface AdminParts {
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Pick<Logger, 'info' | 'warn'>;
-  readonly store: MetadataStore;
-  readonly stop: AbortSignal;
+export interface AdminParts extends BrokerContext {
   readonly broker: BrokerServices;
 }
 

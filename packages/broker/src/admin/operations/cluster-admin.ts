@@ -8,9 +8,7 @@ import { topicErrors } from '../../common/contract/errors.js';
 import type { LayoutChange } from '../../common/contract/scalable-topics.js';
 import { partitionRefs } from '../../common/contract/topic-groups.js';
 import type { AdminParts } from './admin-parts.js';
-import { deletePartitioned, deleteTopic, liveTopics, partitionDeleter } from './deletions.js';
-import { expireSubscriptions } from './expire-subscriptions.js';
-import { deleteInactiveTopics } from './inactive-deletion.js';
+import { liveTopics, partitionDeleter } from './deletions.js';
 import { checkTag, namespaceTag, requireTags, topicTag } from './incarnation-tags.js';
 import { checkRequest } from './loss-checks.js';
 import { Operations } from './operations.js';
@@ -50,14 +48,6 @@ export class ClusterAdmin {
     }
   }
 
-  expireSubscriptions(): Promise<void> {
-    return expireSubscriptions(this.#parts, this);
-  }
-
-  deleteInactiveTopics(frequencyMs: number): ReturnType<typeof deleteInactiveTopics> {
-    return deleteInactiveTopics(this.#parts, frequencyMs);
-  }
-
   /** A partition of the topic is loaded here, and this is its current record. */
   notice(name: TopicName, topic: PartitionedTopic): void {
     if (topic.layout !== undefined) this.#parts.broker.scalableTopics.notice(name);
@@ -88,13 +78,26 @@ export class ClusterAdmin {
   }
 
   /** A plain topic or one partition. */
-  deleteTopic(name: TopicName, options: Deletion, requester: Requester = {}): Promise<void> {
-    return deleteTopic(this.#parts, name, options, requester);
+  async deleteTopic(name: TopicName, { force, tag, ifConsumed }: Deletion, requester: Requester = {}): Promise<void> {
+    if (tag !== undefined) requireTags(name);
+    const topic = await this.#parts.broker.topics.refTo(name);
+    checkTag(tag, `Topic ${name.full}`, topic);
+    await this.#parts.broker.cluster.at(topic, requester).call('topic', 'delete', { force, ifConsumed });
   }
 
   /** `TOPIC_IN_USE` unless forced. */
-  deletePartitioned(name: TopicName, options: Deletion, requester: Requester = {}): Promise<void> {
-    return deletePartitioned(this.#parts, name, options, requester);
+  async deletePartitioned(name: TopicName, { force, tag, ifConsumed }: Deletion, requester: Requester = {}): Promise<void> {
+    const { cluster, partitionedTopics } = this.#parts.broker;
+    if (tag !== undefined) requireTags(name);
+    const topic = await partitionedTopics.find(name);
+    if (topic === undefined) throw topicErrors.NOT_FOUND(name.full);
+    checkTag(tag, `Topic ${name.full}`, topic);
+    const checked = (force && !ifConsumed) || topic.isDeleting ? [] : partitionRefs(name, topic);
+    const counts = resultsOf(await cluster.atEach(checked, requester).call('connectionsCount', () => ({ ifConsumed })));
+    const count = counts.reduce((sum, one) => sum + one, 0);
+    if (count > 0 && !force) throw topicErrors.IN_USE(count);
+    const isConditional = ifConsumed && name.domain === 'persistent' && !topic.isDeleting;
+    await cluster.at({ name, incarnation: topic.incarnation }, requester).call('topic', 'deletePartitioned', { force, ifConsumed: isConditional });
   }
 
   /** Every topic is checked first, so a refusal changes nothing. */

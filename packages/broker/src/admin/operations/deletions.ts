@@ -1,13 +1,10 @@
-import { parseTopicName, type TopicName } from '@daybook/proto';
+import { parseTopicName } from '@daybook/proto';
 import { errorCode, forEachOf } from '@daybook/runtime';
 import { directoryErrors } from '../../cluster/policies/errors.js';
-import type { Deletion } from '../../common/contract/admin.js';
 import type { DeletePartition } from '../../common/contract/broker.js';
 import { type Requester, resultsOf, type TopicRef } from '../../common/contract/calls.js';
 import { topicErrors } from '../../common/contract/errors.js';
-import { partitionRefs } from '../../common/contract/topic-groups.js';
 import type { AdminParts } from './admin-parts.js';
-import { checkTag, requireTags } from './incarnation-tags.js';
 
 /* Each deletion reads the incarnation of its target once, so that no later step reaches a target that has been recreated. */
 
@@ -15,32 +12,6 @@ import { checkTag, requireTags } from './incarnation-tags.js';
 const roundsMax = 3;
 /** Concurrent deletions share their metadata requests. */
 const deletedAtOnceMax = 64;
-
-export async function deleteTopic(parts: AdminParts, name: TopicName, { force, tag, ifConsumed }: Deletion, requester: Requester): Promise<void> {
-  if (tag !== undefined) requireTags(name);
-  const topic = await parts.broker.topics.refTo(name);
-  checkTag(tag, `Topic ${name.full}`, topic);
-  await parts.broker.cluster.at(topic, requester).call('topic', 'delete', { force, ifConsumed });
-}
-
-export async function deletePartitioned(
-  parts: AdminParts,
-  name: TopicName,
-  { force, tag, ifConsumed }: Deletion,
-  requester: Requester,
-): Promise<void> {
-  const { cluster, partitionedTopics } = parts.broker;
-  if (tag !== undefined) requireTags(name);
-  const topic = await partitionedTopics.find(name);
-  if (topic === undefined) throw topicErrors.NOT_FOUND(name.full);
-  checkTag(tag, `Topic ${name.full}`, topic);
-  const checked = (force && !ifConsumed) || topic.isDeleting ? [] : partitionRefs(name, topic);
-  const counts = resultsOf(await cluster.atEach(checked, requester).call('connectionsCount', () => ({ ifConsumed })));
-  const count = counts.reduce((sum, one) => sum + one, 0);
-  if (count > 0 && !force) throw topicErrors.IN_USE(count);
-  const isConditional = ifConsumed && name.domain === 'persistent' && !topic.isDeleting;
-  await cluster.at({ name, incarnation: topic.incarnation }, requester).call('topic', 'deletePartitioned', { force, ifConsumed: isConditional });
-}
 
 /** At the owner of the topic's name. */
 export function deletePartitionedHere(parts: AdminParts, { name, incarnation }: TopicRef, force: boolean, requester: Requester): Promise<void> {

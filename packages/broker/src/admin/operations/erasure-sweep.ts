@@ -27,12 +27,9 @@ export async function sweepOwnTopics(parts: AdminParts, isPeriodic: boolean): Pr
   const loaded = Array.from(topics.loaded(), ({ name }) => name);
   await topics.idleBacklogs.readAll(stop, (name) => topics.isLoaded(name));
   const idle = topics.idleBacklogs.all();
-  const compacted = await topicsWhose(broker, idle, (_, policies) => Number(policies.compaction_threshold) > 0);
-  const due = [
-    ...(await overdueTopics(broker, idle, clock.wallMs())),
-    ...compacted,
-    ...idle.filter(({ hasSideLogs, isStale }) => hasSideLogs || isStale),
-  ];
+  const work = { clock, owner: 'idle topics' };
+  const compacted = await topicsWhose(broker, work, idle, (_, policies) => Number(policies.compaction_threshold) > 0);
+  const due = [...(await overdueTopics(broker, work, idle)), ...compacted, ...idle.filter(({ hasSideLogs, isStale }) => hasSideLogs || isStale)];
   const names = [...loaded, ...[...due, ...topics.loaded()].map(({ name }) => name)].filter(isUsersTopic);
   const obstacles: string[] = [];
   const search = new LaterKeySearch(broker, isPeriodic);

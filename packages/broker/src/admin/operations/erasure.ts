@@ -5,7 +5,7 @@ import { uuid } from '@daybook/runtime';
 import { OneAtATime, within } from '@daybook/runtime/internal';
 import type { ErasureStatus, SweepRequest } from '../../common/contract/bookie-operations.js';
 import { holdIn, holdReasons, releaseCommand } from '../../common/rules/deletion-hold.js';
-import type { ManagedLedgers } from '../../storage/managed-ledger-api.js';
+import type { ManagedLedgers } from '../../storage/managed-ledgers.js';
 import type { AdminParts } from './admin-parts.js';
 import type { ClusterAdmin } from './cluster-admin.js';
 import { sweepOwnTopics } from './erasure-sweep.js';

@@ -1,18 +1,15 @@
 import { partitionedTopicOf, type TopicName } from '@daybook/proto';
-import type { Action } from '../../common/contract/admin-calls.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import { attemptEach } from '../../common/rules/attempt-each.js';
 import { hasExpired, removeUnused, storeUnusedTimes } from '../../topics/parts/unused-subscriptions.js';
 import type { AdminParts } from './admin-parts.js';
+import type { ClusterAdmin } from './cluster-admin.js';
 
 /** A crash forgets at most this share of the expiry time. */
 const crashLossShare = 1 / 16;
 
 /** Deletes the inactive subscriptions of the loaded topics. One on several partitions or segments expires on all of them or none. */
-export async function expireSubscriptions(
-  { broker, logger }: AdminParts,
-  admin: { apply(name: TopicName, action: Action): Promise<unknown> },
-): Promise<void> {
+export async function expireSubscriptions({ broker, logger }: AdminParts, admin: ClusterAdmin): Promise<void> {
   const candidates = new Map<string, { readonly name: TopicName; readonly subscription: string }>();
   // Most topics have no such policy, and their rules are costly to work out.
   const expiring = broker.topics.loaded().filter(({ effectivePolicies }) => Number(effectivePolicies?.subscription_expiration_time_minutes) > 0);

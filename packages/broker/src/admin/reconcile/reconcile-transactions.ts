@@ -6,7 +6,7 @@ import { decodeStateEntry } from '../../features/transactions/state-log.js';
 import { propertiesOf, withProperties } from '../../storage/chain/ledger-list.js';
 import { ownerOfLedger } from '../../storage/chain/next-ledger.js';
 import { unstamped } from '../../storage/entry-stamp.js';
-import { beforeAll, transactionLogName } from '../../storage/managed-ledger-api.js';
+import { beforeAll, sideLogName } from '../../storage/managed-ledger-api.js';
 import type { FoundLedger, LedgerActions } from './ledger-actions.js';
 import { entriesCountOf, readList, surveyAll, updateList } from './reconcile-log.js';
 import { coverPartition } from './reconcile-partitions.js';
@@ -18,7 +18,7 @@ export async function ledgersWithLostAborts(
   byLog: ReadonlyMap<string, readonly FoundLedger[]>,
 ): Promise<LedgerId[]> {
   const topic = topicNameOfManagedLedger(log);
-  const stateLog = transactionLogName(log);
+  const stateLog = sideLogName(log, 'transactions');
   if (topic === undefined || stateLog === undefined || isCoordinatorTopic(topic)) return [];
   // Without a record, an old ledger may be left from a deleted topic of the same name.
   const ledgers = byLog.get(stateLog)?.filter(({ ledgerId, version }) => version !== undefined || ledgerId >= run.firstPendingId) ?? [];
@@ -49,7 +49,7 @@ export async function reconcileTransactions(run: LedgerActions, logs: readonly s
   const known = new Set(logs);
   for (const log of logs) {
     const topic = topicNameOfManagedLedger(log);
-    const stateLog = transactionLogName(log);
+    const stateLog = sideLogName(log, 'transactions');
     if (topic === undefined || stateLog === undefined || !known.has(stateLog)) continue;
     if (isCoordinatorTopic(topic)) await coverPartition(run, coordinatorsTopic, topic.partition ?? 0);
     else await attachStateLog(run, log, stateLog);

@@ -8,7 +8,7 @@ import { effectivePolicies } from '../../cluster/policies/policy-table.js';
 import type { StoredSettings } from '../../cluster/policies/shared-settings.js';
 import { noPolicies, partitionPolicies } from '../../cluster/policies/topic-policies.js';
 import type { StoredSchemas } from '../../cluster/schemas/stored-schemas.js';
-import type { BrokerConfig } from '../../common/config/config.js';
+import type { BrokerContext } from '../../common/broker-context.js';
 import type { MigrationTarget } from '../../common/contract/cluster-migration.js';
 import { FairBudget } from '../../common/memory/fair-budget.js';
 import { ancestorsOf } from '../../common/rules/segment-layout.js';
@@ -19,20 +19,15 @@ import type { RemoteLink } from '../../features/replication/remote-link.js';
 import { RemoteTopics } from '../../features/replication/remote-topics.js';
 import { forgetReplicatedTopic, registerReplicatedTopic, replicatedTopics } from '../../features/replication/replicated-topics.js';
 import { type ReplicationHost, remoteClustersOf } from '../../features/replication/replication-host.js';
-import type { ManagedLedgers } from '../../storage/managed-ledger-api.js';
+import type { ManagedLedgers } from '../../storage/managed-ledgers.js';
 import { storedIn } from '../../topics/base/own-policies.js';
 import type { StoredPartitions } from '../../topics/partitions/partitioned-topics.js';
 import type { ServedTopics } from '../../topics/registry/topics.js';
 import { PersistentTopic } from '../../topics/topic/persistent-topic.js';
 import type { ClusterScalableTopics } from '../scalable/cluster-scalable-topics.js';
 
-export interface ReplicationParts {
-  readonly config: BrokerConfig;
+export interface ReplicationParts extends BrokerContext {
   readonly version: string;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
-  readonly store: MetadataStore;
   /** Replaces the binary protocol. The broker closes it. */
   readonly remoteLink?: RemoteLink | undefined;
 }
@@ -78,7 +73,7 @@ export class ReplicationService implements ReplicationHost {
   readonly #storage: Storage;
   readonly #budgets = new Map<string, FairBudget>();
 
-  constructor(parts: ReplicationParts, broker: ReplicatingBroker, storage: Storage, stop: AbortSignal) {
+  constructor(parts: ReplicationParts, broker: ReplicatingBroker, storage: Storage) {
     const { config, clock } = parts;
     this.clock = clock;
     this.random = parts.random;
@@ -86,8 +81,8 @@ export class ReplicationService implements ReplicationHost {
     this.clusterName = config.clusterName;
     this.startsAtEarliest = config.replicationStartAt === 'earliest';
     this.queueSize = config.replicationProducerQueueSize;
-    this.remoteTopics = new RemoteTopics({ ...parts, broker, stop });
-    this.globalPolicies = new GlobalPolicies({ ...parts, broker, stop, ownership: storage.ownership, remoteTopics: this.remoteTopics });
+    this.remoteTopics = new RemoteTopics({ ...parts, broker });
+    this.globalPolicies = new GlobalPolicies({ ...parts, broker, ownership: storage.ownership, remoteTopics: this.remoteTopics });
     this.link = parts.remoteLink ?? new BinaryLink({ ...parts, remoteTopics: this.remoteTopics });
     this.snapshotIntervalMs = config.replicatedSubscriptionsSnapshotFrequencyMillis;
     this.#createsSubscriptions = config.clusterMigrationAutoResourceCreation;

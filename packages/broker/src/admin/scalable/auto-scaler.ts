@@ -1,8 +1,8 @@
 import { partitionOf, type TopicName } from '@daybook/proto';
-import { type Clock, forEachOf, type Logger } from '@daybook/runtime';
+import { forEachOf } from '@daybook/runtime';
 import type { ClusterCalls } from '../../cluster/calls/cluster-calls.js';
 import type { StoredDirectory } from '../../cluster/policies/directory.js';
-import type { BrokerConfig } from '../../common/config/config.js';
+import type { BrokerContext } from '../../common/broker-context.js';
 import { contradictionIn, rateKinds, type ScalingPolicy, scalingPolicy, scalingPolicyField } from '../../common/config/scaling-policy.js';
 import type { BrokerCore } from '../../common/contract/broker.js';
 import type { TopicRef } from '../../common/contract/calls.js';
@@ -12,10 +12,7 @@ import { pruned, segmentOf } from '../../common/rules/segment-layout.js';
 import type { StoredPartitions } from '../../topics/partitions/partitioned-topics.js';
 import { decideScaling, isCold, type Rates, type SegmentLoad } from './scaling-decision.js';
 
-export interface AutoScalerParts {
-  readonly config: BrokerConfig;
-  readonly clock: Clock;
-  readonly logger: Pick<Logger, 'info' | 'warn'>;
+export interface AutoScalerParts extends BrokerContext {
   readonly broker: Pick<BrokerCore, 'owner'> & { readonly directory: StoredDirectory; readonly partitionedTopics: StoredPartitions };
   readonly cluster: ClusterCalls;
   readonly topics: {

@@ -6,7 +6,6 @@ import { topicErrors } from '../../common/contract/errors.js';
 import { GroupController, type GroupControllerParts } from './group-controller.js';
 
 export interface ConsumerGroupsParts extends GroupControllerParts {
-  readonly stop: AbortSignal;
   readonly cluster: ClusterCalls;
 }
 

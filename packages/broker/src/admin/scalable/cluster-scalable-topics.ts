@@ -1,12 +1,12 @@
-import { deleteKey, type MetadataStore, paths } from '@daybook/metadata';
+import { deleteKey, paths } from '@daybook/metadata';
 import { parseTopicName, partitionedTopicOf, partitionOf, type TopicName } from '@daybook/proto';
-import { type Clock, forEachOf, type Logger } from '@daybook/runtime';
+import { forEachOf } from '@daybook/runtime';
 import type { ClusterCalls } from '../../cluster/calls/cluster-calls.js';
 import type { BundleLoads } from '../../cluster/ownership/load-balance.js';
 import type { StoredDirectory } from '../../cluster/policies/directory.js';
 import { StoredRecords } from '../../cluster/policies/named-records.js';
 import { isSystemTopic } from '../../cluster/policies/names.js';
-import type { BrokerConfig } from '../../common/config/config.js';
+import type { BrokerContext } from '../../common/broker-context.js';
 import type { BrokerCore, PartitionedTopic } from '../../common/contract/broker.js';
 import type { TopicRef } from '../../common/contract/calls.js';
 import { type CallRequest, dispatch } from '../../common/contract/calls.js';
@@ -24,12 +24,7 @@ import { AutoScaler } from './auto-scaler.js';
 import { ClusterConsumerGroups } from './cluster-consumer-groups.js';
 import { segmentService } from './segment-service.js';
 
-export interface ScalableTopicsParts {
-  readonly clock: Clock;
-  readonly logger: Pick<Logger, 'info' | 'warn'>;
-  readonly stop: AbortSignal;
-  readonly config: BrokerConfig;
-  readonly store: MetadataStore;
+export interface ScalableTopicsParts extends BrokerContext {
   readonly broker: Pick<BrokerCore, 'owner' | 'features'> & {
     readonly directory: StoredDirectory;
     readonly partitionedTopics: StoredPartitions;
@@ -70,15 +65,8 @@ export class ClusterScalableTopics {
 
   async create(name: TopicName, segmentsCount: number, properties: ReadonlyMap<string, string>, caller?: Caller): Promise<void> {
     const { broker, clock } = this.#parts;
-    await this.#checkMayScale(name, 'creation');
-    await broker.partitionedTopics.create(name, segmentsCount, properties, caller, newLayout(segmentsCount, clock.wallMs()));
-  }
 
-  async #checkMayScale(name: TopicName, change: 'creation' | 'conversion'): Promise<void> {
-    const { directory } = this.#parts.broker;
-    const isReplicated = (await directory.remoteClustersOf(name)).length > 0;
-    if (isReplicated && change === 'conversion')
-      throw scalableErrors.NOT_APPLICABLE('A conversion during geo-replication, which would leave the remote clusters with partitions,', name.full);
+    await broker.partitionedTopics.create(name, segmentsCount, properties, caller, newLayout(segmentsCount, clock.wallMs()));
   }
 
   /** `TOPIC_NOT_FOUND` unless it is a scalable topic. */
@@ -169,7 +157,8 @@ export class ClusterScalableTopics {
     if (isSystemTopic(name) || isCoordinatorTopic(name)) throw topicErrors.SYSTEM_TOPIC(name.full);
     const topic = await broker.partitionedTopics.find(name);
     if (topic === undefined || topic.isDeleting) throw topicErrors.NOT_FOUND(name.full);
-    await this.#checkMayScale(name, 'conversion');
+    if ((await broker.directory.remoteClustersOf(name)).length > 0)
+      throw scalableErrors.NOT_APPLICABLE('A conversion during geo-replication, which would leave the remote clusters with partitions,', name.full);
     await broker.partitionedTopics.migratePolicies(name);
     const { incarnation } = topic;
     await forEachOf(topic.layout === undefined ? partitionRefs(name, topic) : [], callsAtOnceMax, async ({ name: partition }) => {

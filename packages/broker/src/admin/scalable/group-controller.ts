@@ -1,8 +1,9 @@
-import { type MetadataStore, paths, type Watch } from '@daybook/metadata';
+import { paths, type Watch } from '@daybook/metadata';
 import { partitionOf, type TopicName } from '@daybook/proto';
-import { type Clock, forEachOf, type Logger } from '@daybook/runtime';
+import { forEachOf } from '@daybook/runtime';
 import { WakeUp, within } from '@daybook/runtime/internal';
 import { encodeRecord, readRecord } from '../../cluster/policies/records.js';
+import type { BrokerContext } from '../../common/broker-context.js';
 import type { BrokerCore, PartitionedTopic } from '../../common/contract/broker.js';
 import type { Assignment, GroupCalls, GroupKind, MemberState, Registration } from '../../common/contract/consumer-groups.js';
 import { topicErrors } from '../../common/contract/errors.js';
@@ -11,10 +12,7 @@ import { clientLayout } from '../../common/rules/segment-layout.js';
 import type { StoredPartitions } from '../../topics/partitions/partitioned-topics.js';
 import { ConsumerGroup } from './consumer-group.js';
 
-export interface GroupControllerParts {
-  readonly clock: Clock;
-  readonly store: MetadataStore;
-  readonly logger: Pick<Logger, 'info'>;
+export interface GroupControllerParts extends BrokerContext {
   readonly broker: Pick<BrokerCore, 'owner'> & { readonly partitionedTopics: StoredPartitions };
   readonly graceMs: number;
   inspect(segment: TopicName): Promise<SegmentReport>;

@@ -1,10 +1,10 @@
 import { createHash, timingSafeEqual } from 'node:crypto';
-import type { MetadataStore, Watch } from '@daybook/metadata';
+import type { Watch } from '@daybook/metadata';
 import type { Features } from '@daybook/metadata/internal';
-import type { Clock, Counter, Logger, Metrics, Random } from '@daybook/runtime';
+import type { Clock, Counter, Metrics } from '@daybook/runtime';
 import { recentValues } from '@daybook/runtime/internal';
+import type { BrokerContext } from '../../common/broker-context.js';
 import { checkMetricsSettings, multiRolesProvider, protectsMetrics, signInSettings } from '../../common/config/auth-settings.js';
-import type { BrokerConfig } from '../../common/config/config.js';
 import { refusalOfRole } from '../../common/contract/audit.js';
 import { authConfigErrors, authErrors } from '../../common/contract/auth-errors.js';
 import type { Credentials, Identity, Rule, SignInSettings, Target, TokenKeySettings } from '../../common/contract/gate.js';
@@ -27,14 +27,8 @@ import { issuerKeyIn, TenantIssuers } from './tenant-issuers.js';
 import { needsTokenKey, type TokenKey, tokenKeys } from './token-keys.js';
 import { readToken, type TokenOptions } from './tokens.js';
 
-export interface GateParts {
-  readonly config: BrokerConfig;
+export interface GateParts extends BrokerContext {
   readonly directory: Pick<StoredDirectory, 'tenant' | 'namespace' | 'withTopicGrants'>;
-  readonly store: MetadataStore;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
-  readonly brokerId: string;
   readonly audit: AuditLog;
   readonly metrics?: Metrics | undefined;
   readonly features: Pick<Features, 'refusal'>;

@@ -1,16 +1,11 @@
-import type { MetadataStore, SessionState, Watch } from '@daybook/metadata';
-import { Backoff, type Clock, type DaybookError, type Logger, type Random } from '@daybook/runtime';
+import type { SessionState, Watch } from '@daybook/metadata';
+import { Backoff, type DaybookError } from '@daybook/runtime';
+import type { BrokerContext } from '../../common/broker-context.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { LiveBrokers } from './live-brokers.js';
 import type { Partition } from './partition-monitor.js';
 
-export interface MembershipParts {
-  readonly brokerId: string;
-  readonly store: Pick<MetadataStore, 'session' | 'onSession'>;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
-  readonly stop: AbortSignal;
+export interface MembershipParts extends BrokerContext {
   readonly liveBrokers: Pick<LiveBrokers, 'register' | 'deregister'>;
   /** The value of this broker's registration. */
   readonly record: Record<string, unknown>;

@@ -1,5 +1,6 @@
 import { type MetadataStore, paths } from '@daybook/metadata';
 import type { Random } from '@daybook/runtime';
+import { clusterDefaults } from './directory.js';
 import { newIncarnation } from './incarnation.js';
 import { defaultPolicies } from './namespace-policies.js';
 import { createRecord, readRecord } from './records.js';
@@ -27,12 +28,7 @@ export async function bootstrap(store: MetadataStore, options: BootstrapOptions)
   const cluster = {
     serviceUrl: webServiceUrl,
     ...(brokerServiceUrl === undefined ? {} : { brokerServiceUrl }),
-    brokerClientTlsEnabled: false,
-    tlsAllowInsecureConnection: false,
-    brokerClientTlsEnabledWithKeyStore: false,
-    brokerClientTlsTrustStoreType: 'JKS',
-    brokerClientTlsKeyStoreType: 'JKS',
-    brokerClientSslFactoryPlugin: 'org.apache.pulsar.common.util.DefaultPulsarSslFactory',
+    ...clusterDefaults,
   };
   await createRecord(store, paths.cluster(clusterName), cluster);
   if (isSetUp) return;

@@ -41,7 +41,7 @@ export interface NamespaceTopics {
 const topicsAtOnceMax = 16;
 
 /** What ClusterData has when nobody says otherwise. */
-const clusterDefaults = {
+export const clusterDefaults = {
   brokerClientTlsEnabled: false,
   tlsAllowInsecureConnection: false,
   brokerClientTlsEnabledWithKeyStore: false,

@@ -275,6 +275,16 @@ const noFilter: Kind = {
 /** The same name below namespaces and topics. */
 const both = (path: string) => ({ namespace: path, topic: path });
 
+/** A limit whose path below a namespace is the name of the broker's setting. */
+function limit(field: string, setting: Setting, topic: string = setting): Policy {
+  return { field, namespace: setting, topic, kind: count, setting, isObeyed: true };
+}
+
+function dispatchRateRow(field: string, inMessages: Setting, inBytes: Setting, path: string = field): Policy {
+  const setting = { dispatchThrottlingRateInMsg: inMessages, dispatchThrottlingRateInByte: inBytes };
+  return { ...both(path), field, kind: dispatchRate, isPerCluster: true, setting, isObeyed: true };
+}
+
 export const policyTable: readonly Policy[] = [
   // Set for one subscription at a time, at `{subscription}/dispatchRate`.
   { field: ownRatesField, isObeyed: true },
@@ -342,56 +352,20 @@ export const policyTable: readonly Policy[] = [
       maxInactiveDurationSeconds: 'brokerDeleteInactiveTopicsMaxInactiveDurationSeconds',
     },
   },
-  {
-    ...{ namespace: 'maxProducersPerTopic', topic: 'maxProducers', field: 'max_producers_per_topic' },
-    ...{ kind: count, setting: 'maxProducersPerTopic', isObeyed: true },
-  },
-  {
-    ...{ namespace: 'maxConsumersPerTopic', topic: 'maxConsumers', field: 'max_consumers_per_topic' },
-    ...{ kind: count, setting: 'maxConsumersPerTopic', isObeyed: true },
-  },
-  {
-    ...{ ...both('maxConsumersPerSubscription'), field: 'max_consumers_per_subscription' },
-    ...{ kind: count, setting: 'maxConsumersPerSubscription', isObeyed: true },
-  },
-  {
-    ...{ ...both('maxSubscriptionsPerTopic'), field: 'max_subscriptions_per_topic' },
-    ...{ kind: count, setting: 'maxSubscriptionsPerTopic', isObeyed: true },
-  },
+  limit('max_producers_per_topic', 'maxProducersPerTopic', 'maxProducers'),
+  limit('max_consumers_per_topic', 'maxConsumersPerTopic', 'maxConsumers'),
+  limit('max_consumers_per_subscription', 'maxConsumersPerSubscription'),
+  limit('max_subscriptions_per_topic', 'maxSubscriptionsPerTopic'),
   {
     ...{ namespace: 'maxTopicsPerNamespace', field: 'max_topics_per_namespace' },
     ...{ kind: count, default: 0, setting: 'maxTopicsPerNamespace', isObeyed: true },
   },
-  {
-    ...{ namespace: 'maxUnackedMessagesPerConsumer', topic: 'maxUnackedMessagesOnConsumer', field: 'max_unacked_messages_per_consumer' },
-    ...{ kind: count, setting: 'maxUnackedMessagesPerConsumer', isObeyed: true },
-  },
-  {
-    ...{ namespace: 'maxUnackedMessagesPerSubscription', topic: 'maxUnackedMessagesOnSubscription', field: 'max_unacked_messages_per_subscription' },
-    ...{ kind: count, setting: 'maxUnackedMessagesPerSubscription', isObeyed: true },
-  },
+  limit('max_unacked_messages_per_consumer', 'maxUnackedMessagesPerConsumer', 'maxUnackedMessagesOnConsumer'),
+  limit('max_unacked_messages_per_subscription', 'maxUnackedMessagesPerSubscription', 'maxUnackedMessagesOnSubscription'),
   { topic: 'maxMessageSize', field: 'max_message_size', kind: count, setting: 'maxMessageSize', unsetIs204: 'topic', isObeyed: true },
-  {
-    ...{ ...both('dispatchRate'), field: 'topicDispatchRate', kind: dispatchRate, isPerCluster: true, isObeyed: true },
-    setting: {
-      dispatchThrottlingRateInMsg: 'dispatchThrottlingRatePerTopicInMsg',
-      dispatchThrottlingRateInByte: 'dispatchThrottlingRatePerTopicInByte',
-    },
-  },
-  {
-    ...{ ...both('subscriptionDispatchRate'), field: 'subscriptionDispatchRate', kind: dispatchRate, isPerCluster: true, isObeyed: true },
-    setting: {
-      dispatchThrottlingRateInMsg: 'dispatchThrottlingRatePerSubscriptionInMsg',
-      dispatchThrottlingRateInByte: 'dispatchThrottlingRatePerSubscriptionInByte',
-    },
-  },
-  {
-    ...{ ...both('replicatorDispatchRate'), field: 'replicatorDispatchRate', kind: dispatchRate, isPerCluster: true, isObeyed: true },
-    setting: {
-      dispatchThrottlingRateInMsg: 'dispatchThrottlingRatePerReplicatorInMsg',
-      dispatchThrottlingRateInByte: 'dispatchThrottlingRatePerReplicatorInByte',
-    },
-  },
+  dispatchRateRow('topicDispatchRate', 'dispatchThrottlingRatePerTopicInMsg', 'dispatchThrottlingRatePerTopicInByte', 'dispatchRate'),
+  dispatchRateRow('subscriptionDispatchRate', 'dispatchThrottlingRatePerSubscriptionInMsg', 'dispatchThrottlingRatePerSubscriptionInByte'),
+  dispatchRateRow('replicatorDispatchRate', 'dispatchThrottlingRatePerReplicatorInMsg', 'dispatchThrottlingRatePerReplicatorInByte'),
   {
     ...{ ...both('publishRate'), field: 'publishMaxMessageRate', isPerCluster: true, unsetIs204: 'topic', isObeyed: true },
     setting: { publishThrottlingRateInMsg: 'maxPublishRatePerTopicInMessages', publishThrottlingRateInByte: 'maxPublishRatePerTopicInBytes' },

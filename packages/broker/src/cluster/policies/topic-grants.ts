@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { deleteKey, type MetadataStore, paths } from '@daybook/metadata';
 import { deleteEmptyKey } from '@daybook/metadata/internal';
 import { forEachOf } from '@daybook/runtime';
+import { groupedBy } from '../../common/rules/grouped-by.js';
 import { directoryErrors } from './errors.js';
 import { Grants } from './grants.js';
 import { changeRecord, encodeRecord, readRecord } from './records.js';
@@ -63,7 +64,7 @@ export class TopicGrants {
     const shardsId = isLarge ? this.#parts.newShardsId() : undefined;
     if (shardsId === undefined) return policies;
     await forEachOf(
-      byShard(Object.entries(grants.ofTopics), ([topic]) => topic),
+      groupedBy(Object.entries(grants.ofTopics), ([topic]) => shardOf(topic)),
       shardsAtOnceMax,
       async ([shard, entries]) => {
         await this.#parts.store.put(paths.grantShard(namespaceName, shardsId, shard), encodeRecord(Object.fromEntries(entries)), 'any');
@@ -103,7 +104,7 @@ export class TopicGrants {
     if (found === undefined) throw directoryErrors.NAMESPACE_NOT_FOUND();
     const { shardsId } = new Grants(found);
     if (shardsId === undefined) return;
-    for (const [shard, own] of byShard(items, ({ topic }) => topic)) {
+    for (const [shard, own] of groupedBy(items, ({ topic }) => shardOf(topic))) {
       const changeShard = (record: ByTopic): ByTopic | undefined => {
         const before = new Grants({}).withTopicGrants(record);
         const after = apply(before, own);
@@ -127,13 +128,4 @@ export class TopicGrants {
 
 function allShards(): number[] {
   return Array.from({ length: shardsCount }, (_, shard) => shard);
-}
-
-function byShard<T>(items: readonly T[], topicOf: (item: T) => string): Map<number, T[]> {
-  const groups = new Map<number, T[]>();
-  for (const item of items) {
-    const shard = shardOf(topicOf(item));
-    if (groups.get(shard)?.push(item) === undefined) groups.set(shard, [item]);
-  }
-  return groups;
 }

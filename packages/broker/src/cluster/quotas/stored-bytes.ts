@@ -1,7 +1,8 @@
 import { managedLedgerName, type TopicName } from '@daybook/proto';
 import { type Clock, forEachOf, type Logger } from '@daybook/runtime';
 import { inOneSlice } from '@daybook/runtime/internal';
-import { compactedLogNames, type ManagedLedgers } from '../../storage/managed-ledger-api.js';
+import { compactedLogNames } from '../../storage/managed-ledger-api.js';
+import type { ManagedLedgers } from '../../storage/managed-ledgers.js';
 import type { Ownership } from '../ownership/ownership.js';
 import type { StoredCounts } from './stored-counts.js';
 import type { MeteredTopic, MeteredTopics } from './topic-usage.js';

@@ -1,10 +1,11 @@
 import { isOlderLedgersPart, type MetadataStore, nameOfPart, paths } from '@daybook/metadata';
 import { type TopicName, topicNameOfManagedLedger } from '@daybook/proto';
 import { type Clock, forEachOf } from '@daybook/runtime';
-import { inOneSlice, inSlices } from '@daybook/runtime/internal';
+import { eachInSteps, inOneSlice, inSlices } from '@daybook/runtime/internal';
 import { replicatorPrefix } from '../../common/contract/replication.js';
 import type { Layout } from '../../common/contract/scalable-topics.js';
-import { isBrokersCursor, type ManagedLedgers } from '../../storage/managed-ledger-api.js';
+import { isBrokersCursor } from '../../storage/managed-ledger-api.js';
+import type { ManagedLedgers } from '../../storage/managed-ledgers.js';
 import { readRecord } from '../policies/records.js';
 
 export interface StoredCountsParts {
@@ -35,23 +36,8 @@ export class StoredCounts {
     return names;
   }
 
-  /** The persistent topics and partitions that have a log. */
-  async logs(namespaceName: string): Promise<TopicName[]> {
-    const { store, clock, ledgers } = this.#parts;
-    const parent = `${namespaceName}/persistent/`;
-    const [parts, deletions] = await Promise.all([store.children(paths.topicsOfNamespace(namespaceName)), ledgers.deletions()]);
-    const deleted = new Set<string>();
-    for (const log of deletions) if (log.startsWith(parent) && !(await ledgers.exists(log))) deleted.add(log);
-    function* parse(): Generator<void, TopicName[]> {
-      const names: TopicName[] = [];
-      for (const [index, part] of parts.entries()) {
-        const name = deleted.has(parent + part) ? undefined : topicNameOfManagedLedger(parent + part);
-        if (name !== undefined) names.push(name);
-        if (index % namesPerStep === namesPerStep - 1) yield;
-      }
-      return names;
-    }
-    return inSlices(clock, tenantOf(namespaceName), parse());
+  logs(namespaceName: string): Promise<TopicName[]> {
+    return storedLogs(this.#parts, namespaceName);
   }
 
   /** Each partition counts, whether or not it has been used. Non-persistent topics are stored only if they are partitioned. */
@@ -119,6 +105,21 @@ export class StoredCounts {
   #each<T>(tenant: string, items: readonly T[], read: (item: T) => Promise<void>): Promise<void> {
     return forEachOf(items, readsAtOnceMax, async (item) => await inOneSlice(this.#parts.clock, tenant, () => read(item)));
   }
+}
+
+/** The persistent topics and partitions that have a log. */
+export async function storedLogs({ store, clock, ledgers }: StoredCountsParts, namespaceName: string): Promise<TopicName[]> {
+  const parent = `${namespaceName}/persistent/`;
+  const [parts, deletions] = await Promise.all([store.children(paths.topicsOfNamespace(namespaceName)), ledgers.deletions()]);
+  const deleted = new Set<string>();
+  for (const log of deletions) if (log.startsWith(parent) && !(await ledgers.exists(log))) deleted.add(log);
+  const names: TopicName[] = [];
+  const add = (part: string): void => {
+    const name = deleted.has(parent + part) ? undefined : topicNameOfManagedLedger(parent + part);
+    if (name !== undefined) names.push(name);
+  };
+  await inSlices(clock, tenantOf(namespaceName), eachInSteps(parts, namesPerStep, add));
+  return names;
 }
 
 function tenantOf(namespaceName: string): string {

@@ -11,7 +11,7 @@ export interface MeteredTopic {
   readonly meteredBytes?: number;
   /** It keeps messages for a remote cluster that is over a quota. */
   readonly isHeldByRemoteQuota?: boolean;
-  listSubscriptions(): readonly { readonly traffic: Traffic; readonly isDurable: boolean }[];
+  listMetered(): readonly { readonly traffic: Traffic; readonly isDurable?: boolean }[];
   freeAcknowledged?(quota: { isReached: boolean }): Promise<void>;
 }
 
@@ -27,7 +27,7 @@ export function liveCounts(topics: readonly MeteredTopic[]): { maxConnections: n
   const counts = { maxConnections: 0, maxSubscriptions: 0, maxTopics: 0 };
   for (const topic of topics) {
     counts.maxConnections += topic.connectionsCount;
-    for (const { isDurable } of topic.listSubscriptions()) if (!isDurable || topic.name.domain === 'non-persistent') counts.maxSubscriptions++;
+    for (const { isDurable } of topic.listMetered()) if (!isDurable || topic.name.domain === 'non-persistent') counts.maxSubscriptions++;
     if (topic.name.domain === 'non-persistent' && topic.name.partition === undefined) counts.maxTopics++;
   }
   return counts;
@@ -44,7 +44,7 @@ export function liveRates(topics: readonly MeteredTopic[], nowMs: number): Quota
     const published = topic.inflow.rate(nowMs);
     rates.publishRateInMsgs += published.countPerSecond;
     rates.publishRateInBytes += published.bytesPerSecond;
-    for (const { traffic } of topic.listSubscriptions()) {
+    for (const { traffic } of topic.listMetered()) {
       const delivered = traffic.outRate.read(nowMs);
       rates.dispatchRateInMsgs += delivered.countPerSecond;
       rates.dispatchRateInBytes += delivered.bytesPerSecond;

@@ -2,6 +2,7 @@ import { comparePositions, type Position } from '@daybook/proto';
 import type { ClusterPosition } from '@daybook/proto/internal';
 import type { Replicator } from '../../common/contract/replication.js';
 import { beforeAll, justBefore, precedesTrimmed } from '../../storage/managed-ledger-api.js';
+import { earliestOf, latestOf } from '../../storage/position-order.js';
 import type { Subscription } from '../subscriptions/subscription.js';
 import { excludesCluster } from './replicator-cursor.js';
 import { type GapParts, type OriginatedEntry, originsOf } from './snapshot-gap.js';
@@ -24,9 +25,9 @@ export class RemoteProgress {
   async follow(remote: Remote, upTo: Position): Promise<void> {
     if (!this.#subscription.replicationRole.accepts(upTo)) return;
     const { withheldUpTo } = remote.unsent;
-    const inspectedUpTo = comparePositions(withheldUpTo, upTo) < 0 ? withheldUpTo : upTo;
+    const inspectedUpTo = earliestOf(withheldUpTo, upTo);
     if (comparePositions(this.#start(remote), inspectedUpTo) < 0) await this.#followEach(remote, inspectedUpTo, () => true);
-    this.#subscription.follow(upTo, latest(this.#start(remote), inspectedUpTo));
+    this.#subscription.follow(upTo, latestOf(this.#start(remote), inspectedUpTo));
   }
 
   /** Moves towards `upTo`, and stops before the first entry that the remote subscription may not have consumed. */
@@ -56,10 +57,6 @@ export class RemoteProgress {
   /** A copy of a remote subscription is not due the messages from before replication began. */
   #start({ unsent }: Remote): Position {
     const { cursor, replicationRole } = this.#subscription;
-    return latest(latest(cursor.markDelete, this.#followedUpTo), replicationRole.isCopy ? beforeAll : unsent.startedAfter);
+    return latestOf(cursor.markDelete, this.#followedUpTo, replicationRole.isCopy ? beforeAll : unsent.startedAfter);
   }
-}
-
-function latest(one: Position, other: Position): Position {
-  return comparePositions(one, other) > 0 ? one : other;
 }

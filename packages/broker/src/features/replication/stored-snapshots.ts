@@ -1,6 +1,6 @@
 import type { Position } from '@daybook/proto';
 import type { Logger } from '@daybook/runtime';
-import { type ManagedLedger, snapshotLogName } from '../../storage/managed-ledger-api.js';
+import { type ManagedLedger, sideLogName } from '../../storage/managed-ledger-api.js';
 import { StateLog, type StateLogParts } from '../transactions/state-log.js';
 import { type Snapshot, SnapshotHistory, type SnapshotRecord } from './snapshot-history.js';
 
@@ -46,7 +46,7 @@ export class StoredSnapshots {
   async #open(): Promise<void> {
     const { log } = this.#parts;
     try {
-      this.#stateLog = await StateLog.open(this.#parts, log, this.history, () => {}, snapshotLogName(log.name));
+      this.#stateLog = await StateLog.open(this.#parts, log, this.history, () => {}, sideLogName(log.name, 'snapshots'));
       this.#stateLog.onFailure = (error) => this.#fail(error);
     } catch (error) {
       this.#fail(error);

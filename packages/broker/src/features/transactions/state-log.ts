@@ -2,7 +2,7 @@ import type { Position } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { ManagedAppendListener, ManagedLedger } from '../../storage/managed-ledger-api.js';
-import { transactionLogName } from '../../storage/managed-ledger-api.js';
+import { sideLogName } from '../../storage/managed-ledger-api.js';
 import { entriesOf } from '../../storage/read/entries-of.js';
 
 /** A state that is rebuilt from its records. Records are persisted as JSON. */
@@ -72,7 +72,7 @@ export class StateLog<R> implements ManagedAppendListener {
     topicLog: ManagedLedger,
     state: LoggedState<R>,
     claim: (properties: Map<string, string>) => void,
-    name = transactionLogName(topicLog.name),
+    name = sideLogName(topicLog.name, 'transactions'),
   ): Promise<StateLog<R>> {
     const options = { ...topicLog.options, bytesPerLedgerMax: 64 * 1024 * 1024, rolloverTimeMinMs: 0 };
     const opened = new StateLog(clock, await topicLog.sideLogs.open(name as string, options), state);

@@ -24,11 +24,6 @@ import { recoverCursor } from './cursor-recovery.js';
 
 const cursorsAtOnceMax = 4;
 
-/** The unacknowledged entries of all cursors together. Without a cursor it takes two reads. */
-export async function backlogOf(context: LogContext, name: string): Promise<number> {
-  return (await backlogsOf(context, name)).reduce((sum, { backlog }) => sum + backlog, 0);
-}
-
 export async function backlogsOf(context: LogContext, name: string): Promise<CursorBacklog[]> {
   return readCursors(context, name, await LedgerList.read(context, name), (cursor) => !isBrokersCursor(cursor));
 }

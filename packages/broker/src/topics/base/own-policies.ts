@@ -7,7 +7,8 @@ import type { PartitionedTopics } from '../../common/contract/broker.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { KeySiblings } from '../../common/contract/idempotency.js';
 import type { DeletedKeys, Layout } from '../../common/contract/scalable-topics.js';
-import type { ManagedLedger, ManagedLedgers } from '../../storage/managed-ledger-api.js';
+import type { ManagedLedger } from '../../storage/managed-ledger-api.js';
+import type { ManagedLedgers } from '../../storage/managed-ledgers.js';
 import { policiesIn, policiesKey, policyRevisionsKey } from './log-properties.js';
 
 /** Says which subscription of a partitioned or scalable topic is its first. */

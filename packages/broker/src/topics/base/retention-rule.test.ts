@@ -258,6 +258,22 @@ t.test('subscription expiry: reloads keep the unused time, an outage adds none, 
   t.same([await stay(20), await stay(5), await stay(7)], [['s'], ['s'], []]);
 });
 
+t.test('subscriptions keep appearing during a truncation → it fails while they keep messages, and succeeds once those are gone', async (t) => {
+  const { world, load } = await setUp();
+  const topic = await load();
+  const { log } = topic;
+  const { entriesCount } = log;
+  t.ok(entriesCount > 0);
+  let count = 0;
+  const subscribe = () => topic.createSubscription(`s${count++}`, 'earliest');
+  const upTo = await world.complete(topic.storage.prepareTruncation());
+  const trim = () => log.trim({ isForced: true, upTo });
+  await t.rejects(world.complete(topic.subscriptions.skipAll(upTo, () => subscribe().then(trim))), { code: 'TOPIC_UNAVAILABLE' });
+  t.equal(log.entriesCount, entriesCount);
+  await world.complete(topic.subscriptions.skipAll(upTo, () => trim().then(subscribe)));
+  t.equal(log.entriesCount, 0);
+});
+
 t.test('a subscription is still being created when the topic is truncated → it keeps nothing', async (t) => {
   const { world, load, storedCount } = await setUp();
   const topic = await load();

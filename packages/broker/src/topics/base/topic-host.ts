@@ -22,8 +22,8 @@ export interface LosableTopic {
   abandon(error: Error): Promise<void>;
 }
 
-/** What all topics of a broker share. */
-export interface TopicHost {
+/** What a broker gives to its topics unchanged. */
+export interface TopicServices {
   readonly brokerId: string;
   readonly clock: Clock;
   readonly random: Random;
@@ -33,18 +33,28 @@ export interface TopicHost {
   readonly memory: FairBudget;
   readonly accounts: Accounts;
   readonly audit?: Pick<AuditLog, 'created'> | undefined;
-  readonly letterbox: DeadLetterPublisher;
-  /** Undefined where topics run without a broker. */
-  readonly siblingFilters?: SiblingFilters | undefined;
   readonly transactions: TransactionHost['transactions'];
   /** Lists the topics with a running redrive, so that their next owner loads them. */
   readonly redrives: Pick<StoredRecords, 'set'>;
   /** Undefined where topics run without a broker. */
   readonly replication?: ReplicationHost | undefined;
-  /** What holds where nobody sets a policy. */
-  readonly brokerPolicies: Readonly<Policies>;
   /** How messages are stored where these policies hold. */
   ledgerOptions(policies: Readonly<Policies>): ManagedLedgerOptions;
+  /** How long a producer may be away before deduplication forgets it. */
+  readonly producerInactiveMs: number;
+  /** How long an idempotency key is remembered. */
+  readonly idempotencyWindowMs: number;
+  /** A producer name never used before. */
+  makeProducerName(): string;
+}
+
+/** What all topics of a broker share. */
+export interface TopicHost extends TopicServices {
+  readonly letterbox: DeadLetterPublisher;
+  /** Undefined where topics run without a broker. */
+  readonly siblingFilters?: SiblingFilters | undefined;
+  /** What holds where nobody sets a policy. */
+  readonly brokerPolicies: Readonly<Policies>;
   /** Of all topics together; undefined: not limited. */
   readonly publishRate: MessageRate | undefined;
   readonly dispatchRate: MessageRate | undefined;
@@ -52,18 +62,12 @@ export interface TopicHost {
   groupRate(name: unknown): GroupRate | undefined;
   /** Undefined for a tenant without quotas. Its topics get their policies again when its quotas change. */
   accountOf(tenant: string): TenantAccount | undefined;
-  /** How long a producer may be away before deduplication forgets it. */
-  readonly producerInactiveMs: number;
-  /** How long an idempotency key is remembered. */
-  readonly idempotencyWindowMs: number;
   readonly recordCache: RecordCache;
   /** Calls the listener with the policies of a namespace, soon, and after each change. */
   followPolicies(namespaceName: string, listener: (policies: Policies) => void): { stop(): void };
   /** Whether what a role publishes to a topic named `...-DLQ` can be dead letters. */
   mayBeDeadLetters?(topic: TopicName, role: string): Promise<boolean>;
   hasSchema(topic: TopicName): Promise<boolean>;
-  /** A producer name never used before. */
-  makeProducerName(): string;
   /** The log cannot be written any more (another broker has it): it has to be abandoned and forgotten. */
   lost(topic: LosableTopic, error: Error): void;
 }

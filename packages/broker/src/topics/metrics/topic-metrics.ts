@@ -32,7 +32,7 @@ export function addTopicMetrics(metrics: Metrics, topics: ServedTopics, clock: C
       let out = 0;
       for (const topic of topics.loaded()) {
         into += topic.inflow.rate(nowMs).countPerSecond;
-        for (const subscription of topic.subscriptions.listAll()) out += subscription.traffic.outRate.read(nowMs).countPerSecond;
+        for (const subscription of topic.subscriptions.listMetered()) out += subscription.traffic.outRate.read(nowMs).countPerSecond;
       }
       set(into, { direction: 'in' });
       set(out, { direction: 'out' });
@@ -65,7 +65,7 @@ export function bundleLoads(topics: ServedTopics, nowMs: number): Map<string, To
     if (heartbeatBroker(name) !== undefined) continue;
     const { countPerSecond, bytesPerSecond } = inflow.rate(nowMs);
     let load = countPerSecond + bytesPerSecond / 1024 + Math.min(1, topic.connectionsCount);
-    for (const { traffic } of topic.listSubscriptions()) load += traffic.outRate.read(nowMs).countPerSecond;
+    for (const { traffic } of topic.listMetered()) load += traffic.outRate.read(nowMs).countPerSecond;
     const bundle = `${name.namespaceName}/${topics.bundleOf(name)}`;
     const own = { hash: topicHash(name), load };
     if (loads.get(bundle)?.push(own) === undefined) loads.set(bundle, [own]);

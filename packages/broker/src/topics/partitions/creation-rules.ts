@@ -24,7 +24,7 @@ export interface CreationParts {
   brokerPolicies: () => Readonly<Policies>;
   partitioned: StoredPartitions;
   tombstones: Tombstones;
-  audit?: Pick<AuditLog, 'created'> | undefined;
+  readonly audit?: Pick<AuditLog, 'created'> | undefined;
   countLimits: CountLimits;
   counts: StoredCounts;
   quotas: Pick<TenantQuotas, 'account' | 'currentAccount'>;

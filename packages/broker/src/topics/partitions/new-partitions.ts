@@ -13,8 +13,9 @@ import { userMark } from '../../features/subscriptions/base/subscription-id.js';
 import { isFiltered } from '../../features/subscriptions/reading/backlog-size.js';
 import { generationOf, isReplicated, replicatedProperties } from '../../features/subscriptions/replication-role.js';
 import { isSubscriptionCursor } from '../../storage/cursor-kinds.js';
-import type { Cursor, LogDescription, ManagedLedgerOptions, ManagedLedgers } from '../../storage/managed-ledger-api.js';
+import type { Cursor, LogDescription, ManagedLedgerOptions } from '../../storage/managed-ledger-api.js';
 import { isBrokersCursor } from '../../storage/managed-ledger-api.js';
+import type { ManagedLedgers } from '../../storage/managed-ledgers.js';
 import { policiesIn, policiesKey } from '../base/log-properties.js';
 
 export interface NewPartitions {

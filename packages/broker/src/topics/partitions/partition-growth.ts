@@ -11,7 +11,8 @@ import { topicErrors } from '../../common/contract/errors.js';
 import { scalableErrors } from '../../common/contract/scalable-topics.js';
 import type { Caller } from '../../common/contract/topic.js';
 import { managedLedgerErrors } from '../../storage/errors.js';
-import type { ManagedLedgerOptions, ManagedLedgers } from '../../storage/managed-ledger-api.js';
+import type { ManagedLedgerOptions } from '../../storage/managed-ledger-api.js';
+import type { ManagedLedgers } from '../../storage/managed-ledgers.js';
 import { preparePartitions, withGrowth } from './new-partitions.js';
 
 import { isUnchanged, topicOfRecord } from './partition-record.js';

@@ -1,23 +1,14 @@
-import type { Clock } from '@daybook/runtime';
 import { MessageRate, noRates, type RateLevel, type RateLimit } from '../../cluster/policies/message-rate.js';
 import type { Policies } from '../../cluster/policies/namespace-policies.js';
 import { subscriptionDispatchRate, topicDispatchRate } from '../../cluster/policies/rates.js';
-import type { TenantAccount } from '../../cluster/quotas/tenant-account.js';
 import type { Inflow } from '../../common/contract/traffic.js';
-import type { GroupRate } from '../base/group-rates.js';
-
-export interface DispatchRatesHost {
-  readonly clock: Clock;
-  readonly dispatchRate: MessageRate | undefined;
-  groupRate(name: unknown): GroupRate | undefined;
-  accountOf(tenant: string): TenantAccount | undefined;
-}
+import type { TopicHost } from '../base/topic-host.js';
 
 /** Gives a subscription its own rate, and those that it shares with the topic's others. */
 export type DispatchRates = (subscription: string) => readonly MessageRate[];
 
 /** `inflow` is what the topic's producers publish. */
-export function dispatchRates(host: DispatchRatesHost, tenant: string, inflow: Inflow, policies: Readonly<Policies>): DispatchRates {
+export function dispatchRates(host: TopicHost, tenant: string, inflow: Inflow, policies: Readonly<Policies>): DispatchRates {
   const { clock } = host;
   const rateOf = (level: RateLevel, limit: RateLimit | undefined): MessageRate | undefined =>
     limit && new MessageRate(clock, level, limit, () => inflow.rate(clock.monoMs()));

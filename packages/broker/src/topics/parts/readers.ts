@@ -41,6 +41,10 @@ export class Readers implements ReaderHost, FeedListener {
     return this.#byName.keys();
   }
 
+  values(): Iterable<Reader> {
+    return this.#byName.values();
+  }
+
   open(options: SubscribeOptions, session: ConsumerSession): Reader {
     const filter = readingFilter(this.#topic, options);
     if (filter?.terms !== undefined) this.#owner.index.follow();

@@ -1,13 +1,10 @@
 import { comparePositions, type Position, type TopicName } from '@daybook/proto';
-import type { Logger, Random } from '@daybook/runtime';
 import { LazyMap, OneAtATime } from '@daybook/runtime/internal';
-import type { AuditLog } from '../../cluster/audit/audit-log.js';
 import { noRates } from '../../cluster/policies/message-rate.js';
 import type { Policies } from '../../cluster/policies/namespace-policies.js';
 import { type TopicLimits, topicLimits } from '../../cluster/policies/topic-limits.js';
 import type { TenantAccount } from '../../cluster/quotas/tenant-account.js';
 import type { Account, Accounts } from '../../common/contract/accounts.js';
-import type { DeadLetterPublisher } from '../../common/contract/dead-letters.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type {
   Caller,
@@ -22,7 +19,6 @@ import type {
 import type { TopicFeature } from '../../common/contract/topic-feature.js';
 import type { Inflow, Traffic } from '../../common/contract/traffic.js';
 import type { MessageFilter } from '../../common/filters/message-filter.js';
-import type { FairBudget } from '../../common/memory/fair-budget.js';
 import { deletedGeneration, recordDeletion } from '../../features/replication/deleted-subscriptions.js';
 import { type Consumer, readsView } from '../../features/subscriptions/base/consumer.js';
 import {
@@ -37,7 +33,7 @@ import { checkFilterChange, type FilterChange, type FilterSearch } from '../../f
 import type { CompactedView } from '../../features/subscriptions/reading/compacted-view.js';
 import { indexKey } from '../../features/subscriptions/reading/index-store.js';
 import type { ListedSubscription } from '../../features/subscriptions/reading/listed-subscription.js';
-import type { DispatchLimits, OpenTransactions, SubscriptionHost } from '../../features/subscriptions/reading/subscription-parts.js';
+import type { OpenTransactions, SubscriptionHost } from '../../features/subscriptions/reading/subscription-parts.js';
 import { TailFeed } from '../../features/subscriptions/reading/tail-feed.js';
 import { TopicIndex } from '../../features/subscriptions/reading/topic-index.js';
 import { baselineOf, migrateViewPosition, withBaseline } from '../../features/subscriptions/reading/view-position.js';
@@ -51,32 +47,18 @@ import { type Cursor, deadLetterCursor, isBrokersCursor, type ManagedLedger, wit
 import { skipAborted } from '../../storage/visibility.js';
 import { admitConsumer, admitSubscription, SubscribeRate } from '../base/admission.js';
 import { endsWaiting } from '../base/retention-rule.js';
-import type { SiblingFilters } from '../base/sibling-filters.js';
 import { begun, resolvedStart } from '../base/start-position.js';
 import { Tombstones } from '../base/tombstones.js';
+import type { TopicHost } from '../base/topic-host.js';
 import { admitUserSubscription } from '../base/user-limits.js';
 import type { WaitingMessages } from '../base/waiting-messages.js';
 import { changeFilter } from './consumer-filters.js';
-import { type DispatchRates, type DispatchRatesHost, dispatchRates } from './dispatch-rates.js';
+import { type DispatchRates, dispatchRates } from './dispatch-rates.js';
 import { Readers } from './readers.js';
 import { type NewCursor, type StartsParts, SubscriptionStarts } from './subscription-starts.js';
 
 /** Subscriptions may be created without a pause. */
 const skipRoundsMax = 10;
-
-/** What the subscriptions of all topics share. */
-export interface SubscriptionsHost extends DispatchRatesHost {
-  readonly accounts: Accounts;
-  readonly random: Random;
-  readonly limits: DispatchLimits;
-  readonly logger: Pick<Logger, 'info' | 'warn'>;
-  readonly memory: FairBudget;
-  readonly audit?: Pick<AuditLog, 'created'> | undefined;
-  readonly letterbox: DeadLetterPublisher;
-  /** Undefined where topics run without a broker. */
-  readonly siblingFilters?: SiblingFilters | undefined;
-  readonly brokerPolicies: Readonly<Policies>;
-}
 
 /** With fewer subscriptions, sharing their reads gains nothing. */
 const fanOutMin = 4;
@@ -94,7 +76,7 @@ export class Subscriptions implements SubscriptionHost {
   readonly readers: Readers;
   /** Undefined until the policies are known. */
   #ratesOf: DispatchRates | undefined;
-  readonly #host: SubscriptionsHost;
+  readonly #host: TopicHost;
   readonly #topic: TopicName;
   readonly #log: ManagedLedger;
   readonly #parts: SubscriptionsParts;
@@ -114,7 +96,7 @@ export class Subscriptions implements SubscriptionHost {
   #goneMessagesOut = 0;
   #goneBytesOut = 0;
 
-  constructor(host: SubscriptionsHost, parts: SubscriptionsParts) {
+  constructor(host: TopicHost, parts: SubscriptionsParts) {
     const { log } = parts;
     this.#parts = parts;
     this.starts = new SubscriptionStarts(parts, host.clock);
@@ -201,6 +183,11 @@ export class Subscriptions implements SubscriptionHost {
     return [...this.#byName.values(), ...this.readers.list()];
   }
 
+  /** The same for their counters and rates, which needs no view of each reader. */
+  listMetered(): Pick<ListedSubscription, 'name' | 'traffic' | 'throttle'>[] {
+    return [...this.#byName.values(), ...this.readers.values()];
+  }
+
   list(): Subscription[] {
     return [...this.#byName.values()];
   }
@@ -213,7 +200,7 @@ export class Subscriptions implements SubscriptionHost {
   limit(limits: TopicLimits, policies: Readonly<Policies>): void {
     this.limits = limits;
     this.#ratesOf = dispatchRates(this.#host, this.#topic.tenant, this.#parts.inflow, policies);
-    for (const { name, throttle } of this.listAll()) throttle.rates = this.#ratesOf(name);
+    for (const { name, throttle } of this.listMetered()) throttle.rates = this.#ratesOf(name);
     this.wake();
   }
 
@@ -250,7 +237,7 @@ export class Subscriptions implements SubscriptionHost {
 
   outTotals(): { messages: number; bytes: number } {
     const total = { messages: this.#goneMessagesOut, bytes: this.#goneBytesOut };
-    for (const subscription of this.listAll()) {
+    for (const subscription of this.listMetered()) {
       total.messages += subscription.traffic.messagesOutCount;
       total.bytes += subscription.traffic.bytesOutCount;
     }
@@ -360,15 +347,17 @@ export class Subscriptions implements SubscriptionHost {
   /** Moves every durable subscription past this position and calls `trim`, again if one was created meanwhile. A reader is told of the gap instead. */
   async skipAll(upTo: Position, trim: () => Promise<void>): Promise<void> {
     const skipped = new Set<Subscription>();
-    const left = (): Subscription[] => this.list().filter((one) => one.cursor.isDurable && !skipped.has(one));
-    for (let round = 0; round < skipRoundsMax && (round === 0 || this.#busy !== undefined || left().length > 0); round++) {
+    const left = (): Subscription[] => this.listDurable().filter((one) => !skipped.has(one));
+    for (let round = 0; round < skipRoundsMax; round++) {
       await Promise.all(this.#busy?.values() ?? []);
       for (const subscription of left()) {
         skipped.add(subscription);
         await subscription.skip({ upTo });
       }
       await trim();
+      if (this.#log.countBetween(this.#log.beforeFirst, upTo) === 0 || (this.#busy === undefined && left().length === 0)) return;
     }
+    throw topicErrors.UNAVAILABLE(this.#topic.full, 'new subscriptions keep the messages that its truncation has to delete');
   }
 
   /** Records a subscription that a client has created by connecting. */

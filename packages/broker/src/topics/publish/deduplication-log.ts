@@ -1,3 +1,4 @@
+import type { Policies } from '../../cluster/policies/namespace-policies.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { MessageFacts } from '../../common/contract/topic.js';
 import type { TopicFeature } from '../../common/contract/topic-feature.js';
@@ -10,26 +11,11 @@ import { type ChunkFacts, IncompleteMessages } from './incomplete-messages.js';
 const snapshotIntervalDefaultMs = 120_000;
 const retryMs = 1000;
 
-export interface DeduplicationSettings {
-  readonly isEnabled: boolean;
-  /** How soon what was published last gets into a snapshot. */
-  readonly snapshotIntervalMs: number;
-}
-
 type SequenceFacts = ChunkFacts & Pick<MessageFacts, 'sequenceId' | 'highestSequenceId'>;
 
 /** Clients may send 0 for "no highest id". */
 function highestOf({ sequenceId, highestSequenceId }: SequenceFacts): bigint {
   return highestSequenceId || sequenceId;
-}
-
-/** Of policies that are in effect. */
-export function deduplicationSettings(policies: Readonly<Record<string, unknown>>): DeduplicationSettings {
-  const seconds = Number(policies.deduplicationSnapshotIntervalSeconds ?? 0);
-  return {
-    isEnabled: policies.deduplicationEnabled === true,
-    snapshotIntervalMs: seconds > 0 ? seconds * 1000 : snapshotIntervalDefaultMs,
-  };
 }
 
 export interface DeduplicationLogParts extends SnapshotHost {
@@ -47,7 +33,8 @@ export interface DeduplicationLogParts extends SnapshotHost {
  */
 export class DeduplicationLog implements TopicFeature {
   readonly #parts: DeduplicationLogParts;
-  #settings: DeduplicationSettings | undefined;
+  readonly #pace = { idleMs: snapshotIntervalDefaultMs, busyMs: 1000, busyEntries: 1000 };
+  #isWanted = false;
   /** Undefined unless enabled. */
   #known: Deduplication | undefined;
   #incomplete: IncompleteMessages | undefined;
@@ -69,19 +56,21 @@ export class DeduplicationLog implements TopicFeature {
   /** As Pulsar says it in the statistics. */
   get status(): 'Enabled' | 'Disabled' | 'Recovering' {
     if (this.#known !== undefined) return 'Enabled';
-    return this.#settings?.isEnabled ? 'Recovering' : 'Disabled';
+    return this.#isWanted ? 'Recovering' : 'Disabled';
   }
 
-  applyPolicies(effective: Readonly<Record<string, unknown>>): void {
-    this.apply(deduplicationSettings(effective));
+  applyPolicies(effective: Readonly<Policies>): void {
+    const seconds = Number(effective.deduplicationSnapshotIntervalSeconds ?? 0);
+    this.#pace.idleMs = seconds > 0 ? seconds * 1000 : snapshotIntervalDefaultMs;
+    this.#isWanted = effective.deduplicationEnabled === true;
+    this.#follow();
   }
 
-  apply(settings: DeduplicationSettings): void {
-    this.#settings = settings;
+  #follow(): void {
     this.#switching ??= this.#switch().finally(() => {
       this.#switching = undefined;
       // The policy may have changed again in the last moment.
-      if (!this.#isClosed && this.#settings?.isEnabled !== (this.#known !== undefined)) this.apply(this.#settings ?? settings);
+      if (!this.#isClosed && this.#isWanted !== this.isEnabled) this.#follow();
       else this.#tellWaiting();
     });
   }
@@ -151,9 +140,9 @@ export class DeduplicationLog implements TopicFeature {
 
   async #switch(): Promise<void> {
     const { clock, logger, topicName, log } = this.#parts;
-    while (!this.#isClosed && this.#settings?.isEnabled !== (this.#known !== undefined)) {
+    while (!this.#isClosed && this.#isWanted !== this.isEnabled) {
       try {
-        if (this.#settings?.isEnabled) await this.#enable();
+        if (this.#isWanted) await this.#enable();
         else await this.#disable();
         this.#failure = undefined;
       } catch (error) {
@@ -170,15 +159,7 @@ export class DeduplicationLog implements TopicFeature {
   }
 
   async #enable(): Promise<void> {
-    const idleMs = (): number => this.#settings?.snapshotIntervalMs ?? snapshotIntervalDefaultMs;
-    const pace = {
-      get idleMs() {
-        return idleMs();
-      },
-      busyMs: 1000,
-      busyEntries: 1000,
-    };
-    this.#snapshots ??= new SnapshotCursor(this.#parts, { name: deduplicationCursor, pace }, this.#snapshotState());
+    this.#snapshots ??= new SnapshotCursor(this.#parts, { name: deduplicationCursor, pace: this.#pace }, this.#snapshotState());
     await this.#snapshots.ready();
   }
 

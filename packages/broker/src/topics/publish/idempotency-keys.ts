@@ -4,7 +4,7 @@ import { backoffMs, Queue } from '@daybook/runtime/internal';
 import { topicErrors } from '../../common/contract/errors.js';
 import { digestsIn, type FoundKeys, type KeySiblings, type Original, type StoredId, type StoredKey } from '../../common/contract/idempotency.js';
 import { EntryDelivery } from '../../features/subscriptions/base/consumer.js';
-import { idempotencyCursor, keysLogName, type StoredEntry } from '../../storage/managed-ledger-api.js';
+import { idempotencyCursor, type StoredEntry, sideLogName } from '../../storage/managed-ledger-api.js';
 import { RecordStore, type RecordStoreParts } from '../../storage/records/record-store.js';
 import { type Snapshot, SnapshotCursor, type SnapshotState } from '../../storage/snapshot-cursor.js';
 
@@ -40,9 +40,9 @@ interface Lookup {
  * asks, and until the messages are stored. So of two partitions with the same key, at least one sees the other.
  */
 export class IdempotencyKeys implements SnapshotState {
+  readonly records: RecordStore;
+  readonly cursor: SnapshotCursor;
   readonly #parts: IdempotencyKeysParts;
-  readonly #store: RecordStore;
-  readonly #cursor: SnapshotCursor;
   readonly #inFlight = new Map<string, Original>();
   /** The entries in flight that have keys, each with the value of `#confirmedCount` at which it is confirmed. */
   readonly #appends = new Queue<{ readonly digests: readonly string[]; readonly isBatch: boolean; readonly serial: number }>();
@@ -58,10 +58,10 @@ export class IdempotencyKeys implements SnapshotState {
   constructor(parts: IdempotencyKeysParts) {
     const { log, windowMs } = parts;
     this.#parts = parts;
-    this.#store = new RecordStore(parts, { logName: keysLogName(log.name) ?? `${log.name}-keys`, lifetimeMs: windowMs });
-    this.#cursor = new SnapshotCursor(parts, { name: idempotencyCursor, pace }, this);
+    this.records = new RecordStore(parts, { logName: sideLogName(log.name, 'keys') ?? `${log.name}-keys`, lifetimeMs: windowMs });
+    this.cursor = new SnapshotCursor(parts, { name: idempotencyCursor, pace }, this);
     // After a failure, the next caller tries again.
-    if (this.#cursor.exists) this.#cursor.ready().catch(() => {});
+    if (this.cursor.exists) this.cursor.ready().catch(() => {});
   }
 
   get hasAppendsInFlight(): boolean {
@@ -70,7 +70,7 @@ export class IdempotencyKeys implements SnapshotState {
 
   /** Undefined if {@link originalOf} knows these keys in this turn. Otherwise, call it again when the promise resolves. */
   admit(digests: readonly string[]): Promise<void> | undefined {
-    if (this.#cursor.isReady && !this.#isFull && digests.every((digest) => this.#isDecided(digest))) return undefined;
+    if (this.cursor.isReady && !this.#isFull && digests.every((digest) => this.#isDecided(digest))) return undefined;
     let lookup = this.#lookups.last;
     if (lookup === undefined || lookup.digests.size >= digestsPerLookupMax) {
       lookup = newLookup();
@@ -102,32 +102,27 @@ export class IdempotencyKeys implements SnapshotState {
       const position = { ledgerId, entryId: (first + append.serial - before - 1) as EntryId };
       this.#add(append.digests, append.isBatch, position, this.#parts.clock.wallMs());
     }
-    this.#cursor.stored(count);
+    this.cursor.stored(count);
   }
 
   /** Answers another partition. */
   async find(digests: readonly string[]): Promise<FoundKeys> {
     await this.#recovered();
     const claimed = digests.filter((digest) => this.#inFlight.has(digest) || this.#claimed?.has(digest));
-    const found = await this.#store.find(digests);
+    const found = await this.records.find(digests);
     return { stored: Array.from(found, ([digest, values]) => [digest, this.#idOf(values)]), claimed };
   }
 
   async hasAny(): Promise<boolean> {
     await this.#recovered();
-    if ((this.#store.expiresAtMs ?? Number.POSITIVE_INFINITY) <= this.#parts.clock.wallMs()) await this.#cursor.release();
-    return !this.#store.isEmpty;
+    if ((this.records.expiresAtMs ?? Number.POSITIVE_INFINITY) <= this.#parts.clock.wallMs()) await this.cursor.release();
+    return !this.records.isEmpty;
   }
 
   /** For a child segment on the previous release. No run is written during an upgrade, so all keys are in memory. */
   async list(): Promise<StoredKey[]> {
     await this.#recovered();
-    return Array.from(this.#store.recentRecords(), ({ key, storedAtMs }) => [key, storedAtMs]);
-  }
-
-  /** Stores a snapshot, so that the log can be trimmed up to its end. */
-  release(): Promise<void> {
-    return this.#cursor.release();
+    return Array.from(this.records.recentRecords(), ({ key, storedAtMs }) => [key, storedAtMs]);
   }
 
   /** Resolves when no message waits for a lookup. */
@@ -137,26 +132,22 @@ export class IdempotencyKeys implements SnapshotState {
 
   /** Before an unload: writes what a last snapshot cannot hold. */
   drain(): Promise<void> | undefined {
-    return this.#store.needsRun && this.#mayWriteRecords ? this.#cursor.release() : undefined;
+    return this.records.needsRun && this.#mayWriteRecords ? this.cursor.release() : undefined;
   }
 
   finish(): void {
-    this.#cursor.finish(this.#mayWriteRecords ? this.#store.smallSnapshot() : this.#upgradeSnapshot());
+    this.cursor.finish(this.#mayWriteRecords ? this.records.smallSnapshot() : this.#upgradeSnapshot());
     this.stop();
   }
 
   stop(): void {
     this.#isStopped = true;
-    this.#cursor.stop();
-  }
-
-  close(): Promise<void> {
-    return this.#store.close();
+    this.cursor.stop();
   }
 
   /** @internal For the cursor, as are the members below. */
   restore(snapshot: Snapshot): void {
-    this.#store.restore(snapshot);
+    this.records.restore(snapshot);
   }
 
   replay(entry: StoredEntry): void {
@@ -167,42 +158,30 @@ export class IdempotencyKeys implements SnapshotState {
   }
 
   snapshot(): Snapshot | Promise<Snapshot> {
-    return this.#mayWriteRecords ? this.#store.snapshot() : this.#upgradeSnapshot();
-  }
-
-  snapshotStored(): Promise<void> {
-    return this.#store.snapshotStored();
-  }
-
-  get expiresAtMs(): number | undefined {
-    return this.#store.expiresAtMs;
+    return this.#mayWriteRecords ? this.records.snapshot() : this.#upgradeSnapshot();
   }
 
   get isUnused(): boolean {
-    return this.#store.isEmpty && this.#inFlight.size === 0 && this.#running === undefined;
-  }
-
-  discard(): Promise<void> {
-    return this.#store.discard();
+    return this.records.isEmpty && this.#inFlight.size === 0 && this.#running === undefined;
   }
 
   get #mayWriteRecords(): boolean {
-    return this.#store.hasRuns || this.#parts.log.mayWrite('deduplicationRecords');
+    return this.records.hasRuns || this.#parts.log.mayWrite('deduplicationRecords');
   }
 
   get #isFull(): boolean {
-    return this.#store.recentBytes > recentBytesMax;
+    return this.records.recentBytes > recentBytesMax;
   }
 
   #upgradeSnapshot(): Snapshot {
-    this.#store.forgetOldest(upgradeBytesMax);
-    const snapshot = new Map(Array.from(this.#store.recentRecords(), ({ key, storedAtMs }) => [key, BigInt(storedAtMs)]));
-    if (snapshot.size === 0) this.#store.forgetOldest(0);
+    this.records.forgetOldest(upgradeBytesMax);
+    const snapshot = new Map(Array.from(this.records.recentRecords(), ({ key, storedAtMs }) => [key, BigInt(storedAtMs)]));
+    if (snapshot.size === 0) this.records.forgetOldest(0);
     return snapshot;
   }
 
   async #recovered(): Promise<void> {
-    if (this.#cursor.exists) await this.#cursor.ready();
+    if (this.cursor.exists) await this.cursor.ready();
   }
 
   /** A record's value is `LEDGER:ENTRY`, followed in a batch by `:INDEX:SIZE`. It is empty if release 0.6.0 has stored the key. Persisted. */
@@ -210,7 +189,7 @@ export class IdempotencyKeys implements SnapshotState {
     for (const [index, key] of digests.entries()) {
       if (key === '') continue;
       const value = isBatch ? `${ledgerId}:${entryId}:${index}:${digests.length}` : `${ledgerId}:${entryId}`;
-      this.#store.add({ key, storedAtMs, value });
+      this.records.add({ key, storedAtMs, value });
       const original = this.#inFlight.get(key);
       if (original !== undefined) original.id = [ledgerId, entryId, this.#parts.partition, isBatch ? index : -1, isBatch ? digests.length : 0];
       this.#inFlight.delete(key);
@@ -223,13 +202,13 @@ export class IdempotencyKeys implements SnapshotState {
   }
 
   #inMemory(digest: string): Original | undefined {
-    const values = this.#store.recentValues(digest);
+    const values = this.records.recentValues(digest);
     return values.length > 0 ? { id: this.#idOf(values) } : this.#inFlight.get(digest);
   }
 
   #isDecided(digest: string): boolean {
     if (digest === '' || (this.#found !== undefined && this.#claimed?.has(digest))) return true;
-    const hasAllInMemory = !this.#store.hasRuns && this.#parts.siblings === undefined && this.#running === undefined;
+    const hasAllInMemory = !this.records.hasRuns && this.#parts.siblings === undefined && this.#running === undefined;
     return hasAllInMemory || this.#inMemory(digest) !== undefined;
   }
 
@@ -254,8 +233,8 @@ export class IdempotencyKeys implements SnapshotState {
   }
 
   async #prepare(): Promise<void> {
-    await this.#cursor.ready();
-    if (this.#isFull) await this.#cursor.release();
+    await this.cursor.ready();
+    if (this.#isFull) await this.cursor.release();
     if (this.#isFull) throw new Error('the earlier ones cannot be stored');
   }
 
@@ -272,7 +251,7 @@ export class IdempotencyKeys implements SnapshotState {
         if (original === undefined) unknown.push(digest);
         else found.set(digest, original);
       }
-      for (const [digest, values] of await this.#store.find(unknown)) found.set(digest, { id: this.#idOf(values) });
+      for (const [digest, values] of await this.records.find(unknown)) found.set(digest, { id: this.#idOf(values) });
       const asked = unknown.filter((digest) => !found.has(digest));
       const answer = asked.length === 0 ? undefined : await siblings?.ask(asked);
       for (const [digest, id] of answer?.stored ?? []) found.set(digest, { id });

@@ -3,7 +3,7 @@ import { withIdempotencyDigest } from '@daybook/proto/internal';
 import t from 'tap';
 import { idempotencyDigest } from '../../common/contract/idempotency.js';
 import { names, TopicWorld, testCaller } from '../../features/subscriptions/testing/topic-world.js';
-import { idempotencyCursor, keysLogName, sendsCursor } from '../../storage/managed-ledger-api.js';
+import { idempotencyCursor, sendsCursor, sideLogName } from '../../storage/managed-ledger-api.js';
 
 const hourMs = 60 * 60_000;
 const encoder = new MessageEncoder('p');
@@ -44,7 +44,7 @@ t.test('keys arrive over many snapshots, with crashes and unloads → all hold, 
   await world.crash();
   t.ok(world.log.cursors.get(idempotencyCursor).properties.size <= 4, 'the runs have been merged');
   t.same(await send(world, keys), repeats(ids));
-  const hasKeysLog = () => world.complete(world.logsOfBroker().exists(keysLogName(world.log.name)));
+  const hasKeysLog = () => world.complete(world.logsOfBroker().exists(sideLogName(world.log.name, 'keys')));
   t.ok(await hasKeysLog());
   await world.advance(hourMs + 1000);
   t.same([await hasKeysLog(), world.log.cursors.has(idempotencyCursor)], [false, false]);

@@ -57,12 +57,12 @@ export class Repeats implements TopicFeature {
   /** The log has confirmed the oldest `count` appends. */
   stored(ledgerId: LedgerId, first: EntryId, count: number): void {
     this.keys?.stored(ledgerId, first, count);
-    this.sends?.stored(count);
+    this.sends?.cursor.stored(count);
   }
 
   /** Stores snapshots, so that the log can be trimmed up to its end. */
   async release(): Promise<void> {
-    await Promise.all([this.keys?.release(), this.sends?.release()]);
+    await Promise.all([this.keys?.cursor.release(), this.sends?.cursor.release()]);
   }
 
   /** What an unload waits for, or undefined. The lookups of other partitions need this one, and their bundle may move with it. */
@@ -84,11 +84,11 @@ export class Repeats implements TopicFeature {
 
   stop(): void {
     this.keys?.stop();
-    this.sends?.stop();
+    this.sends?.cursor.stop();
   }
 
   async close(): Promise<void> {
-    await Promise.all([this.keys?.close(), this.sends?.close()]);
+    await Promise.all([this.keys?.records.close(), this.sends?.records.close()]);
   }
 
   get #parts(): RecordStoreParts & { readonly topicName: string } {

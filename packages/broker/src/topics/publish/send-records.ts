@@ -3,7 +3,7 @@ import type { Position } from '@daybook/proto';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { Resends, StoredSends } from '../../common/contract/idempotency.js';
 import { EntryDelivery } from '../../features/subscriptions/base/consumer.js';
-import { type StoredEntry, sendsCursor, sendsLogName } from '../../storage/managed-ledger-api.js';
+import { type StoredEntry, sendsCursor, sideLogName } from '../../storage/managed-ledger-api.js';
 import { entriesOf } from '../../storage/read/entries-of.js';
 import { RecordStore, type RecordStoreParts } from '../../storage/records/record-store.js';
 import { type Snapshot, SnapshotCursor, type SnapshotState } from '../../storage/snapshot-cursor.js';
@@ -32,9 +32,9 @@ export interface SendRecordsParts extends RecordStoreParts {
  * exact, because it has every entry and not only the highest sequence id: a refused or rerouted message is never taken for a stored one.
  */
 export class SendRecords implements SnapshotState {
+  readonly records: RecordStore;
+  readonly cursor: SnapshotCursor;
   readonly #parts: SendRecordsParts;
-  readonly #store: RecordStore;
-  readonly #cursor: SnapshotCursor;
   /** The producers that have confirmed entries which are not in the store yet. */
   readonly #untaken = new Set<SentEntries>();
   #untakenCount = 0;
@@ -51,11 +51,11 @@ export class SendRecords implements SnapshotState {
   constructor(parts: SendRecordsParts) {
     const { log, lifetimeMs, clock } = parts;
     this.#parts = parts;
-    this.#store = new RecordStore(parts, { logName: sendsLogName(log.name) ?? `${log.name}-sends`, lifetimeMs, storedBytesMax });
+    this.records = new RecordStore(parts, { logName: sideLogName(log.name, 'sends') ?? `${log.name}-sends`, lifetimeMs, storedBytesMax });
     const mayCreate = (): boolean => log.mayWrite('deduplicationRecords');
-    this.#cursor = new SnapshotCursor(parts, { name: sendsCursor, pace, isAdvisory: true, mayCreate }, this);
+    this.cursor = new SnapshotCursor(parts, { name: sendsCursor, pace, isAdvisory: true, mayCreate }, this);
     // After a failure, the next caller tries again.
-    if (this.#cursor.exists) this.#cursor.ready().catch(() => {});
+    if (this.cursor.exists) this.cursor.ready().catch(() => {});
     else if ((log.ledger(log.lastConfirmed.ledgerId)?.lastStamp?.storedAtMs ?? 0) > clock.wallMs() - lifetimeMs)
       this.#unrecorded = { after: log.positionBefore(unrecordedBytesMax), upTo: log.lastConfirmed };
   }
@@ -63,7 +63,7 @@ export class SendRecords implements SnapshotState {
   /** Resolves when a crash can no longer lose the record of a new entry; undefined if that is so already. Nobody waits for the replay. */
   prepare(): Promise<void> | undefined {
     this.#joinedAtMs = this.#parts.clock.monoMs();
-    return this.#cursor.exists ? undefined : this.#cursor.ready();
+    return this.cursor.exists ? undefined : this.cursor.ready();
   }
 
   join(producerName: string): SentEntries {
@@ -89,16 +89,11 @@ export class SendRecords implements SnapshotState {
     this.#doubtfulAfter ??= this.#parts.log.lastConfirmed;
   }
 
-  /** The log has confirmed so many entries, of any producers. */
-  stored(count: number): void {
-    this.#cursor.stored(count);
-  }
-
   /** The producer's earlier appends must have their outcome. `TOPIC_UNAVAILABLE` while that is in doubt. */
   async find({ producerName, firstSequenceId, lastSequenceId }: Resends): Promise<StoredSends[]> {
     const { log, topicName } = this.#parts;
     if (log.hasAppendsInDoubt) throw topicErrors.UNAVAILABLE(topicName, 'messages that timed out may still be stored');
-    if (this.#cursor.exists) await this.#cursor.ready();
+    if (this.cursor.exists) await this.cursor.ready();
     while (this.#unrecorded !== undefined || (this.#doubtfulAfter !== undefined && !log.hasAppendsInDoubt))
       await this.#catchUp({ readsUnrecorded: true });
     this.#takeAll();
@@ -106,37 +101,25 @@ export class SendRecords implements SnapshotState {
     // The entry with the first message may begin in the block before.
     for (let block = Math.floor(firstSequenceId / blockSize) - 1; block * blockSize <= lastSequenceId; block++) keys.push(keyOf(producerName, block));
     const found = new Map<string, StoredSends>();
-    for (const records of (await this.#store.find(keys)).values())
+    for (const records of (await this.records.find(keys)).values())
       for (const record of records) for (const sends of sendsIn(record, firstSequenceId, lastSequenceId)) found.set(`${sends[2][0]}`, sends);
     return [...found.values()];
-  }
-
-  release(): Promise<void> {
-    return this.#cursor.release();
   }
 
   /** Before an unload: writes what a last snapshot cannot hold. */
   drain(): Promise<void> | undefined {
     this.#takeAll();
-    return this.#store.needsRun ? this.#cursor.release() : undefined;
+    return this.records.needsRun ? this.cursor.release() : undefined;
   }
 
   finish(): void {
     this.#takeAll();
-    this.#cursor.finish(this.#doubtfulAfter === undefined ? this.#store.smallSnapshot() : undefined);
-  }
-
-  stop(): void {
-    this.#cursor.stop();
-  }
-
-  close(): Promise<void> {
-    return this.#store.close();
+    this.cursor.finish(this.#doubtfulAfter === undefined ? this.records.smallSnapshot() : undefined);
   }
 
   /** @internal For the cursor, as are the members below. */
   restore(snapshot: Snapshot): void {
-    this.#store.restore(snapshot);
+    this.records.restore(snapshot);
   }
 
   /** An entry does not say which protocol has brought it. Those that a WebSocket producer cannot have batched itself are left out. */
@@ -161,34 +144,22 @@ export class SendRecords implements SnapshotState {
       await this.#catchUp({ readsUnrecorded: false });
     }
     this.#takeAll();
-    return this.#cursor.exists ? this.#store.snapshot() : new Map();
-  }
-
-  snapshotStored(): Promise<void> {
-    return this.#store.snapshotStored();
-  }
-
-  get expiresAtMs(): number | undefined {
-    return this.#cursor.exists ? this.#store.expiresAtMs : undefined;
+    return this.cursor.exists ? this.records.snapshot() : new Map();
   }
 
   get isUnused(): boolean {
     const hasProducers = this.#producersCount > 0 || this.#parts.clock.monoMs() - this.#joinedAtMs < joinedMs;
-    return !hasProducers && this.#store.isEmpty && this.#untaken.size === 0 && this.#doubtfulAfter === undefined;
-  }
-
-  discard(): Promise<void> {
-    return this.#store.discard();
+    return !hasProducers && this.records.isEmpty && this.#untaken.size === 0 && this.#doubtfulAfter === undefined;
   }
 
   #takeAll(): void {
     const storedAtMs = this.#parts.clock.wallMs();
     for (const entries of this.#untaken)
-      for (const [block, value] of entries.take()) this.#store.add({ key: keyOf(entries.producerName, block), storedAtMs, value });
+      for (const [block, value] of entries.take()) this.records.add({ key: keyOf(entries.producerName, block), storedAtMs, value });
     this.#untaken.clear();
     this.#untakenCount = 0;
     this.#replayed.clear();
-    this.#store.forgetOldest(recentBytesMax);
+    this.records.forgetOldest(recentBytesMax);
   }
 
   /** Reads the entries that were stored without being recorded. */

@@ -3,7 +3,7 @@ import { deleteEmptyKey } from '@daybook/metadata/internal';
 import { managedLedgerName } from '@daybook/proto';
 import type { Logger } from '@daybook/runtime';
 import { healthCheckTopic, heartbeatBroker } from '../../cluster/ownership/lookup.js';
-import type { ManagedLedgers } from '../../storage/managed-ledger-api.js';
+import type { ManagedLedgers } from '../../storage/managed-ledgers.js';
 
 export interface HealthCheckCleanupParts {
   readonly store: MetadataStore;

@@ -3,7 +3,8 @@ import { parseTopicName, topicNameOfManagedLedger } from '@daybook/proto';
 import type { Clock, Logger } from '@daybook/runtime';
 import type { Ownership } from '../../cluster/ownership/ownership.js';
 import type { StoredDirectory } from '../../cluster/policies/directory.js';
-import type { ManagedLedgerOptions, ManagedLedgers } from '../../storage/managed-ledger-api.js';
+import type { ManagedLedgerOptions } from '../../storage/managed-ledger-api.js';
+import type { ManagedLedgers } from '../../storage/managed-ledgers.js';
 import { applyLimitsNow } from '../topic/free-space.js';
 import type { PersistentTopic } from '../topic/persistent-topic.js';
 import { overdueTopics, type PolicySources } from './overdue-topics.js';
@@ -53,7 +54,7 @@ export class IdleTopics {
   async expire(stop: AbortSignal): Promise<void> {
     const { broker, clock } = this.#parts;
     const unloaded = broker.topics.idleBacklogs.all().filter(({ name }) => !broker.topics.isLoaded(name));
-    const topics = await overdueTopics(broker, unloaded, clock.wallMs());
+    const topics = await overdueTopics(broker, { clock, owner: 'idle topics' }, unloaded);
     const before = this.#overdue;
     this.#overdue = new Map();
     for (const { name, space } of topics) {

@@ -5,7 +5,8 @@ import type { ClusterCalls } from '../../cluster/calls/cluster-calls.js';
 import type { Ownership } from '../../cluster/ownership/ownership.js';
 import type { DeletePartition } from '../../common/contract/broker.js';
 import { attemptEach } from '../../common/rules/attempt-each.js';
-import { logOfCompacted, type ManagedLedgers } from '../../storage/managed-ledger-api.js';
+import { logOfCompacted } from '../../storage/managed-ledger-api.js';
+import type { ManagedLedgers } from '../../storage/managed-ledgers.js';
 import type { StoredPartitions } from '../partitions/partitioned-topics.js';
 import { PersistentTopic } from '../topic/persistent-topic.js';
 

@@ -1,11 +1,15 @@
 import { partitionedTopicOf, type TopicName } from '@daybook/proto';
+import { forEachOf } from '@daybook/runtime';
+import { eachInSteps, inSlices, takeTurn } from '@daybook/runtime/internal';
 import { ageLimits } from '../../cluster/policies/ageing.js';
 import { backlogLimits } from '../../cluster/policies/backlog-quota.js';
 import type { StoredDirectory } from '../../cluster/policies/directory.js';
 import type { Policies } from '../../cluster/policies/namespace-policies.js';
+import type { PolicyLevels } from '../../cluster/policies/policy-table.js';
 import { effectivePolicies } from '../../cluster/policies/policy-table.js';
 import { noPolicies, partitionPolicies, type RevisedPolicies } from '../../cluster/policies/topic-policies.js';
 import type { BrokerCore } from '../../common/contract/broker.js';
+import type { Work } from '../../common/contract/work.js';
 import { holdIn } from '../../common/rules/deletion-hold.js';
 import type { StoredPartitions } from '../partitions/partitioned-topics.js';
 import type { IdleTopic } from '../upkeep/idle-backlogs.js';
@@ -15,35 +19,52 @@ export interface PolicySources extends Pick<BrokerCore, 'policies'> {
   readonly partitionedTopics: Pick<StoredPartitions, 'sharedPoliciesOf'>;
 }
 
+const readsAtOnceMax = 16;
+
 /** The unloaded topics whose policies seem to allow a deletion. That is only a reason to load them: a loaded topic decides by itself. */
-export async function overdueTopics(broker: PolicySources, topics: readonly IdleTopic[], nowMs: number): Promise<IdleTopic[]> {
+export async function overdueTopics(broker: PolicySources, work: Work, topics: readonly IdleTopic[]): Promise<IdleTopic[]> {
   if (holdIn(broker.policies) === 'held') return [];
-  return topicsWhose(broker, topics, (topic, policies) => isOverdue(topic, policies, nowMs));
+  const nowMs = work.clock.wallMs();
+  return topicsWhose(broker, work, topics, (topic, policies) => isOverdue(topic, policies, nowMs));
 }
 
-/** The unloaded topics that have messages, and that pass a test with their effective policies. */
+/** The unloaded topics that have messages, and that pass a test with their policies. Those of a deleted namespace are left out. */
 export async function topicsWhose(
   broker: PolicySources,
+  { clock, owner }: Work,
   topics: readonly IdleTopic[],
-  passes: (topic: IdleTopic, policies: Readonly<Policies>) => boolean,
+  passes: (topic: IdleTopic, effective: Readonly<Policies>, levels: PolicyLevels) => boolean,
 ): Promise<IdleTopic[]> {
   const namespaces = new Map<string, Readonly<Policies> | undefined>();
-  const shared = new Map<string, RevisedPolicies>();
-  const sharedPoliciesOf = async (name: TopicName): Promise<RevisedPolicies> => {
-    const { full } = partitionedTopicOf(name);
-    // It may be being deleted.
-    if (!shared.has(full)) shared.set(full, (await broker.partitionedTopics.sharedPoliciesOf(name).catch(() => undefined))?.initial ?? noPolicies);
-    return shared.get(full) as RevisedPolicies;
+  const partitions = new Map<string, TopicName>();
+  const shared = new Map<string, RevisedPolicies | undefined>();
+  const stored = topics.filter(({ space, isTerminated }) => space !== undefined || isTerminated);
+  const collect = ({ name }: IdleTopic): void => {
+    namespaces.set(name.namespaceName, undefined);
+    if (name.partition !== undefined) partitions.set(partitionedTopicOf(name).full, name);
   };
+  await inSlices(clock, owner, eachInSteps(stored, 200, collect));
+  await forEachOf(namespaces.keys(), readsAtOnceMax, async (name) => {
+    await takeTurn(clock, owner, 0.02);
+    namespaces.set(name, await broker.directory.namespace(name));
+  });
+  await forEachOf(partitions, readsAtOnceMax, async ([full, partition]) => {
+    await takeTurn(clock, owner, 0.02);
+    // The topic may have been deleted since.
+    shared.set(full, (await broker.partitionedTopics.sharedPoliciesOf(partition).catch(() => undefined))?.initial);
+  });
   const found: IdleTopic[] = [];
-  for (const topic of topics) {
-    const { name, space, policies: own = noPolicies } = topic;
-    if (space === undefined && !topic.isTerminated) continue;
-    if (!namespaces.has(name.namespaceName)) namespaces.set(name.namespaceName, await broker.directory.namespace(name.namespaceName));
+  const test = (topic: IdleTopic): void => {
+    const { name, policies: own = noPolicies } = topic;
     const namespace = namespaces.get(name.namespaceName);
-    const levels = namespace && { broker: broker.policies, namespace, topic: partitionPolicies(own, await sharedPoliciesOf(name)) };
-    if (levels !== undefined && passes(topic, effectivePolicies(levels))) found.push(topic);
-  }
+    const levels = namespace && {
+      broker: broker.policies,
+      namespace,
+      topic: partitionPolicies(own, shared.get(partitionedTopicOf(name).full) ?? noPolicies),
+    };
+    if (levels !== undefined && passes(topic, effectivePolicies(levels), levels)) found.push(topic);
+  };
+  await inSlices(clock, owner, eachInSteps(stored, 100, test));
   return found;
 }
 

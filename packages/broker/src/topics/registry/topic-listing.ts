@@ -1,14 +1,10 @@
-import { type MetadataStore, paths } from '@daybook/metadata';
-import { topicNameOfManagedLedger } from '@daybook/proto';
-import type { Clock } from '@daybook/runtime';
-import { eachInSteps, inSlices, OneAtATime, takeTurn } from '@daybook/runtime/internal';
+import { OneAtATime, takeTurn } from '@daybook/runtime/internal';
+import type { StoredCountsParts } from '../../cluster/quotas/stored-counts.js';
+import { storedLogs } from '../../cluster/quotas/stored-counts.js';
 import type { TopicGroup } from '../../common/contract/topic-groups.js';
 import type { Work } from '../../common/contract/work.js';
 
-export interface TopicListingParts {
-  readonly clock: Clock;
-  readonly store: Pick<MetadataStore, 'children'>;
-  readonly ledgers: { deletions(): Promise<Iterable<string>>; exists(name: string): Promise<boolean> };
+export interface TopicListingParts extends StoredCountsParts {
   readonly partitioned: { groupsIn(namespaceName: string): Promise<TopicGroup[]> };
 }
 
@@ -28,21 +24,9 @@ export class TopicListing {
   }
 
   async #groupsIn(namespaceName: string, { clock, owner }: Work): Promise<TopicGroup[]> {
-    const { store, ledgers, partitioned } = this.#parts;
-    const parent = `${namespaceName}/persistent/`;
     await takeTurn(clock, owner, 0.5);
-    const [found, deletions, groups] = await Promise.all([
-      store.children(paths.topicsOfNamespace(namespaceName)),
-      ledgers.deletions(),
-      partitioned.groupsIn(namespaceName),
-    ]);
-    const deleted = new Set<string>();
-    for (const log of deletions) if (log.startsWith(parent) && !(await ledgers.exists(log))) deleted.add(log);
-    const add = (encoded: string): void => {
-      const name = deleted.has(parent + encoded) ? undefined : topicNameOfManagedLedger(parent + encoded);
-      if (name !== undefined && name.partition === undefined) groups.push({ name, partitions: 0 });
-    };
-    await inSlices(clock, owner, eachInSteps(found, 500, add));
+    const [logs, groups] = await Promise.all([storedLogs(this.#parts, namespaceName), this.#parts.partitioned.groupsIn(namespaceName)]);
+    for (const name of logs) if (name.partition === undefined) groups.push({ name, partitions: 0 });
     return groups;
   }
 }

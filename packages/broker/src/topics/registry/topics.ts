@@ -95,7 +95,7 @@ export class ServedTopics implements Topics {
 
   constructor(parts: ServedTopicsParts) {
     this.#parts = parts;
-    const { brokerId, clock, random, limits, logger, memory, makeProducerName, producerInactiveMs } = parts;
+    const { clock } = parts;
     this.letterbox = new LocalDeadLetterPublisher({
       clock,
       isAuthorizing: parts.isAuthorizing,
@@ -106,28 +106,14 @@ export class ServedTopics implements Topics {
     this.#live = live;
     this.#groupRates = new GroupRates(parts, (group) => live.tellAgain(({ resource_group_name: name }) => name === group));
     this.#host = {
-      redrives: parts.redrives,
+      ...parts,
       siblingFilters: new SiblingFilters(parts),
-      audit: parts.audit,
       mayBeDeadLetters: (topic, role) => this.#mayBeDeadLetters(topic, role),
-      transactions: parts.transactions,
-      replication: parts.replication,
-      brokerId,
-      clock,
-      random,
-      limits,
-      producerInactiveMs,
-      idempotencyWindowMs: parts.idempotencyWindowMs,
       recordCache: newRecordCache(),
-      logger,
-      memory,
-      accounts: parts.accounts,
       letterbox,
-      makeProducerName,
       get brokerPolicies() {
         return parts.brokerPolicies();
       },
-      ledgerOptions: parts.ledgerOptions,
       publishRate: parts.publishRate && new MessageRate(clock, 'Broker', parts.publishRate),
       dispatchRate: parts.dispatchRate && new MessageRate(clock, 'Broker', parts.dispatchRate),
       groupRate: (name) => this.#groupRates.of(name),

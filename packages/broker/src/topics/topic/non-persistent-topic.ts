@@ -135,6 +135,10 @@ export class NonPersistentTopic implements LoadedTopic, ProducerOwner {
     return this.subscriptions;
   }
 
+  listMetered(): readonly NonPersistentSubscription[] {
+    return this.subscriptions;
+  }
+
   get consumersCount(): number {
     return this.subscriptions.reduce((sum, { consumers }) => sum + consumers.length, 0);
   }

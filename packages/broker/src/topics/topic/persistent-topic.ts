@@ -12,6 +12,7 @@ import { isOutdated } from '../../cluster/policies/outdated.js';
 import { effectivePolicies } from '../../cluster/policies/policy-table.js';
 import { replicatorDispatchRate } from '../../cluster/policies/rates.js';
 import { type TopicLimits, topicLimits } from '../../cluster/policies/topic-limits.js';
+import type { MeteredTopic } from '../../cluster/quotas/topic-usage.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { SubscriptionExplanation, TopicExplanation } from '../../common/contract/explanation.js';
 import type { Inheritance } from '../../common/contract/scalable-topics.js';
@@ -218,8 +219,13 @@ export class PersistentTopic implements LoadedTopic {
     return this.replication?.hasBacklogHeldByQuota === true;
   }
 
+  /** Without the readers. */
   listSubscriptions(): readonly ListedSubscription[] {
-    return this.subscriptions.listAll();
+    return this.subscriptions.list();
+  }
+
+  listMetered(): ReturnType<MeteredTopic['listMetered']> {
+    return this.subscriptions.listMetered();
   }
 
   /** The cursors of durable subscriptions, replicators and waiting messages, whose backlogs count towards quotas. */

@@ -3,12 +3,14 @@ import { type Clock, forEachOf, type Logger } from '@daybook/runtime';
 import { eachInSteps, inSlices } from '@daybook/runtime/internal';
 import type { Ownership } from '../../cluster/ownership/ownership.js';
 import type { RevisedPolicies } from '../../cluster/policies/topic-policies.js';
+import { groupedBy } from '../../common/rules/grouped-by.js';
 import { compactionKey } from '../../features/compaction/compaction.js';
 import { userMark } from '../../features/subscriptions/base/subscription-id.js';
 import { isFiltered } from '../../features/subscriptions/reading/backlog-size.js';
 import { publishTimeOf } from '../../features/subscriptions/reading/entry-times.js';
 import { indexKey } from '../../features/subscriptions/reading/index-store.js';
-import type { CursorBacklog, ManagedLedgers, StoredLog, StoredSpace } from '../../storage/managed-ledger-api.js';
+import type { CursorBacklog, StoredLog, StoredSpace } from '../../storage/managed-ledger-api.js';
+import type { ManagedLedgers } from '../../storage/managed-ledgers.js';
 import { policiesKey } from '../base/log-properties.js';
 import { storedIn } from '../base/own-policies.js';
 import { waitedUntilMs } from '../base/retention-records.js';
@@ -283,11 +285,5 @@ function waitingIn(log: StoredLog): IdleTopic['waiting'] {
 }
 
 function byNamespace(names: readonly TopicName[]): Iterable<TopicName[]> {
-  const namespaces = new Map<string, TopicName[]>();
-  for (const name of names) {
-    const others = namespaces.get(name.namespaceName);
-    if (others === undefined) namespaces.set(name.namespaceName, [name]);
-    else others.push(name);
-  }
-  return namespaces.values();
+  return groupedBy(names, ({ namespaceName }) => namespaceName).values();
 }

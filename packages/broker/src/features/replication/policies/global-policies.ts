@@ -1,12 +1,12 @@
-import { deleteKey, type MetadataStore, paths } from '@daybook/metadata';
+import { deleteKey, paths } from '@daybook/metadata';
 import { formDecode, parseTopicName, stringifyJson, type TopicName } from '@daybook/proto';
-import type { Clock, Logger, Random } from '@daybook/runtime';
 import { backoffMs, WakeUp } from '@daybook/runtime/internal';
 import type { Ownership } from '../../../cluster/ownership/ownership.js';
 import type { StoredDirectory } from '../../../cluster/policies/directory.js';
 import { incarnationOf, incarnationStore, newIncarnation, unlessFenced } from '../../../cluster/policies/incarnation.js';
 import { changeRecord, createRecord, readRecord } from '../../../cluster/policies/records.js';
 import { globalKey } from '../../../cluster/policies/topic-policies.js';
+import type { BrokerContext } from '../../../common/broker-context.js';
 import type { BrokerCore } from '../../../common/contract/broker.js';
 import { topicErrors } from '../../../common/contract/errors.js';
 import { remoteErrors } from '../remote/errors.js';
@@ -20,15 +20,10 @@ const retryMaxMs = 10_000;
 const emptyRoundMs = 600_000;
 const refusedMaxMs = 24 * 60 * 60 * 1000;
 
-export interface GlobalPoliciesParts {
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
-  readonly store: MetadataStore;
+export interface GlobalPoliciesParts extends BrokerContext {
   readonly broker: Pick<BrokerCore, 'clusterName' | 'partitionedTopics' | 'topics'> & { readonly directory: StoredDirectory };
   readonly ownership: Pick<Ownership, 'isOwn'>;
   readonly remoteTopics: RemoteTopics;
-  readonly stop: AbortSignal;
 }
 
 /** A stored change that a cluster has yet to get. Its record holds `value`, unless it is a removal, and `refusedSinceMs`. */

@@ -1,7 +1,7 @@
 import { comparePositions, type EntryId, type LedgerId, type Position } from '@daybook/proto';
 import type { Clock, Logger } from '@daybook/runtime';
 import { OneAtATime } from '@daybook/runtime/internal';
-import { beforeAll, indexLogName, type ManagedAppendListener, type ManagedLedger } from '../../../storage/managed-ledger-api.js';
+import { beforeAll, type ManagedAppendListener, type ManagedLedger, sideLogName } from '../../../storage/managed-ledger-api.js';
 import { IndexBlock } from './index-block.js';
 import { Page } from './index-pages.js';
 
@@ -45,7 +45,7 @@ export class IndexStore implements ManagedAppendListener {
 
   constructor(parts: IndexStoreParts) {
     this.#parts = parts;
-    this.#name = indexLogName(parts.log.name) as string;
+    this.#name = sideLogName(parts.log.name, 'index') as string;
   }
 
   /** The blocks that earlier owners have stored, without their pages. An index that has none left is deleted. */

@@ -22,7 +22,8 @@ import type {
   TopicProducer,
 } from '../../../common/contract/topic.js';
 import { FairBudget } from '../../../common/memory/fair-budget.js';
-import type { ManagedLedger, ManagedLedgerOptions, ManagedLedgers } from '../../../storage/managed-ledger-api.js';
+import type { ManagedLedger, ManagedLedgerOptions } from '../../../storage/managed-ledger-api.js';
+import type { ManagedLedgers } from '../../../storage/managed-ledgers.js';
 import { createManagedLedgers } from '../../../storage/managed-ledgers.js';
 import { newRecordCache } from '../../../storage/records/record-log.js';
 import type { TopicHost } from '../../../topics/base/topic-host.js';

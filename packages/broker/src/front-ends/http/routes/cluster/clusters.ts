@@ -1,6 +1,7 @@
 import type { BrokerApi } from '../../../../admin/broker-api.js';
 import { isolationOf, isolationRule } from '../../../../cluster/ownership/isolation.js';
 import { withKeptFields, withoutClusterSecrets } from '../../../../cluster/policies/cluster-secrets.js';
+import { clusterDefaults } from '../../../../cluster/policies/directory.js';
 import type { StoredRecords } from '../../../../cluster/policies/named-records.js';
 import { checkClusterRecord } from '../../../../features/replication/remote/cluster-access.js';
 import { Refused } from '../../../shared/error-mapping.js';
@@ -9,16 +10,6 @@ import type { Call } from '../../call.js';
 import { does, done, type JsonSchema, listOf, names, notYet, object, type Routes, tells } from '../../route.js';
 import type { RouteContext } from '../base/route-context.js';
 import { requireCluster } from '../base/route-context.js';
-
-/** Values that Pulsar prints for a cluster that does not set them. */
-const clusterDefaults = {
-  brokerClientTlsEnabled: false,
-  tlsAllowInsecureConnection: false,
-  brokerClientTlsEnabledWithKeyStore: false,
-  brokerClientTlsTrustStoreType: 'JKS',
-  brokerClientTlsKeyStoreType: 'JKS',
-  brokerClientSslFactoryPlugin: 'org.apache.pulsar.common.util.DefaultPulsarSslFactory',
-};
 
 const schemes: Record<string, string> = {
   serviceUrl: 'http:',

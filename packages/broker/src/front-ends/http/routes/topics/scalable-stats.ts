@@ -3,6 +3,7 @@ import { segmentText } from '@daybook/proto/internal';
 import { isoTime } from '../../../../common/codecs/iso-time.js';
 import type { Layout } from '../../../../common/contract/scalable-topics.js';
 import type { TopicStats } from '../../../../common/contract/topic-stats.js';
+import { groupedBy } from '../../../../common/rules/grouped-by.js';
 
 export interface SegmentedStats {
   readonly name: TopicName;
@@ -52,7 +53,7 @@ export function scalableStats({ name, layout, controllerBroker, segments }: Segm
   return {
     controllerBroker,
     ...sums(all, summed.topic),
-    producers: producers.map(([producerName, parts]) => ({
+    producers: [...producers].map(([producerName, parts]) => ({
       producerName,
       accessMode: parts[0].accessMode,
       ...clientOf(parts[0]),
@@ -67,9 +68,9 @@ function subscriptionsIn(segments: ReadonlyMap<number, SegmentStats>): object {
   const all = [...segments].flatMap(([segmentId, { subscriptions }]) =>
     Object.entries(subscriptions).map(([name, one]) => ({ ...one, name, segmentId })),
   );
-  const shown = groupedBy(all, ({ name }) => name).map(([name, parts]) => {
+  const shown = [...groupedBy(all, ({ name }) => name)].map(([name, parts]) => {
     const attached = parts.flatMap(({ consumers, segmentId }) => consumers.map((one) => ({ ...one, segmentId })));
-    const consumers = groupedBy(attached, ({ consumerName }) => clientName(consumerName)).map(([consumerName, own]) => ({
+    const consumers = [...groupedBy(attached, ({ consumerName }) => clientName(consumerName))].map(([consumerName, own]) => ({
       ...{ consumerName, connected: true, segmentIds: own.map(({ segmentId }) => segmentId) },
       ...clientOf(own[0]),
       ...sums(own, summed.consumer),
@@ -79,12 +80,6 @@ function subscriptionsIn(segments: ReadonlyMap<number, SegmentStats>): object {
     return [name, { type, ...sums(parts, summed.subscription), segments: Object.fromEntries(bySegment), consumers }];
   });
   return Object.fromEntries(shown);
-}
-
-function groupedBy<T>(items: readonly T[], keyOf: (item: T) => string): [string, [T, ...T[]]][] {
-  const groups = new Map<string, [T, ...T[]]>();
-  for (const item of items) if (groups.get(keyOf(item))?.push(item) === undefined) groups.set(keyOf(item), [item]);
-  return [...groups];
 }
 
 function sums<F extends string>(parts: readonly Record<F, number>[], fields: readonly F[]): object {
