@@ -331,7 +331,7 @@ for (const [what, policies, { hasSubscription = false, minutesMin = 0, isKept = 
     const storedBytes = () =>
       topics.flatMap((one) => [
         ...one.idleBacklogs.all().map(({ name, space }) => !one.isLoaded(name) && space?.bytes),
-        ...one.loaded().map(({ storageBytes }) => storageBytes),
+        ...one.loaded().map(({ log }) => log.totalBytes),
       ]);
     await until(() => storedBytes().filter(Boolean).length === 2);
     const isFreed = async () => !storedBytes().some(Boolean) && !(await setTimeout(100).then(() => storedBytes().some(Boolean)));

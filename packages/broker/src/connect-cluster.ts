@@ -6,7 +6,10 @@ import { topicErrors } from './common/contract/errors.js';
 import type { ClusterTransactions } from './features/transactions/cluster-transactions.js';
 
 /** Joins the calls between brokers to their transport and to the services of this broker. */
-export function connectCluster(parts: AdminServiceParts & { readonly broker: { readonly transactions: ClusterTransactions } }, peers: () => PeerServices | undefined): ClusterCalls {
+export function connectCluster(
+  parts: AdminServiceParts & { readonly broker: { readonly transactions: ClusterTransactions } },
+  peers: () => PeerServices | undefined,
+): ClusterCalls {
   const { broker } = parts;
   const admin = new AdminService(parts);
   return new ClusterCalls({

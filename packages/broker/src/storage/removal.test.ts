@@ -1,6 +1,6 @@
 import { errorCode } from '@daybook/runtime';
 import t from 'tap';
-import type { ManagedLedgers } from './managed-ledger-api.js';
+import type { ManagedLedgers } from './managed-ledgers.js';
 import { Answers, LogWorld, readAll, smallOptions } from './testing/log-world.js';
 
 const name = 'tenant/ns/persistent/topic';

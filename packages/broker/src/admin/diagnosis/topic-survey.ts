@@ -1,4 +1,4 @@
-import { type TopicName } from '@daybook/proto';
+import type { TopicName } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
 import { eachInSteps, inSlices, takeTurn, within } from '@daybook/runtime/internal';
 import { isUsersTopic } from '../../cluster/ownership/lookup.js';

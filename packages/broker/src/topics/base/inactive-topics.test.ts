@@ -4,9 +4,9 @@ import { deletionRules } from '../../cluster/policies/deletion-rules.js';
 import { Grants } from '../../cluster/policies/grants.js';
 import { brokerPolicies, effectivePolicies } from '../../cluster/policies/policy-table.js';
 import { brokerConfigSchema } from '../../common/config/config.js';
-import type { Topic } from '../../common/contract/topic.js';
 import { testCaller } from '../../features/subscriptions/testing/topic-world.js';
 import { createSubscriptionIn } from '../../testing/create-subscription.js';
+import type { Topic } from '../topic/topic.js';
 import { lifeWithoutUseMs, type Usage } from './inactive-topics.js';
 
 const nobody: Usage = { producersCount: 0, consumersCount: 0, subscriptionsCount: 0, hasBacklog: false, publishedCount: 5 };
