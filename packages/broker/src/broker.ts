@@ -7,7 +7,6 @@ import {
   type MetadataStore,
   ownFeatureLevel,
   paths,
-  RebalancingRecord,
   readBookieRacks,
   updateBookieRacks,
   type Watch,
@@ -162,7 +161,6 @@ class RunningBroker implements Broker {
   #revocationCopies: RevocationCopies | undefined;
   readonly toBrokers: ToBrokers;
   readonly bookies: BookieRegistry;
-  readonly rebalancing: RebalancingRecord;
   readonly bookieOperations: ClusterBookies;
   readonly erasure: ClusterErasure;
   readonly memory: MessageMemory;
@@ -198,7 +196,6 @@ class RunningBroker implements Broker {
     this.bookies = registry;
     this.memory = new MessageMemory(this.#parts, limits.memory);
     this.accounts = new Accounts(clock);
-    this.rebalancing = new RebalancingRecord(store);
     this.bookieOperations = new ClusterBookies({ ...parts, stop: this.#stop.signal });
     this.schemas = new StoredSchemas(store, clock, (tenant, write) => this.quotas.admitSchemaVersion(tenant, write));
     this.directory = this.#newDirectory();

@@ -34,9 +34,9 @@ const repair = (): Promise<typeof import('@daybook/ledger/repair')> => import('@
 
 /** Requests to autorecovery, which does the work. They are the records that `daybook shell` writes. */
 export class ClusterBookies {
+  readonly rebalancing: RebalancingRecord;
   readonly #parts: BookieOperationsParts;
   readonly #departures: Departures;
-  readonly #rebalancing: RebalancingRecord;
   #survey: BookieSurvey | undefined;
   #surveyError: string | undefined;
   #surveying: Promise<void> | undefined;
@@ -45,7 +45,7 @@ export class ClusterBookies {
   constructor(parts: BookieOperationsParts) {
     this.#parts = parts;
     this.#departures = new Departures(parts.store, parts.clock);
-    this.#rebalancing = new RebalancingRecord(parts.store);
+    this.rebalancing = new RebalancingRecord(parts.store);
   }
 
   async report(waitMaxMs: number): Promise<StorageReport> {
@@ -53,7 +53,7 @@ export class ClusterBookies {
       storageState(this.#parts, waitMaxMs),
       this.#obstacle(),
       this.#departures.list(),
-      this.#rebalancing.read(),
+      this.rebalancing.read(),
       readBookieScaling(this.#parts.store),
       this.#zones(),
       this.#refreshSurvey(waitMaxMs),
@@ -128,7 +128,7 @@ export class ClusterBookies {
 
   async rebalance(bytesPerSecond: number): Promise<void> {
     if (this.#parts.hasOneBookie) throw bookieOperationErrors.STANDALONE();
-    await this.#rebalancing.start(bytesPerSecond);
+    await this.rebalancing.start(bytesPerSecond);
   }
 
   async #member(bookieId: BookieId): Promise<BookieMember> {

@@ -1,6 +1,6 @@
 import type { RequestOptions } from 'node:http';
 import type { DiskSpace } from '@daybook/ledger';
-import type { BookieMember, BookieRacks, BookieRegistry, RebalancingRecord, Watch } from '@daybook/metadata';
+import type { BookieMember, BookieRacks, BookieRegistry, Watch } from '@daybook/metadata';
 import type { Features } from '@daybook/metadata/internal';
 import type { LedgerId, LedgerMetadata, TopicName } from '@daybook/proto';
 import type { DaybookError } from '@daybook/runtime';
@@ -38,8 +38,6 @@ export interface BrokerCore {
   bookieMembers(): Promise<readonly BookieMember[]>;
   /** The same with their disks, as far as they answer in time, and how many ledgers wait for repair. */
   storage(waitMaxMs: number): Promise<StorageState>;
-  /** Old ledgers move to bookies that have less, when an operator wants that. */
-  readonly rebalancing: RebalancingRecord;
   /** Call after a revocation, with the tenant unless it was a token's. Never rejects. */
   readonly revocationCopies: { update(tenant?: string): Promise<void> };
   /** Where bookies stand, as the whole cluster sees it. */

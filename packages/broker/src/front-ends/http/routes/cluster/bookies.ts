@@ -37,7 +37,7 @@ export function addBookieRoutes(routes: Routes, { broker }: RouteContext): void 
     .get(
       '/rebalance',
       tells('Returns the progress of the bookie rebalance', object('state')),
-      async () => (await broker.rebalancing.read()) ?? { state: 'none' },
+      async () => (await broker.bookieOperations.rebalancing.read()) ?? { state: 'none' },
     )
     .put(
       '/rebalance',
@@ -46,7 +46,7 @@ export function addBookieRoutes(routes: Routes, { broker }: RouteContext): void 
       }),
       (call) => broker.bookieOperations.rebalance(rateOf(call)),
     )
-    .delete('/rebalance', does('Stops the bookie rebalance'), () => broker.rebalancing.stop())
+    .delete('/rebalance', does('Stops the bookie rebalance'), () => broker.bookieOperations.rebalancing.stop())
     .get('/all', tells('Lists the available bookies', object('bookies')), () => ({
       bookies: bookies.list().map((bookie) => ({ bookieId: bookie.bookieId })),
     }))
