@@ -4,6 +4,7 @@ import type { Logger, Random } from '@daybook/runtime';
 import { recentValues } from '@daybook/runtime/internal';
 import type { Owner } from '../../common/contract/broker.js';
 import { topicErrors } from '../../common/contract/errors.js';
+import { groupedBy } from '../../common/rules/grouped-by.js';
 import { managedLedgerErrors } from '../../storage/errors.js';
 import { type Bundles, bundleOf, bundleRanges, bundlesOf, evenBundles } from '../policies/bundles.js';
 import type { Policies } from '../policies/namespace-policies.js';
@@ -110,15 +111,9 @@ export class Ownership {
     if (first === undefined) return [];
     // Learns how many bundles there are.
     await this.isOwn(first);
-    const byBundle = new Map<string, TopicName[]>();
-    for (const name of names) {
-      const bundle = this.bundleOf(name);
-      const others = byBundle.get(bundle);
-      if (others === undefined) byBundle.set(bundle, [name]);
-      else others.push(name);
-    }
+    const byBundle = groupedBy(names, (name) => this.bundleOf(name));
     const own: TopicName[][] = [];
-    for (const inBundle of byBundle.values()) if (await this.isOwn(inBundle[0] as TopicName)) own.push(inBundle);
+    for (const inBundle of byBundle.values()) if (await this.isOwn(inBundle[0])) own.push(inBundle);
     return own.flat();
   }
 

@@ -1,5 +1,6 @@
 import { comparePositions, type Position } from '@daybook/proto';
 import type { Cursor } from '../../storage/managed-ledger-api.js';
+import { positionIn, withPosition } from './base/position-property.js';
 
 /* Cursor properties. They are persisted together with the position that they describe. */
 const leadsKey = 'daybook.replicated.leads';
@@ -7,8 +8,7 @@ const leadsKey = 'daybook.replicated.leads';
 export const generationKey = 'daybook.replicated.generation';
 /** The generation whose update created this cursor. */
 const copyOfKey = 'daybook.replicated.copyOf';
-const rewoundLedgerKey = 'daybook.replicated.rewound.ledger';
-const rewoundEntryKey = 'daybook.replicated.rewound.entry';
+const rewoundKey = 'daybook.replicated.rewound';
 
 /** Under the name that Pulsar's brokers give it. */
 export const replicatedMark = 'pulsar.replicated.subscription';
@@ -91,13 +91,11 @@ export class ReplicationRole {
   /** Other clusters repeat their positions, which must not undo a backward seek from `from`. */
   rewound(from: Position): void {
     if (!isReplicated(this.#cursor) || comparePositions(this.#cursor.markDelete, from) >= 0 || !this.accepts(from)) return;
-    const properties = new Map(this.#cursor.properties);
-    this.#cursor.setProperties(properties.set(rewoundLedgerKey, BigInt(from.ledgerId)).set(rewoundEntryKey, BigInt(from.entryId)));
+    this.#cursor.setProperties(withPosition(this.#cursor.properties, rewoundKey, from));
   }
 
   accepts(position: Position): boolean {
-    const [ledgerId, entryId] = [rewoundLedgerKey, rewoundEntryKey].map((key) => Number(this.#cursor.properties.get(key) ?? -1));
-    return comparePositions(position, { ledgerId, entryId } as Position) > 0;
+    return comparePositions(position, positionIn(this.#cursor.properties, rewoundKey) ?? ({ ledgerId: -1, entryId: -1 } as Position)) > 0;
   }
 
   #setRole(role: Role): void {

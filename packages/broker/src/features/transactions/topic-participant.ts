@@ -5,6 +5,7 @@ import { topicErrors } from '../../common/contract/errors.js';
 import type { MessageIds } from '../../common/contract/topic.js';
 import type { TransactionalAck, TransactionCallBody, TransactionId, TransactionOutcome, TransactionUse } from '../../common/contract/transactions.js';
 import { coordinatorOf, transactionErrors } from '../../common/contract/transactions.js';
+import { groupedBy } from '../../common/rules/grouped-by.js';
 import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.js';
 import { deadLetterCursor, positionText, waitingCursor } from '../../storage/managed-ledger-api.js';
 import { isAborted, isHeld } from '../../storage/visibility.js';
@@ -236,11 +237,8 @@ export class TopicParticipant {
       void this.stateLog.flush();
     }
     const oldMs = this.#host.clock.monoMs() - tickMs;
-    const byCoordinator = new Map<string, TransactionId[]>();
-    for (const [id, { sinceMs }] of this.#active) {
-      const { full } = coordinatorOf(id);
-      if (sinceMs <= oldMs && byCoordinator.get(full)?.push(id) === undefined) byCoordinator.set(full, [id]);
-    }
+    const old = [...this.#active].flatMap(([id, { sinceMs }]) => (sinceMs <= oldMs ? [id] : []));
+    const byCoordinator = groupedBy(old, (id) => coordinatorOf(id).full);
     for (const [coordinator, ids] of byCoordinator) if (!this.#asking.has(coordinator)) void this.#abortOrphans(coordinator, ids);
     if (this.#active.size > 0) this.#arm();
   }
