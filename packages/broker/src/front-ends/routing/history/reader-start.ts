@@ -128,16 +128,12 @@ async function startAtLast(topic: StoredTopic, count: number, filter: string | u
   return topic.parts.length > 1 ? { ...found, order: order.length > 0 || hasMissed ? order : first } : found;
 }
 
-/** Whether messages from this time or id on have been deleted. It is true if that cannot be found out. */
+/** Whether messages from this time or id on have been deleted. */
 export async function hasGapFrom(context: RequestContext, name: TopicName, to: Exclude<SeekTarget, string>): Promise<boolean> {
-  try {
-    const topic = await StoredTopic.of(context, name);
-    if ('publishTimeMs' in to) return (await startAt(topic, to)).hasMissed;
-    const part = topic.partOf({ partition: name.partition ?? -1, ...to.position });
-    return part === undefined || (await topic.call(part, 'startFor', { to }))?.hasMissed === true;
-  } catch {
-    return true;
-  }
+  const topic = await StoredTopic.of(context, name);
+  if ('publishTimeMs' in to) return (await startAt(topic, to)).hasMissed;
+  const part = topic.partOf({ partition: name.partition ?? -1, ...to.position });
+  return part === undefined || (await topic.call(part, 'startFor', { to }))?.hasMissed === true;
 }
 
 /** For a cursor, the id that precedes it. A message's id stays. */
