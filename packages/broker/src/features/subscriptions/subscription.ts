@@ -55,8 +55,8 @@ export class Subscription implements ConsumerOwner, ListedSubscription {
   lastMarkDeleteAdvancedMs = 0;
   /** Messages that were there before it began at the end; 0 when it did not, or that is not known any more. */
   earlierCount = 0;
-  /** Undefined if it was loaded with its topic. */
-  createdMs: number | undefined;
+  /** When it was created or last moved by a seek. Undefined if neither has happened since its topic was loaded. */
+  startedMs: number | undefined;
   expiredCount = 0;
   expireRate: RateWindow | undefined;
   lastExpiredMs = 0;
@@ -317,7 +317,10 @@ export class Subscription implements ConsumerOwner, ListedSubscription {
 
   reportUndeliverable(report: UndeliverableReport): void {
     this.#undeliverable ??= new Undeliverable(this.cursor);
-    this.#undeliverable.add(report);
+    // Expiry or a skip may have passed the first chunks of a message. Nobody can use the others then.
+    const rest = this.#deliveries.chunks?.restOfCutMessage(this.#parts.log.next(this.cursor.markDelete)) ?? [];
+    for (const chunk of rest) this.settlement.settle(chunk);
+    if (!report.positions.every((position) => rest.length > 0 && this.cursor.isAcknowledged(position))) this.#undeliverable.add(report);
     for (const position of report.positions) this.#books.freeSlots(position);
     this.wake();
   }
@@ -379,6 +382,7 @@ export class Subscription implements ConsumerOwner, ListedSubscription {
     this.#loop.rewind();
     this.#sweepFrom(this.cursor.markDelete);
     this.#loop.reader.retry(Number.POSITIVE_INFINITY);
+    this.startedMs = this.#parts.clock.wallMs();
     for (const { session, heldCount } of sessions) session.repositioned?.(start, heldCount);
     this.#loop.workers.reset();
     await isDurable;

@@ -20,7 +20,7 @@ function ownerWith({ wallMs = 7000, markDelete = at(0), storedMark = markDelete,
     lastPosition: at(9),
     storage: { log },
     markDeleteOf: () => markDelete,
-    subscriptionCreatedMs: () => subscribedMs,
+    subscriptionStartedMs: () => subscribedMs,
   };
   const broker = { ledgerMetadata: async () => ({ createdAtMs: 5000 }), features: { supports: () => true } };
   return TopicOrigin.of({ broker, clock: { wallMs: () => wallMs } }, topic);

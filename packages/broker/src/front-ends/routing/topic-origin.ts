@@ -104,7 +104,7 @@ export class TopicOrigin {
     const { log } = this.#topic.storage;
     const mark = log.cursors.get(subscription)?.storedMark ?? beforeAll;
     const { lastStamp } = log.ledger(log.previous({ ledgerId, entryId: (entryId + 1) as EntryId }).ledgerId) ?? {};
-    const recordedMs = Math.max(lastStamp?.storedAtMs ?? 0, this.#topic.subscriptionCreatedMs?.(subscription) ?? 0);
+    const recordedMs = Math.max(lastStamp?.storedAtMs ?? 0, this.#topic.subscriptionStartedMs?.(subscription) ?? 0);
     const issuedMs = Math.ceil(Math.max(this.#clock.wallMs(), recordedMs));
     const prefix = this.#prefixes[this.#broker.features.supports('readerPositions') ? 'current' : 'previous'];
     return `${prefix}${ledgerId.toString(36)}.${issuedMs.toString(36)}.${mark.ledgerId.toString(36)}.${mark.entryId.toString(36)}`;
@@ -136,13 +136,13 @@ export class TopicOrigin {
   }
 
   /**
-   * Whether the subscription was created or moved back after an origin was issued. An earlier cumulative acknowledgement
-   * would then cover unseen messages. The creation time is lost when the topic is unloaded, but the position is not.
+   * Whether the subscription was created or moved after an origin was issued. An earlier acknowledgement
+   * would then cover unseen messages, or undo a replay. The time is lost when the topic is unloaded, but the position is not.
    */
   isSubscriptionReplaced(subscription: string, origin: string): boolean {
     const { issuedMs, mark } = fieldsOf(origin);
     const current = this.#topic.markDeleteOf?.(subscription) ?? mark;
-    return (this.#topic.subscriptionCreatedMs?.(subscription) ?? 0) > issuedMs || this.#topic.storage.log.countBetween(current, mark) > 0;
+    return (this.#topic.subscriptionStartedMs?.(subscription) ?? 0) > issuedMs || this.#topic.storage.log.countBetween(current, mark) > 0;
   }
 }
 

@@ -550,7 +550,7 @@ export class Subscriptions implements SubscriptionHost {
     subscription.throttle.rates = this.#ratesOf?.(cursor.name) ?? noRates;
     const filter = cursor.isDurable ? storedFilter(cursor) : undefined;
     if (filter !== undefined) subscription.setFilter(filter, sweptUpTo(cursor));
-    if (initial !== undefined) subscription.createdMs = clock.wallMs();
+    if (initial !== undefined) subscription.startedMs = clock.wallMs();
     if (initial === 'latest') subscription.earlierCount = this.#log.countBetween(this.#log.beforeFirst, cursor.markDelete);
     this.#byName.set(cursor.name, subscription);
     if (cursor.isDurable) this.#durable.set(cursor.name, subscription);

@@ -202,8 +202,8 @@ export class PersistentTopic implements LoadedTopic {
   }
 
   /** Undefined unless the subscription was created since the topic was loaded. */
-  subscriptionCreatedMs(subscription: string): number | undefined {
-    return this.subscriptions.find(subscription)?.createdMs;
+  subscriptionStartedMs(subscription: string): number | undefined {
+    return this.subscriptions.find(subscription)?.startedMs;
   }
 
   /** What the log wrote and read in the last complete period, and how many copies it keeps. */

@@ -2,7 +2,7 @@ import { topicErrors } from '../../common/contract/errors.js';
 import { NonPersistentTopic } from './non-persistent-topic.js';
 import type { PersistentTopic } from './persistent-topic.js';
 
-type OnlyWithLog = 'openReader' | 'beforeFirst' | 'lastReadablePosition' | 'markDeleteOf' | 'subscriptionCreatedMs';
+type OnlyWithLog = 'openReader' | 'beforeFirst' | 'lastReadablePosition' | 'markDeleteOf' | 'subscriptionStartedMs';
 
 /** A topic that this broker serves: docs/internals/front-ends.md. Errors: `topicErrors`. */
 export type Topic = PersistentTopic | (NonPersistentTopic & Partial<Pick<PersistentTopic, OnlyWithLog>>);

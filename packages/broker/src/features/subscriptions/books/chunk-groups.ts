@@ -14,6 +14,8 @@ export interface ChunkGroup {
   /** In order. It includes the chunks of abandoned attempts with the same uuid. */
   readonly leading: readonly Position[];
   readonly last: Position;
+  /** How many chunks its producer has made. */
+  readonly chunksCount?: number;
 }
 
 /** The chunks that belong to one message. Clients may name only the last chunk, and no chunk is of use without the others. */
@@ -50,7 +52,7 @@ export class ChunkGroups {
       return undefined;
     }
     const leading = [...(known?.leading ?? []), ...chunks.values()].filter((chunk) => comparePositions(chunk, position) < 0);
-    const group = { leading: leading.sort(comparePositions), last: position };
+    const group = { leading: leading.sort(comparePositions), last: position, chunksCount: (facts.chunkId ?? 0) + 1 };
     for (const chunk of [...leading, position]) this.#complete.set(positionText(chunk), group);
     return group;
   }
@@ -85,6 +87,13 @@ export class ChunkGroups {
   /** The complete message that has this chunk. */
   groupOf(position: Position): ChunkGroup | undefined {
     return this.#complete.get(positionText(position));
+  }
+
+  /** The unacknowledged chunks of the message at the start of the backlog, if they are not all of it. */
+  restOfCutMessage(first: Position): Position[] {
+    const { leading = [], last, chunksCount = 0 } = this.groupOf(first) ?? { last: first };
+    const rest = [...leading, last].filter((chunk) => !this.#cursor.isAcknowledged(chunk));
+    return rest.length < chunksCount ? rest : [];
   }
 
   /** Adds the leading chunks to the ids of last chunks, once per delivery and purpose. */
