@@ -258,7 +258,7 @@ t.test('docs: the page of errors has every table', async (t) => {
   await generatedDocs();
   const written = packageSources
     .filter(({ path }) => !isForTests(path))
-    .flatMap(({ text }) => [...text.matchAll(/\bdefineErrors\('(\w+)'/g)].map((match) => match[1]));
+    .flatMap(({ text }) => [...text.matchAll(/\bdefine(?:Request)?Errors\('(\w+)'/g)].map((match) => match[1]));
   const registered = definedErrors().map(({ area }) => area);
   t.same(
     written.filter((area) => !registered.includes(area as string)),

@@ -1,32 +1,48 @@
 import type { Position } from '@daybook/proto';
-import { defineErrors } from '@daybook/runtime';
 import type { StoredEntry } from '../../storage/managed-ledger-api.js';
 import type { AttemptsRecord } from './jobs.js';
+import { defineRequestErrors } from './request-errors.js';
 
-export const backupErrors = defineErrors('BACKUP', {
-  NOT_FOUND: { retry: 'never', text: (location: string, what: string) => `${location} has no ${what}` },
+export const backupErrors = defineRequestErrors('BACKUP', {
+  NOT_FOUND: { status: 'internal', retry: 'never', text: (location: string, what: string) => `${location} has no ${what}` },
   NOT_CHOSEN: {
+    status: 'internal',
     retry: 'never',
     text: (location: string, what: string) => `${location} has ${what}: see daybook backup list, and name a backup with --id`,
   },
-  DAMAGED: { retry: 'never', text: (id: string, why: string) => `backup ${id} cannot be restored, and nothing was written: ${why}` },
-  TRIMMED: { retry: 'never', text: (topic: string) => `messages of ${topic} were deleted before they could be copied: run the command again` },
+  DAMAGED: {
+    status: 'internal',
+    retry: 'never',
+    text: (id: string, why: string) => `backup ${id} cannot be restored, and nothing was written: ${why}`,
+  },
+  TRIMMED: {
+    status: 409,
+    retry: 'never',
+    text: (topic: string) => `messages of ${topic} were deleted before they could be copied: run the command again`,
+  },
   TARGET_NOT_EMPTY: {
+    status: 409,
     retry: 'never',
     text: (what: string) => `the target is not empty (${what}): restore into a new standalone or cluster, or use --namespace or --topic`,
   },
   TOPIC_NOT_EMPTY: {
+    status: 409,
     retry: 'never',
     text: (topic: string) => `${topic} has messages: export them if they are needed, delete the topic and run the command again`,
   },
-  RESTORE_UNFINISHED: { retry: 'never', text: (id: string) => `the cluster has an unfinished restore: continue it with daybook restore --id ${id}` },
-  LOAD_CONFLICT: { retry: 'never', text: (topic: string, why: string) => `cannot write to ${topic}: ${why}` },
+  RESTORE_UNFINISHED: {
+    status: 409,
+    retry: 'never',
+    text: (id: string) => `the cluster has an unfinished restore: continue it with daybook restore --id ${id}`,
+  },
+  LOAD_CONFLICT: { status: 409, retry: 'never', text: (topic: string, why: string) => `cannot write to ${topic}: ${why}` },
   ENTRY_TOO_LARGE: {
+    status: 413,
     retry: 'never',
     text: (topic: string, bytes: number, max: number) =>
       `an entry of ${topic} has ${bytes} bytes, and maxMessageSize is ${max}: raise it (on Apache bookies, nettyMaxFrameSizeBytes) and run the command again`,
   },
-  INVALID: { retry: 'never', text: (why: string) => `invalid backup request: ${why}` },
+  INVALID: { status: 400, retry: 'never', text: (why: string) => `invalid backup request: ${why}` },
 });
 
 /** A hold lapses unless it is renewed within this time. */

@@ -1,15 +1,16 @@
 import type { DiskSpace } from '@daybook/ledger';
 import type { BookieMember, Rebalancing } from '@daybook/metadata';
 import type { BookieScaling, ErasurePart } from '@daybook/metadata/internal';
-import { defineErrors } from '@daybook/runtime';
+import { defineRequestErrors } from './request-errors.js';
 
-export const bookieOperationErrors = defineErrors('STORAGE', {
-  STANDALONE: { retry: 'never', text: () => 'A standalone has one built-in bookie: decommissioning and rebalancing need a cluster' },
-  BOOKIE_UNKNOWN: { retry: 'never', text: (id: string) => `Bookie ${id} is not a member of this cluster` },
-  NOT_LEAVING: { retry: 'never', text: (id: string) => `Bookie ${id} is not being decommissioned` },
-  NOT_REMOVABLE: { retry: 'later', text: (id: string, cause: string) => `Bookie ${id} cannot be removed: ${cause}` },
-  NO_AUTORECOVERY: { retry: 'later', text: (remedy: string) => `Only autorecovery moves ledgers, and it is ${remedy}` },
+export const bookieOperationErrors = defineRequestErrors('STORAGE', {
+  STANDALONE: { status: 412, retry: 'never', text: () => 'A standalone has one built-in bookie: decommissioning and rebalancing need a cluster' },
+  BOOKIE_UNKNOWN: { status: 404, retry: 'never', text: (id: string) => `Bookie ${id} is not a member of this cluster` },
+  NOT_LEAVING: { status: 409, retry: 'never', text: (id: string) => `Bookie ${id} is not being decommissioned` },
+  NOT_REMOVABLE: { status: 409, retry: 'later', text: (id: string, cause: string) => `Bookie ${id} cannot be removed: ${cause}` },
+  NO_AUTORECOVERY: { status: 412, retry: 'later', text: (remedy: string) => `Only autorecovery moves ledgers, and it is ${remedy}` },
   TOO_FEW_BOOKIES: {
+    status: 412,
     retry: 'later',
     text: (id: string, needed: number, others: string) =>
       `Ledgers need ${needed} writable bookies, and without ${id} there would be too few (${others}): add a bookie first`,

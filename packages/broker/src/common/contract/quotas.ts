@@ -1,4 +1,4 @@
-import { defineErrors } from '@daybook/runtime';
+import { defineRequestErrors } from './request-errors.js';
 
 /** What each quota limits. The rates have the names of Pulsar's resource groups. Persisted. */
 export const quotaUnits = {
@@ -44,15 +44,13 @@ export function quotaNamedBy(error: unknown): QuotaName | undefined {
 export const storageWayOut =
   'delete or truncate topics, let every subscription of a topic acknowledge all its messages (only whole ledgers are freed), or ask a superuser to raise the quota';
 
-export const quotaErrors = defineErrors('TENANT', {
+export const quotaErrors = defineRequestErrors('TENANT', {
   QUOTA_REACHED: {
+    status: 412,
     retry: 'later',
     text: (reached: string) => `${reached}. Close or delete some, or ask a superuser to raise the quota`,
   },
-  STORAGE_QUOTA_REACHED: {
-    retry: 'later',
-    text: (reached: string) => `${reached}. To continue, ${storageWayOut}`,
-  },
+  STORAGE_QUOTA_REACHED: { status: 503, retry: 'later', text: (reached: string) => `${reached}. To continue, ${storageWayOut}` },
 });
 
 export function sumOfUsage(parts: readonly QuotaValues[]): Required<QuotaValues> {

@@ -1,6 +1,6 @@
 import type { Position } from '@daybook/proto';
-import { defineErrors } from '@daybook/runtime';
 import type { StoredKey } from './idempotency.js';
+import { defineRequestErrors } from './request-errors.js';
 import type { NewSubscription } from './topic.js';
 
 /*
@@ -160,11 +160,11 @@ export interface SegmentCalls {
 /** Pulsar 5's client sets this to `true` in the metadata of its producers and queue consumers on ordinary topics. */
 export const managedKey = '__pulsar.v5.managed';
 
-export const scalableErrors = defineErrors('SCALABLE', {
-  INVALID: { retry: 'never', text: (why: string) => why },
-  SEGMENT_NOT_FOUND: { retry: 'never', text: (segmentId: number) => `the topic has no segment ${segmentId}` },
-  CHANGING: { retry: 'later', text: () => 'another split, merge or operation on the topic is in progress' },
-  NOT_APPLICABLE: { retry: 'never', text: (what: string, topic: string) => `${what} is not possible on the scalable topic ${topic}` },
+export const scalableErrors = defineRequestErrors('SCALABLE', {
+  INVALID: { status: 412, retry: 'never', text: (why: string) => why },
+  SEGMENT_NOT_FOUND: { status: 404, retry: 'never', text: (segmentId: number) => `the topic has no segment ${segmentId}` },
+  CHANGING: { status: 409, retry: 'later', text: () => 'another split, merge or operation on the topic is in progress' },
+  NOT_APPLICABLE: { status: 405, retry: 'never', text: (what: string, topic: string) => `${what} is not possible on the scalable topic ${topic}` },
 });
 
 export interface SpreadOptions extends NewSubscription {

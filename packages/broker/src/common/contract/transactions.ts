@@ -1,32 +1,51 @@
 import { type Position, parseTopicName, partitionedTopicOf, partitionOf, type TopicName } from '@daybook/proto';
-import { DaybookError, defineErrors } from '@daybook/runtime';
+import { DaybookError } from '@daybook/runtime';
 import { topicErrors } from './errors.js';
+import { defineRequestErrors } from './request-errors.js';
 import type { MessageFacts, MessageIds } from './topic.js';
 
 /** `coordinator:number`. Pulsar calls the two parts the most and least significant bits. */
 export type TransactionId = string;
 export type TransactionOutcome = 'committed' | 'aborted';
 
-export const transactionErrors = defineErrors('TRANSACTION', {
-  DISABLED: { retry: 'never', text: () => 'Transactions are not enabled: set transactionCoordinatorEnabled' },
-  ID_INVALID: { retry: 'never', text: (text: string) => `${text} is not a transaction id: expected two numbers, such as 0:17` },
-  NOT_FOUND: { retry: 'never', text: (id: string) => `Transaction ${id} not found: it has ended, or never began` },
-  NOT_OPEN: { retry: 'never', text: (id: string, state: string) => `Transaction ${id} is no longer open: it has ${state}` },
-  NOT_OWNER: { retry: 'never', text: (id: string) => `Transaction ${id} belongs to another role` },
-  CONFLICT: { retry: 'never', text: (id: string, message: string, why: string) => `Transaction ${id} cannot acknowledge message ${message}: ${why}` },
-  TIMEOUT_INVALID: { retry: 'never', text: (maxMs: number) => `A transaction's timeout must be 1 to ${maxMs} ms (setting transactionMaxTimeoutMs)` },
+export const transactionErrors = defineRequestErrors('TRANSACTION', {
+  DISABLED: { status: 405, retry: 'never', text: () => 'Transactions are not enabled: set transactionCoordinatorEnabled' },
+  ID_INVALID: { status: 400, retry: 'never', text: (text: string) => `${text} is not a transaction id: expected two numbers, such as 0:17` },
+  NOT_FOUND: { status: 404, retry: 'never', text: (id: string) => `Transaction ${id} not found: it has ended, or never began` },
+  NOT_OPEN: { status: 409, retry: 'never', text: (id: string, state: string) => `Transaction ${id} is no longer open: it has ${state}` },
+  NOT_OWNER: { status: 403, retry: 'never', text: (id: string) => `Transaction ${id} belongs to another role` },
+  CONFLICT: {
+    status: 409,
+    retry: 'never',
+    text: (id: string, message: string, why: string) => `Transaction ${id} cannot acknowledge message ${message}: ${why}`,
+  },
+  TIMEOUT_INVALID: {
+    status: 400,
+    retry: 'never',
+    text: (maxMs: number) => `A transaction's timeout must be 1 to ${maxMs} ms (setting transactionMaxTimeoutMs)`,
+  },
   TOO_MANY: {
+    status: 429,
     retry: 'later',
     text: (max: number) => `The coordinator already has ${max} open transactions (setting maxActiveTransactionsPerCoordinator)`,
   },
   TOO_MANY_OF_ROLE: {
+    status: 429,
     retry: 'later',
     text: (role: string, count: number, max: number) =>
       `Role ${role} has ${count} open transactions, and the rest of the coordinator's ${max} are reserved for other roles: commit or abort some (setting maxActiveTransactionsPerCoordinator)`,
   },
-  QUOTA_REACHED: { retry: 'later', text: (reached: string) => `${reached}. Commit or abort some, or ask a superuser to raise the quota` },
-  TOO_LARGE: { retry: 'never', text: (id: string, limit: string) => `Transaction ${id} exceeds the limit of ${limit}` },
-  COORDINATOR_TOPIC: { retry: 'never', text: () => 'This topic holds the transaction coordinators: it cannot be deleted or used in a transaction' },
+  QUOTA_REACHED: {
+    status: 429,
+    retry: 'later',
+    text: (reached: string) => `${reached}. Commit or abort some, or ask a superuser to raise the quota`,
+  },
+  TOO_LARGE: { status: 413, retry: 'never', text: (id: string, limit: string) => `Transaction ${id} exceeds the limit of ${limit}` },
+  COORDINATOR_TOPIC: {
+    status: 405,
+    retry: 'never',
+    text: () => 'This topic holds the transaction coordinators: it cannot be deleted or used in a transaction',
+  },
 });
 
 /** True if a transaction was refused, as opposed to a failure of storage or of a broker. */

@@ -1,25 +1,29 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import type { Socket } from 'node:net';
-import { defineErrors } from '@daybook/runtime';
+import { defineRequestErrors } from '../../common/contract/request-errors.js';
 import type { Caller } from '../../common/contract/topic.js';
 
-export const accessErrors = defineErrors('ACCESS', {
+export const accessErrors = defineRequestErrors('ACCESS', {
   ORIGIN_REFUSED: {
+    status: 403,
     retry: 'never',
     text: (origin: string) =>
       `the origin ${origin} is not allowed: add it to the setting allowedOrigins, or serve the page from the broker's own address`,
   },
   HOST_REFUSED: {
+    status: 403,
     retry: 'never',
     text: (host: string) =>
       `this broker listens on loopback and does not accept the host name ${host}: use localhost, or add it to the setting allowedHosts`,
   },
   TOO_MANY_CONNECTIONS: {
+    status: 503,
     retry: 'later',
     text: (max: number) =>
       `this broker has reached its limit of ${max} connections (setting brokerMaxConnections): use another broker, or try again later`,
   },
   TOO_MANY_CONNECTIONS_OF_ADDRESS: {
+    status: 503,
     retry: 'later',
     text: (address: string, max: number) =>
       `${address} has reached its limit of ${max} connections to this broker (setting brokerMaxConnectionsPerIp): close or reuse connections`,

@@ -2,7 +2,8 @@ import { DaybookError, definedErrors } from '@daybook/runtime';
 import t from 'tap';
 import '../../index.js';
 import { topicErrors } from '../../common/contract/errors.js';
-import { statusOf, statusOfCode } from './error-mapping.js';
+import { statusOfCode } from '../../common/contract/request-errors.js';
+import { statusOf } from './error-mapping.js';
 
 /** Areas whose errors end a process or a command before there is a request to answer, or never leave their package. */
 const startUpAreas = new Set(['AUTH_CONFIG', 'BROKER_CONFIG', 'BYTES', 'CLUSTER', 'CONFIG', 'LIFECYCLE', 'TEXT', 'TLS']);
@@ -10,7 +11,7 @@ const startUpAreas = new Set(['AUTH_CONFIG', 'BROKER_CONFIG', 'BYTES', 'CLUSTER'
 t.test('error mapping: every code that the broker can meet → has a status', async (t) => {
   for (const { area, table } of definedErrors()) {
     if (startUpAreas.has(area)) continue;
-    for (const key of Object.keys(table)) t.ok(statusOfCode.has(`${area}_${key}`), `${area}_${key} has a row in error-mapping.ts`);
+    for (const key of Object.keys(table)) t.ok(statusOfCode.has(`${area}_${key}`), `${area}_${key} has a status`);
   }
 });
 

@@ -1,13 +1,14 @@
 import type { ServerError } from '@daybook/proto';
-import { defineErrors } from '@daybook/runtime';
+import { defineRequestErrors } from '../../../common/contract/request-errors.js';
 
 /** A remote Daybook suggests `--token`, which is the wrong option for a call between clusters. */
 const withoutClientAdvice = (message: string): string => message.replace(/(Authentication required): send .*/s, '$1');
 
-export const remoteErrors = defineErrors('REMOTE', {
-  CLUSTER_INVALID: { retry: 'never', text: (cluster: string, why: string) => `The record of cluster ${cluster} cannot be used: ${why}` },
-  UNREACHABLE: { retry: 'later', text: (address: string, why: string) => `No connection to ${address}: ${why}` },
+export const remoteErrors = defineRequestErrors('REMOTE', {
+  CLUSTER_INVALID: { status: 412, retry: 'never', text: (cluster: string, why: string) => `The record of cluster ${cluster} cannot be used: ${why}` },
+  UNREACHABLE: { status: 503, retry: 'later', text: (address: string, why: string) => `No connection to ${address}: ${why}` },
   REFUSED: {
+    status: 503,
     retry: 'later',
     text: (address: string, error: string, message: string) => `${address} responded with ${error}: ${withoutClientAdvice(message)}`,
   },
