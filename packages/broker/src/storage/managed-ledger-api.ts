@@ -1,7 +1,7 @@
 import type { BookieGroups } from '@daybook/ledger';
 import type { Feature } from '@daybook/metadata';
 import { comparePositions, type EntryId, type LedgerId, type Position } from '@daybook/proto';
-import type { ChainLedger } from './chain/ledger-chain.js';
+import type { LedgerChain } from './chain/ledger-chain.js';
 import type { BatchPart } from './cursors/batch-acks.js';
 import type { EntryFacts, EntryStamp } from './entry-stamp.js';
 import type { Offload, OffloadedLedger } from './offload/offload-api.js';
@@ -126,18 +126,14 @@ export interface ManagedAppendListener {
   fenced(error: Error): void;
 }
 
+type Extent = 'lastConfirmed' | 'beforeFirst' | 'entriesCount' | 'totalBytes' | 'ledgers' | 'ledger';
+type Arithmetic = 'previous' | 'next' | 'countBetween' | 'ordinal' | 'bytesAfter' | 'positionBefore';
+
 /** An endless log made of a chain of ledgers. */
-export interface ManagedLedger {
+export interface ManagedLedger extends Pick<LedgerChain, Extent | Arithmetic> {
   readonly name: string;
-  /** Position of the newest acknowledged entry; entry id -1 in the first ledger when there has never been one. */
-  readonly lastConfirmed: Position;
-  /** Entries now stored, acknowledged and not trimmed. */
-  readonly entriesCount: number;
-  readonly totalBytes: number;
   /** Of appends without an answer. */
   readonly pendingBytes: number;
-  /** Before the first entry that still exists: where `earliest` begins. */
-  readonly beforeFirst: Position;
   /** The cluster's next ledger gets this id or a higher one. */
   nextLedgerIdMin(): Promise<number>;
   /** The last entry that was trimmed: whoever has read it has missed nothing. */
@@ -156,9 +152,6 @@ export interface ManagedLedger {
 
   /** Whether every member of the cluster can read this format. */
   mayWrite(feature: Feature): boolean;
-  /** A copy of the chain, oldest first. */
-  ledgers(): ChainLedger[];
-  ledger(ledgerId: LedgerId): ChainLedger | undefined;
 
   /** Set once, before the first append. */
   listen(listener: ManagedAppendListener): void;
@@ -177,20 +170,8 @@ export interface ManagedLedger {
   readOne(position: Position): Promise<StoredEntry | undefined>;
   /** Called (once per registration) when `lastConfirmed` moves beyond `after`, at once if it has already. */
   onAppended(after: Position, task: () => void): { stop(): void };
-  /** The position after which exactly... the previous existing position; used for inclusive starts. */
-  previous(position: Position): Position;
-  /** The first existing position after `position` (confirmed or not): crosses ledgers, skips empty and trimmed ones. */
-  next(position: Position): Position;
-  /** How many confirmed entries lie in (after, upTo]. */
-  countBetween(after: Position, upTo: Position): number;
-  /** Estimates the bytes of the confirmed entries after `position`, by interpolation inside its ledger. */
-  bytesAfter(position: Position): number;
   /** The exact {@link bytesAfter}, which also corrects that estimate. Inside a ledger, it reads the entry from the bookies. */
   measureBytesAfter(position: Position): Promise<number>;
-  /** The first position after which there are no more than about so many bytes. */
-  positionBefore(bytes: number): Position;
-  /** How many entries there have been up to and including this one, trimmed ones included; counted from when the log was opened, so that only differences say something. */
-  ordinal(position: Position): number;
   /** A durable read position. Creates it at `initial`, with `properties`, when there is none of that name. */
   openCursor(name: string, initial: Position, properties?: ReadonlyMap<string, bigint>): Promise<Cursor>;
   /** A position in memory only; holds nothing back from trimming. */

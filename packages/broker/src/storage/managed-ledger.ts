@@ -6,7 +6,7 @@ import { within } from '@daybook/runtime/internal';
 import { Appender } from './append/appender.js';
 import { PayloadQueue } from './append/payload-queue.js';
 import { RestoredLedgers } from './append/restored-ledgers.js';
-import { type ChainLedger, type LedgerChain, publishedByMs } from './chain/ledger-chain.js';
+import { type ChainLedger, LedgerChain, publishedByMs } from './chain/ledger-chain.js';
 import { type LedgerList, propertiesOf, withProperties } from './chain/ledger-list.js';
 import { dropLedgers, type OwnedLog } from './chain/next-ledger.js';
 import { isLowOnSpace, isOutOfSpace } from './chain/space.js';
@@ -44,10 +44,10 @@ export interface LogKeeper {
 const snapshotWaitMaxMs = 2000;
 
 /** A log that this broker holds open; see {@link ManagedLedger}. Puts together the parts: appends, reads, cursors; drops ledgers that nobody needs. */
-export class OpenManagedLedger implements ManagedLedger, OwnedLog {
+export class OpenManagedLedger extends LedgerChain implements ManagedLedger, OwnedLog {
   readonly name: string;
   options: ManagedLedgerOptions;
-  readonly chain: LedgerChain;
+  readonly chain: LedgerChain = this;
   readonly list: LedgerList;
   readonly offload: LogOffload;
   readonly meter = new StorageMeter();
@@ -69,12 +69,12 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
 
   constructor(
     context: LogContext,
-    log: { name: string; options: ManagedLedgerOptions; chain: LedgerChain; list: LedgerList; writer: LedgerWriter; keeper: LogKeeper },
+    log: { name: string; options: ManagedLedgerOptions; ledgers: readonly ChainLedger[]; list: LedgerList; writer: LedgerWriter; keeper: LogKeeper },
   ) {
+    super(log.ledgers);
     this.#context = context;
     this.name = log.name;
     this.options = log.options;
-    this.chain = log.chain;
     this.list = log.list;
     this.#keeper = log.keeper;
     this.offload = new LogOffload(context, this);
@@ -82,7 +82,7 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
     const onFetched = (count: number): void => {
       this.meter.addReads(clock.monoMs(), count);
     };
-    this.#reads = new LogReads({ chain: this.chain, tail: this.#queue.tail, readers, readAhead, pacer, tiers: this.offload, onFetched });
+    this.#reads = new LogReads({ chain: this, tail: this.#queue.tail, readers, readAhead, pacer, tiers: this.offload, onFetched });
     this.#cursors = new Cursors(context, this);
     this.#appender = new Appender(context, this, this.#queue, log.writer);
     this.#nextTrimMs = context.clock.monoMs() + context.settings.trimDelayMs;
@@ -102,20 +102,11 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
     this.#keeper.logEnded(this);
   }
 
-  get lastConfirmed(): Position {
-    return this.chain.lastConfirmed;
-  }
 
-  get entriesCount(): number {
-    return this.chain.entriesCount;
-  }
 
-  get totalBytes(): number {
-    return this.chain.totalBytes;
-  }
 
   get messageCounts(): MessageCounts {
-    this.#messageCounts ??= new MessageCounts(this.chain, (position) => this.readOne(position));
+    this.#messageCounts ??= new MessageCounts(this, (position) => this.readOne(position));
     return this.#messageCounts;
   }
 
@@ -138,34 +129,19 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
     return this.#context.features?.supports(feature) !== false;
   }
 
-  ledgers(): ChainLedger[] {
-    return this.chain.ledgers();
-  }
 
-  ledger(ledgerId: LedgerId): ChainLedger | undefined {
-    return this.chain.get(ledgerId);
-  }
 
   get pendingBytes(): number {
     return this.#queue.bytes;
   }
 
-  bytesAfter(position: Position): number {
-    return this.chain.bytesAfter(position);
-  }
 
   async measureBytesAfter(position: Position): Promise<number> {
     this.#assertOpen();
     return this.#reads.measureBytesAfter(position);
   }
 
-  positionBefore(bytes: number): Position {
-    return this.chain.positionBefore(bytes);
-  }
 
-  get beforeFirst(): Position {
-    return this.chain.beforeFirst;
-  }
 
   get isFull(): boolean {
     return this.#appender.isFull;
@@ -234,21 +210,9 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
     return this.#appender.onAppended(after, task);
   }
 
-  previous(position: Position): Position {
-    return this.chain.previous(position);
-  }
 
-  next(position: Position): Position {
-    return this.chain.next(position);
-  }
 
-  countBetween(after: Position, upTo: Position): number {
-    return this.chain.countBetween(after, upTo);
-  }
 
-  ordinal(position: Position): number {
-    return this.chain.ordinal(position);
-  }
 
   async openCursor(name: string, initial: Position, properties: ReadonlyMap<string, bigint> = new Map()): Promise<Cursor> {
     this.#assertOpen();
@@ -303,18 +267,18 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
   }
 
   internalStats(): ManagedLedgerStats {
-    const { entries, bytes } = this.chain.last;
+    const { entries, bytes } = this.last;
     const appender = this.#appender.stats();
-    const isUnderReplicated = (ledgerId: LedgerId) => ledgerId === this.chain.last.ledgerId && appender.ensemble.size < appender.ensemble.configured;
+    const isUnderReplicated = (ledgerId: LedgerId) => ledgerId === this.last.ledgerId && appender.ensemble.size < appender.ensemble.configured;
     return {
       ...appender,
       state: this.terminatedAt !== undefined && appender.state === 'LedgerOpened' ? 'Terminated' : appender.state,
-      numberOfEntries: this.chain.entriesCount,
-      totalBytes: this.chain.totalBytes,
+      numberOfEntries: this.entriesCount,
+      totalBytes: this.totalBytes,
       currentLedgerEntries: entries,
       currentLedgerBytes: bytes,
-      lastConfirmed: this.chain.lastConfirmed,
-      ledgers: this.chain.ledgers().map((ledger) => ({
+      lastConfirmed: this.lastConfirmed,
+      ledgers: this.ledgers().map((ledger) => ({
         ledgerId: ledger.ledgerId,
         ...(ledger.storedIn !== undefined && { storedIn: ledger.storedIn }),
         entries: ledger.entries,
@@ -352,7 +316,7 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
       this.#spaceNotBeforeMs = nowMs + this.#context.settings.rollRetryDelayMs;
       this.#context.background(this.#giveSpaceBack({}).catch((error: Error) => this.#trimFailed(error)));
     }
-    if (nowMs >= this.#nextTrimMs && this.chain.length > 1 && this.#trimming === undefined) {
+    if (nowMs >= this.#nextTrimMs && this.length > 1 && this.#trimming === undefined) {
       this.#context.background(this.trim().catch((error: Error) => this.#trimFailed(error)));
     }
     this.#isBusy ||= this.#appender.isBusy;
@@ -399,30 +363,30 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
 
   async #trim(options: TrimOptions): Promise<void> {
     this.#nextTrimMs = this.#context.clock.monoMs() + this.#context.settings.trimDelayMs;
-    let count = this.chain.trimmableCount(this.#heldPositions(options));
+    let count = this.trimmableCount(this.#heldPositions(options));
     if (this.#cursors.withSnapshots.some((cursor) => this.#passedCount(cursor) < count)) count = await this.#countAfterSnapshots(count, options);
     if (count === 0 || this.#restorer !== undefined) return;
-    const ledgers = this.chain.ledgers().map(({ ledgerId }) => ledgerId);
-    const gone = ledgers.slice(0, count).map((ledgerId) => this.chain.storageId(ledgerId));
+    const ledgers = this.ledgers().map(({ ledgerId }) => ledgerId);
+    const gone = ledgers.slice(0, count).map((ledgerId) => this.storageId(ledgerId));
     const first = ledgers[count] as LedgerId;
-    const last = this.chain.previous({ ledgerId: first, entryId: 0 as EntryId });
-    const publishTimeMaxMs = this.chain
+    const last = this.previous({ ledgerId: first, entryId: 0 as EntryId });
+    const publishTimeMaxMs = this
       .ledgers()
       .slice(0, count)
       .reduce((max, one) => Math.max(max, publishedByMs(one)), this.list.info.trimmedTime?.publishTimeMaxMs ?? 0);
     const trimmed = last.entryId === noEntry ? undefined : { lastTrimmed: last, trimmedTime: { ledgerId: last.ledgerId, publishTimeMaxMs } };
     // First nobody finds them any more, then they go.
-    await this.list.dropBefore(this.chain.storageId(first), trimmed, this.#stop.signal);
-    this.chain.dropFirst(count);
+    await this.list.dropBefore(this.storageId(first), trimmed, this.#stop.signal);
+    this.dropFirst(count);
     this.offload.trimmed();
-    this.#queue.tail.dropBefore(this.chain.first.ledgerId);
+    this.#queue.tail.dropBefore(this.first.ledgerId);
     for (const ledgerId of gone) this.#context.readers.drop(ledgerId);
-    this.#context.logger.info({ log: this.name, ledgersCount: count, first: this.chain.first.ledgerId }, 'trimmed unused ledgers');
+    this.#context.logger.info({ log: this.name, ledgersCount: count, first: this.first.ledgerId }, 'trimmed unused ledgers');
     dropLedgers(this.#context, this.name, gone);
   }
 
   #passedCount({ heldAfter }: LogCursor): number {
-    return this.chain.trimmableCount([heldAfter]);
+    return this.trimmableCount([heldAfter]);
   }
 
   /** Asks for the snapshots that keep any of the first `count` ledgers, and returns how many of those can go afterwards. */
@@ -431,7 +395,7 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
     await within(this.#context.clock, snapshotWaitMaxMs, Promise.all(behind.map(({ snapshots }) => snapshots?.release())));
     if (this.#ending !== undefined) return 0;
     const binding = this.#cursors.withSnapshots.filter(({ snapshots }) => !snapshots?.isAdvisory).map(({ heldAfter }) => heldAfter);
-    return Math.min(count, this.chain.trimmableCount([...this.#heldPositions(options), ...binding]));
+    return Math.min(count, this.trimmableCount([...this.#heldPositions(options), ...binding]));
   }
 
   /** Trimming keeps the entries after each of these. */
@@ -443,13 +407,13 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
 
   /** Nobody needs any entry that is there. */
   #isConsumed(options: TrimOptions): boolean {
-    const { entriesCount, lastConfirmed } = this.chain;
+    const { entriesCount, lastConfirmed } = this;
     return entriesCount > 0 && this.#heldPositions(options).every((heldAfter) => comparePositions(heldAfter, lastConfirmed) >= 0);
   }
 
   /** Space is short, so the current ledger does not wait until it has its full size or age. */
   async #giveSpaceBack(options: TrimOptions): Promise<void> {
-    if (this.chain.last.entries > 0) await this.#appender.roll('space');
+    if (this.last.entries > 0) await this.#appender.roll('space');
     await this.trim(options);
   }
 
@@ -460,7 +424,7 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
 
   #release(): void {
     this.#queue.tail.dropBefore(Number.POSITIVE_INFINITY as LedgerId);
-    for (const { ledgerId, storedIn } of this.chain.ledgers()) this.#context.readers.drop(storedIn ?? ledgerId);
+    for (const { ledgerId, storedIn } of this.ledgers()) this.#context.readers.drop(storedIn ?? ledgerId);
   }
 
   #assertOpen(): void {

@@ -323,8 +323,8 @@ async function openLog(context: LogContext, log: OpenLogRequest): Promise<OpenMa
   if (end !== undefined && end.entries > 0) ends.push(end);
   const writer = await createLedger(context, options, { name });
   await link(context, { list, last, end, unfinished, properties: log.properties }, writer);
-  const chain = new LedgerChain([...ends, { ledgerId: writer.ledgerId, entries: 0, bytes: 0, closedAtMs: 0 }]);
-  const opened = new OpenManagedLedger(context, { ...log, chain, list, writer });
+  const ledgers = [...ends, { ledgerId: writer.ledgerId, entries: 0, bytes: 0, closedAtMs: 0 }];
+  const opened = new OpenManagedLedger(context, { ...log, ledgers, list, writer });
   try {
     const isNotSwept = checkNotSwept(context, { log: name, ledgerId: writer.ledgerId }, context.stop);
     await Promise.all([isNotSwept, wasNew ? undefined : opened.recoverCursors(), wasNew ? undefined : opened.offload.recover()]);

@@ -404,7 +404,7 @@ export class Appender implements RoomWaiter {
     const { chain, name } = this.#log;
     const { ledgerId, entries } = chain.last;
     if (entries === 0) chain.removeEmptyLast();
-    chain.append({ ledgerId: next.ledgerId, entries: 0, bytes: 0, closedAtMs: 0 });
+    chain.addLedger({ ledgerId: next.ledgerId, entries: 0, bytes: 0, closedAtMs: 0 });
     this.#current = this.#listenTo(next);
     if (this.#state === 'rolling') this.#state = 'open';
     this.#pump();

@@ -78,8 +78,8 @@ export class RestoredLedgers implements LogRestorer {
     await list.update((info) => withEnd(info, { ...end, ledgerId: writer.ledgerId }, undefined), this.#stop);
     const empty = { ...chain.last };
     chain.removeEmptyLast();
-    chain.append({ ...end, ledgerId: restoredId, storedIn: writer.ledgerId });
-    chain.append(empty);
+    chain.addLedger({ ...end, ledgerId: restoredId, storedIn: writer.ledgerId });
+    chain.addLedger(empty);
     this.#open = undefined;
   }
 

@@ -17,13 +17,9 @@ export interface ChainLedger {
   readonly lastStamp?: EntryStamp | undefined;
 }
 
-interface Link {
-  ledgerId: LedgerId;
-  storedIn: LedgerId | undefined;
-  entries: number;
-  bytes: number;
-  closedAtMs: number;
-  lastStamp: EntryStamp | undefined;
+type Changing<T> = { -readonly [K in keyof T]: T[K] };
+
+interface Link extends Changing<ChainLedger> {
   /** Entries of all ledgers before this one, from a base that never changes: differences count entries. */
   startCount: number;
   /** The same for bytes. */
@@ -42,7 +38,7 @@ export class LedgerChain {
   #lastConfirmed: Position | undefined;
 
   constructor(ledgers: readonly ChainLedger[]) {
-    for (const ledger of ledgers) this.append(ledger);
+    for (const ledger of ledgers) this.addLedger(ledger);
   }
 
   get length(): number {
@@ -57,6 +53,7 @@ export class LedgerChain {
     return this.#last as Link;
   }
 
+  /** The entries that are confirmed and not trimmed. */
   get entriesCount(): number {
     const last = this.#last as Link;
     return last.startCount + last.entries - (this.#links[0] as Link).startCount;
@@ -74,26 +71,20 @@ export class LedgerChain {
   /** Copies, so that a change of the chain does not show through. */
   ledgers(): ChainLedger[] {
     return this.#links.map(({ ledgerId, storedIn, entries, bytes, closedAtMs, lastStamp }) => ({
-      ledgerId,
-      storedIn,
-      entries,
-      bytes,
-      closedAtMs,
-      lastStamp,
-    }));
+ ledgerId, storedIn, entries, bytes, closedAtMs, lastStamp }));
   }
 
   /** The id under which the bookies, the ledger list and tiered storage know one of these ledgers. These ids rise too. */
   storageId(ledgerId: LedgerId): LedgerId {
-    return this.get(ledgerId)?.storedIn ?? ledgerId;
+    return this.ledger(ledgerId)?.storedIn ?? ledgerId;
   }
 
-  get(ledgerId: LedgerId): ChainLedger | undefined {
+  ledger(ledgerId: LedgerId): ChainLedger | undefined {
     const link = this.#links[this.#indexFrom(ledgerId)];
     return link?.ledgerId === ledgerId ? link : undefined;
   }
 
-  append(ledger: ChainLedger): void {
+  addLedger(ledger: ChainLedger): void {
     const last = this.#last;
     invariant(last === undefined || last.ledgerId < ledger.ledgerId, 'ledger ids of a log rise');
     const { ledgerId, storedIn, entries, bytes, closedAtMs, lastStamp } = ledger;
@@ -149,13 +140,14 @@ export class LedgerChain {
     this.#last = this.#links.at(-1);
   }
 
+  /** Before the first entry that still exists: where `earliest` begins. */
   get beforeFirst(): Position {
     return { ledgerId: this.first.ledgerId, entryId: noEntry };
   }
 
   /** Whether this entry is stored and confirmed. */
   has(position: Position): boolean {
-    return position.entryId >= 0 && position.entryId < (this.get(position.ledgerId)?.entries ?? 0);
+    return position.entryId >= 0 && position.entryId < (this.ledger(position.ledgerId)?.entries ?? 0);
   }
 
   /** The first existing position after `position`; at the end, the place the next entry of the last ledger takes. */
@@ -218,7 +210,7 @@ export class LedgerChain {
 
   /** True at the edges of ledgers, and at the position that was measured last. */
   knowsBytesAfter({ ledgerId, entryId }: Position): boolean {
-    if (entryId < 0 || entryId + 1 >= (this.get(ledgerId)?.entries ?? 0)) return true;
+    if (entryId < 0 || entryId + 1 >= (this.ledger(ledgerId)?.entries ?? 0)) return true;
     return this.#measured?.ledgerId === ledgerId && this.#measured.entries === entryId + 1;
   }
 

@@ -76,7 +76,7 @@ function apply(one: Step, chain: LedgerChain, acks: AckSet, model: Model): void 
       chain.grow(one.count, 0);
       break;
     case 'roll':
-      chain.append({ ledgerId: (last + 10) as LedgerId, entries: 0, bytes: 0, closedAtMs: 0 });
+      chain.addLedger({ ledgerId: (last + 10) as LedgerId, entries: 0, bytes: 0, closedAtMs: 0 });
       break;
     case 'trim':
       // What trimming may do: first ledgers that the mark has passed.
@@ -86,7 +86,7 @@ function apply(one: Step, chain: LedgerChain, acks: AckSet, model: Model): void 
       }
       break;
     case 'odd':
-      if (chain.get(one.ledger as LedgerId) === undefined) t.notOk(acks.add(position(one.ledger, one.entry)), 'no such ledger');
+      if (chain.ledger(one.ledger as LedgerId) === undefined) t.notOk(acks.add(position(one.ledger, one.entry)), 'no such ledger');
       break;
     default: {
       const at = all[one.index % Math.max(1, all.length)];

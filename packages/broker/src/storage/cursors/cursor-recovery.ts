@@ -95,7 +95,7 @@ function restored(stored: Stored, chain: LedgerChain, order: CursorOrder): AckSe
     else restoreRange(acks, range, chain);
   }
   for (const { ledgerId, wordIndex, word } of stored.words) {
-    const entries = chain.get(ledgerId)?.entries ?? (isKept(ledgerId) ? Number.POSITIVE_INFINITY : 0);
+    const entries = chain.ledger(ledgerId)?.entries ?? (isKept(ledgerId) ? Number.POSITIVE_INFINITY : 0);
     const known = entries - wordIndex * 32;
     if (known > 0) acks.restoreWord(ledgerId, wordIndex, known >= 32 ? word : word & ((1 << known) - 1));
   }
@@ -108,7 +108,7 @@ function restored(stored: Stored, chain: LedgerChain, order: CursorOrder): AckSe
 function restoreRange(acks: AckSet, range: MessageRange, chain: LedgerChain): void {
   let at = chain.next(range.lower);
   while (chain.has(at) && comparePositions(at, range.upper) <= 0) {
-    const entries = chain.get(at.ledgerId)?.entries ?? 0;
+    const entries = chain.ledger(at.ledgerId)?.entries ?? 0;
     const last = at.ledgerId === range.upper.ledgerId ? Math.min(range.upper.entryId, entries - 1) : entries - 1;
     acks.restoreRange(at.ledgerId, at.entryId, last);
     at = chain.next({ ledgerId: at.ledgerId, entryId: (entries - 1) as Position['entryId'] });

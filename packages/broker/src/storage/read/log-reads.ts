@@ -13,17 +13,7 @@ interface Tiers {
   read(first: Position, limits: ReadLimits, fromBookies: () => Promise<StoredEntry[]>): Promise<StoredEntry[]>;
 }
 
-/** The reading half of a log: from what its queue still has in memory, else from its tier. What is confirmed and cannot be read is an error, never "not there". */
-export class LogReads {
-  readonly #chain: LedgerChain;
-  readonly #tail: TailIndex;
-  readonly #readers: LedgerReaders;
-  readonly #readAhead: ReadAheadCache;
-  readonly #tiers: Tiers;
-  readonly #pacer: BacklogPacer;
-  readonly #onFetched: (count: number) => void;
-
-  constructor(parts: {
+interface LogReadsParts {
     chain: LedgerChain;
     tail: TailIndex;
     readers: LedgerReaders;
@@ -32,14 +22,16 @@ export class LogReads {
     tiers: Tiers;
     /** Entries came from bookies. */
     onFetched: (count: number) => void;
-  }) {
-    this.#onFetched = parts.onFetched;
-    this.#pacer = parts.pacer;
-    this.#tiers = parts.tiers;
+}
+
+/** The reading half of a log: from what its queue still has in memory, else from its tier. What is confirmed and cannot be read is an error, never "not there". */
+export class LogReads {
+  readonly #parts: LogReadsParts;
+  readonly #chain: LedgerChain;
+
+  constructor(parts: LogReadsParts) {
+    this.#parts = parts;
     this.#chain = parts.chain;
-    this.#tail = parts.tail;
-    this.#readers = parts.readers;
-    this.#readAhead = parts.readAhead;
   }
 
   /** Confirmed entries after `after`: at least one if there is any. A part of one ledger at a time; empty ledgers are stepped over. */
@@ -48,12 +40,12 @@ export class LogReads {
       const first = this.#chain.next(after);
       if (!this.#chain.has(first)) return [];
       try {
-        const entries = this.#cached(first, limits) ?? (await this.#pacer.read(limits, (slice) => this.#stored(first, slice, { readsAhead: true })));
+        const entries = this.#cached(first, limits) ?? (await this.#parts.pacer.read(limits, (slice) => this.#stored(first, slice, { readsAhead: true })));
         // The log forgets the ordinals and aborts of a trimmed ledger, so callers could not interpret its entries.
         if (this.#chain.has(first)) return entries.map(unstamped);
       } catch (error) {
         // Trimmed meanwhile: then what follows is next.
-        if (this.#chain.get(first.ledgerId) !== undefined) throw error;
+        if (this.#chain.ledger(first.ledgerId) !== undefined) throw error;
       }
     }
   }
@@ -65,7 +57,7 @@ export class LogReads {
       const [entry] = this.#cached(position, limits) ?? (await this.#stored(position, limits, { readsAhead: false }));
       return entry && unstamped(entry);
     } catch (error) {
-      if (this.#chain.get(position.ledgerId) !== undefined) throw error;
+      if (this.#chain.ledger(position.ledgerId) !== undefined) throw error;
       return undefined;
     }
   }
@@ -73,12 +65,12 @@ export class LogReads {
   async measureBytesAfter(position: Position): Promise<number> {
     const chain = this.#chain;
     if (!chain.knowsBytesAfter(position))
-      chain.measured(position, await this.#readers.use(chain.storageId(position.ledgerId), (reader) => reader.readLength(position.entryId)));
+      chain.measured(position, await this.#parts.readers.use(chain.storageId(position.ledgerId), (reader) => reader.readLength(position.entryId)));
     return chain.bytesAfter(position);
   }
 
   #cached({ ledgerId, entryId }: Position, { entriesMax, bytesMax }: ReadLimits): StoredEntry[] | undefined {
-    return this.#tail.read(ledgerId, entryId, { entriesMax: Math.max(1, entriesMax), bytesMax });
+    return this.#parts.tail.read(ledgerId, entryId, { entriesMax: Math.max(1, entriesMax), bytesMax });
   }
 
   /** Readers and caches are shared by all logs, so they get the storage id: a restored ledger's own id is not unique. */
@@ -87,21 +79,21 @@ export class LogReads {
     const stored = { ledgerId: this.#chain.storageId(ledgerId), entryId };
     const fetch = (wanted: ReadLimits): Promise<StoredEntry[]> => this.#fetch(first, stored, wanted);
     const prefetch = async (next: EntryId, wanted: ReadLimits): Promise<StoredEntry[]> => {
-      const isNeeded = this.#chain.has({ ledgerId, entryId: next }) && next < (this.#tail.firstOf(ledgerId) ?? Number.POSITIVE_INFINITY);
+      const isNeeded = this.#chain.has({ ledgerId, entryId: next }) && next < (this.#parts.tail.firstOf(ledgerId) ?? Number.POSITIVE_INFINITY);
       return isNeeded ? this.#fetch({ ledgerId, entryId: next }, { ...stored, entryId: next }, wanted) : [];
     };
-    const entries = await this.#tiers.read(first, limits, () => (readsAhead ? this.#readAhead.read(stored, limits, fetch, prefetch) : fetch(limits)));
+    const entries = await this.#parts.tiers.read(first, limits, () => (readsAhead ? this.#parts.readAhead.read(stored, limits, fetch, prefetch) : fetch(limits)));
     return stored.ledgerId === ledgerId ? entries : entries.map(({ position, payload }) => ({ position: { ...position, ledgerId }, payload }));
   }
 
   async #fetch({ ledgerId, entryId }: Position, stored: Position, { entriesMax, bytesMax }: ReadLimits): Promise<StoredEntry[]> {
-    const entries = this.#chain.get(ledgerId)?.entries ?? 0;
-    const cachedFrom = this.#tail.firstOf(ledgerId);
+    const entries = this.#chain.ledger(ledgerId)?.entries ?? 0;
+    const cachedFrom = this.#parts.tail.firstOf(ledgerId);
     // Nothing is fetched that the cache has.
     const limit = cachedFrom !== undefined && cachedFrom > entryId ? Math.min(entries, cachedFrom) : entries;
     const last = Math.min(limit - 1, entryId + Math.max(1, entriesMax) - 1) as EntryId;
-    const fetched = await this.#readers.read(stored, last, bytesMax);
-    this.#onFetched(fetched.length);
+    const fetched = await this.#parts.readers.read(stored, last, bytesMax);
+    this.#parts.onFetched(fetched.length);
     return fetched;
   }
 }

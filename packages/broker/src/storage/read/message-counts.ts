@@ -70,7 +70,7 @@ export class MessageCounts {
   }
 
   #isKnown(position: Position): boolean {
-    const ledger = this.#chain.get(position.ledgerId);
+    const ledger = this.#chain.ledger(position.ledgerId);
     if (ledger === undefined || position.entryId < 0 || position.entryId >= ledger.entries - 1 || hasSingleMessages(ledger)) return true;
     const ordinal = this.#chain.ordinal(position);
     return this.#points[this.#indexFrom(ordinal)]?.ordinal === ordinal;
@@ -79,7 +79,7 @@ export class MessageCounts {
   /** The messages up to and including this entry, counted from the chain's fixed base. */
   #upTo(position: Position): number {
     const before = this.#chain.messagesBefore(position.ledgerId);
-    const ledger = this.#chain.get(position.ledgerId);
+    const ledger = this.#chain.ledger(position.ledgerId);
     if (ledger === undefined || position.entryId < 0) return before;
     if (position.entryId >= ledger.entries - 1) return before + messagesIn(ledger);
     if (hasSingleMessages(ledger)) return before + position.entryId + 1;
