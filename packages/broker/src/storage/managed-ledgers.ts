@@ -9,7 +9,7 @@ import { chainLedger, isUnfinished, LedgerList, logNames, propertiesOf, withEnd,
 import { checkNotSwept, createLedger, discardLedger, dropLedgers, recoveredEnd } from './chain/next-ledger.js';
 import { isLowOnSpace, isOutOfSpace } from './chain/space.js';
 import { CursorRecord, cursorsOf } from './cursors/cursor-record.js';
-import { backlogsOf, contentsOf, inspectLog, storedBytesOf } from './cursors/stored-backlogs.js';
+import { backlogsOf, contentsOf, inspectLog } from './cursors/stored-backlogs.js';
 import { managedLedgerErrors } from './errors.js';
 import { LogSweep } from './log-sweep.js';
 import { type LogKeeper, OpenManagedLedger } from './managed-ledger.js';
@@ -22,23 +22,13 @@ import { EntryCache } from './read/entry-cache.js';
 import { LedgerReaders } from './read/log-reads.js';
 import { ReadAheadCache } from './read/read-ahead-cache.js';
 import { deleteLog, finishDeletion, removeUnnamedLedgers } from './removal.js';
-import { defaultSettings, type LogContext, type ManagedLedgersSettings } from './settings.js';
+import { defaultSettings, type LogContext, type LogSurroundings, type ManagedLedgersSettings } from './settings.js';
 
-export interface ManagedLedgersParts {
-  /** Without it, every format may be written. */
-  features?: Pick<Features, 'supports'>;
-  clock: Clock;
-  random: Random;
-  store: MetadataStore;
-  ledgers: LedgerClient;
-  registry: BookieRegistry;
-  logger: Pick<Logger, 'info' | 'warn'>;
+export interface ManagedLedgersParts extends LogSurroundings {
   /** What differs from {@link defaultSettings}. */
   settings?: Partial<ManagedLedgersSettings>;
   /** Losing the metadata session fences all open logs and all calls in flight. For a caller whose ownership ends with its session. */
   isSessionBound?: boolean;
-  tier?: LogContext['tier'];
-  onDeleting?: LogContext['onDeleting'];
 }
 
 /** The logs of one broker. The parts are the caller's: they are closed after this. */
@@ -158,15 +148,11 @@ export class ManagedLedgers implements LogKeeper {
     return { properties: propertiesOf(list.info), isTerminated: list.info.terminatedPosition !== undefined, cursors };
   }
 
-  /** Whether a log has or has had entries, without opening it. */
+  /** What a log stores, without opening it. A missing log is empty. */
   contents(name: string): ReturnType<typeof contentsOf> {
     return contentsOf(this.#context, name);
   }
 
-  /** The bytes of a log's entries, without opening it; 0 when there is no such log. */
-  storedBytes(name: string): Promise<number> {
-    return storedBytesOf(this.#context, name);
-  }
 
   /** The stored backlog of each subscription, without opening the log. */
   backlogs(name: string): Promise<CursorBacklog[]> {

@@ -9,31 +9,36 @@ import type { EntryCache } from './read/entry-cache.js';
 import type { LedgerReaders } from './read/log-reads.js';
 import type { ReadAheadCache } from './read/read-ahead-cache.js';
 
-/** What all logs of a broker share. */
-export interface LogContext {
+/** What a broker gives to its logs. */
+export interface LogSurroundings {
   readonly clock: Clock;
   readonly random: Random;
   readonly store: MetadataStore;
-  /** Set if `store` ends with a lease: the context for work that needs no ownership and may outlast it. */
-  readonly unleased?: LogContext;
   readonly ledgers: LedgerClient;
   readonly registry: BookieRegistry;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
-  readonly settings: Readonly<ManagedLedgersSettings>;
+  /** Without it, every format may be written. */
   readonly features?: Pick<Features, 'supports'> | undefined;
+  /** Undefined without an offload driver. */
+  readonly tier?: Tier | undefined;
+  /** Removes state that belongs to a log but is stored elsewhere. Part of every deletion, and repeated if that is interrupted. */
+  readonly onDeleting?: ((name: string, store: MetadataStore) => Promise<void>) | undefined;
+}
+
+/** What all logs of a broker share. */
+export interface LogContext extends LogSurroundings {
+  /** Set if `store` ends with a lease: the context for work that needs no ownership and may outlast it. */
+  readonly unleased?: LogContext;
+  readonly settings: Readonly<ManagedLedgersSettings>;
   readonly cache: EntryCache;
   readonly readers: LedgerReaders;
   readonly readAhead: ReadAheadCache;
   readonly pacer: BacklogPacer;
-  /** Undefined without an offload driver. */
-  readonly tier?: Tier | undefined;
   readonly budget: AppendBudget;
   /** Work that nobody waits for, like deleting ledgers: it is joined on close. It never rejects. */
   background(task: Promise<unknown>): void;
   /** Aborts when the broker's logs are closed. */
   readonly stop: AbortSignal;
-  /** Removes state that belongs to a log but is stored elsewhere. Part of every deletion, and repeated if that is interrupted. */
-  readonly onDeleting?: ((name: string, store: MetadataStore) => Promise<void>) | undefined;
 }
 
 export function retryDelay(context: Pick<LogContext, 'random' | 'settings'>): Backoff {
@@ -41,79 +46,51 @@ export function retryDelay(context: Pick<LogContext, 'random' | 'settings'>): Ba
   return new Backoff({ random: context.random, delayMsMin: retryDelayMinMs, delayMsMax: retryDelayMaxMs });
 }
 
-/** Their bounds and delays. */
-export interface ManagedLedgersSettings {
-  /** How long an acknowledgement may wait for others before it is written; a promise of 1 s stands behind it. */
-  cursorFlushDelayMs: number;
-  cursorEntriesPerLedgerMax: number;
-  cursorBytesPerLedgerMax: number;
-  cursorRolloverTimeMs: number;
-  /** A cursor state larger than this goes into several entries; below the bookies' limit of 5 MiB. */
-  cursorEntryBytesMax: number;
-  /** A cursor state up to this many bytes may live in the metadata (on close, while it changes rarely, or while no ledger can be made). */
-  cursorInlineBytesMax: number;
-  /** A ledger costs several writes of metadata, so a cursor gets one only when it changes twice within this time. */
-  cursorRareWriteMs: number;
-  /** A cursor's ledger that does not answer within this time is left for a new one. */
-  cursorWriteWaitMaxMs: number;
-  /** Unanswered appends of one log, and of all logs together. */
-  appendBytesMax: number;
-  totalAppendBytesMax: number;
-  /** After this long without an answer an append fails (the message may exist all the same). */
-  appendWaitMaxMs: number;
-  /** How long a backlog read waits for appends in flight; see {@link BacklogPacer}. */
-  backlogYieldMaxMs?: number;
-  tailCacheBytesMax: number;
-  tailCacheAgeMaxMs: number;
-  /** Opened readers kept over all logs. */
-  openReadersMax: number;
-  readersIdleMaxMs: number;
-  retryDelayMinMs: number;
-  retryDelayMaxMs: number;
-  /** A roll that nothing forces is tried again after this long when no ledger could be made. */
-  rollRetryDelayMs: number;
-  /** How long a roll or a close waits for what was appended last. */
-  drainWaitMaxMs: number;
-  /** How soon a log moves to a full ensemble after enough bookies came up. */
-  fullSizeDelayMs: number;
-  /** How soon ledgers that nobody needs any more go by themselves. */
-  trimDelayMs: number;
-  /** How long opening a log tries to write its list. */
-  openWaitMaxMs: number;
-  /** So many of a log's oldest ledgers go into a record of their own, as soon as its list has more than twice as many: 22 KB, and up to 45 KB. */
-  ledgersPerRecord: number;
-  /** A ledger that no log names is left alone until it is this old: somebody may be about to name it. */
-  unnamedLedgerAgeMinMs: number;
-  sweepIntervalMs: number;
-}
-
 const mebibyte = 1024 * 1024;
 
-export const defaultSettings: Readonly<ManagedLedgersSettings> = Object.freeze({
+/** The bounds and delays of logs. */
+export const defaultSettings = {
+  /** How long an acknowledgement may wait for others before it is written; a promise of 1 s stands behind it. */
   cursorFlushDelayMs: 100,
   cursorEntriesPerLedgerMax: 50_000,
   cursorBytesPerLedgerMax: 64 * mebibyte,
   cursorRolloverTimeMs: 4 * 60 * 60 * 1000,
+  /** A cursor state larger than this goes into several entries; below the bookies' limit of 5 MiB. */
   cursorEntryBytesMax: 4 * mebibyte,
+  /** A cursor state up to this many bytes may live in the metadata (on close, while it changes rarely, or while no ledger can be made). */
   cursorInlineBytesMax: 128 * 1024,
+  /** A ledger costs several writes of metadata, so a cursor gets one only when it changes twice within this time. */
   cursorRareWriteMs: 60_000,
+  /** A cursor's ledger that does not answer within this time is left for a new one. */
   cursorWriteWaitMaxMs: 5_000,
+  /** Unanswered appends of one log, and of all logs together. */
   appendBytesMax: 16 * mebibyte,
   totalAppendBytesMax: 128 * mebibyte,
+  /** After this long without an answer an append fails (the message may exist all the same). */
   appendWaitMaxMs: 30_000,
+  /** How long a backlog read waits for appends in flight; see {@link BacklogPacer}. */
   backlogYieldMaxMs: 4,
   tailCacheBytesMax: 64 * mebibyte,
   tailCacheAgeMaxMs: 2_000,
+  /** Opened readers kept over all logs. */
   openReadersMax: 256,
   readersIdleMaxMs: 60_000,
   retryDelayMinMs: 100,
   retryDelayMaxMs: 5_000,
+  /** A roll that nothing forces is tried again after this long when no ledger could be made. */
   rollRetryDelayMs: 10_000,
+  /** How long a roll or a close waits for what was appended last. */
   drainWaitMaxMs: 5_000,
+  /** How soon a log moves to a full ensemble after enough bookies came up. */
   fullSizeDelayMs: 1_000,
+  /** How soon ledgers that nobody needs any more go by themselves. */
   trimDelayMs: 30_000,
+  /** How long opening a log tries to write its list. */
   openWaitMaxMs: 10_000,
+  /** So many of a log's oldest ledgers go into a record of their own, as soon as its list has more than twice as many: 22 KB, and up to 45 KB. */
   ledgersPerRecord: 1_000,
+  /** A ledger that no log names is left alone until it is this old: somebody may be about to name it. */
   unnamedLedgerAgeMinMs: 60_000,
   sweepIntervalMs: 1_000,
-});
+};
+export type ManagedLedgersSettings = typeof defaultSettings;

@@ -12,7 +12,7 @@ export interface StoredBytesParts {
   readonly logger: Pick<Logger, 'info'>;
   readonly stop: AbortSignal;
   readonly counts: StoredCounts;
-  readonly ledgers: Pick<ManagedLedgers, 'storedBytes' | 'inspect'>;
+  readonly ledgers: Pick<ManagedLedgers, 'contents' | 'inspect'>;
   readonly ownership: Pick<Ownership, 'own'>;
   topics(): MeteredTopics;
 }
@@ -108,7 +108,7 @@ export class StoredBytes {
     const before = this.#sizes.get(name.full);
     try {
       let bytes = 0;
-      for (const one of [log, ...compactedLogNames(log)]) bytes += await ledgers.storedBytes(one);
+      for (const one of [log, ...compactedLogNames(log)]) bytes += (await ledgers.contents(one)).bytes;
       if (this.#sizes.get(name.full) === before) this.#sizes.set(name.full, { name, bytes, atMs: clock.monoMs() });
     } catch (error) {
       logger.info({ topic: name.full, error }, 'cannot read the size of a topic that is not loaded');

@@ -24,10 +24,3 @@ export interface Found {
   /** How many entries had to be indexed first. */
   readonly indexedCount: number;
 }
-
-/** Finds a log's entries by the keys and properties of their messages. Like the log, it ignores transactions and passes over trimmed entries. */
-export interface LogIndex {
-  /** One bounded step of a search. It makes progress, but may find nothing. */
-  search(search: Search, limits: ReadLimits): Promise<Found>;
-  prepareTrim(): Promise<void>;
-}

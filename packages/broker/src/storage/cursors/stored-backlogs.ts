@@ -93,17 +93,10 @@ async function readCursors(
   return backlogs;
 }
 
-export async function contentsOf(context: LogContext, name: string): Promise<{ hasEntries: boolean; wasTrimmed: boolean }> {
+export async function contentsOf(context: LogContext, name: string): Promise<{ entriesCount: number; bytes: number; wasTrimmed: boolean }> {
   const list = await LedgerList.read(context, name);
-  return {
-    hasEntries: list.exists && (await chainOf(context, list)).entriesCount > 0,
-    wasTrimmed: list.exists && list.info.lastTrimmed !== undefined,
-  };
-}
-
-export async function storedBytesOf(context: LogContext, name: string): Promise<number> {
-  const list = await LedgerList.read(context, name);
-  return list.exists ? (await chainOf(context, list)).totalBytes : 0;
+  const { entriesCount = 0, totalBytes: bytes = 0 } = list.exists ? await chainOf(context, list) : {};
+  return { entriesCount, bytes, wasTrimmed: list.exists && list.info.lastTrimmed !== undefined };
 }
 
 async function peekEntry({ ledgers }: LogContext, chain: LedgerChain, position: Position): Promise<StoredEntry | undefined> {

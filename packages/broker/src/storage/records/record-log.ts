@@ -1,3 +1,4 @@
+import { AwaitedAppends } from '../append/awaited-appends.js';
 import type { EntryId, LedgerId, Position } from '@daybook/proto';
 import { type RecentValues, recentValues } from '@daybook/runtime/internal';
 import { managedLedgerErrors } from '../errors.js';
@@ -26,7 +27,7 @@ export class RecordLog {
   /** The first entry that a stored snapshot names. Without one, nothing is trimmed. */
   keptFrom: Position | undefined;
   readonly #parts: RecordLogParts;
-  #opening: Promise<OpenRecordLog> | undefined;
+  #opening: Promise<AwaitedAppends> | undefined;
   #isClosed = false;
 
   constructor(parts: RecordLogParts) {
@@ -81,7 +82,9 @@ export class RecordLog {
   async #closeLog(): Promise<void> {
     const opening = this.#opening;
     this.#opening = undefined;
-    await opening?.then((open) => open.close()).catch(() => {});
+    const open = await opening?.catch(() => undefined);
+    open?.giveUp();
+    await open?.log.close().catch(() => {});
   }
 
   /** The copy does not keep the larger buffer alive that an entry may be a part of. */
@@ -92,7 +95,7 @@ export class RecordLog {
     return copy;
   }
 
-  #open(): Promise<OpenRecordLog> {
+  #open(): Promise<AwaitedAppends> {
     const { topicLog, name, rolloverMs } = this.#parts;
     if (this.#isClosed) return Promise.reject(managedLedgerErrors.CLOSED(name));
     if (this.#opening !== undefined) return this.#opening;
@@ -102,7 +105,7 @@ export class RecordLog {
     const options = { ...topicLog.options, bytesPerLedgerMax: 16 * 1024 * 1024, rolloverTimeMinMs: 0, rolloverTimeMaxMs: rolloverMs };
     const opening = topicLog.sideLogs.open(name, options).then((log) => {
       log.keepAfter = () => (this.keptFrom === undefined ? log.beforeFirst : justBefore(this.keptFrom));
-      return new OpenRecordLog(log, forget);
+      return new AwaitedAppends(log, forget);
     });
     opening.catch(forget);
     this.#opening = opening;
@@ -112,42 +115,4 @@ export class RecordLog {
 
 function cacheKey(first: Position, index: number): string {
   return `${positionText(first)}+${index}`;
-}
-
-class OpenRecordLog implements ManagedAppendListener {
-  readonly log: ManagedLedger;
-  readonly #lost: () => void;
-  /** One for each entry in flight. */
-  readonly #waiters: { resolve(position: Position): void; reject(error: Error): void }[] = [];
-
-  constructor(log: ManagedLedger, lost: () => void) {
-    this.log = log;
-    this.#lost = lost;
-    log.listen(this);
-  }
-
-  append(entry: Buffer): Promise<Position> {
-    return new Promise((resolve, reject) => {
-      this.log.append(entry);
-      this.#waiters.push({ resolve, reject });
-    });
-  }
-
-  close(): Promise<void> {
-    this.failed(this.#waiters.length, managedLedgerErrors.CLOSED(this.log.name));
-    return this.log.close();
-  }
-
-  appended(ledgerId: LedgerId, first: EntryId, count: number): void {
-    for (const [index, { resolve }] of this.#waiters.splice(0, count).entries()) resolve({ ledgerId, entryId: (first + index) as EntryId });
-  }
-
-  failed(count: number, error: Error): void {
-    for (const { reject } of this.#waiters.splice(0, count)) reject(error);
-  }
-
-  fenced(error: Error): void {
-    this.#lost();
-    this.failed(this.#waiters.length, error);
-  }
 }

@@ -1,6 +1,6 @@
+import type { TopicIndex } from '../../features/subscriptions/reading/topic-index.js';
 import { comparePositions, entryId, type LedgerId, type Position, type TopicName } from '@daybook/proto';
 import { topicErrors } from '../../common/contract/errors.js';
-import type { LogIndex } from '../../common/contract/log-index.js';
 import type {
   BacklogAnalysis,
   Caller,
@@ -173,7 +173,7 @@ export class StoredMessages {
     return resolvedStart(this.#log, to, this.#topic.compaction);
   }
 
-  get index(): LogIndex {
+  get index(): TopicIndex {
     return this.#topic.subscriptions.index;
   }
 

@@ -1,3 +1,4 @@
+import { AwaitedAppends } from '../../../storage/append/awaited-appends.js';
 import { comparePositions, type EntryId, type LedgerId, type Position } from '@daybook/proto';
 import type { Clock, Logger } from '@daybook/runtime';
 import { OneAtATime } from '@daybook/runtime/internal';
@@ -29,15 +30,13 @@ export interface IndexStoreParts {
  * Keeps the finished blocks of a topic's index in a log beside its own, one entry for each page, until their ledgers are trimmed.
  * A block says only what confirmed entries contain, so it holds whoever has written it. Any failure here costs only time.
  */
-export class IndexStore implements ManagedAppendListener {
+export class IndexStore {
   readonly #parts: IndexStoreParts;
   readonly #name: string;
   readonly #tasks = new OneAtATime();
   /** In the order of their pages. */
   #blocks: IndexBlock[] = [];
-  #side: ManagedLedger | undefined;
-  /** One for each page in flight. */
-  readonly #answers: ((answer: Position | Error) => void)[] = [];
+  #side: AwaitedAppends | undefined;
   readonly #reads = new Map<string, Promise<Page | undefined>>();
   #waitingCount = 0;
   #notBeforeMs = 0;
@@ -52,7 +51,7 @@ export class IndexStore implements ManagedAppendListener {
   async load(): Promise<readonly IndexBlock[]> {
     const { log } = this.#parts;
     await this.#run(async () => {
-      const side = await this.#open();
+      const { log: side } = await this.#open();
       if (this.#blocks.length > 0) return;
       this.#side = undefined;
       await side.delete();
@@ -81,7 +80,7 @@ export class IndexStore implements ManagedAppendListener {
 
   async #read(block: IndexBlock, number: number): Promise<Page | undefined> {
     try {
-      const side = this.#side as ManagedLedger;
+      const { log: side } = this.#side as AwaitedAppends;
       let position = block.storedAt as Position;
       for (let left = number; left > 0; left--) position = side.next(position);
       const header = Buffer.from(this.#headerOf(block, number));
@@ -98,7 +97,7 @@ export class IndexStore implements ManagedAppendListener {
   dropTrimmed(): Promise<void> {
     return this.#tasks.run('', async () => {
       if (this.#isClosed || !this.#parts.log.properties.has(indexKey)) return;
-      const side = await this.#open();
+      const { log: side } = await this.#open();
       const live = this.#live();
       if (side.entriesCount <= live.reduce((sum, { pages }) => sum + pages.length, 0)) return;
       const { ledgerId } = side.lastConfirmed;
@@ -119,23 +118,12 @@ export class IndexStore implements ManagedAppendListener {
   /** Never rejects. */
   close(): Promise<void> {
     this.#isClosed = true;
-    this.failed(this.#answers.length, new Error('the topic is closed'));
-    return this.#tasks.run('', async () => this.#side?.close()).catch(() => undefined);
+    this.#side?.giveUp();
+    return this.#tasks.run('', async () => this.#side?.log.close()).catch(() => undefined);
   }
 
-  /** @internal For the log, as are the two below. */
-  appended(ledgerId: LedgerId, first: EntryId, count: number): void {
-    for (const [index, answer] of this.#answers.splice(0, count).entries()) answer({ ledgerId, entryId: (first + index) as EntryId });
-  }
 
-  failed(count: number, error: Error): void {
-    for (const answer of this.#answers.splice(0, count)) answer(error);
-  }
 
-  fenced(error: Error): void {
-    this.#side = undefined;
-    this.failed(this.#answers.length, error);
-  }
 
   #run(task: () => Promise<void>): Promise<void> {
     const { clock, logger, log } = this.#parts;
@@ -148,38 +136,27 @@ export class IndexStore implements ManagedAppendListener {
     });
   }
 
-  async #open(): Promise<ManagedLedger> {
+  async #open(): Promise<AwaitedAppends> {
     const { log } = this.#parts;
     if (this.#side !== undefined) return this.#side;
     if (!log.properties.has(indexKey)) await log.setProperties((all) => all.set(indexKey, ''));
     const side = await log.sideLogs.open(this.#name, { ...log.options, bytesPerLedgerMax: 16 * 1024 * 1024, rolloverTimeMinMs: 0 });
-    this.#side = side;
+    this.#side = new AwaitedAppends(side, () => (this.#side = undefined));
     this.#blocks = this.#blocksIn(side.properties.get(blocksKey));
-    side.listen(this);
     // Pages that are being written are not listed yet.
     side.keepAfter = () => {
       const oldest = this.#live()[0]?.storedAt;
       return oldest === undefined ? (this.#waitingCount > 0 ? side.beforeFirst : undefined) : side.previous(oldest);
     };
-    return side;
+    return this.#side;
   }
 
   async #write(block: IndexBlock, pages: readonly Buffer[]): Promise<void> {
     const side = await this.#open();
     if ((this.#live().length >= blocksMax && block.storedAt === undefined) || this.#isClosed) return;
-    const answers = await Promise.all(
-      pages.map(
-        (page) =>
-          new Promise<Position | Error>((resolve) => {
-            this.#answers.push(resolve);
-            side.append(page);
-          }),
-      ),
-    );
-    for (const answer of answers) if (answer instanceof Error) throw answer;
-    block.storedAt = answers[0] as Position;
+    [block.storedAt] = await Promise.all(pages.map((page) => side.append(page)));
     this.#blocks = [...this.#live().filter((other) => !other.has(block.first) && !block.has(other.first)), block];
-    await side.setProperties((all) => all.set(blocksKey, JSON.stringify(this.#live().map((one) => this.#recordOf(one)))));
+    await side.log.setProperties((all) => all.set(blocksKey, JSON.stringify(this.#live().map((one) => this.#recordOf(one)))));
   }
 
   #live(): IndexBlock[] {

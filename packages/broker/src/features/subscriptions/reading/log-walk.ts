@@ -1,5 +1,6 @@
+import type { TopicIndex } from './topic-index.js';
 import type { Position } from '@daybook/proto';
-import type { Found, LogIndex, Search } from '../../../common/contract/log-index.js';
+import type { Found, Search } from '../../../common/contract/log-index.js';
 import type { ManagedLedger, StoredEntry } from '../../../storage/managed-ledger-api.js';
 
 export const windowLimits = { entriesMax: 500, bytesMax: 1024 * 1024 } as const;
@@ -10,7 +11,7 @@ type BoundedSearch = Search & { readonly upTo: Position };
 
 export interface IndexedLog {
   readonly log: ManagedLedger;
-  readonly index: LogIndex;
+  readonly index: TopicIndex;
 }
 
 /**

@@ -2,7 +2,7 @@ import { comparePositions, type EntryId, type Position } from '@daybook/proto';
 import type { Logger, Timer } from '@daybook/runtime';
 import { within } from '@daybook/runtime/internal';
 import type { Account } from '../../../common/contract/accounts.js';
-import type { Found, LogIndex, Search } from '../../../common/contract/log-index.js';
+import type { Found, Search } from '../../../common/contract/log-index.js';
 import { type ManagedLedger, precedesTrimmed, type StoredEntry } from '../../../storage/managed-ledger-api.js';
 import type { ReadLimits } from '../../../storage/read/read-ahead-cache.js';
 import { type IndexBlock, PageCache } from './index-block.js';
@@ -37,7 +37,7 @@ export interface MatchingEntries {
 type Hashes = readonly (readonly number[])[];
 
 /** The index of a topic or a compacted view: docs/internals/key-index.md. Whatever it cannot index, it reads entry by entry. */
-export class TopicIndex implements LogIndex {
+export class TopicIndex {
   readonly #work: Account;
   readonly #log: ManagedLedger;
   readonly #cache: PageCache;
