@@ -411,6 +411,8 @@ export interface TopicConsumer {
   readonly hasBacklog?: boolean | undefined;
   /** Credit flow: `count` more messages may come; kept for messages to come. */
   permit(count: number): void;
+  /** Takes effect at once. Returns the number of slots in use, which may exceed the new size until messages are settled. */
+  resizeWindow?(size: number): number;
   /** The session takes messages again. */
   writable(): void;
   /**

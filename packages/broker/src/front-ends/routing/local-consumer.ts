@@ -17,7 +17,6 @@ import type {
   TopicReader,
   UndeliverableReport,
 } from '../../common/contract/topic.js';
-import type { ResizableWindow } from '../../common/memory/resizable-window.js';
 import { positionText } from '../../storage/managed-ledger-api.js';
 import type { Topic } from '../../topics/topic/topic.js';
 import type { TopicOrigin } from './topic-origin.js';
@@ -49,7 +48,7 @@ export class LocalConsumer implements PartitionConsumer, ConsumerSession {
   readonly #caller: Caller;
   readonly #origin: PresentedOrigin | undefined;
   readonly #initialEnd: Position;
-  #consumer!: TopicReader & Partial<TopicConsumer & ResizableWindow>;
+  #consumer!: TopicReader & Partial<TopicConsumer>;
   /** The newest ledger that the last told origin covers. */
   #toldLedgerId: number | undefined;
   #isEnded = false;

@@ -3,6 +3,7 @@ import type { Failure } from '../../common/contract/dead-letters.js';
 import type { StoredId } from '../../common/contract/idempotency.js';
 import type { Attempt, WorkerNotice } from '../../common/contract/jobs.js';
 import type {
+  ConsumerSession,
   Delivery,
   InitialPosition,
   MessageFacts,
@@ -83,7 +84,7 @@ export interface PartitionConsumer
   readonly roundTripMs?: number;
   acknowledge(ids: readonly MessageIds[], options?: { readonly isCumulative?: boolean }): void;
   negativeAcknowledge(ids: readonly MessageIds[], delayMs?: number, failure?: Failure): void;
-  /** See `TopicConsumer.retry`. Absent for owners of old releases. */
+  /** See `TopicConsumer.retry`. */
   retry?(id: MessageIds, delayMs?: number, failure?: Failure): NextAttempt | undefined | Promise<NextAttempt | undefined>;
   /** See `TopicConsumer.extend`. The extension is durable when this resolves. */
   extend?(id: MessageIds, timeoutMs: number, attempt?: Attempt): boolean | Promise<boolean>;
@@ -102,19 +103,12 @@ export interface PartitionConsumer
  */
 export type Question = 'isEndOfTopic' | 'isCaughtUp' | 'isDrained' | 'hasReceivedAll' | 'hasBacklog';
 
-export interface ConsumerListener {
-  readonly isWritable: boolean;
+export interface ConsumerListener extends Required<Pick<ConsumerSession, 'isWritable' | 'deliver' | 'notice' | 'prefetchExpired' | 'missed' | 'passed'>> {
   /** Precedes all deliveries. For a non-durable subscription, `latest` is resolved to a position. */
   starting(start: InitialPosition): void;
   /** Only if the client tracks origins. Precedes the deliveries that it covers. `isChanged`: the presented origin was not valid. */
   originTold(origin: string, isChanged: boolean): void;
   attached(consumer: PartitionConsumer, consumerName?: string): void;
-  deliver(deliveries: readonly Delivery[]): void;
-  notice(notice: WorkerNotice): void;
-  /** On the owner: see `ConsumerSession`. */
-  prefetchExpired(position: Position): void;
-  missed(): void;
-  passed(position: Position): void;
   /** Only with `hasEndNotice`. Follows the last delivery of a terminated topic. */
   reachedEnd(): void;
   /** The owner has taken this message back instead, along with any leading chunks that were delivered. */

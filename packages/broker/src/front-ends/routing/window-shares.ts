@@ -4,7 +4,7 @@ import type { Clock, Timer } from '@daybook/runtime';
 export interface WindowHolder {
   /** 0 until it attaches, with an equal share. */
   readonly windowSize: number;
-  /** See `ResizableWindow`. Undefined: the size has not changed. Never rejects. */
+  /** See `TopicConsumer.resizeWindow`. Undefined: the size has not changed. Never rejects. */
   resizeWindow(size: number): Promise<number | undefined>;
 }
 

@@ -1,3 +1,4 @@
+import type { TopicParts } from './topic-parts.js';
 import type { TopicName } from '@daybook/proto';
 import type { Policies } from '../../cluster/policies/namespace-policies.js';
 import type { Reason, SubscriptionExplanation, TopicExplanation } from '../../common/contract/explanation.js';
@@ -11,19 +12,7 @@ import { explainOffload } from '../parts/topic-offload.js';
 import { beingLoaded, explainPublishing, sealedSegment, segmentWithoutConsumers } from '../publish/explain-publishing.js';
 import type { Publishing } from '../publish/publishing.js';
 
-interface ExplainedTopic {
-  readonly name: TopicName;
-  readonly log: ManagedLedger;
-  readonly publishing: Publishing;
-  readonly subscriptions: Subscriptions;
-  readonly replication: TopicReplication | undefined;
-  readonly effectivePolicies: Readonly<Policies> | undefined;
-  readonly isSealed: boolean;
-  readonly isLoading: boolean;
-  explainSubscription(name: string): SubscriptionExplanation;
-}
-
-export function explainTopic(topic: ExplainedTopic): TopicExplanation {
+export function explainTopic(topic: TopicParts): TopicExplanation {
   const { log, publishing, replication } = topic;
   const subscriptions = topic.subscriptions.names.map((name) => [name, topic.explainSubscription(name)]);
   const hold = holdIn(topic.effectivePolicies) === 'held' ? [holdReasons.held] : [];
@@ -39,7 +28,7 @@ export function explainTopic(topic: ExplainedTopic): TopicExplanation {
 }
 
 /** `layout` is that of the scalable topic to which a segment belongs. */
-export function explainSubscription(topic: ExplainedTopic, name: string, layout: Layout | undefined): SubscriptionExplanation {
+export function explainSubscription(topic: TopicParts, name: string, layout: Layout | undefined): SubscriptionExplanation {
   const subscription = topic.subscriptions.listed(name);
   const reasons = topic.isLoading ? [beingLoaded(topic.log)] : reasonsOf(subscription.explain());
   const hasParents = layout?.segments.some(({ segmentId, parentIds }) => segmentId === topic.name.partition && parentIds.length > 0);

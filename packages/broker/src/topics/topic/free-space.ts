@@ -1,3 +1,4 @@
+import type { TopicParts } from './topic-parts.js';
 import { comparePositions, type Position } from '@daybook/proto';
 import type { Logger } from '@daybook/runtime';
 import type { CursorChoice } from '../../features/subscriptions/reading/backlog-size.js';
@@ -6,21 +7,11 @@ import { type Cursor, type ManagedLedger, snapshotCursors } from '../../storage/
 import type { Subscriptions } from '../parts/subscriptions.js';
 import type { Publishing } from '../publish/publishing.js';
 
-interface LoadedTopic {
-  readonly name: { readonly full: string };
-  readonly log: ManagedLedger;
-  readonly subscriptions: Subscriptions;
-  readonly publishing: Publishing;
-  readonly isLoading: boolean;
-  checkAges(): Promise<void>;
-  backlogCursors(): Cursor[];
-}
-
 /**
  * Frees what the default retention keeps, because a quota is nearly reached. Once it is reached, this trims the current ledger too if every
  * subscription has acknowledged it. Without a subscription or a waiting message, connected readers count instead.
  */
-export async function freeForQuota(topic: LoadedTopic, { isReached }: { isReached: boolean }): Promise<void> {
+export async function freeForQuota(topic: TopicParts, { isReached }: { isReached: boolean }): Promise<void> {
   const { log, subscriptions, publishing } = topic;
   if (topic.isLoading) return;
   await topic.checkAges();
@@ -33,7 +24,7 @@ export async function freeForQuota(topic: LoadedTopic, { isReached }: { isReache
 }
 
 /** For a topic that stays loaded only for this: does now what eviction, expiry and trimming would do within a while. */
-export async function applyLimitsNow(topic: LoadedTopic): Promise<void> {
+export async function applyLimitsNow(topic: TopicParts): Promise<void> {
   const { log, subscriptions, publishing } = topic;
   await topic.checkAges();
   await publishing.control?.quota?.firstCheck;
@@ -43,7 +34,7 @@ export async function applyLimitsNow(topic: LoadedTopic): Promise<void> {
 }
 
 /** Expires everything up to here, for the chosen durable subscriptions. */
-export function evictBacklogs({ name, log, subscriptions }: LoadedTopic, upTo: Position, isChosen: CursorChoice, logger: Pick<Logger, 'info'>): void {
+export function evictBacklogs({ name, log, subscriptions }: TopicParts, upTo: Position, isChosen: CursorChoice, logger: Pick<Logger, 'info'>): void {
   for (const subscription of subscriptions.listDurable()) {
     const { cursor } = subscription;
     if (!isChosen(cursor)) continue;

@@ -1,3 +1,4 @@
+import type { TopicParts } from './topic-parts.js';
 import { comparePositions } from '@daybook/proto';
 import { type Clock, forEachOf, isoTime } from '@daybook/runtime';
 import { within } from '@daybook/runtime/internal';
@@ -29,22 +30,8 @@ import type { Publishing } from '../publish/publishing.js';
 
 const countedAtOnceMax = 4;
 
-/** What the figures are made from. */
-export interface MeasuredTopic {
-  readonly subscriptions: Pick<Subscriptions, 'listAll' | 'outTotals'>;
-  readonly publishing: Publishing;
-  readonly transactions: TopicTransactions;
-  readonly inflow: Inflow;
-  readonly replication: TopicReplication | undefined;
-
-  readonly oldest: OldestMessages;
-  readonly brokerId: string;
-  readonly compaction: Pick<Compaction, 'last' | 'failedMs'>;
-  policiesApplied(): Promise<void>;
-}
-
 /** See `PersistentTopic.lookAtAges`. */
-export async function lookAtAges(topic: MeasuredTopic, clock: Clock, waitMaxMs: number, ofAll: boolean): Promise<void> {
+export async function lookAtAges(topic: TopicParts, clock: Clock, waitMaxMs: number, ofAll: boolean): Promise<void> {
   if (waitMaxMs <= 0) return;
   let isWanted = true;
   const look = async (): Promise<void> => {
@@ -56,7 +43,7 @@ export async function lookAtAges(topic: MeasuredTopic, clock: Clock, waitMaxMs: 
   isWanted = false;
 }
 
-export function persistentTopicStats(topic: MeasuredTopic, log: ManagedLedger, { monoMs, wallMs }: { monoMs: number; wallMs: number }): TopicStats {
+export function persistentTopicStats(topic: TopicParts, log: ManagedLedger, { monoMs, wallMs }: { monoMs: number; wallMs: number }): TopicStats {
   const subscriptions: Record<string, SubscriptionStats> = {};
   let rateOut = 0;
   let throughputOut = 0;
@@ -193,7 +180,7 @@ export function inflowStats(inflow: Inflow, monoMs: number) {
   };
 }
 
-export function persistentTopicInternalStats({ subscriptions, replication }: MeasuredTopic, log: ManagedLedger): TopicInternalStats {
+export function persistentTopicInternalStats({ subscriptions, replication }: TopicParts, log: ManagedLedger): TopicInternalStats {
   const reading = new Map(subscriptions.listAll().map((one) => [one.name, readingOf(one, log)]));
   for (const replicator of replication?.replicators.values() ?? []) reading.set(replicator.cursor.name, replicatorReading(replicator, log));
   return { log: log.internalStats(), reading };

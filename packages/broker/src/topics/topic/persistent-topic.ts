@@ -87,6 +87,7 @@ const expiryWaitMaxMs = 2000;
  */
 export class PersistentTopic implements LoadedTopic {
   readonly name: TopicName;
+  readonly log: ManagedLedger;
   readonly publishing: Publishing;
   readonly transactions: TopicTransactions;
   readonly subscriptions: Subscriptions;
@@ -104,7 +105,6 @@ export class PersistentTopic implements LoadedTopic {
   /** In the order in which they close. Replication joins once the topic has a remote cluster. */
   readonly features: TopicFeature[];
   readonly #host: TopicHost;
-  readonly #log: ManagedLedger;
   readonly #shared: SharedPolicies | undefined;
 
   readonly #ageing: Ageing;
@@ -123,7 +123,7 @@ export class PersistentTopic implements LoadedTopic {
   /** Over a log that was just opened: nobody listens to it yet. */
   constructor(host: TopicHost, name: TopicName, log: ManagedLedger, recovered?: RecoveredParticipant, shared?: SharedPolicies) {
     this.name = name;
-    this.#log = log;
+    this.log = log;
     this.#shared = shared;
     this.#host = host;
     this.isLoading = log.properties.has(loadingKey);
@@ -166,9 +166,6 @@ export class PersistentTopic implements LoadedTopic {
     return this.#state;
   }
 
-  get log(): ManagedLedger {
-    return this.#log;
-  }
 
   get brokerId(): string {
     return this.#host.brokerId;
@@ -184,16 +181,16 @@ export class PersistentTopic implements LoadedTopic {
 
   /** The position before the first stored message. */
   get beforeFirst(): Position {
-    return this.#log.beforeFirst;
+    return this.log.beforeFirst;
   }
 
   get lastPosition(): Position {
-    return this.#log.lastConfirmed;
+    return this.log.lastConfirmed;
   }
 
   /** The last entry that consumers can receive now; undefined if transactions hide none. */
   get lastReadablePosition(): Position | undefined {
-    return this.#log.visibility && lastReadable(this.#log);
+    return this.log.visibility && lastReadable(this.log);
   }
 
   /** Undefined if there is no such subscription. */
@@ -208,11 +205,11 @@ export class PersistentTopic implements LoadedTopic {
 
   /** What the log wrote and read in the last complete period, and how many copies it keeps. */
   get storageUse(): { readonly counts: Readonly<StorageCounts>; readonly replicasCount: number } {
-    return { counts: this.#log.meter.lastComplete(this.#host.clock.monoMs()), replicasCount: this.#log.options.writeQuorumSize };
+    return { counts: this.log.meter.lastComplete(this.#host.clock.monoMs()), replicasCount: this.log.options.writeQuorumSize };
   }
 
   get meteredBytes(): number {
-    return this.#log.totalBytes + this.#log.pendingBytes + (this.compaction.last?.bytes ?? 0);
+    return this.log.totalBytes + this.log.pendingBytes + (this.compaction.last?.bytes ?? 0);
   }
 
   get isHeldByRemoteQuota(): boolean {
@@ -284,8 +281,8 @@ export class PersistentTopic implements LoadedTopic {
       isInternal: !isUsersTopic(this.name),
       isDeadLetterTopic: this.deadLetters.isExemptFromExpiry,
       awaitsCompactionCursor: isCompacted && this.compaction.cursor === undefined,
-      hasLastingState: isCompacted || hasGrants || this.properties.size > 0 || this.#hasWork || this.#log.terminatedAt !== undefined,
-      isNamed: this.#log.properties.has(namedKey),
+      hasLastingState: isCompacted || hasGrants || this.properties.size > 0 || this.#hasWork || this.log.terminatedAt !== undefined,
+      isNamed: this.log.properties.has(namedKey),
     });
   }
 
@@ -295,22 +292,22 @@ export class PersistentTopic implements LoadedTopic {
 
   /** It is terminated, retains nothing, and may be deleted for that. A topic that has moved to another cluster stays to say so. */
   get isFinished(): boolean {
-    if (this.#log.terminatedAt === undefined || this.meteredBytes > 0 || this.connectionsCount > 0 || this.#hasWork) return false;
+    if (this.log.terminatedAt === undefined || this.meteredBytes > 0 || this.connectionsCount > 0 || this.#hasWork) return false;
     return this.publishing.producers.migration === undefined && Number.isFinite(this.deletionRules.finishedTopicMaxMs);
   }
 
   /** `TOPIC_NOT_PERSISTENT` when nothing is. */
   get storage(): StoredMessages {
-    return new StoredMessages(this.#host, this, this.#log);
+    return new StoredMessages(this.#host, this);
   }
 
   get properties(): ReadonlyMap<string, string> {
-    return userProperties(this.#log.properties);
+    return userProperties(this.log.properties);
   }
 
   /** Durable when it resolves. */
   async setProperties(change: (properties: Map<string, string>) => void): Promise<void> {
-    await this.#update(() => this.#log.setProperties((all) => changeUserProperties(all, change)));
+    await this.#update(() => this.log.setProperties((all) => changeUserProperties(all, change)));
   }
 
   /** What is said for this topic alone, by field. */
@@ -340,14 +337,14 @@ export class PersistentTopic implements LoadedTopic {
 
   #watchHolds(): void {
     this.#holdTimer?.cancel();
-    this.#holdTimer = whenHoldsLapse(this.#host.clock, this.#log, () => this.applyHolds());
+    this.#holdTimer = whenHoldsLapse(this.#host.clock, this.log, () => this.applyHolds());
   }
 
   /** Takes over from a parent segment what its producers and readers rely on. */
   async inherit({ isCompacted, producerEpoch, exclusiveProducer }: Inheritance): Promise<void> {
     if (exclusiveProducer !== undefined) this.publishing.access.reserveFor(exclusiveProducer);
     if (!isCompacted && producerEpoch === undefined) return;
-    await this.#log.setProperties((all) => {
+    await this.log.setProperties((all) => {
       if (isCompacted) all.set(compactionWantedKey, '');
       if (producerEpoch !== undefined) all.set(epochKey, String(Math.max(producerEpoch, Number(all.get(epochKey) ?? -1))));
     });
@@ -359,11 +356,11 @@ export class PersistentTopic implements LoadedTopic {
     if (namespace === undefined || this.#state !== 'open') return;
     const levels = { broker: this.#host.brokerPolicies, namespace, topic: this.policies };
     const effective = effectivePolicies(levels);
-    this.#log.options = { ...this.#host.ledgerOptions(effective), hashRange: this.#log.options.hashRange };
-    if (this.#log.offload.isEnabled) this.#log.offload.follow(offloadOwner(this, this.#log, levels));
+    this.log.options = { ...this.#host.ledgerOptions(effective), hashRange: this.log.options.hashRange };
+    if (this.log.offload.isEnabled) this.log.offload.follow(offloadOwner(this, this.log, levels));
     if (this.isLoading) {
       this.#limits = topicLimits(effective);
-      this.publishing.applyLoadPolicies(effective, this.#limits, isImporting(this.#log.properties));
+      this.publishing.applyLoadPolicies(effective, this.#limits, isImporting(this.log.properties));
       this.#replicate(namespace, effective, undefined);
       return void this.#wakeEntrants();
     }
@@ -382,14 +379,14 @@ export class PersistentTopic implements LoadedTopic {
   #replicate(namespace: Readonly<Policies>, effective: Readonly<Policies>, ttlMs: number | undefined): void {
     const host = this.#host.replication;
     if (host === undefined || isCoordinatorTopic(this.name)) return;
-    const isRestoring = this.isLoading && !isImporting(this.#log.properties);
+    const isRestoring = this.isLoading && !isImporting(this.log.properties);
     const remotes = isRestoring ? undefined : remoteClustersOf(host.clusterName, namespace, effective);
     if (remotes?.length && this.replication === undefined) this.#addReplication(host);
     this.replication?.apply({ remotes, rate: replicatorDispatchRate(effective), ttlMs });
   }
 
   #addReplication(host: ReplicationHost): void {
-    this.replication = new TopicReplication(host, this, this.#log);
+    this.replication = new TopicReplication(host, this, this.log);
     this.features.push(this.replication);
   }
 
@@ -405,7 +402,7 @@ export class PersistentTopic implements LoadedTopic {
   }
 
   get isRetentionDue(): boolean {
-    return this.#ageing.isDue && this.#log.entriesCount > 0;
+    return this.#ageing.isDue && this.log.entriesCount > 0;
   }
 
   /** Brings expiry and the retention boundary up to date. */
@@ -462,8 +459,8 @@ export class PersistentTopic implements LoadedTopic {
 
   /** Undefined when there is no such entry (any more). */
   async read(position: Position): Promise<ReadEntry | undefined> {
-    if (isHeld(this.#log, position) || isAborted(this.#log, position)) return undefined;
-    const entry = await this.#log.readOne(position);
+    if (isHeld(this.log, position) || isAborted(this.log, position)) return undefined;
+    const entry = await this.log.readOne(position);
     return entry && new EntryDelivery(entry);
   }
 
@@ -502,12 +499,12 @@ export class PersistentTopic implements LoadedTopic {
   stats(): TopicStats {
     const { clock } = this.#host;
     this.subscriptions.applyFilters();
-    return persistentTopicStats(this, this.#log, { monoMs: clock.monoMs(), wallMs: clock.wallMs() });
+    return persistentTopicStats(this, this.log, { monoMs: clock.monoMs(), wallMs: clock.wallMs() });
   }
 
   /** About how many bytes the messages have that a subscription would get from there on. */
   bytesFrom(initial: InitialPosition): number {
-    return this.#log.bytesAfter(startOf(this.#log, initial));
+    return this.log.bytesAfter(startOf(this.log, initial));
   }
 
   get isSegment(): boolean {
@@ -518,7 +515,7 @@ export class PersistentTopic implements LoadedTopic {
   get isSealed(): boolean {
     const layout = this.#shared?.layout;
     const isLast = layout?.isTerminated && activeSegments(layout).some(({ segmentId }) => segmentId === this.name.partition);
-    return layout !== undefined && this.#log.terminatedAt !== undefined && !isLast;
+    return layout !== undefined && this.log.terminatedAt !== undefined && !isLast;
   }
 
   /** Why producers and subscriptions wait, if they do. */
@@ -537,7 +534,7 @@ export class PersistentTopic implements LoadedTopic {
   }
 
   internalStats(): TopicInternalStats {
-    return persistentTopicInternalStats(this, this.#log);
+    return persistentTopicInternalStats(this, this.log);
   }
 
   /** What is being published is answered before, as far as that goes quickly; then all sessions end, and everything is durable. */
@@ -549,13 +546,13 @@ export class PersistentTopic implements LoadedTopic {
       this.#end('unloaded', this.#unavailable());
     }
     await this.#closeFeatures();
-    await this.#log.close();
+    await this.log.close();
   }
 
   async delete(): Promise<void> {
     this.#end('topic-deleted', this.#unavailable());
     await this.#closeFeatures();
-    await this.#log.delete();
+    await this.log.delete();
   }
 
   async #closeFeatures(): Promise<void> {
@@ -565,7 +562,7 @@ export class PersistentTopic implements LoadedTopic {
   /** Somebody else has it: nothing may be served any more, from this moment on. */
   async abandon(error: Error): Promise<void> {
     this.#end('unloaded', error);
-    await Promise.all([this.#log.close(), ...this.features.map((feature) => feature.close?.(error))]);
+    await Promise.all([this.log.close(), ...this.features.map((feature) => feature.close?.(error))]);
   }
 
   assertOpen(): void {

@@ -1,3 +1,4 @@
+import type { TopicParts } from './topic-parts.js';
 import type { TopicIndex } from '../../features/subscriptions/reading/topic-index.js';
 import { comparePositions, entryId, type LedgerId, type Position, type TopicName } from '@daybook/proto';
 import { topicErrors } from '../../common/contract/errors.js';
@@ -37,23 +38,6 @@ import type { Subscriptions } from '../parts/subscriptions.js';
 import type { TopicTransactions } from '../parts/topic-transactions.js';
 import type { DeduplicationLog } from '../publish/deduplication-log.js';
 
-interface StoredTopic {
-  readonly isLoading: boolean;
-  readonly name: TopicName;
-  readonly subscriptions: Pick<Subscriptions, 'get' | 'find' | 'listed' | 'applyFilters' | 'skipAll' | 'waiting' | 'index'>;
-  readonly compaction: Compaction;
-  readonly transactions: TopicTransactions;
-  readonly publishing: { readonly deduplication: DeduplicationLog; takeSnapshots(): Promise<void> };
-  readonly deadLetters: DeadLetterTopic;
-  readonly features: readonly TopicFeature[];
-  readonly replication: Pick<TopicReplication, 'subscriptions'> | undefined;
-  backlogOf(name: string): Pick<ListedSubscription, 'cursor' | 'skip' | 'expire'>;
-  policiesApplied(): Promise<void>;
-  checkAges(): Promise<void>;
-  assertOpen(): void;
-  read(position: Position): Promise<ReadEntry | undefined>;
-}
-
 type LastMessage = (Position & { readonly batchIndex: number }) | undefined;
 
 /** Bounds the reads for the id of the last message. */
@@ -64,20 +48,17 @@ const analyzedEntriesMax = 10_000;
 
 /** A persistent topic as its operators see it: made for one call. */
 export class StoredMessages {
+  /** For reading only. It includes the entries that transactions hide: apply `visibility.ts`. */
+  readonly log: ManagedLedger;
   readonly #host: TopicHost;
-  readonly #topic: StoredTopic;
-  readonly #log: ManagedLedger;
+  readonly #topic: TopicParts;
 
-  constructor(host: TopicHost, topic: StoredTopic, log: ManagedLedger) {
+  constructor(host: TopicHost, topic: TopicParts) {
     this.#host = host;
     this.#topic = topic;
-    this.#log = log;
+    this.log = topic.log;
   }
 
-  /** For reading only. It includes the entries that transactions hide: apply `visibility.ts`. */
-  get log(): ManagedLedger {
-    return this.#log;
-  }
 
   get deadLetters(): DeadLetterTopic {
     return this.#topic.deadLetters;
@@ -86,7 +67,7 @@ export class StoredMessages {
   /** The largest backlog, or the pending dead letters. With neither subscriptions nor dead letters, all entries are unconsumed. */
   unconsumedCount(): number {
     this.#topic.subscriptions.applyFilters();
-    const log = this.#log;
+    const { log } = this;
     const cursors = [...log.cursors.values()].filter((cursor) => isSubscriptionCursor(cursor) || cursor.name === deadLetterCursor);
     if (waitingAfter(log) !== undefined) cursors.push(waitingCursorOf(log) ?? log.openTransientCursor(waitingCursor, log.beforeFirst));
     return cursors.reduce((max, { backlog, backlogMessages }) => Math.max(max, backlog, backlogMessages), 0);
@@ -94,13 +75,13 @@ export class StoredMessages {
 
   /** Whether the topic cannot have issued this id. The start of a dropped, empty ledger passes, and any id while there has been no message. */
   isForeignId(id: Position): boolean {
-    const hasHadMessages = this.#log.entriesCount > 0 || this.#log.lastTrimmed !== undefined;
-    return hasHadMessages && id.entryId >= 0 && !isOwnId(this.#log, id);
+    const hasHadMessages = this.log.entriesCount > 0 || this.log.lastTrimmed !== undefined;
+    return hasHadMessages && id.entryId >= 0 && !isOwnId(this.log, id);
   }
 
   /** Delivers the messages from the target on again, and skips none before it. */
   async replay(subscription: string, to: SeekTarget, caller: Caller): Promise<void> {
-    if (typeof to === 'object' && 'position' in to) checkOwnMessageId(this.#log, this.#topic.name.full, to.position);
+    if (typeof to === 'object' && 'position' in to) checkOwnMessageId(this.log, this.#topic.name.full, to.position);
     await this.#topic.subscriptions.listed(subscription).seek(to, { isReplay: true });
     this.#host.logger.info({ topic: this.#topic.name.full, subscription, to, caller: caller.address }, 'subscription replayed on request');
   }
@@ -116,7 +97,7 @@ export class StoredMessages {
 
   /** Also finds entries that transactions hide. Not for showing to users. */
   async readUncommitted(position: Position): Promise<ReadEntry | undefined> {
-    const entry = await this.#log.readOne(position);
+    const entry = await this.log.readOne(position);
     return entry && new EntryDelivery(entry);
   }
 
@@ -126,8 +107,8 @@ export class StoredMessages {
     const { cursor } = this.#topic.backlogOf(subscription);
     if (number > cursor.backlog) return undefined;
     let left = number;
-    const isSkipped = (position: Position): boolean => isPassed(this.#log, cursor, position) || --left > 0;
-    const entry = await firstEntry(this, { after: cursor.markDelete, upTo: this.#log.lastConfirmed, isSkipped });
+    const isSkipped = (position: Position): boolean => isPassed(this.log, cursor, position) || --left > 0;
+    const entry = await firstEntry(this, { after: cursor.markDelete, upTo: this.log.lastConfirmed, isSkipped });
     return entry && this.#topic.read(entry.position);
   }
 
@@ -137,8 +118,8 @@ export class StoredMessages {
     const topic = this.#topic.name.full;
     const subscription = this.#topic.backlogOf(name);
     if (subscription.cursor.backlog === 0) throw topicErrors.NOTHING_TO_EXPIRE(name, topic);
-    if ('ledgerId' in upTo) checkOwnId(this.#log, topic, upTo);
-    const mark = 'publishTimeMs' in upTo ? await lastStoredBefore(this.#log, upTo.publishTimeMs + 1) : await withBatchSize(this.#log, upTo);
+    if ('ledgerId' in upTo) checkOwnId(this.log, topic, upTo);
+    const mark = 'publishTimeMs' in upTo ? await lastStoredBefore(this.log, upTo.publishTimeMs + 1) : await withBatchSize(this.log, upTo);
     const expiredCount = await subscription.expire(mark);
     this.#host.logger.info({ topic, subscription: name, expiredCount, caller: caller?.address }, 'messages expired on request');
   }
@@ -146,7 +127,7 @@ export class StoredMessages {
   /** Also skips what cannot be read. */
   async skip(name: string, what: SkipTarget, caller?: Caller): Promise<void> {
     this.#topic.assertOpen();
-    const log = this.#log;
+    const { log } = this;
     const topic = this.#topic.name.full;
     if (typeof what === 'object' && 'ledgerId' in what) checkOwnId(log, topic, what);
     const target = typeof what === 'object' && 'batchIndexes' in what ? await withBatchSize(log, what) : what;
@@ -160,7 +141,7 @@ export class StoredMessages {
 
   /** The first entry that was published then or later; where the next one comes when there is none. */
   async positionAt(publishTimeMs: number): Promise<Position> {
-    const log = this.#log;
+    const { log } = this;
     const before = await beforeFirstPublished(log, publishTimeMs);
     // Behind the last one there is only a place.
     return before.ledgerId === log.lastConfirmed.ledgerId && before.entryId === log.lastConfirmed.entryId
@@ -170,7 +151,7 @@ export class StoredMessages {
 
   /** Resolves a seek target to the start of a new subscription. */
   startOf(to: SeekTarget): Promise<InitialPosition> {
-    return resolvedStart(this.#log, to, this.#topic.compaction);
+    return resolvedStart(this.log, to, this.#topic.compaction);
   }
 
   get index(): TopicIndex {
@@ -185,7 +166,7 @@ export class StoredMessages {
     const work = this.#host.accounts.named(name.tenant);
     const parts = {
       work,
-      log: this.#log,
+      log: this.log,
       index: this.index,
       filter,
       user: this.#host.accounts.ofUser(caller),
@@ -197,7 +178,7 @@ export class StoredMessages {
   }
 
   async #lastUnfiltered(isCompacted: boolean): Promise<LastMessage> {
-    const log = this.#log;
+    const { log } = this;
     const { compaction } = this.#topic;
     const view = isCompacted ? compaction.view : undefined;
     const isInView = view !== undefined && (log.entriesCount === 0 || !isAfter(lastReadable(log), view.upTo));
@@ -211,7 +192,7 @@ export class StoredMessages {
 
   /** A reader would wait in vain for a message that was redriven for one subscription. */
   async #lastForEverybody(): Promise<StoredEntry | undefined> {
-    const log = this.#log;
+    const { log } = this;
     let entry = await log.readOne(lastReadable(log));
     for (let left = redrivenSkippedMax; entry !== undefined && left > 0; left--) {
       if (new EntryDelivery(entry).message?.metadata.onlyForSubscription === undefined) break;
@@ -222,7 +203,7 @@ export class StoredMessages {
 
   /** The `number`th entry from that end, from 1 on. With too few entries, it returns the one at the other end. */
   async examine(from: 'earliest' | 'latest', number: number): Promise<ReadEntry | undefined> {
-    const log = this.#log;
+    const { log } = this;
     if (log.visibility !== undefined) return this.#examineVisible(from === 'latest', number);
     const stored = log.ledgers().filter(({ entries }) => entries > 0);
     let left = number;
@@ -238,7 +219,7 @@ export class StoredMessages {
   }
 
   async #examineVisible(isBackward: boolean, number: number): Promise<ReadEntry | undefined> {
-    const log = this.#log;
+    const { log } = this;
     let found: Position | undefined;
     let left = number;
     const isSkipped = (position: Position): boolean => {
@@ -257,19 +238,19 @@ export class StoredMessages {
 
   async startOffload(request: OffloadRequest, caller: Caller): Promise<void> {
     await this.#topic.policiesApplied();
-    await this.#log.offload.request(request);
+    await this.log.offload.request(request);
     this.#host.logger.info({ topic: this.#topic.name.full, caller: caller.address }, 'offload requested');
   }
 
   /** Gives back whole ledgers that nobody needs, without waiting for the time when that happens by itself. */
   async trim(): Promise<void> {
     await this.#topic.checkAges();
-    await this.#log.trim();
+    await this.log.trim();
   }
 
   /** Closes the current ledger, or a concurrent publish would keep it from being deleted. Resolves with the last position. */
   async prepareTruncation(): Promise<Position> {
-    const log = this.#log;
+    const { log } = this;
     if (this.#topic.isLoading) throw topicErrors.BEING_LOADED(this.#topic.name.full);
     if (log.entriesCount > 0 && log.terminatedAt === undefined) await log.roll();
     return log.lastConfirmed;
@@ -277,7 +258,7 @@ export class StoredMessages {
 
   /** Everything that was published is gone, for everybody, also what a retention keeps. The entries after `mark` stay. */
   async truncate(caller: Caller, mark?: Position): Promise<void> {
-    const log = this.#log;
+    const { log } = this;
     const { name, subscriptions, features, publishing, isLoading } = this.#topic;
     if (isLoading) throw topicErrors.BEING_LOADED(name.full);
     // If the roll fails on full disks, trimming still frees space.
@@ -294,7 +275,7 @@ export class StoredMessages {
 
   /** Counts what a subscription has not acknowledged, or everything from a place on; some of it when there is much. */
   async analyzeBacklog(subscription: string, from: InitialPosition | undefined): Promise<BacklogAnalysis> {
-    const log = this.#log;
+    const { log } = this;
     const { cursor } = this.#topic.backlogOf(subscription);
     const found = { entries: 0, messages: 0, first: undefined as Position | undefined, last: undefined as Position | undefined };
     const after = from === undefined ? cursor.markDelete : startOf(log, from);
@@ -328,7 +309,7 @@ export class StoredMessages {
     if (notes.isReplicated === false) cursor.setProperties(new Map(cursor.properties).set(replicatedMark, 0n));
     // The time exceeds generations that this cluster has never seen.
     else if (notes.isReplicated && !isReplicated(cursor))
-      replicationRole.begin(Math.max(Math.floor(this.#host.clock.wallMs()), deletedGeneration(this.#log, subscription) + 1));
+      replicationRole.begin(Math.max(Math.floor(this.#host.clock.wallMs()), deletedGeneration(this.log, subscription) + 1));
     this.#topic.replication?.subscriptions.wake();
     await (notes.properties === undefined ? cursor.flush() : storeNotes(found, notes.properties));
   }

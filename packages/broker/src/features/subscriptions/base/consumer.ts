@@ -20,7 +20,6 @@ import type {
 } from '../../../common/contract/topic.js';
 import { Traffic } from '../../../common/contract/traffic.js';
 import type { MessageFilter } from '../../../common/filters/message-filter.js';
-import type { ResizableWindow } from '../../../common/memory/resizable-window.js';
 import type { Cursor, StoredEntry } from '../../../storage/managed-ledger-api.js';
 import { DecodedEntry, messageIn } from './decoded-entry.js';
 import type { Handout } from './pending-acks.js';
@@ -107,7 +106,7 @@ export class EntryDelivery implements Delivery {
 }
 
 /** One connected consumer: its permits, its counters, and the messages collected for it in this turn. */
-export class Consumer implements TopicConsumer, ResizableWindow {
+export class Consumer implements TopicConsumer {
   readonly consumerName: string;
   readonly priorityLevel: number;
   readonly keyRanges: readonly KeyRange[] | undefined;
