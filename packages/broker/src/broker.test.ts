@@ -306,7 +306,7 @@ t.test('two brokers: the topics of a bundle are unloaded → its key is free for
   const world = new ClusterWorld();
   const a = await world.broker('a:8080');
   await world.complete(a.broker.topics.load(orders, { create: true }));
-  const path = `/namespace/public/default/${a.broker.bundleOf(orders)}`;
+  const path = `/namespace/public/default/${a.broker.topics.bundleOf(orders)}`;
   t.ok(await a.store.get(path));
   await world.complete(a.broker.topics.unload(orders));
   t.equal(await a.store.get(path), undefined);
@@ -351,8 +351,8 @@ t.test('two brokers: the racks of bookies are set at one → the other one reads
   const world = new ClusterWorld();
   const a = await world.broker('a:8080');
   const b = await world.broker('b:8080');
-  await world.complete(a.broker.racks.update(() => ({ default: { 'b1:3181': { rack: '/eu/1', hostname: '' } } })));
-  t.same(await world.complete(b.broker.racks.read()), { default: { 'b1:3181': { rack: '/eu/1', hostname: '' } } });
+  await world.complete(a.broker.bookieOperations.updateRacks(() => ({ default: { 'b1:3181': { rack: '/eu/1', hostname: '' } } })));
+  t.same(await world.complete(b.broker.bookieOperations.racks()), { default: { 'b1:3181': { rack: '/eu/1', hostname: '' } } });
 });
 
 t.test('broker: metrics → what is served right now, computed when asked', async (t) => {

@@ -19,7 +19,6 @@ import { within } from '@daybook/runtime/internal';
 import type { CertificateFiles } from '@daybook/runtime/real';
 import { ClusterBackups } from './admin/backup/cluster-backups.js';
 import { ClusterBookies } from './admin/bookies/bookie-operations.js';
-import { storageState } from './admin/bookies/storage-state.js';
 import type { BrokerApi } from './admin/broker-api.js';
 import { BrokerDiagnosis } from './admin/diagnosis/broker-diagnosis.js';
 import { ClusterAdmin } from './admin/operations/cluster-admin.js';
@@ -57,7 +56,7 @@ import { StoredSchemas } from './cluster/schemas/stored-schemas.js';
 import type { BrokerContext } from './common/broker-context.js';
 import type { BrokerConfig } from './common/config/config.js';
 import { Accounts } from './common/contract/accounts.js';
-import type { BinaryAddresses, BookieRackRecord, BrokerProbes, Owner, PeerServices, StorageState, ToBrokers } from './common/contract/broker.js';
+import type { BinaryAddresses, BrokerProbes, Owner, PeerServices, StorageState, ToBrokers } from './common/contract/broker.js';
 import { MessageMemory } from './common/memory/message-memory.js';
 import { connectCluster } from './connect-cluster.js';
 import { ClusterTransactions } from './features/transactions/cluster-transactions.js';
@@ -158,7 +157,8 @@ class RunningBroker implements Broker {
   readonly backups: ClusterBackups;
   readonly diagnosis: BrokerDiagnosis;
   readonly gate: BrokerGate;
-  #revocationCopies: RevocationCopies | undefined;
+  readonly revocationCopies: RevocationCopies;
+  readonly metadataStoreUrl: string;
   readonly toBrokers: ToBrokers;
   readonly bookies: BookieRegistry;
   readonly bookieOperations: ClusterBookies;
@@ -167,10 +167,10 @@ class RunningBroker implements Broker {
   readonly accounts: Accounts;
   readonly #parts: OpeningParts & BrokerContext;
   readonly #audit: AuditLog;
-  readonly #managedLedgers: ManagedLedgers;
+  readonly logs: ManagedLedgers;
   readonly #ownership: Ownership;
   #instanceId: string | undefined;
-  readonly #liveBrokers: LiveBrokers;
+  readonly brokers: LiveBrokers;
   readonly #isolation: Isolation;
   readonly #health: HealthCheck;
   readonly #countLimits: CountLimits;
@@ -193,40 +193,42 @@ class RunningBroker implements Broker {
     this.clusterName = config.clusterName;
     this.version = parts.version;
     this.settings = new StoredSettings({ config, store, clock, logger, changed: () => this.topics.settingsChanged() });
+    this.metadataStoreUrl = parts.metadataStoreUrl ?? 'embedded';
+    this.revocationCopies = new RevocationCopies({ ...this.#parts, place: limits.ledgers });
     this.bookies = registry;
     this.memory = new MessageMemory(this.#parts, limits.memory);
     this.accounts = new Accounts(clock);
-    this.bookieOperations = new ClusterBookies({ ...parts, stop: this.#stop.signal });
+    this.bookieOperations = new ClusterBookies(this.#parts);
     this.schemas = new StoredSchemas(store, clock, (tenant, write) => this.quotas.admitSchemaVersion(tenant, write));
     this.directory = this.#newDirectory();
     this.features = new ClusterFeatures(this.#parts);
     this.gate = new BrokerGate({ ...this.#parts, audit: this.#audit, directory: this.directory, features: this.features });
     const policies = (namespaceName: string) => this.directory.storedPolicies(namespaceName);
-    this.#liveBrokers = new LiveBrokers(store, brokerId, clock);
-    const tlsPortOf = (otherId: string) => this.#liveBrokers.tlsPortOf(otherId);
+    this.brokers = new LiveBrokers(store, brokerId, clock);
+    const tlsPortOf = (otherId: string) => this.brokers.tlsPortOf(otherId);
     this.toBrokers = parts.brokerTls === undefined ? {} : encryptedToBrokers({ ...parts.brokerTls, logger, tlsPortOf });
     this.#isolation = new Isolation(this.directory.isolationRules(config.clusterName), clock);
     this.#ownership = this.#newOwnership();
     this.#membership = this.#newMembership();
-    this.#managedLedgers = this.#newManagedLedgers(limits);
-    const counts = new StoredCounts({ store, clock, ledgers: this.#managedLedgers });
+    this.logs = this.#newManagedLedgers(limits);
+    const counts = new StoredCounts({ store, clock, ledgers: this.logs });
     this.#countLimits = new CountLimits({ ...this.#parts, liveBrokers: () => this.liveBrokers() });
     this.quotas = this.#newQuotas(counts);
     const tombstones = new Tombstones(clock);
     const forget = this.#forget.bind(this);
     const ledgerOptions = parts.hasOneBookie ? () => limits.ledgers : ledgerOptionsBy(limits.ledgers);
     this.partitionedTopics = new StoredPartitions({
-      ...{ store, clock, random, forget, ledgers: this.#managedLedgers, ledgerOptions, policies, tombstones, logger },
+      ...{ store, clock, random, forget, ledgers: this.logs, ledgerOptions, policies, tombstones, logger },
       admit: (...creation) => this.topics.creation.admit(...creation),
       accountOf: (tenant) => this.quotas.account(tenant),
       siblingKeys: new SiblingKeys(this, { clock, windowMs: limits.deduplication.idempotencyWindowMs }),
       olderValuesAmong: (partition, keys, everywhere) => olderValuesAmong(this, partition, keys, everywhere),
       saw: (name, topic) => this.admin.notice(name, topic),
     });
-    this.replication = new ReplicationService(this.#parts, this, { ownership: this.#ownership, ledgers: this.#managedLedgers });
+    this.replication = new ReplicationService(this.#parts, this, { ownership: this.#ownership, ledgers: this.logs });
     const shared = { ...this.#parts, broker: this };
     this.admin = new ClusterAdmin(shared);
-    this.erasure = new ClusterErasure({ ...shared, logs: this.#managedLedgers });
+    this.erasure = new ClusterErasure({ ...shared, logs: this.logs, bookies: this.bookieOperations });
     this.cluster = connectCluster(shared, () => this.#peers);
     this.transactions = new ClusterTransactions(shared);
     this.topics = new ServedTopics({
@@ -237,12 +239,12 @@ class RunningBroker implements Broker {
       consumesIn: (namespaceName, role) => this.gate.consumesIn(namespaceName, role),
       ...{ brokerId, clock, random, logger, store, forget },
       redrives: this.directory.redrives,
-      ledgers: this.#managedLedgers,
+      ledgers: this.logs,
       ledgerOptions,
       ownership: this.#ownership,
       policies,
       resourceGroup: (name: string) => this.directory.resourceGroups.get(name),
-      liveBrokers: () => this.#liveBrokers.list(),
+      liveBrokers: () => this.brokers.list(),
       brokerPolicies: () => this.settings.policies,
       limits: limits.dispatch,
       ...limits.rates,
@@ -252,7 +254,7 @@ class RunningBroker implements Broker {
       isAuthorizing: config.authenticationEnabled && config.authorizationEnabled,
     });
     this.scalableTopics = new ClusterScalableTopics({ ...shared, cluster: this.cluster });
-    this.backups = new ClusterBackups({ ...shared, ledgers: this.#managedLedgers, ledgerOptions });
+    this.backups = new ClusterBackups({ ...shared, ledgers: this.logs, ledgerOptions });
     this.diagnosis = this.#newDiagnosis();
     this.#health = new HealthCheck({ brokerId, clock, random, topics: this.topics });
     if (parts.metrics !== undefined) addBrokerMetrics(parts.metrics, this, this.#parts);
@@ -277,7 +279,7 @@ class RunningBroker implements Broker {
         ...(await this.topics.list(namespaceName)),
         ...(await this.partitionedTopics.list(namespaceName, 'non-persistent')),
       ],
-      policiesOf: (name: TopicName) => readOwnPolicies(this.#managedLedgers, this.partitionedTopics, name),
+      policiesOf: (name: TopicName) => readOwnPolicies(this.logs, this.partitionedTopics, name),
       finishDeletionsIn: async (namespaceName: string, view: MetadataStore) => {
         await this.topics.deletions.finishIn(namespaceName, view);
         await this.schemas.forgetAllIn(namespaceName, view);
@@ -299,7 +301,7 @@ class RunningBroker implements Broker {
       broker: this,
       counts,
       limits: this.#countLimits,
-      ledgers: this.#managedLedgers,
+      ledgers: this.logs,
       ownership: this.#ownership,
       topics: () => this.topics,
       liveBrokers: () => this.liveBrokers(),
@@ -323,7 +325,7 @@ class RunningBroker implements Broker {
     const webServiceUrlTls = brokerTls && `https://${this.brokerId.replace(/\d+$/, String(brokerTls.port))}`;
     return new Membership({
       ...this.#parts,
-      liveBrokers: this.#liveBrokers,
+      liveBrokers: this.brokers,
       record: { webServiceUrl: this.#webServiceUrl, webServiceUrlTls, brokerVersionString: this.version, featureLevel: ownFeatureLevel },
       abandonTopics: (error) => {
         this.#ownership.forgetAll();
@@ -338,8 +340,8 @@ class RunningBroker implements Broker {
       ...this.#parts,
       bundlesCountDefault: this.#parts.config.defaultNumberOfNamespaceBundles,
       policies: (namespaceName) => this.directory.storedPolicies(namespaceName),
-      liveBrokers: () => this.#liveBrokers.list(),
-      isEnding: (brokerId) => this.#liveBrokers.isEnding(brokerId),
+      liveBrokers: () => this.brokers.list(),
+      isEnding: (brokerId) => this.brokers.isEnding(brokerId),
       allowed: (namespaceName, brokerIds) => this.#isolation.allowed(namespaceName, brokerIds),
       placeOf: async (bundle) => (await this.directory.bundlePlaces.get(bundle))?.brokerId as string | undefined,
       refusal: () => this.cutOff,
@@ -370,7 +372,7 @@ class RunningBroker implements Broker {
 
   #monitor(probes: BrokerProbes): void {
     const { store, ledgers, config } = this.#parts;
-    const parts = { ...this.#parts, probes, peers: () => this.#liveBrokers.others() };
+    const parts = { ...this.#parts, probes, peers: () => this.brokers.others() };
     void watchClockSkew({ ...parts, measured: (skewed) => this.diagnosis.skewMeasured(skewed) });
     // The embedded store has no sessions.
     if (store.sessionTimeoutMs === 0) return;
@@ -398,34 +400,14 @@ class RunningBroker implements Broker {
     return this.#parts.ledgers.metadata(ledgerId);
   }
 
-  get metadataStoreUrl(): string {
-    return this.#parts.metadataStoreUrl ?? 'embedded';
-  }
 
-  get racks(): BookieRackRecord {
-    const { store } = this.#parts;
-    return { read: () => readBookieRacks(store), update: (change) => updateBookieRacks(store, change) };
-  }
 
-  get revocationCopies(): RevocationCopies {
-    this.#revocationCopies ??= new RevocationCopies({
-      ...this.#parts,
-      place: brokerLimits(this.#parts.config, this.#parts.usableMemoryBytes).ledgers,
-    });
-    return this.#revocationCopies;
-  }
 
   get policies(): Readonly<Policies> {
     return this.settings.policies;
   }
 
-  bookieMembers(): Promise<readonly BookieMember[]> {
-    return listBookieMembers(this.#parts);
-  }
 
-  storage(waitMaxMs: number): Promise<StorageState> {
-    return storageState(this.#parts, waitMaxMs);
-  }
 
   get isReady(): boolean {
     return this.#membership.isJoined && !this.#isEnding;
@@ -438,7 +420,7 @@ class RunningBroker implements Broker {
   async announceEnd(): Promise<void> {
     this.#isEnding = true;
     try {
-      await this.#liveBrokers.announceEnd();
+      await this.brokers.announceEnd();
     } catch (error) {
       // Its topics may change hands while they are being closed: then some messages come twice, and none is lost.
       this.#parts.logger.debug({ error }, 'could not notify the other brokers of the shutdown');
@@ -450,7 +432,7 @@ class RunningBroker implements Broker {
     await this.announceEnd();
     if (store.session !== 'connected') return;
     const handOver = async (): Promise<void> =>
-      (await this.#liveBrokers.hasSuccessor()) ? this.topics.handover.drain(this.#stop.signal) : undefined;
+      (await this.brokers.hasSuccessor()) ? this.topics.handover.drain(this.#stop.signal) : undefined;
     await within(clock, drainMaxMs, handOver()).catch((error: unknown) => logger.info({ error }, 'could not hand over every bundle'));
   }
 
@@ -477,12 +459,11 @@ class RunningBroker implements Broker {
       onChange: (state) => logger.info({ state: state.at }, 'broker election'),
     });
     const isLeader = () => this.#election?.state.at === 'leading';
-    const shared = { ...this.#parts, broker: this, ledgers: this.#managedLedgers };
+    const shared = { ...this.#parts, broker: this, ledgers: this.logs };
     this.#housekeeping = new Housekeeping({
       ...shared,
       balance: newLoadBalance(this.#parts, this, this.#isolation),
       idle: new IdleTopics({ ...shared, ledgerOptions: brokerLimits(config, this.#parts.usableMemoryBytes).ledgers, ownership: this.#ownership }),
-      revocationCopies: this.revocationCopies,
       isLeader,
     });
     this.#inactiveTopics = deleteInactiveTopics(shared, config.brokerDeleteInactiveTopicsFrequencySeconds * 1000);
@@ -492,24 +473,12 @@ class RunningBroker implements Broker {
   }
 
   liveBrokers(): Promise<readonly string[]> {
-    return this.#liveBrokers.list();
+    return this.brokers.list();
   }
 
-  advertise(addresses: BinaryAddresses): Promise<void> {
-    return this.#liveBrokers.advertise(addresses);
-  }
 
-  binaryAddressesOf(brokerId: string): Promise<BinaryAddresses | undefined> {
-    return this.#liveBrokers.binaryAddressesOf(brokerId);
-  }
 
-  whenGone(brokerId: string, listener: () => void): Watch {
-    return this.#liveBrokers.whenGone(brokerId, listener);
-  }
 
-  refusesConnections(brokerId: string): Promise<boolean> {
-    return this.#liveBrokers.strikeOff(brokerId);
-  }
 
   async leaderBroker(): Promise<string | undefined> {
     const found = await readRecord(this.#parts.store, paths.brokerElection.leader);
@@ -520,13 +489,7 @@ class RunningBroker implements Broker {
     return this.topics.isLoaded(name) ? { brokerId: this.brokerId, isSelf: true } : this.#ownership.owner(name);
   }
 
-  bundleOf(name: TopicName): string {
-    return this.#ownership.bundleOf(name);
-  }
 
-  scanOffloaded(request: ScanRequest): Promise<ScannedObject[]> {
-    return this.#managedLedgers.scanOffloaded(request);
-  }
 
   checkHealth(): Promise<void> {
     return this.#health.run();
@@ -555,11 +518,11 @@ class RunningBroker implements Broker {
     this.#parts.tier?.cancel();
     await this.topics.close();
     this.replication.link.close();
-    await this.#managedLedgers.close();
+    await this.logs.close();
     await housekeeping;
     this.#parts.tier?.store.close();
     await this.#ownership.releaseAll();
-    await this.#liveBrokers.leave().catch((error: unknown) => {
+    await this.brokers.leave().catch((error: unknown) => {
       // The key goes with the session anyway.
       this.#parts.logger.debug({ error }, 'could not deregister the broker');
     });

@@ -29,9 +29,7 @@ interface Chore {
 export interface HousekeepingParts extends BrokerContext {
   readonly broker: BrokerApi;
   readonly idle: IdleTopics;
-  readonly ledgers: ManagedLedgers;
   readonly balance: LoadBalance;
-  readonly revocationCopies: RevocationCopies;
   isLeader(): boolean;
 }
 
@@ -43,10 +41,10 @@ export class Housekeeping {
   #brokersBefore = '';
 
   constructor(parts: HousekeepingParts) {
-    const { broker, idle, ledgers, balance } = parts;
-    const { topics, directory, admin } = broker;
+    const { broker, idle, balance } = parts;
+    const { topics, directory, admin, logs } = broker;
     this.#parts = parts;
-    const healthChecks = new HealthCheckCleanup({ ...parts, liveBrokers: () => broker.liveBrokers() });
+    const healthChecks = new HealthCheckCleanup({ ...parts, ledgers: logs, liveBrokers: () => broker.liveBrokers() });
     const chores: Chore[] = [
       { name: 'deletions of topics', dueRound: 0, run: () => topics.deletions.finishOwn() },
       { name: 'deletions of namespaces', isLeaders: true, deletes: true, everyRounds: 10, dueRound: 0, run: () => directory.finishDeletions() },
@@ -58,7 +56,7 @@ export class Housekeeping {
       { name: 'backlogs of idle topics', dueRound: 0, run: (stop) => this.#readBacklogs(stop) },
       { name: 'health-check topics', isLeaders: true, everyRounds: 5, dueRound: 1, run: (stop) => healthChecks.run(stop) },
       // What this broker's last life left is old enough by then to be told from what is being made.
-      { name: 'unnamed ledgers', isLeaders: true, deletes: true, everyRounds: 60, dueRound: 2, run: (stop) => ledgers.removeUnnamedLedgers(stop) },
+      { name: 'unnamed ledgers', isLeaders: true, deletes: true, everyRounds: 60, dueRound: 2, run: (stop) => logs.removeUnnamedLedgers(stop) },
     ];
     // In loops of their own, so that a slow bucket or an unavailable partition delays no other task.
     const unfinished: Chore = { name: 'operations on topics', dueRound: 0, run: () => admin.operations.completeAll() };
@@ -71,10 +69,10 @@ export class Housekeeping {
       deletes: true,
       everyRounds: 5,
       dueRound: 0,
-      run: () => ledgers.removeUnlistedObjects(),
+      run: () => logs.removeUnlistedObjects(),
     };
     const erasure: Chore = { name: 'erasure', isLeaders: true, deletes: true, everyRounds: 60, dueRound: 10, run: () => broker.erasure.sweepIfDue() };
-    const copies: Chore = { name: 'revocations', isLeaders: true, everyRounds: 10, dueRound: 1, run: () => parts.revocationCopies.updateAll() };
+    const copies: Chore = { name: 'revocations', isLeaders: true, everyRounds: 10, dueRound: 1, run: () => broker.revocationCopies.updateAll() };
     const placement: Chore = { name: 'load balancing', dueRound: 0, run: () => balance.tick(parts.isLeader()) };
     const loops = [chores, [unfinished], [expiry], [space], [retention], [objects], [erasure], [copies]].map((loop) => this.#run(loop, roundMs));
     this.#running = Promise.all([...loops, this.#run([placement], balanceTickMs)]).then(() => undefined);

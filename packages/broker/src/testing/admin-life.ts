@@ -184,7 +184,7 @@ class AdminLife {
         held = hold();
         clock.pause();
         // Its session lasts, so only leases and incarnations stop it.
-        world.clock.after(100, () => void this.#topic.anyBroker.refusesConnections(broker.brokerId).catch(() => {}));
+        world.clock.after(100, () => void this.#topic.anyBroker.brokers.strikeOff(broker.brokerId).catch(() => {}));
         return held;
       };
   }

@@ -57,7 +57,7 @@ export async function attach<T>(
     const { brokerId } = await any.broker.owner(name);
     const broker = around.live().find((one) => one.broker.brokerId === brokerId);
     // Nobody listens there.
-    if (broker === undefined) return void (await any.broker.refusesConnections(brokerId));
+    if (broker === undefined) return void (await any.broker.brokers.strikeOff(brokerId));
     const topic = await broker.broker.topics.load(name, { create: true });
     const at = { broker, tenure: around.tenureOf(broker) };
     const made = await open(topic, at);

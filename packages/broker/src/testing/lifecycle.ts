@@ -282,7 +282,7 @@ class Lifecycle {
   async #move({ name }: LogModel): Promise<void> {
     await this.#using(name, async () => {
       const { brokerId, directory } = this.#broker;
-      const bundle = this.#broker.bundleOf(name);
+      const bundle = this.#broker.topics.bundleOf(name);
       await directory.bundlePlaces.set(`${namespaceName}/${bundle}`, { brokerId });
       for (const { broker } of this.#brokers) await broker.topics.handover.unload(namespaceName, bundle);
       check((await this.#broker.owner(name)).brokerId === brokerId, `the bundle of ${name.local} did not move`);

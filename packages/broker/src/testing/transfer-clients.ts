@@ -50,7 +50,7 @@ export class TransferClients {
     return this.attempt(async (any) => {
       const { brokerId } = await any.owner(name);
       const owner = [...this.live].find(({ broker }) => broker.brokerId === brokerId);
-      return owner === undefined ? void (await any.refusesConnections(brokerId)) : owner.broker.topics.load(name, { create: true });
+      return owner === undefined ? void (await any.brokers.strikeOff(brokerId)) : owner.broker.topics.load(name, { create: true });
     });
   }
 

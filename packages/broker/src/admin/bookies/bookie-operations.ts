@@ -1,6 +1,12 @@
+import type { StorageState } from '../../common/contract/broker.js';
+import type { BrokerContext } from '../../common/broker-context.js';
 import type { LedgerClient } from '@daybook/ledger';
 import {
   type BookieMember,
+  type BookieRacks,
+  type BookieRegistry,
+  readBookieRacks,
+  updateBookieRacks,
   createBookieTopology,
   createCookieRecords,
   createLedgerRecords,
@@ -9,19 +15,16 @@ import {
   RebalancingRecord,
 } from '@daybook/metadata';
 import { readBookieScaling } from '@daybook/metadata/internal';
-import type { BookieId } from '@daybook/proto';
+import { type BookieId, bookieId as asBookieId } from '@daybook/proto';
 import { DaybookError, type Random, silentLogger } from '@daybook/runtime';
 import { within } from '@daybook/runtime/internal';
 import type { BrokerConfig } from '../../common/config/config.js';
 import { type BookieReport, bookieOperationErrors, type StorageReport } from '../../common/contract/bookie-operations.js';
 import { type BookieSurvey, surveyBookies } from './bookie-survey.js';
-import { type StorageParts, storageState } from './storage-state.js';
 
-export interface BookieOperationsParts extends StorageParts {
-  readonly config: BrokerConfig;
+export interface BookieOperationsParts extends BrokerContext {
+  readonly registry: BookieRegistry;
   readonly ledgers: LedgerClient;
-  readonly random: Random;
-  readonly stop: AbortSignal;
   readonly hasOneBookie?: boolean;
 }
 
@@ -48,9 +51,34 @@ export class ClusterBookies {
     this.rebalancing = new RebalancingRecord(parts.store);
   }
 
+  /** All bookies that have joined the cluster, up or not, and how far those are that leave it. */
+  members(): Promise<readonly BookieMember[]> {
+    return listBookieMembers(this.#parts);
+  }
+
+  /** `change` may run more than once, and ends the update by throwing. */
+  updateRacks(change: (racks: BookieRacks) => BookieRacks): Promise<BookieRacks> {
+    return updateBookieRacks(this.#parts.store, change);
+  }
+
+  racks(): Promise<BookieRacks> {
+    return readBookieRacks(this.#parts.store);
+  }
+
+/** Bookies with their disks, and ledgers that wait for repair. A bookie that lets one wait is shown without its disks. */
+  async state(waitMaxMs: number): Promise<StorageState> {
+    const { store, registry, ledgers, clock } = this.#parts;
+  const { countMarkedLedgers } = await repair();
+  const isUp = (id: string) => registry.get(asBookieId(id)) !== undefined;
+  const spaceOf = (id: string) => within(clock, waitMaxMs, ledgers.diskSpace(asBookieId(id)));
+  const members = await this.members();
+  const bookies = members.map(async (member) => ({ ...member, ...(isUp(member.bookieId) && (await spaceOf(member.bookieId))) }));
+  return { bookies: await Promise.all(bookies), ledgersMissingCopies: await countMarkedLedgers(store) };
+}
+
   async report(waitMaxMs: number): Promise<StorageReport> {
     const [state, obstacle, departures, rebalance, scaling, zoneOf] = await Promise.all([
-      storageState(this.#parts, waitMaxMs),
+      this.state(waitMaxMs),
       this.#obstacle(),
       this.#departures.list(),
       this.rebalancing.read(),
@@ -85,7 +113,7 @@ export class ClusterBookies {
     if (obstacle !== undefined) throw obstacle;
     const survey = await surveyBookies(this.#parts, { measuresOpen: false });
     const shortage = async (): Promise<DaybookError | undefined> =>
-      (await this.#shortages(await listBookieMembers(this.#parts), survey)).get(bookieId);
+      (await this.#shortages(await this.members(), survey)).get(bookieId);
     const before = await shortage();
     if (before !== undefined) throw before;
     await this.#departures.begin(bookieId, 'operator');
@@ -133,7 +161,7 @@ export class ClusterBookies {
 
   async #member(bookieId: BookieId): Promise<BookieMember> {
     if (this.#parts.hasOneBookie) throw bookieOperationErrors.STANDALONE();
-    const found = (await listBookieMembers(this.#parts)).find((member) => member.bookieId === bookieId);
+    const found = (await this.members()).find((member) => member.bookieId === bookieId);
     if (found === undefined) throw bookieOperationErrors.BOOKIE_UNKNOWN(bookieId);
     return found;
   }

@@ -1,3 +1,6 @@
+import type { RevocationCopies } from '../../cluster/auth/revocation-copies.js';
+import type { ManagedLedgers } from '../../storage/managed-ledgers.js';
+import type { LiveBrokers } from '../../cluster/ownership/live-brokers.js';
 import type { BrokerGate } from '../../cluster/auth/gate.js';
 import type { ClusterCalls } from '../../cluster/calls/cluster-calls.js';
 import type { StoredDirectory } from '../../cluster/policies/directory.js';
@@ -17,6 +20,9 @@ import type { ClusterScalableTopics } from '../scalable/cluster-scalable-topics.
 /** A broker with the services that administration builds on. */
 export interface BrokerServices extends BrokerCore {
   readonly cluster: ClusterCalls;
+  readonly brokers: Pick<LiveBrokers, 'advertise' | 'binaryAddressesOf' | 'whenGone' | 'strikeOff'>;
+  readonly logs: ManagedLedgers;
+  readonly revocationCopies: RevocationCopies;
   readonly topics: ServedTopics;
   readonly partitionedTopics: StoredPartitions;
   readonly scalableTopics: ClusterScalableTopics;

@@ -100,10 +100,6 @@ export class ClusterAdmin {
     await cluster.at({ name, incarnation: topic.incarnation }, requester).call('topic', 'deletePartitioned', { force, ifConsumed: isConditional });
   }
 
-  /** Every topic is checked first, so a refusal changes nothing. */
-  changeNamespace(change: NamespaceChange, requester: Requester = {}): Promise<void> {
-    return this.operations.namespaces.change(change, requester);
-  }
 
   /** If forced, with all its topics. After a failure, the remaining topics are intact and the call can be repeated. */
   async deleteNamespace(name: string, { force, tag }: Deletion, requester: Requester = {}): Promise<void> {
@@ -122,14 +118,7 @@ export class ClusterAdmin {
     await this.operations.namespaces.run([{ kind: 'deleteTenant', name, incarnation }], requester);
   }
 
-  /** Identifies the present incarnation of a topic, or of one of its subscriptions. */
-  topicTag(name: TopicName, subscription: string | undefined, requester: Requester = {}): Promise<string> {
-    return topicTag(this.#parts, name, subscription, requester);
-  }
 
-  namespaceTag(namespaceName: string): Promise<string> {
-    return namespaceTag(this.#parts, namespaceName);
-  }
 
   /** False only if the topic is missing, or none of its partitions has ever stored a message. */
   async mayHaveMessages(given: TopicName): Promise<boolean> {
@@ -141,6 +130,7 @@ export class ClusterAdmin {
     const outcomes = await cluster.atEach(topic ? partitionRefs(name, topic) : [{ name }]).call('check', () => ({ action }));
     return outcomes.some((one) => ('error' in one ? !isAlreadyDone(one.error) : one.result[1] >= 0));
   }
+
 
   /** The full names of a namespace's non-persistent topics, sorted. */
   liveTopics(namespaceName: string, requester: Requester = {}): Promise<string[]> {

@@ -1,3 +1,4 @@
+import type { ClusterBookies } from '../bookies/bookie-operations.js';
 import { type BookieMember, type BookieRegistry, paths } from '@daybook/metadata';
 import { type ErasurePart, ErasureRecords, type ErasureRequest } from '@daybook/metadata/internal';
 import { type BookieId, bookieId } from '@daybook/proto';
@@ -11,6 +12,7 @@ import type { ClusterAdmin } from './cluster-admin.js';
 import { sweepOwnTopics } from './erasure-sweep.js';
 
 export interface ErasureParts extends AdminParts {
+  readonly bookies: ClusterBookies;
   readonly broker: AdminParts['broker'] & { readonly admin: ClusterAdmin };
   readonly registry: BookieRegistry;
   readonly logs: ManagedLedgers;
@@ -59,7 +61,7 @@ export class ClusterErasure {
     const first: ErasurePart = isSilent
       ? partOf('brokers', ['the broker that led the erasure has stopped: start it again'])
       : { name: 'brokers', state: 'running', detail: 'deleting ledgers and objects' };
-    const members = request.parts === undefined ? [] : await this.#parts.broker.bookieMembers();
+    const members = request.parts === undefined ? [] : await this.#parts.bookies.members();
     const parts = [...(request.parts ?? [first]), ...(await Promise.all(members.map((member) => this.#partOfBookie(member, request.id, isSilent))))];
     const state = (['running', 'failed'] as const).find((wanted) => parts.some((part) => part.state === wanted)) ?? 'confirmed';
     return { state, startedAtMs: request.startedAtMs, parts };

@@ -5,7 +5,7 @@ import type { Mark } from '../../common/contract/admin-calls.js';
 import type { Requester, TopicRef } from '../../common/contract/calls.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import { partitionRefs } from '../../common/contract/topic-groups.js';
-import type { AdminParts } from './admin-parts.js';
+import type { BrokerServices } from './admin-parts.js';
 import { settled } from './outcomes.js';
 
 /*
@@ -35,15 +35,15 @@ export function requireTags(name: TopicName): void {
   if (name.partition !== undefined) throw topicErrors.UNSUPPORTED('Naming an incarnation on a single partition');
 }
 
-export async function namespaceTag(parts: AdminParts, namespaceName: string): Promise<string> {
-  const incarnation = await parts.broker.directory.incarnationOf(namespaceName);
+export async function namespaceTag(broker: BrokerServices, namespaceName: string): Promise<string> {
+  const incarnation = await broker.directory.incarnationOf(namespaceName);
   if (incarnation === undefined) throw directoryErrors.NAMESPACE_NOT_FOUND();
   return tagOf({ incarnation });
 }
 
 /** Returns the tag of a topic of any shape, or of one of its subscriptions. */
-export async function topicTag(parts: AdminParts, name: TopicName, subscription: string | undefined, requester: Requester): Promise<string> {
-  const { cluster, partitionedTopics, topics } = parts.broker;
+export async function topicTag(broker: BrokerServices, name: TopicName, subscription: string | undefined, requester: Requester = {}): Promise<string> {
+  const { cluster, partitionedTopics, topics } = broker;
   requireTags(name);
   const found = await partitionedTopics.find(name);
   const partitioned = found?.isDeleting === false ? found : undefined;

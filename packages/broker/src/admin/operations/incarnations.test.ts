@@ -1,3 +1,4 @@
+import { topicTag } from './incarnation-tags.js';
 import { paths } from '@daybook/metadata';
 import { partitionOf } from '@daybook/proto';
 import t from 'tap';
@@ -36,7 +37,7 @@ async function atEveryStep(t, { prepare = async () => {}, work, meanwhile, isInt
     work(former.broker, world).catch(ignore);
     await world.settle(2000);
     if (stepsLeft > 0) return void t.ok(step > 1);
-    await world.complete(next.broker.refusesConnections('a:8080'));
+    await world.complete(next.broker.brokers.strikeOff('a:8080'));
     await world.complete(meanwhile(next.broker, world));
     release();
     await world.settle(5000);
@@ -84,7 +85,7 @@ t.test('the rollback of a creation stalls while the topic is recreated → the n
   const releaseRollback = stall(former, () => true);
   await world.settle();
   await setDeleted(false);
-  await next.broker.refusesConnections('a:8080');
+  await next.broker.brokers.strikeOff('a:8080');
   await world.complete(recreate(5)(next.broker));
   t.ok(releaseRollback());
   await world.complete(creation);
@@ -143,17 +144,17 @@ t.test('a deletion with a tag stalls while its target is recreated → the new o
       await atEveryStep(t, {
         prepare: async (broker) => {
           await createTopic(broker);
-          tag = await broker.admin.topicTag(name, subscription);
+          tag = await topicTag(broker, name, subscription);
         },
         work: (broker) => remove(broker, tag),
         meanwhile: async (broker) => {
           await remove(broker).catch(ignore);
           await restore(broker);
-          successor = await broker.admin.topicTag(name, subscription);
+          successor = await topicTag(broker, name, subscription);
         },
         isIntact: async (broker) => {
           await t.rejects(remove(broker, tag), { code: 'TOPIC_OTHER_INCARNATION' });
-          return (await broker.admin.topicTag(name, subscription)) === successor;
+          return (await topicTag(broker, name, subscription)) === successor;
         },
       });
     }
@@ -164,8 +165,8 @@ t.test('a single partition has no incarnation of its own → a tag is neither is
   const world = new ClusterWorld();
   const { broker } = await world.broker('a:8080');
   await world.complete(create(broker, 2));
-  const tag = await world.complete(broker.admin.topicTag(name, undefined));
-  await t.rejects(broker.admin.topicTag(partitionOf(name, 0), undefined), { code: 'TOPIC_UNSUPPORTED' });
+  const tag = await world.complete(topicTag(broker, name, undefined));
+  await t.rejects(topicTag(broker, partitionOf(name, 0), undefined), { code: 'TOPIC_UNSUPPORTED' });
   await t.rejects(broker.admin.deleteTopic(partitionOf(name, 0), { force: true, tag }), { code: 'TOPIC_UNSUPPORTED' });
 });
 

@@ -94,7 +94,7 @@ t.test('a resumed truncation → keeps a later message that only the retention h
 });
 
 t.test('a broker dies after any request of clearing a namespace → all topics or none, and no later message is skipped', async (t) => {
-  const clear = (admin) => admin.changeNamespace({ kind: 'skip', namespaceName });
+  const clear = (admin) => admin.operations.namespaces.change({ kind: 'skip', namespaceName });
   t.same(await afterEachDeath(t, clear, backlogsOf, publishLater), [
     [2, 1, 1],
     [1, 0, 0],
@@ -102,7 +102,7 @@ t.test('a broker dies after any request of clearing a namespace → all topics o
 });
 
 t.test('a broker dies after any request of unsubscribing a namespace → all topics or none, and a recreated subscription stays', async (t) => {
-  const unsubscribe = (admin) => admin.changeNamespace({ kind: 'unsubscribe', namespaceName, subscription: 's' });
+  const unsubscribe = (admin) => admin.operations.namespaces.change({ kind: 'unsubscribe', namespaceName, subscription: 's' });
   const recreate = async (_, owner) => {
     const first = owner.topics.loadedAs(partitions[0]);
     if (first.subscriptionNames.includes('s')) await first.deleteSubscription('s', false);

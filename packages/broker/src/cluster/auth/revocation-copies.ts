@@ -57,6 +57,7 @@ export class RevocationCopies {
     this.#parts = parts;
   }
 
+  /** Call after a revocation, with the tenant unless it was a token's. Never rejects. */
   async update(scope: string = tokensScope): Promise<void> {
     const { clock, logger } = this.#parts;
     const copying = this.#inTurn(scope).catch((error: unknown) => logger.warn({ error }, 'cannot copy a revocation to the bookies: retrying later'));

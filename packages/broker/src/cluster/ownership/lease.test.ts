@@ -44,7 +44,7 @@ const intact = { subscriptionNames: ['s'], backlog: 1, hasCursorLedger: true, co
 const losses = {
   'is struck off': async (world) => {
     const { broker } = await world.start('b:8080');
-    await broker.refusesConnections('a:8080');
+    await broker.brokers.strikeOff('a:8080');
     return broker;
   },
   'misses the split of its bundle': async (world) => {

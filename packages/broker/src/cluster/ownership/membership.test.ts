@@ -27,7 +27,7 @@ async function startDisturbed(disturb) {
 }
 
 const faults = {
-  'is taken for dead': ({ other }) => other.refusesConnections('b:1'),
+  'is taken for dead': ({ other }) => other.brokers.strikeOff('b:1'),
   'loses its session': ({ store }) => store.expire(),
 };
 
@@ -62,5 +62,5 @@ t.test('a restored registration still announces the shutdown', async (t) => {
   await world.complete(broker.announceEnd());
   await other.store.delete(paths.broker('b:1'), 'any');
   await world.settle();
-  t.equal(await world.complete(other.broker.refusesConnections('b:1')), false);
+  t.equal(await world.complete(other.broker.brokers.strikeOff('b:1')), false);
 });

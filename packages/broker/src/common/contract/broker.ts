@@ -34,37 +34,14 @@ export interface BrokerCore {
   readonly bookies: BookieRegistry;
   /** A ledger's record: who has its entries. `LEDGER_NOT_FOUND`. */
   ledgerMetadata(ledgerId: LedgerId): Promise<LedgerMetadata>;
-  /** All that joined the cluster, up or not, and how far those are that leave it. */
-  bookieMembers(): Promise<readonly BookieMember[]>;
-  /** The same with their disks, as far as they answer in time, and how many ledgers wait for repair. */
-  storage(waitMaxMs: number): Promise<StorageState>;
-  /** Call after a revocation, with the tenant unless it was a token's. Never rejects. */
-  readonly revocationCopies: { update(tenant?: string): Promise<void> };
-  /** Where bookies stand, as the whole cluster sees it. */
-  readonly racks: BookieRackRecord;
   /** The front end provides the calls to other brokers when it starts. */
   usePeers(peers: PeerServices): void;
-  /** Publishes where this broker serves the binary protocol. */
-  advertise(addresses: BinaryAddresses): Promise<void>;
-  /** Undefined for a broker that is down or does not serve the binary protocol. */
-  binaryAddressesOf(brokerId: string): Promise<BinaryAddresses | undefined>;
   /** Ids of all live brokers, sorted. */
   liveBrokers(): Promise<readonly string[]>;
-  /**
-   * Calls `listener` once when the cluster counts another broker as gone: it ended, or gave no sign of life for as long as a metadata session lasts. Connections to
-   * one that is frozen stay open.
-   */
-  whenGone(brokerId: string, listener: () => void): Watch;
-  /** Another broker's address refuses connections. True: so it is dead, and others serve its topics from now on. */
-  refusesConnections(brokerId: string): Promise<boolean>;
   /** The broker that leads (does the cluster-wide chores), if known. */
   leaderBroker(): Promise<string | undefined>;
   /** Which broker serves a topic; when nobody does, one is chosen. `claim` false: only says who would, without loading anything. */
   owner(name: TopicName): Promise<Owner>;
-  /** The namespace bundle a topic hashes to, `0x40000000_0x80000000`. */
-  bundleOf(name: TopicName): string;
-  /** Compares tiered storage with the metadata; empty without a driver. */
-  scanOffloaded(request: ScanRequest): Promise<ScannedObject[]>;
   /** Writes and reads one message through the whole path; rejects when it cannot. For `/brokers/health`. */
   checkHealth(): Promise<void>;
   /** Connected metadata session and open for work. */
@@ -113,12 +90,6 @@ export interface BinaryAddresses {
 export interface StorageState {
   readonly bookies: readonly (BookieMember & Partial<DiskSpace>)[];
   readonly ledgersMissingCopies: number;
-}
-
-export interface BookieRackRecord {
-  read(): Promise<BookieRacks>;
-  /** By compare-and-set: `change` may run more than once, and ends it by throwing. */
-  update(change: (racks: BookieRacks) => BookieRacks): Promise<BookieRacks>;
 }
 
 export interface Owner {

@@ -58,7 +58,7 @@ export class BinaryFrontEnd {
       brokerServiceUrl: urlOf('pulsar', (this.server.address() as AddressInfo | null)?.port),
       brokerServiceUrlTls: urlOf('pulsar+ssl', this.#tls?.port),
     };
-    await broker.advertise({ own: this.urls, listeners: parseListeners(advertisedListeners) });
+    await broker.brokers.advertise({ own: this.urls, listeners: parseListeners(advertisedListeners) });
     logger.info({ ...this.urls }, 'serving the binary protocol');
   }
 

@@ -1,6 +1,6 @@
 import type { BrokerApi } from '../../admin/broker-api.js';
 
-type Registry = Pick<BrokerApi, 'brokerId' | 'liveBrokers' | 'binaryAddressesOf'>;
+type Registry = Pick<BrokerApi, 'brokerId' | 'liveBrokers' | 'brokers'>;
 
 /** Finds a broker by its binary-protocol address. */
 export class BrokerAddresses {
@@ -31,7 +31,7 @@ export class BrokerAddresses {
   }
 
   async #addressesOf(brokerId: string): Promise<string[]> {
-    const { brokerServiceUrl, brokerServiceUrlTls } = (await this.#broker.binaryAddressesOf(brokerId))?.own ?? {};
+    const { brokerServiceUrl, brokerServiceUrlTls } = (await this.#broker.brokers.binaryAddressesOf(brokerId))?.own ?? {};
     return [brokerServiceUrl, brokerServiceUrlTls].flatMap((url) => url?.split('//')[1] ?? []);
   }
 }

@@ -67,7 +67,7 @@ t.test('anti-affinity groups over REST: the namespaces that have one → listed;
 t.test('a bundle with only a non-persistent topic → the load balancer sees it', async (t) => {
   const { broker } = await frontEndUnderTest(t);
   const { name } = await broker.topics.load(parseTopicName('non-persistent://public/default/t'), { create: true });
-  t.same([...bundleLoads(broker.topics, 0).keys()], [`public/default/${broker.bundleOf(name)}`]);
+  t.same([...bundleLoads(broker.topics, 0).keys()], [`public/default/${broker.topics.bundleOf(name)}`]);
 });
 
 t.test('a split is interrupted before its unload → the owner unloads that bundle, and no other', async (t) => {

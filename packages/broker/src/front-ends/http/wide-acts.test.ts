@@ -39,7 +39,7 @@ t.test('REST: a bundle is split → its topics are served under the new ones, wi
   const { base, broker } = await frontEndUnderTest(t);
   const name = parseTopicName('orders');
   await broker.topics.create(name, new Map());
-  const before = broker.bundleOf(name);
+  const before = broker.topics.bundleOf(name);
   await play(t, base, [
     ['PUT', `namespaces/public/default/${before}/split?splitAlgorithmName=none`, undefined, 412],
     ['PUT', `namespaces/public/default/${before}/split`, undefined, 204],
@@ -48,7 +48,7 @@ t.test('REST: a bundle is split → its topics are served under the new ones, wi
     ['GET', 'persistent/public/default/orders/stats', undefined, 200],
     ['DELETE', 'namespaces/public/default/nonsense', undefined, 412, { reason: 'Invalid bundle range: nonsense' }],
   ]);
-  const after = broker.bundleOf(name);
+  const after = broker.topics.bundleOf(name);
   t.not(after, before);
   await play(t, base, [
     ['DELETE', `namespaces/public/default/${after}`, undefined, 409, { reason: 'Cannot delete non empty bundle' }],

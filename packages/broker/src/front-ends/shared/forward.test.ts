@@ -22,7 +22,7 @@ async function pair(t: Test): Promise<{ near: UnderTest; far: UnderTest }> {
   const near = await frontEndUnderTest(t);
   const far = await frontEndUnderTest(t, { cluster: near.cluster });
   let number = 0;
-  while (far.broker.bundleOf(parseTopicName(`n${number}`)) !== far.broker.bundleOf(topic)) number++;
+  while (far.broker.topics.bundleOf(parseTopicName(`n${number}`)) !== far.broker.topics.bundleOf(topic)) number++;
   await far.broker.topics.create(parseTopicName(`n${number}`), new Map());
   return { near, far };
 }
@@ -40,7 +40,7 @@ async function withPeer(t: Test, peer: (socket: Socket) => void, clock?: Clock):
     server.close();
   });
   const near = await frontEndUnderTest(t, clock && { clock });
-  return { near, peer: await near.cluster.pretendOwner(`127.0.0.1:${(server.address() as AddressInfo).port}`, near.broker.bundleOf(topic)) };
+  return { near, peer: await near.cluster.pretendOwner(`127.0.0.1:${(server.address() as AddressInfo).port}`, near.broker.topics.bundleOf(topic)) };
 }
 
 /** A process that is stopped: connections to it open, what is sent there arrives, and nothing comes back. */
@@ -95,7 +95,7 @@ t.test('forward: the owner refuses connections without having said that it ends 
     async (base: string) => String((await rest(base, 'PUT', path)).status),
   ]) {
     const near = await frontEndUnderTest(t);
-    await near.cluster.pretendOwner(dead, near.broker.bundleOf(topic));
+    await near.cluster.pretendOwner(dead, near.broker.topics.bundleOf(topic));
     t.match(await ask(near.base), /^(101|204)$/);
     t.same(await near.broker.liveBrokers(), [near.broker.brokerId]);
   }

@@ -114,14 +114,14 @@ interface ForwardedUpgrade {
  * what was passed on ends as soon as the cluster counts the other broker as gone.
  */
 export class Forwarder {
-  readonly #broker: Pick<BrokerApi, 'brokerId' | 'gate' | 'toBrokers' | 'whenGone' | 'refusesConnections'>;
+  readonly #broker: Pick<BrokerApi, 'brokerId' | 'gate' | 'toBrokers' | 'brokers'>;
   readonly #clock: Clock;
   /** With a limit on busy sockets, one tenant's slow calls would hold up everyone's. The clients' connections bound them. */
   readonly #agent = new Agent({ keepAlive: true, maxFreeSockets: 64 });
   /** For each forwarded WebSocket what ends it. */
   readonly #pairs = new Set<() => void>();
 
-  constructor(broker: Pick<BrokerApi, 'brokerId' | 'gate' | 'toBrokers' | 'whenGone' | 'refusesConnections'>, clock: Clock) {
+  constructor(broker: Pick<BrokerApi, 'brokerId' | 'gate' | 'toBrokers' | 'brokers'>, clock: Clock) {
     this.#broker = broker;
     this.#clock = clock;
     const { createConnection } = broker.toBrokers;
@@ -149,7 +149,7 @@ export class Forwarder {
         reject(new Refused(status, reason));
         request.destroy();
       };
-      const peer = this.#broker.whenGone(brokerId, () => giveUp(503, `broker ${brokerId}, which served the topic, is unavailable: try again`));
+      const peer = this.#broker.brokers.whenGone(brokerId, () => giveUp(503, `broker ${brokerId}, which served the topic, is unavailable: try again`));
       const timer = this.#clock.after(answerMs, () =>
         giveUp(504, `broker ${brokerId}, which serves the topic, has not responded for ${answerMs / 1000} s: the request may still take effect`),
       );
@@ -208,7 +208,7 @@ export class Forwarder {
     });
     if (peer instanceof TunnelDeclined) throw peer;
     if (peer instanceof Error) throw await this.#failure(peer, brokerId);
-    const life = this.#broker.whenGone(brokerId, () => peer.destroy());
+    const life = this.#broker.brokers.whenGone(brokerId, () => peer.destroy());
     return peer
       .setNoDelay(true)
       .on('error', () => peer.destroy())
@@ -225,7 +225,7 @@ export class Forwarder {
   #limitHandshake(request: ClientRequest, brokerId: string, waitMaxMs: number): void {
     const abort = () => request.destroy(new Error('no response'));
     const timer = this.#clock.after(waitMaxMs, abort);
-    const life = this.#broker.whenGone(brokerId, abort);
+    const life = this.#broker.brokers.whenGone(brokerId, abort);
     request.once('close', () => {
       timer.cancel();
       life.stop();
@@ -236,7 +236,7 @@ export class Forwarder {
   async #failure(error: NodeJS.ErrnoException, brokerId: string): Promise<Refused> {
     const silent = new Refused(503, `broker ${brokerId}, which serves the topic, cannot be reached: try again`);
     if (error.code !== 'ECONNREFUSED') return silent;
-    return this.#broker.refusesConnections(brokerId).then(
+    return this.#broker.brokers.strikeOff(brokerId).then(
       (isDead) => (isDead ? new OwnerDead(brokerId) : silent),
       () => silent,
     );
@@ -273,7 +273,7 @@ export class Forwarder {
       socket.on('error', () => socket.destroy());
     }
     peer.on('data', (chunk: Buffer) => boundary.pass(chunk));
-    const life = this.#broker.whenGone(brokerId, () => peer.destroy());
+    const life = this.#broker.brokers.whenGone(brokerId, () => peer.destroy());
     peer.once('end', finish);
     peer.once('close', () => {
       life.stop();

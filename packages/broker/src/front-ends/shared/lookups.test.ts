@@ -14,7 +14,7 @@ async function bothWays(test: Parameters<typeof frontEndUnderTest>[0], role: str
     outer: { brokerServiceUrl: 'pulsar://b:1', brokerServiceUrlTls: 'pulsar+ssl://b:2' },
   };
   const { base, frontEnd, broker } = await frontEndUnderTest(test, { binary: { port: 0 }, config: withTokens });
-  await broker.advertise({ own: frontEnd.binary.urls, listeners });
+  await broker.brokers.advertise({ own: frontEnd.binary.urls, listeners });
   const client = new RawClient(frontEnd.binary.urls.brokerServiceUrl as string);
   await client.connect({ authMethodName: 'token', authData: Buffer.from(await tokenOf(role)) });
   const get = async (path: string, more = {}) => {

@@ -32,7 +32,7 @@ export interface TopicAddress {
 export async function lookUpTopic(broker: BrokerApi, name: TopicName, listenerName: string | undefined): Promise<TopicAddress> {
   await checkNamespace(broker, name.namespaceName);
   const { brokerId } = await broker.owner(name);
-  const addresses = await broker.binaryAddressesOf(brokerId);
+  const addresses = await broker.brokers.binaryAddressesOf(brokerId);
   return { brokerId, listener: addresses && listenerOf(addresses, listenerName), isAdvertised: Object.keys(addresses?.listeners ?? {}).length > 0 };
 }
 

@@ -197,7 +197,7 @@ export class WebSocketFrontEnd implements SessionHost {
     }
     const through = request.headers[forwardedHeader];
     // If that broker freezes, the client behind it has gone elsewhere: this connection would keep its place for long.
-    const life = through === undefined ? undefined : broker.whenGone(String(through), () => socket.destroy());
+    const life = through === undefined ? undefined : broker.brokers.whenGone(String(through), () => socket.destroy());
     acceptUpgrade(request, socket, protocol);
     this.#sessions.add(session);
     clients.add(socket, {

@@ -128,7 +128,7 @@ export async function site(
     async moveAndTrim(topic: string): Promise<void> {
       const name = parseTopicName(topic);
       const { base } = (await first.broker.owner(name)).isSelf ? second : first;
-      await client.admin.call('PUT', `/admin/v2/${namespace}/${first.broker.bundleOf(name)}/unload?destinationBroker=${base}`);
+      await client.admin.call('PUT', `/admin/v2/${namespace}/${first.broker.topics.bundleOf(name)}/unload?destinationBroker=${base}`);
       await client.admin.call('POST', `/admin/v2/${topics}/${topic}/trim`);
     },
   };

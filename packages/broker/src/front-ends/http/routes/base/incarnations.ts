@@ -1,3 +1,4 @@
+import { namespaceTag, topicTag } from '../../../../admin/operations/incarnation-tags.js';
 import type { Deletion } from '../../../../common/contract/admin.js';
 import type { Action } from '../../../../common/contract/admin-calls.js';
 import type { Call } from '../../call.js';
@@ -19,19 +20,18 @@ export function unsubscribeAction(call: Call): Action {
 }
 
 /** Daybook's own routes. They return what a deletion takes as `incarnation`. */
-export function addIncarnationRoutes(routes: Routes, context: RouteContext): void {
-  const { admin } = context.broker;
+export function addIncarnationRoutes(routes: Routes, { broker }: RouteContext): void {
   const topic = '/admin/v2/persistent/:tenant/:namespace/:topic';
   const schemaFor = (kind: string): RouteSchema =>
     tells(`Returns the id that tells a ${kind} from a later one of the same name`, query({ incarnation: text }));
   routes
     .add('GET', `${namespacePath}/incarnation`, 'tenant admin', schemaFor('namespace'), async (call) => ({
-      incarnation: await admin.namespaceTag(call.namespaceName()),
+      incarnation: await namespaceTag(broker, call.namespaceName()),
     }))
     .add('GET', `${topic}/incarnation`, 'topic user', schemaFor('topic'), async (call) => ({
-      incarnation: await admin.topicTag(call.topic(), undefined),
+      incarnation: await topicTag(broker, call.topic(), undefined),
     }))
     .add('GET', `${topic}/subscription/:subscription/incarnation`, 'consumer', schemaFor('subscription'), async (call) => ({
-      incarnation: await admin.topicTag(call.topic(), call.subscription(), call),
+      incarnation: await topicTag(broker, call.topic(), call.subscription(), call),
     }));
 }

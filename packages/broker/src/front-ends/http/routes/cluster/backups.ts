@@ -103,7 +103,7 @@ export function addBackupRoutes(routes: Routes, context: RouteContext): void {
   add('GET', 'target', 'superuser', async () => {
     // One broker's address stands for the cluster only if there is no other.
     const [only, ...others] = await broker.liveBrokers();
-    const urls = only === undefined || others.length > 0 ? undefined : (await broker.binaryAddressesOf(only))?.own;
+    const urls = only === undefined || others.length > 0 ? undefined : (await broker.brokers.binaryAddressesOf(only))?.own;
     return { clusterId: await backups.history.clusterId(), clusterName: broker.clusterName, urls };
   });
   add('PUT', 'completed', 'superuser', (call) => backups.history.record(bodyOf('completed', call)));

@@ -20,41 +20,41 @@ const bookieInfo: JsonSchema = {
 
 /** `/admin/v2/bookies`: who is there, and in which racks. Ledger clients and repair follow what is set here. */
 export function addBookieRoutes(routes: Routes, { broker }: RouteContext): void {
-  const { bookies, racks } = broker;
+  const { bookies, bookieOperations: operations } = broker;
   const setRack = does("Sets a bookie's rack placement", { querystring: query({ group: text }), body: bookieInfo });
   const set = async (call: Call) => {
     const id = bookieOf(call);
     const group = call.query.group;
     if (group === undefined || group.trim() === '') throw new Refused(412, "Bookie 'group' parameters is missing");
     const rack = rackOf(call);
-    await racks.update((all) => withBookieRack(all, group, id, rack));
+    await operations.updateRacks((all) => withBookieRack(all, group, id, rack));
   };
-  addOperations(routes, broker.bookieOperations);
+  addOperations(routes, operations);
   addErasure(routes, broker.erasure);
   routes
     .at(root, 'superuser')
-    .get('/members', tells('Lists all bookies with their states', listOf(object('a bookie'))), () => broker.bookieMembers())
+    .get('/members', tells('Lists all bookies with their states', listOf(object('a bookie'))), () => operations.members())
     .get(
       '/rebalance',
       tells('Returns the progress of the bookie rebalance', object('state')),
-      async () => (await broker.bookieOperations.rebalancing.read()) ?? { state: 'none' },
+      async () => (await operations.rebalancing.read()) ?? { state: 'none' },
     )
     .put(
       '/rebalance',
       does('Starts a rebalance, which moves old ledgers to bookies with less data', {
         querystring: query({ bytesPerSecond: { type: 'string', description: 'a whole number of at least 1000' } }),
       }),
-      (call) => broker.bookieOperations.rebalance(rateOf(call)),
+      (call) => operations.rebalance(rateOf(call)),
     )
-    .delete('/rebalance', does('Stops the bookie rebalance'), () => broker.bookieOperations.rebalancing.stop())
+    .delete('/rebalance', does('Stops the bookie rebalance'), () => operations.rebalancing.stop())
     .get('/all', tells('Lists the available bookies', object('bookies')), () => ({
       bookies: bookies.list().map((bookie) => ({ bookieId: bookie.bookieId })),
     }))
-    .get('/racks-info', tells('Returns the rack placement of all bookies, by group', object('groups')), () => racks.read())
-    .get('/racks-info/:bookie', tells("Returns a bookie's rack placement", bookieInfo), async (call) => existing(await racks.read(), bookieOf(call)))
+    .get('/racks-info', tells('Returns the rack placement of all bookies, by group', object('groups')), () => operations.racks())
+    .get('/racks-info/:bookie', tells("Returns a bookie's rack placement", bookieInfo), async (call) => existing(await operations.racks(), bookieOf(call)))
     .delete('/racks-info/:bookie', does("Removes a bookie's rack placement"), async (call) => {
       const id = bookieOf(call);
-      await racks.update((all) => {
+      await operations.updateRacks((all) => {
         existing(all, id);
         return withoutBookieRack(all, id);
       });

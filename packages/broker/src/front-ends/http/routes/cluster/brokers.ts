@@ -15,14 +15,6 @@ const root = '/admin/v2/brokers';
 export function addBrokerRoutes(routes: Routes, context: RouteContext): void {
   const { broker } = context;
   const { settings } = broker;
-  let check: Promise<void> | undefined;
-  /** Probes that come while one is under way share its result. */
-  const healthy = (): Promise<void> => {
-    check ??= broker.checkHealth().finally(() => {
-      check = undefined;
-    });
-    return check;
-  };
   const brokersSchema = tells('Lists the active brokers', names);
   const brokers = () => broker.liveBrokers();
   routes
@@ -36,7 +28,7 @@ export function addBrokerRoutes(routes: Routes, context: RouteContext): void {
       async (call) => {
         const { brokerId } = call.query;
         if (brokerId && brokerId !== broker.brokerId) return askOther(call, context, brokerId);
-        await healthy();
+        await broker.checkHealth();
         return 'ok';
       },
     )
@@ -104,7 +96,7 @@ async function bundlesOf(call: Call, context: RouteContext): Promise<object> {
   const brokerId = call.parameter('broker');
   if (brokerId !== broker.brokerId) return askOther(call, context, brokerId);
   const assignment = { broker_assignment: 'shared', is_controlled: false, is_active: true };
-  return Object.fromEntries(broker.topics.served().map(({ name }) => [`${name.namespaceName}/${broker.bundleOf(name)}`, assignment]));
+  return Object.fromEntries(broker.topics.served().map(({ name }) => [`${name.namespaceName}/${broker.topics.bundleOf(name)}`, assignment]));
 }
 
 /** Browsers are led to the console. */

@@ -28,7 +28,7 @@ export function addBundleRoutes(routes: Routes, context: RouteContext): void {
     const changing = (kind: NamespaceChange['kind']) => async (call: Call) => {
       const subscription = kind === 'skip' && call.parameter('subscription') === '' ? undefined : call.subscription();
       const bundle = await existing(context, call, bundleIn(call));
-      await context.broker.admin.changeNamespace({ kind, namespaceName: call.namespaceName(), bundle, subscription }, call);
+      await context.broker.admin.operations.namespaces.change({ kind, namespaceName: call.namespaceName(), bundle, subscription }, call);
     };
     routes
       .at(path, 'tenant admin')

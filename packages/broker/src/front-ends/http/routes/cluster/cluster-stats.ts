@@ -46,7 +46,7 @@ async function clusterStats(context: RouteContext, call: Call) {
   const [leader, { results, silent }, storage] = await Promise.all([
     broker.leaderBroker(),
     askBrokers(context, call, 'namespaceMetrics', {}),
-    broker.storage(answerWaitMs),
+    broker.bookieOperations.state(answerWaitMs),
   ]);
   const brokers = [...results.keys(), ...silent].sort().map((brokerId) => ({
     brokerId,

@@ -19,5 +19,5 @@ export function addLookupRoutes(routes: Routes, { broker }: RouteContext): void 
       const { brokerServiceUrl: brokerUrl = '', brokerServiceUrlTls: brokerUrlTls } = listener ?? {};
       return { brokerUrl, brokerUrlTls, httpUrl: `http://${brokerId}`, nativeUrl: brokerUrl, brokerUrlSsl: brokerUrlTls ?? '' };
     })
-    .add('GET', `${one}/bundle`, 'topic admin', tells("Returns a topic's bundle", plainText), (call) => broker.bundleOf(nameOf(call)));
+    .add('GET', `${one}/bundle`, 'topic admin', tells("Returns a topic's bundle", plainText), (call) => broker.topics.bundleOf(nameOf(call)));
 }

@@ -120,7 +120,7 @@ export function addBrokerStatsRoutes(routes: Routes, { broker, clock }: RouteCon
       const tree: Tree = {};
       for (const topic of broker.topics.served()) {
         const { namespaceName, domain, full } = topic.name;
-        const place = [namespaceName, broker.bundleOf(topic.name), domain].reduce(below, tree);
+        const place = [namespaceName, broker.topics.bundleOf(topic.name), domain].reduce(below, tree);
         place[full] = topic.stats();
       }
       return tree;

@@ -139,7 +139,7 @@ async function checkTenants({ broker: { diagnosis, quotas } }: RouteContext, { v
 }
 
 async function checkMembers({ broker, clock }: RouteContext): Promise<Checked> {
-  const [storage, facts] = await Promise.all([broker.storage(bookieWaitMs), broker.diagnosis.clusterFacts()]);
+  const [storage, facts] = await Promise.all([broker.bookieOperations.state(bookieWaitMs), broker.diagnosis.clusterFacts()]);
   const nowMs = clock.wallMs();
   // With an external BookKeeper, the ledgers have metadata of their own.
   const metadataUrl = broker.metadataStoreUrl.startsWith('zk://') && facts.ownsLedgerMetadata ? broker.metadataStoreUrl : undefined;

@@ -44,7 +44,7 @@ function addScanRoute(routes: Routes, { broker, clock }: RouteContext): void {
     await requireNamespace(broker, call.namespaceName());
     // An object without a record may have been any tenant's.
     const withUnknown = await passes(broker.gate, 'superuser', call.identity, {});
-    const objects = await scans.run(call.tenant(), () => broker.scanOffloaded({ logPrefix: `${call.namespaceName()}/`, withUnknown }));
+    const objects = await scans.run(call.tenant(), () => broker.logs.scanOffloaded({ logPrefix: `${call.namespaceName()}/`, withUnknown }));
     const countOf = (wanted: string): number => objects.filter(({ status }) => status === wanted).length;
     const [total, unknown] = [objects.length, countOf('UNKNOWN')];
     return largeAnswer({ clock }, call.tenant(), { objects, total, errors: total - unknown - countOf('OK'), unknown });

@@ -70,7 +70,7 @@ function addTopicLists(routes: Routes, context: RouteContext): void {
   const list = async (call: Call, bundle: string | undefined): Promise<object> => {
     const name = call.namespaceName();
     await requireNamespace(broker, name);
-    const isWanted = bundle === undefined ? undefined : (topic: TopicName) => broker.bundleOf(topic) === bundle;
+    const isWanted = bundle === undefined ? undefined : (topic: TopicName) => broker.topics.bundleOf(topic) === bundle;
     if (call.domain === 'persistent') return broker.topics.listing.withGroups(name, (groups, work) => namesAnswer(groups, work, isWanted));
     return (await broker.admin.liveTopics(name, call)).filter((full) => isWanted?.(parseTopicName(full)) ?? true);
   };

@@ -23,7 +23,7 @@ export function addTransactionRoutes(routes: Routes, context: RouteContext): voi
     .at(transactionsRoot, 'superuser')
     .get('/coordinators', tells('Lists the transaction coordinators', listOf(object('id, brokerServiceUrl'))), (call) =>
       eachCoordinator(broker, call, async (topic) => {
-        const addresses = await broker.binaryAddressesOf((await broker.owner(topic)).brokerId);
+        const addresses = await broker.brokers.binaryAddressesOf((await broker.owner(topic)).brokerId);
         return { id: topic.partition, brokerServiceUrl: addresses?.own.brokerServiceUrl };
       }),
     )
