@@ -1,16 +1,5 @@
 import type { LedgerClient } from '@daybook/ledger';
-import {
-  type BookieMember,
-  type BookieRegistry,
-  LeaderElection,
-  listBookieMembers,
-  type MetadataStore,
-  ownFeatureLevel,
-  paths,
-  readBookieRacks,
-  updateBookieRacks,
-  type Watch,
-} from '@daybook/metadata';
+import { type BookieRegistry, LeaderElection, type MetadataStore, ownFeatureLevel, paths } from '@daybook/metadata';
 import type { Features } from '@daybook/metadata/internal';
 import type { LedgerId, LedgerMetadata, TopicName } from '@daybook/proto';
 import { topicNameOfManagedLedger } from '@daybook/proto';
@@ -56,7 +45,7 @@ import { StoredSchemas } from './cluster/schemas/stored-schemas.js';
 import type { BrokerContext } from './common/broker-context.js';
 import type { BrokerConfig } from './common/config/config.js';
 import { Accounts } from './common/contract/accounts.js';
-import type { BinaryAddresses, BrokerProbes, Owner, PeerServices, StorageState, ToBrokers } from './common/contract/broker.js';
+import type { BrokerProbes, Owner, PeerServices, ToBrokers } from './common/contract/broker.js';
 import { MessageMemory } from './common/memory/message-memory.js';
 import { connectCluster } from './connect-cluster.js';
 import { ClusterTransactions } from './features/transactions/cluster-transactions.js';
@@ -69,7 +58,6 @@ import { isOutOfSpace } from './storage/chain/space.js';
 import type { ManagedLedgers } from './storage/managed-ledgers.js';
 import { createManagedLedgers } from './storage/managed-ledgers.js';
 import type { ObjectStore } from './storage/offload/objects/object-store.js';
-import type { ScannedObject, ScanRequest } from './storage/offload/offload-api.js';
 import type { Tier } from './storage/offload/tier.js';
 import type { InactiveTopics } from './topics/base/inactive-topics.js';
 import { readOwnPolicies } from './topics/base/own-policies.js';
@@ -192,7 +180,7 @@ class RunningBroker implements Broker {
     this.brokerId = brokerId;
     this.clusterName = config.clusterName;
     this.version = parts.version;
-    this.settings = new StoredSettings({ config, store, clock, logger, changed: () => this.topics.settingsChanged() });
+    this.settings = new StoredSettings({ ...this.#parts, changed: () => this.topics.settingsChanged() });
     this.metadataStoreUrl = parts.metadataStoreUrl ?? 'embedded';
     this.revocationCopies = new RevocationCopies({ ...this.#parts, place: limits.ledgers });
     this.bookies = registry;
@@ -400,14 +388,9 @@ class RunningBroker implements Broker {
     return this.#parts.ledgers.metadata(ledgerId);
   }
 
-
-
-
   get policies(): Readonly<Policies> {
     return this.settings.policies;
   }
-
-
 
   get isReady(): boolean {
     return this.#membership.isJoined && !this.#isEnding;
@@ -431,8 +414,7 @@ class RunningBroker implements Broker {
     const { store, clock, logger } = this.#parts;
     await this.announceEnd();
     if (store.session !== 'connected') return;
-    const handOver = async (): Promise<void> =>
-      (await this.brokers.hasSuccessor()) ? this.topics.handover.drain(this.#stop.signal) : undefined;
+    const handOver = async (): Promise<void> => ((await this.brokers.hasSuccessor()) ? this.topics.handover.drain(this.#stop.signal) : undefined);
     await within(clock, drainMaxMs, handOver()).catch((error: unknown) => logger.info({ error }, 'could not hand over every bundle'));
   }
 
@@ -476,10 +458,6 @@ class RunningBroker implements Broker {
     return this.brokers.list();
   }
 
-
-
-
-
   async leaderBroker(): Promise<string | undefined> {
     const found = await readRecord(this.#parts.store, paths.brokerElection.leader);
     return typeof found?.record.brokerId === 'string' ? found.record.brokerId : undefined;
@@ -488,8 +466,6 @@ class RunningBroker implements Broker {
   async owner(name: TopicName): Promise<Owner> {
     return this.topics.isLoaded(name) ? { brokerId: this.brokerId, isSelf: true } : this.#ownership.owner(name);
   }
-
-
 
   checkHealth(): Promise<void> {
     return this.#health.run();

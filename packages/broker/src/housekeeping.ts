@@ -1,11 +1,9 @@
 import type { BrokerApi } from './admin/broker-api.js';
 import { expireSubscriptions } from './admin/operations/expire-subscriptions.js';
-import type { RevocationCopies } from './cluster/auth/revocation-copies.js';
 import { balanceTickMs, type LoadBalance } from './cluster/ownership/load-balance.js';
 import type { BrokerContext } from './common/broker-context.js';
 import { attemptEach } from './common/rules/attempt-each.js';
 import { holdIn } from './common/rules/deletion-hold.js';
-import type { ManagedLedgers } from './storage/managed-ledgers.js';
 import { HealthCheckCleanup } from './topics/registry/health-check-cleanup.js';
 import type { IdleTopics } from './topics/registry/idle-topics.js';
 

@@ -102,9 +102,6 @@ export class OpenManagedLedger extends LedgerChain implements ManagedLedger, Own
     this.#keeper.logEnded(this);
   }
 
-
-
-
   get messageCounts(): MessageCounts {
     this.#messageCounts ??= new MessageCounts(this, (position) => this.readOne(position));
     return this.#messageCounts;
@@ -129,19 +126,14 @@ export class OpenManagedLedger extends LedgerChain implements ManagedLedger, Own
     return this.#context.features?.supports(feature) !== false;
   }
 
-
-
   get pendingBytes(): number {
     return this.#queue.bytes;
   }
-
 
   async measureBytesAfter(position: Position): Promise<number> {
     this.#assertOpen();
     return this.#reads.measureBytesAfter(position);
   }
-
-
 
   get isFull(): boolean {
     return this.#appender.isFull;
@@ -209,10 +201,6 @@ export class OpenManagedLedger extends LedgerChain implements ManagedLedger, Own
   onAppended(after: Position, task: () => void): { stop(): void } {
     return this.#appender.onAppended(after, task);
   }
-
-
-
-
 
   async openCursor(name: string, initial: Position, properties: ReadonlyMap<string, bigint> = new Map()): Promise<Cursor> {
     this.#assertOpen();
@@ -370,8 +358,7 @@ export class OpenManagedLedger extends LedgerChain implements ManagedLedger, Own
     const gone = ledgers.slice(0, count).map((ledgerId) => this.storageId(ledgerId));
     const first = ledgers[count] as LedgerId;
     const last = this.previous({ ledgerId: first, entryId: 0 as EntryId });
-    const publishTimeMaxMs = this
-      .ledgers()
+    const publishTimeMaxMs = this.ledgers()
       .slice(0, count)
       .reduce((max, one) => Math.max(max, publishedByMs(one)), this.list.info.trimmedTime?.publishTimeMaxMs ?? 0);
     const trimmed = last.entryId === noEntry ? undefined : { lastTrimmed: last, trimmedTime: { ledgerId: last.ledgerId, publishTimeMaxMs } };

@@ -1,10 +1,10 @@
-import { type LedgerClient, type LedgerWriter, ledgerErrors } from '@daybook/ledger';
-import { type BookieRegistry, type MetadataStore, metadataErrors, nameOfPart, paths, type Watch } from '@daybook/metadata';
-import { type Features, sessionView } from '@daybook/metadata/internal';
+import { type LedgerWriter, ledgerErrors } from '@daybook/ledger';
+import { type MetadataStore, metadataErrors, nameOfPart, paths, type Watch } from '@daybook/metadata';
+import { sessionView } from '@daybook/metadata/internal';
 import type { LedgerId } from '@daybook/proto';
-import { type Clock, DaybookError, type Logger, type Random, TaskSet, type Timer } from '@daybook/runtime';
+import { DaybookError, TaskSet, type Timer } from '@daybook/runtime';
 import { AppendBudget } from './append/append-budget.js';
-import { type ChainLedger, LedgerChain } from './chain/ledger-chain.js';
+import { type ChainLedger } from './chain/ledger-chain.js';
 import { chainLedger, isUnfinished, LedgerList, logNames, propertiesOf, withEnd, without, withProperties } from './chain/ledger-list.js';
 import { checkNotSwept, createLedger, discardLedger, dropLedgers, recoveredEnd } from './chain/next-ledger.js';
 import { isLowOnSpace, isOutOfSpace } from './chain/space.js';
@@ -152,7 +152,6 @@ export class ManagedLedgers implements LogKeeper {
   contents(name: string): ReturnType<typeof contentsOf> {
     return contentsOf(this.#context, name);
   }
-
 
   /** The stored backlog of each subscription, without opening the log. */
   backlogs(name: string): Promise<CursorBacklog[]> {

@@ -107,7 +107,7 @@ async function checkTopics(
     const properties = (await ledgers.describe(log))?.properties;
     if (properties === undefined) return;
     const [own, ...views] = await Promise.all([log, ...compactedLogNames(log)].map((one) => ledgers.contents(one)));
-    const hasMessages = [own, ...views].some((one) => one?.entriesCount > 0);
+    const hasMessages = [own, ...views].some((one) => one?.entriesCount);
     const { id: loadingId, keepsIds } = JSON.parse(properties.get(loadingKey) ?? '{}') as Partial<LoadMark>;
     if (keepsIds && loadingId !== id) throw backupErrors.LOAD_CONFLICT(name.full, unfinishedRestoreText(String(loadingId)));
     if (!isWhole && (loadingId === id || (hasMessages && properties.get(loadedKey) === id))) begun.push(partitionedTopicOf(name));

@@ -1,25 +1,24 @@
-import type { StorageState } from '../../common/contract/broker.js';
-import type { BrokerContext } from '../../common/broker-context.js';
 import type { LedgerClient } from '@daybook/ledger';
 import {
   type BookieMember,
   type BookieRacks,
   type BookieRegistry,
-  readBookieRacks,
-  updateBookieRacks,
   createBookieTopology,
   createCookieRecords,
   createLedgerRecords,
   Departures,
   listBookieMembers,
   RebalancingRecord,
+  readBookieRacks,
+  updateBookieRacks,
 } from '@daybook/metadata';
 import { readBookieScaling } from '@daybook/metadata/internal';
-import { type BookieId, bookieId as asBookieId } from '@daybook/proto';
-import { DaybookError, type Random, silentLogger } from '@daybook/runtime';
+import { bookieId as asBookieId, type BookieId } from '@daybook/proto';
+import { DaybookError, silentLogger } from '@daybook/runtime';
 import { within } from '@daybook/runtime/internal';
-import type { BrokerConfig } from '../../common/config/config.js';
+import type { BrokerContext } from '../../common/broker-context.js';
 import { type BookieReport, bookieOperationErrors, type StorageReport } from '../../common/contract/bookie-operations.js';
+import type { StorageState } from '../../common/contract/broker.js';
 import { type BookieSurvey, surveyBookies } from './bookie-survey.js';
 
 export interface BookieOperationsParts extends BrokerContext {
@@ -65,16 +64,16 @@ export class ClusterBookies {
     return readBookieRacks(this.#parts.store);
   }
 
-/** Bookies with their disks, and ledgers that wait for repair. A bookie that lets one wait is shown without its disks. */
+  /** Bookies with their disks, and ledgers that wait for repair. A bookie that lets one wait is shown without its disks. */
   async state(waitMaxMs: number): Promise<StorageState> {
     const { store, registry, ledgers, clock } = this.#parts;
-  const { countMarkedLedgers } = await repair();
-  const isUp = (id: string) => registry.get(asBookieId(id)) !== undefined;
-  const spaceOf = (id: string) => within(clock, waitMaxMs, ledgers.diskSpace(asBookieId(id)));
-  const members = await this.members();
-  const bookies = members.map(async (member) => ({ ...member, ...(isUp(member.bookieId) && (await spaceOf(member.bookieId))) }));
-  return { bookies: await Promise.all(bookies), ledgersMissingCopies: await countMarkedLedgers(store) };
-}
+    const { countMarkedLedgers } = await repair();
+    const isUp = (id: string) => registry.get(asBookieId(id)) !== undefined;
+    const spaceOf = (id: string) => within(clock, waitMaxMs, ledgers.diskSpace(asBookieId(id)));
+    const members = await this.members();
+    const bookies = members.map(async (member) => ({ ...member, ...(isUp(member.bookieId) && (await spaceOf(member.bookieId))) }));
+    return { bookies: await Promise.all(bookies), ledgersMissingCopies: await countMarkedLedgers(store) };
+  }
 
   async report(waitMaxMs: number): Promise<StorageReport> {
     const [state, obstacle, departures, rebalance, scaling, zoneOf] = await Promise.all([
@@ -112,8 +111,7 @@ export class ClusterBookies {
     const obstacle = await this.#obstacle();
     if (obstacle !== undefined) throw obstacle;
     const survey = await surveyBookies(this.#parts, { measuresOpen: false });
-    const shortage = async (): Promise<DaybookError | undefined> =>
-      (await this.#shortages(await this.members(), survey)).get(bookieId);
+    const shortage = async (): Promise<DaybookError | undefined> => (await this.#shortages(await this.members(), survey)).get(bookieId);
     const before = await shortage();
     if (before !== undefined) throw before;
     await this.#departures.begin(bookieId, 'operator');

@@ -1,8 +1,7 @@
-import type { RevocationCopies } from '../../cluster/auth/revocation-copies.js';
-import type { ManagedLedgers } from '../../storage/managed-ledgers.js';
-import type { LiveBrokers } from '../../cluster/ownership/live-brokers.js';
 import type { BrokerGate } from '../../cluster/auth/gate.js';
+import type { RevocationCopies } from '../../cluster/auth/revocation-copies.js';
 import type { ClusterCalls } from '../../cluster/calls/cluster-calls.js';
+import type { LiveBrokers } from '../../cluster/ownership/live-brokers.js';
 import type { StoredDirectory } from '../../cluster/policies/directory.js';
 import type { StoredSettings } from '../../cluster/policies/shared-settings.js';
 import type { TenantQuotas } from '../../cluster/quotas/tenant-quotas.js';
@@ -11,6 +10,7 @@ import type { BrokerContext } from '../../common/broker-context.js';
 import type { BrokerCore } from '../../common/contract/broker.js';
 import type { Requester } from '../../common/contract/calls.js';
 import type { Caller } from '../../common/contract/topic.js';
+import type { ManagedLedgers } from '../../storage/managed-ledgers.js';
 import type { StoredPartitions } from '../../topics/partitions/partitioned-topics.js';
 import type { ServedTopics } from '../../topics/registry/topics.js';
 import type { BrokerDiagnosis } from '../diagnosis/broker-diagnosis.js';

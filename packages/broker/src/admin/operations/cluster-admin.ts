@@ -1,7 +1,7 @@
 import { type Position, partitionedTopicOf, type TopicName } from '@daybook/proto';
 import { directoryErrors } from '../../cluster/policies/errors.js';
 import type { Deletion, NewPartitionedTopic } from '../../common/contract/admin.js';
-import type { Action, NamespaceChange } from '../../common/contract/admin-calls.js';
+import type { Action } from '../../common/contract/admin-calls.js';
 import type { PartitionedTopic } from '../../common/contract/broker.js';
 import { type Requester, resultsOf } from '../../common/contract/calls.js';
 import { topicErrors } from '../../common/contract/errors.js';
@@ -9,7 +9,7 @@ import type { LayoutChange } from '../../common/contract/scalable-topics.js';
 import { partitionRefs } from '../../common/contract/topic-groups.js';
 import type { AdminParts } from './admin-parts.js';
 import { liveTopics, partitionDeleter } from './deletions.js';
-import { checkTag, namespaceTag, requireTags, topicTag } from './incarnation-tags.js';
+import { checkTag, requireTags } from './incarnation-tags.js';
 import { checkRequest } from './loss-checks.js';
 import { Operations } from './operations.js';
 import { isAlreadyDone } from './outcomes.js';
@@ -100,7 +100,6 @@ export class ClusterAdmin {
     await cluster.at({ name, incarnation: topic.incarnation }, requester).call('topic', 'deletePartitioned', { force, ifConsumed: isConditional });
   }
 
-
   /** If forced, with all its topics. After a failure, the remaining topics are intact and the call can be repeated. */
   async deleteNamespace(name: string, { force, tag }: Deletion, requester: Requester = {}): Promise<void> {
     const { directory } = this.#parts.broker;
@@ -118,8 +117,6 @@ export class ClusterAdmin {
     await this.operations.namespaces.run([{ kind: 'deleteTenant', name, incarnation }], requester);
   }
 
-
-
   /** False only if the topic is missing, or none of its partitions has ever stored a message. */
   async mayHaveMessages(given: TopicName): Promise<boolean> {
     const { cluster, partitionedTopics } = this.#parts.broker;
@@ -130,7 +127,6 @@ export class ClusterAdmin {
     const outcomes = await cluster.atEach(topic ? partitionRefs(name, topic) : [{ name }]).call('check', () => ({ action }));
     return outcomes.some((one) => ('error' in one ? !isAlreadyDone(one.error) : one.result[1] >= 0));
   }
-
 
   /** The full names of a namespace's non-persistent topics, sorted. */
   liveTopics(namespaceName: string, requester: Requester = {}): Promise<string[]> {

@@ -1,4 +1,3 @@
-import type { ClusterBookies } from '../bookies/bookie-operations.js';
 import { type BookieMember, type BookieRegistry, paths } from '@daybook/metadata';
 import { type ErasurePart, ErasureRecords, type ErasureRequest } from '@daybook/metadata/internal';
 import { type BookieId, bookieId } from '@daybook/proto';
@@ -7,6 +6,7 @@ import { OneAtATime, within } from '@daybook/runtime/internal';
 import type { ErasureStatus, SweepRequest } from '../../common/contract/bookie-operations.js';
 import { holdIn, holdReasons, releaseCommand } from '../../common/rules/deletion-hold.js';
 import type { ManagedLedgers } from '../../storage/managed-ledgers.js';
+import type { ClusterBookies } from '../bookies/bookie-operations.js';
 import type { AdminParts } from './admin-parts.js';
 import type { ClusterAdmin } from './cluster-admin.js';
 import { sweepOwnTopics } from './erasure-sweep.js';

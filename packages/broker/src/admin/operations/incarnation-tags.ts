@@ -42,7 +42,12 @@ export async function namespaceTag(broker: BrokerServices, namespaceName: string
 }
 
 /** Returns the tag of a topic of any shape, or of one of its subscriptions. */
-export async function topicTag(broker: BrokerServices, name: TopicName, subscription: string | undefined, requester: Requester = {}): Promise<string> {
+export async function topicTag(
+  broker: BrokerServices,
+  name: TopicName,
+  subscription: string | undefined,
+  requester: Requester = {},
+): Promise<string> {
   const { cluster, partitionedTopics, topics } = broker;
   requireTags(name);
   const found = await partitionedTopics.find(name);

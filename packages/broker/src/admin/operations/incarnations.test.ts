@@ -1,9 +1,9 @@
-import { topicTag } from './incarnation-tags.js';
 import { paths } from '@daybook/metadata';
 import { partitionOf } from '@daybook/proto';
 import t from 'tap';
 import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster-world.js';
 import { changeRecord } from '../../cluster/policies/records.js';
+import { topicTag } from './incarnation-tags.js';
 
 const name = topicName('orders');
 const force = { force: true };

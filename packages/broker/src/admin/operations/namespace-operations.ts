@@ -37,7 +37,8 @@ export class NamespaceOperations {
     this.#parts = parts;
   }
 
-  async change(change: NamespaceChange, requester: Requester): Promise<void> {
+  /** Every topic is checked first, so a refusal changes nothing. */
+  async change(change: NamespaceChange, requester: Requester = {}): Promise<void> {
     const steps = resultsOf(await this.#parts.broker.cluster.everywhere(requester).call('checkNamespace', change)).flat();
     const works: Work[] = [];
     for (let from = 0; from < steps.length; from += stepsPerPlanMax)

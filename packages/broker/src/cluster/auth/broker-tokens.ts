@@ -1,6 +1,6 @@
-import { type MetadataStore, metadataErrors, paths } from '@daybook/metadata';
-import type { Clock, Logger, Random } from '@daybook/runtime';
+import { metadataErrors, paths } from '@daybook/metadata';
 import { rareWarnings } from '@daybook/runtime/real';
+import type { BrokerContext } from '../../common/broker-context.js';
 import { authErrors } from '../../common/contract/auth-errors.js';
 import type { Identity } from '../../common/contract/gate.js';
 import { createRecord, readRecord } from '../policies/records.js';
@@ -10,24 +10,16 @@ const claim = 'daybook-broker';
 /** Long enough for clocks that differ; connections outlive it. */
 const lifeS = 60;
 
-export interface BrokerTokensParts {
-  readonly store: MetadataStore;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly brokerId: string;
-  readonly logger: Logger;
-}
-
 /**
  * By these brokers know each other when one calls another for itself, or for a client whose certificate it has seen. The key is in the metadata, where the first of them puts it: whoever can read that could do all
  * that a broker does anyway.
  */
 export class BrokerTokens {
-  readonly #parts: BrokerTokensParts;
+  readonly #parts: BrokerContext;
   readonly #warn: (peer: string, text: string) => void;
   #key: Promise<Uint8Array> | undefined;
 
-  constructor(parts: BrokerTokensParts) {
+  constructor(parts: BrokerContext) {
     this.#parts = parts;
     this.#warn = rareWarnings(parts);
   }

@@ -1,6 +1,7 @@
-import { type Clock, invariant, type Logger } from '@daybook/runtime';
+import { invariant } from '@daybook/runtime';
 import { within } from '@daybook/runtime/internal';
 import type { JSONWebKeySet, JWTVerifyGetKey } from 'jose';
+import type { BrokerContext } from '../../common/broker-context.js';
 import { authErrors } from '../../common/contract/auth-errors.js';
 
 const answerMs = 5000;
@@ -13,11 +14,6 @@ const fetchPauseInOutageMs = 5000;
 const fetchPauseWithoutKeysMs = 250;
 const otherKey = 'the token was signed with another key';
 
-interface OpenIdParts {
-  readonly clock: Clock;
-  readonly logger: Pick<Logger, 'info' | 'warn'>;
-}
-
 /**
  * Outside providers whose tokens are taken (OpenID Connect). Each says at a known address where its keys are; they are fetched with the first token, and again when
  * one is signed with a key that is not among them, or they are old.
@@ -25,7 +21,7 @@ interface OpenIdParts {
 export class OpenIdIssuers {
   readonly #keys = new Map<string, IssuerKeys>();
 
-  constructor(issuers: readonly string[], parts: OpenIdParts) {
+  constructor(issuers: readonly string[], parts: BrokerContext) {
     for (const issuer of issuers) this.#keys.set(issuer, new IssuerKeys(issuer, parts));
   }
 
@@ -61,7 +57,7 @@ export class OpenIdIssuers {
 /** One provider's signing keys. A failed refresh keeps the cached ones, so authentication outlasts an outage. */
 class IssuerKeys {
   readonly #issuer: string;
-  readonly #parts: OpenIdParts;
+  readonly #parts: BrokerContext;
   #endpoints: Endpoints | undefined;
   #keys: JWTVerifyGetKey | undefined;
   #fetchedAtMs = Number.NEGATIVE_INFINITY;
@@ -71,7 +67,7 @@ class IssuerKeys {
   /** Why the last fetch failed; undefined after a success. */
   #failure: unknown;
 
-  constructor(issuer: string, parts: OpenIdParts) {
+  constructor(issuer: string, parts: BrokerContext) {
     this.#issuer = issuer;
     this.#parts = parts;
   }

@@ -1,5 +1,5 @@
-import { type MetadataStore, paths, type Watch } from '@daybook/metadata';
-import type { Clock, Logger } from '@daybook/runtime';
+import { paths, type Watch } from '@daybook/metadata';
+import type { BrokerContext } from '../../common/broker-context.js';
 import type { Target } from '../../common/contract/gate.js';
 import { allOf } from '../../common/contract/watches.js';
 import type { StoredDirectory } from '../policies/directory.js';
@@ -10,10 +10,7 @@ import { grantShardPath } from '../policies/topic-grants.js';
 import type { Facts } from './rules.js';
 import { issuerKeyIn, type TenantIssuer } from './tenant-issuers.js';
 
-export interface PermissionWatchesParts {
-  readonly store: MetadataStore;
-  readonly clock: Clock;
-  readonly logger: Pick<Logger, 'info'>;
+export interface PermissionWatchesParts extends BrokerContext {
   readonly directory: Pick<StoredDirectory, 'tenant' | 'namespace'>;
 }
 

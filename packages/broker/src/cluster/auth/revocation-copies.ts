@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto';
 import type { LedgerClient } from '@daybook/ledger';
-import { type MetadataStore, nameOfPart, paths } from '@daybook/metadata';
+import { nameOfPart, paths } from '@daybook/metadata';
 import type { LedgerId } from '@daybook/proto';
-import type { Clock, Logger } from '@daybook/runtime';
 import { OneAtATime, within } from '@daybook/runtime/internal';
+import type { BrokerContext } from '../../common/broker-context.js';
 import type { Issuers } from '../../common/contract/broker.js';
 import { attemptEach } from '../../common/rules/attempt-each.js';
 import { createLabelledLedger } from '../../storage/chain/next-ledger.js';
@@ -33,12 +33,9 @@ interface CopyRecord {
   readonly digest?: string | undefined;
 }
 
-export interface RevocationCopiesParts {
-  readonly store: MetadataStore;
+export interface RevocationCopiesParts extends BrokerContext {
   readonly ledgers: LedgerClient;
   readonly place: LedgerPlace;
-  readonly clock: Clock;
-  readonly logger: Pick<Logger, 'warn'>;
 }
 
 /** A revocation is in force without its copy, so its request does not wait long for the bookies. */

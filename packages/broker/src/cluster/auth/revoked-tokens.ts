@@ -1,5 +1,5 @@
-import { type MetadataStore, paths, type Watch } from '@daybook/metadata';
-import type { Clock, Logger } from '@daybook/runtime';
+import { paths, type Watch } from '@daybook/metadata';
+import type { BrokerContext } from '../../common/broker-context.js';
 import { authErrors } from '../../common/contract/auth-errors.js';
 import { changeRecord, readRecord } from '../policies/records.js';
 
@@ -15,18 +15,12 @@ const retryMs = 500;
 
 type Expiries = Record<string, number>;
 
-export interface RevokedTokensParts {
-  readonly store: MetadataStore;
-  readonly clock: Clock;
-  readonly logger: Logger;
-}
-
 /**
  * Tokens that are refused before they expire, as the whole cluster sees them. No revocation depends on a clock: once an
  * entry is dropped, every token that expires no later is refused.
  */
 export class RevokedTokens {
-  readonly #parts: RevokedTokensParts;
+  readonly #parts: BrokerContext;
   readonly #changed: () => void;
   /** Only grows, so that a late read or restored metadata revives no token. */
   readonly #ids = new Set<string>();
@@ -34,7 +28,7 @@ export class RevokedTokens {
   #watch: Watch | undefined;
   #isClosed = false;
 
-  constructor(parts: RevokedTokensParts, changed: () => void) {
+  constructor(parts: BrokerContext, changed: () => void) {
     this.#parts = parts;
     this.#changed = changed;
   }

@@ -1,6 +1,6 @@
 import { type MetadataStore, paths, type Watch } from '@daybook/metadata';
 import { partitionedTopicOf, type TopicName } from '@daybook/proto';
-import type { Clock, Logger } from '@daybook/runtime';
+import type { BrokerContext } from '../../common/broker-context.js';
 import { refusalOfRole } from '../../common/contract/audit.js';
 import { authErrors } from '../../common/contract/auth-errors.js';
 import type { Identity } from '../../common/contract/gate.js';
@@ -12,18 +12,12 @@ import { changeRecord, encodeRecord, readRecord } from '../policies/records.js';
 /** A tenant's names are one record. Its shards for single topics have the same form, with {@link entryOf} in place of a name. */
 const recordBytesMax = 512 * 1024;
 
-export interface RevokedUsersParts {
-  readonly store: MetadataStore;
-  readonly clock: Clock;
-  readonly logger: Pick<Logger, 'info'>;
-}
-
 /** The users that are locked out of a tenant or a topic until that is lifted, whoever has signed their tokens. It depends on no clock. */
 export class RevokedUsers {
   readonly #store: MetadataStore;
   readonly #live: LiveRecords;
 
-  constructor(parts: RevokedUsersParts) {
+  constructor(parts: BrokerContext) {
     this.#store = parts.store;
     this.#live = new LiveRecords({ ...parts, pathOf: paths.revokedUsers, read: async (tenant) => ({ names: new Set(await this.list(tenant)) }) });
   }

@@ -1,7 +1,7 @@
-import type { MetadataStore } from '@daybook/metadata';
 import type { TopicName } from '@daybook/proto';
-import { type Clock, DaybookError, forEachOf } from '@daybook/runtime';
+import { DaybookError, forEachOf } from '@daybook/runtime';
 import { backoffMs, recentValues, takeTurn, within } from '@daybook/runtime/internal';
+import type { BrokerContext } from '../../common/broker-context.js';
 import type { BrokerCalls, TopicCalls } from '../../common/contract/admin-calls.js';
 import type { BrokerCore, Owner } from '../../common/contract/broker.js';
 import type {
@@ -19,10 +19,7 @@ import type {
 import { isChangingHands, topicErrors } from '../../common/contract/errors.js';
 import { isTransactionRefusal } from '../../common/contract/transactions.js';
 
-export interface ClusterCallsParts {
-  readonly clock: Clock;
-  readonly stop: AbortSignal;
-  readonly store: Pick<MetadataStore, 'session'>;
+export interface ClusterCallsParts extends BrokerContext {
   readonly broker: Pick<BrokerCore, 'brokerId' | 'liveBrokers' | 'owner'>;
   /** See `PeerServices.call`. */
   send(brokerId: string, request: CallRequest): Promise<unknown>;

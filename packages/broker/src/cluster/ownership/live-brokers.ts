@@ -123,7 +123,7 @@ export class LiveBrokers {
     return this.#tlsPorts.get(brokerId);
   }
 
-  /** Calls `listener` once, as soon as that broker is none of them. */
+  /** Calls `listener` once, as soon as that broker is none of them. Connections to a frozen broker stay open. */
   whenGone(brokerId: string, listener: () => void): Watch {
     const awaited = { brokerId, listener };
     this.#awaited.add(awaited);

@@ -1,6 +1,7 @@
-import { type MetadataStore, metadataErrors, paths, type Watch } from '@daybook/metadata';
+import { metadataErrors, paths, type Watch } from '@daybook/metadata';
 import type { HoldRecord } from '@daybook/metadata/internal';
-import type { Clock, Logger, Timer } from '@daybook/runtime';
+import type { Timer } from '@daybook/runtime';
+import type { BrokerContext } from '../../common/broker-context.js';
 import { type BrokerConfig, brokerConfigSchema } from '../../common/config/config.js';
 import { type ClusterMigration, clusterMigrationKey } from '../../common/contract/cluster-migration.js';
 import { allOf } from '../../common/contract/watches.js';
@@ -15,11 +16,7 @@ import { changeRecord, readRecord } from './records.js';
 
 const retryMs = 1_000;
 
-export interface SharedSettingsParts {
-  readonly config: BrokerConfig;
-  readonly store: MetadataStore;
-  readonly clock: Clock;
-  readonly logger: Pick<Logger, 'info' | 'warn'>;
+export interface SharedSettingsParts extends BrokerContext {
   /** Other policies hold from now on. */
   changed(): void;
 }

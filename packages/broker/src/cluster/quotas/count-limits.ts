@@ -1,6 +1,6 @@
-import { deleteOwnKey, type MetadataStore, metadataErrors, paths } from '@daybook/metadata';
-import type { Clock, Logger } from '@daybook/runtime';
+import { deleteOwnKey, metadataErrors, paths } from '@daybook/metadata';
 import { takeTurn } from '@daybook/runtime/internal';
+import type { BrokerContext } from '../../common/broker-context.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { Demand } from '../../common/contract/quotas.js';
 import { claimEphemeral } from '../ownership/claim-ephemeral.js';
@@ -10,12 +10,7 @@ import { encodeRecord, readRecord } from '../policies/records.js';
 /** Of the paths of the counts that one broker has stored. */
 const rememberedBytesMax = 64 * 1024;
 
-export interface CountLimitsParts {
-  readonly store: MetadataStore;
-  readonly clock: Clock;
-  readonly logger: Pick<Logger, 'info'>;
-  readonly brokerId: string;
-  readonly stop: AbortSignal;
+export interface CountLimitsParts extends BrokerContext {
   liveBrokers(): Promise<readonly string[]>;
 }
 

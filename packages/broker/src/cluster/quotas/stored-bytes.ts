@@ -1,16 +1,14 @@
 import { managedLedgerName, type TopicName } from '@daybook/proto';
-import { type Clock, forEachOf, type Logger } from '@daybook/runtime';
+import { forEachOf } from '@daybook/runtime';
 import { inOneSlice } from '@daybook/runtime/internal';
+import type { BrokerContext } from '../../common/broker-context.js';
 import { compactedLogNames } from '../../storage/managed-ledger-api.js';
 import type { ManagedLedgers } from '../../storage/managed-ledgers.js';
 import type { Ownership } from '../ownership/ownership.js';
 import type { StoredCounts } from './stored-counts.js';
 import type { MeteredTopic, MeteredTopics } from './topic-usage.js';
 
-export interface StoredBytesParts {
-  readonly clock: Clock;
-  readonly logger: Pick<Logger, 'info'>;
-  readonly stop: AbortSignal;
+export interface StoredBytesParts extends BrokerContext {
   readonly counts: StoredCounts;
   readonly ledgers: Pick<ManagedLedgers, 'contents' | 'inspect'>;
   readonly ownership: Pick<Ownership, 'own'>;

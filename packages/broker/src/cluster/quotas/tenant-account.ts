@@ -1,4 +1,3 @@
-import type { MetadataStore } from '@daybook/metadata';
 import {
   type Demand,
   type QuotaName,
@@ -17,7 +16,6 @@ import { bytesHeldByRemoteQuotas, liveCounts, liveRates } from './topic-usage.js
 import type { UsageReport, UsageReports } from './usage-reports.js';
 
 export interface TenantAccountParts extends StoredBytesParts {
-  readonly store: Pick<MetadataStore, 'session'>;
   readonly limits: CountLimits;
   readonly reports: UsageReports;
 }

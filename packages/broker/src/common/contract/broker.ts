@@ -1,10 +1,9 @@
 import type { RequestOptions } from 'node:http';
 import type { DiskSpace } from '@daybook/ledger';
-import type { BookieMember, BookieRacks, BookieRegistry, Watch } from '@daybook/metadata';
+import type { BookieMember, BookieRegistry } from '@daybook/metadata';
 import type { Features } from '@daybook/metadata/internal';
 import type { LedgerId, LedgerMetadata, TopicName } from '@daybook/proto';
 import type { DaybookError } from '@daybook/runtime';
-import type { ScannedObject, ScanRequest } from '../../storage/offload/offload-api.js';
 import type { MessageMemory } from '../memory/message-memory.js';
 import type { Accounts } from './accounts.js';
 import type { ClientCalls } from './admin-calls.js';

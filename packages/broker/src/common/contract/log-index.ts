@@ -1,6 +1,5 @@
 import type { Position } from '@daybook/proto';
 import type { StoredEntry } from '../../storage/managed-ledger-api.js';
-import type { ReadLimits } from '../../storage/read/read-ahead-cache.js';
 import type { Account } from './accounts.js';
 
 export interface Search {

@@ -11,7 +11,8 @@ t.test('dead letters: their topic is served by another broker → they get there
   const headers = await as('root');
   // In another bundle than the first topic.
   let dead = 'dead0';
-  for (let number = 1; near.broker.topics.bundleOf(parseTopicName(dead)) === near.broker.topics.bundleOf(parseTopicName('t')); number++) dead = `dead${number}`;
+  for (let number = 1; near.broker.topics.bundleOf(parseTopicName(dead)) === near.broker.topics.bundleOf(parseTopicName('t')); number++)
+    dead = `dead${number}`;
   await near.broker.topics.create(parseTopicName('t'), new Map());
   await far.broker.topics.create(parseTopicName(dead), new Map());
   const query = `subscriptionType=Shared&maxRedeliverCount=1&negativeAckRedeliveryDelay=0&deadLetterTopic=${dead}`;

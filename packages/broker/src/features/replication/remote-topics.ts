@@ -1,10 +1,10 @@
 import { partitionedTopicOf, partitionOf, type TopicName, topicUrlPath } from '@daybook/proto';
 import { segmentText } from '@daybook/proto/internal';
-import type { Clock, Logger } from '@daybook/runtime';
 import { KeyedSlots, within } from '@daybook/runtime/internal';
 import { z } from 'zod';
 import type { StoredDirectory } from '../../cluster/policies/directory.js';
 import type { StoredSettings } from '../../cluster/policies/shared-settings.js';
+import type { BrokerContext } from '../../common/broker-context.js';
 import type { BrokerCore } from '../../common/contract/broker.js';
 import type { HashRange, Segment } from '../../common/contract/scalable-topics.js';
 import { activeSegments } from '../../common/rules/segment-layout.js';
@@ -17,11 +17,8 @@ const spreadWaitMaxMs = 2000;
 const attemptsPerClusterMax = 8;
 const layoutLengthMax = 1024 * 1024;
 
-export interface RemoteTopicsParts {
+export interface RemoteTopicsParts extends BrokerContext {
   readonly broker: Pick<BrokerCore, 'partitionedTopics'> & { readonly directory: StoredDirectory; readonly settings: StoredSettings };
-  readonly clock: Clock;
-  readonly logger: Pick<Logger, 'info'>;
-  readonly stop?: AbortSignal | undefined;
 }
 
 /** Creates partitioned and scalable topics in remote clusters, and adds partitions to them. */

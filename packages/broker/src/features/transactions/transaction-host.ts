@@ -1,12 +1,11 @@
 import type { TopicName } from '@daybook/proto';
-import type { Logger, Random } from '@daybook/runtime';
+import type { Logger } from '@daybook/runtime';
 import type { Transactions } from '../../common/contract/transactions.js';
 import type { CoordinatorRules } from './coordinator-state.js';
 import type { StateLogParts } from './state-log.js';
 
 /** What the coordinators and participants of a broker share. */
 export interface TransactionHost extends StateLogParts {
-  readonly random: Random;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
   readonly transactions: Pick<Transactions, 'call'> & { readonly rules: CoordinatorRules };
 }

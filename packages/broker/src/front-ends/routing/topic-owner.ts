@@ -1,7 +1,7 @@
 import type { EntryId, LedgerId, Position, TopicName } from '@daybook/proto';
 import type { Failure } from '../../common/contract/dead-letters.js';
 import type { StoredId } from '../../common/contract/idempotency.js';
-import type { Attempt, WorkerNotice } from '../../common/contract/jobs.js';
+import type { Attempt } from '../../common/contract/jobs.js';
 import type {
   ConsumerSession,
   Delivery,
@@ -103,7 +103,8 @@ export interface PartitionConsumer
  */
 export type Question = 'isEndOfTopic' | 'isCaughtUp' | 'isDrained' | 'hasReceivedAll' | 'hasBacklog';
 
-export interface ConsumerListener extends Required<Pick<ConsumerSession, 'isWritable' | 'deliver' | 'notice' | 'prefetchExpired' | 'missed' | 'passed'>> {
+export interface ConsumerListener
+  extends Required<Pick<ConsumerSession, 'isWritable' | 'deliver' | 'notice' | 'prefetchExpired' | 'missed' | 'passed'>> {
   /** Precedes all deliveries. For a non-durable subscription, `latest` is resolved to a position. */
   starting(start: InitialPosition): void;
   /** Only if the client tracks origins. Precedes the deliveries that it covers. `isChanged`: the presented origin was not valid. */

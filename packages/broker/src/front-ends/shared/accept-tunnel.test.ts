@@ -24,7 +24,7 @@ async function requestTunnel(t) {
 for (const hasLeft of [false, true]) {
   t.test(`the other broker ${hasLeft ? 'leaves during the handshake → the socket is closed' : 'stays → the tunnel opens'}`, async (t) => {
     const { peer, request, socket } = await requestTunnel(t);
-    const broker = { gate: { isBroker: async () => true }, whenGone: () => ({ stop() {} }) };
+    const broker = { gate: { isBroker: async () => true }, brokers: { whenGone: () => ({ stop() {} }) } };
     const connections = { refusalOf: async () => hasLeft && peer.end() && (await once(socket, 'end')) };
     const brokerIds = [];
     await acceptTunnel({ broker, clock: new RealClock(), connections }, request, socket, (caller) => brokerIds.push(caller.through));

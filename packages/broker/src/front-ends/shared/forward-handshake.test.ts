@@ -17,7 +17,7 @@ t.test('forwarder: the other brokerâ€™s session ends during a silent handshake â
   };
   // This clock never advances.
   const forwarder = new Forwarder(
-    { brokerId: 'own', gate: { brokerToken: async () => undefined }, toBrokers: {}, whenGone },
+    { brokerId: 'own', gate: { brokerToken: async () => undefined }, toBrokers: {}, brokers: { whenGone } },
     new SimClock(new EventQueue({ seed: 1 })),
   );
   const upgrade = { brokerId, waitMaxMs: 5000, identity: {}, caller: { address: 'client' } };

@@ -149,7 +149,9 @@ export class Forwarder {
         reject(new Refused(status, reason));
         request.destroy();
       };
-      const peer = this.#broker.brokers.whenGone(brokerId, () => giveUp(503, `broker ${brokerId}, which served the topic, is unavailable: try again`));
+      const peer = this.#broker.brokers.whenGone(brokerId, () =>
+        giveUp(503, `broker ${brokerId}, which served the topic, is unavailable: try again`),
+      );
       const timer = this.#clock.after(answerMs, () =>
         giveUp(504, `broker ${brokerId}, which serves the topic, has not responded for ${answerMs / 1000} s: the request may still take effect`),
       );

@@ -71,7 +71,13 @@ export class LedgerChain {
   /** Copies, so that a change of the chain does not show through. */
   ledgers(): ChainLedger[] {
     return this.#links.map(({ ledgerId, storedIn, entries, bytes, closedAtMs, lastStamp }) => ({
- ledgerId, storedIn, entries, bytes, closedAtMs, lastStamp }));
+      ledgerId,
+      storedIn,
+      entries,
+      bytes,
+      closedAtMs,
+      lastStamp,
+    }));
   }
 
   /** The id under which the bookies, the ledger list and tiered storage know one of these ledgers. These ids rise too. */

@@ -14,14 +14,14 @@ interface Tiers {
 }
 
 interface LogReadsParts {
-    chain: LedgerChain;
-    tail: TailIndex;
-    readers: LedgerReaders;
-    readAhead: ReadAheadCache;
-    pacer: BacklogPacer;
-    tiers: Tiers;
-    /** Entries came from bookies. */
-    onFetched: (count: number) => void;
+  chain: LedgerChain;
+  tail: TailIndex;
+  readers: LedgerReaders;
+  readAhead: ReadAheadCache;
+  pacer: BacklogPacer;
+  tiers: Tiers;
+  /** Entries came from bookies. */
+  onFetched: (count: number) => void;
 }
 
 /** The reading half of a log: from what its queue still has in memory, else from its tier. What is confirmed and cannot be read is an error, never "not there". */
@@ -40,7 +40,8 @@ export class LogReads {
       const first = this.#chain.next(after);
       if (!this.#chain.has(first)) return [];
       try {
-        const entries = this.#cached(first, limits) ?? (await this.#parts.pacer.read(limits, (slice) => this.#stored(first, slice, { readsAhead: true })));
+        const entries =
+          this.#cached(first, limits) ?? (await this.#parts.pacer.read(limits, (slice) => this.#stored(first, slice, { readsAhead: true })));
         // The log forgets the ordinals and aborts of a trimmed ledger, so callers could not interpret its entries.
         if (this.#chain.has(first)) return entries.map(unstamped);
       } catch (error) {
@@ -82,7 +83,9 @@ export class LogReads {
       const isNeeded = this.#chain.has({ ledgerId, entryId: next }) && next < (this.#parts.tail.firstOf(ledgerId) ?? Number.POSITIVE_INFINITY);
       return isNeeded ? this.#fetch({ ledgerId, entryId: next }, { ...stored, entryId: next }, wanted) : [];
     };
-    const entries = await this.#parts.tiers.read(first, limits, () => (readsAhead ? this.#parts.readAhead.read(stored, limits, fetch, prefetch) : fetch(limits)));
+    const entries = await this.#parts.tiers.read(first, limits, () =>
+      readsAhead ? this.#parts.readAhead.read(stored, limits, fetch, prefetch) : fetch(limits),
+    );
     return stored.ledgerId === ledgerId ? entries : entries.map(({ position, payload }) => ({ position: { ...position, ledgerId }, payload }));
   }
 

@@ -1,16 +1,10 @@
-import type { TopicParts } from './topic-parts.js';
-import type { TopicName } from '@daybook/proto';
-import type { Policies } from '../../cluster/policies/namespace-policies.js';
 import type { Reason, SubscriptionExplanation, TopicExplanation } from '../../common/contract/explanation.js';
 import type { Layout } from '../../common/contract/scalable-topics.js';
 import { holdIn, holdReasons } from '../../common/rules/deletion-hold.js';
-import type { TopicReplication } from '../../features/replication/topic-replication.js';
 import { reasonsOf } from '../../features/subscriptions/reasons.js';
-import type { ManagedLedger } from '../../storage/managed-ledger-api.js';
-import type { Subscriptions } from '../parts/subscriptions.js';
 import { explainOffload } from '../parts/topic-offload.js';
 import { beingLoaded, explainPublishing, sealedSegment, segmentWithoutConsumers } from '../publish/explain-publishing.js';
-import type { Publishing } from '../publish/publishing.js';
+import type { TopicParts } from './topic-parts.js';
 
 export function explainTopic(topic: TopicParts): TopicExplanation {
   const { log, publishing, replication } = topic;

@@ -1,11 +1,9 @@
-import type { TopicParts } from './topic-parts.js';
 import { comparePositions, type Position } from '@daybook/proto';
 import type { Logger } from '@daybook/runtime';
 import type { CursorChoice } from '../../features/subscriptions/reading/backlog-size.js';
 import { withheldCursorOf } from '../../features/subscriptions/withheld-messages.js';
-import { type Cursor, type ManagedLedger, snapshotCursors } from '../../storage/managed-ledger-api.js';
-import type { Subscriptions } from '../parts/subscriptions.js';
-import type { Publishing } from '../publish/publishing.js';
+import { snapshotCursors } from '../../storage/managed-ledger-api.js';
+import type { TopicParts } from './topic-parts.js';
 
 /**
  * Frees what the default retention keeps, because a quota is nearly reached. Once it is reached, this trims the current ledger too if every

@@ -1,4 +1,3 @@
-import type { TopicParts } from './topic-parts.js';
 import { comparePositions } from '@daybook/proto';
 import { type Clock, forEachOf, isoTime } from '@daybook/runtime';
 import { within } from '@daybook/runtime/internal';
@@ -15,18 +14,16 @@ import {
 import type { Inflow } from '../../common/contract/traffic.js';
 import type { Compaction } from '../../features/compaction/compaction.js';
 import { replicatorReading } from '../../features/replication/replicator-status.js';
-import type { TopicReplication } from '../../features/replication/topic-replication.js';
 import { backlogBytesOf } from '../../features/subscriptions/reading/backlog-size.js';
 import type { ListedSubscription } from '../../features/subscriptions/reading/listed-subscription.js';
 import { subscriptionStats } from '../../features/subscriptions/subscription-stats.js';
 import { type Cursor, compactionCursor, type ManagedLedger } from '../../storage/managed-ledger-api.js';
 import { createdKey } from '../base/log-properties.js';
-import type { MessageTimes, OldestMessages } from '../base/oldest-messages.js';
-import type { Subscriptions } from '../parts/subscriptions.js';
+import type { MessageTimes } from '../base/oldest-messages.js';
 import { offloadStats } from '../parts/topic-offload.js';
 import type { TopicTransactions } from '../parts/topic-transactions.js';
 import type { Producer } from '../publish/producers.js';
-import type { Publishing } from '../publish/publishing.js';
+import type { TopicParts } from './topic-parts.js';
 
 const countedAtOnceMax = 4;
 

@@ -166,7 +166,6 @@ export class PersistentTopic implements LoadedTopic {
     return this.#state;
   }
 
-
   get brokerId(): string {
     return this.#host.brokerId;
   }

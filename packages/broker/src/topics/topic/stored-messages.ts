@@ -1,6 +1,4 @@
-import type { TopicParts } from './topic-parts.js';
-import type { TopicIndex } from '../../features/subscriptions/reading/topic-index.js';
-import { comparePositions, entryId, type LedgerId, type Position, type TopicName } from '@daybook/proto';
+import { comparePositions, entryId, type LedgerId, type Position } from '@daybook/proto';
 import { topicErrors } from '../../common/contract/errors.js';
 import type {
   BacklogAnalysis,
@@ -12,18 +10,15 @@ import type {
   SkipTarget,
   SubscriptionNotes,
 } from '../../common/contract/topic.js';
-import type { TopicFeature } from '../../common/contract/topic-feature.js';
-import type { Compaction } from '../../features/compaction/compaction.js';
 import type { DeadLetterTopic } from '../../features/dead-letters/dead-letter-topic.js';
 import { deletedGeneration } from '../../features/replication/deleted-subscriptions.js';
-import type { TopicReplication } from '../../features/replication/topic-replication.js';
 import { EntryDelivery } from '../../features/subscriptions/base/consumer.js';
 import { indexesExcept } from '../../features/subscriptions/books/split-batches.js';
 import { lastMatch } from '../../features/subscriptions/dispatch/last-match.js';
 import { storeNotes } from '../../features/subscriptions/filter-changes.js';
 import { beforeFirstPublished, lastStoredBefore } from '../../features/subscriptions/reading/entry-times.js';
-import type { ListedSubscription } from '../../features/subscriptions/reading/listed-subscription.js';
 import { anyEntry, firstEntry, walkLog } from '../../features/subscriptions/reading/log-walk.js';
+import type { TopicIndex } from '../../features/subscriptions/reading/topic-index.js';
 import { isReplicated, replicatedMark } from '../../features/subscriptions/replication-role.js';
 import { isSubscriptionCursor } from '../../storage/cursor-kinds.js';
 import type { ManagedLedger, StoredEntry } from '../../storage/managed-ledger-api.js';
@@ -34,9 +29,8 @@ import { checkOwnId, checkOwnMessageId, isOwnId } from '../base/foreign-ids.js';
 import { waitingAfter, waitingCursorOf } from '../base/retention-rule.js';
 import { resolvedStart, startOf, withBatchSize } from '../base/start-position.js';
 import type { TopicHost } from '../base/topic-host.js';
-import type { Subscriptions } from '../parts/subscriptions.js';
 import type { TopicTransactions } from '../parts/topic-transactions.js';
-import type { DeduplicationLog } from '../publish/deduplication-log.js';
+import type { TopicParts } from './topic-parts.js';
 
 type LastMessage = (Position & { readonly batchIndex: number }) | undefined;
 
@@ -58,7 +52,6 @@ export class StoredMessages {
     this.#topic = topic;
     this.log = topic.log;
   }
-
 
   get deadLetters(): DeadLetterTopic {
     return this.#topic.deadLetters;

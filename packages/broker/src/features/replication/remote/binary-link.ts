@@ -1,8 +1,9 @@
-import { type MetadataStore, paths, type Watch } from '@daybook/metadata';
+import { paths, type Watch } from '@daybook/metadata';
 import { type Command, type PulsarFrame, partitionedTopicOf, type TopicName, type WireSchema } from '@daybook/proto';
-import { below, type Clock, type DaybookError, type Random, type Timer } from '@daybook/runtime';
+import { below, type Clock, type DaybookError, type Timer } from '@daybook/runtime';
 import { backoffMs } from '@daybook/runtime/internal';
 import { readRecord } from '../../../cluster/policies/records.js';
+import type { BrokerContext } from '../../../common/broker-context.js';
 import { markersOnlyKey } from '../../../common/contract/replication.js';
 import type { Schema } from '../../../common/contract/schemas.js';
 import { storedForm, wireForm } from '../../../common/schemas/wire-schema.js';
@@ -15,10 +16,7 @@ import { PulsarClient } from './pulsar-client.js';
 import type { ConnectionListener, PulsarConnection } from './pulsar-connection.js';
 import { SegmentProducers } from './segment-producers.js';
 
-export interface BinaryLinkParts {
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly store: MetadataStore;
+export interface BinaryLinkParts extends BrokerContext {
   readonly version: string;
   readonly remoteTopics: Pick<RemoteTopics, 'prepare' | 'segmentsFor'>;
 }

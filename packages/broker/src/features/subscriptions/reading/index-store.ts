@@ -1,8 +1,8 @@
-import { AwaitedAppends } from '../../../storage/append/awaited-appends.js';
 import { comparePositions, type EntryId, type LedgerId, type Position } from '@daybook/proto';
 import type { Clock, Logger } from '@daybook/runtime';
 import { OneAtATime } from '@daybook/runtime/internal';
-import { beforeAll, type ManagedAppendListener, type ManagedLedger, sideLogName } from '../../../storage/managed-ledger-api.js';
+import { AwaitedAppends } from '../../../storage/append/awaited-appends.js';
+import { beforeAll, type ManagedLedger, sideLogName } from '../../../storage/managed-ledger-api.js';
 import { IndexBlock } from './index-block.js';
 import { Page } from './index-pages.js';
 
@@ -121,9 +121,6 @@ export class IndexStore {
     this.#side?.giveUp();
     return this.#tasks.run('', async () => this.#side?.log.close()).catch(() => undefined);
   }
-
-
-
 
   #run(task: () => Promise<void>): Promise<void> {
     const { clock, logger, log } = this.#parts;

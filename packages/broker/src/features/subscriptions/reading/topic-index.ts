@@ -36,7 +36,10 @@ export interface MatchingEntries {
 
 type Hashes = readonly (readonly number[])[];
 
-/** The index of a topic or a compacted view: docs/internals/key-index.md. Whatever it cannot index, it reads entry by entry. */
+/**
+ * The index of a topic or a compacted view: docs/internals/key-index.md. Whatever it cannot index, it reads entry by entry.
+ * Like the log, it ignores transactions and passes over trimmed entries.
+ */
 export class TopicIndex {
   readonly #work: Account;
   readonly #log: ManagedLedger;
@@ -84,6 +87,7 @@ export class TopicIndex {
     return { entries, upTo: edge };
   }
 
+  /** One bounded step of a search. It makes progress, but may find nothing. */
   search(search: Search, limits: ReadLimits): Promise<Found> {
     return search.user?.inQueue('reads', () => this.#searchInTurn(search, limits)) ?? this.#searchInTurn(search, limits);
   }

@@ -51,7 +51,9 @@ export function addBookieRoutes(routes: Routes, { broker }: RouteContext): void 
       bookies: bookies.list().map((bookie) => ({ bookieId: bookie.bookieId })),
     }))
     .get('/racks-info', tells('Returns the rack placement of all bookies, by group', object('groups')), () => operations.racks())
-    .get('/racks-info/:bookie', tells("Returns a bookie's rack placement", bookieInfo), async (call) => existing(await operations.racks(), bookieOf(call)))
+    .get('/racks-info/:bookie', tells("Returns a bookie's rack placement", bookieInfo), async (call) =>
+      existing(await operations.racks(), bookieOf(call)),
+    )
     .delete('/racks-info/:bookie', does("Removes a bookie's rack placement"), async (call) => {
       const id = bookieOf(call);
       await operations.updateRacks((all) => {
