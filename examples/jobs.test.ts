@@ -1,3 +1,5 @@
+// Level: slow
+
 import { Client } from '@daybook/client';
 import { until, withoutChromium } from '@daybook/runtime/testing';
 import { startDaybook } from 'daybook/testing';

@@ -15,7 +15,7 @@ const { values, positionals: files } = parseArgs({ allowPositionals: true, optio
 process.argv = [process.execPath, resolve(files[0])];
 
 const refusal = (action) => () => {
-  throw new Error(`A unit test may not ${action}. List the file under "integration" in scripts/test-levels.mjs.`);
+  throw new Error(`A unit test may not ${action}. Begin the file with "// Level: integration".`);
 };
 
 // tap tracks every promise to attribute uncaught errors to a test, which doubles the CPU time of simulations.

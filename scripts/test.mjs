@@ -5,7 +5,7 @@ import { join, relative, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { runTestFiles } from './run-test-files.mjs';
 import { build, compile, install, requireSupportedSystem, root, run } from './steps.mjs';
-import { levelOf, levels, needsOwnProcess, runsAlone } from './test-levels.mjs';
+import { levelOf, levels, needsOwnProcess, runsAlone, sourceOf } from './test-levels.mjs';
 import { installZooKeeper } from './zookeeper.mjs';
 
 const usage = `npm test [-- OPTIONS] [FILE or DIRECTORY ...]
@@ -50,10 +50,7 @@ function readOptions() {
 
 /** The built test files for a path, which names a source or a built file or directory. */
 function testFilesAt(path) {
-  const source = path
-    .replace(/^(packages\/[^/]+)\/dist\b/, '$1/src')
-    .replace(/^(test|examples)\/dist\b/, '$1')
-    .replace(/\.js$/, '.ts');
+  const source = sourceOf(path);
   if (!existsSync(join(root, source))) return [];
   if (statSync(join(root, source)).isDirectory()) {
     const names = readdirSync(join(root, source)).filter((name) => !/^(\.|node_modules$|dist$)/.test(name));

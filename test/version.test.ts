@@ -1,3 +1,5 @@
+// Level: slow
+
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';

@@ -1,3 +1,5 @@
+// Level: long
+
 import { once } from 'node:events';
 import { readdirSync, readFileSync } from 'node:fs';
 import { connect } from 'node:net';

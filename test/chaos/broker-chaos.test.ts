@@ -1,3 +1,5 @@
+// Level: long, alone
+
 import { withoutZooKeeper } from '@daybook/runtime/testing';
 import t from 'tap';
 import { brokerChaos } from './broker-chaos.js';

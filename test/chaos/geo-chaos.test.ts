@@ -1,3 +1,5 @@
+// Level: long, alone
+
 import t from 'tap';
 import { geoChaos } from './geo-chaos.js';
 

@@ -1,3 +1,5 @@
+// Level: slow, alone
+
 import { withoutZooKeeper } from '@daybook/runtime/testing';
 import t from 'tap';
 import { killCluster } from './kill-cluster.js';

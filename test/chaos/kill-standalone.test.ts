@@ -1,3 +1,5 @@
+// Level: slow, alone
+
 import t from 'tap';
 import { killStandalone } from './kill-standalone.js';
 

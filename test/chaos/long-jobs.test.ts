@@ -1,3 +1,5 @@
+// Level: slow, alone
+
 import { Client } from '@daybook/client';
 import { withoutZooKeeper } from '@daybook/runtime/testing';
 import t from 'tap';

@@ -1,3 +1,5 @@
+// Level: long, alone
+
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { withoutZooKeeper } from '@daybook/runtime/testing';

@@ -1,3 +1,5 @@
+// Level: slow
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { tokenOf } from '@daybook/broker/front-end/testing';
 import type * as Library from '@daybook/client';

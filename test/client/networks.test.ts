@@ -1,3 +1,5 @@
+// Level: integration, own-process
+
 import { Client, type ClientOptions, type ConnectionEvent, type Reader } from '@daybook/client';
 import t, { type Test } from 'tap';
 import { ModelBroker } from './model-broker.js';

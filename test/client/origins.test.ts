@@ -1,3 +1,5 @@
+// Level: slow
+
 import { Client, type ClientOptions, type ConsumerMessage } from '@daybook/client';
 import { initialiseCluster } from '@daybook/metadata';
 import { RealRandom } from '@daybook/runtime/real';

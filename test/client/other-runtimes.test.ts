@@ -1,3 +1,5 @@
+// Level: slow
+
 import { execFileSync, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';

@@ -1,3 +1,5 @@
+// Level: slow
+
 import { cpSync } from 'node:fs';
 import { Client } from '@daybook/client';
 import { freePort } from '@daybook/runtime/testing';

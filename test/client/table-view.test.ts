@@ -1,3 +1,5 @@
+// Level: slow
+
 import { frontEndUnderTest } from '@daybook/broker/front-end/testing';
 import { Client, type ClientError, type ConnectionEvent, type TableChange, type TableView } from '@daybook/client';
 import { until } from '@daybook/runtime/testing';

@@ -1,3 +1,5 @@
+// Level: long
+
 import { freePort, until } from '@daybook/runtime/testing';
 import t from 'tap';
 import { clusterTestOptions, startCluster } from './mixed-cluster.js';

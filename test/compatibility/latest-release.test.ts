@@ -1,3 +1,5 @@
+// Level: slow, alone
+
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { Client } from '@daybook/client';

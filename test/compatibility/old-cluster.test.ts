@@ -1,3 +1,5 @@
+// Level: slow
+
 import t from 'tap';
 import { clusterTestOptions } from './mixed-cluster.js';
 import { checkStartAfter } from './old-cluster.js';

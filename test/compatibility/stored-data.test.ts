@@ -1,3 +1,5 @@
+// Level: slow
+
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Client, topicPath } from '@daybook/client';

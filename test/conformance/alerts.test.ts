@@ -1,3 +1,5 @@
+// Level: slow
+
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import t from 'tap';

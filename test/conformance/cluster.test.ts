@@ -1,3 +1,5 @@
+// Level: slow
+
 import { withoutZooKeeper } from '@daybook/runtime/testing';
 import t from 'tap';
 import { clusterMembers, DaybookProcess, temporaryFolder, until } from '../chaos/processes.js';

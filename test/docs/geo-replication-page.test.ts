@@ -1,3 +1,5 @@
+// Level: slow
+
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { freePort } from '@daybook/runtime/testing';

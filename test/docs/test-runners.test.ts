@@ -1,3 +1,5 @@
+// Level: long
+
 import { type ExecFileException, execFile } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,3 +1,5 @@
+// Level: long
+
 import t from 'tap';
 import type { Mutation } from './mutation.js';
 import { mutations } from './mutations.js';

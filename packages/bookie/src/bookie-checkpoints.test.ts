@@ -1,3 +1,5 @@
+// Level: slow
+
 import t, { type Test } from 'tap';
 import { lastCheckpoint } from './last-checkpoint.js';
 import { decodeLedgerStates, encodeLedgerStates, ledgerStatesFileName } from './storage/checkpoint/ledger-state-format.js';

@@ -1,3 +1,5 @@
+// Level: slow
+
 import t from 'tap';
 import { runBookieLife } from './testing/bookie-life.js';
 import { BookieModel } from './testing/bookie-model.js';

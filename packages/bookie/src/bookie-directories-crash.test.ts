@@ -1,3 +1,5 @@
+// Level: integration
+
 import t from 'tap';
 import { BookieModel } from './testing/bookie-model.js';
 import { crashPoints } from './testing/crash-points.js';

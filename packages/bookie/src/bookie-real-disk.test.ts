@@ -1,3 +1,5 @@
+// Level: integration
+
 import { type ChildProcess, execFileSync, fork } from 'node:child_process';
 import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, unlinkSync, writeSync } from 'node:fs';
 import { tmpdir } from 'node:os';

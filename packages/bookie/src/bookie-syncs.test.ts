@@ -1,3 +1,5 @@
+// Level: slow
+
 import { diskErrors } from '@daybook/runtime';
 import type { DiskOperation } from '@daybook/runtime/sim';
 import t from 'tap';

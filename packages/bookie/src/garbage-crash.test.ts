@@ -1,3 +1,5 @@
+// Level: slow
+
 import t, { type Test } from 'tap';
 import { BookieModel } from './testing/bookie-model.js';
 import { crashPoints } from './testing/crash-points.js';

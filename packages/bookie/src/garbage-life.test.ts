@@ -1,3 +1,5 @@
+// Level: slow
+
 import t from 'tap';
 import { runGarbageLife } from './testing/garbage-life.js';
 

@@ -1,3 +1,5 @@
+// Level: slow
+
 import { type SimDisk, SimRandom } from '@daybook/runtime/sim';
 import t from 'tap';
 import { journalFileName } from './journal/journal-format.js';

@@ -1,3 +1,5 @@
+// Level: slow
+
 import { createLedgerRecords, type MemoryStore, paths } from '@daybook/metadata';
 import { decodeManagedCursorInfo, decodeManagedLedgerInfo, partitionOf } from '@daybook/proto';
 import t from 'tap';

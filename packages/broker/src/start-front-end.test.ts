@@ -1,3 +1,5 @@
+// Level: integration
+
 import { readFileSync } from 'node:fs';
 import { connect } from 'node:tls';
 import { parseTopicName } from '@daybook/proto';

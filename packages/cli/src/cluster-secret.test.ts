@@ -1,3 +1,5 @@
+// Level: slow
+
 import { startBookieServer } from '@daybook/bookie/grpc';
 import { connectGrpcBookie } from '@daybook/ledger/grpc';
 import { MemoryCluster } from '@daybook/ledger/testing';

@@ -1,3 +1,5 @@
+// Level: long
+
 import { generateKeyPairSync } from 'node:crypto';
 import { cpSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';

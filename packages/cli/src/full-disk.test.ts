@@ -1,3 +1,5 @@
+// Level: slow
+
 import { execFileSync } from 'node:child_process';
 import { Client } from '@daybook/client';
 import { until } from '@daybook/runtime/testing';

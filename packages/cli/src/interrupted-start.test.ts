@@ -1,3 +1,5 @@
+// Level: slow
+
 import { Client } from '@daybook/client';
 import { ZooKeeperServer } from '@daybook/metadata/local-zookeeper';
 import { freePort, TcpProxy, until, withoutZooKeeper } from '@daybook/runtime/testing';

@@ -1,3 +1,5 @@
+// Level: long
+
 import { cpSync, readdirSync, readFileSync, rmSync, statSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { Client } from '@daybook/client';

@@ -1,3 +1,5 @@
+// Level: slow
+
 import { RealClock } from '@daybook/runtime/real';
 import { freePort, TcpProxy, withoutZooKeeper } from '@daybook/runtime/testing';
 import t, { type Test } from 'tap';

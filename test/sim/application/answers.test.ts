@@ -1,3 +1,5 @@
+// Level: integration, own-process
+
 import t from 'tap';
 import { program, step } from './known/fixed.js';
 import { runProgram } from './run.js';

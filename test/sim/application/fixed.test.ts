@@ -1,3 +1,5 @@
+// Level: integration, own-process
+
 import t from 'tap';
 import { fixedFaults } from './known/fixed.js';
 import { fixedConsumerFaults } from './known/fixed-consuming.js';

@@ -1,3 +1,5 @@
+// Level: slow, own-process
+
 import t from 'tap';
 import { explains, knownFailures } from './known/index.js';
 import { runProgram } from './run.js';

@@ -1,3 +1,5 @@
+// Level: integration, own-process
+
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';

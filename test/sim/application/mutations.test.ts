@@ -1,3 +1,5 @@
+// Level: slow, own-process
+
 import { applicationDefects } from '@daybook/broker/testing';
 import t from 'tap';
 import { program, step } from './known/fixed.js';

@@ -1,3 +1,5 @@
+// Level: integration, own-process
+
 import t from 'tap';
 import { runApplicationSeed } from './seed.js';
 

@@ -1,3 +1,5 @@
+// Level: integration
+
 import { type DaybookError, diskErrors } from '@daybook/runtime';
 import t, { type Test } from 'tap';
 import type { Bookie } from '../bookie-api.js';

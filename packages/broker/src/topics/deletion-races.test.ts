@@ -1,3 +1,5 @@
+// Level: integration
+
 import { setTimeout } from 'node:timers/promises';
 import { metadataErrors, paths } from '@daybook/metadata';
 import { parseTopicName } from '@daybook/proto';

@@ -1,3 +1,5 @@
+// Level: slow
+
 import { createServer } from 'node:http';
 import { Client } from '@daybook/client';
 import { clusterErrors } from '@daybook/metadata';

@@ -1,3 +1,5 @@
+// Level: slow
+
 import t from 'tap';
 import { runDaybook } from '../testing/run-daybook.js';
 import { simulatorArguments } from './run-simulator.js';

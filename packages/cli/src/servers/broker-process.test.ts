@@ -1,3 +1,5 @@
+// Level: slow
+
 import { once } from 'node:events';
 import { Client } from '@daybook/client';
 import { ZooKeeperServer } from '@daybook/metadata/local-zookeeper';

@@ -1,3 +1,5 @@
+// Level: slow
+
 import { cpSync, rmSync } from 'node:fs';
 import { connect, createServer, Socket } from 'node:net';
 import { join } from 'node:path';

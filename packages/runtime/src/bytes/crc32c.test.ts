@@ -1,3 +1,5 @@
+// Level: integration
+
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import fc from 'fast-check';

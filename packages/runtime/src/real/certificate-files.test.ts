@@ -1,3 +1,5 @@
+// Level: integration
+
 import { execFileSync } from 'node:child_process';
 import { copyFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,3 +1,5 @@
+// Level: integration
+
 import { execFileSync } from 'node:child_process';
 import t from 'tap';
 

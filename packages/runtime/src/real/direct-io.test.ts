@@ -1,3 +1,5 @@
+// Level: integration
+
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import t from 'tap';
 import { SimRandom } from '../sim/random.js';

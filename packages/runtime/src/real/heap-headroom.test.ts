@@ -1,3 +1,5 @@
+// Level: integration, own-process
+
 import { spawnSync } from 'node:child_process';
 import { setTimeout } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';

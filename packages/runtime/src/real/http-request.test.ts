@@ -1,3 +1,5 @@
+// Level: integration
+
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { text } from 'node:stream/consumers';

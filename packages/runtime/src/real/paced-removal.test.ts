@@ -1,3 +1,5 @@
+// Level: integration
+
 import { linkSync, readdirSync, statSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';

@@ -1,3 +1,5 @@
+// Level: integration
+
 import { getPriority } from 'node:os';
 import t from 'tap';
 import { WorkerPool } from './worker-pool.js';

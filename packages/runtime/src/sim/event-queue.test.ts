@@ -1,3 +1,5 @@
+// Level: integration
+
 import { execFileSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import t from 'tap';

@@ -1,3 +1,5 @@
+// Level: integration
+
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
 import { type ProblemReport, problemsPath } from '../../common/contract/diagnosis.js';

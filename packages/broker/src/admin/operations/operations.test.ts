@@ -1,3 +1,5 @@
+// Level: integration
+
 import { paths } from '@daybook/metadata';
 import { partitionOf } from '@daybook/proto';
 import t from 'tap';

@@ -1,3 +1,5 @@
+// Level: long
+
 import t from 'tap';
 import { runAdminLife } from '../../testing/admin-life.js';
 import { adminDefects } from '../../testing/defects.js';

@@ -1,3 +1,5 @@
+// Level: integration
+
 import { connect } from 'node:net';
 import { parseTopicName } from '@daybook/proto';
 import { createLogger } from '@daybook/runtime';

@@ -1,3 +1,5 @@
+// Level: slow
+
 import t from 'tap';
 import { ClusterWorld, topicName } from './testing/cluster-world.js';
 

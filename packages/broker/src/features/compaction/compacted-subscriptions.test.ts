@@ -1,3 +1,5 @@
+// Level: integration
+
 import { decodeMessage, encodeMessage, joinBatch } from '@daybook/proto';
 import t from 'tap';
 import { unpack } from '../../common/payloads/unpack.js';

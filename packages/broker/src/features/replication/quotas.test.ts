@@ -1,3 +1,5 @@
+// Level: integration
+
 import { until } from '@daybook/runtime/testing';
 import t, { type Test } from 'tap';
 import { TestClient } from '../../front-ends/shared/testing/index.js';

@@ -1,3 +1,5 @@
+// Level: integration
+
 import t from 'tap';
 import { schemaVersionBytes } from '../../common/contract/schemas.js';
 import { type GeoCluster, testClusters } from './testing/test-clusters.js';

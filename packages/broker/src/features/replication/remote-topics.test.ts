@@ -1,3 +1,5 @@
+// Level: integration
+
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';

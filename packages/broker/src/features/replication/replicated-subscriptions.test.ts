@@ -1,3 +1,5 @@
+// Level: integration
+
 import { setTimeout } from 'node:timers/promises';
 import { paths } from '@daybook/metadata';
 import { encodeMarker } from '@daybook/proto/internal';

@@ -1,3 +1,5 @@
+// Level: long
+
 import t from 'tap';
 import { geoDefects } from '../../testing/defects.js';
 import { runGeoLife } from '../../testing/geo-life.js';

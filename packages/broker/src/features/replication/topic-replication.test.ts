@@ -1,3 +1,5 @@
+// Level: slow
+
 import { writeFileSync } from 'node:fs';
 import { parseTopicName } from '@daybook/proto';
 import { until } from '@daybook/runtime/testing';

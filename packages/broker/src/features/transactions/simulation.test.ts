@@ -1,3 +1,5 @@
+// Level: long
+
 import t from 'tap';
 import { transactionDefects } from '../../testing/defects.js';
 import { runTransactionLife } from '../../testing/transaction-life.js';

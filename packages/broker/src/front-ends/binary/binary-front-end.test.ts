@@ -1,3 +1,5 @@
+// Level: slow
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { decodeMessage, encodeMessage, encodePulsarFrame, MessageEncoder } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';

@@ -1,3 +1,5 @@
+// Level: integration
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MessageEncoder, parseTopicName } from '@daybook/proto';
 import { silentLogger } from '@daybook/runtime';

@@ -1,3 +1,5 @@
+// Level: slow
+
 import { paths } from '@daybook/metadata';
 import { encodeMessage, parseTopicName } from '@daybook/proto';
 import { until } from '@daybook/runtime/testing';

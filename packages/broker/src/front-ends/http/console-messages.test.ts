@@ -1,3 +1,5 @@
+// Level: long
+
 import { messageIdText } from '@daybook/proto';
 import { withoutChromium } from '@daybook/runtime/testing';
 import type { Page } from 'playwright-core';

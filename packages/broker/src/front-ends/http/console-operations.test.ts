@@ -1,3 +1,5 @@
+// Level: long
+
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';

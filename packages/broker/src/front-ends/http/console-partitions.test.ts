@@ -1,3 +1,5 @@
+// Level: slow
+
 import { chromiumPath, withoutChromium } from '@daybook/runtime/testing';
 import { chromium } from 'playwright-core';
 import t from 'tap';

@@ -1,3 +1,5 @@
+// Level: long
+
 import { mkdirSync } from 'node:fs';
 import { paths } from '@daybook/metadata';
 import { RealClock } from '@daybook/runtime/real';

@@ -1,3 +1,5 @@
+// Level: slow
+
 import { withoutChromium } from '@daybook/runtime/testing';
 import t from 'tap';
 import { testClusters } from '../../features/replication/testing/test-clusters.js';

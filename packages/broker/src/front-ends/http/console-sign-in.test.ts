@@ -1,3 +1,5 @@
+// Level: slow
+
 import { freePort, until, withoutChromium } from '@daybook/runtime/testing';
 import { decodeJwt } from 'jose';
 import t from 'tap';

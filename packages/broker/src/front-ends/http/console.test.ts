@@ -1,3 +1,5 @@
+// Level: long
+
 import { mkdirSync } from 'node:fs';
 import { withoutChromium } from '@daybook/runtime/testing';
 import t from 'tap';

@@ -1,3 +1,5 @@
+// Level: slow
+
 import { Agent } from 'node:http';
 import fc from 'fast-check';
 import t, { type Test } from 'tap';

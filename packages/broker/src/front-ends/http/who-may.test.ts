@@ -1,3 +1,5 @@
+// Level: integration
+
 import type { AddressInfo } from 'node:net';
 import { type Logger, silentLogger } from '@daybook/runtime';
 import { RealClock, RealRandom } from '@daybook/runtime/real';

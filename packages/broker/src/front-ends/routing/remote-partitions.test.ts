@@ -1,3 +1,5 @@
+// Level: integration
+
 import type { Socket } from 'node:net';
 import { decodeMessageIdText, parseTopicName } from '@daybook/proto';
 import { until } from '@daybook/runtime/testing';

@@ -1,3 +1,5 @@
+// Level: integration
+
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { connect as connectPlain } from 'node:net';

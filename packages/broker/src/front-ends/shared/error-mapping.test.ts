@@ -1,3 +1,5 @@
+// Level: integration, own-process
+
 import { DaybookError, definedErrors } from '@daybook/runtime';
 import t from 'tap';
 import '../../index.js';

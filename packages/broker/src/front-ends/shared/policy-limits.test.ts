@@ -1,3 +1,5 @@
+// Level: slow
+
 import t from 'tap';
 import { frontEndUnderTest, rest, TestClient } from './testing/front-end-under-test.js';
 

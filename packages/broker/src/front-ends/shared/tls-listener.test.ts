@@ -1,3 +1,5 @@
+// Level: integration
+
 import { once } from 'node:events';
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer, request as requestPlain } from 'node:http';

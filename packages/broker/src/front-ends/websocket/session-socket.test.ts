@@ -1,3 +1,5 @@
+// Level: slow
+
 import { once } from 'node:events';
 import { decodeMessageIdText, parseTopicName } from '@daybook/proto';
 import t from 'tap';

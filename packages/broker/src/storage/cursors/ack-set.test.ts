@@ -1,3 +1,5 @@
+// Level: integration, own-process
+
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { comparePositions, type LedgerId, type Position } from '@daybook/proto';

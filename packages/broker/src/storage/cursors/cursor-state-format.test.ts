@@ -1,3 +1,5 @@
+// Level: slow
+
 import type { LedgerId } from '@daybook/proto';
 import { DaybookError } from '@daybook/runtime';
 import fc from 'fast-check';

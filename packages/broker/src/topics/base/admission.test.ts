@@ -1,3 +1,5 @@
+// Level: slow
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { decodeMessage, encodeMessage, type MessageMetadata, parseTopicName, partitionOf, type TopicName } from '@daybook/proto';
 import { until } from '@daybook/runtime/testing';

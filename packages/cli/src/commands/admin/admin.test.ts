@@ -1,3 +1,5 @@
+// Level: slow
+
 import { execFileSync } from 'node:child_process';
 import { statSync } from 'node:fs';
 import { createServer } from 'node:http';

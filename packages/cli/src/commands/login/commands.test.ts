@@ -1,3 +1,5 @@
+// Level: slow
+
 import { statSync, writeFileSync } from 'node:fs';
 import { brokerConfigSchema, checkBrokerConfig } from '@daybook/broker';
 import {

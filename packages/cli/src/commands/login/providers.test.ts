@@ -1,3 +1,5 @@
+// Level: slow, alone
+
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer } from 'node:http';

@@ -1,3 +1,5 @@
+// Level: slow
+
 import { origin } from '@daybook/broker/backup';
 import t from 'tap';
 import { entry, site, take, topics } from '../backup/testing/site.js';

@@ -1,3 +1,5 @@
+// Level: slow
+
 import { closeSync, openSync, renameSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { paths } from '@daybook/metadata';

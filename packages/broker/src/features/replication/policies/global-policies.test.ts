@@ -1,3 +1,5 @@
+// Level: integration
+
 import { paths } from '@daybook/metadata';
 import { parseTopicName } from '@daybook/proto';
 import { until } from '@daybook/runtime/testing';

@@ -1,3 +1,5 @@
+// Level: integration
+
 import { readFileSync } from 'node:fs';
 import { paths } from '@daybook/metadata';
 import { encodeMessage } from '@daybook/proto';

@@ -1,3 +1,5 @@
+// Level: integration
+
 import t from 'tap';
 import { Authority } from '../../../front-ends/shared/testing/authority.js';
 import { checkClusterRecord, clusterAccess } from './cluster-access.js';

@@ -1,3 +1,5 @@
+// Level: integration
+
 import { execFileSync } from 'node:child_process';
 import { closeSync, constants, openSync, readdirSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';

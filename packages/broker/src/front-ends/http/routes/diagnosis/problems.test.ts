@@ -1,3 +1,5 @@
+// Level: slow
+
 import { ownFeatureLevel, paths } from '@daybook/metadata';
 import { RealClock } from '@daybook/runtime/real';
 import { until } from '@daybook/runtime/testing';

@@ -1,3 +1,5 @@
+// Level: integration
+
 import { MessageEncoder, parseTopicName } from '@daybook/proto';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
