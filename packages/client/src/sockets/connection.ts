@@ -314,7 +314,8 @@ export class Connection {
   /** Calls that wait for the first connection are told once every broker was tried, later ones go on waiting. */
   #failed(error: ClientError): void {
     if (this.#hasWorked || performance.now() - this.#begunMs < this.#brokers.connectTimeoutMs) return;
-    if (this.#failuresCount < this.#brokers.urls.length) return;
+    // An attempt that has timed out may still hold the place.
+    if (this.#failuresCount < this.#brokers.urls.length || (error.status === 409 && this.#timeoutsCount > 0)) return;
     this.#rejectWaiting(error);
     this.#user.unreachable(error);
   }
