@@ -40,7 +40,8 @@ export async function runRollbackWorld(options: WorldOptions): Promise<World> {
   history.dropCheckers();
   world.bookieLimits = repairBookieLimits;
   world.collectsGarbage = true;
-  for (let i = 1; i <= 4; i++) world.addBookie(`b${i}`);
+  // With five or more, a new ledger's keepers and its ensemble differ much.
+  for (let i = 1; i <= (options.seed % 3 === 0 ? 7 : 4); i++) world.addBookie(`b${i}`);
   const promises = new Promises();
   const quorum = { ensembleSize: 3, writeQuorumSize: 2 + below(random, 2), ackQuorumSize: 2 };
   const logOptions = {

@@ -383,6 +383,7 @@ class RunningBookie implements Bookie {
       logger: this.#logger,
     });
     const onChange = (): void => flushLoop.noteChange();
+    storage.states.onCreated = (ledgerId) => this.#metadataAge.noteHeld(ledgerId);
     const appends = new AppendPath({
       storage,
       lacs: this.#lacs,

@@ -97,6 +97,11 @@ export class MetadataAge {
     return blockOfLedgerId(nextLedgerId) > blockOfLedgerId(this.#seen.nextLedgerId);
   }
 
+  /** The first entry or fence of a ledger has arrived. */
+  noteHeld(ledgerId: number): void {
+    this.#watch?.noteHeld(ledgerId);
+  }
+
   /** Garbage collection has deleted a ledger that had no record. */
   noteCollected(ledgerId: number): void {
     this.#watch?.noteCollected(ledgerId);

@@ -13,7 +13,8 @@ export {
   updatePlacementFacts,
 } from './bookies/placement-facts.js';
 export { rebalanceRateDefault } from './bookies/rebalancing.js';
-export { advanceLedgerIds, blockStartOf, counterPathOf, wasAcceptedBetween, whyIdsAreOlder } from './ledgers/ledger-ids.js';
+export { advanceLedgerIds, blockStartOf, wasAcceptedBetween, whyIdsAreOlder } from './ledgers/ledger-ids.js';
+export { catchUpIdsMax, encodeClaim, type IdShare, isInShare } from './rollback/id-shares.js';
 export { callForReports, callRoll } from './rollback/roll-call.js';
 export {
   acceptRollback,

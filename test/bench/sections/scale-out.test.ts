@@ -1,9 +1,9 @@
 import t from 'tap';
 import { simulatedLoads } from './scale-out.js';
 
-t.test('four times the bookies at the same load per bookie → the same data per member, and the same writes to ZooKeeper per bookie', async (t) => {
-  const [small, large] = [await simulatedLoads(3), await simulatedLoads(12)];
-  for (const kind of ['Bookie, data', 'Broker, data', 'Broker, metadata', 'ZooKeeper, writes'] as const) {
+t.test('four times the bookies at the same load per bookie → the same data per member, and the same load on ZooKeeper per bookie', async (t) => {
+  const [small, large] = [await simulatedLoads(9), await simulatedLoads(36)];
+  for (const kind of ['Bookie, data', 'Bookie, metadata', 'Broker, data', 'Broker, metadata', 'ZooKeeper, writes'] as const) {
     const ratio = large[kind].requests / small[kind].requests;
     t.ok(ratio > 0.85 && ratio < 1.15, `${kind}: ${small[kind].requests} and ${large[kind].requests} requests`);
   }

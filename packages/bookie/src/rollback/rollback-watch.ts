@@ -1,9 +1,8 @@
 import { createLedgerRecords, LedgerIds, type MetadataStore, paths, type Watch } from '@daybook/metadata';
 import {
   acceptRollback,
-  blockStartOf,
-  counterPathOf,
   declareRollback,
+  encodeClaim,
   leaveBlockOf,
   onOneConnection,
   publishReport,
@@ -15,10 +14,11 @@ import {
   whyIdsAreOlder,
   withdrawReport,
 } from '@daybook/metadata/internal';
-import { asBookieId, type BookieId, decodeLedgerMetadata, type LedgerId } from '@daybook/proto';
+import { asBookieId, type BookieId, type LedgerId } from '@daybook/proto';
 import { type Clock, DaybookError, diskErrors, forEachOf, type Logger, TaskSet } from '@daybook/runtime';
 import { WakeUp } from '@daybook/runtime/internal';
 import { bookieErrors } from '../errors.js';
+import { KeptIds } from './kept-ids.js';
 import type { Copies, Progress, RecordCopies } from './record-copies.js';
 
 export interface RollbackWatchOptions {
@@ -40,24 +40,25 @@ const pauseMs = 100;
 const retryMs = 500;
 /** An id is allocated before its record is written, and some never get one. */
 const recordWaitMs = 15_000;
-/** After a long absence, only the newest ids are looked up. */
-const catchUpIdsMax = 10_000;
 const lookUpsPerRoundMax = 1_000;
 const concurrentReads = 64;
-const fastIdsPerRound = 4;
+const recentCopiesMax = 1_000;
 
 /**
  * Detects older metadata, and prepares for it.
  *
  * The bookie keeps rewriting a progress key that nobody else writes, and then stores the key's version on disk. A lower
- * version proves a rollback, whatever other processes have written since. It also copies the records of new ledgers, and
- * after a rollback reports those that the metadata has lost.
+ * version proves a rollback, whatever other processes have written since. It also copies the records of the ledgers that it
+ * holds and of its share of all new ones, and after a rollback reports those that the metadata has lost.
  */
 export class RollbackWatch {
   readonly #options: RollbackWatchOptions;
   readonly #tasks: TaskSet;
   readonly #wakeUp: WakeUp;
-  readonly #watches = new Map<string, Watch>();
+  readonly #watches: Watch[] = [];
+  readonly #kept: KeptIds;
+  /** The latest ledgers whose records it has copied. Their first entries need no second copy. */
+  readonly #recentlyCopied = new Set<number>();
   /** Ledgers whose records are still to be copied, with the time of the next attempt and of the first. */
   readonly #wanted = new Map<number, { dueMs: number; sinceMs: number; isNew: boolean }>();
   /** Collected ledgers that the file does not have yet. */
@@ -69,9 +70,7 @@ export class RollbackWatch {
   /** The value of `#sessionChanges` when the report was published. */
   #reportedAt: number | undefined;
   #hasReported = false;
-  /** Ids below this have been wanted. It runs ahead of `#progress` while new ledgers concern only other bookies. */
-  #followedTo: number | undefined;
-  /** When the next round has to compare the metadata and advance the progress key, whatever it finds. */
+  /** When the next round has to advance the progress key, whatever it finds. */
   #comparisonDueMs = 0;
   #members: Promise<string[]> | undefined;
   #turn: Promise<unknown> = Promise.resolve();
@@ -81,6 +80,7 @@ export class RollbackWatch {
     this.#options = options;
     this.#tasks = new TaskSet((error) => options.onFatal(error));
     this.#wakeUp = new WakeUp(options.clock, this.#tasks.stop);
+    this.#kept = new KeptIds(options.store, options.bookieId, () => this.#wakeUp.call());
   }
 
   get rollback(): Rollback | undefined {
@@ -94,7 +94,7 @@ export class RollbackWatch {
 
   /** The highest value of the id counter that this bookie knows of. */
   get #seenId(): number {
-    return this.#followedTo ?? this.#progress?.nextLedgerId ?? 0;
+    return this.#kept.followedTo ?? this.#progress?.nextLedgerId ?? 0;
   }
 
   /** At startup. `why` is other evidence of a rollback. */
@@ -115,17 +115,20 @@ export class RollbackWatch {
   start(): void {
     const onSession = (): void => {
       this.#sessionChanges++;
+      this.#kept.forgetShare();
       this.#doubt();
     };
-    this.#watches.set('session', this.#options.store.onSession(onSession));
+    this.#watches.push(this.#options.store.onSession(onSession));
     for (const path of [paths.rollback.marker, paths.rollback.rollCall, paths.cookies]) this.#watch(path, () => this.#doubt());
+    for (const path of [paths.availableBookies, paths.rollback.allProgress]) this.#watch(path, () => this.#kept.forgetShare());
     this.#doubt();
     this.#tasks.run('rollback watch', (stop) => this.#run(stop));
   }
 
   async close(): Promise<void> {
     const closed = this.#tasks.close();
-    for (const watch of this.#watches.values()) watch.stop();
+    for (const watch of this.#watches) watch.stop();
+    this.#kept.close();
     // A round may be waiting for the store. It writes nothing to the disk from now on.
     await Promise.race([closed, this.#writing]);
   }
@@ -135,9 +138,16 @@ export class RollbackWatch {
     await this.#inTurn(async () => {
       const found = await this.#check();
       // A full disk must not prevent garbage collection.
-      if (found !== undefined) await this.#advance(found).catch(ignoreOperatingError);
+      if (found !== undefined) await this.#advance(found, true).catch(ignoreOperatingError);
     });
     if (this.#rollback !== undefined) throw bookieErrors.LISTING_REFUSED('it is older than this bookie: run `daybook shell reconcile --dry-run`');
+  }
+
+  /** The first entry or fence of a ledger has arrived. */
+  noteHeld(ledgerId: number): void {
+    if (this.#wanted.has(ledgerId) || this.#recentlyCopied.has(ledgerId)) return;
+    this.#want(ledgerId);
+    this.#wakeUp.call();
   }
 
   noteCollected(ledgerId: number): void {
@@ -155,24 +165,12 @@ export class RollbackWatch {
     this.#members = undefined;
   }
 
-  #watch(path: string, onChange?: () => void): void {
-    if (this.#watches.has(path) || this.#tasks.stop.aborted) return;
+  #watch(path: string, onChange: () => void): void {
     const changed = (): void => {
-      onChange?.();
+      onChange();
       this.#wakeUp.call();
     };
-    this.#watches.set(path, this.#options.store.watch(path, changed));
-  }
-
-  /** A watch costs two requests for each change, so a counter that moves fast is read in every round instead. */
-  #followCounter(nextLedgerId: number): void {
-    const path = counterPathOf(nextLedgerId);
-    const watch = this.#watches.get(path);
-    const isFast = nextLedgerId - (this.#followedTo ?? nextLedgerId) >= fastIdsPerRound;
-    if (isFast) this.#watches.delete(path);
-    if (isFast) watch?.stop();
-    else this.#watch(path);
-    if (isFast || watch === undefined) this.#wakeUp.call();
+    this.#watches.push(this.#options.store.watch(path, changed));
   }
 
   async #run(stop: AbortSignal): Promise<void> {
@@ -201,41 +199,16 @@ export class RollbackWatch {
 
   async #round(): Promise<void> {
     const { store, bookieId, file, clock } = this.#options;
-    if (clock.monoMs() < this.#comparisonDueMs && this.#rollback === undefined && (await this.#concernsOnlyOthers())) return;
-    this.#comparisonDueMs = clock.monoMs() + heartbeatMs;
+    const isDue = (await this.#kept.readShare()) || clock.monoMs() >= this.#comparisonDueMs || this.#collected.size > 0;
+    if (isDue) this.#comparisonDueMs = clock.monoMs() + heartbeatMs;
     const found = await this.#check();
     if (found === undefined) this.#doubt();
     if (found === undefined) return onOneConnection(store, (connected) => this.#report(connected));
     if (this.#hasReported) await withdrawReport(store, bookieId);
     this.#hasReported = false;
-    this.#followCounter(found.nextLedgerId);
-    await this.#advance(found);
+    await this.#advance(found, isDue);
+    this.#kept.watchNext();
     if (file.needsCompaction) await this.#compact();
-  }
-
-  /**
-   * Looks up the new ledgers, and writes nothing. Their own bookies advance the progress keys, so the store's writes grow
-   * with the ledgers, and not also with the bookies.
-   */
-  async #concernsOnlyOthers(): Promise<boolean> {
-    const nextLedgerId = await new LedgerIds(this.#options.store).nextMin();
-    if (this.#followedTo === undefined || nextLedgerId < this.#followedTo || this.#collected.size > 0) return false;
-    this.#followCounter(nextLedgerId);
-    this.#wantNew(nextLedgerId);
-    const { copies, done } = await this.#copyDue();
-    for (const ledgerId of done) {
-      const attempt = this.#wanted.get(ledgerId);
-      // A copy is kept only if it was read after a comparison.
-      if (attempt !== undefined && copies.has(ledgerId)) attempt.dueMs = 0;
-      else this.#wanted.delete(ledgerId);
-    }
-    return copies.size === 0;
-  }
-
-  #wantNew(nextLedgerId: number): void {
-    const followedTo = this.#followedTo ?? this.#progress?.nextLedgerId ?? nextLedgerId;
-    for (let id = Math.max(followedTo, nextLedgerId - catchUpIdsMax, blockStartOf(nextLedgerId)); id < nextLedgerId; id++) this.#want(id, true);
-    this.#followedTo = nextLedgerId;
   }
 
   /** The metadata's progress; undefined during a rollback, which it declares if it is the first to notice. */
@@ -279,14 +252,17 @@ export class RollbackWatch {
     return `it lacks the last ${known.version - version} progress updates of bookie ${this.#options.bookieId}`;
   }
 
-  async #advance({ version, nextLedgerId, members }: Progress): Promise<void> {
+  /** Only the keepers of a new ledger advance their keys, so the store's writes grow with the ledgers, and not also with the bookies. */
+  async #advance({ version, nextLedgerId, members }: Progress, isDue: boolean): Promise<void> {
     const { store, bookieId, file } = this.#options;
     const known = this.#progress;
+    const newIds = this.#kept.take(nextLedgerId, known?.nextLedgerId ?? nextLedgerId);
+    for (const ledgerId of newIds) this.#want(ledgerId, true);
     let firstPendingId = nextLedgerId;
-    this.#wantNew(nextLedgerId);
     for (const [ledgerId, { isNew }] of this.#wanted) if (isNew) firstPendingId = Math.min(firstPendingId, ledgerId);
-    if (this.hasProgressKey)
-      ({ version } = await store.put(paths.rollback.progress(bookieId), Buffer.from(String(firstPendingId)), version < 0 ? 'absent' : version));
+    const claim = encodeClaim({ ...this.#kept.share, firstPendingId });
+    if (this.hasProgressKey && (isDue || newIds.length > 0))
+      ({ version } = await store.put(paths.rollback.progress(bookieId), claim, version < 0 ? 'absent' : version));
     const progress = { version, nextLedgerId, members };
     this.#progress = progress;
     const { copies, done } = await this.#copyDue();
@@ -294,6 +270,8 @@ export class RollbackWatch {
     this.#collected.clear();
     if (copies.size > 0 || version !== known?.version || nextLedgerId !== known.nextLedgerId) await this.#write(() => file.append(progress, copies));
     for (const ledgerId of done) this.#wanted.delete(ledgerId);
+    if (this.#recentlyCopied.size > recentCopiesMax) this.#recentlyCopied.clear();
+    for (const [ledgerId, record] of copies) this.#recentlyCopied[record === '' ? 'delete' : 'add'](ledgerId);
   }
 
   async #write(write: () => Promise<void>): Promise<void> {
@@ -317,7 +295,7 @@ export class RollbackWatch {
   }
 
   async #copyDue(): Promise<{ copies: Copies; done: number[] }> {
-    const { store, bookieId, clock } = this.#options;
+    const { store, clock } = this.#options;
     const nowMs = clock.monoMs();
     // New ledgers go before the backlog of an upgraded bookie.
     const due = [...this.#wanted].filter(([, { dueMs }]) => dueMs <= nowMs).slice(-lookUpsPerRoundMax);
@@ -328,7 +306,7 @@ export class RollbackWatch {
       const waitedMs = nowMs - attempt.sinceMs;
       attempt.dueMs = nowMs + Math.max(pauseMs, waitedMs);
       if (found !== undefined || waitedMs >= recordWaitMs) done.push(ledgerId);
-      if (found !== undefined && names(found.value, bookieId)) copies.set(ledgerId, found.value.toString('base64'));
+      if (found !== undefined) copies.set(ledgerId, found.value.toString('base64'));
     });
     return { copies, done };
   }
@@ -379,15 +357,6 @@ export class RollbackWatch {
     const ledgerIdMax = ledgers.reduce((max, { ledgerId }) => Math.max(max, ledgerId), this.#seenId);
     await publishReport(store, bookieId, { ledgerIdMax, ledgers, members: this.#progress?.members });
     this.#reportedAt = sessionChanges;
-  }
-}
-
-function names(record: Buffer, bookieId: BookieId): boolean {
-  try {
-    return decodeLedgerMetadata(record).segments.some(({ ensemble }) => ensemble.includes(bookieId));
-  } catch (error) {
-    ignoreOperatingError(error);
-    return false;
   }
 }
 

@@ -101,11 +101,6 @@ async function blocksOf(store: MetadataStore): Promise<number[]> {
   return names.map((name) => Number(name.slice('HOB-'.length)));
 }
 
-/** The key whose children change when this id is allocated. */
-export function counterPathOf(id: number): string {
-  return parentOf(prefixOf(blockOfLedgerId(id)));
-}
-
 /** The id that a sequential put at this path has allocated; undefined for any other path. */
 export function ledgerIdOfDraw(path: string): number | undefined {
   const block = Number(/\/HOB-(\d{10})\//.exec(path)?.[1] ?? 0);

@@ -6,6 +6,7 @@ import type { MetadataStore } from '../store/metadata-store.js';
 import { onOneConnection } from '../store/one-connection.js';
 import { paths } from '../store/paths.js';
 import { updateKey } from '../store/update-key.js';
+import { type Claim, decodeClaim, firstPendingIdOf } from './id-shares.js';
 
 /** The marker of unreconciled older metadata. While it exists, nothing is deleted and no topic is served. Persisted as JSON. */
 export interface Rollback {
@@ -52,7 +53,7 @@ export async function readRollback(store: MetadataStore): Promise<Rollback | und
 /** Stops the cluster. An existing marker stays as it is. */
 export async function declareRollback(store: MetadataStore, why: string): Promise<Rollback> {
   const nextLedgerId = await new LedgerIds(store).nextMin();
-  const firstPendingId = Math.max(blockStartOf(nextLedgerId), Math.min(nextLedgerId, (await firstPendingIdOf(store)) ?? nextLedgerId));
+  const firstPendingId = Math.max(blockStartOf(nextLedgerId), Math.min(nextLedgerId, firstPendingIdOf(await claimsIn(store)) ?? nextLedgerId));
   let rollback: Rollback = { why, nextLedgerId, firstPendingId, isAccepted: false };
   await updateKey(store, paths.rollback.marker, (stored) => {
     if (stored === undefined) return encode(rollback);
@@ -62,12 +63,10 @@ export async function declareRollback(store: MetadataStore, why: string): Promis
   return rollback;
 }
 
-/** A bookie's progress key holds the lowest id whose record it had not seen yet. The bookie that had seen most counts. */
-async function firstPendingIdOf(store: MetadataStore): Promise<number | undefined> {
+async function claimsIn(store: MetadataStore): Promise<Claim[]> {
   const { allProgress } = paths.rollback;
   const keys = await Promise.all((await store.children(allProgress)).map((name) => store.get(`${allProgress}/${name}`)));
-  const ids = keys.map((key) => Number.parseInt(String(key?.value), 10)).filter(Number.isSafeInteger);
-  return ids.length === 0 ? undefined : Math.max(...ids);
+  return keys.flatMap((key) => (key && decodeClaim(key.value)) ?? []);
 }
 
 /**

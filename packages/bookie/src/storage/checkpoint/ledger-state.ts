@@ -12,6 +12,7 @@ const deletedCountMax = 250_000;
  * ledger again, open to a writer that was shut out.
  */
 export class LedgerStates implements LedgerStateSource {
+  onCreated: ((ledgerId: number) => void) | undefined;
   readonly #clock: Clock;
   readonly #slots = new Map<number, number>();
   #freeSlots: number[] = [];
@@ -59,6 +60,7 @@ export class LedgerStates implements LedgerStateSource {
     this.#recoveredAt[slot] = Number.NEGATIVE_INFINITY;
     this.#lastEntryIds[slot] = -1;
     this.#changes++;
+    this.onCreated?.(ledgerId);
   }
 
   keyMatches(ledgerId: number, source: Uint8Array, keyOffset = 0): boolean {
