@@ -5,7 +5,10 @@ import {
   type BookieService,
   createDigest,
   decodeAppendBatch,
+  type EntryId,
   entryHeaderBytes,
+  type FenceRequest,
+  type LacReply,
   type ReadReply,
 } from '@daybook/proto';
 import type { Disk, DiskFile } from '@daybook/runtime';
@@ -39,6 +42,22 @@ function asRecovery(batch: AppendBatch): AppendBatch {
 
 function asNegative<T extends { code: BookieCode }>(reply: T): T {
   return reply.code === 'UNKNOWN_LEDGER_STATE' ? { ...reply, code: 'NO_ENTRY' } : reply;
+}
+
+function asEnd(reply: LacReply): LacReply {
+  return { ...reply, isEnd: true };
+}
+
+/** By the master key, which is one object for all requests of a recovery. */
+const firstReplies = new WeakMap<Uint8Array, Promise<LacReply>>();
+
+/** Every bookie is fenced, but the reply of the first stands for all. */
+async function firstReplyTo(request: FenceRequest, bookie: BookieService): Promise<LacReply> {
+  const own = bookie.fence(request);
+  const first = firstReplies.get(request.masterKey) ?? own;
+  firstReplies.set(request.masterKey, first);
+  const reply = await own;
+  return reply.isEnd && (await first).isEnd ? first : reply;
 }
 
 const isNegative = (code: BookieCode) => code === 'NO_ENTRY' || code === 'NO_LEDGER';
@@ -311,6 +330,28 @@ export const mutations: readonly Mutation[] = [
         fence: async (request) => asNegative(await inner.fence(request)),
         readLac: async (ledgerId) => asNegative(await inner.readLac(ledgerId)),
       }),
+  },
+  {
+    name: 'a fence reply from limbo proves the end',
+    world: 'cluster',
+    bookie: (inner) => changed(inner, { fence: async (request) => asEnd(asNegative(await inner.fence(request))) }),
+  },
+  {
+    name: 'a fence reply with an older entry proves the end',
+    bookie: (inner) =>
+      changed(inner, {
+        fence: async (request) => {
+          const reply = await inner.fence(request);
+          const olderId = reply.lastEntry === undefined ? -1 : Number(reply.lastEntry.readBigInt64BE(8)) - 1;
+          if (olderId < 0) return reply;
+          const [older] = (await inner.read({ ledgerId: request.ledgerId, entryIds: [olderId as EntryId], bytesMax: 0 })).entries;
+          return older === undefined ? reply : asEnd({ code: 'OK', lastEntry: older });
+        },
+      }),
+  },
+  {
+    name: 'too few fence replies prove the end',
+    connection: (inner) => changed(inner, { fence: (request) => firstReplyTo(request, inner) }),
   },
   {
     name: 'repair changes the metadata before the copies are there',

@@ -51,10 +51,10 @@ t.test('tiny worlds: the smallest one → all orders of events are tried, and ke
   t.ok(states > 5_000);
 });
 
-for (const defect of tinyDefects.filter(({ name }) => /Qa|list/.test(name))) {
+for (const defect of tinyDefects.filter(({ name }) => /Qa|list|proves/.test(name))) {
   t.test(`tiny worlds: ${defect.name} → found`, async (t) => {
     let asked = 0;
-    t.match(findDefect(defect, () => asked++ > 200).violation?.text, /^I[36]: entry|^I6: closed|^I20/);
+    t.match(findDefect(defect, () => asked++ > 200).violation?.text, /^I[36]: entry|^I[46]: closed|^I20/);
   });
 }
 

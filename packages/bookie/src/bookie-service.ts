@@ -27,6 +27,7 @@ import type { Fences } from './fences.js';
 import { type Lacs, lacOfReply } from './lacs.js';
 import type { Limbo } from './limbo/limbo.js';
 import type { ReadOnlyMode } from './read-only-mode.js';
+import { readId } from './storage/files/batch-bytes.js';
 import type { DiskMonitor } from './storage/files/disk-monitor.js';
 import type { LedgerStorage } from './storage/ledger-storage.js';
 
@@ -103,7 +104,18 @@ export class StoredBookie implements BookieService {
     const refusal = this.#refusal();
     if (refusal !== undefined) return { code: refusal };
     const code = await this.#parts.fences.fence(ledgerId, masterKey);
-    return code === 'OK' ? this.#lacReply(ledgerId, fenceLookbackIds) : { code };
+    if (code !== 'OK') return { code };
+    const reply = await this.#lacReply(ledgerId, fenceLookbackIds);
+    return (await this.#isEnd(ledgerId, reply)) ? { isEnd: true, ...reply } : reply;
+  }
+
+  /** See {@link LacReply.isEnd}. The read of the next entry gives no negative in limbo, or while an entry log is damaged. */
+  async #isEnd(ledgerId: LedgerId, { code, lastEntry }: LacReply): Promise<boolean> {
+    if (lastEntry === undefined) return isNegative(code);
+    const { storage, appends } = this.#parts;
+    const last = readId(lastEntry, 8);
+    if (last !== storage.lastEntryIdSeen(ledgerId) || appends.undurable.without(ledgerId, [{ first: last, last }]).length === 0) return false;
+    return isNegative((await this.#readEntries(ledgerId, [(last + 1) as EntryId], 0)).code);
   }
 
   readLac(ledgerId: LedgerId): Promise<LacReply> {

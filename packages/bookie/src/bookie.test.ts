@@ -72,7 +72,7 @@ t.test('bookie: fence → appends refused, recovery appends pass, after a restar
   t.equal(await inFlight, 'OK', 'handed over before the fence');
   t.equal(await sim.append({ ledger: 1, first: 3, count: 1 }), 'FENCED');
   t.equal(await sim.append({ ledger: 1, first: 3, count: 1, isRecovery: true }), 'OK');
-  t.strictSame(await sim.fence(9, testKey), { code: 'NO_ENTRY' }, 'an unknown ledger is created and fenced');
+  t.strictSame(await sim.fence(9, testKey), { code: 'NO_ENTRY', isEnd: true }, 'an unknown ledger is created and fenced');
   await sim.restart('none');
   t.equal(await sim.append({ ledger: 1, first: 4, count: 1 }), 'FENCED');
   t.equal(await sim.append({ ledger: 9, first: 0, count: 1 }), 'FENCED');

@@ -71,6 +71,12 @@ export class Bookies implements Checker {
     return this.holds(bookie, ledgerId, entryId) || (this.held(bookie, ledgerId, entryId) && entryId <= this.#ledgers.get(ledgerId).acknowledged);
   }
 
+  /** The highest entry for which {@link mustNotDeny} holds, or -1. */
+  newestUndeniable(bookie: string, ledgerId: number): number {
+    const ids = [...this.claimed(bookie, ledgerId), ...(this.#lost.get(bookie)?.get(ledgerId) ?? [])];
+    return ids.reduce((newest, entryId) => (entryId > newest && this.mustNotDeny(bookie, ledgerId, entryId) ? entryId : newest), -1);
+  }
+
   wiped(bookie: string): void {
     this.#lost.set(bookie, this.#claims.get(bookie) ?? new Map());
     this.#claims.delete(bookie);

@@ -4,6 +4,9 @@ export interface TinyReply {
   readonly code: BookieCode;
   /** Last-add-confirmed of the newest entry. */
   readonly lac?: number;
+  /** Of a fence: the newest entry that it shows. */
+  readonly entryId?: number;
+  readonly isEnd?: boolean;
 }
 
 export interface Message {
@@ -34,7 +37,11 @@ export function textOf(message: Message): string {
 
 function describe({ kind, from, entryId, lac, isRecovery, admission, isGivenUp, reply }: Message): string {
   const what = `${from} ${kind}${isRecovery === true ? ' (recovery)' : ''} ${entryId ?? ''}.${lac ?? ''}.${admission ?? ''}`;
-  return `${what}${isGivenUp === true ? ' late' : ''}${reply === undefined ? '' : ` ${reply.code} ${reply.lac ?? ''}`}`;
+  return `${what}${isGivenUp === true ? ' late' : ''}${reply === undefined ? '' : ` ${replyText(reply)}`}`;
+}
+
+export function replyText({ code, lac, entryId, isEnd }: TinyReply): string {
+  return `${code} ${lac ?? ''}${entryId === undefined ? '' : ` at ${entryId}`}${isEnd ? ' end' : ''}`;
 }
 
 /** Entries and a fence, durable at once. */
@@ -78,7 +85,7 @@ export class TinyBookie {
     this.#lacs.clear();
   }
 
-  serve(message: Message, { defect }: { defect?: string }): TinyReply {
+  serve(message: Message, { defect, provesEnds = false }: { defect?: string; provesEnds?: boolean }): TinyReply {
     const negative: TinyReply = { code: this.isLimbo ? 'UNKNOWN_LEDGER_STATE' : 'NO_ENTRY' };
     switch (message.kind) {
       case 'append':
@@ -89,8 +96,12 @@ export class TinyBookie {
         return { code: 'OK' };
       case 'fence': {
         this.#isFenced = true;
-        const newest = Math.max(-1, ...this.#lacs.keys());
-        return newest < 0 ? negative : { code: 'OK', lac: this.#lacs.get(newest) as number };
+        const ids = [...this.#lacs.keys()].sort((a, b) => b - a);
+        const entryId = (defect === 'an older entry as the end' ? ids[1] : undefined) ?? ids[0];
+        if (!provesEnds) return entryId === undefined ? negative : { code: 'OK', lac: this.#lacs.get(entryId) as number };
+        const isEnd = !this.isLimbo || defect === 'an end from limbo';
+        if (entryId === undefined) return isEnd ? { code: 'NO_ENTRY', isEnd } : negative;
+        return { code: 'OK', lac: this.#lacs.get(entryId) as number, entryId, isEnd };
       }
       case 'read':
         if (defect !== 'reads do not fence') this.#isFenced = true;

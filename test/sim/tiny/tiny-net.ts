@@ -12,8 +12,19 @@ export interface ProtocolOptions {
   timeoutsMax: number;
   /** Bookies that crash and come back without what they had, in limbo: they say "unknown" in place of "not here", and take nothing. */
   amnesiasMax: number;
+  /** Fence replies state their end, which those of Apache's bookies and of 0.6.0 do not. */
+  provesEnds?: boolean;
   /** Deliberate defects. */
-  defect?: 'reads do not fence' | 'Qa - 1' | 'Qw - Qa negatives' | 'no compare-and-set' | 'confirms while changing' | 'amnesia without limbo';
+  defect?:
+    | 'reads do not fence'
+    | 'Qa - 1'
+    | 'Qw - Qa negatives'
+    | 'no compare-and-set'
+    | 'confirms while changing'
+    | 'amnesia without limbo'
+    | 'an end from limbo'
+    | 'an older entry as the end'
+    | 'one reply proves the end';
 }
 
 /** What all parts of the tiny world share: the record, the bookies, messages under way. */

@@ -2,6 +2,7 @@ import {
   canReachAckQuorum,
   closedRecord,
   isCovered,
+  isProvenEnd,
   judgeEntry,
   newWriterState,
   type ReplicaAnswer,
@@ -12,7 +13,7 @@ import {
   withEnsembleFrom,
 } from '@daybook/ledger/testing';
 import { type BookieId, type EntryId, isNegative, type LedgerMetadata } from '@daybook/proto';
-import type { Message, TinyReply } from './tiny-bookie.js';
+import { type Message, replyText, type TinyReply } from './tiny-bookie.js';
 import { type Choice, placesIn, type TinyNet } from './tiny-net.js';
 import { batchOf, cloneOf, fingerprintOf, memberView, noLimits, sizesOf, type TinyBatch } from './tiny-writer.js';
 
@@ -63,7 +64,7 @@ export class TinyRecoverer {
   viewOf(bookieId: BookieId): string {
     const index = this.#ensemble.indexOf(bookieId);
     const reply = this.#replies[index];
-    const heard = `${reply?.code ?? ''}${reply?.lac ?? ''}.${this.#answers[index] ?? ''}`;
+    const heard = `${reply === undefined ? '' : replyText(reply)}.${this.#answers[index] ?? ''}`;
     const member = this.#state === undefined ? '' : memberView(this.#state, bookieId);
     return `${heard}.${member}.${placesIn(this.#record, bookieId)}.${placesIn(this.#private, bookieId)}`;
   }
@@ -135,9 +136,23 @@ export class TinyRecoverer {
     const first = this.#record?.segments.at(-1)?.firstEntryId ?? 0;
     const lastConfirmed = Math.max(first - 1, ...this.#replies.map((reply) => reply?.lac ?? -1));
     const members = this.#ensemble.map((bookieId) => ({ bookieId, incarnation: '1' }));
-    this.#state = newWriterState({ sizes: sizesOf(this.#net.options), limits: noLimits, members, lastConfirmed, lengthConfirmed: 0, nowMs: 0 });
+    const sizes = sizesOf(this.#net.options);
+    const newest = Math.max(lastConfirmed, ...this.#replies.map((reply) => reply?.entryId ?? -1));
+    const ends = this.#replies.map((reply) => (reply?.isEnd ? (reply.entryId ?? -1) : undefined));
+    const isProven =
+      this.#net.options.defect === 'one reply proves the end' ? ends.includes(newest) : isProvenEnd(sizes, ends, { lastConfirmed, newest });
+    this.#state = newWriterState({
+      sizes,
+      limits: noLimits,
+      members,
+      lastConfirmed: isProven ? newest : lastConfirmed,
+      lengthConfirmed: 0,
+      nowMs: 0,
+    });
     this.#replies = [];
-    this.#ask();
+    if (!isProven) return void this.#ask();
+    this.absent.add(this.#next);
+    this.#phase = 'close';
   }
 
   #ask(): void {

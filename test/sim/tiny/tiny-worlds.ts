@@ -14,6 +14,10 @@ const three: ProtocolOptions = {
   amnesiasMax: 0,
 };
 
+const one = { bookiesCount: 1, ensembleSize: 1, writeQuorumSize: 1, ackQuorumSize: 1 };
+const two = { bookiesCount: 2, ensembleSize: 2, writeQuorumSize: 2 };
+const proving: ProtocolOptions = { ...three, provesEnds: true };
+
 export interface TinyCase {
   readonly name: string;
   make(): TinyWorld;
@@ -45,6 +49,8 @@ export const tinyCases: readonly TinyCase[] = [
   }),
   ledger('two recoverers, Qw 2, Qa 2, 1 entry', { ...three, bookiesCount: 2, ensembleSize: 2, writeQuorumSize: 2, recoverersCount: 2 }),
   ledger('a writer and a recoverer, Qw 3, Qa 2, 1 entry', three),
+  ledger('fence replies prove the end: two recoverers, Qw 2, Qa 2, 2 entries', { ...proving, ...two, entriesCount: 2, recoverersCount: 2 }),
+  ledger('fence replies prove the end: Qw 3, Qa 2, 2 entries, one bookie forgets everything', { ...proving, entriesCount: 2, amnesiasMax: 1 }),
   ledger('main protocol: the same with 4 bookies and a request given up', { ...three, bookiesCount: 4, timeoutsMax: 1 }),
 ];
 
@@ -58,6 +64,9 @@ export const tinyDefects: readonly TinyDefect[] = [
   ledger('metadata without compare-and-set', { ...three, defect: 'no compare-and-set' }),
   ledger('a writer confirms while its ensemble changes', { ...three, bookiesCount: 4, timeoutsMax: 1, defect: 'confirms while changing' }),
   ledger('a bookie that forgot everything says that there is nothing', { ...three, amnesiasMax: 1, defect: 'amnesia without limbo' }),
+  ledger('a fence reply from limbo proves the end', { ...proving, amnesiasMax: 1, defect: 'an end from limbo' }),
+  ledger('a fence reply with an older entry proves the end', { ...proving, ...one, entriesCount: 2, defect: 'an older entry as the end' }),
+  ledger('one fence reply proves the end', { ...proving, defect: 'one reply proves the end' }),
   chain('a log is opened without recovery of its last ledger', { ...twoBrokers, defect: 'opens without recovery' }),
   chain('the list of ledgers is written without compare-and-set', { ...twoBrokers, defect: 'list without compare-and-set' }),
   chain('a ledger is written before the list names it', { ...twoBrokers, defect: 'serves before the list is changed' }),

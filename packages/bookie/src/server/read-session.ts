@@ -1,7 +1,9 @@
 import {
   type BookieIdentity,
   type BookieService,
+  bookieServiceDefinition,
   isSameIdentity,
+  type LacReply,
   type NumberedRead,
   partsOfReply,
   type ReadPart,
@@ -20,7 +22,7 @@ export interface ReadChannel {
 }
 
 export interface ReadSessionOptions {
-  service: Pick<BookieService, 'read'>;
+  service: Pick<BookieService, 'read' | 'fence'>;
   identity: BookieIdentity;
   /** Of the replies of all connections. */
   budget: ByteBudget;
@@ -68,9 +70,9 @@ export class ReadSession {
     this.#bytesMax = options.bytesMax ?? bytesMaxDefault;
   }
 
-  receive({ number, read }: NumberedRead): void {
+  receive({ number, read, isFence }: NumberedRead): void {
     if (this.#isEnded) return;
-    this.#queue.push({ number, read, bytes: readBytesOf(read.request, this.#options.budget), buffers: [], waiter: undefined });
+    this.#queue.push({ number, read, isFence, bytes: readBytesOf(read.request, this.#options.budget), buffers: [], waiter: undefined });
     this.#beginSome();
     if (this.#isPaused || this.#queue.length < queuedCountMax) return;
     this.#isPaused = true;
@@ -118,13 +120,14 @@ export class ReadSession {
       return buffer;
     };
     // A request meant for other disks is answered without a look at these (rule "a request names the disks it means").
-    const reply = isSameIdentity(expected, identity)
-      ? service.read(request, allocate)
-      : Promise.resolve<ReadReply>({ code: 'UNAVAILABLE', entries: [] });
-    reply.then((known) => this.#reply(asked, known)).catch(onBug);
+    if (!isSameIdentity(expected, identity)) return void queueMicrotask(() => this.#reply(asked, { code: 'UNAVAILABLE', entries: [] }));
+    const { ledgerId, fenceWithKey: masterKey } = request;
+    const isFence = asked.isFence === true && masterKey !== undefined;
+    const reply = isFence ? service.fence({ ledgerId, masterKey }).then(asEntry) : service.read(request, allocate);
+    reply.then((known) => this.#reply(asked, known, isFence)).catch(onBug);
   }
 
-  #reply(asked: Asked, reply: ReadReply): void {
+  #reply(asked: Asked, reply: ReadReply, isFence = false): void {
     const { budget, channel } = this.#options;
     if (this.#isEnded) {
       budget.release(asked.bytes);
@@ -138,7 +141,7 @@ export class ReadSession {
     this.#reading.delete(asked);
     this.#sending.add(asked);
     const sent = () => this.#sent(asked);
-    for (const part of partsOfReply(asked.number, reply)) channel.send(part, part.isLast ? sent : ignore);
+    for (const part of partsOfReply(asked.number, reply)) channel.send(isFence ? { isFence, ...part } : part, part.isLast ? sent : ignore);
     this.#beginSome();
   }
 
@@ -150,6 +153,10 @@ export class ReadSession {
     this.#options.budget.release(asked.bytes);
     this.#beginSome();
   }
+}
+
+function asEntry(reply: LacReply): ReadReply {
+  return { code: 'OK', entries: [bookieServiceDefinition.fence.responseSerialize(reply)] };
 }
 
 const ignore = () => undefined;

@@ -17,6 +17,7 @@ import {
   type CodeReply,
   clusterProof,
   clusterProofHeader,
+  type EntryId,
   type FenceRequest,
   type ForceRequest,
   type LacReply,
@@ -28,7 +29,7 @@ import {
   type WriteLacRequest,
 } from '@daybook/proto';
 import { appendFrameParts, streamFrame, streamOpening } from '@daybook/proto/internal';
-import { type Clock, type DaybookError, type Logger, silentLogger } from '@daybook/runtime';
+import { type Clock, DaybookError, type Logger, silentLogger } from '@daybook/runtime';
 import { type CertificateFiles, rareWarnings } from '@daybook/runtime/real';
 import {
   type ChannelCredentials,
@@ -219,8 +220,19 @@ class GrpcBookie implements BookieService {
     return this.#reads.read(request);
   }
 
-  fence(request: FenceRequest): Promise<LacReply> {
-    return this.#call(bookieServiceDefinition.fence, this.#addressed(request), (code) => ({ code }));
+  /** A message on the read stream costs a tenth of a call. A bookie of 0.6.0 takes it for a read, and is then called. */
+  async fence(request: FenceRequest): Promise<LacReply> {
+    const { fence } = bookieServiceDefinition;
+    const asRead = { ledgerId: request.ledgerId, entryIds: [0 as EntryId], bytesMax: 0, fenceWithKey: request.masterKey };
+    const { code, entries, isFence } = await this.#reads.read(asRead, true);
+    if (code === 'UNAVAILABLE' || code === 'TIMEOUT') return { code };
+    if (!isFence) return this.#call(fence, this.#addressed(request), (code) => ({ code }));
+    try {
+      return fence.responseDeserialize(entries[0] ?? Buffer.alloc(0));
+    } catch (error) {
+      if (error instanceof DaybookError) return { code: 'IO_ERROR' };
+      throw error;
+    }
   }
 
   readLac(ledgerId: LedgerId): Promise<LacReply> {

@@ -22,9 +22,11 @@ export interface ReadStreamOptions {
   timeoutMs: number;
 }
 
+type StreamedReply = ReadReply & Pick<ReadPart, 'isFence'>;
+
 interface Waiting {
   readonly asked: Addressed<ReadRequest>;
-  readonly answer: (reply: ReadReply) => void;
+  readonly answer: (reply: StreamedReply) => void;
   readonly atMs: number;
   readonly entries: Buffer[];
 }
@@ -57,7 +59,8 @@ export class ReadStream {
     return this.#waiting.size > 0;
   }
 
-  read(request: ReadRequest): Promise<ReadReply> {
+  /** See {@link NumberedRead.isFence}. */
+  read(request: ReadRequest, isFence?: true): Promise<StreamedReply> {
     if (this.#isClosed) return Promise.resolve(failed('UNAVAILABLE'));
     if (this.#waiting.size >= waitingCountMax) return Promise.resolve(failed('TOO_MANY_REQUESTS'));
     return new Promise((answer) => {
@@ -65,7 +68,7 @@ export class ReadStream {
       const number = this.#nextNumber++;
       this.#waiting.set(number, { asked, answer, atMs: this.#o.clock.monoMs(), entries: [] });
       this.#transport ??= this.#open();
-      this.#transport.write({ number, read: asked });
+      this.#transport.write(isFence ? { number, read: asked, isFence } : { number, read: asked });
       this.#patience.start();
     });
   }
@@ -99,7 +102,7 @@ export class ReadStream {
     else if (part.isLast) {
       this.#waiting.delete(part.number);
       if (!this.isWaiting) this.#patience.stop();
-      answer({ code: part.code, entries });
+      answer(part.isFence ? { code: part.code, entries, isFence: true } : { code: part.code, entries });
     }
   }
 

@@ -25,6 +25,7 @@ t.test('last-add-confirmed from replies: the highest valid one, never below the 
     ['damaged does not count', [damaged(newest(9, 8, 90)), newest(5, 3, 60)], 0, { lastConfirmed: 3, length: undefined, newest: 5 }],
   ];
   for (const [name, replies, lastSegmentFirst, expected] of cases) {
-    t.same(endFromReplies(replies, { ledgerId, digest, lastSegmentFirst: lastSegmentFirst as EntryId }), expected, name);
+    const { lastConfirmed, length, newest } = endFromReplies(replies, { ledgerId, digest, lastSegmentFirst: lastSegmentFirst as EntryId });
+    t.same({ lastConfirmed, length, newest }, expected, name);
   }
 });

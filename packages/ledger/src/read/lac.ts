@@ -21,6 +21,8 @@ export interface KnownEnd {
   readonly length: number | undefined;
   /** No entry above this one was shown or told of, by those who replied. */
   readonly newest: EntryId;
+  /** By index: the verified newest entry of each reply. */
+  readonly lastEntries: readonly (Entry | undefined)[];
 }
 
 /**
@@ -32,15 +34,12 @@ export function endFromReplies(
   ledger: { ledgerId: LedgerId; digest: Digest; lastSegmentFirst: EntryId },
 ): KnownEnd {
   let lastConfirmed = (ledger.lastSegmentFirst - 1) as EntryId;
-  const headers: Entry[] = [];
-  for (const reply of replies) {
-    if (reply === undefined) continue;
-    const header = reply.lastEntry && verified(() => decodeEntry(reply.lastEntry as Buffer, ledger.digest, ledger.ledgerId));
-    if (header !== undefined) headers.push(header);
-    lastConfirmed = Math.max(lastConfirmed, lacFromReply(reply, ledger)) as EntryId;
-  }
-  const newest = headers.reduce((highest, { entryId }) => Math.max(highest, entryId), lastConfirmed as number) as EntryId;
-  return { lastConfirmed, length: headers.find((header) => header.entryId === lastConfirmed)?.length, newest };
+  for (const reply of replies) if (reply !== undefined) lastConfirmed = Math.max(lastConfirmed, lacFromReply(reply, ledger)) as EntryId;
+  const lastEntries = replies.map(
+    (reply) => reply?.lastEntry && verified(() => decodeEntry(reply.lastEntry as Buffer, ledger.digest, ledger.ledgerId)),
+  );
+  const newest = Math.max(lastConfirmed, ...lastEntries.map((entry) => entry?.entryId ?? -1)) as EntryId;
+  return { lastConfirmed, length: lastEntries.find((entry) => entry?.entryId === lastConfirmed)?.length, newest, lastEntries };
 }
 
 /** What one reply proves, -1 for nothing. */

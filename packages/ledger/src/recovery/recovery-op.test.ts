@@ -396,3 +396,24 @@ t.test('recovery: bookies that are slow per entry are not asked for the same chu
   t.equal(reader.lastAddConfirmed, 1_999);
   t.ok(requestedCount >= 2_000 && requestedCount < 10_000, `${requestedCount} entries were requested`);
 });
+
+for (const [title, prepare, isRewritten, lastEntryId] of [
+  ['an ack quorum shows the same last entry', () => {}, false, 0],
+  ['the bookies do not state their end', (bookies) => bookies.map((bookie) => Object.assign(bookie, { provesEnds: false })), true, 0],
+  ['two are in limbo or old', ([, b2, b3]) => [Object.assign(b2, { isInLimbo: true }), Object.assign(b3, { provesEnds: false })], true, 0],
+  ['only one has the last entry', (_, put) => put('b1', 1, 1, 0), true, 1],
+  ['two entries are unconfirmed', async (_, put) => [await put('b1', 1, 2, 0), await put('b2', 1, 2, 0), await put('b3', 1, 2, 0)], true, 2],
+]) {
+  t.test(`recovery: ${title} → ${isRewritten ? 'the tail is rewritten' : 'closed from the fence replies'}`, async (t) => {
+    const world = new SimWorld();
+    const { writer } = await writerWith(world, 1);
+    const bookies = [...world.cluster.bookies.values()];
+    await prepare(bookies, (name, ...place) => plant(world, name, writer.ledgerId, ...place));
+    const calls = new Set();
+    for (const bookie of bookies) bookie.intercept = (call) => void calls.add(call);
+    if (lastEntryId === 1) world.cluster.kill('b3');
+    const reader = await world.run(world.cluster.connect().client.openWithRecovery(writer.ledgerId, { password }));
+    t.match(reader.metadata, { state: 'CLOSED', lastEntryId, length: lengthUpTo(lastEntryId) });
+    t.same([...calls].sort(), isRewritten ? ['append', 'fence', 'read'] : ['fence']);
+  });
+}

@@ -1,5 +1,16 @@
 import { type LedgerRecords, metadataErrors, type VersionedLedger } from '@daybook/metadata';
-import { type BookieId, createDigest, type Digest, type EntryId, entryLength, type LedgerId, type LedgerMetadata, masterKey } from '@daybook/proto';
+import {
+  type BookieId,
+  createDigest,
+  type Digest,
+  type EntryId,
+  entryLength,
+  isNegative,
+  type LacReply,
+  type LedgerId,
+  type LedgerMetadata,
+  masterKey,
+} from '@daybook/proto';
 import { invariant } from '@daybook/runtime';
 import { within } from '@daybook/runtime/internal';
 import { lastSegment } from '../base/distribution.js';
@@ -8,7 +19,7 @@ import { describeReplies, queryEnsemble } from '../read/ensemble-query.js';
 import { endFromReplies, type KnownEnd } from '../read/lac.js';
 import { readEntries } from '../read/read-op.js';
 import { bytesPerRecoveryRead, RecoveryReader } from './recovery-reader.js';
-import { closedRecord } from './recovery-state.js';
+import { closedRecord, isProvenEnd } from './recovery-state.js';
 import { RecoveryWriter, type RecoveryWriterDependencies } from './recovery-writer.js';
 
 export interface RecoveryDependencies extends RecoveryWriterDependencies {
@@ -70,7 +81,11 @@ class Recovery {
 
   /** The record to close with. */
   async run(): Promise<LedgerMetadata> {
-    const start = await this.#fence();
+    const { start, ends } = await this.#fence();
+    if (isProvenEnd(this.#metadata, ends, start)) {
+      const length = start.lastEntries.find((entry) => entry?.entryId === start.newest)?.length ?? (await this.#lengthUpTo(start));
+      return closedRecord(this.#metadata, { lastEntryId: start.newest, length });
+    }
     this.#reader.expectEnd((start.newest + 1) as EntryId);
     const writer = new RecoveryWriter(this.#d, { ledgerId: this.#ledgerId, metadata: this.#metadata, lastConfirmed: start.lastConfirmed });
     try {
@@ -107,7 +122,8 @@ class Recovery {
     }
   }
 
-  async #fence(): Promise<KnownEnd> {
+  /** `ends` is for {@link isProvenEnd}. */
+  async #fence(): Promise<{ start: KnownEnd; ends: (number | undefined)[] }> {
     const ledgerId = this.#ledgerId;
     const { replies, isCovered } = await queryEnsemble(this.#d, {
       sizes: this.#metadata,
@@ -116,7 +132,9 @@ class Recovery {
     });
     if (replies.some((reply) => reply?.code === 'UNAUTHORIZED')) throw ledgerErrors.UNAUTHORIZED(ledgerId);
     if (!isCovered) throw ledgerErrors.RECOVERY_FAILED(ledgerId, `too few bookies could be fenced (${describeReplies(this.#ensemble, replies)})`);
-    return endFromReplies(replies, { ledgerId, digest: this.#digest, lastSegmentFirst: lastSegment(this.#metadata).firstEntryId });
+    const start = endFromReplies(replies, { ledgerId, digest: this.#digest, lastSegmentFirst: lastSegment(this.#metadata).firstEntryId });
+    const endOf = (reply: LacReply, index: number): number | undefined => (isNegative(reply.code) ? -1 : start.lastEntries[index]?.entryId);
+    return { start, ends: replies.map((reply, index) => (reply?.isEnd ? endOf(reply, index) : undefined)) };
   }
 
   /** Nothing was rewritten: the length stands in the header of the last entry, wherever that is (an older segment, when the last one is empty). */

@@ -1,4 +1,5 @@
 import { type BookieCode, type EntryId, isNegative, type LedgerMetadata } from '@daybook/proto';
+import { writeSet } from '../base/distribution.js';
 import { negativesNeeded, type QuorumSizes } from '../base/quorum.js';
 
 /** What one replica said about one entry: `damaged` is an answer whose digest or ids are wrong, `pending` no answer yet. */
@@ -23,6 +24,21 @@ export function judgeEntry(sizes: QuorumSizes, answers: readonly ReplicaAnswer[]
   }
   if (negativesCount >= negativesNeeded(sizes)) return 'absent';
   return isOpen ? 'undecided' : 'unknown';
+}
+
+/**
+ * Whether fence replies prove what reading and rewriting would find: `newest` is the last entry, and an ack quorum has it. `ends` has
+ * the last entry of each index that has stated `isEnd`: -1 for none, and undefined without such a statement. Only that one entry may be
+ * unconfirmed, because a bookie's last entry says nothing about those before it.
+ */
+export function isProvenEnd(sizes: QuorumSizes, ends: readonly (number | undefined)[], known: { lastConfirmed: number; newest: number }): boolean {
+  const { lastConfirmed, newest } = known;
+  const statedFor = (entryId: number): number[] => writeSet(sizes, entryId as EntryId).flatMap((index) => ends[index] ?? []);
+  if (newest > lastConfirmed + 1 || statedFor(newest + 1).length < negativesNeeded(sizes)) return false;
+  if (newest === lastConfirmed) return true;
+  const stated = statedFor(newest);
+  // A replica that is known to lack the entry gets it from the rewrite.
+  return stated.length >= sizes.ackQuorumSize && stated.every((end) => end === newest);
 }
 
 /** The closing record: recovery's own ensembles become visible only together with the end (rule "recovery keeps its changes to itself"). */

@@ -1,7 +1,7 @@
 export { withEnsembleFrom } from '../base/distribution.js';
 export { canReachAckQuorum, isCovered } from '../base/quorum.js';
 export { AppendStream, type AppendTransport, type AppendTransportEvents } from '../bookies/append-stream.js';
-export { closedRecord, judgeEntry, type ReplicaAnswer } from '../recovery/recovery-state.js';
+export { closedRecord, isProvenEnd, judgeEntry, type ReplicaAnswer } from '../recovery/recovery-state.js';
 export { payloadOf, RepairWorld } from '../repair/testing/repair-world.js';
 export { BatchQueue, type PendingBatch } from '../write/batch-queue.js';
 export { newWriterState, step, type WriterEffect, type WriterEvent, type WriterState } from '../write/writer-state.js';

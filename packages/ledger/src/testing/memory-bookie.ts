@@ -73,6 +73,8 @@ export class MemoryBookie {
   isFull = false;
   /** It may have lost entries and fences: what it does not have is answered `UNKNOWN_LEDGER_STATE`, and only recovery appends are taken. */
   isInLimbo = false;
+  /** False as in Apache's bookies and those of 0.6.0. */
+  provesEnds = true;
   /** Stores what is appended, and never tells. */
   loseReplies = false;
   appendsCount = 0;
@@ -293,7 +295,9 @@ export class MemoryBookie {
   fence(request: FenceRequest): LacReply {
     const refusal = this.intercept?.('fence') ?? this.refuseReads;
     if (refusal !== undefined) return { code: refusal };
-    return this.#setFence(request.ledgerId, request.masterKey) ? this.#newest(request.ledgerId) : { code: 'UNAUTHORIZED' };
+    if (!this.#setFence(request.ledgerId, request.masterKey)) return { code: 'UNAUTHORIZED' };
+    const isEnd = this.provesEnds && !this.isInLimbo && this.#ledgers.get(request.ledgerId)?.unsynced.size === 0;
+    return { ...this.#newest(request.ledgerId), ...(isEnd && { isEnd }) };
   }
 
   /** @internal */

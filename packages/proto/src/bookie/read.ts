@@ -48,18 +48,22 @@ export interface NumberedRead {
   /** Chosen by the client; no two requests of a stream have the same. */
   readonly number: number;
   readonly read: Addressed<ReadRequest>;
+  /** It asks for the reply of `fence`. A bookie of 0.6.0 fences, and then reads instead. */
+  readonly isFence?: boolean | undefined;
 }
 
 /** A part of a reply. Parts of one reply follow each other in order; those of others may come between them. */
 export interface ReadPart extends ReadReply {
   readonly number: number;
   readonly isLast: boolean;
+  /** Its only entry is the encoded reply of `fence`. */
+  readonly isFence?: boolean | undefined;
 }
 
-export const numberedRead = wireCodec<{ number: number; request: StoredRequest }, NumberedRead>(
+export const numberedRead = wireCodec<Omit<NumberedRead, 'read'> & { request: StoredRequest }, NumberedRead>(
   'StreamedReadRequest',
-  ({ number, request }) => ({ number, read: readRequestOf(request) }),
-  ({ number, read }) => ({ number, request: storedRequestOf(read) }),
+  ({ request, ...rest }) => ({ read: readRequestOf(request), ...rest }),
+  ({ read, ...rest }) => ({ request: storedRequestOf(read), ...rest }),
 );
 
 /** The entries are views of the message. */
@@ -74,6 +78,7 @@ export const readPartBytesMax = 64 * 1024;
 const numberTag = 0x08;
 const isLastTag = 0x10;
 const codeTag = 0x18;
+const isFenceTag = 0x28;
 export const entriesTag = 0x22;
 /** More than a part has beside its entries, frame included. */
 const partOverheadBytes = 32;
@@ -97,11 +102,12 @@ export function partsOfReply(number: number, { code, entries }: ReadReply): Read
 }
 
 /** Writes the fields before the entries, and returns where they end. */
-export function writeReadPartHead(out: Buffer, at: number, { number, isLast, code }: ReadPart): number {
+export function writeReadPartHead(out: Buffer, at: number, { number, isLast, code, isFence }: ReadPart): number {
   out[at] = numberTag;
   let end = writeVarint(out, at + 1, number);
   out[end++] = isLastTag;
   out[end++] = isLast ? 1 : 0;
+  if (isFence) end = out.writeUInt16BE((isFenceTag << 8) | 1, end);
   out[end++] = codeTag;
   return writeVarint(out, end, bookieCodeNumbers[code]);
 }
@@ -110,7 +116,7 @@ export function writeReadPartHead(out: Buffer, at: number, { number, isLast, cod
 export function encodeReadPart(part: ReadPart, room?: Buffer): Buffer {
   const { number, entries } = part;
   const code = bookieCodeNumbers[part.code];
-  const bytes = 1 + varintBytes(number) + 2 + 1 + varintBytes(code) + bytesFieldsBytes(entries);
+  const bytes = 1 + varintBytes(number) + (part.isFence ? 4 : 2) + 1 + varintBytes(code) + bytesFieldsBytes(entries);
   const out = room !== undefined && room.length >= bytes ? room : Buffer.allocUnsafe(bytes);
   const end = writeBytesFields(out, writeReadPartHead(out, 0, part), entriesTag, entries);
   invariant(end === bytes, 'a part has the size that was computed');

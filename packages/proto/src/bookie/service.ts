@@ -104,6 +104,8 @@ export interface LacReply {
   lastEntry?: Buffer;
   /** The newest explicit last-add-confirmed (entry.ts) the bookie was left, with `OK` and with negatives. */
   explicitLac?: Buffer;
+  /** From `fence`: `lastEntry`, if there is one, is durable, and this bookie has never acknowledged a later one. */
+  isEnd?: boolean | undefined;
 }
 
 export interface AwaitLacRequest {
