@@ -6,6 +6,8 @@ import { join } from 'node:path';
 export interface Production {
   /** For Daybook and Pulsar, which need `brokerServicePortTls` too. */
   readonly settings: Readonly<Record<'daybook' | 'pulsar', readonly string[]>>;
+  /** Added to those, they encrypt the connections to the bookies. */
+  readonly bookieTls: Production['settings'];
   readonly certificate: string;
   readonly token: string;
 }
@@ -20,7 +22,23 @@ export function productionIn(folder: string): Production {
     ...[`tlsCertificateFilePath=${certificate}`, `tlsKeyFilePath=${key}`, `tokenSecretKey=data:;base64,${secret.toString('base64')}`],
     ...['authenticationEnabled=true', 'authorizationEnabled=true', 'superUserRoles=admin', 'anonymousUserRole=admin'],
   ];
+  const toBookies = [
+    `bookkeeperTLSCertificateFilePath=${certificate}`,
+    `bookkeeperTLSKeyFilePath=${key}`,
+    `bookkeeperTLSTrustCertsFilePath=${certificate}`,
+  ];
+  const apache = [
+    'tlsKeyStoreType=PEM',
+    `tlsKeyStore=${key}`,
+    `tlsCertificatePath=${certificate}`,
+    'tlsTrustStoreType=PEM',
+    `tlsTrustStore=${certificate}`,
+  ];
   return {
+    bookieTls: {
+      daybook: toBookies,
+      pulsar: [...toBookies, ...apache, 'tlsClientAuthentication=true', 'bookkeeperTLSClientAuthentication=true'],
+    },
     settings: {
       // A journal on its own volume is never bypassed.
       daybook: [...both, 'journalBypassEnabled=false'],

@@ -11,7 +11,7 @@ import { untilQuiet } from '../machine.js';
 import { ratioTitle } from '../page.js';
 import { writeOutDirtyPages } from '../page-cache.js';
 import { dataFolder, respondsOk, type Service, tethered } from '../processes.js';
-import { type Production, productionIn } from '../production.js';
+import { productionIn } from '../production.js';
 import { startPulsarCluster } from '../pulsar-cluster.js';
 import { figure, figureRows, median, progress, type Report, type Run, type Sample, type System, turnsText } from '../section.js';
 import { pulsarHome, startBarePulsar, startCluster, startDaybook, startPulsar } from '../servers.js';
@@ -31,7 +31,7 @@ const reclaim = ['gcWaitTime=5000'];
 /** Bookies become read-only when 5% of the disk is left, and a turn can write several GB. */
 const reserve = { share: 0.05, bytes: 8e9 };
 const backlogPerSecond = 50_000;
-const pacedRate = 2000;
+const pacedRates = { unbatched: 2000, batched: 80_000 };
 
 interface Contender {
   readonly system: JavaSystem;
@@ -62,6 +62,10 @@ function publishing(name: string, { bytes = 1024, inFlight = 1, topics = 1, isBa
   return { name, unit: 'Messages/s', topics, isBatched, turn };
 }
 
+function paced(name: string, rate: number, isBatched: boolean): Workload {
+  return { name, unit: 'p99, ms', topics: 1, isBatched, turn: (contender, seconds) => measure(contender, 'p99Ms', 'pace', 1024, rate, seconds) };
+}
+
 /** In this order: the latency is that of a server that has just been busy. */
 const javaWorkloads: readonly Workload[] = [
   publishing('Unbatched 1 KiB', { inFlight: 1000 }),
@@ -79,14 +83,10 @@ const javaWorkloads: readonly Workload[] = [
       return measure(contender, 'rate', 'consume', count);
     },
   },
-  {
-    name: `Publish at ${figure(pacedRate)}/s`,
-    unit: 'p99, ms',
-    topics: 1,
-    isBatched: false,
-    turn: (contender, seconds) => measure(contender, 'p99Ms', 'pace', 1024, pacedRate, seconds),
-  },
+  paced(`Publish at ${figure(pacedRates.unbatched)}/s`, pacedRates.unbatched, false),
+  paced(`Batched at ${figure(pacedRates.batched)}/s`, pacedRates.batched, true),
 ];
+const withBookieTls = publishing('Batched 1 KiB, TLS to the bookies', { inFlight: 10_000, isBatched: true });
 
 function hasRoom(): boolean {
   const { bavail, blocks, bsize } = statfsSync(tmpdir());
@@ -136,9 +136,9 @@ async function start(run: Run, system: JavaSystem, topology: Topology): Promise<
   return pulsar;
 }
 
-async function startForProduction(run: Run, system: 'daybook' | 'pulsar', { settings }: Production): Promise<Service> {
+async function startForProduction(run: Run, system: 'daybook' | 'pulsar', settings: readonly string[]): Promise<Service> {
   const port = await freePort();
-  const own = [...settings[system], `brokerServicePortTls=${port}`, ...run.settings[system]];
+  const own = [...settings, `brokerServicePortTls=${port}`, ...run.settings[system]];
   const service = await start({ ...run, settings: { ...run.settings, [system]: own } }, system, 'production');
   return { ...service, serviceUrl: `pulsar+ssl://127.0.0.1:${port}` };
 }
@@ -148,13 +148,13 @@ function withRatio(row: readonly string[], ratio: string): string[] {
   return row.toSpliced(4, 0, ratio);
 }
 
-async function tableOf(run: Run, contenders: readonly Contender[]): Promise<string[][]> {
+async function tableOf(run: Run, contenders: readonly Contender[], workloads: readonly Workload[]): Promise<string[][]> {
   const hasRatio = contenders[1]?.system === 'pulsar';
   const table: string[][] = [];
   const add = (row: string[], ratio: string): number => table.push(progress(hasRatio ? withRatio(row, ratio) : row));
   const ratioOf = ([ours = 0, theirs = 0]: readonly number[]): string => (theirs > 0 ? (ours / theirs).toFixed(2) : '');
   add(['Workload', 'Figure', ...contenders.map(({ system }) => titles[system])], ratioTitle);
-  for (const workload of javaWorkloads.filter(({ name }) => run.rows.test(name))) {
+  for (const workload of workloads) {
     const samples = await compare(run, contenders, workload);
     const columns = contenders.map((contender) => samples.get(contender) ?? []);
     for (const { cells, field } of figureRows(workload.name, workload.unit, columns))
@@ -167,6 +167,16 @@ async function tableOf(run: Run, contenders: readonly Contender[]): Promise<stri
 
 export async function java(run: Run, topology: Topology): Promise<Report> {
   await run.servers();
+  const chosen = javaWorkloads.filter(({ name }) => run.rows.test(name));
+  const hasTlsRow = topology === 'production' && run.rows.test(withBookieTls.name);
+  const table = chosen.length > 0 || !hasTlsRow ? await onNewServers(run, topology, chosen) : [];
+  const encrypted = hasTlsRow ? await onNewServers(run, topology, [withBookieTls]) : [];
+  const caption = `${turnsText(run)} of ${run.seconds} s after a warm-up of ${run.warmUpSeconds} s`;
+  // The peak memory is that of the first servers.
+  return { caption, table: table.length === 0 ? encrypted : table.toSpliced(-1, 0, ...encrypted.slice(1, -1)) };
+}
+
+async function onNewServers(run: Run, topology: Topology, workloads: readonly Workload[]): Promise<string[][]> {
   let client: TurnWorker | undefined;
   const classes = dataFolder(async () => client?.kill9());
   const contenders: Contender[] = [];
@@ -185,8 +195,9 @@ export async function java(run: Run, topology: Topology): Promise<Report> {
       const isKafka = system.startsWith('kafka');
       // The flush is a setting of the topic.
       const shared = isKafka ? contenders.find((other) => other.system === 'kafka') : undefined;
-      const service =
-        shared?.service ?? (await (production && isPaired ? startForProduction(run, system, production) : start(run, system, topology)));
+      const settings = production &&
+        isPaired && [...production.settings[system], ...(workloads.includes(withBookieTls) ? production.bookieTls[system] : [])];
+      const service = shared?.service ?? (await (settings && isPaired ? startForProduction(run, system, settings) : start(run, system, topology)));
       const ask: Contender['ask'] = (...words) =>
         worker.ask([system, ...words].join(' ')).catch((cause: unknown) => {
           throw new Error(`${titles[system]} failed at "${words.join(' ')}"`, { cause });
@@ -197,7 +208,7 @@ export async function java(run: Run, topology: Topology): Promise<Report> {
         ? ask('kafka', service.serviceUrl, String(system === 'kafka'))
         : ask('pulsar', service.serviceUrl, service.httpUrl, ...credentials));
     }
-    return { caption: `${turnsText(run)} of ${run.seconds} s after a warm-up of ${run.warmUpSeconds} s`, table: await tableOf(run, contenders) };
+    return await tableOf(run, contenders, workloads);
   } finally {
     await classes.stop();
     await Promise.all(contenders.map(({ service }) => service.stop()));
