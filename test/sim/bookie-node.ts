@@ -232,8 +232,11 @@ class ObservedBookie implements BookieService {
     this.#noteSent(ledgerId, entryIds);
     // The bookie gets its own copy, which is overwritten as soon as a server could reuse that memory.
     const received = decodeSentBatch(Buffer.from(batch.bytes), batch.hasCrc32cDigests === true);
+    const memory = overwrittenWhenReleased(received.bytes);
+    // A server shares its memory, and a broker in the same process does not.
+    if (ledgerId % 3 > 0) received.memory = memory;
     this.#inner.append(received, (code) => {
-      if (code === 'OK' && this.#inner.copiesBatches && !batch.isDeferredSync) received.bytes.fill(0xee);
+      if (code === 'OK' && this.#inner.copiesBatches && !batch.isDeferredSync) memory.release();
       if (batch.isDeferredSync && code === 'OK') this.#world.deferred(this.#name, ledgerId).push(...entryIds);
       else this.#world.history.tell({ kind: 'bookie append', bookie: this.#name, ledgerId, entryIds, code, isRecovery, wasFenced });
       done(code);
@@ -267,7 +270,10 @@ class ObservedBookie implements BookieService {
 
   async fence(request: FenceRequest): Promise<LacReply> {
     const heldBefore = this.#world.claims.claimed(this.#name, request.ledgerId)[0];
+    const newest = this.#world.claims.newestUndeniable(this.#name, request.ledgerId);
     const reply = await this.#inner.fence(request);
+    // An end denies every later entry.
+    if (reply.isEnd && newest > Number(reply.lastEntry?.readBigInt64BE(8) ?? -1)) this.#answered(request.ledgerId, 'NO_ENTRY', newest);
     this.#fenced(request.ledgerId, reply.code);
     this.#answered(request.ledgerId, reply.code, heldBefore);
     return reply;
@@ -316,4 +322,9 @@ class ObservedBookie implements BookieService {
     this.#world.fences(this.#name).add(ledgerId);
     this.#world.history.tell({ kind: 'bookie fenced', bookie: this.#name, ledgerId });
   }
+}
+
+function overwrittenWhenReleased(bytes: Buffer): NonNullable<AppendBatch['memory']> {
+  let usesCount = 1;
+  return { bytes, retain: () => usesCount++, release: () => --usesCount === 0 && bytes.fill(0xee) };
 }

@@ -101,7 +101,7 @@ export function journalOptions(
     prefillBytes: limits.journalPrefillBytes,
     commitBytesMax: limits.journalCommitBytesMax,
     groupWaitMs: limits.journalGroupWaitMs,
-    isPaced: options.config.journalAdaptiveGroupWrites && options.config.journalSyncData && limits.journalGroupWaitMs === 0,
+    blockBytes: limits.journalBlockBytes,
     syncEachWrite: options.config.journalSyncData,
     ...hooks,
   };

@@ -56,12 +56,6 @@ export const bookieConfigSchema = z
       .describe('Age after which the next entry starts a new journal file, so that the old file can be reused.'),
     journalMaxBackups: z.int().min(0).max(1000).default(2).describe('Number of old journal files kept for reuse.'),
     journalPreAllocSizeMB: size(4, 1, 'Journal space preallocated with zeros ahead of the data. A new file reaches it gradually.'),
-    journalAdaptiveGroupWrites: z
-      .boolean()
-      .default(true)
-      .describe(
-        'Under a steady stream of small appends, write the journal at most once per millisecond (every 2 ms on a slow disk), unless that slows the writers. Saves syncs and CPU, and raises the median latency. Requires `journalSyncData` and `journalMaxGroupWaitMSec=0`.',
-      ),
     journalMaxGroupWaitMSec: z
       .int()
       .min(0)

@@ -28,7 +28,7 @@ export interface BypassLimits {
 
 export interface JournalBypassOptions {
   readonly clock: Clock;
-  readonly storage: Pick<LedgerStorage, 'add' | 'borrow' | 'copyBorrowed'>;
+  readonly storage: Pick<LedgerStorage, 'keep' | 'borrow' | 'copyBorrowed'>;
   readonly journals: Pick<Journals, 'append' | 'afterQueued'>;
   /** Undefined journals everything. */
   readonly limits: BypassLimits | undefined;
@@ -102,7 +102,7 @@ export class JournalBypass {
       this.#ledgerIds.add(batch.ledgerId);
       this.#route(isNewGroup);
     } else {
-      storage.add(batch.ledgerId, batch.bytes);
+      storage.keep(batch);
       this.journalLedger(batch.ledgerId);
       this.#journal({ batch, done });
     }
@@ -189,7 +189,7 @@ export class JournalBypass {
   }
 
   #journal({ batch, done }: Pending): void {
-    const record = { type: recordTypes.appendBatch, body: batch.bytes, isPriority: batch.isRecovery, entries: batch.count };
+    const record = { type: recordTypes.appendBatch, body: batch.bytes, isPriority: batch.isRecovery };
     this.#options.journals.append(batch.ledgerId, record, done);
   }
 }

@@ -1,6 +1,6 @@
 import { batchBytesMax } from '@daybook/proto';
 import { invariant } from '@daybook/runtime';
-import { reservedDescriptors } from '@daybook/runtime/internal';
+import { directBlockBytes, reservedDescriptors } from '@daybook/runtime/internal';
 import type { BookieConfig } from './config.js';
 import { bodyBytesMax } from './journal/journal.js';
 import type { BypassLimits } from './journal-bypass.js';
@@ -13,6 +13,8 @@ export interface BookieLimits {
   journalFileAgeMsMax: number;
   /** A commit takes what is queued up to this: not all that a client may have in flight, so that it sends while that is written. */
   journalCommitBytesMax: number;
+  /** Commits end at multiples of this. At 4 KiB, they bypass the page cache. */
+  journalBlockBytes: number;
   /** Appends wait when this much is queued for the journal. */
   journalQueueBytesMax: number;
   /** Used-up journal files kept to be written over. */
@@ -69,6 +71,7 @@ export function bookieLimits(config: BookieConfig): BookieLimits {
     journalFileBytesMax: config.journalMaxSizeMB * mib,
     journalPrefillBytes: config.journalPreAllocSizeMB * mib,
     journalCommitBytesMax: mib / 2,
+    journalBlockBytes: directBlockBytes,
     journalQueueBytesMax: 16 * mib,
     journalSparesMax: config.journalMaxBackups,
     journalFileAgeMsMax: config.journalMaxAgeMs,

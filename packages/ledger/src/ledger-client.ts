@@ -22,6 +22,7 @@ import { readLastAddConfirmed } from './read/lac.js';
 import { EnsembleReader, type ReaderDependencies } from './read/ledger-reader.js';
 import { type RecoveryDependencies, recoverLedger } from './recovery/recovery-op.js';
 import { EnsembleAdvWriter } from './write/adv-writer.js';
+import { FlushPacer } from './write/flush-pacer.js';
 import { EnsembleWriter, type WriterDependencies, writerLimits } from './write/ledger-writer.js';
 import type { MemberIdentity } from './write/writer-state.js';
 
@@ -69,7 +70,8 @@ class EnsembleClient implements LedgerClient {
     const writerEnded = (writer: EnsembleWriter) => void this.#writers.delete(writer);
     const distanceTo = options.networkLocation === undefined ? undefined : (bookieId: BookieId) => placement.distanceTo(bookieId);
     const { onMissingCopies = () => undefined } = dependencies;
-    this.#d = { clock, records, registry, bookies, placement, logger, ...options, options, limits, writerEnded, distanceTo, onMissingCopies };
+    const pacer = options.isPaced ? new FlushPacer(clock) : undefined;
+    this.#d = { pacer, clock, records, registry, bookies, placement, logger, ...options, options, limits, writerEnded, distanceTo, onMissingCopies };
     this.#registryWatch = registry.onChange(() => {
       for (const writer of this.#writers) writer.registryChanged();
     });

@@ -1,4 +1,5 @@
 import { type Disk, type DiskFile, diskErrors } from '@daybook/runtime';
+import { alignedBufferBytes, alignedMemory, directBlockBytes } from '@daybook/runtime/internal';
 import {
   alignUp,
   commitAlignmentBytes,
@@ -13,6 +14,8 @@ export interface JournalFileOptions {
   disk: Disk;
   directory: string;
   bytesMax: number;
+  /** Commits end at multiples of this, so that no later write touches a block with acknowledged data. */
+  blockBytes: number;
   /** Zeros are written up to this far ahead of the data, beside the commits, so that none of them changes the file's size: a third cheaper than growing writes. */
   prefillBytes: number;
   /** False while the disk is full: the room that is left is for what must be written. */
@@ -22,9 +25,6 @@ export interface JournalFileOptions {
   /** Zeros could not be written or synced, and not because the disk is full: the file cannot be trusted any more. Perhaps while no commit is under way. */
   onFillFailure(error: unknown): void;
 }
-
-/** The usual unit of the page cache. */
-export const pageBytes = 4096;
 
 /** Zeros written at a time: a commit that needs them has to wait for one such step, and shares the disk with it. */
 const fillStepBytesMin = 128 * 1024;
@@ -43,7 +43,6 @@ export class JournalFile {
   #filledTo: number;
   /** As its header says: see {@link FileHeader.endsInZeros}. */
   #endsInZeros = false;
-  #zeros: Buffer | undefined;
   #lastCommitBytes = 0;
   #step: Promise<void> | undefined;
   /** Zeros are only there to make commits cheaper: without room for them there are none. */
@@ -96,11 +95,20 @@ export class JournalFile {
     return this.#end + bytes + commitAlignmentBytes <= this.#options.bytesMax;
   }
 
-  /**
-   * Makes the first `length` bytes durable (unless sync is off), and may overwrite the next {@link pageBytes} of the buffer.
-   * After a rejection, nothing beyond {@link end} may be trusted, and the file must not be written again.
-   */
-  async commit(buffer: Uint8Array, length: number): Promise<void> {
+  /** Whole blocks are written past the page cache, where the system allows that. */
+  get isDirect(): boolean {
+    return this.#options.blockBytes % directBlockBytes === 0;
+  }
+
+  /** The length of the next commit if its records take so many bytes. The last commit of a file may end within a block. */
+  paddedLength(bytes: number): number {
+    const { blockBytes, bytesMax } = this.#options;
+    return Math.min(alignUp(this.#end + bytes, blockBytes), bytesMax - commitAlignmentBytes) - this.#end;
+  }
+
+  /** Makes the bytes durable (unless sync is off). After a rejection, nothing beyond {@link end} may be trusted, and the file must not be written again. */
+  async commit(bytes: Uint8Array): Promise<void> {
+    const { length } = bytes;
     const end = this.#end + length;
     this.#lastCommitBytes = length;
     // Also for a step that nobody would begin any more: it must not write over this commit.
@@ -115,9 +123,7 @@ export class JournalFile {
       await this.#file.writeAt(endsInZerosAt, Uint8Array.of(endsInZeros ? 1 : 0));
       this.#endsInZeros = endsInZeros;
     }
-    // Pads with zeros, because the kernel reads an uncached page from the disk before it overwrites a part of it.
-    const paddedLength = Math.min(alignUp(end, pageBytes), this.#filledTo) - this.#end;
-    await this.#file.writeAt(this.#end, buffer.fill(0, length, paddedLength).subarray(0, paddedLength));
+    await this.#file.writeAt(this.#end, bytes, { isDirect: this.isDirect });
     this.#end = end;
   }
 
@@ -145,9 +151,9 @@ export class JournalFile {
   /** One step. Never rejects: `onFillFailure` is told, and commits reject. */
   #fill(): Promise<void> {
     const from = this.#filledTo;
-    const bytes = Math.min(this.#stepBytes, this.#options.bytesMax - from);
-    if (this.#zeros === undefined || this.#zeros.length < bytes) this.#zeros = Buffer.alloc(bytes);
-    this.#step = this.#writeZeros(from, this.#zeros.subarray(0, bytes))
+    const { blockBytes, bytesMax } = this.#options;
+    const bytes = Math.min(alignUp(from + this.#stepBytes, blockBytes), bytesMax) - from;
+    this.#step = this.#writeZeros(from, bytes)
       .catch((error: unknown) => {
         this.#mayFill = false;
         // Only zeros are missing: there may still be room for the commit itself.
@@ -157,21 +163,23 @@ export class JournalFile {
       })
       .finally(() => {
         this.#step = undefined;
-        if (!this.#canFill) this.#zeros = undefined;
       });
     return this.#step;
   }
 
-  async #writeZeros(from: number, zeros: Buffer): Promise<void> {
+  async #writeZeros(from: number, bytes: number): Promise<void> {
+    const aligned = this.isDirect && bytes <= alignedBufferBytes ? alignedMemory.take() : undefined;
     try {
-      await this.#filler.writeAt(from, zeros);
+      await this.#filler.writeAt(from, aligned?.subarray(0, bytes).fill(0) ?? Buffer.alloc(bytes), { isDirect: this.isDirect });
     } catch (error) {
       // What could be written of them may be the last room there was.
       if (diskErrors.FULL.is(error)) await this.#filler.truncate(from);
       throw error;
+    } finally {
+      if (aligned !== undefined) alignedMemory.give(aligned);
     }
     if (this.#options.syncEachWrite) await this.#filler.sync();
-    this.#filledTo = from + zeros.length;
+    this.#filledTo = from + bytes;
   }
 }
 

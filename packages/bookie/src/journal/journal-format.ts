@@ -103,7 +103,7 @@ export function alignUp(value: number, alignment: number): number {
   return Math.ceil(value / alignment) * alignment;
 }
 
-/** Bytes of a record inside a commit; the last one of a commit is longer, as it fills it up to {@link commitAlignmentBytes}. */
+/** Bytes of a record inside a commit; the last one of a commit is longer, as it fills the commit's last block. */
 export function recordBytesFor(bodyBytes: number): number {
   return alignUp(recordHeaderBytes + bodyBytes, recordAlignmentBytes);
 }
@@ -112,10 +112,12 @@ export interface RecordPlace {
   fileId: number;
   /** Offset in the file of the commit being built: `target[0]` will be written there. */
   commitOffset: number;
+  /** The last record is padded to this. Default: to the next multiple of {@link commitAlignmentBytes}. */
+  commitBytes?: number;
 }
 
 /**
- * Puts a record at `at` of the commit buffer `target` and returns where the next one goes; the commit ends there after the last one.
+ * Puts a record at `at` of the commit buffer `target` and returns where the next one goes. The commit ends after the last one.
  * The buffer may hold anything before: every byte of the record is written.
  */
 export function encodeRecord(
@@ -125,7 +127,7 @@ export function encodeRecord(
   record: { type: RecordType; body: Uint8Array; isLast: boolean },
 ): number {
   const bodyEnd = at + recordHeaderBytes + record.body.length;
-  const end = alignUp(bodyEnd, record.isLast ? commitAlignmentBytes : recordAlignmentBytes);
+  const end = record.isLast ? (place.commitBytes ?? alignUp(bodyEnd, commitAlignmentBytes)) : alignUp(bodyEnd, recordAlignmentBytes);
   target.writeUInt32BE(end - at, at + 4);
   target.writeUInt32BE(record.body.length, at + 8);
   target.writeUInt32BE(record.type * 0x1000000, at + 12);

@@ -115,26 +115,27 @@ t.test('journal: recycled file → its old records do not come back', async (t) 
   t.strictSame((await world.replay(mark)).bodies, ['new']);
 });
 
-t.test('journal: commits into a recycled file → each overwrites the rest of its page, and the next still follows directly', async (t) => {
+t.test('journal: commits into a recycled file → each fills its last block, and no later one touches that', async (t) => {
   const world = new World();
   await world.queue.complete(world.disk.makeDirectory('/j'));
   const spare = await world.queue.complete(world.disk.open(`${world.path(9)}.spare`, { mode: 'create' }));
-  await world.queue.complete(spare.writeAt(0, Buffer.alloc(10_240, 0xff)));
+  await world.queue.complete(spare.writeAt(0, Buffer.alloc(20_480, 0xff)));
   await world.queue.complete(spare.close());
-  const journal = await world.open(undefined, { fileBytesMax: 10_240, prefillBytes: 0 });
+  const journal = await world.open(undefined, { fileBytesMax: 20_480, prefillBytes: 0, blockBytes: 4096 });
   const bodies = [];
-  for (const [bytes, end, zerosTo] of [
-    [2000, 2560, 4096],
-    [10, 3072, 4096],
-    [900, 4096, 4096],
-    [10, 4608, 8192],
-    [4000, 8704, 10_240],
+  for (const [bytes, end] of [
+    [2000, 4096],
+    [10, 8192],
+    [4065, 16_384],
+    [10, 19_968],
   ] as const) {
+    const { offset } = journal.mark();
+    const before = Buffer.from(world.disk.peek(world.path(1)).subarray(512, offset));
     bodies.push('x'.repeat(bytes));
     await world.queue.complete(world.append(journal, 'x'.repeat(bytes)));
     t.strictSame(journal.mark(), { fileId: 1, offset: end });
-    const rest = Buffer.alloc(10_240 - end, 0xff).fill(0, 0, zerosTo - end);
-    t.ok(world.disk.peek(world.path(1))?.subarray(end).equals(rest), `zeros from ${end} to ${zerosTo}, and the file keeps its size`);
+    const file = world.disk.peek(world.path(1));
+    t.ok(file.subarray(512, offset).equals(before) && file.subarray(end).equals(Buffer.alloc(20_480 - end, 0xff)), `only up to ${end}`);
   }
   world.crash();
   t.strictSame((await world.replay()).bodies, bodies);

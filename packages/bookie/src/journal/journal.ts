@@ -1,8 +1,7 @@
 import { type Clock, type Disk, diskErrors, invariant, type Timer } from '@daybook/runtime';
-import { flushAtEndOfTurn } from '@daybook/runtime/internal';
-import { CommitPacer } from './commit-pacer.js';
+import { alignedBufferBytes, alignedMemory, flushAtEndOfTurn } from '@daybook/runtime/internal';
 import type { JournalDirectory } from './journal-directory.js';
-import { JournalFile, type JournalFileOptions, pageBytes } from './journal-file.js';
+import { JournalFile, type JournalFileOptions } from './journal-file.js';
 import { commitAlignmentBytes, encodeRecord, fileHeaderBytes, type RecordType, recordBytesFor } from './journal-format.js';
 import type { JournalMark } from './journal-mark.js';
 
@@ -20,8 +19,8 @@ export interface JournalOptions {
   commitBytesMax: number;
   /** How long an idle journal waits for company after a record arrived. */
   groupWaitMs: number;
-  /** Pauses between commits while that does not slow the writers: see {@link CommitPacer}. */
-  isPaced?: boolean;
+  /** See {@link JournalFileOptions.blockBytes}. Default: a sector. */
+  blockBytes?: number;
   syncEachWrite: boolean;
   /** A write or sync failed: the bookie must stop. Called once. */
   onFatal(error: unknown): void;
@@ -40,11 +39,9 @@ export interface JournalRecordToWrite {
   body: Uint8Array;
   /** May use space that is kept back: fences and appends of a recovery. */
   isPriority: boolean;
-  /** How many entries the body holds. Default: 1. */
-  entries?: number;
 }
 
-interface Queued extends Required<JournalRecordToWrite> {
+interface Queued extends JournalRecordToWrite {
   done: (outcome: JournalOutcome) => void;
   /** They run after `done`. */
   followers: (() => void)[] | undefined;
@@ -66,7 +63,6 @@ export function bodyBytesMax(fileBytesMax: number): number {
  */
 export class Journal {
   readonly #options: JournalOptions;
-  readonly #pacer: CommitPacer | undefined;
   #state: 'open' | 'closing' | 'closed' | 'failed' = 'open';
   /** None while the disk was too full to make the next one. */
   #file: JournalFile | undefined;
@@ -93,7 +89,6 @@ export class Journal {
   private constructor(options: JournalOptions, previous: JournalMark | undefined) {
     this.#options = options;
     this.#previous = previous;
-    this.#pacer = options.isPaced ? new CommitPacer() : undefined;
   }
 
   /**
@@ -142,9 +137,9 @@ export class Journal {
       queueMicrotask(() => done('failed'));
       return;
     }
-    const { type, body, isPriority, entries = 1 } = record;
+    const { type, body, isPriority } = record;
     invariant(body.length <= bodyBytesMax(this.#options.fileBytesMax), 'a journal record fits a journal file');
-    this.#newest = { type, body, isPriority, entries, done, followers: undefined };
+    this.#newest = { type, body, isPriority, done, followers: undefined };
     this.#queue.push(this.#newest);
     this.#queuedBytes += body.length;
     this.#schedule();
@@ -239,11 +234,7 @@ export class Journal {
       }
       this.#fullCount = 0;
       this.#answer(group, 'durable');
-      const endMs = clock.monoMs();
-      this.#options.onCommit?.({ bytes, records: group.length, durationMs: endMs - startMs });
-      const pauseMs = this.#pacer?.committed({ startMs, endMs, entries: group.reduce((sum, { entries }) => sum + entries, 0), bytes }) ?? 0;
-      // Node.js rounds a delay down to whole milliseconds.
-      if (pauseMs > 0 && this.#state === 'open') await clock.sleep(Math.ceil(pauseMs));
+      this.#options.onCommit?.({ bytes, records: group.length, durationMs: clock.monoMs() - startMs });
     }
   }
 
@@ -275,21 +266,24 @@ export class Journal {
     let bytesMax = commitAlignmentBytes;
     for (const { body } of group) bytesMax += recordBytesFor(body.length);
     const file = await this.#fileFor(bytesMax);
-    const buffer = this.#bufferFor(bytesMax + pageBytes);
-    const place = { fileId: file.fileId, commitOffset: file.end };
-    let end = 0;
-    for (let i = 0; i < group.length; i++) {
-      const { type, body } = group[i] as Queued;
-      end = encodeRecord(buffer, end, place, { type, body, isLast: i === group.length - 1 });
+    const length = file.paddedLength(bytesMax - commitAlignmentBytes);
+    const place = { fileId: file.fileId, commitOffset: file.end, commitBytes: length };
+    const aligned = file.isDirect && length <= alignedBufferBytes ? alignedMemory.take() : undefined;
+    try {
+      const buffer = aligned ?? this.#bufferFor(length);
+      let end = 0;
+      for (const [at, { type, body }] of group.entries()) end = encodeRecord(buffer, end, place, { type, body, isLast: at === group.length - 1 });
+      await file.commit(buffer.subarray(0, length));
+    } finally {
+      if (aligned !== undefined) alignedMemory.give(aligned);
     }
-    await file.commit(buffer, end);
     this.#lastCommit = { fileId: place.fileId, offset: place.commitOffset };
-    return end;
+    return length;
   }
 
   /** The reused buffer; a record larger than a commit's bound gets one of its own. */
   #bufferFor(bytes: number): Buffer {
-    const boundBytes = this.#backlogCommitBytesMax() + commitAlignmentBytes + pageBytes;
+    const boundBytes = 2 * this.#backlogCommitBytesMax();
     if (bytes > boundBytes) return Buffer.allocUnsafeSlow(bytes);
     if (this.#buffer === undefined || this.#buffer.length < bytes) {
       this.#buffer = Buffer.allocUnsafeSlow(Math.min(boundBytes, Math.max(64 * 1024, bytes * 2)));
@@ -339,6 +333,7 @@ export class Journal {
       disk,
       directory: directory.path,
       bytesMax: fileBytesMax,
+      blockBytes: this.#options.blockBytes ?? commitAlignmentBytes,
       prefillBytes: this.#isOutOfRoom ? 0 : prefillBytes,
       mayFill: this.#options.mayFill ?? (() => true),
       syncEachWrite,

@@ -157,19 +157,20 @@ class StreamConnection {
   }
 
   #append(batch: AppendBatch, done: (code: BookieCode) => void): void {
-    const { service, memory } = this.#shared;
+    const { service } = this.#shared;
     const block = this.#block;
     if (block === undefined) return void service.append(batch, done);
-    block.usesCount++;
+    block.retain();
+    batch.memory = block;
     service.append(batch, (code) => {
       // The service may still hold any other batch, so its block is left to the garbage collector.
-      if (code === 'OK' && !batch.isDeferredSync) memory.release(block);
+      if (code === 'OK' && !batch.isDeferredSync) block.release();
       done(code);
     });
   }
 
   #releaseFrame(): void {
-    if (this.#block !== undefined) this.#shared.memory.release(this.#block);
+    this.#block?.release();
     this.#block = undefined;
   }
 }

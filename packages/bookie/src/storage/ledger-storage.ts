@@ -151,6 +151,11 @@ export class LedgerStorage implements ScrubbedStorage {
     this.#writeCache.add(ledgerId, batch, mayExceed);
   }
 
+  /** Like {@link add}, but a large batch stays in its shared memory. */
+  keep(batch: AppendBatch): void {
+    this.#writeCache.keep(batch);
+  }
+
   /** Like {@link add}, without the copy. The bytes must not change until the batch is flushed, or until {@link copyBorrowed}. */
   borrow(batch: AppendBatch): void {
     this.#writeCache.borrow(batch);

@@ -13,7 +13,7 @@ export interface CachedEntry {
 /** Memory that holds batches. A borrowed batch can move to the cache's own memory, so `bytes` must be read again after each `await`. */
 export interface BatchSource {
   bytes: Buffer;
-  /** True only for a borrowed batch whose writer has stated CRC32C digests. */
+  /** True only for an uncopied batch whose writer has stated CRC32C digests. */
   readonly hasCrc32cDigests: boolean;
 }
 
@@ -24,6 +24,10 @@ const chunkBytesMax = 1 << 20;
 const chunksPerHalfMin = 4;
 /** What a batch costs beside its bytes: its node in the chains, its place. */
 const batchOverheadBytes = 40;
+
+/** A batch keeps its shared memory alive only if it fills at least this part of it, and if a half has room for so many of that size. */
+const heldShareMin = 1 / 64;
+const heldPerHalfMin = 8;
 
 /** Chunks that were used once: taken again rather than allocated, until somebody drops them. */
 export class ChunkPool {
@@ -53,7 +57,7 @@ export class ChunkPool {
   }
 }
 
-/** Batches that are not in an entry log yet. Each is copied into an arena of chunks, or borrowed from its caller. */
+/** Batches that are not in an entry log yet. Each is copied into an arena of chunks, held in shared memory, or borrowed from its caller. */
 export class WriteCacheHalf {
   readonly #pool: ChunkPool;
   #chunks: Buffer[] = [];
@@ -63,6 +67,7 @@ export class WriteCacheHalf {
   /** The index of the last chunk in `#sources`. */
   #chunkSource = 0;
   #borrowed: BatchSource[] = [];
+  readonly #held = new Set<NonNullable<AppendBatch['memory']>>();
   readonly #heads = new Map<number, number>();
   readonly #batches = new RangeChains();
   #sourceOf = new Uint32Array(0);
@@ -97,6 +102,16 @@ export class WriteCacheHalf {
     const source = { bytes, hasCrc32cDigests };
     this.#borrowed.push(source);
     this.#index(ledgerId, bytes, this.#sources.push(source) - 1, 0);
+  }
+
+  /** Adds a batch without copying it. All of its memory counts, because none of that is reused before {@link clear}. */
+  hold({ ledgerId, bytes, hasCrc32cDigests = false }: AppendBatch, memory: NonNullable<AppendBatch['memory']>): void {
+    this.#index(ledgerId, bytes, this.#sources.push({ bytes, hasCrc32cDigests }) - 1, 0);
+    this.#bytes -= bytes.length;
+    if (this.#held.has(memory)) return;
+    this.#held.add(memory);
+    memory.retain();
+    this.#bytes += memory.bytes.length;
   }
 
   copyBorrowed(): void {
@@ -163,6 +178,8 @@ export class WriteCacheHalf {
   /** Gives the memory back to the pool; what `find` returned is void. */
   clear(): void {
     for (const chunk of this.#chunks) this.#pool.give(chunk);
+    for (const memory of this.#held) memory.release();
+    this.#held.clear();
     this.#chunks = [];
     this.#usedInChunk = 0;
     this.#sources = [];
@@ -241,10 +258,23 @@ export class WriteCache {
     this.#active.add(ledgerId, batch);
   }
 
+  /** Like {@link add}, but a large batch stays in its shared memory. */
+  keep(batch: AppendBatch): void {
+    if (!this.#tryHold(batch)) this.add(batch.ledgerId, batch.bytes);
+  }
+
   /** Adds a batch without copying it. Its bytes must not change until it is flushed, or until {@link copyBorrowed}. */
   borrow(batch: AppendBatch): void {
     invariant(this.hasRoomFor(batch.bytes.length), 'the write cache has room for a borrowed batch');
-    this.#active.borrow(batch);
+    if (!this.#tryHold(batch)) this.#active.borrow(batch);
+  }
+
+  #tryHold(batch: AppendBatch): boolean {
+    const { memory, bytes } = batch;
+    if (memory === undefined || bytes.length < memory.bytes.length * heldShareMin || memory.bytes.length * heldPerHalfMin > this.#halfBytesMax)
+      return false;
+    this.#active.hold(batch, memory);
+    return true;
   }
 
   copyBorrowed(): void {

@@ -16,6 +16,7 @@ export const smallLimits: Partial<BookieLimits> = {
   journalFileBytesMax: 32 * 1024,
   journalPrefillBytes: 4096,
   journalCommitBytesMax: 8192,
+  journalBlockBytes: 512,
   journalQueueBytesMax: 64 * 1024,
   journalSparesMax: 2,
   writeCacheBytesMax: 32 * 1024,

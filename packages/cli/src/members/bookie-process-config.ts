@@ -28,5 +28,6 @@ export const bookieProcessConfigSchema = z.strictObject({
     .describe('Run autorecovery inside this bookie. The autorecovery settings apply only if this is enabled.'),
   ...processSettings,
   ...bookieSettings,
+  journalAdaptiveGroupWrites: z.boolean().default(true).describe('Has no effect on a bookie. Set it on the brokers.'),
   ...autoRecoverySettings,
 });

@@ -55,7 +55,7 @@ export async function startBrokerNode(options: BrokerNodeOptions): Promise<Broke
       store,
       registry,
       connect: options.connect,
-      client: placementOptions(config, options.zone),
+      client: { ...placementOptions(config, options.zone), isPaced: config.journalAdaptiveGroupWrites },
     });
     const broker = await openBroker({
       config,

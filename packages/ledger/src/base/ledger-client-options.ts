@@ -12,6 +12,8 @@ export interface LedgerClientOptions {
   lagBytesMax: number;
   /** A writer whose newest entries tell less than its last-add-confirmed tells it by itself, this long after it moved. 0, the default: never. */
   explicitLacInterval: number;
+  /** A steady stream of small entries is sent every 2 ms, unless that slows the writers. */
+  isPaced: boolean;
 
   /** A failed bookie keeps its place while Qa of each write set are left; only one that is read-only is replaced at once. Default false. */
   delayEnsembleChange: boolean;
@@ -50,6 +52,7 @@ export interface LedgerClientOptions {
 export const defaultLedgerClientOptions: LedgerClientOptions = {
   addEntryTimeoutMs: 5_000,
   addEntryQuorumTimeoutMs: 30_000,
+  isPaced: true,
   windowBytes: 16 * 1024 * 1024,
   waitingAppendBytesMax: 16 * 1024 * 1024,
   lagBytesMax: 8 * 1024 * 1024,

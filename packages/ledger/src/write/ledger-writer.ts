@@ -1,7 +1,7 @@
 import type { BookieRegistry, LedgerRecords, VersionedLedger } from '@daybook/metadata';
 import { type BookieId, createDigest, type EntryId, type LedgerId, type LedgerMetadata, masterKey } from '@daybook/proto';
 import { type Clock, invariant, type Logger } from '@daybook/runtime';
-import { flushAtEndOfTurn, Queue } from '@daybook/runtime/internal';
+import { flushAtEndOfTurn, Queue, recentMonoMs } from '@daybook/runtime/internal';
 import { ledgerErrors } from '../base/errors.js';
 import type { AppendListener, LedgerWriter } from '../base/ledger-api.js';
 import { type LedgerClientOptions, lagMsMax } from '../base/ledger-client-options.js';
@@ -15,6 +15,7 @@ import { releaseBlob } from './blob-memory.js';
 import { closeLedger, type LedgerEnd } from './close-ledger.js';
 import { EnsembleMender, type Mendable } from './ensemble-mender.js';
 import { ExplicitLac, type LacSource } from './explicit-lac.js';
+import type { FlushPacer } from './flush-pacer.js';
 import { forceMembers, haveAllAnswered } from './force-op.js';
 import { MemberConnections } from './member-connections.js';
 import { detachIfStalled, type TurnBatch, TurnBatcher } from './turn-batch.js';
@@ -38,6 +39,8 @@ export interface WriterDependencies {
   bookies: BookiePool;
   logger: Logger;
   options: LedgerClientOptions;
+  /** Undefined if every turn is flushed at once. */
+  pacer: FlushPacer | undefined;
   /** Of `options`; see {@link writerLimits}. */
   limits: WriterLimits;
   /** A part of the ledger that nobody writes to any more lacks copies. */
@@ -74,6 +77,8 @@ interface Forced {
 const nothingForced: Forced = { lastEntryId: -1 as EntryId, length: 0 };
 
 /** How often time-outs are looked at while something is pending. */
+const promptMs = 2;
+const awaitingPromptCount = 128;
 const judgeMs = 250;
 
 /**
@@ -102,6 +107,9 @@ export class EnsembleWriter implements LedgerWriter, Mendable, LacSource {
   #lastPushed = -1;
   #lengthPushed = 0;
   #isFlushDue = false;
+  #confirmedAtMs = Number.NEGATIVE_INFINITY;
+  /** Rises when a flush begins promptly after the last confirmation, falls when it begins later, and restarts when it begins before. */
+  #promptCount = 0;
   #error: Error | undefined;
   #closing: Promise<LedgerEnd> | undefined;
 
@@ -191,13 +199,22 @@ export class EnsembleWriter implements LedgerWriter, Mendable, LacSource {
     const { lastAddConfirmed } = this;
     this.#batcher.add(entryId, lastAddConfirmed, this.#lengthPushed + payload.length, payload, this.#d.clock, checkedFrom);
     this.carriedLac = lastAddConfirmed;
+    if (!this.#isFlushDue) this.#scheduleFlush();
+    if (this.#promptCount < awaitingPromptCount) this.#d.pacer?.count(payload.length);
     this.#lastPushed = entryId;
     this.#lengthPushed += payload.length;
-    if (!this.#isFlushDue) {
-      this.#isFlushDue = true;
-      flushAtEndOfTurn(this.#d.clock, this.#flush);
-    }
     return entryId;
+  }
+
+  /** A writer whose producer waits for each receipt is never paced. */
+  #scheduleFlush(): void {
+    const { clock, pacer } = this.#d;
+    const step = recentMonoMs(clock) - this.#confirmedAtMs <= promptMs ? 1 : -1;
+    const isOverlapping = this.state.lastConfirmed < this.#lastPushed;
+    this.#promptCount = isOverlapping ? 0 : Math.max(0, Math.min(this.#promptCount + step, 2 * awaitingPromptCount));
+    this.#isFlushDue = true;
+    if (pacer === undefined || this.#promptCount >= awaitingPromptCount) flushAtEndOfTurn(clock, this.#flush);
+    else pacer.schedule(this.#flush);
   }
 
   async append(payload: Uint8Array): Promise<EntryId> {
@@ -306,6 +323,7 @@ export class EnsembleWriter implements LedgerWriter, Mendable, LacSource {
         this.#connections.send(effect);
         break;
       case 'confirmed':
+        this.#confirmedAtMs = recentMonoMs(this.#d.clock);
         this.#waiters?.confirmed(effect.upTo as EntryId);
         this.#listener?.confirmed(effect.upTo as EntryId);
         this.#explicitLac?.moved();

@@ -32,6 +32,8 @@ export interface AppendBatch {
   readonly bytes: Buffer;
   /** The writer states that every entry has a CRC32C digest, so a bookie may derive its own checksums from those. Not part of `bytes`. */
   readonly hasCrc32cDigests?: boolean;
+  /** Set if the receiver may keep `bytes` beyond its response, instead of copying them. */
+  memory?: SharedMemory | undefined;
   /** With deferred sync: the entry that the bookie must hold already (it was sent right before these), or -1. A bookie that lost its tail finds out by it. */
   previousEntryId(): EntryId;
   masterKey(): Buffer;
@@ -40,6 +42,13 @@ export interface AppendBatch {
   offsetAt(index: number): number;
   /** Bytes of the entry. */
   lengthAt(index: number): number;
+}
+
+/** Memory with several batches. It is reused once each use has been released. */
+export interface SharedMemory {
+  readonly bytes: Buffer;
+  retain(): void;
+  release(): void;
 }
 
 /** Entries in one batch, at most. */
@@ -93,6 +102,7 @@ class BatchView implements AppendBatch {
   readonly count: number;
   readonly bytes: Buffer;
   readonly hasCrc32cDigests: boolean;
+  memory: SharedMemory | undefined;
 
   constructor(bytes: Buffer, hasCrc32cDigests: boolean) {
     this.bytes = bytes;

@@ -3,16 +3,22 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { connect as connectTls, createServer as createTlsServer } from 'node:tls';
 import t, { type Test } from 'tap';
 import { onInput } from './socket-input.js';
 
 const event = (socket: Socket, name: string) => once(socket, name, { signal: AbortSignal.timeout(20_000) });
 
-async function pair(t: Test) {
-  const server = createServer().listen(0, '127.0.0.1');
+/** A shared key needs no certificate. */
+const psk = Buffer.alloc(16, 1);
+const cipher = { ciphers: 'PSK+HIGH', checkServerIdentity: () => undefined };
+
+async function pair(t: Test, isEncrypted = false) {
+  const server = (isEncrypted ? createTlsServer({ ...cipher, pskCallback: () => psk }) : createServer()).listen(0, '127.0.0.1');
   await once(server, 'listening');
-  const client = connect((server.address() as AddressInfo).port, '127.0.0.1');
-  const [socket] = (await once(server, 'connection')) as [Socket];
+  const target = { port: (server.address() as AddressInfo).port, host: '127.0.0.1' };
+  const client = isEncrypted ? connectTls({ ...target, ...cipher, pskCallback: () => ({ psk, identity: 'test' }) }) : connect(target);
+  const [socket] = (await once(server, isEncrypted ? 'secureConnection' : 'connection')) as [Socket];
   t.teardown(() => {
     client.destroy();
     socket.destroy();
@@ -21,9 +27,9 @@ async function pair(t: Test) {
   return { client, socket };
 }
 
-t.test('two sockets read into the same memory', async (t) => {
+t.test('a plain socket and an encrypted one read into the same memory', async (t) => {
   const buffers: ArrayBufferLike[] = [];
-  for (const { client, socket } of [await pair(t), await pair(t)]) {
+  for (const { client, socket } of [await pair(t), await pair(t, true)]) {
     onInput(socket, (bytes) => buffers.push(bytes.buffer));
     client.end('x');
     await event(socket, 'end');
@@ -33,8 +39,8 @@ t.test('two sockets read into the same memory', async (t) => {
 });
 
 t.test('sockets with early input that keep pausing get their own bytes, in order and never while paused', async (t) => {
-  const run = async (seed: number) => {
-    const { client, socket } = await pair(t);
+  const run = async (seed: number, isEncrypted: boolean) => {
+    const { client, socket } = await pair(t, isEncrypted);
     const sent = Buffer.from(Uint32Array.from({ length: 500_000 }, (_, index) => index * seed).buffer);
     const parts: Buffer[] = [];
     client.end(sent);
@@ -48,16 +54,17 @@ t.test('sockets with early input that keep pausing get their own bytes, in order
     await event(socket, 'end');
     t.ok(Buffer.concat(parts).equals(sent));
   };
-  await Promise.all([1, 2, 3, 7].map(run));
+  await Promise.all([1, 2, 3, 7].flatMap((seed) => [run(seed, false), run(seed, true)]));
 });
 
 t.test('a paused socket buffers little', async (t) => {
-  const { client, socket } = await pair(t);
-  onInput(socket, () => socket.pause());
-  client.write(Buffer.alloc(8_000_000));
-  await event(socket, 'pause');
-  await sleep(100);
-  t.ok(socket.bytesRead <= 256 * 1024, `${socket.bytesRead} bytes`);
+  for (const { client, socket } of [await pair(t), await pair(t, true)]) {
+    onInput(socket, () => socket.pause());
+    client.write(Buffer.alloc(8_000_000));
+    await event(socket, 'pause');
+    await sleep(100);
+    t.ok(socket.bytesRead <= 256 * 1024, `${socket.bytesRead} bytes`);
+  }
 });
 
 t.test('a paused socket notices that the client has gone', async (t) => {

@@ -1,11 +1,10 @@
 import { Socket } from 'node:net';
 
 // Node.js allocates a buffer for every socket read. Its `onread` option avoids that, but servers cannot pass it, so this file
-// sets the same fields on an accepted socket. Where those are missing, and with TLS, ordinary `data` events remain.
+// sets the same fields on an accepted socket. Where those are missing, ordinary `data` events remain.
 
 interface Internals {
   [field: symbol]: unknown;
-  readonly encrypted?: boolean;
   readonly _handle?: { useUserBuffer?(buffer: Buffer): void } | null;
 }
 
@@ -21,7 +20,7 @@ const callbackField = fields.find(({ description }) => description === 'kBufferC
 export function onInput(socket: Socket, received: (bytes: Buffer) => void, shared: Buffer = sharedByDefault): void {
   socket.on('data', received);
   const internals = socket as unknown as Internals;
-  if (bufferField === undefined || callbackField === undefined || internals.encrypted || internals._handle?.useUserBuffer === undefined) return;
+  if (bufferField === undefined || callbackField === undefined || internals._handle?.useUserBuffer === undefined) return;
   internals[bufferField] = shared;
   internals[callbackField] = (count: number): boolean => {
     const bytes = shared.subarray(0, count);

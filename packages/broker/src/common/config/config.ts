@@ -142,6 +142,12 @@ export const brokerConfigSchema = z.strictObject({
     .boolean()
     .default(false)
     .describe('Refuse to create a ledger that would span fewer than the minimum number of racks.'),
+  journalAdaptiveGroupWrites: z
+    .boolean()
+    .default(true)
+    .describe(
+      'Send a steady stream of small entries to the bookies every 2 ms, unless that slows the producers. Saves syncs and CPU, and raises the median latency.',
+    ),
   managedLedgerMaxEntriesPerLedger: count().default(50_000).describe('Entries after which a topic rolls over to a new ledger.'),
   managedLedgerMaxSizePerLedgerMbytes: count(1_000_000).default(2048).describe('MiB after which a topic rolls over to a new ledger.'),
   managedLedgerMinLedgerRolloverTimeMinutes: z.int().min(0).default(10).describe('Minimum age of a ledger before rollover, unless a bookie fails.'),
