@@ -59,8 +59,9 @@ export class MessagePublisher {
   async publish(name: TopicName, body: GivenMessages, caller: Caller): Promise<PublishAnswer> {
     const { broker } = this.#parts;
     if (name.partition !== undefined) await refuseOnScalable(broker, name, 'Publishing to one segment');
-    const layout = await layoutForClient(broker, name, caller);
-    const found = layout === undefined && name.partition === undefined ? await findPartitioned(broker, name) : undefined;
+    const stored = name.partition === undefined ? await findPartitioned(broker, name) : undefined;
+    const layout = name.isScalable || stored?.layout !== undefined ? await layoutForClient(broker, name, caller) : undefined;
+    const found = layout === undefined ? stored : undefined;
     if (found !== undefined && !found.isDeleting) return answerOf(await this.#spread(name, found, body, caller));
     try {
       return answerOf(await this.#publishTo(name, body, caller, layout));
