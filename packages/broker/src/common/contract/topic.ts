@@ -41,6 +41,7 @@ export interface LoadedTopic {
     readonly log: ManagedLedger;
     readUncommitted(position: Position): Promise<ReadEntry | undefined>;
     examine(from: 'latest', number: number): Promise<ReadEntry | undefined>;
+    passRedriven(messages: readonly { readonly position: Position; readonly onlyFor: string }[]): Promise<void>;
   };
 }
 

@@ -93,7 +93,12 @@ export class LocalDeadLetterPublisher implements DeadLetterPublisher {
       encode: (message) => message,
       stopsAtError: true,
     });
-    for (const outcome of outcomes) if (outcome instanceof Error) throw outcome;
+    const redriven = outcomes.flatMap((position, index) => {
+      if (position instanceof Error) throw position;
+      const onlyFor = isDeadLetter ? undefined : originSubscriptionOf((letters[index] as Letter).message);
+      return onlyFor === undefined ? [] : { position, onlyFor };
+    });
+    if (redriven.length > 0 && target.domain === 'persistent') await topic.storage.passRedriven(redriven);
   }
 
   async #existing(name: TopicName): Promise<LoadedTopic | undefined> {

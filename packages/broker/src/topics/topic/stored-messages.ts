@@ -1,4 +1,5 @@
 import { comparePositions, entryId, type LedgerId, type Position } from '@daybook/proto';
+import { eachInSteps, inSlices } from '@daybook/runtime/internal';
 import { topicErrors } from '../../common/contract/errors.js';
 import type {
   BacklogAnalysis,
@@ -130,6 +131,16 @@ export class StoredMessages {
       await this.#topic.subscriptions.waiting.skipping(backlog.cursor, upTo);
     const skippedCount = await backlog.skip(target);
     this.#host.logger.info({ topic, subscription: name, skippedCount, caller: caller?.address }, 'messages skipped on request');
+  }
+
+  /** Takes redriven messages out of the backlogs of the other subscriptions, which would otherwise count them until they read that far. */
+  passRedriven(messages: readonly { readonly position: Position; readonly onlyFor: string }[]): Promise<void> {
+    const { subscriptions, name: topic } = this.#topic;
+    const pass = ({ name }: { name: string }): void => {
+      const settlement = subscriptions.find(name)?.settlement;
+      for (const { position, onlyFor } of messages) if (onlyFor !== name) settlement?.pass({ position, message: undefined }, 'none');
+    };
+    return inSlices(this.#host.clock, topic.tenant, eachInSteps(subscriptions.listDurable(), 10, pass));
   }
 
   /** The first entry that was published then or later; where the next one comes when there is none. */
