@@ -1,6 +1,7 @@
 import { comparePositions, type Position } from '@daybook/proto';
 import { bytesText, durationText } from '@daybook/runtime/internal';
 import type { AgeLimits } from '../../cluster/policies/ageing.js';
+import type { MessageRef } from '../../common/contract/dead-letters.js';
 import type { Reason } from '../../common/contract/explanation.js';
 import { withheldAfter } from '../../features/subscriptions/withheld-messages.js';
 import { isReplicatorCursor, isSubscriptionCursor } from '../../storage/cursor-kinds.js';
@@ -11,14 +12,28 @@ import { counted } from './findings.js';
 const namedMax = 10;
 
 /** What keeps a stored entry. A ledger is trimmed as a whole, so a cursor that has passed the entry may still keep it. */
-export function explainMessage(log: ManagedLedger, position: Position, { retention }: AgeLimits, nowMs: number): Reason[] {
+export function explainMessage(
+  log: ManagedLedger,
+  position: Position,
+  { retention }: AgeLimits,
+  nowMs: number,
+  batch?: MessageRef['batch'],
+): Reason[] {
   const cursors = [...log.cursors.values()].filter(({ isDurable }) => isDurable);
   const behind = cursors.filter((cursor) => !cursor.isAcknowledged(position));
   const reasons: Reason[] = [];
   const add = (applies: boolean, code: string, text: string, wayOut?: string): void => void (applies && reasons.push({ code, text, wayOut }));
   const state = stateOf(log, position, nowMs - retention.ageMs);
-  const owing = namesOf(behind.filter(isSubscriptionCursor));
-  add(state === 'owed', 'unacknowledged', `it is in the backlog of ${owing}`, 'consume it, clear the backlog or delete the subscription');
+  const owed = state === 'owed' ? behind.filter(isSubscriptionCursor) : [];
+  const done = owed.filter((cursor) => batch !== undefined && cursor.acknowledgedPart(position, batch.size).includes(batch.index));
+  const owing = owed.filter((cursor) => !done.includes(cursor));
+  add(owing.length > 0, 'unacknowledged', `it is in the backlog of ${namesOf(owing)}`, 'consume it, clear the backlog or delete the subscription');
+  add(
+    done.length > 0,
+    'batch',
+    `it is acknowledged by ${namesOf(done)}, but others of its batch are unacknowledged`,
+    'consume the rest of the batch',
+  );
   const withheld = behind.filter(withheldAfter).map(({ name }) => ({ name: name.slice(withheldPrefix.length) }));
   const narrower = `a narrower token withholds this or an earlier message from ${namesOf(withheld)}`;
   add(state === 'withheld', 'withheld', narrower, 'widen the token, clear the backlog or delete the subscription');

@@ -1,7 +1,7 @@
 import { parseTopicName } from '@daybook/proto';
 import { bytesText, eachInSteps } from '@daybook/runtime/internal';
 import { quotaCeilings } from '../../cluster/policies/backlog-quota.js';
-import type { Survey, TopicCondition } from '../../common/contract/diagnosis.js';
+import type { Survey, SurveyedSubscription, TopicCondition } from '../../common/contract/diagnosis.js';
 import type { Reason } from '../../common/contract/explanation.js';
 import type { QuotaName, QuotaValues } from '../../common/contract/quotas.js';
 import type { TransactionReport } from '../../common/contract/transactions.js';
@@ -63,7 +63,7 @@ function subscriptionFinding(whole: WholeSubscription, { viewer, hasLasted }: Ju
       const text = `${remedy.text}, or delete the subscription if it is no longer used`;
       return { subject, summary: `${name} has no consumers${where}: ${waiting}`, cause, remedy: { ...remedy, text } };
     }
-    const reasons = (worst.reasons ?? []).map((reason) => forOperator(reason, viewer));
+    const reasons = (worst.reasons ?? []).map((reason) => forOperator(ofWhole(reason, worst, whole), viewer));
     const offered = reasons.flatMap((reason) => actions.against(viewer, { ...subject, partition: worst.topic }, reason));
     const all = [...new Map(offered.map((action) => [action.label, action])).values(), ...clear];
     const isStalled = kind === 'stalled-subscription';
@@ -75,6 +75,15 @@ function subscriptionFinding(whole: WholeSubscription, { viewer, hasLasted }: Ju
     return { subject, summary, ...explained(isExplained ? reasons : [own, ...reasons], all, command) };
   };
   return { kind, severity: kind === 'stalled-subscription' ? 'critical' : 'warning', forMs, describe };
+}
+
+/** The numbers in a reason are those of one partition. They become a sum if all partitions have the reason, and otherwise name that partition. */
+function ofWhole(reason: Reason, worst: SurveyedSubscription, { parts }: WholeSubscription): Reason {
+  if (parts.length === 1) return reason;
+  const heldCounts = parts.map(({ reasons }) => Number(reasons?.find(({ code }) => code === 'all-delivered')?.heldCount));
+  const heldCount = heldCounts.reduce((sum, count) => sum + count);
+  if (reason.code === 'all-delivered' && heldCount > 0) return reasonsOf([{ kind: 'all-delivered', heldCount }])[0] as Reason;
+  return { ...reason, text: `on partition ${parseTopicName(worst.topic).partition}, ${reason.text}` };
 }
 
 function manyUnattended(topic: string, all: readonly Finding[]): Finding {

@@ -70,7 +70,9 @@ async function explainKept(context: RouteContext, call: Call): Promise<object> {
   const limits = ageLimits(effectivePolicies({ broker: broker.policies, namespace, topic: policies }));
   const hold = holdIn(broker.policies);
   const held = hold === 'held' || (hold === 'returning' && limits.retention.isDefault) ? [holdReasons[hold]] : [];
-  return { topic: name.full, reasons: [...held, ...explainMessage(storage.log, position, limits, context.clock.wallMs())] };
+  const size = id.batchIndex < 0 ? undefined : (await storage.readUncommitted(position))?.message?.metadata.messagesInBatch;
+  const batch = size === undefined ? undefined : { index: id.batchIndex, size };
+  return { topic: name.full, reasons: [...held, ...explainMessage(storage.log, position, limits, context.clock.wallMs(), batch)] };
 }
 
 /** The broker that serves the topic answers. When it does not, that is the reason. */
