@@ -75,6 +75,10 @@ export class ClusterBookies {
     return { bookies: await Promise.all(bookies), ledgersMissingCopies: await countMarkedLedgers(store) };
   }
 
+  get layout(): { readonly isStandalone: boolean; readonly hasTier: boolean } {
+    return { isStandalone: this.#parts.hasOneBookie === true, hasTier: Boolean(this.#parts.config.managedLedgerOffloadDriver) };
+  }
+
   async report(waitMaxMs: number): Promise<StorageReport> {
     const [state, obstacle, departures, rebalance, scaling, zoneOf] = await Promise.all([
       this.state(waitMaxMs),

@@ -53,8 +53,8 @@ t.test('directory: tenants → created, changed, deleted, with the refusals of P
   });
   t.same(await directory.tenant('rest'), { adminRoles: ['a', 'b'], allowedClusters: ['standalone'] });
   const invalid: [string, string[], string[], string][] = [
-    ['b@d', [], ['standalone'], 'Tenant name is not valid'],
-    ['..', [], ['standalone'], 'Tenant name is not valid'],
+    ['b@d', [], ['standalone'], 'Tenant name is not valid: it may contain only letters, digits and _ - = : .'],
+    ['..', [], ['standalone'], 'Tenant name is not valid: it may contain only letters, digits and _ - = : .'],
     ['t2', [], [], 'Clusters cannot be empty or blank'],
     ['t2', [], [' '], 'Clusters cannot be empty or blank'],
     ['t2', [], ['none'], 'Clusters do not exist: none'],
@@ -79,7 +79,10 @@ t.test('directory: namespaces → created once, listed, deleted only when empty,
   t.same(results.map(({ status }) => status).sort(), ['fulfilled', 'rejected']);
   await t.rejects(directory.createNamespace('rest/ns', {}), { code: 'DIRECTORY_NAMESPACE_EXISTS' });
   await t.rejects(directory.createNamespace('none/ns', {}), { code: 'DIRECTORY_TENANT_NOT_FOUND' });
-  await t.rejects(directory.createNamespace('rest/bad name', {}), { code: 'DIRECTORY_INVALID', message: 'Namespace name is not valid' });
+  await t.rejects(directory.createNamespace('rest/bad name', {}), {
+    code: 'DIRECTORY_INVALID',
+    message: 'Namespace name is not valid: it may contain only letters, digits and _ - = : .',
+  });
   t.same(await directory.namespaces('rest'), ['rest/ns']);
   await t.rejects(directory.namespaces('none'), { code: 'DIRECTORY_TENANT_NOT_FOUND' });
   const topic = `${paths.topicsOfNamespace('rest/ns')}/t`;
@@ -123,7 +126,9 @@ t.test('directory: clusters → created, replaced, deleted unless used', async (
   const { directory } = await open();
   await directory.createCluster('c2', { serviceUrl: 'http://127.0.0.1:9' });
   await t.rejects(directory.createCluster('c2', {}), { code: 'DIRECTORY_CLUSTER_EXISTS' });
-  await t.rejects(directory.createCluster('bad name', {}), { message: 'Cluster name is not valid' });
+  await t.rejects(directory.createCluster('bad name', {}), {
+    message: 'Cluster name is not valid: it may contain only letters, digits and _ - = : .',
+  });
   t.match(await directory.cluster('c2'), { serviceUrl: 'http://127.0.0.1:9', brokerClientTlsEnabled: false });
   await directory.updateCluster('c2', { serviceUrl: 'http://127.0.0.1:10' });
   await t.rejects(directory.updateCluster('none', {}), { code: 'DIRECTORY_CLUSTER_NOT_FOUND' });

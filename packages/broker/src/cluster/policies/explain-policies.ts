@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { defaultRetention } from './ageing.js';
 import { deadLetterPolicies } from './deletion-rules.js';
 import { effectivePolicies, type PolicyLevels, policyTable, settingNamesOf, wordOfNamespace } from './policy-table.js';
+import { schemaStrategy } from './schema-strategy.js';
 import { policyScopes, resolvedPolicies } from './topic-policies.js';
 
 /** What holds for a topic or namespace, and who says so. */
@@ -24,8 +25,12 @@ export interface ExplainedPolicy {
   readonly settings: readonly string[];
   /** What it may say, in words; undefined: it cannot be set yet. */
   readonly accepts: string | undefined;
+  /** The same for each field of an object. */
+  readonly parts: object | undefined;
   /** False: it is kept, and nothing follows from it yet. */
   readonly isObeyed: boolean;
+  /** Why this cluster does not or cannot obey it. */
+  readonly obstacle?: string;
   /** Only superusers may change it. */
   readonly isPlacement: true | undefined;
 }
@@ -50,7 +55,8 @@ export function explainPolicies(levels: PolicyLevels, level: 'namespace' | 'topi
     };
     const isExempt = !isDeepStrictEqual(unlessNothing(offered?.[policy.field] || undefined), unlessNothing(taken?.[policy.field] || undefined));
     const from = (['topic', 'namespace', 'broker'] as const).find((each) => says[each] !== undefined && (each === 'topic' || !isExempt));
-    const value = effective[policy.field] ?? policy.default;
+    const isStrategy = policy.field === 'schema_compatibility_strategy';
+    const value = isStrategy ? schemaStrategy(levels.topic, levels.namespace) : (effective[policy.field] ?? policy.default);
     const { kind, isObeyed = false, isPlacement } = policy;
     const scopes = isNothing(global[policy.field]) ? {} : { scopes: { local: unlessNothing(local[policy.field]), global: global[policy.field] } };
     return [
@@ -63,6 +69,7 @@ export function explainPolicies(levels: PolicyLevels, level: 'namespace' | 'topi
         ...(isExempt && { isExempt }),
         settings: settingNamesOf(policy),
         accepts: kind?.text,
+        parts: kind?.parts,
         isObeyed,
         isPlacement,
       },

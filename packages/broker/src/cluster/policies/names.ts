@@ -1,9 +1,9 @@
 import { isAddressableFreeName, isAddressableName, isValidFreeName, isValidName, nameBytesMax, type TopicName } from '@daybook/proto';
 import { directoryErrors } from './errors.js';
 
-/** `DIRECTORY_INVALID` in Pulsar's words. */
+/** `DIRECTORY_INVALID`, which begins with Pulsar's words. */
 export function checkEntityName(kind: 'Cluster' | 'Tenant' | 'Namespace', name: string): void {
-  if (!isAddressableName(name)) throw directoryErrors.INVALID(`${kind} name is not valid`);
+  if (!isAddressableName(name)) throw directoryErrors.INVALID(`${kind} name is not valid: it may contain only letters, digits and _ - = : .`);
 }
 
 /** Length limits apply only at creation, so that everything stored stays reachable. */

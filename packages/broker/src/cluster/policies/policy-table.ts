@@ -14,6 +14,8 @@ interface Kind {
   readonly text: string;
   /** The fields of an object, if it has no others. */
   readonly fields?: readonly string[];
+  /** What each field of an object accepts, for forms. One without a default is optional. */
+  readonly parts?: Readonly<Record<string, { readonly accepts: string; readonly default?: unknown }>> | undefined;
   /** The value as it is stored. `DIRECTORY_POLICY_MALFORMED` for another type, `DIRECTORY_INVALID` for a value out of range. */
   check(value: unknown, name: string): unknown;
 }
@@ -147,6 +149,7 @@ function fields(parts: Readonly<Record<string, readonly [Kind, unknown?]>>, chec
   return {
     text: `{${Object.keys(parts).join(', ')}}`,
     fields: Object.keys(parts),
+    parts: Object.fromEntries(Object.entries(parts).map(([key, [kind, unset]]) => [key, { accepts: kind.text, default: unset }])),
     check(value, name) {
       if (typeof value !== 'object' || value === null || Array.isArray(value))
         throw directoryErrors.POLICY_MALFORMED(`${name} must be a JSON object`);
@@ -171,6 +174,8 @@ function checkedBy(words: string, check: (value: unknown) => unknown): Kind {
     },
   };
 }
+
+const retentionFields = fields({ retentionTimeInMinutes: [whole, 0], retentionSizeInMB: [whole, 0] });
 
 const dispatchRate = fields({
   dispatchThrottlingRateInMsg: [whole, -1],
@@ -255,13 +260,12 @@ const minutes: Kind = {
   },
 };
 
+const offloadRules = fields(Object.fromEntries(offloadPolicyFields.map((field) => [field, [long]])));
 /** Other fields are stored without effect, because Pulsar's tools always send a driver and a bucket. */
 const offloadPolicies: Kind = {
   text: `{${offloadPolicyFields.join(', ')}}; a destination is ignored`,
-  check(value, name) {
-    const rules = fields(Object.fromEntries(offloadPolicyFields.map((field) => [field, [long]]))).check(value, name);
-    return { ...(withoutSecrets(value) as object), ...(rules as object) };
-  },
+  parts: offloadRules.parts,
+  check: (value, name) => ({ ...(withoutSecrets(value) as object), ...(offloadRules.check(value, name) as object) }),
 };
 
 const noFilter: Kind = {
@@ -291,7 +295,7 @@ export const policyTable: readonly Policy[] = [
   {
     ...both('retention'),
     field: 'retention_policies',
-    kind: { ...checkedBy('{retentionTimeInMinutes, retentionSizeInMB}', checkedRetention), fields: ['retentionTimeInMinutes', 'retentionSizeInMB'] },
+    kind: { ...retentionFields, ...checkedBy(retentionFields.text, checkedRetention) },
     setting: { retentionTimeInMinutes: 'defaultRetentionTimeInMinutes', retentionSizeInMB: 'defaultRetentionSizeInMB' },
     isObeyed: true,
   },

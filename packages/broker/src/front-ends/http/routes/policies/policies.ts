@@ -15,11 +15,14 @@ import { askPartitions, mergedAnswer, type RouteContext, requireNamespace, requi
 import { changeNamespacePolicies } from '../base/versions.js';
 import { deleteBundle } from '../cluster/bundles.js';
 import { addBacklogQuota, addBookieAffinity, addSubscriptionRates } from './policies-in-parts.js';
+import { requireBookiesFor } from './policy-obstacles.js';
 import { isExemptFromExpiry } from './policy-sources.js';
 import { askedPolicies, changeTopicPolicy, scopeFlags } from './topic-policy-changes.js';
 
 type Level = 'namespace' | 'topic';
 type Act = (call: Call, policy: Policy) => Promise<unknown>;
+
+const quotaAndRetention = ['backlog_quota_map', 'retention_policies'];
 
 /** Policies of namespaces and topics, as the table in `cluster/policies/policy-table.ts` has them. They hold at once, on every broker. */
 export function addPolicyRoutes(routes: Routes, context: RouteContext): void {
@@ -34,10 +37,10 @@ export function addPolicyRoutes(routes: Routes, context: RouteContext): void {
       answerOf(policy, 'namespace', wordOfNamespace(policy, await requireNamespace(broker, call.namespaceName())) ?? policy.default),
     set: async (call, policy) => {
       if (policy.isPlacement) await requireSuperuser(broker.gate, call.identity);
-      const value = given(call, policy);
+      const value = await given(context, call, policy);
       await changeNamespacePolicies(context, call, (before) => {
         const after = { ...before, [policy.field]: forNamespace(policy, value, broker.clusterName) };
-        if (policy.field === 'retention_policies') checkQuotaBelowRetention(after, policy.field, 'namespace');
+        if (quotaAndRetention.includes(policy.field)) checkQuotaBelowRetention(after, policy.field, 'namespace');
         return after;
       });
       return policy.setIs200 ? emptyAnswer : noContent;
@@ -63,12 +66,13 @@ export function addPolicyRoutes(routes: Routes, context: RouteContext): void {
       };
       return mergedAnswer(all, shown, (value) => answerOf(policy, 'topic', value));
     },
-    set: (call, policy) => {
-      const value = given(call, policy);
+    set: async (call, policy) => {
+      const value = await given(context, call, policy);
       if (policy.field === 'max_message_size' && Number(value) > context.messageBytesMax)
         throw new Refused(412, `topic-level maxMessageSize must not exceed the broker's, ${context.messageBytesMax} bytes`);
-      const check =
-        policy.field === 'retention_policies' ? (after: Policies) => checkQuotaBelowRetention(after, 'retention_policies', 'topic') : undefined;
+      const check = quotaAndRetention.includes(policy.field)
+        ? (after: Policies) => checkQuotaBelowRetention(after, policy.field, 'topic')
+        : undefined;
       return changeTopicPolicy(context, call, { key: policy.field, value, check });
     },
     unset: (call, policy) => changeTopicPolicy(context, call, { key: policy.field, value: undefined }),
@@ -138,7 +142,7 @@ function holding(policy: Policy, levels: PolicyLevels, isExempt: boolean): unkno
 }
 
 /** The value in the body, or in the query, where Pulsar's tools put a topic's messageTTL; undefined for `null`, which takes it back. */
-function given(call: Call, policy: Policy): unknown {
+async function given({ broker }: RouteContext, call: Call, policy: Policy): Promise<unknown> {
   const name = call.parameter('policy');
   const value = call.json() === undefined ? (call.query[name] ?? policy.whenEmpty) : call.json();
   if (value === undefined) throw new Refused(400, 'The request entity cannot be empty.');
@@ -150,7 +154,9 @@ function given(call: Call, policy: Policy): unknown {
   // Both limits would count as 0, which deletes the retained messages.
   if (policy.field === 'retention_policies' && isJsonObject(value as JsonValue) && Object.values(value as object).every((one) => one === null))
     throw new Refused(400, 'retention needs retentionTimeInMinutes and retentionSizeInMB. To retain nothing, set both to 0');
-  return value === null ? undefined : policy.kind?.check(value, name);
+  const checked = value === null ? undefined : policy.kind?.check(value, name);
+  if (policy.field === 'persistence') await requireBookiesFor(broker, checked);
+  return checked;
 }
 
 const unsaid = defaultPolicies({ clusterName: '', bundlesCount: 1 });

@@ -1,12 +1,14 @@
+import { isDeepStrictEqual } from 'node:util';
 import { inheritsExpiry } from '../../../../cluster/policies/deletion-rules.js';
-import { explainPolicies } from '../../../../cluster/policies/explain-policies.js';
+import { type ExplainedPolicy, explainPolicies } from '../../../../cluster/policies/explain-policies.js';
 import type { PolicyLevels } from '../../../../cluster/policies/policy-table.js';
 import { topicErrors } from '../../../../common/contract/errors.js';
 import type { Call } from '../../call.js';
 import { namespacePath, topicPath } from '../../call.js';
-import { atOwner, listOf, object, type Routes, tells } from '../../route.js';
+import { atOwner, flag, listOf, object, query, type Routes, tells } from '../../route.js';
 import { askPartitions, type RouteContext, requireNamespace, singleTopic } from '../base/route-context.js';
 import { policyState, versionedAnswer } from '../base/versions.js';
+import { withObstacles } from './policy-obstacles.js';
 
 /** Whether the call's topic holds dead letters, and so ignores an expiry that it would inherit from these levels. */
 export async function isExemptFromExpiry(context: RouteContext, call: Call, levels: PolicyLevels): Promise<boolean> {
@@ -20,10 +22,20 @@ export async function isExemptFromExpiry(context: RouteContext, call: Call, leve
   }
 }
 
+/** Adds the values that partitions have instead of their topic's, by partition number. This loads the partitions. */
+async function withExceptions(context: RouteContext, call: Call, levels: PolicyLevels, policies: readonly ExplainedPolicy[]): Promise<object[]> {
+  const differing = (await askPartitions(context, call, 'policies', {})).filter(({ result }) => !isDeepStrictEqual(result, levels.topic));
+  const explained = differing.map(({ partition, result }) => ({ partition, own: explainPolicies({ ...levels, topic: result }, 'topic') }));
+  return policies.map((policy, index) => {
+    const exceptions = explained.filter(({ own }) => !isDeepStrictEqual(own[index]?.topic, policy.topic));
+    return { ...policy, partitions: Object.fromEntries(exceptions.map(({ partition, own }) => [partition.partition, own[index]?.value])) };
+  });
+}
+
 /** All policies at once, each with the level it comes from. */
 export function addPolicySourceRoutes(routes: Routes, context: RouteContext): void {
   const { broker } = context;
-  const schema = listOf(object('name, value, from, topic, namespace, broker, scopes, settings, accepts, isObeyed'));
+  const schema = listOf(object('name, value, from, topic, namespace, broker, scopes, settings, accepts, parts, isObeyed, obstacle, partitions'));
   routes
     .add(
       'GET',
@@ -32,19 +44,21 @@ export function addPolicySourceRoutes(routes: Routes, context: RouteContext): vo
       tells("Returns a namespace's effective policies and their sources", schema),
       async (call) => {
         const namespace = await requireNamespace(broker, call.namespaceName());
-        return versionedAnswer(explainPolicies({ broker: broker.policies, namespace, topic: {} }, 'namespace'), policyState(namespace));
+        const policies = explainPolicies({ broker: broker.policies, namespace, topic: {} }, 'namespace');
+        return versionedAnswer(await withObstacles(broker, policies), policyState(namespace));
       },
     )
     .add(
       'GET',
       `${topicPath}/policies/explain`,
       'topic admin',
-      tells("Returns a topic's effective policies and their sources", schema, atOwner),
+      tells("Returns a topic's effective policies and their sources", schema, { ...atOwner, querystring: query({ partitions: flag }) }),
       async (call) => {
         const name = call.topic();
         const topic = (await broker.partitionedTopics.migratePolicies(name)) ?? (await singleTopic(context, call)).policies;
         const levels = { broker: broker.policies, namespace: await requireNamespace(broker, name.namespaceName), topic };
-        return versionedAnswer(explainPolicies(levels, 'topic', await isExemptFromExpiry(context, call, levels)), topic);
+        const policies = await withObstacles(broker, explainPolicies(levels, 'topic', await isExemptFromExpiry(context, call, levels)));
+        return versionedAnswer(call.flag('partitions') ? await withExceptions(context, call, levels, policies) : policies, topic);
       },
     );
 }

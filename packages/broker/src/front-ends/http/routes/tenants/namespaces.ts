@@ -11,6 +11,7 @@ import { deletionOf, namespaceDeletionQuery } from '../base/incarnations.js';
 import { checkForceAllowed, type RouteContext, requireNamespace, requireTenant } from '../base/route-context.js';
 import { namesAnswer } from '../base/topic-names.js';
 import { addClusterListRoutes } from '../policies/cluster-lists.js';
+import { requireBookiesFor } from '../policies/policy-obstacles.js';
 
 /** What the other fields may say is the directory's business. */
 const policiesSchema: JsonSchema = {
@@ -119,6 +120,7 @@ async function createNamespace(call: Call, { broker }: RouteContext): Promise<vo
   const asked = call.json<Record<string, unknown>>() ?? {};
   if (policyTable.some(({ isPlacement, field }) => isPlacement && (asked[field] ?? null) !== null))
     await requireSuperuser(broker.gate, call.identity);
+  await requireBookiesFor(broker, asked.persistence);
   const isSuperuser = await passes(broker.gate, 'superuser', call.identity, {});
   await broker.directory.createNamespace(name, asked, { inheritsGroup: !isSuperuser });
 }

@@ -1,0 +1,41 @@
+import { parseBookieGroups } from '@daybook/ledger';
+import type { BrokerApi } from '../../../../admin/broker-api.js';
+import type { ExplainedPolicy } from '../../../../cluster/policies/explain-policies.js';
+import type { Policies } from '../../../../cluster/policies/namespace-policies.js';
+import { holdIn } from '../../../../common/rules/deletion-hold.js';
+import { Refused } from '../../../shared/error-mapping.js';
+
+const deletingPolicies = ['retention', 'messageTTL', 'subscriptionExpirationTime', 'inactiveTopicPolicies'];
+
+/** Refuses a `persistence` that the cluster could not satisfy even with all its bookies up. A standalone only stores the policy. */
+export async function requireBookiesFor(broker: BrokerApi, persistence: unknown): Promise<void> {
+  const wanted = Number((persistence as Policies | undefined)?.bookkeeperEnsemble ?? 0);
+  if (broker.bookieOperations.layout.isStandalone || wanted <= broker.bookies.list().length) return;
+  const { length } = await broker.bookieOperations.members();
+  if (wanted > length) throw new Refused(412, `An ensemble of ${wanted} needs ${wanted} bookies, and the cluster has ${length}: add bookies first`);
+}
+
+/** Marks the policies that this cluster does not or cannot obey now. */
+export function withObstacles(broker: BrokerApi, policies: readonly ExplainedPolicy[]): Promise<ExplainedPolicy[]> {
+  const marked = policies.map(async (policy) => {
+    const obstacle = await obstacleTo(broker, policy);
+    return obstacle === undefined ? policy : { ...policy, isObeyed: false, obstacle };
+  });
+  return Promise.all(marked);
+}
+
+async function obstacleTo(broker: BrokerApi, { name, value }: ExplainedPolicy): Promise<string | undefined> {
+  const { isStandalone, hasTier } = broker.bookieOperations.layout;
+  if (name.startsWith('offload') && !hasTier) return 'the broker has no tiered storage';
+  if (deletingPolicies.includes(name) && holdIn(broker.policies) === 'held') return 'deletion is on hold after a reconciliation';
+  if (!name.startsWith('persistence')) return undefined;
+  if (isStandalone) return 'a standalone has one bookie, and keeps one replica';
+  const { bookkeeperEnsemble = 0, bookkeeperAffinityGroupPrimary, bookkeeperAffinityGroupSecondary } = (value ?? {}) as Policies;
+  const { length } = broker.bookies.list().filter(({ isWritable }) => isWritable);
+  if (Number(bookkeeperEnsemble) > length) return `it needs ${bookkeeperEnsemble} writable bookies, and the cluster has ${length}`;
+  const groups = parseBookieGroups(bookkeeperAffinityGroupPrimary, bookkeeperAffinityGroupSecondary);
+  if (groups === undefined) return undefined;
+  const racks = await broker.bookieOperations.racks();
+  const hasBookie = [...groups.first, ...groups.second].some((group) => Object.keys(racks[group] ?? {}).length > 0);
+  return hasBookie ? undefined : 'its groups have no bookies, so no message can be stored';
+}
