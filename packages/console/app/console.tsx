@@ -20,6 +20,7 @@ import { withVisibleControls } from './ui/format.js';
 import { Badge, Failure } from './ui/parts.js';
 import { AccessContext, type Audience, belongsTo, MayChange, useAccess } from './ui/rights.js';
 import { linkTo, useRoute } from './ui/route.js';
+import { StaleNote } from './ui/stale-note.js';
 import { chooseTheme, chosenTheme, type Theme } from './ui/theme.js';
 import { Toasts } from './ui/toasts.js';
 
@@ -83,6 +84,7 @@ function Pages({ settings }: { settings: Settings }) {
       </button>
       <SideBar settings={settings} page={page === 'topic' ? 'topics' : page} />
       <main id="content" tabIndex={-1}>
+        <StaleNote />
         {shown[page]}
       </main>
       <Toasts />

@@ -147,6 +147,8 @@ export interface Reason {
   /** Of a backlog quota. Its limit is in bytes or seconds. */
   quotaType?: 'destination_storage' | 'message_age';
   limit?: number;
+  /** Of the reason `all-delivered`. */
+  heldCount?: number;
 }
 
 /** Worst first. */
@@ -183,7 +185,13 @@ export interface ExplainedPolicy {
   isExempt?: boolean;
   settings: string[];
   accepts?: string;
+  /** The fields of a value that is an object. One without a default is optional. */
+  parts?: Record<string, { accepts: string; default?: unknown }>;
   isObeyed: boolean;
+  /** Why the cluster does not or cannot obey it. */
+  obstacle?: string;
+  /** The values that partitions have instead, by partition number. Null if the partitions have not answered. */
+  partitions?: Record<string, unknown> | null;
   /** Only superusers may change it. */
   isPlacement?: boolean;
 }

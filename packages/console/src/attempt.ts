@@ -14,6 +14,10 @@ export class CallFailed extends Error {
     return this.status === 401 || this.status === 403;
   }
 
+  get isMissing(): boolean {
+    return this.status === 404;
+  }
+
   /** The request may have been carried out nevertheless. A quota refuses with a 503. */
   get isOutcomeUnknown(): boolean {
     return (this.status === 0 || this.status >= 500) && !this.code?.includes('QUOTA');
@@ -106,14 +110,14 @@ export class Attempt {
     return answer;
   }
 
-  /** Returns what is stored, once it is what the change asked for. */
-  async readBack<T>(read: () => Promise<T>, isRight: (stored: T) => boolean): Promise<T> {
+  /** Returns what is stored, once it is what the change asked for. `shown` picks the part that a failure reports. */
+  async readBack<T>(read: () => Promise<T>, isRight: (stored: T) => boolean, shown: (stored: T) => unknown = (stored) => stored): Promise<T> {
     for (let count = 1; ; count++) {
       const stored = await read();
       if (isRight(stored)) return stored;
       if (count === readBacksMax)
         throw new Error(
-          `The broker accepted the request, but now reports ${JSON.stringify(stored ?? null).slice(0, 500)}, which is not what was asked for.`,
+          `The broker accepted the request, but now reports ${JSON.stringify(shown(stored) ?? null).slice(0, 500)}, which is not what was asked for.`,
         );
       await this.#parts.pause(readBackPauseMs);
     }

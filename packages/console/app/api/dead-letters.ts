@@ -1,7 +1,7 @@
 import type { Attempt } from '../../src/attempt.js';
 import { plural } from '../ui/format.js';
+import { useLive } from './live.js';
 import type { Message } from './messages.js';
-import { useLive } from './queries.js';
 import { adminPath, call } from './rest.js';
 
 export interface RedriveStatus {

@@ -1,5 +1,5 @@
 import type { History, ProblemReport, SubscriptionList } from '../../src/diagnosis.js';
-import { useLive } from './queries.js';
+import { useLive } from './live.js';
 import { adminPath } from './rest.js';
 
 const root = '/admin/v2/broker-stats/cluster';

@@ -43,6 +43,15 @@ export async function physicalTopics(topic: string, position?: Position): Promis
   return found;
 }
 
+/** One reason with the sum of all partitions, if consumers hold the whole backlog of each. */
+function allHeld(reasons: readonly Reason[]): Reason[] | undefined {
+  const waiting = reasons.filter(({ code }) => code !== 'nothing-to-deliver');
+  const [first] = waiting;
+  if (first === undefined || waiting.some(({ code }) => code !== 'all-delivered')) return undefined;
+  const heldCount = waiting.reduce((sum, one) => sum + (one.heldCount ?? 0), 0);
+  return [{ ...first, heldCount, text: first.text.replace(/\d+/, String(heldCount)) }];
+}
+
 /** Combines the explanations of partitions. A reason that applies to only some of them names those. */
 export function mergeExplanations(response: TopicExplanation & { partitions?: Record<string, TopicExplanation> }): TopicExplanation {
   if (response.partitions === undefined) return response;
@@ -58,7 +67,7 @@ export function mergeExplanations(response: TopicExplanation & { partitions?: Re
   const names = new Set(all.flatMap(({ subscriptions = {} }) => Object.keys(subscriptions)));
   const subscription = (name: string) => ({
     backlog: all.reduce((sum, one) => sum + (one.subscriptions?.[name]?.backlog ?? 0), 0),
-    reasons: merge((one) => one.subscriptions?.[name]?.reasons),
+    reasons: allHeld(all.flatMap((one) => one.subscriptions?.[name]?.reasons ?? [])) ?? merge((one) => one.subscriptions?.[name]?.reasons),
   });
   const clusters = new Set(all.flatMap(({ replication = {} }) => Object.keys(replication)));
   const replicator = (cluster: string): ReplicatorExplanation => {

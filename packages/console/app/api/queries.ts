@@ -1,4 +1,4 @@
-import { keepPreviousData, QueryCache, QueryClient, useQuery } from '@tanstack/react-query';
+import { QueryCache, QueryClient, useQuery } from '@tanstack/react-query';
 import type {
   ClusterStats,
   ExplainedPolicy,
@@ -11,10 +11,13 @@ import type {
   TopicStats,
 } from '../../src/answers.js';
 import { useAccess } from '../ui/rights.js';
+import { everyMsMin, isForbidden, type Live, useLive, useLiveResult } from './live.js';
 import { mergeExplanations, partitionsOf } from './partitions.js';
-import { adminPath, CallFailed, call, namespacePath, tenantPath, topicPath } from './rest.js';
+import { adminPath, CallFailed, call, namespacePath, tenantPath, timeoutCode, topicPath, unlessMissing } from './rest.js';
 
-const isForbidden = (error: unknown) => error instanceof CallFailed && error.isForbidden;
+/** What the broker refuses, it refuses again, and a timeout has taken long enough. */
+const isFinal = (error: unknown): boolean =>
+  error instanceof CallFailed && ((error.status >= 400 && error.status < 500) || error.code === timeoutCode);
 
 export const queries = new QueryClient({
   queryCache: new QueryCache({
@@ -24,8 +27,9 @@ export const queries = new QueryClient({
   }),
   defaultOptions: {
     queries: {
-      // What the broker refuses, it refuses again.
-      retry: (failures, error) => failures < 2 && !(error instanceof CallFailed && error.status >= 400 && error.status < 500),
+      retry: (failures, error) => failures < 2 && !isFinal(error),
+      // By default, an offline browser would pause its requests without an error.
+      networkMode: 'always',
       refetchOnWindowFocus: false,
       staleTime: 1000,
       // A page that could not be read recovers by itself.
@@ -33,26 +37,6 @@ export const queries = new QueryClient({
     },
   },
 });
-
-const everyMsMin = 2000;
-const everyMsMax = 60_000;
-const tookMs = new Map<string, number>();
-
-/** Asked again and again while somebody looks. A cluster that takes long to answer is asked less often: looking at it costs it a twentieth of a CPU at most. */
-export function useLive<T>(path: string, isWanted = true) {
-  return useQuery({
-    queryKey: [path],
-    enabled: isWanted,
-    queryFn: async ({ signal }) => {
-      const begin = performance.now();
-      const answer = await call<T>(path, { signal });
-      tookMs.set(path, performance.now() - begin);
-      return answer;
-    },
-    refetchInterval: ({ state }) => !isForbidden(state.error) && Math.min(everyMsMax, Math.max(everyMsMin, 20 * (tookMs.get(path) ?? 0))),
-    placeholderData: keepPreviousData,
-  });
-}
 
 export function useSettings() {
   return useQuery({
@@ -91,8 +75,18 @@ export function useOffload(topic: string) {
   return useLive<OffloadStatus>(adminPath(topic, 'offload'));
 }
 
-export function usePolicies(path: string) {
-  return useQuery({ queryKey: [path], queryFn: ({ signal }) => call<ExplainedPolicy[]>(`${path}/policies/explain`, { signal }) });
+/** The policies of a topic whose partitions do not answer can still be read and changed. */
+export async function policiesAt(path: string, signal?: AbortSignal): Promise<ExplainedPolicy[]> {
+  const read = (query: string) => call<ExplainedPolicy[]>(`${path}/policies/explain${query}`, signal && { signal });
+  if (!path.startsWith('/admin/v2/persistent/')) return read('');
+  return read('?partitions=true').catch(async (error: unknown) => {
+    if (!(error instanceof CallFailed && error.status >= 500)) throw error;
+    return (await read('')).map((policy) => ({ ...policy, partitions: null }));
+  });
+}
+
+export function usePolicies(path: string): Live<ExplainedPolicy[]> {
+  return useLiveResult(`policies of ${path}`, (signal) => policiesAt(path, signal));
 }
 
 export function useTopicRights(topic: string) {
@@ -100,21 +94,19 @@ export function useTopicRights(topic: string) {
 }
 
 /** The tenants that the user administers. */
-export function useTenants() {
+export function useTenants(): Live<string[]> {
   const { isSuperuser, tenants } = useAccess();
-  return useQuery({
-    queryKey: ['tenants', isSuperuser, tenants],
-    queryFn: ({ signal }) => (isSuperuser ? call<string[]>('/admin/v2/tenants', { signal }) : tenants),
-  });
+  const all = useLive<string[]>('/admin/v2/tenants', isSuperuser);
+  return isSuperuser ? all : { ...all, data: tenants };
 }
 
-export function useNamespaces() {
+export function useNamespaces(): Pick<Live<string[]>, 'data' | 'error'> {
   const { data: tenants, error } = useTenants();
-  const query = useQuery({
-    queryKey: ['namespaces', tenants],
-    enabled: tenants !== undefined,
-    queryFn: async ({ signal }) => (await Promise.all((tenants ?? []).map((tenant) => call<string[]>(namespacePath(tenant), { signal })))).flat(),
-  });
+  const read = async (signal: AbortSignal): Promise<string[]> => {
+    const lists = await Promise.all((tenants ?? []).map((tenant) => call<string[]>(namespacePath(tenant), { signal }).catch(unlessMissing)));
+    return lists.flatMap((names) => names ?? []);
+  };
+  const query = useLiveResult(`namespaces of ${tenants}`, read, tenants !== undefined);
   return { data: query.data, error: error ?? query.error };
 }
 

@@ -4,6 +4,10 @@ import { currentToken } from './credentials.js';
 
 export { CallFailed };
 
+/** The broker may need long for a change, such as a deletion. */
+const timeoutsS = { read: 30, change: 120 };
+export const timeoutCode = 'TIMEOUT';
+
 /** Calls the REST API of the broker that this page came from. `null`: it had nothing to say. */
 export async function call<T = null>(path: string, options: CallOptions = {}): Promise<T> {
   const { text } = await request(path, options);
@@ -15,10 +19,29 @@ export async function versionAt(path: string): Promise<string | undefined> {
   return (await request(path, {})).version;
 }
 
-async function request(
-  path: string,
-  { method = 'GET', body, signal, version, token }: CallOptions,
-): Promise<{ text: string; version: string | undefined }> {
+/** Undefined if what a request names does not exist. */
+export function unlessMissing(error: unknown): undefined {
+  if (!(error instanceof CallFailed && error.isMissing)) throw error;
+}
+
+interface Answer {
+  readonly text: string;
+  readonly version: string | undefined;
+}
+
+async function request(path: string, options: CallOptions): Promise<Answer> {
+  const { method = 'GET', signal } = options;
+  const seconds = method === 'GET' || path.endsWith('/scan') ? timeoutsS.read : timeoutsS.change;
+  const late = new AbortController();
+  const timer = setTimeout(() => late.abort(new CallFailed(0, `The broker has not responded for ${seconds} s.`, timeoutCode)), seconds * 1000);
+  try {
+    return await exchange(path, { ...options, signal: signal === undefined ? late.signal : AbortSignal.any([signal, late.signal]) });
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+async function exchange(path: string, { method = 'GET', body, signal, version, token }: CallOptions): Promise<Answer> {
   // A browser resolves these as parts of the path, which would then name the parent.
   if (/\/\.\.?([/?]|$)/.test(path)) throw new CallFailed(400, 'The console cannot address the names "." and "..": use the REST API');
   const shown = token ?? (await currentToken());
@@ -27,8 +50,8 @@ async function request(
     ...(version !== undefined && { 'if-match': version }),
     ...(body !== undefined && { 'content-type': 'application/json' }),
   };
-  const lost = (error: unknown): never => {
-    if (signal?.aborted) throw error;
+  const lost = (): never => {
+    signal?.throwIfAborted();
     throw new CallFailed(0, 'The broker is not responding.');
   };
   const response = await fetch(brokerUrl(path), {

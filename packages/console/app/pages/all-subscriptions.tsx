@@ -3,7 +3,7 @@ import type { SubscriptionRow } from '../../src/diagnosis.js';
 import { useSubscriptions } from '../api/diagnosis.js';
 import { count, duration, plural, rate } from '../ui/format.js';
 import { Badge, Failure, FilterField, Scroll } from '../ui/parts.js';
-import { linkTo, linkToTopic, replaceRoute, useRoute } from '../ui/route.js';
+import { linkTo, linkToSubscription, replaceRoute, useRoute } from '../ui/route.js';
 import { Incomplete } from './problems.js';
 import './all-subscriptions.css';
 
@@ -131,7 +131,7 @@ const badges = {
 function Name({ topic, subscription, problem, involvedIn }: SubscriptionRow) {
   return (
     <>
-      <a className="name" href={linkToTopic(topic)}>
+      <a className="name" href={linkToSubscription(topic, subscription)}>
         {subscription}
       </a>{' '}
       {[...involvedIn, ...(problem === null ? [] : [problem])].map((kind) => (

@@ -1,7 +1,7 @@
 import type { Bookie } from '../../src/answers.js';
 import type { Attempt } from '../../src/attempt.js';
 import { brokerUrl } from '../api/broker-url.js';
-import { useLive } from '../api/queries.js';
+import { useLive } from '../api/live.js';
 import { call } from '../api/rest.js';
 import { Field, FormDialog } from '../ui/form-dialog.js';
 import { bytes, count, duration, plural, time } from '../ui/format.js';

@@ -2,8 +2,9 @@ import type { ReactElement, ReactNode } from 'react';
 import type { Reason, TopicExplanation, TopicStats } from '../../src/answers.js';
 import type { Attempt } from '../../src/attempt.js';
 import { subscriptionsOverQuota } from '../../src/over-quota.js';
-import { backlogIn, mergeExplanations, partitionsOf, statsOf } from '../api/partitions.js';
-import { adminPath, CallFailed, call, partsOf } from '../api/rest.js';
+import { deleteTopic, deletionQuery, exists, incarnationAt, orUnknown, topicContents, unconsumedOf } from '../api/contents.js';
+import { backlogIn, mergeExplanations, statsOf } from '../api/partitions.js';
+import { adminPath, call, partsOf } from '../api/rest.js';
 import { FormDialog } from '../ui/form-dialog.js';
 import { bytes, plural } from '../ui/format.js';
 import { sentence } from '../ui/parts.js';
@@ -18,8 +19,6 @@ interface SubscriptionProps {
   description?: ReactNode;
 }
 
-/** A topic that cannot be loaded must still be removable. */
-const orUnknown = <T,>(reading: Promise<T>): Promise<T | undefined> => reading.catch(() => undefined);
 const uncounted = <p className="note">Its messages cannot be counted now.</p>;
 
 export function confirmGrowth(attempt: Attempt, shownCount: number | undefined, count: number | undefined, fate: string = 'discarded'): void {
@@ -30,15 +29,6 @@ export function confirmGrowth(attempt: Attempt, shownCount: number | undefined, 
 async function publishingOf(topic: string): Promise<Reason[]> {
   const explanation = await orUnknown(call<TopicExplanation>(adminPath(topic, 'explain')));
   return (explanation && mergeExplanations(explanation).publishing) ?? [];
-}
-
-async function incarnationAt(topic: string, ...below: readonly string[]): Promise<string | undefined> {
-  if (!topic.startsWith('persistent:')) return undefined;
-  return (await orUnknown(call<{ incarnation: string }>(adminPath(topic, ...below, 'incarnation'))))?.incarnation;
-}
-
-function deletionQuery(fields: FormData, incarnation: string | undefined): URLSearchParams {
-  return new URLSearchParams({ force: String(fields.has('force')), ...(incarnation !== undefined && { incarnation }) });
 }
 
 /** With `liftsQuota`, the dialog proposes to clear every backlog that stops the producers. */
@@ -105,7 +95,7 @@ export function DeleteSubscription({ topic, name, description, opener = 'Delete'
       isDangerous
       act={async (fields, attempt, { incarnation, count }) => {
         confirmGrowth(attempt, count, await backlog());
-        await attempt.send(`${adminPath(topic, 'subscription', name)}?${deletionQuery(fields, incarnation)}`, 'DELETE');
+        await attempt.send(`${adminPath(topic, 'subscription', name)}?${deletionQuery(fields.has('force'), incarnation)}`, 'DELETE');
         const isBack = (await call<string[]>(adminPath(topic, 'subscriptions'))).includes(name);
         return isBack ? `${name} was deleted, and a client has created it again.` : `${name} is deleted.`;
       }}
@@ -117,27 +107,18 @@ export function DeleteSubscription({ topic, name, description, opener = 'Delete'
   );
 }
 
-export async function unconsumedOf(topic: string): Promise<number | undefined> {
-  return topic.startsWith('persistent:') ? (await orUnknown(call<{ count: number }>(adminPath(topic, 'unconsumed'))))?.count : 0;
-}
-
 export function Unconsumed({ count }: { count: number | undefined }): ReactElement {
   return count === undefined ? uncounted : <p>It has {plural(count, 'unconsumed message')}.</p>;
 }
 
 export function DeleteTopic({ topic }: { topic: string }): ReactElement {
-  const read = async () => {
-    const incarnation = await incarnationAt(topic);
-    const [count, stats] = await Promise.all([unconsumedOf(topic), orUnknown(statsOf(topic))]);
-    return { incarnation, count, stats };
-  };
   return (
     <FormDialog
       opener="Delete"
       title={`Delete ${partsOf(topic).name}?`}
       description={<p>All its messages, subscriptions, policies, grants and schemas are deleted. This cannot be undone.</p>}
       removes={{
-        read,
+        read: () => topicContents(topic),
         show: ({ count, stats }) => (
           <div>
             <Unconsumed count={count} />
@@ -153,15 +134,10 @@ export function DeleteTopic({ topic }: { topic: string }): ReactElement {
       }}
       submit="Delete permanently"
       isDangerous
-      act={async (fields, attempt, { incarnation, count }) => {
-        confirmGrowth(attempt, count, await unconsumedOf(topic));
-        const path = (await partitionsOf(topic)).length > 0 ? adminPath(topic, 'partitions') : adminPath(topic);
-        await attempt.send(`${path}?${deletionQuery(fields, incarnation)}`, 'DELETE');
-        const isBack = await call(adminPath(topic, 'partitions')).then(
-          () => true,
-          (error: unknown) => (error instanceof CallFailed && error.status === 404 ? false : Promise.reject(error)),
-        );
-        if (isBack) return `${topic} was deleted, and a client has created it again.`;
+      act={async (fields, attempt, shown) => {
+        confirmGrowth(attempt, shown.count, await unconsumedOf(topic));
+        await deleteTopic(shown, fields.has('force'), attempt);
+        if (await exists(topic)) return `${topic} was deleted, and a client has created it again.`;
         location.hash = linkTo(['topics']);
         return `${topic} is deleted.`;
       }}

@@ -4,15 +4,18 @@ import { partsOf } from '../api/rest.js';
 import { Field, FormDialog } from '../ui/form-dialog.js';
 import { plural } from '../ui/format.js';
 
-export function DownloadDialog({ scan }: { scan: Scan }) {
+/** Downloads what the list shows. `isEdited`: the search form has changes that were not submitted. */
+export function DownloadDialog({ scan, isEdited }: { scan: Scan; isEdited: boolean }) {
+  const isFiltered = Object.keys(scan.filter).length > 0;
   return (
     <FormDialog
       opener="Download"
-      title="Download the matching messages"
+      title={isFiltered ? 'Download the matching messages' : 'Download messages'}
       description={
         <p>
-          The file has the {scan.direction === 'forward' ? 'first' : 'newest'} matches of this search, with their schemas. <code>daybook import</code>{' '}
-          reads it. For a whole topic, use <code>daybook export</code>.
+          The file has the {scan.direction === 'forward' ? 'first' : 'newest'}{' '}
+          {isFiltered ? 'matches of the search that the list shows' : 'messages, unfiltered'}, with their schemas. <code>daybook import</code> reads
+          it. For a whole topic, use <code>daybook export</code>.
         </p>
       }
       submit="Download"
@@ -28,6 +31,7 @@ export function DownloadDialog({ scan }: { scan: Scan }) {
         return `Downloaded ${plural(messagesCount, 'message')}.${limit}${unreadable}`;
       }}
     >
+      {isEdited && <p className="note">What you have typed in the search form is not applied. To use it, cancel and press Search.</p>}
       <Field label="At most (messages)">
         <input name="count" type="number" min="1" max={downloadLimits.messages} required defaultValue="1000" />
       </Field>

@@ -1,6 +1,6 @@
 import { type ReactElement, useState } from 'react';
 import type { Job, JobList, JobState } from '../../src/answers.js';
-import { useLive } from '../api/queries.js';
+import { useLive } from '../api/live.js';
 import { adminPath } from '../api/rest.js';
 import { FormDialog } from '../ui/form-dialog.js';
 import { count, time, withVisibleControls } from '../ui/format.js';

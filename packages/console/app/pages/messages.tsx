@@ -33,10 +33,15 @@ export function MessagesTab({ topic, subscriptions }: MessagesProps) {
   const [isLive, setLive] = useState(false);
   /** The form keeps its fields and the focus when it starts a search, and is filled again when the address changes otherwise. */
   const [form, setForm] = useState({ asked, number: 0, turn: 0, submitted: asked });
-  if (form.asked !== asked) setForm({ ...form, asked, number: form.number + Number(asked !== form.submitted), submitted: asked });
+  const [isEdited, setEdited] = useState(false);
+  if (form.asked !== asked) {
+    setForm({ ...form, asked, number: form.number + Number(asked !== form.submitted), submitted: asked });
+    setEdited(false);
+  }
   const start = (next: Record<string, string>) => {
     const submitted = new URLSearchParams(next).toString();
     setForm({ ...form, submitted, turn: form.turn + Number(submitted === asked) });
+    setEdited(false);
     location.hash = linkToTopic(topic, 'messages', next);
   };
   const live = (
@@ -48,11 +53,21 @@ export function MessagesTab({ topic, subscriptions }: MessagesProps) {
   const canTail = !(search instanceof Error) && search.direction === 'backward';
   return (
     <>
-      <ScanForm key={form.number} query={query} start={start} />
+      <ScanForm key={form.number} query={query} start={start} edited={() => setEdited(true)} />
       {search instanceof Error ? (
         <Failure error={search} />
       ) : (
-        <Results key={`${form.turn} ${asked}`} {...{ topic, subscriptions, search }} isLive={isLive && canTail} controls={canTail && live} />
+        <Results
+          key={`${form.turn} ${asked}`}
+          {...{ topic, subscriptions, search }}
+          isLive={isLive && canTail}
+          controls={
+            <>
+              {canTail && live}
+              <DownloadDialog scan={search} isEdited={isEdited} />
+            </>
+          }
+        />
       )}
     </>
   );
@@ -108,7 +123,6 @@ function Results({ topic, subscriptions, search, isLive, controls }: MessagesPro
           </button>
         )}
         {controls}
-        <DownloadDialog scan={search} />
       </div>
       {messages.length > 0 && (
         <div className="messages">

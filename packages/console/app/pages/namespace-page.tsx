@@ -1,5 +1,6 @@
 import type { ReactNode } from 'react';
 import { useNamespaces } from '../api/queries.js';
+import { NameSelect } from '../ui/name-select.js';
 import { Failure } from '../ui/parts.js';
 import { linkTo } from '../ui/route.js';
 
@@ -14,21 +15,19 @@ interface NamespacePageProps {
 export function NamespacePage({ page, title, namespace, children }: NamespacePageProps) {
   const { data: namespaces, error } = useNamespaces();
   const shown = namespace ?? (namespaces?.includes('public/default') ? 'public/default' : namespaces?.[0]);
+  const isMissing = shown !== undefined && namespaces?.includes(shown) === false;
   return (
     <>
       <div className="title">
         <h1>{title}</h1>
+        {/* biome-ignore lint/a11y/noLabelWithoutControl: the control is in `NameSelect`. */}
         <label className="inline">
-          of the namespace{' '}
-          <select value={shown} onChange={({ target }) => location.replace(linkTo([page, target.value]))}>
-            {namespaces?.map((name) => (
-              <option key={name}>{name}</option>
-            ))}
-          </select>
+          of the namespace <NameSelect names={namespaces} chosen={shown} choose={(name) => location.replace(linkTo([page, name]))} />
         </label>
       </div>
       <Failure error={error} />
-      {shown !== undefined ? children(shown) : namespaces !== undefined && <p className="empty">No namespaces.</p>}
+      {isMissing && <p className="empty">The namespace {shown} does not exist, or you do not administer it.</p>}
+      {shown !== undefined ? !isMissing && children(shown) : namespaces !== undefined && <p className="empty">No namespaces.</p>}
     </>
   );
 }

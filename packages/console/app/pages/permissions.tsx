@@ -1,6 +1,7 @@
 import { useQuery } from '@tanstack/react-query';
 import { type Attempt, covers, type Edit } from '../../src/attempt.js';
 import { rolesIn, topicIn } from '../../src/form-values.js';
+import { exists } from '../api/contents.js';
 import { adminPath, call, namespacePath, partsOf, versionAt } from '../api/rest.js';
 import { Field, FormDialog } from '../ui/form-dialog.js';
 import { Badge, type Column, Failure, Panel, Table } from '../ui/parts.js';
@@ -137,7 +138,8 @@ function GrantDialog({ namespace, topic, before }: { namespace: string; topic: s
           () => storedActions(namespace, grant),
           (stored) => covers(stored, actions),
         );
-        return `Granted ${actions.join(', ')} to ${grant.role}.`;
+        const isMissing = grant.topic !== undefined && !(await exists(grant.topic));
+        return `Granted ${actions.join(', ')} to ${grant.role}.${isMissing ? ` The topic ${grant.topic} does not exist yet: check its name.` : ''}`;
       }}
     >
       <Field label="Role">

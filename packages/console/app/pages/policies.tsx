@@ -6,6 +6,7 @@ import { Badge, type Column, Failure, Panel, Table } from '../ui/parts.js';
 import { useAccess, useMayChange } from '../ui/rights.js';
 import { NamespacePage } from './namespace-page.js';
 import { PolicyDialog } from './policy-dialog.js';
+import { exceptionsOf, PolicyValue } from './policy-value.js';
 
 export function PoliciesPage({ namespace }: { namespace: string | undefined }) {
   return (
@@ -30,15 +31,13 @@ export function PolicyTable({ path, readPath = path, level }: PolicyTableProps) 
   const mayChange = useMayChange();
   const { isSuperuser } = useAccess();
   const isFound = ({ name }: ExplainedPolicy) => name.toLowerCase().includes(search.toLowerCase());
-  const rank = (policy: ExplainedPolicy) => (policy[level] !== undefined ? 0 : policy.isObeyed ? 1 : 2);
-  const rows = data
-    .filter((policy) => policy.accepts !== undefined && isFound(policy))
-    .sort((a, b) => rank(a) - rank(b) || a.name.localeCompare(b.name));
+  const rank = (policy: ExplainedPolicy) => (policy[level] !== undefined || exceptionsOf(policy).length > 0 ? 0 : policy.isObeyed ? 1 : 2);
+  const rows = data.filter((policy) => isSettable(policy) && isFound(policy)).sort((a, b) => rank(a) - rank(b) || a.name.localeCompare(b.name));
   const columns: Column<ExplainedPolicy>[] = [
     { name: 'Policy', cell: ({ name }) => <PolicyName name={name} /> },
     {
       name: 'In effect',
-      cell: ({ value, isObeyed }) => (isObeyed ? <Value value={value} /> : <span className="muted">stored only, no effect</span>),
+      cell: (policy) => <InEffect policy={policy} level={level} />,
     },
     { name: 'Source', cell: (policy) => <Source policy={policy} level={level} /> },
     ...(mayChange
@@ -65,12 +64,35 @@ export function PolicyTable({ path, readPath = path, level }: PolicyTableProps) 
       }
     >
       <Failure error={error} />
+      {data[0]?.partitions === null && <p className="note">The partitions have not answered, so values of their own are not shown.</p>}
       {data.length > 0 && (
         <div className="policies">
           <Table label="Policies" columns={columns} rows={rows} keyOf={({ name }) => name} empty="No matching policies." />
         </div>
       )}
     </Panel>
+  );
+}
+
+/** The broker refuses every value of a policy that accepts "none". */
+function isSettable({ accepts }: ExplainedPolicy): boolean {
+  return accepts !== undefined && !accepts.startsWith('none');
+}
+
+function InEffect({ policy, level }: { policy: ExplainedPolicy; level: string }) {
+  const { name, value, from, isObeyed, obstacle } = policy;
+  return (
+    <div className="lines">
+      {isObeyed ? <PolicyValue name={name} value={value} /> : <span className="muted">stored only, no effect{obstacle && `: ${obstacle}`}</span>}
+      {exceptionsOf(policy).map(([index, own]) => (
+        <div key={index}>
+          <Badge tone="accent">partition {index}</Badge> <PolicyValue name={name} value={own} />
+        </div>
+      ))}
+      {name === 'inactiveTopicPolicies' && !(level === 'topic' && from === 'topic') && (
+        <small>It does not apply to a topic that was created by name, or that has policies of its own.</small>
+      )}
+    </div>
   );
 }
 
@@ -97,27 +119,5 @@ function PolicyName({ name }: { name: string }) {
         </Fragment>
       ))}
     </span>
-  );
-}
-
-/** A value for people: an object as its parts. */
-function Value({ value }: { value: unknown }) {
-  if (value === undefined || value === null) return <span className="muted">not set</span>;
-  if (typeof value !== 'object') return <code>{String(value)}</code>;
-  if (Array.isArray(value)) return value.length === 0 ? <span className="muted">not set</span> : <code>{value.join(', ')}</code>;
-  return (
-    <ul className="value">
-      {partsOf(value).map(([name, part]) => (
-        <li key={name}>
-          {name} <code>{part}</code>
-        </li>
-      ))}
-    </ul>
-  );
-}
-
-function partsOf(value: object, before = ''): [name: string, value: string][] {
-  return Object.entries(value).flatMap(([name, part]) =>
-    typeof part === 'object' && part !== null ? partsOf(part, `${before}${name}.`) : [[`${before}${name}`, String(part)] as [string, string]],
   );
 }

@@ -1,5 +1,5 @@
 import { type ReactElement, useState } from 'react';
-import { useLive } from '../api/queries.js';
+import { useLive } from '../api/live.js';
 import { adminPath } from '../api/rest.js';
 import { count, plural } from '../ui/format.js';
 import { type Column, Failure, Panel, Table } from '../ui/parts.js';
@@ -45,13 +45,15 @@ export function PresenceTab({ topic }: { topic: string }): ReactElement {
   return (
     <Panel title={`${plural(data.count, 'user is', 'users are')} present`} actions={pages}>
       <Failure error={error} />
-      <Table
-        label="Presence"
-        columns={columns}
-        rows={members}
-        keyOf={({ user }) => user}
-        empty="Users appear here while a client has joined the topic's presence."
-      />
+      <div className="presence">
+        <Table
+          label="Presence"
+          columns={columns}
+          rows={members}
+          keyOf={({ user }) => user}
+          empty="Users appear here while a client has joined the topic's presence."
+        />
+      </div>
     </Panel>
   );
 }

@@ -1,14 +1,16 @@
 import { useState } from 'react';
 import type { Action, Problem, ProblemReport } from '../../src/diagnosis.js';
+import { unconsumedOf } from '../api/contents.js';
 import { redrive, redriveOutcome } from '../api/dead-letters.js';
 import { problemsPath, useProblems } from '../api/diagnosis.js';
+import { useStaleAgeMs } from '../api/live.js';
 import { call } from '../api/rest.js';
 import { FormDialog } from '../ui/form-dialog.js';
 import { count, duration, plural } from '../ui/format.js';
 import { Badge, Failure, sentence, type Tone } from '../ui/parts.js';
 import { useAccess, useMayChange } from '../ui/rights.js';
-import { linkTo, linkToTopic } from '../ui/route.js';
-import { ClearBacklog, confirmGrowth, DeleteSubscription, Unconsumed, unconsumedOf } from './discard.js';
+import { linkTo, linkToSubscription, linkToTopic } from '../ui/route.js';
+import { ClearBacklog, confirmGrowth, DeleteSubscription, Unconsumed } from './discard.js';
 import './problems.css';
 
 const tones: Readonly<Record<Problem['severity'], Tone>> = { critical: 'bad', warning: 'warn', info: 'accent' };
@@ -28,7 +30,8 @@ export function ProblemCount() {
 /** One line on the cluster's state. Only a complete, current and empty report is healthy. */
 export function Verdict() {
   const { data, error } = useProblems();
-  if (error !== null) return <p className="verdict warn">The cluster's state is unknown.</p>;
+  const isStale = useStaleAgeMs(problemsPath) !== undefined;
+  if (error !== null || isStale) return <p className="verdict warn">The cluster's state is unknown.</p>;
   if (data === undefined) return <p className="muted">Checking…</p>;
   const [worst] = data.problems;
   if (worst !== undefined) return <p className={`verdict ${tones[worst.severity]}`}>{plural(totalOf(data), 'problem')}</p>;
@@ -139,7 +142,7 @@ function useLinks({ kind, subject: { topic, subscription, tenant, bookie, transa
   const links: [string, string][] = [];
   if (topic !== undefined) {
     if (kind === 'dead-letters') links.push(['Inspect messages', linkToTopic(topic, 'messages')]);
-    else links.push(['Open topic', linkToTopic(topic, kind === 'failing-offload' ? 'storage' : undefined)]);
+    else links.push(['Open topic', kind === 'failing-offload' ? linkToTopic(topic, 'storage') : linkToSubscription(topic, subscription)]);
     const hasConsumers = subscription !== undefined && kind !== 'no-consumers';
     if (hasConsumers || kind === 'backlog-quota') links.push(['Policies', linkToTopic(topic, 'policies')]);
     if (hasConsumers && isSuperuser) links.push(['Connections', linkTo(['connections'], { filter: topic })]);

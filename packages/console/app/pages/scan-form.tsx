@@ -3,8 +3,14 @@ import { filterNames } from '../../src/search.js';
 import { Field } from '../ui/form-dialog.js';
 import { localTime } from '../ui/format.js';
 
+interface ScanFormProps {
+  query: URLSearchParams;
+  start(query: Record<string, string>): void;
+  edited(): void;
+}
+
 /** Asks where to start and what to look for. Its fields are the parameters of the address, with times in UTC. */
-export function ScanForm({ query, start }: { query: URLSearchParams; start(query: Record<string, string>): void }) {
+export function ScanForm({ query, start, edited }: ScanFormProps) {
   const textOf = (name: string): string => query.get(name) ?? '';
   const timeOf = (name: string): string => (Number.isNaN(Date.parse(textOf(name))) ? '' : localTime(Date.parse(textOf(name))));
   const filtersCount = filterNames.filter((name) => textOf(name) !== '').length;
@@ -17,7 +23,7 @@ export function ScanForm({ query, start }: { query: URLSearchParams; start(query
     start(Object.fromEntries(given.map(([name, value]) => [name, isTime(name) ? new Date(String(value)).toISOString() : String(value)])));
   };
   return (
-    <form className="look" onSubmit={submit} onInvalid={() => setUnfolded(true)}>
+    <form className="look" onSubmit={submit} onChange={edited} onInvalid={() => setUnfolded(true)}>
       <select name="start" aria-label="Start position" value={place} onChange={({ target }) => setPlace(target.value)}>
         <option value="newest">Newest</option>
         <option value="oldest">Oldest</option>

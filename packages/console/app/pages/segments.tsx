@@ -1,5 +1,5 @@
 import type { TopicStats } from '../../src/answers.js';
-import { useLive } from '../api/queries.js';
+import { useLive } from '../api/live.js';
 import { adminPath } from '../api/rest.js';
 import { rate } from '../ui/format.js';
 import { Panel } from '../ui/parts.js';

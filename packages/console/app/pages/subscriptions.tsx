@@ -7,6 +7,7 @@ import { Field, FormDialog, requiredText } from '../ui/form-dialog.js';
 import { count, plural, rate, time } from '../ui/format.js';
 import { Badge, type Column, Reasons, Table } from '../ui/parts.js';
 import { useMayChange } from '../ui/rights.js';
+import { useRoute } from '../ui/route.js';
 import { ClearBacklog, DeleteSubscription } from './discard.js';
 import { Jobs } from './jobs.js';
 import { ReplayDialog } from './replay.js';
@@ -17,7 +18,8 @@ export function SubscriptionsTab({ topic, stats }: { topic: string; stats: Topic
   const { data: explanation } = useExplanation(topic);
   const { data: internal } = useInternalStats(topic, stats.partitions === undefined);
   const hasLetters = Boolean(useDeadLetters(topic)?.pending);
-  const subscriptions = Object.entries(stats.subscriptions).sort(([a], [b]) => a.localeCompare(b));
+  const linked = useRoute().query.get('subscription');
+  const subscriptions = Object.entries(stats.subscriptions).sort(([a], [b]) => Number(b === linked) - Number(a === linked) || a.localeCompare(b));
   return (
     <div className="subscriptions">
       <NewSubscription topic={topic} />
@@ -32,7 +34,7 @@ export function SubscriptionsTab({ topic, stats }: { topic: string; stats: Topic
         <Subscription
           key={name}
           {...{ topic, name, subscription, internal }}
-          isOpen={subscriptions.length <= openMax}
+          isOpen={subscriptions.length <= openMax || name === linked}
           reasons={explanation?.subscriptions?.[name]?.reasons ?? []}
         />
       ))}

@@ -1,14 +1,17 @@
 import { useQuery } from '@tanstack/react-query';
 import { covers } from '../../src/attempt.js';
 import { rolesIn } from '../../src/form-values.js';
-import { useLive, useSettings, useTenants } from '../api/queries.js';
+import { useLive } from '../api/live.js';
+import { useSettings, useTenants } from '../api/queries.js';
 import { call, namespacePath, tenantPath, versionAt } from '../api/rest.js';
 import { Field, FormDialog, requiredText } from '../ui/form-dialog.js';
 import { bytes, count } from '../ui/format.js';
+import { NameSelect } from '../ui/name-select.js';
 import { Badge, type Column, Failure, Panel, Table } from '../ui/parts.js';
 import { useAccess, useMayChange } from '../ui/rights.js';
 import { linkTo } from '../ui/route.js';
 import { Share } from '../ui/share.js';
+import { DeleteNamespace, DeleteTenant } from './delete-namespaces.js';
 
 const quotas = [
   { name: 'maxNamespaces', title: 'Namespaces', show: count },
@@ -38,21 +41,22 @@ const systemTenant = 'pulsar';
 export function TenantsPage({ tenant }: { tenant: string | undefined }) {
   const { data: tenants, error } = useTenants();
   const shown = tenant ?? tenants?.find((name) => name !== systemTenant) ?? tenants?.[0];
+  const isMissing = shown !== undefined && tenants?.includes(shown) === false;
   const { isSuperuser } = useAccess();
   const mayEdit = useMayChange() && isSuperuser;
   return (
     <>
       <div className="title">
         <h1>Tenants</h1>
-        <select aria-label="Tenant" value={shown} onChange={({ target }) => location.replace(linkTo(['tenants', target.value]))}>
-          {tenants?.map((name) => (
-            <option key={name}>{name}</option>
-          ))}
-        </select>
-        <div className="end">{mayEdit && <NewTenant />}</div>
+        <NameSelect label="Tenant" names={tenants} chosen={shown} choose={(name) => location.replace(linkTo(['tenants', name]))} />
+        <div className="end">
+          {mayEdit && <NewTenant />}
+          {mayEdit && shown !== undefined && !isMissing && shown !== systemTenant && <DeleteTenant key={shown} tenant={shown} />}
+        </div>
       </div>
       <Failure error={error} />
-      {shown !== undefined && (
+      {isMissing && <p className="empty">The tenant {shown} does not exist, or you do not administer it.</p>}
+      {shown !== undefined && !isMissing && (
         <div className="columns" key={shown}>
           <Usage tenant={shown} mayEdit={mayEdit && shown !== systemTenant} />
           <div className="subscriptions">
@@ -130,14 +134,16 @@ function EditQuotas({ tenant, limits }: { tenant: string; limits: Limits }) {
 }
 
 function Namespaces({ tenant }: { tenant: string }) {
-  const { data, error } = useStored<string[]>(namespacePath(tenant));
+  const { data, error } = useLive<string[]>(namespacePath(tenant));
+  const mayChange = useMayChange();
   const columns: Column<string>[] = [
     { name: 'Namespace', cell: (name) => <span className="name lines">{name}</span> },
     { name: 'Topics', cell: (name) => <a href={linkTo(['topics'], { tenant, filter: `${name}/` })}>Topics</a> },
-    { name: 'Permissions', cell: (name) => <a href={linkTo(['permissions', name])}>Permissions</a> },
+    { name: 'Permissions', isExtra: true, cell: (name) => <a href={linkTo(['permissions', name])}>Permissions</a> },
     { name: 'Policies', isExtra: true, cell: (name) => <a href={linkTo(['policies', name])}>Policies</a> },
   ];
-  const create = useMayChange() && (
+  if (mayChange && tenant !== systemTenant) columns.push({ name: 'Action', isNumber: true, cell: (name) => <DeleteNamespace namespace={name} /> });
+  const create = mayChange && (
     <FormDialog
       opener="New namespace"
       title={`New namespace of ${tenant}`}

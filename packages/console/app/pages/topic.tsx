@@ -68,7 +68,7 @@ function TopicView({ topic, tab, rights }: { topic: string; tab: string; rights:
         isScalable={isScalable}
       />
       {stats !== undefined && <Publishing topic={topic} />}
-      <Failure error={error} />
+      {isMissing && rights.isAdmin ? <Unstored topic={topic} tab={tab} error={error} /> : <Failure error={error} />}
       {stats !== undefined && (
         <>
           <DeadLetters topic={topic} />
@@ -121,6 +121,23 @@ function TopicView({ topic, tab, rights }: { topic: string; tab: string; rights:
           </Tabs.Root>
         </>
       )}
+    </>
+  );
+}
+
+/** A room needs no stored topic. */
+function Unstored({ topic, tab, error }: { topic: string; tab: string; error: Error }) {
+  if (tab === 'presence')
+    return (
+      <>
+        <p className="muted">No topic of this name is stored. Presence needs none.</p>
+        <PresenceTab topic={topic} />
+      </>
+    );
+  return (
+    <>
+      <Failure error={error} />
+      <a href={linkToTopic(topic, 'presence')}>Show the users who are present</a>
     </>
   );
 }

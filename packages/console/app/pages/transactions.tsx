@@ -1,4 +1,4 @@
-import { useLive } from '../api/queries.js';
+import { useLive } from '../api/live.js';
 import { call } from '../api/rest.js';
 import { FormDialog } from '../ui/form-dialog.js';
 import { count, duration, plural } from '../ui/format.js';

@@ -39,6 +39,7 @@ export function FormDialog<Facts = undefined>(props: FormDialogProps<Facts>) {
   const [hasDraft, setHasDraft] = useState(false);
   const [opening, setOpening] = useState<Opening>({ number: 0, shown: undefined });
   const running = useRef<AbortController>(undefined);
+  useFocusRescue(opening.number > 0);
   const changed = (open: boolean) => {
     running.current?.abort();
     const resumes = hasDraft && JSON.stringify(opening.shown) === JSON.stringify(edits?.shown);
@@ -64,6 +65,14 @@ export function FormDialog<Facts = undefined>(props: FormDialogProps<Facts>) {
       </Dialog.Portal>
     </Dialog.Root>
   );
+}
+
+/** A change may remove the button that opened its dialog. The focus then goes to the page's content, and not to the start of the page. */
+function useFocusRescue(wasOpened: boolean): void {
+  useEffect(() => {
+    const rescue = () => document.activeElement === document.body && document.getElementById('content')?.focus({ preventScroll: true });
+    return wasOpened ? () => void setTimeout(rescue) : undefined;
+  }, [wasOpened]);
 }
 
 interface FormProps<Facts> extends FormDialogProps<Facts> {
@@ -96,6 +105,7 @@ function Form<Facts>(props: FormProps<Facts>) {
       {isReady ? removes?.show(loaded.facts as Facts) : loaded.error === undefined && <p className="muted">Counting what this removes…</p>}
       {children}
       <Failure error={error ?? loaded.error ?? null} isChange />
+      {isRunning && <Progress />}
       <footer>
         <button type="button" className="button" onClick={end}>
           Cancel
@@ -106,6 +116,22 @@ function Form<Facts>(props: FormProps<Facts>) {
         </button>
       </footer>
     </form>
+  );
+}
+
+/** Appears once a submission has taken a second. */
+function Progress() {
+  const [seconds, setSeconds] = useState(0);
+  useEffect(() => {
+    const startMs = performance.now();
+    const timer = setInterval(() => setSeconds(Math.round((performance.now() - startMs) / 1000)), 1000);
+    return () => clearInterval(timer);
+  }, []);
+  if (seconds === 0) return null;
+  return (
+    <p className="muted">
+      <span role="status">Waiting for the broker…</span> {seconds} s
+    </p>
   );
 }
 

@@ -33,8 +33,9 @@ function two(value: number): string {
   return String(value).padStart(2, '0');
 }
 
+/** Always exact, because dialogs use it for what they discard. */
 export function plural(value: number, one: string, many = `${one}s`): string {
-  return `${count(value)} ${value === 1 ? one : many}`;
+  return `${whole.format(value)} ${value === 1 ? one : many}`;
 }
 
 /** Writes bidirectional controls as JSON escapes, as the `daybook` command does, so that they cannot reorder the text around them. */

@@ -34,6 +34,11 @@ export function linkToTopic(topic: string, tab?: string, query?: Readonly<Record
   return linkTo(['topic', topic, ...(tab === undefined ? [] : [tab])], query);
 }
 
+/** The topic's page, with that subscription unfolded. */
+export function linkToSubscription(topic: string, subscription: string | undefined): string {
+  return linkToTopic(topic, undefined, subscription === undefined ? {} : { subscription });
+}
+
 /** Without a new entry in the browser's history. */
 export function replaceRoute(hash: string): void {
   history.replaceState(null, '', hash);

@@ -144,7 +144,6 @@ t.test('what the console reports is what two brokers have done', { skip: without
     await user.press('Change', user.row('messageTTL'));
     t.match(await dialog.textContent(), 'Set on this topicnothing');
     await dialog.getByLabel('Value').fill('0.5');
-    await user.submit('This discards');
     await user.submit('must be a whole number');
     await user.press('Cancel');
     t.notOk(await read(`${shop}/ruled-partition-1/messageTTL`));
