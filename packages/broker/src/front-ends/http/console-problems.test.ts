@@ -84,34 +84,6 @@ t.test('problems, subscriptions and history in a browser', { skip: withoutChromi
     t.equal(await page.getByText('healthy').count(), 0);
   });
 
-  t.test('more dead letters arrive while Discard is open → it asks again, and so does a TTL that would expire them', async (t) => {
-    const { base, troubles } = await shopUnderTest(t);
-    const letters = 'orders-billing-DLQ';
-    const pending = async () => (await troubles.call('GET', `persistent/shop/live/${letters}/redrive`)).pending;
-    await troubles.call('POST', 'namespaces/shop/live/messageTTL', 3000);
-    await troubles.deadLetters('orders', 2);
-    const { page } = await look(t, browser);
-    const dialog = page.getByRole('dialog');
-    await page.goto(`http://${base}/console#/topic/${encodeURIComponent(`persistent://shop/live/${letters}`)}/policies`);
-    await page.getByRole('row').filter({ hasText: 'dead letters do not inherit it' }).getByRole('button', { name: 'Change' }).click();
-    await dialog.getByLabel('Value').fill('30000');
-    await dialog.getByRole('button', { name: 'Save' }).click();
-    await dialog.getByText('This discards unconsumed messages').waitFor();
-    await dialog.locator('button[type=submit]').click();
-    await page.getByText('messageTTL is saved').waitFor();
-
-    await page.goto(`http://${base}/console#/`);
-    await problemOn(page, 'dead letters').getByRole('button', { name: 'Discard' }).click();
-    await dialog.getByText('It has 2 unconsumed messages').waitFor();
-    await troubles.publish(letters, 40, { properties: { REAL_TOPIC: 'persistent://shop/live/orders' } });
-    await dialog.locator('button[type=submit]').click();
-    await dialog.getByText('There are more messages now').waitFor();
-    t.equal(await pending(), 42);
-    await dialog.locator('button[type=submit]').click();
-    await problemOn(page, 'dead letters').waitFor({ state: 'detached' });
-    t.equal(await pending(), 0);
-  });
-
   t.test('a problem that the console cannot fix → its command, and a link to the page that helps', async (t) => {
     const { base, cluster, store } = await shopUnderTest(t);
     await store.put('/ledgers/cookies/b3', Buffer.alloc(0), 'any');

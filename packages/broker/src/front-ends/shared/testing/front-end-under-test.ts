@@ -62,6 +62,7 @@ export interface UnderTest {
 export interface UnderTestOptions extends Partial<Omit<FrontEndOptions, 'broker'>> {
   cluster?: TestCluster;
   brokerClock?: Clock;
+  hasOneBookie?: boolean;
   config?: Partial<BrokerConfig>;
   /** With it brokers talk to each other encrypted, on the port of `tls`. */
   certificates?: CertificateFiles;
@@ -69,7 +70,7 @@ export interface UnderTestOptions extends Partial<Omit<FrontEndOptions, 'broker'
 
 /** A broker with its front end on a free port of 127.0.0.1, until the test is over. `clock` is the front end's alone. */
 export async function frontEndUnderTest(t: { teardown(end: () => unknown): void }, options: UnderTestOptions = {}): Promise<UnderTest> {
-  const { cluster = new TestCluster(), config, certificates, brokerClock = realClock, ...given } = options;
+  const { cluster = new TestCluster(), config, certificates, brokerClock = realClock, hasOneBookie = false, ...given } = options;
   const port = given.port ?? (await freePort());
   const errors: UnderTest['errors'] = [];
   const logger: Logger = { ...silentLogger, error: (fields, text) => errors.push({ fields, text }), child: () => logger };
@@ -82,6 +83,7 @@ export async function frontEndUnderTest(t: { teardown(end: () => unknown): void 
     config: brokerConfigSchema.parse(config ?? {}),
     brokerId: `127.0.0.1:${port}`,
     version: '0.0.0-test',
+    hasOneBookie,
     brokerTls: certificates && { port: given.tls?.port ?? 0, certificates },
   });
   const frontEnd = await startFrontEnd({ broker, clock: realClock, random, logger, host: '127.0.0.1', port, ...given });
