@@ -54,10 +54,6 @@ t.test('the console in a browser', { skip: withoutChromium, timeout: 400_000 }, 
     ];
     for (const [kind, options] of Object.entries(layouts)) {
       const { page, complaints } = await look(t, browser, options);
-      if (pictures !== undefined && kind === 'light') {
-        await page.goto(`http://${base}/console`);
-        await page.waitForTimeout(40_000);
-      }
       for (const [name, path, waitFor] of pages) {
         await page.goto(`http://${base}/console#/${path}`);
         await page.waitForSelector(waitFor, { state: 'attached' });

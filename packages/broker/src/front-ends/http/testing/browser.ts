@@ -9,7 +9,7 @@ interface Test {
 }
 
 const axe = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
-/** `CONSOLE_PICTURES=docs/pictures` makes those of the documentation. */
+/** A folder for screenshots of each layout. `npm run screenshots` takes those of the documentation. */
 export const pictures = process.env.CONSOLE_PICTURES;
 
 interface Look {
