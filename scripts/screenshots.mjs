@@ -48,7 +48,8 @@ try {
     await page.goto(`http://${base}/console#/${path}`, { waitUntil: 'networkidle' });
     if (selects !== undefined) await page.locator(selects).first().click();
     await page.getByText(text).first().waitFor();
-    await page.evaluate('scrollTo(0, 0)');
+    // The broker of the tests has no real version.
+    await page.evaluate('scrollTo(0, 0); document.querySelector(".version").hidden = true');
     await page.screenshot({ path: join(folder, `${name}.png`) });
     console.log(join(folder, `${name}.png`));
   }

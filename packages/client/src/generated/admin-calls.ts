@@ -207,7 +207,7 @@ export interface AdminCalls {
     /** Returns a namespace's effective policies and their sources */
     "namespaces/{tenant}/{namespace}/policies/explain": { query: never; body: undefined; answer: (Record<string, unknown>)[] };
     /** Returns a topic's effective policies and their sources */
-    "persistent/{tenant}/{namespace}/{topic}/policies/explain": { query: never; body: undefined; answer: (Record<string, unknown>)[] };
+    "persistent/{tenant}/{namespace}/{topic}/policies/explain": { query: "partitions"; body: undefined; answer: (Record<string, unknown>)[] };
     /** Returns a subscription's dispatch rate limit */
     "persistent/{tenant}/{namespace}/{topic}/{subscription}/dispatchRate": { query: "applied" | "isGlobal"; body: undefined; answer: unknown };
     /** Returns a namespace's bookie affinity groups */

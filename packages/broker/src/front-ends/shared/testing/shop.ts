@@ -65,7 +65,7 @@ async function billing(base: string): Promise<TestClient> {
   client.socket.on('message', (data: Buffer) => {
     const { messageId, properties } = JSON.parse(data.toString('utf8')) as { messageId: string; properties: Record<string, string> };
     count++;
-    if (properties.source === 'import') client.send({ type: 'negativeAcknowledge', messageId });
+    if (properties.source === 'import') client.send({ type: 'negativeAcknowledge', messageId, reason: 'the card was declined' });
     else if (count > 1200 || count % 41 > 4) client.send({ messageId });
   });
   return client;
