@@ -109,7 +109,7 @@ const edges: readonly (readonly [library: RegExp, allowed: RegExp])[] = [
   [/^prom-client$/, /^packages\/runtime\/src\/telemetry\/metrics\.ts$/],
   [/^(@exodus\/bytes\/.*|fastest-levenshtein)$/, /^packages\/runtime\//],
   [/^pino$/, /^packages\/runtime\/src\/telemetry\/log[^/]*\.ts$/],
-  [/^yaml$/, /^packages\/cli\/src\/tools\/apply\/yaml-format\.ts$/],
+  [/^yaml$/, /^packages\/cli\/src\/tools\/apply\/(yaml-format|parse-yaml)\.ts$/],
   [/^commander$/, /^packages\/cli\//],
   [/^@(aws-sdk|smithy)\//, /\/objects\/s3-(store|versions)\.ts$/],
   [/^jose$/, /^packages\/broker\/src\/cluster\/auth\//],

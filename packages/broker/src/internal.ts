@@ -18,6 +18,7 @@ export { plainBytesMax } from './common/codecs/decompress.js';
 export { parseOffsetTime } from './common/codecs/iso-time.js';
 export type { CompletedBackup, RestorePlan, RestoreRequest } from './common/contract/backups.js';
 export type { Problem, ProblemReport } from './common/contract/diagnosis.js';
+export { topicErrors } from './common/contract/errors.js';
 export { quotaNames } from './common/contract/quotas.js';
 export type { Schema, SchemaStrategy, StoredSchema } from './common/contract/schemas.js';
 export { partitionsMax } from './common/contract/topic-groups.js';

@@ -1,10 +1,13 @@
+import { topicErrors } from '@daybook/broker/internal';
 import { ClientError } from '@daybook/client';
 import { printable } from '@daybook/runtime/text';
 import { cliErrors } from '../../common/errors.js';
-import type { BrokerCalls } from '../backup/broker-calls.js';
+import { type BrokerCalls, BrokerRefusal } from '../backup/broker-calls.js';
 import type { Plan, Request, Step } from './draft.js';
 
 type Calls = Pick<BrokerCalls, 'bytes' | 'json'>;
+
+const dataLossCodes: readonly unknown[] = [topicErrors.UNCONSUMED.code, topicErrors.FILTER_DISCARDS.code];
 
 export function stepText({ sign, text }: Step): string {
   return printable(`${sign} ${text}`);
@@ -49,7 +52,8 @@ async function stillNeeded(pending: readonly Step[], replan: () => Promise<Plan>
 
 function reasonOf({ sign }: Step, status: number, cause: Error): string {
   if (sign === '-' && status === 404) return 'its target has been deleted, recreated or changed since the plan was made';
-  return /unconsumed messages|discard=true/.test(cause.message) ? `${cause.message}. Permit that with --allow-data-loss` : cause.message;
+  const losesData = cause instanceof BrokerRefusal && dataLossCodes.includes(cause.errorCode);
+  return losesData ? `${cause.message}. Permit that with --allow-data-loss` : cause.message;
 }
 
 function outcomeLines(applied: readonly Step[], isRefusal: boolean, stepsCount: number): string[] {

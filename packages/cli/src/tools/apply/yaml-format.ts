@@ -1,11 +1,10 @@
 import { similarNames } from '@daybook/runtime/internal';
 import { normalizeLines, printable, printableLines, strictJson, textErrors } from '@daybook/runtime/text';
-import { Document, isAlias, isMap, isScalar, isSeq, LineCounter, type Node, parseDocument, Scalar, visit } from 'yaml';
+import { Document, isAlias, isMap, isScalar, isSeq, LineCounter, type Node, Scalar, visit } from 'yaml';
+import { depthMax, parseYaml, valuesMax } from './parse-yaml.js';
 
 /** Aliases can multiply a small file. */
-const valuesMax = 500_000;
 const charactersMax = 50_000_000;
-const depthMax = 500;
 
 interface Source {
   readonly name: string;
@@ -115,19 +114,14 @@ export function suggestion(word: string, known: readonly string[]): string {
   return similar === undefined ? `Expected one of: ${known.join(', ')}` : `Did you mean ${similar}?`;
 }
 
-/** Parses YAML or JSON. Throws `TEXT_MALFORMED`. */
+/** Parses YAML or JSON. Throws `TEXT_MALFORMED`, or `TEXT_UNREADABLE` for a file beyond the limits. */
 export function parseSource(text: string, name: string): Value {
   if (text.startsWith('```')) throw textErrors.MALFORMED(name, 1, 'remove the Markdown code fence');
   // Read as YAML, broken JSON can still parse, with other names or values. A tab is whitespace only in JSON.
   const isJson = /^\s*(\{\s*"|\/[/*])/.test(text);
   const yaml = isJson ? strictJson(text, name).replaceAll('\t', ' ') : normalizeLines(text);
   const lines = new LineCounter();
-  const document = parseDocument(yaml, { lineCounter: lines, prettyErrors: false, uniqueKeys: false, intAsBigInt: true, schema: 'core' });
-  const [fault] = [...document.errors, ...document.warnings];
-  if (fault !== undefined) {
-    const cause = fault.code === 'MULTIPLE_DOCS' ? 'the file must hold one document' : fault.message;
-    throw textErrors.MALFORMED(name, lines.linePos(fault.pos[0]).line, printable(`invalid YAML: ${cause}`));
-  }
+  const document = parseYaml(yaml, name, lines);
   const [anchors, targets] = [new Map<string, Node>(), new Map<unknown, Node | undefined>()];
   visit(document, {
     Node(_key, node) {

@@ -16,6 +16,16 @@ export interface CallOptions extends ConnectionOptions {
   ca?: string;
 }
 
+export class BrokerRefusal extends ClientError {
+  /** A code of docs/errors.md. Pulsar sends none. */
+  readonly errorCode: string | undefined;
+
+  constructor(reason: string, status: number, errorCode: string | undefined) {
+    super('REFUSED', reason, status);
+    this.errorCode = errorCode;
+  }
+}
+
 /** Idempotent requests below `/admin/v2` (or the version that a path begins with), retried across brokers while a broker or topic is unavailable. */
 export class BrokerCalls {
   readonly #options: CallOptions;
@@ -87,7 +97,7 @@ export class BrokerCalls {
     const isOldBroker = response.status === 404 && path.startsWith('backup/') && !String(code).startsWith('TOPIC_');
     if (isOldBroker)
       throw new ClientError('REFUSED', `${url} is not a Daybook broker, or runs a release that does not support this command: upgrade it`);
-    throw new ClientError('REFUSED', reason, response.status);
+    throw new BrokerRefusal(reason, response.status, code);
   }
 }
 
