@@ -29,6 +29,8 @@ export interface Provider {
   /** The client of `daybook login`, if it has its own. */
   readonly commandClientId?: string | undefined;
   readonly scopes: readonly string[];
+  /** The operator has set `openIDScopes`. */
+  readonly areScopesNamed?: boolean;
   readonly audiences: readonly string[];
   readonly roleClaim: string;
 }
@@ -63,6 +65,7 @@ const requestSecondsMax = 10;
 const renewedAtShare = 2 / 3;
 const retryAfterMs = 5000;
 const offlineScope = 'offline_access';
+const googleIssuer = 'https://accounts.google.com';
 /** Entra ID dates `iat` back by this much. */
 const backdatedSecondsMax = 300;
 
@@ -90,10 +93,14 @@ export function needsConsent({ provider, asksConsent }: Attempt, { refreshToken 
   return refreshToken === undefined && !asksConsent && provider.scopes.includes(offlineScope);
 }
 
-/** Google refuses `offline_access`, which it does not list, and has a parameter instead. */
-function scopeParameters({ scopes }: Provider, configuration: Configuration): Record<string, string> {
+/**
+ * Google refuses `offline_access`, which it does not list, and has a parameter instead. Azure AD B2C does not list it either, but
+ * needs it. So an unlisted scope is sent only if the operator has named it, and never to Google.
+ */
+function scopeParameters({ issuer, scopes, areScopesNamed }: Provider, configuration: Configuration): Record<string, string> {
   const isUnlisted = scopes.includes(offlineScope) && configuration.serverMetadata().scopes_supported?.includes(offlineScope) === false;
-  return isUnlisted ? { scope: scopes.filter((scope) => scope !== offlineScope).join(' '), access_type: 'offline' } : { scope: scopes.join(' ') };
+  if (!isUnlisted || (areScopesNamed && issuer !== googleIssuer)) return { scope: scopes.join(' ') };
+  return { scope: scopes.filter((scope) => scope !== offlineScope).join(' '), access_type: 'offline' };
 }
 
 async function challengeParameters(codeVerifier: string): Promise<Record<string, string>> {

@@ -383,7 +383,7 @@ export interface AdminCalls {
     /** Lists the client connections of all brokers; at most 500 */
     "connections": { query: "filter" | "protocol"; body: undefined; answer: { total?: number; connections?: ({ id?: string; broker?: string; protocol?: string; address?: string; role?: string; clientVersion?: string; through?: string; sinceMs?: number; usesCount?: number; uses?: ({ kind?: "producer" | "consumer" | "reader" | "presence"; topic?: string; subscription?: string; name?: string })[] })[]; silent?: string[] } };
     /** Returns the OpenID Connect issuer, client id and scopes for signing in */
-    "tokens/sign-in": { query: never; body: undefined; answer: { issuer: string; clientId: string; clientSecret?: string; commandClientId?: string; scopes: string[]; audiences: string[]; roleClaim: string } };
+    "tokens/sign-in": { query: never; body: undefined; answer: { issuer: string; clientId: string; clientSecret?: string; commandClientId?: string; scopes: string[]; areScopesNamed?: boolean; audiences: string[]; roleClaim: string } };
     /** Lists revoked token ids with their expiry, in Unix seconds */
     "tokens/revoked": { query: never; body: undefined; answer: Record<string, unknown> };
     /** Returns the public keys of a tenant's token issuers, by name */

@@ -192,5 +192,5 @@ export function signInSettings(config: DeepReadonly<z.output<z.ZodObject<typeof 
   const scopes = openIDScopes?.flatMap((item) => item.trim().split(/ +/)) ?? ['openid', 'offline_access'];
   if (!scopes.includes('openid')) throw authConfigErrors.BAD_SIGN_IN('openIDScopes must include openid');
   const { openIDPublicClientSecret: clientSecret, openIDCommandClientId: commandClientId } = config;
-  return { issuer, clientId, clientSecret, commandClientId, scopes, audiences, roleClaim };
+  return { issuer, clientId, clientSecret, commandClientId, scopes, ...(openIDScopes && { areScopesNamed: true }), audiences, roleClaim };
 }

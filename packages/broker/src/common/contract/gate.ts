@@ -50,6 +50,7 @@ export interface SignInSettings {
   readonly clientSecret?: string | undefined;
   readonly commandClientId?: string | undefined;
   readonly scopes: readonly string[];
+  readonly areScopesNamed?: true;
   readonly audiences: readonly string[];
   readonly roleClaim: string;
 }

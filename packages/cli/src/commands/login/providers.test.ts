@@ -83,6 +83,11 @@ const providers: Record<string, { rules: Rules; settings?: object; flows: string
     settings: { openIDPublicClientSecret: 'known' },
     flows: [[]],
   },
+  'Azure AD B2C, which needs offline_access and does not list it': {
+    rules: { discovery: { scopes_supported: ['openid'] }, refusal: () => false },
+    settings: { openIDScopes: ['openid', 'offline_access'] },
+    flows: [[], ['--device']],
+  },
   'Okta, with a fixed port and a native application': {
     rules: { refusal: (step, given) => (step === 'device' && given.client_id !== 'command' ? 'unauthorized_client' : fixedPort(step, given)) },
     settings: { openIDCommandClientId: 'command' },

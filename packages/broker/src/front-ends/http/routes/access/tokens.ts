@@ -7,8 +7,17 @@ const idLengthMax = 256;
 const neverS = 253_402_300_799;
 
 const signInSchema: JsonSchema = objectWith(
-  { issuer: text, clientId: text, clientSecret: text, commandClientId: text, scopes: names, audiences: names, roleClaim: text },
-  { missing: ['clientSecret', 'commandClientId'] },
+  {
+    issuer: text,
+    clientId: text,
+    clientSecret: text,
+    commandClientId: text,
+    scopes: names,
+    areScopesNamed: { type: 'boolean' },
+    audiences: names,
+    roleClaim: text,
+  },
+  { missing: ['clientSecret', 'commandClientId', 'areScopesNamed'] },
 );
 
 /** Where to get a token, and which tokens are refused before they expire: on all brokers, and on connections that are open. */
