@@ -139,7 +139,8 @@ cloud aks managed-csi-premium 'azure-load-balancer-internal: "true"'
 has 'cidr: 0.0.0.0/0'
 cloud gke premium-rwo 'networking.gke.io/load-balancer-type: Internal'
 helm template daybook $chart "--values=$chart/values-gke.yaml" '--set=broker.gateway.http.parentRefs[0].name=g' >"$rendered"
-has 'kind: HTTPRoute' 'kind: GCPBackendPolicy' 'requestPath: /admin/v2/brokers/ready'
+has 'kind: HTTPRoute' 'kind: GCPBackendPolicy' 'requestPath: /admin/v2/brokers/ready' 'unhealthyThreshold: 6'
+check grep -qzP 'DAYBOOK_END_DELAY_MS\s+value: "30000"' "$rendered"
 check not grep -F timeouts: "$rendered"
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]

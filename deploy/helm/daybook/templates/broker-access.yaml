@@ -126,6 +126,9 @@ metadata:
 spec:
   targetRef: { group: "", kind: Service, name: {{ $name }} }
   default:
+    # All brokers fail this path while ZooKeeper is disconnected, so it waits 30 s, as the readiness probe does.
+    checkIntervalSec: 5
+    unhealthyThreshold: 6
     config: { type: HTTP, httpHealthCheck: { requestPath: /admin/v2/brokers/ready } }
 {{- end }}
 {{- else if .hostnames }}{{ fail "broker.gateway.http.hostnames needs parentRefs" }}

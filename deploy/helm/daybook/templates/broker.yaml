@@ -4,9 +4,9 @@
 {{ include "daybook.zoneEnvironment" (list . "broker") }}
 - name: DAYBOOK_ADVERTISED_ADDRESS
   value: $(POD_IP):8080
-# Until every node has heard that this pod ends, clients still arrive here.
+# Until every node has heard that this pod ends, clients still arrive here. Google's load balancers take longer to hear it.
 - name: DAYBOOK_END_DELAY_MS
-  value: "5000"
+  value: {{ if ((.Values.broker.gateway).http).gke }}"30000"{{ else }}"5000"{{ end }}
 {{- if .Values.auth.enabled }}
 {{ include "daybook.auth" . }}
 {{- end }}
