@@ -9,14 +9,13 @@ name: daybook
 
 x-daybook: &daybook
   image: daybook:latest
-  build:
-    context: ..
-    dockerfile: deploy/Dockerfile
+  # Only the service `keys` builds it. Parallel builds of one tag can collide.
+  pull_policy: never
   restart: unless-stopped
   read_only: true
   security_opt: [no-new-privileges:true]
   cap_drop: [ALL]
-  depends_on: &dependencies { zookeeper: { condition: service_started }, credentials: { condition: service_completed_successfully } }
+  depends_on: { zookeeper: { condition: service_started }, credentials: { condition: service_completed_successfully } }
 
 x-environment: &environment
   DAYBOOK_METADATA: zk://zookeeper:2181/daybook
@@ -34,7 +33,6 @@ x-bookie: &bookie
 x-broker: &broker
   <<: *daybook
   command: [broker, --set, managedLedgerDefaultEnsembleSize=3, --set, managedLedgerDefaultWriteQuorum=3, --set, managedLedgerDefaultAckQuorum=2]
-  depends_on: { <<: *dependencies, keys: { condition: service_completed_successfully } }
   volumes: ["keys:/data:ro", "credentials:/credentials:ro"]
 
 x-broker-environment: &broker-environment
@@ -47,6 +45,11 @@ services:
   # Makes a key, the token of an admin, and the settings that go with them, the first time.
   keys:
     <<: *daybook
+    build:
+      context: ..
+      dockerfile: deploy/Dockerfile
+    # Every `up` builds, so that the image is never older than this file.
+    pull_policy: build
     command: [tokens, init, --folder, /data]
     restart: "no"
     depends_on: []
@@ -57,7 +60,7 @@ services:
     <<: *daybook
     command: [tokens, init-cluster, --folder, /data]
     restart: "no"
-    depends_on: []
+    depends_on: { keys: { condition: service_completed_successfully } }
     volumes: [credentials:/data]
 
   zookeeper:

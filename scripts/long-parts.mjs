@@ -72,6 +72,7 @@ export async function longParts(seed) {
     ),
     'differential/metrics': program('differential/metrics.js'),
     'differential/live': `${program('differential/main.js')} --seeds 2001-2150`,
+    compose: 'test/compose/run.sh',
     ...(await kubernetesParts()),
   };
 }

@@ -52,13 +52,16 @@ FILE
   touch "$tools/images/complete-${node_image##*:}"
 )
 
-# Runs only the Dockerfile's last stage, with the checkout's bundle in place of the build stage.
+# Fills a directory with a build context that has only the Dockerfile's last stage, and the checkout's bundle in place of the build stage.
+bundle_context() { # DIRECTORY CHECKOUT
+  mkdir -p "$1/data" "$1/daybook/packages/cli"
+  cp -r "$2"/packages/cli/{package.json,bin,bundle} "$1/daybook/packages/cli"
+  tac "$2/deploy/Dockerfile" | sed '/^FROM/q' | tac | sed 's/--from=build //' >"$1/Dockerfile"
+}
+
 build_from_bundle() ( # NAME CHECKOUT
   context=$(mktemp -d) && trap 'rm -rf "$context"' EXIT
-  mkdir -p "$context/data" "$context/daybook/packages/cli"
-  cp -r "$2"/packages/cli/{package.json,bin,bundle} "$context/daybook/packages/cli"
-  tac "$2/deploy/Dockerfile" | sed '/^FROM/q' | tac | sed 's/--from=build //' >"$context/Dockerfile"
-  build_image "$1" "$context"
+  bundle_context "$context" "$2" && build_image "$1" "$context"
 )
 
 # Writes an OCI archive to standard output.
