@@ -7,4 +7,5 @@ export { BatchQueue, type PendingBatch } from '../write/batch-queue.js';
 export { newWriterState, step, type WriterEffect, type WriterEvent, type WriterState } from '../write/writer-state.js';
 export { type ClusterClient, MemoryCluster } from './memory-cluster.js';
 export { MemoryRecords } from './memory-records.js';
+export { topologyOf } from './racks.js';
 export { ledgerOptions, numbered, password, pushAll, readTexts, SimWorld, Told } from './sim-world.js';

@@ -1,5 +1,8 @@
 import fc from 'fast-check';
 import t from 'tap';
+import { z } from 'zod';
+import { scalingSettings } from '../../members/scaling-config.js';
+import { autoscalerOptions } from './autoscaler-options.js';
 import { decideScaling, historyMs, type ScalingPolicy } from './decide-scaling.js';
 import type { Sample } from './zone-loads.js';
 
@@ -140,4 +143,21 @@ t.test('scaling: any sequence of growth and consumption → no disk fills, nothi
   };
   fc.assert(fc.property(fc.array(phase, { maxLength: 8 }), holds), { numRuns: 30, seed: Number(process.env.TEST_SEED ?? 1) });
   t.ok(changesCount > 20, `${changesCount} changes`);
+});
+
+t.test('a scaling setting → changes the count', async (t) => {
+  const pod = { environment: { KUBERNETES_SERVICE_HOST: '127.0.0.1' }, folder: t.testdir({ token: '' }) };
+  const desired = (situation: Situation, settings: object) => {
+    const config = z
+      .object(scalingSettings)
+      .parse({ bookieScaling: 'recommend', bookieScalingStatefulSet: 'bookie', bookieScalingMax: 12, ...settings });
+    return decide(situation, autoscalerOptions(config, pod).policy).desired;
+  };
+  const rows: [settings: object, Situation, byDefault: number, whenSet: number][] = [
+    [{ bookieScalingDiskPercent: 40 }, { zones: 'abc', usedGb: 50 }, 3, 6],
+    [{ bookieScalingLookaheadSeconds: 3600 }, { zones: 'abc', usedGb: 40, growthGbPerHour: 30 }, 3, 6],
+    [{ bookieScalingDownDelaySeconds: 1200 }, { zones: 'abcabc', usedGb: 5, minutes: 30 }, 6, 3],
+  ];
+  for (const [settings, situation, ...counts] of rows)
+    t.strictSame([desired(situation, {}), desired(situation, settings)], counts, Object.keys(settings).join());
 });
