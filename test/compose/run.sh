@@ -68,6 +68,8 @@ runtime = "runc"
 cgroup_manager = "cgroupfs"
 events_logger = "file"
 tmp_dir = "$scratch/tmp"
+# Each exec leaves a process for this many seconds.
+exit_command_delay = 5
 [network]
 network_backend = "netavark"
 network_config_dir = "$scratch/networks"

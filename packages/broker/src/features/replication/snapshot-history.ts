@@ -1,5 +1,6 @@
 import { comparePositions, type Position } from '@daybook/proto';
 import type { ClusterPosition } from '@daybook/proto/internal';
+import { partitionPoint } from '@daybook/runtime/internal';
 import type { LoggedState } from '../transactions/state-log.js';
 
 /** Whoever has consumed this cluster's log up to `local` has consumed each remote log up to its position. Persisted as JSON. */
@@ -57,12 +58,6 @@ export class SnapshotHistory implements LoggedState<SnapshotRecord> {
 
   /** `holds` must be true for a prefix of the snapshots. */
   #countWhile(holds: (snapshot: Snapshot) => boolean): number {
-    let [low, high] = [0, this.#snapshots.length];
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (holds(this.#snapshots[middle] as Snapshot)) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return partitionPoint(0, this.#snapshots.length, (index) => holds(this.#snapshots[index] as Snapshot));
   }
 }

@@ -1,7 +1,7 @@
+import type { ReadLimits } from '../../../storage/read/read-ahead-cache.js';
 import type { Position } from '@daybook/proto';
 import type { Found, Search } from '../../../common/contract/log-index.js';
 import type { ManagedLedger, StoredEntry } from '../../../storage/managed-ledger-api.js';
-import type { TopicIndex } from './topic-index.js';
 
 export const windowLimits = { entriesMax: 500, bytesMax: 1024 * 1024 } as const;
 /** Selects every entry. */
@@ -11,7 +11,7 @@ type BoundedSearch = Search & { readonly upTo: Position };
 
 export interface IndexedLog {
   readonly log: ManagedLedger;
-  readonly index: TopicIndex;
+  readonly index: { search(search: Search, limits: ReadLimits): Promise<Found> };
 }
 
 /**
