@@ -1,6 +1,5 @@
 import { type Position, partitionedTopicOf, type TopicName } from '@daybook/proto';
 import { directoryErrors } from '../../cluster/policies/errors.js';
-import type { Deletion, NewPartitionedTopic } from '../../common/contract/admin.js';
 import type { Action } from '../../common/contract/admin-calls.js';
 import type { PartitionedTopic } from '../../common/contract/broker.js';
 import { type Requester, resultsOf } from '../../common/contract/calls.js';
@@ -13,6 +12,19 @@ import { checkTag, requireTags } from './incarnation-tags.js';
 import { checkRequest } from './loss-checks.js';
 import { Operations } from './operations.js';
 import { isAlreadyDone } from './outcomes.js';
+
+export interface NewPartitionedTopic {
+  readonly partitions: number;
+  readonly properties: ReadonlyMap<string, string>;
+}
+
+export interface Deletion {
+  readonly force: boolean;
+  /** Deletes only the incarnation with this tag. Any other rejects with `TOPIC_OTHER_INCARNATION`, or as not found. */
+  readonly tag?: string | undefined;
+  /** A topic with unconsumed messages rejects with `TOPIC_UNCONSUMED`. */
+  readonly ifConsumed?: boolean;
+}
 
 /** Operations on whole topics, namespaces and tenants, which any broker serves: docs/internals/administration.md. */
 export class ClusterAdmin {

@@ -232,9 +232,7 @@ export function createLabelledLedger(
 
 /** To be called for a new ledger that was just named, before anything is written to it. Rejects with `MANAGED_LEDGER_FENCED`: the log has to be opened anew. */
 export async function checkNotSwept(context: LogContext, ledger: { log: string; ledgerId: LedgerId }, stop: AbortSignal): Promise<void> {
-  const { clock, random, settings } = context;
-  const attempts = { clock, random, stop, delayMsMin: settings.retryDelayMinMs, delayMsMax: settings.retryDelayMaxMs, attemptsMax: Infinity };
-  const metadata = await retry(() => metadataOf(context, ledger.ledgerId), attempts);
+  const metadata = await retry(() => metadataOf(context, ledger.ledgerId), attempts(context, stop, Infinity));
   if (metadata?.state !== 'OPEN') throw managedLedgerErrors.FENCED(ledger.log);
 }
 
@@ -334,16 +332,13 @@ const deleteAttemptsMax = 5;
 
 /** Deletes ledgers, several at once; rejects when one of them cannot be deleted, also after some attempts. */
 export async function deleteLedgers(context: LogContext, ids: readonly LedgerId[]): Promise<void> {
-  const { clock, random, stop, settings } = context;
-  const attempts = {
-    clock,
-    random,
-    stop,
-    delayMsMin: settings.retryDelayMinMs,
-    delayMsMax: settings.retryDelayMaxMs,
-    attemptsMax: deleteAttemptsMax,
-  };
-  await forEachOf(ids, deletedAtOnceMax, (ledgerId) => retry(() => context.ledgers.delete(ledgerId), attempts));
+  await forEachOf(ids, deletedAtOnceMax, (ledgerId) =>
+    retry(() => context.ledgers.delete(ledgerId), attempts(context, context.stop, deleteAttemptsMax)),
+  );
+}
+
+function attempts({ clock, random, settings }: LogContext, stop: AbortSignal, attemptsMax: number) {
+  return { clock, random, stop, delayMsMin: settings.retryDelayMinMs, delayMsMax: settings.retryDelayMaxMs, attemptsMax };
 }
 
 /** Deletes ledgers that no record names any more, in the background. What it does not get to is found later (removal.ts). */

@@ -1,5 +1,5 @@
+import type { Deletion } from '../../../../admin/operations/cluster-admin.js';
 import { namespaceTag, topicTag } from '../../../../admin/operations/incarnation-tags.js';
-import type { Deletion } from '../../../../common/contract/admin.js';
 import type { Action } from '../../../../common/contract/admin-calls.js';
 import type { Call } from '../../call.js';
 import { namespacePath } from '../../call.js';
