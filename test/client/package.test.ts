@@ -56,7 +56,7 @@ t.test('npm pack, installed alone in an empty folder → works, with its types, 
   t.same([output, code], ['7 ClientError\n', 0]);
 });
 
-t.test('bundled for a browser → under 29 KiB with Brotli, and without any part of Node', async (t) => {
+t.test('bundled for a browser → under 31 KiB with Brotli, and without any part of Node', async (t) => {
   const bundleOf = async (exports: string) => {
     const { outputFiles } = await build({
       stdin: { contents: `export ${exports} from '@daybook/client';`, resolveDir: join(root, 'test') },
@@ -66,7 +66,7 @@ t.test('bundled for a browser → under 29 KiB with Brotli, and without any part
   };
   const [client, all] = [await bundleOf('{ Client }'), await bundleOf('*')];
   const [brotliBytes, gzipBytes] = [brotliCompressSync(client).length, gzipSync(client).length];
-  t.ok(brotliBytes > 0 && brotliBytes < 29 * kibibyte, `${brotliBytes} bytes with Brotli, ${gzipBytes} with gzip`);
-  t.ok(gzipSync(all).length < 34 * kibibyte, 'with all exports');
+  t.ok(brotliBytes > 0 && brotliBytes < 31 * kibibyte, `${brotliBytes} bytes with Brotli, ${gzipBytes} with gzip`);
+  t.ok(gzipSync(all).length < 35 * kibibyte, 'with all exports');
   t.notMatch(all, /node:|require\("/);
 });

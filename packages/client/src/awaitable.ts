@@ -48,7 +48,7 @@ export function awaitable<Handle extends Attachable>(
   return Object.defineProperties(handle, {
     // biome-ignore lint/suspicious/noThenProperty: being awaitable is the purpose.
     then: { get: () => (isResolving ? undefined : then) },
-    catch: { value: (onFailed: (error: unknown) => unknown) => then(undefined, onFailed) },
-    finally: { value: (onSettled: () => void) => then().finally(onSettled) },
+    catch: { value: (onFailed: (error: unknown) => unknown) => then(undefined, onFailed), configurable: true },
+    finally: { value: (onSettled: () => void) => then().finally(onSettled), configurable: true },
   }) as Awaitable<Handle>;
 }

@@ -2,6 +2,7 @@ import { AdminClient } from './admin/admin.js';
 import { type Awaitable, awaitable } from './awaitable.js';
 import { badArgument } from './base/errors.js';
 import { checkOptions } from './base/options.js';
+import { acceptProxies, markTarget } from './base/proxies.js';
 import { within } from './base/time-limit.js';
 import type {
   CallOptions,
@@ -14,7 +15,7 @@ import type {
   TableViewOptions,
   Topics,
 } from './base/types.js';
-import { fullTopicName, topicPath, urlPart } from './base/url.js';
+import { topicPath } from './base/url.js';
 import { Consumer } from './consuming/consumer.js';
 import { type HistoryOptions, type HistoryPage, readHistory } from './consuming/history.js';
 import { Presence, type PresenceOptions } from './consuming/presence.js';
@@ -39,6 +40,7 @@ export class Client {
   /** `given` is a broker URL (`http://HOST:PORT`), a list of URLs, or an options object. */
   constructor(given: string | readonly string[] | ClientOptions) {
     this.#brokers = new Brokers(typeof given === 'string' || Array.isArray(given) ? { url: given } : ((given ?? {}) as ClientOptions));
+    markTarget(this);
     this.admin = new AdminClient(this.#brokers);
   }
 
@@ -55,32 +57,7 @@ export class Client {
 
   /** Creates a consumer, and the subscription if it does not exist. */
   consumer<T = unknown>(topics: Topics, subscription: string, options: ConsumerOptions<T> = {}): Awaitable<Consumer<T>> {
-    // Programs without types: the name would be "undefined", and the subscription durable.
-    if (typeof subscription !== 'string' || subscription === '')
-      throw badArgument("a subscription name is required: consumer('my-topic', 'my-subscription')");
-    const name = urlPart('the subscription name', subscription);
-    const common = { subscription, options };
-    if (typeof topics === 'string') {
-      const path = `/ws/v2/consumer/${topicPath(topics)}/${name}`;
-      return awaitable(
-        new Consumer<T>(this.#brokers, { ...common, name: `consumer of ${topics}`, topic: fullTopicName(topics), path, parameters: {} }),
-      );
-    }
-    const { pattern } = Object(topics) as { pattern?: string };
-    const what = pattern ?? (Array.isArray(topics) ? topics.join(',') : '');
-    if (what === '') throw badArgument("a topic is required: 'one', ['one', 'other'] or { pattern: 'persistent://public/default/order-.*' }");
-    const listed = pattern === undefined ? what.split(',').map(fullTopicName) : [];
-    const parameters = { topicNames: 'true', ...(pattern === undefined ? { topics: what } : { topicsPattern: what }) };
-    return awaitable(
-      new Consumer<T>(this.#brokers, {
-        ...common,
-        name: `consumer of ${what}`,
-        topic: '',
-        topics: listed,
-        path: `/ws/v3/consumer/${name}`,
-        parameters,
-      }),
-    );
+    return awaitable(new Consumer<T>(this.#brokers, topics, subscription, options));
   }
 
   reader<T = unknown>(topic: string, options: ReaderOptions<T> = {}): Awaitable<Reader<T>> {
@@ -146,3 +123,5 @@ export class Client {
     await within(Promise.all([...this.#brokers.sockets].map(({ closed }) => closed)), { timeoutMs: 1000 }, () => '').catch(() => {});
   }
 }
+
+acceptProxies(Client);

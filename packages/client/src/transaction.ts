@@ -1,11 +1,11 @@
 import { badArgument, ClientError } from './base/errors.js';
-import { pause } from './base/time-limit.js';
+import { acceptProxies, markTarget } from './base/proxies.js';
 import type { ConsumerMessage, SendOptions } from './base/types.js';
 import { ReceivedMessage } from './messages/message.js';
 import type { TaggedSendOptions } from './messages/message-batch.js';
 import type { Producer } from './producing/producer.js';
 import type { Brokers } from './sockets/brokers.js';
-import { type CommandResponse, Commands } from './sockets/commands.js';
+import { type Command, type CommandResponse, Commands } from './sockets/commands.js';
 import { Connection } from './sockets/connection.js';
 
 /** The sends and acknowledgements that take effect together. Valid until the function that received it has ended. */
@@ -21,8 +21,6 @@ export interface TransactionOptions {
   /** The broker aborts the transaction after this long. Default 60,000. */
   timeoutMs?: number;
 }
-
-const retryMs = 100;
 
 /** Runs a client's transactions over one connection. */
 export class TransactionRunner {
@@ -75,16 +73,8 @@ export class TransactionRunner {
     await this.#connection.close();
   }
 
-  async #repeat(command: Parameters<Commands['send']>[0]): Promise<CommandResponse> {
-    const deadlineMs = performance.now() + this.#brokers.timeoutMs;
-    for (;;) {
-      try {
-        return await this.#commands.send(command, deadlineMs - performance.now());
-      } catch (error) {
-        if ((error as ClientError).code !== 'UNREACHABLE' || performance.now() + retryMs >= deadlineMs) throw error;
-      }
-      await pause(retryMs);
-    }
+  #repeat(command: Command): Promise<CommandResponse> {
+    return this.#commands.repeat(() => command, this.#brokers.timeoutMs);
   }
 }
 
@@ -95,6 +85,7 @@ class OpenTransaction implements Transaction {
   #isOpen = true;
 
   constructor(id: string) {
+    markTarget(this);
     this.id = id;
   }
 
@@ -112,8 +103,9 @@ class OpenTransaction implements Transaction {
 
   ack(message: ConsumerMessage): void {
     this.#checkOpen();
-    if (!(message instanceof ReceivedMessage)) throw badArgument('ack takes a message that a consumer has received');
-    this.messages.add(message);
+    const received = ReceivedMessage.behind(message);
+    if (received === undefined) throw badArgument('ack takes a message that a consumer has received');
+    this.messages.add(received);
   }
 
   /** Resolves when all sends are stored and all messages reserved. */
@@ -132,3 +124,5 @@ class OpenTransaction implements Transaction {
     if (!this.#isOpen) throw new ClientError('CLOSED', `transaction ${this.id} has ended: await all work inside its function`);
   }
 }
+
+acceptProxies(OpenTransaction);

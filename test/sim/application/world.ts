@@ -124,7 +124,11 @@ export class World {
         return await call();
       } catch (error) {
         const { code, status = 0 } = error as { code?: string; status?: number };
-        if (attempt === 120 || !(code === 'TIMEOUT' || code === 'UNREACHABLE' || status >= 500 || isPassing?.(error as Error))) throw error;
+        if (
+          attempt === 120 ||
+          !(code === 'TIMEOUT' || code === 'UNREACHABLE' || code === 'INTERRUPTED' || status >= 500 || isPassing?.(error as Error))
+        )
+          throw error;
       }
       // The operator sleeps while days pass.
       await this.device('operator').clock.sleep(1000);

@@ -1,4 +1,5 @@
-import { ClientError, unreachable, wellFormed } from '../base/errors.js';
+import { badArgument, ClientError, unreachable, wellFormed } from '../base/errors.js';
+import { acceptProxies, markTarget } from '../base/proxies.js';
 import { timerMsMax, within } from '../base/time-limit.js';
 import type { CallOptions, PlainRequest } from '../base/types.js';
 import type { AdminCalls } from '../generated/admin-calls.js';
@@ -16,6 +17,7 @@ export class AdminClient {
 
   /** @internal Use `client.admin`. */
   constructor(brokers: Brokers) {
+    markTarget(this);
     this.#brokers = brokers;
   }
 
@@ -24,28 +26,23 @@ export class AdminClient {
    * Rejects with `REFUSED` and the broker's reason. Unreachable brokers are skipped.
    */
   async call(method: string, path: string, body?: unknown, options: CallOptions = {}): Promise<unknown> {
-    wellFormed('the path', path);
+    if (!wellFormed('the path', path).startsWith('/')) throw badArgument(`the path ${path} must start with /`);
+    const send = this.#brokers.options.fetch ?? globalThis.fetch;
+    if (send === undefined) throw badArgument('this runtime has no fetch: pass the option fetch');
     const { timeoutMs = this.#brokers.timeoutMs, signal } = options;
     const limit = AbortSignal.timeout(Math.min(timerMsMax, timeoutMs));
     const signals = signal === undefined ? limit : AbortSignal.any([signal, limit]);
     const token = await within(this.#brokers.tokens.request(), { ...options, timeoutMs }, () => 'the token function timed out');
-    const request: PlainRequest = {
-      method,
-      signal: signals,
-      headers: {
-        ...(body !== undefined && { 'content-type': 'application/json' }),
-        ...(token !== undefined && { authorization: `Bearer ${token}` }),
-      },
-      ...(body !== undefined && { body: JSON.stringify(body) }),
-    };
+    const request = requestOf(method, body, token, signals);
     for (let triesLeft = this.#brokers.urls.length; ; triesLeft--) {
       const url = this.#brokers.next();
       try {
-        return await resultOf(await responseTo(this.#brokers.options.fetch ?? fetch, url + path, request), { method, url, path });
+        return await resultOf(await responseTo(send, url + path, request), { method, url, path });
       } catch (error) {
         if (error instanceof ClientError && error.code !== 'UNREACHABLE') throw error;
         signal?.throwIfAborted();
         if (limit.aborted) throw new ClientError('TIMEOUT', `${url} did not respond to ${method} ${path} within ${timeoutMs} ms`);
+        if (send === globalThis.fetch) checkRequest(url + path, request);
         this.#brokers.failed(url);
         // What is done twice is not always the same as done once.
         if (triesLeft > 1 && (method !== 'POST' || codeOf(error) === 'ECONNREFUSED')) continue;
@@ -92,6 +89,29 @@ export class AdminClient {
   async #complete(method: string, path: string, body: unknown, options: CallOptions): Promise<unknown> {
     const complete = completePath(path, options as CallOptions & Record<string, unknown>);
     return await this.call(method, `/admin/v2/${complete.path}`, body, complete.limits);
+  }
+}
+
+acceptProxies(AdminClient);
+
+function requestOf(method: string, body: unknown, token: string | undefined, signal: AbortSignal): PlainRequest {
+  return {
+    method,
+    signal,
+    headers: {
+      ...(body !== undefined && { 'content-type': 'application/json' }),
+      ...(token !== undefined && { authorization: `Bearer ${token}` }),
+    },
+    ...(body !== undefined && { body: JSON.stringify(body) }),
+  };
+}
+
+/** `fetch` fails in the same way for a request that it will not send, such as a GET with a body, as for a broken network. */
+function checkRequest(url: string, request: PlainRequest): void {
+  try {
+    new Request(url, { ...request, signal: null });
+  } catch (cause) {
+    throw badArgument(`the request cannot be sent: ${(cause as Error).message}`, { cause });
   }
 }
 

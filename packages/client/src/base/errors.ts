@@ -3,8 +3,10 @@
  *
  * | Code | Meaning |
  * |---|---|
- * | `BAD_ARGUMENT` | An argument is invalid; the message says how to correct it. |
+ * | `BAD_ARGUMENT` | An argument is invalid, or the runtime needs another option; the message says how to correct it. |
  * | `UNREACHABLE` | No broker responds, or only a proxy in front of it. |
+ * | `NO_TOKEN` | The `token` function has failed, or has returned something else. |
+ * | `INTERRUPTED` | A broker was reached, but closed the connection or could not finish for now. The call may have taken effect. |
  * | `REFUSED` | A broker rejected the request; see `status`. Not retryable. |
  * | `TIMEOUT` | The call timed out. A message may still have been stored. |
  * | `SEND_FAILED` | This message was not stored. The producer remains usable. |
@@ -12,7 +14,17 @@
  * | `BAD_VALUE` | A message does not match its schema, or is not valid JSON. |
  * | `CLOSED` | Closed by this program, or permanently by the broker. |
  */
-export type ClientErrorCode = 'BAD_ARGUMENT' | 'UNREACHABLE' | 'REFUSED' | 'TIMEOUT' | 'SEND_FAILED' | 'QUEUE_FULL' | 'BAD_VALUE' | 'CLOSED';
+export type ClientErrorCode =
+  | 'BAD_ARGUMENT'
+  | 'UNREACHABLE'
+  | 'NO_TOKEN'
+  | 'INTERRUPTED'
+  | 'REFUSED'
+  | 'TIMEOUT'
+  | 'SEND_FAILED'
+  | 'QUEUE_FULL'
+  | 'BAD_VALUE'
+  | 'CLOSED';
 
 /** The error type of this library. `message` gives the cause and remedy; programs should match on `code`. */
 export class ClientError extends Error {
@@ -33,8 +45,20 @@ export class FinalError extends Error {
   override readonly name = 'FinalError';
 }
 
+/** Whether another attempt may succeed, whatever the status is. */
+export function isTransient(error: unknown): boolean {
+  return ['UNREACHABLE', 'NO_TOKEN', 'INTERRUPTED', 'TIMEOUT'].includes((error as ClientError).code);
+}
+
+const hints: readonly (readonly [why: RegExp, hint: string])[] = [
+  [/certificate/i, "add the certificate's CA to NODE_EXTRA_CA_CERTS"],
+  [/wrong version number|packet length too long/, 'that port has no TLS, so use http://'],
+  // Browsers hide whether CORS was the cause.
+  [/Failed to fetch|NetworkError|Load failed/, "is a broker running there, with this page's origin in allowedOrigins?"],
+];
+
 export function unreachable(url: string, why: string, cause: unknown): ClientError {
-  const hint = /certificate/i.test(why) ? "add the certificate's CA to NODE_EXTRA_CA_CERTS" : 'is a broker running there?';
+  const hint = hints.find(([pattern]) => pattern.test(why))?.[1] ?? 'is a broker running there?';
   return new ClientError('UNREACHABLE', `${url} cannot be reached (${why}): ${hint}`, undefined, { cause });
 }
 
@@ -44,8 +68,8 @@ export function wellFormed(what: string, text: string): string {
   throw badArgument(`${what} contains half a surrogate pair, as from cutting an emoji: cut between characters, or call toWellFormed()`);
 }
 
-export function badArgument(text: string): ClientError {
-  return new ClientError('BAD_ARGUMENT', text);
+export function badArgument(text: string, options?: ErrorOptions): ClientError {
+  return new ClientError('BAD_ARGUMENT', text, undefined, options);
 }
 
 export function noMoreMessages(): ClientError {

@@ -1,4 +1,5 @@
 import { badArgument, type ClientError } from './errors.js';
+import { acceptProxies, markTarget } from './proxies.js';
 import type { CallOptions } from './types.js';
 
 /**
@@ -78,6 +79,7 @@ export abstract class Handle<Events extends HandleEvents = HandleEvents> {
 
   /** @internal */
   constructor(status: HandleStatus) {
+    markTarget(this);
     this.#status = status;
   }
 
@@ -105,3 +107,5 @@ export abstract class Handle<Events extends HandleEvents = HandleEvents> {
 
   abstract close(): Promise<void>;
 }
+
+acceptProxies(Handle);

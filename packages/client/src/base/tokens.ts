@@ -1,5 +1,6 @@
 import { badArgument } from './errors.js';
 import { checkAgainst } from './options.js';
+import { encoder } from './text.js';
 
 /** What a user may do with some topics. `{role}` in a name, and `$role` in a filter, stand for the user. */
 export interface UserPermission {
@@ -41,7 +42,6 @@ const limitKinds = { connections: 1, sessions: 1, messagesPerSecond: 1, bytesPer
 const signedLengthMax = 14_000;
 const permissionsMax = 100;
 const ecdsa = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
-const encoder = /* @__PURE__ */ new TextEncoder();
 
 /**
  * Signs a token for one user of an application. Call it on a server: whoever has the key can act as any user.

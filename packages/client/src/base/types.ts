@@ -39,7 +39,7 @@ export interface ClientOptions {
    * several, the client fails over between them.
    */
   url: string | readonly string[];
-  /** Authentication token (a JSON Web Token). A function is called when handles connect, and to renew the token. If it throws or hangs, it is called again. */
+  /** Authentication token (a JSON Web Token), which is trimmed. A function is called when handles connect, and to renew the token. If it throws or hangs, it is called again. */
   token?: string | ((request: TokenRequest) => string | Promise<string>);
   /** Timeout for calls without their own `timeoutMs`. Default 30,000. */
   timeoutMs?: number;
@@ -298,8 +298,16 @@ export interface TableChange<T> {
 /** A consumer's topics: names, or a pattern for the full names in a namespace, including topics created later. */
 export type Topics = string | readonly string[] | { pattern: string };
 
-/** A message received by a reader. */
-export interface Message<T = unknown> {
+/** The members that parse on demand. They are declared in a class, so that the compiler knows that a copy of a message lacks them. */
+declare class ParsedPayload<T> {
+  /** The payload, parsed by the schema or else as JSON. Throws `BAD_VALUE` if it is invalid. */
+  get value(): T;
+  /** The payload, parsed as JSON. Throws a `SyntaxError` if it is invalid. */
+  json<T = unknown>(): T;
+}
+
+/** A message received by a reader. It can be logged, copied, serialized and kept in reactive state. */
+export interface Message<T = unknown> extends ParsedPayload<T> {
   /** An opaque message id, for `startAfter` and `seek`. */
   readonly id: string;
   /** The full topic name: `persistent://TENANT/NAMESPACE/TOPIC`. */
@@ -307,10 +315,6 @@ export interface Message<T = unknown> {
   readonly payload: Uint8Array;
   /** The payload as text. */
   readonly text: string;
-  /** The payload, parsed by the schema or else as JSON. Throws `BAD_VALUE` if it is invalid. */
-  readonly value: T;
-  /** The payload, parsed as JSON. Throws a `SyntaxError` if it is invalid. */
-  json<T = unknown>(): T;
   readonly key: string | undefined;
   readonly properties: Readonly<Record<string, string>>;
   readonly publishTime: Date;

@@ -1,18 +1,18 @@
 import { endOfTurn, oncePerTurn } from '../base/end-of-turn.js';
-import { badArgument, ClientError, FinalError, noMoreMessages } from '../base/errors.js';
+import { badArgument, ClientError, FinalError, isTransient, noMoreMessages } from '../base/errors.js';
 import { Handle, HandleStatus, type ReceiverEvents } from '../base/handle.js';
 import { checkOptions } from '../base/options.js';
+import { acceptProxies } from '../base/proxies.js';
 import { pause, within } from '../base/time-limit.js';
-import type { CallOptions, ConsumerMessage, ConsumerOptions, ReceiveOptions, RunOptions } from '../base/types.js';
-import { queryText } from '../base/url.js';
+import type { CallOptions, ConsumerMessage, ConsumerOptions, ReceiveOptions, RunOptions, Topics } from '../base/types.js';
 import type { Job } from '../messages/job.js';
-import { type MessageOwner, messagesIn, ReceivedMessage } from '../messages/message.js';
+import { type MessageOwner, messagesIn, type ReceivedMessage } from '../messages/message.js';
 import type { Brokers, Worker } from '../sockets/brokers.js';
 import type { Socket } from '../sockets/channel.js';
 import { Commands } from '../sockets/commands.js';
 import { Connection } from '../sockets/connection.js';
-import { randomName } from '../sockets/multiplexer.js';
 import { Acknowledgements } from './acknowledgements.js';
+import { consumerTarget } from './consumer-target.js';
 import { HeldJobs, isPersistent, type LostNotice, lossOf } from './held-jobs.js';
 import type { Claim } from './inbox.js';
 import { Inbox } from './inbox.js';
@@ -20,11 +20,7 @@ import { Permits } from './permits.js';
 import { type ResetNotice, Resets } from './resets.js';
 import { runHandlers } from './run-handlers.js';
 import type { KeysNotice } from './segment-keys.js';
-
-/** Close codes of the broker. */
-const commandRefused = 4008;
-const commandFailed = [4003, commandRefused];
-const subscriptionDeleted = 4405;
+import { type SeekTarget, SubscriptionChanges } from './subscription-changes.js';
 
 /** After so long in one turn of the event loop, acknowledgements and heartbeats go before the next message. */
 const turnMsMax = 10;
@@ -33,29 +29,9 @@ const lastWordMs = { usual: 2_000, afterHandlers: 10_000 };
 const retryMs = 200;
 const pulseMsMax = 2_000;
 
-/** A command whose end the broker tells. */
-interface Asked {
-  readonly text: string;
-  readonly hasMessageId?: boolean;
-  resolve(): void;
-  reject(error: ClientError): void;
-}
-
 export interface ConsumerEvents extends ReceiverEvents {
   /** `close` gave up on running handlers. Their messages are not acknowledged. */
   abandoned: ClientError;
-}
-
-export interface ConsumerTarget {
-  readonly name: string;
-  readonly subscription: string;
-  readonly topic: string;
-  /** Set for a list, and empty for a pattern. */
-  readonly topics?: readonly string[];
-  readonly path: string;
-  /** Query parameters. */
-  readonly parameters: Record<string, string>;
-  readonly options: ConsumerOptions;
 }
 
 /**
@@ -86,8 +62,7 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
   /** Tells the broker that the messages which have not begun are not stuck. */
   #pulse: ReturnType<typeof setTimeout> | undefined;
   #idle: (() => void)[] = [];
-  #seek: Asked | undefined;
-  #unsubscribe: Pick<Asked, 'resolve' | 'reject'> | undefined;
+  readonly #changes: SubscriptionChanges;
   readonly #resets: Resets;
   /** Replaced at each reset, so a message's owner knows which resets followed its arrival. */
   #owner: MessageOwner;
@@ -100,19 +75,11 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
   #originsCount = 0;
 
   /** @internal Made by `client.consumer()`. */
-  constructor(brokers: Brokers, given: ConsumerTarget) {
+  constructor(brokers: Brokers, topics: Topics, subscription: string, options: ConsumerOptions) {
     const status = new HandleStatus('gap', 'reset', 'abandoned');
     super(status);
-    const { options } = given;
-    const { retryDelayMs = 1_000, deadLetters } = options;
-    checkOptions('consumer', options);
-    if (deadLetters !== undefined) checkOptions('deadLetters', { ...deadLetters, maxRetries: deadLetters.maxRetries ?? 0 });
-    if (given.topic.startsWith('non-persistent') && (deadLetters ?? options.ackTimeoutMs) !== undefined)
-      throw badArgument('deadLetters and ackTimeoutMs have no effect on a non-persistent topic, which never redelivers');
-    if (options.concurrencyPerKey !== undefined && (options.type !== 'Shared' || !isPersistent(given)))
-      throw badArgument("concurrencyPerKey requires the type 'Shared' and a persistent topic");
-    if (options.isPrioritized && !given.topics?.length) throw badArgument('isPrioritized requires a list of topics');
-    this.subscription = given.subscription;
+    const given = consumerTarget(topics, subscription, options);
+    this.subscription = subscription;
     this.#topic = given.topic;
     this.#resets = new Resets(given.topic === '');
     this.#brokers = brokers;
@@ -121,32 +88,15 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
     this.#permits = new Permits(options.prefetchCount ?? (isChoosy ? 0 : 1_000), options.ackTimeoutMs);
     const socket = (): Socket | undefined => this.#connection.socket;
     this.#jobs = new HeldJobs({ options, hasSeveralTopics: given.topic === '', inbox: this.#inbox, resets: this.#resets, socket });
-    const isDurable = options.isDurable !== false;
-    const parameters = {
-      ...{ binary: true, pullMode: true, subscriptionType: options.type, consumerName: options.name, ackTimeoutMillis: options.ackTimeoutMs },
-      subscriptionInitialPosition: options.start && (options.start === 'earliest' ? 'Earliest' : 'Latest'),
-      subscriptionMode: isDurable ? 'Durable' : 'NonDurable',
-      resetNotices: true,
-      redeliveryNotices: true,
-      negativeAckRedeliveryDelay: retryDelayMs,
-      negativeAckRedeliveryDelayMax: Math.max(retryDelayMs, options.retryDelayMaxMs ?? 60_000),
-      maxRedeliverCount: deadLetters?.maxRetries,
-      deadLetterTopic: deadLetters?.topic,
-      filter: options.filter,
-      worker: randomName(),
-      concurrencyPerKey: options.concurrencyPerKey,
-      prioritizeTopics: options.isPrioritized,
-      ...given.parameters,
-    };
+    let isReconnect = false;
     this.#connection = new Connection(brokers, {
       name: given.name,
       status,
-      topics: given.topics ?? [given.topic],
-      path: () => given.path + queryText(parameters),
+      topics: given.topics,
+      path: () => given.path(isReconnect),
       receiver: { forgetIds: () => this.#forgetIds() },
       opened: (socket) => {
-        // Matching topics that are created between two connections must be read from their start.
-        if (isDurable && 'topicsPattern' in given.parameters) parameters.subscriptionInitialPosition = 'Earliest';
+        isReconnect = true;
         this.#opened(socket);
       },
       message: (data) => (typeof data === 'string' ? this.#answered(data) : this.#arrived(messagesIn(data, this.#owner), data.length)),
@@ -154,13 +104,19 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
       refused: ({ status }) => this.#jobs.refused(status),
       unreachable: (error) => this.#inbox.failTakers(error),
       ended: (error) => {
-        this.#unsubscribe?.reject(error);
-        this.#seek?.reject(error);
+        this.#changes.ended(error);
         this.#end(error);
         this.#finish();
       },
     });
     this.#commands = new Commands(this.#connection);
+    this.#changes = new SubscriptionChanges({
+      subscription,
+      timeoutMs: brokers.timeoutMs,
+      connection: this.#connection,
+      commands: this.#commands,
+      flush: () => this.#flush(),
+    });
     this.#acknowledgements = new Acknowledgements(socket);
     this.#owner = this.#newOwner();
     brokers.consumers.add(this.#asWorker);
@@ -254,44 +210,16 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
   }
 
   /** Resets the subscription, for all its consumers, to a message, a time or either end of the topic. */
-  async seek(to: 'earliest' | 'latest' | Date | { id: string }, options: CallOptions = {}): Promise<void> {
-    const { id, topic, getTime } = Object(to) as { id?: string; topic?: string; getTime?: () => number };
-    const place = getTime?.call(to) ?? id ?? (typeof to === 'string' ? to : '');
-    if (place === '' || Number.isNaN(place)) throw badArgument(`seek to 'earliest', 'latest', a valid Date or a message, not to ${to}`);
-    await this.ready(options);
-    if (to instanceof ReceivedMessage && to.owner.isForeign?.()) throw foreignMessage();
-    if (this.#seek !== undefined) throw badArgument('a seek is already in progress: wait for it to finish');
-    const target = typeof place === 'number' ? { publishTime: place } : { messageId: place, topic };
-    const text = JSON.stringify({ type: 'seek', ...target, staysOpen: true });
-    const done = new Promise<void>((resolve, reject) => {
-      this.#seek = { text, hasMessageId: id !== undefined, resolve, reject };
-    });
-    // A seek to a message leaves the other partitions where they are.
-    this.#flush();
-    this.#connection.socket?.send(text);
-    const late = () => `the seek on ${this.subscription} timed out and may or may not take effect${this.#connection.trouble}`;
-    await within(done, { timeoutMs: this.#brokers.timeoutMs, ...options }, late).finally(() => {
-      this.#seek = undefined;
-      this.#flushSoon();
-    });
+  async seek(to: SeekTarget, options: CallOptions = {}): Promise<void> {
+    await this.#changes.seek(to, options).finally(this.#flushSoon);
   }
 
   /** Deletes the subscription and closes the consumer. Fails while other consumers are connected. */
   async unsubscribe(options: CallOptions = {}): Promise<void> {
     await this.ready(options);
-    const { timeoutMs = this.#brokers.timeoutMs } = options;
     // The topic remembers what was consumed.
     this.#acknowledgements.flush();
-    const done = new Promise<void>((resolve, reject) => {
-      this.#unsubscribe = { resolve, reject };
-      // Only a refusal has a response. Success closes the channel, and so does a refusal by a broker before 0.7.0.
-      this.#commands.send({ type: 'unsubscribe' }, timeoutMs).catch(({ code, message }: ClientError) => {
-        if (code !== 'REFUSED') return;
-        this.#unsubscribe = undefined;
-        reject(new ClientError(code, message, commandRefused));
-      });
-    });
-    await within(done, { ...options, timeoutMs }, () => `unsubscribe timed out: ${this.subscription} may still exist`);
+    await this.#changes.unsubscribe(options);
     await this.close();
   }
 
@@ -390,17 +318,16 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
 
   #opened(socket: Socket): void {
     this.#permits.reset();
-    if (this.#seek === undefined) return void this.#flush();
+    const { pendingSeek } = this.#changes;
+    if (pendingSeek === undefined) return void this.#flush();
     this.#resetAll();
-    socket.send(this.#seek.text);
+    socket.send(pendingSeek);
   }
 
   #forgetIds(): void {
     this.#originsCount++;
     this.#resetAll();
-    if (!this.#seek?.hasMessageId) return;
-    this.#seek.reject(foreignMessage());
-    this.#seek = undefined;
+    this.#changes.forgetIds();
   }
 
   #resetAll(): void {
@@ -448,11 +375,7 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
       this.#acknowledgements.lost();
       this.#interruptionsCount++;
       this.#jobs.interrupted(redelivering);
-    } else {
-      if (errorMsg) this.#seek?.reject(new ClientError('REFUSED', errorMsg, commandRefused));
-      else this.#seek?.resolve();
-      this.#seek = undefined;
-    }
+    } else this.#changes.seekAnswered(errorMsg);
     this.#inbox.serve();
     this.#flushSoon();
   }
@@ -463,18 +386,10 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
     this.#jobs.interrupted();
     this.#acknowledgements.lost();
     this.#commands.lost(error);
-    const asked = this.#unsubscribe ?? this.#seek;
-    if (error.status === subscriptionDeleted && this.#unsubscribe !== undefined) {
-      // As this program wanted: loops and `run` end without an error.
-      this.#end('closed');
-      this.#unsubscribe.resolve();
-      return false;
-    }
-    if (!commandFailed.includes(error.status ?? 0) || asked === undefined) return false;
-    asked.reject(new ClientError('REFUSED', error.message, error.status));
-    this.#unsubscribe = undefined;
-    this.#seek = undefined;
-    return true;
+    const answer = this.#changes.lost(error);
+    // As this program wanted: loops and `run` end without an error.
+    if (answer === 'unsubscribed') this.#end('closed');
+    return answer === 'refused';
   }
 
   /** Sends acknowledgements, reports and permits. */
@@ -483,7 +398,7 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
     this.#acknowledgements.flush();
     this.#jobs.flush();
     this.#keepPulse();
-    if (socket === undefined || this.#seek !== undefined || this.#isEnded || this.#jobs.isStuck) return;
+    if (socket === undefined || this.#changes.pendingSeek !== undefined || this.#isEnded || this.#jobs.isStuck) return;
     const { count: waitingCount, takersCount } = this.#inbox;
     const count = this.#permits.next({ waitingCount, takersCount: takersCount > 0 ? takersCount + Math.max(0, this.#spareCount) : 0 });
     if (count > 0) socket.send(`{"type":"permit","permitMessages":${count}}`);
@@ -560,8 +475,7 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
         if (job.loss !== undefined) throw job.loss;
         return await this.#confirm(job, timeoutMs);
       } catch (error) {
-        const { code } = error as ClientError;
-        if ((code !== 'UNREACHABLE' && code !== 'TIMEOUT') || performance.now() >= limitMs) throw error;
+        if (!isTransient(error) || performance.now() >= limitMs) throw error;
         await pause(retryMs);
       }
     }
@@ -586,6 +500,8 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
   }
 }
 
+acceptProxies(Consumer);
+
 interface Notices {
   readonly reset?: ResetNotice;
   readonly redelivering?: ResetNotice;
@@ -598,8 +514,4 @@ interface Notices {
 
 function nextTurn(): Promise<void> {
   return new Promise((resolve) => endOfTurn(resolve));
-}
-
-function foreignMessage(): ClientError {
-  return new ClientError('REFUSED', 'the message is from another cluster, or from an earlier topic or subscription of this name');
 }

@@ -1,6 +1,8 @@
 import { badArgument, type ClientError } from '../base/errors.js';
 import { Handle, type HandleEvents, HandleStatus } from '../base/handle.js';
 import { checkAgainst } from '../base/options.js';
+import { acceptProxies } from '../base/proxies.js';
+import { encoder } from '../base/text.js';
 import { within } from '../base/time-limit.js';
 import type { CallOptions } from '../base/types.js';
 import { queryText, topicPath } from '../base/url.js';
@@ -209,6 +211,8 @@ export class Presence<T = unknown> extends Handle<PresenceEvents> {
   }
 }
 
+acceptProxies(Presence);
+
 function changeBetween({ members: old, count: oldCount }: Snapshot, { members, count }: Snapshot): PresenceChange | undefined {
   const users = [...members.keys()];
   const joined = users.filter((user) => !old.has(user));
@@ -232,7 +236,7 @@ function signal(): Signal {
 
 function stateText(state: unknown): string {
   const text = JSON.stringify(state);
-  if (text === undefined || new TextEncoder().encode(text).length > stateBytesMax)
+  if (text === undefined || encoder.encode(text).length > stateBytesMax)
     throw badArgument(`a state must be a JSON value of at most ${stateBytesMax} bytes`);
   return text;
 }

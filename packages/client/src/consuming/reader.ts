@@ -2,6 +2,7 @@ import { badArgument, noMoreMessages } from '../base/errors.js';
 import { Handle, HandleStatus, type ReceiverEvents } from '../base/handle.js';
 import { checkOptions } from '../base/options.js';
 import { Origins } from '../base/origins.js';
+import { acceptProxies } from '../base/proxies.js';
 import type { CallOptions, Message, ReaderOptions, ReceiveOptions } from '../base/types.js';
 import { fullTopicName, queryText, topicPath } from '../base/url.js';
 import { type MessageOwner, messagesIn, type ReceivedMessage, withoutSubscription } from '../messages/message.js';
@@ -194,3 +195,5 @@ export class Reader<T = unknown> extends Handle<ReceiverEvents> implements Async
     if (this.#acks.length > 0) this.#connection.socket?.send(JSON.stringify({ messageIds: this.#acks.splice(0) }));
   };
 }
+
+acceptProxies(Reader);

@@ -1,4 +1,5 @@
 import { ClientError } from '../base/errors.js';
+import { acceptProxies, markTarget } from '../base/proxies.js';
 import type { TableChange } from '../base/types.js';
 import type { ReceivedMessage } from '../messages/message.js';
 
@@ -49,6 +50,7 @@ export class TableChanges<T> implements AsyncIterableIterator<TableChange<T>> {
   #takers: (() => void)[] = [];
 
   constructor(stopped: () => void) {
+    markTarget(this);
     this.#stopped = stopped;
   }
 
@@ -91,3 +93,5 @@ export class TableChanges<T> implements AsyncIterableIterator<TableChange<T>> {
     for (const wake of this.#takers.splice(0)) wake();
   }
 }
+
+acceptProxies(TableChanges);

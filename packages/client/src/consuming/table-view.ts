@@ -2,6 +2,7 @@ import { oncePerTurn } from '../base/end-of-turn.js';
 import { badArgument, ClientError } from '../base/errors.js';
 import { Handle, type HandleEvents, HandleStatus } from '../base/handle.js';
 import { checkOptions } from '../base/options.js';
+import { acceptProxies } from '../base/proxies.js';
 import type { CallOptions, TableChange, TableViewOptions } from '../base/types.js';
 import { fullTopicName, queryText } from '../base/url.js';
 import { type MessageOwner, messagesIn, type ReceivedMessage, withoutSubscription } from '../messages/message.js';
@@ -225,3 +226,5 @@ export class TableView<T> extends Handle<TableViewEvents<T>> implements Iterable
     this.#connection.release();
   }
 }
+
+acceptProxies(TableView);

@@ -2,13 +2,13 @@ import { oncePerTurn } from '../base/end-of-turn.js';
 import { badArgument, ClientError, noMoreMessages } from '../base/errors.js';
 import { Handle, HandleStatus, type ReceiverEvents } from '../base/handle.js';
 import { checkOptions } from '../base/options.js';
-import { pause } from '../base/time-limit.js';
+import { acceptProxies } from '../base/proxies.js';
 import type { CallOptions, Message, ReaderOptions, ReceiveOptions } from '../base/types.js';
 import { queryText, topicPath } from '../base/url.js';
 import type { ReceivedMessage } from '../messages/message.js';
 import { placeOf } from '../messages/message-ids.js';
 import type { Brokers } from '../sockets/brokers.js';
-import { Commands } from '../sockets/commands.js';
+import { type Command, Commands } from '../sockets/commands.js';
 import { Connection } from '../sockets/connection.js';
 import { DelayedNotifications } from './delayed-notifications.js';
 import { readHistory } from './history.js';
@@ -23,7 +23,6 @@ export interface InboxEvents extends ReceiverEvents {
   change: undefined;
 }
 
-const retryMs = 100;
 const untilClosed: ReceiveOptions = { timeoutMs: Number.POSITIVE_INFINITY };
 
 /** A user's notifications. Every device receives all of them, and the devices share their read marks. */
@@ -228,14 +227,11 @@ export class UserInbox<T = unknown> extends Handle<InboxEvents> implements Async
   }
 
   /** Every command can be repeated. */
-  async #ask(command: { readonly type: string } & Record<string, unknown>): Promise<number> {
-    for (const deadlineMs = performance.now() + this.#brokers.timeoutMs; ; await pause(retryMs)) {
-      try {
-        const timeoutMs = Math.max(1, deadlineMs - performance.now());
-        return (await this.#commands.send({ ...command, sentAt: performance.now() }, timeoutMs)).unread as number;
-      } catch (error) {
-        if ((error as ClientError).code !== 'UNREACHABLE' || performance.now() + retryMs > deadlineMs) throw this.#causeOf(error as ClientError);
-      }
+  async #ask(command: Command): Promise<number> {
+    try {
+      return (await this.#commands.repeat(() => ({ ...command, sentAt: performance.now() }), this.#brokers.timeoutMs)).unread as number;
+    } catch (error) {
+      throw this.#causeOf(error as ClientError);
     }
   }
 
@@ -258,3 +254,5 @@ export class UserInbox<T = unknown> extends Handle<InboxEvents> implements Async
     if (isChanged) this.#changed();
   }
 }
+
+acceptProxies(UserInbox);

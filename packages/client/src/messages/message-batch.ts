@@ -1,5 +1,6 @@
 import { badArgument, ClientError, wellFormed } from '../base/errors.js';
 import { stringifyExact } from '../base/exact-json.js';
+import { encoder } from '../base/text.js';
 import type { Payload, SendOptions } from '../base/types.js';
 
 /** Frames get no larger, but for a single message that is. */
@@ -39,8 +40,6 @@ interface SenderObject {
 }
 
 export type TaggedSendOptions = SendOptions & { readonly txnId?: string };
-
-const encoder = new TextEncoder();
 
 export function bytesOf(payload: Payload): Uint8Array {
   if (typeof payload === 'string') return encoder.encode(wellFormed('the payload', payload));

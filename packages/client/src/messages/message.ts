@@ -2,6 +2,7 @@ import { uint32At } from '../base/bytes.js';
 import { badArgument, ClientError, FinalError } from '../base/errors.js';
 import { parseExact } from '../base/exact-json.js';
 import { checkOptions } from '../base/options.js';
+import { decoder } from '../base/text.js';
 import type { ConsumerMessage, NackOptions, Schema } from '../base/types.js';
 import type { Job } from './job.js';
 
@@ -48,31 +49,107 @@ export interface Listed {
   delayMs?: number;
 }
 
-const decoder = new TextDecoder();
+/** The messages of a batch have the same time, so it is parsed once. */
+let lastTime = '';
+let lastTimeMs = 0;
 
-/** Brokers write a year after 9999 as Java does, but JavaScript needs six digits. */
 function dateOf(time: string): Date {
-  return new Date(time[0] === '+' && time[6] === '-' ? `+0${time.slice(1)}` : time);
+  if (time !== lastTime) {
+    lastTime = time;
+    // Brokers write a year after 9999 as Java does, but JavaScript needs six digits.
+    lastTimeMs = Date.parse(time[0] === '+' && time[6] === '-' ? `+0${time.slice(1)}` : time);
+  }
+  return new Date(lastTimeMs);
 }
 
+/** A subclass adds its private fields to the given object. */
+class Stamp {
+  constructor(object: object) {
+    // biome-ignore lint/correctness/noConstructorReturn: that is the purpose.
+    return object;
+  }
+}
+
+/**
+ * Leads from a payload to its message. A proxy of a message lacks its private fields, but reactive state does not wrap bytes. A property
+ * would show in logs and copies, and a `WeakMap` costs more for each message.
+ */
+class PayloadLink extends Stamp {
+  readonly #message: ReceivedMessage;
+
+  constructor(message: ReceivedMessage) {
+    super(message.payload);
+    this.#message = message;
+  }
+
+  static follow(payload: object): ReceivedMessage | undefined {
+    return #message in payload ? payload.#message : undefined;
+  }
+}
+
+/** An own property, so that copies have it. It is decoded on demand, because many payloads are not text. */
+const textProperty: PropertyDescriptor = {
+  enumerable: true,
+  configurable: true,
+  get(this: ReceivedMessage): string {
+    return decoder.decode(this.payload);
+  },
+};
+
+/** Its own properties are the message's data, and nothing else. Its public methods also work on a proxy. */
 export class ReceivedMessage implements ConsumerMessage {
   readonly id: string;
+  readonly topic: string;
+  readonly key: string | undefined;
+  readonly properties: Readonly<Record<string, string>>;
+  readonly publishTime: Date;
+  readonly eventTime: Date | undefined;
+  readonly schemaVersion: number | undefined;
+  readonly redeliveryCount: number;
   readonly payload: Uint8Array;
-  /** @internal Set when a consumer hands the message out. */
-  job: Job | undefined;
-  /** @internal By `performance.now()`, or 0 if it was due when it arrived. */
-  readonly dueMs: number;
+  declare readonly text: string;
   readonly #listed: Listed;
   readonly #owner: MessageOwner;
+  readonly #dueMs: number;
+  #job: Job | undefined;
   #isSettled = false;
   #value: { readonly parsed: unknown } | undefined;
 
   constructor(listed: Listed, payload: Uint8Array, owner: MessageOwner) {
     this.id = listed.messageId;
+    this.topic = listed.topic ?? owner.topic;
+    this.key = listed.key;
+    this.properties = listed.properties ?? {};
+    this.publishTime = dateOf(listed.publishTime);
+    this.eventTime = listed.eventTime === undefined ? undefined : dateOf(listed.eventTime);
+    this.schemaVersion = listed.schemaVersion;
+    this.redeliveryCount = listed.redeliveryCount ?? 0;
     this.payload = payload;
-    this.dueMs = listed.dueInMs === undefined ? 0 : performance.now() + listed.dueInMs;
+    this.#dueMs = listed.dueInMs === undefined ? 0 : performance.now() + listed.dueInMs;
     this.#listed = listed;
     this.#owner = owner;
+    Object.defineProperty(this, 'text', textProperty);
+    new PayloadLink(this);
+  }
+
+  /** @internal The message itself, if this is one, a proxy of one or a shallow copy. */
+  static behind(given: unknown): ReceivedMessage | undefined {
+    const object: { payload?: unknown } = Object(given);
+    return #owner in object ? object : PayloadLink.follow(Object(object.payload));
+  }
+
+  /** @internal Set when a consumer hands the message out. */
+  get job(): Job | undefined {
+    return this.#job;
+  }
+
+  set job(job: Job | undefined) {
+    this.#job = job;
+  }
+
+  /** @internal By `performance.now()`, or 0 if it was due when it arrived. */
+  get dueMs(): number {
+    return this.#dueMs;
   }
 
   /** @internal Undefined without a delay. */
@@ -80,71 +157,59 @@ export class ReceivedMessage implements ConsumerMessage {
     return this.#listed.delayMs;
   }
 
-  get topic(): string {
-    return this.#listed.topic ?? this.#owner.topic;
-  }
-
-  get text(): string {
-    return decoder.decode(this.payload);
-  }
-
   json<T = unknown>(): T {
     return JSON.parse(this.text) as T;
   }
 
   get value(): unknown {
-    this.#value ??= { parsed: this.#parsed() };
-    return this.#value.parsed;
+    const message = original(this);
+    message.#value ??= { parsed: message.#parsed() };
+    return message.#value.parsed;
   }
 
-  get schemaVersion(): number | undefined {
-    return this.#listed.schemaVersion;
+  /** Has `value` if the payload is JSON, and `base64` if `text` cannot hold the payload. */
+  toJSON(): object {
+    const { payload, ...data } = this as Pick<ReceivedMessage, 'payload' | 'text'>;
+    if (data.text.includes('\ufffd')) return { ...data, base64: btoa(Array.from(payload, (byte) => String.fromCharCode(byte)).join('')) };
+    try {
+      return { ...data, value: JSON.parse(data.text) };
+    } catch {
+      return data;
+    }
   }
 
-  get key(): string | undefined {
-    return this.#listed.key;
-  }
-
-  get properties(): Readonly<Record<string, string>> {
-    return this.#listed.properties ?? {};
-  }
-
-  get publishTime(): Date {
-    return dateOf(this.#listed.publishTime);
-  }
-
-  get eventTime(): Date | undefined {
-    const { eventTime } = this.#listed;
-    return eventTime === undefined ? undefined : dateOf(eventTime);
-  }
-
-  get redeliveryCount(): number {
-    return this.#listed.redeliveryCount ?? 0;
+  /** A log would show `text` as a getter. */
+  [Symbol.for('nodejs.util.inspect.custom')](): object {
+    return { ...this };
   }
 
   get signal(): AbortSignal {
-    return this.job?.signal as AbortSignal;
+    return original(this).#job?.signal as AbortSignal;
   }
 
   ack(): void {
-    this.#settle(() => this.#owner.acknowledge(this));
+    const message = original(this);
+    message.#settle(() => message.#owner.acknowledge(message));
   }
 
   ackUpToHere(): void {
-    this.#settle(() => this.#owner.acknowledgeUpTo(this));
+    const message = original(this);
+    message.#settle(() => message.#owner.acknowledgeUpTo(message));
   }
 
   nack({ delayMs, reason, isFinal }: NackOptions = {}): void {
+    const message = original(this);
     checkOptions('nack', { reason, isFinal });
     if (delayMs !== undefined && !(delayMs >= 0 && delayMs <= Number.MAX_SAFE_INTEGER))
       throw badArgument(`delayMs must be a number of milliseconds, not ${delayMs}`);
-    if (isFinal && !this.#owner.hasDeadLetters) throw badArgument('isFinal needs a consumer with deadLetters, or the message would be lost');
+    if (isFinal && !message.#owner.hasDeadLetters) throw badArgument('isFinal needs a consumer with deadLetters, or the message would be lost');
     // One character more than the broker keeps, so that it marks the cut.
-    this.#settle(() => this.#owner.giveBack(this, { delayMs, reason: reason?.slice(0, 1_001), isFinal }));
+    message.#settle(() => message.#owner.giveBack(message, { delayMs, reason: reason?.slice(0, 1_001), isFinal }));
   }
 
   async extend(ms: number): Promise<void> {
-    await this.#owner.extend?.(this, ms);
+    const message = original(this);
+    await message.#owner.extend?.(message, ms);
   }
 
   /** @internal Gives the message back because of what a program has thrown. */
@@ -185,6 +250,10 @@ export class ReceivedMessage implements ConsumerMessage {
     task();
     this.#isSettled = true;
   }
+}
+
+function original(message: ReceivedMessage): ReceivedMessage {
+  return ReceivedMessage.behind(message) as ReceivedMessage;
 }
 
 const causesMax = 4;

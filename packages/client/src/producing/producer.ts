@@ -2,6 +2,7 @@ import { AdminClient } from '../admin/admin.js';
 import { badArgument, ClientError } from '../base/errors.js';
 import { Handle, type HandleEvents, type HandleState, HandleStatus } from '../base/handle.js';
 import { checkOptions } from '../base/options.js';
+import { acceptProxies } from '../base/proxies.js';
 import { within } from '../base/time-limit.js';
 import type { CallOptions, Payload, Receipt, SendOptions, SendResult } from '../base/types.js';
 import { queryText, topicPath } from '../base/url.js';
@@ -196,3 +197,5 @@ export class Producer<T = Payload> extends Handle {
     return new ClientError('CLOSED', `the producer of ${this.topic} was closed`);
   }
 }
+
+acceptProxies(Producer);

@@ -57,11 +57,11 @@ export class Brokers {
     checkOptions('client', options);
     const given = typeof options.url === 'string' ? [options.url] : (options.url ?? []);
     for (const url of given.length === 0 ? [''] : given) {
-      if (!/^https?:\/\/[^/]/.test(url)) throw badArgument(`"${url}" is not a broker URL: use http://HOST:PORT`);
+      if (!/^https?:\/\/[^/]/.test(url) || URL.canParse?.(url) === false) throw badArgument(`"${url}" is not a broker URL: use http://HOST:PORT`);
     }
     this.options = options;
     this.tracing = options.openTelemetry === undefined ? undefined : new Tracing(options.openTelemetry);
-    this.urls = given.map((url) => url.replace(/\/+$/, ''));
+    this.urls = given.map((url) => url.trim().replace(/\/+$/, ''));
     this.timeoutMs = options.timeoutMs ?? 30_000;
     this.connectTimeoutMs = options.connectTimeoutMs ?? 5_000;
     this.tokens = new TokenSource(options.token, this.timeoutMs);

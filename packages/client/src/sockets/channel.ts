@@ -1,6 +1,7 @@
 import { ClientError } from '../base/errors.js';
 import { type Attachment, originNoticeIn } from '../base/origins.js';
 import type { Refusal } from '../base/refusal.js';
+import { encoder } from '../base/text.js';
 import { abnormal, type Ending } from './web-socket.js';
 
 /** How much a channel, and all channels together, may have sent that the broker has not processed. It stops reading the socket at 32 MiB. */
@@ -9,7 +10,6 @@ const sharedWindowBytes = 8 * 1024 * 1024;
 const closeMs = 2_000;
 /** An open that has no answer is repeated after so long, also on a busy socket. */
 const openMsMax = 60_000;
-const encoder = /* @__PURE__ */ new TextEncoder();
 
 /** An open channel, as a producer, consumer or reader sees it. */
 export interface Socket {
@@ -152,8 +152,9 @@ export class Channel implements Socket {
     this.#count(-this.#unconfirmedBytes);
     clearTimeout(this.#timer);
     this.#host.ended(this);
-    const isCutShort = !wasOpen && !('status' in ending);
-    this.#user.ended(isCutShort ? new ClientError('UNREACHABLE', 'the connection was lost during the handshake') : ending, spreadMs);
+    if (wasOpen || 'status' in ending) return void this.#user.ended(ending, spreadMs);
+    const text = `the connection was lost during the handshake (${ending.reason || ending.code})`;
+    this.#user.ended(new ClientError(ending.code === abnormal ? 'UNREACHABLE' : 'INTERRUPTED', text), spreadMs);
   }
 
   #opened(attachment: Attachment | undefined): void {

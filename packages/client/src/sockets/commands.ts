@@ -1,6 +1,10 @@
-import { ClientError } from '../base/errors.js';
-import { within } from '../base/time-limit.js';
+import { ClientError, isTransient } from '../base/errors.js';
+import { pause, within } from '../base/time-limit.js';
 import type { Connection } from './connection.js';
+
+const retryMs = 100;
+
+export type Command = { readonly type: string } & Record<string, unknown>;
 
 export interface CommandResponse {
   readonly result?: string;
@@ -24,8 +28,8 @@ export class Commands {
     this.#connection = connection;
   }
 
-  /** After `UNREACHABLE` or `TIMEOUT`, the command may or may not have taken effect. */
-  async send(command: { readonly type: string } & Record<string, unknown>, timeoutMs: number): Promise<CommandResponse> {
+  /** After `INTERRUPTED` or `TIMEOUT`, the command may or may not have taken effect. */
+  async send(command: Command, timeoutMs: number): Promise<CommandResponse> {
     while (this.#connection.socket === undefined) await this.#connection.ready({ timeoutMs });
     const context = String(this.#count++);
     const responded = new Promise<CommandResponse>((resolve, reject) => this.#waiting.set(context, { resolve, reject }));
@@ -35,6 +39,20 @@ export class Commands {
     );
   }
 
+  /** For a command that can be repeated: sends it again after each interruption, until the time is up. */
+  async repeat(command: () => Command, timeoutMs: number): Promise<CommandResponse> {
+    for (const deadlineMs = performance.now() + timeoutMs; ; await pause(retryMs)) {
+      try {
+        return await this.send(command(), Math.max(1, deadlineMs - performance.now()));
+      } catch (cause) {
+        const { code, message, status } = cause as ClientError;
+        if (code === 'TIMEOUT' || !isTransient(cause)) throw cause;
+        if (performance.now() + retryMs < deadlineMs) continue;
+        throw code === 'INTERRUPTED' ? new ClientError('TIMEOUT', `${command().type} timed out: ${message}`, status, { cause }) : cause;
+      }
+    }
+  }
+
   /** False if the frame is not a response. */
   received(text: string): boolean {
     if (!text.startsWith('{"result"')) return false;
@@ -42,11 +60,11 @@ export class Commands {
     const { result, context = '', status = 0, errorMsg = '' } = response;
     const waiter = this.#waiting.get(context);
     if (result === 'ok') waiter?.resolve(response);
-    else waiter?.reject(new ClientError(status >= 500 ? 'UNREACHABLE' : 'REFUSED', errorMsg, status));
+    else waiter?.reject(new ClientError(status >= 500 ? 'INTERRUPTED' : 'REFUSED', errorMsg, status));
     return true;
   }
 
   lost(cause: ClientError): void {
-    for (const { reject } of this.#waiting.values()) reject(new ClientError('UNREACHABLE', cause.message, undefined, { cause }));
+    for (const { reject } of this.#waiting.values()) reject(new ClientError('INTERRUPTED', cause.message, undefined, { cause }));
   }
 }

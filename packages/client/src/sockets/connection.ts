@@ -1,4 +1,4 @@
-import { ClientError } from '../base/errors.js';
+import { ClientError, isTransient } from '../base/errors.js';
 import type { HandleStatus } from '../base/handle.js';
 import { type Attachment, Origins, originNoticeIn } from '../base/origins.js';
 import { refusalOf } from '../base/refusal.js';
@@ -211,15 +211,15 @@ export class Connection {
       const token = await this.#brokers.tokens.shared(tokenAgeMsMax, signal, this.#topics);
       signal.throwIfAborted();
       if (this.#brokers.isPageCached) throw new ClientError('TIMEOUT', 'the page is cached');
-      return await this.#useChannel(url, token);
+      return await this.#runChannel(url, token);
     } catch (error) {
       this.#failuresCount++;
-      return { error: error instanceof ClientError ? error : new ClientError('UNREACHABLE', String(error), undefined, { cause: error }) };
+      return { error: error instanceof ClientError ? error : new ClientError('INTERRUPTED', String(error), undefined, { cause: error }) };
     }
   }
 
   /** From the handshake to the end of the channel. */
-  #useChannel(url: string, token: string | undefined): Promise<Outcome> {
+  #runChannel(url: string, token: string | undefined): Promise<Outcome> {
     const user = this.#user;
     const patienceMs = handshakeMs * 2 ** Math.min(2, Math.floor(this.#timeoutsCount / this.#brokers.urls.length));
     const begunMs = performance.now();
@@ -333,11 +333,11 @@ export class Connection {
   }
 
   /** Whether another try may do better. */
-  #isPassing({ code, message, status = 0 }: ClientError): boolean {
+  #isPassing(error: ClientError): boolean {
+    const { message, status = 0 } = error;
     const hadPlaceLately = performance.now() - this.#brokeMs < placeTakenMs;
     return (
-      code === 'UNREACHABLE' ||
-      code === 'TIMEOUT' ||
+      isTransient(error) ||
       status === 429 ||
       status >= 500 ||
       (status === 409 && hadPlaceLately && !message.includes(producerReplaced)) ||

@@ -31,6 +31,7 @@ const closeMs = 2_000;
 /** Returns a function that opens sockets with the package `ws`, which is quicker than Node's own WebSocket and tells why it was refused. */
 export async function nodeOpener(): Promise<(url: string, token: string | undefined, listener: NodeListener) => PlainWebSocket> {
   const { WebSocket } = await import('ws');
+  if (WebSocket === undefined) throw new Error('its version for browsers was loaded');
   return (url, token, { refused, heard }) => {
     const socket = new WebSocket(url.replace(/^http/, 'ws'), {
       headers: token === undefined ? {} : { authorization: `Bearer ${token}` },

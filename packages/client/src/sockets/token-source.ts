@@ -1,10 +1,13 @@
-import { ClientError } from '../base/errors.js';
+import { badArgument, ClientError, isTransient } from '../base/errors.js';
 import { within } from '../base/time-limit.js';
 import type { ClientOptions } from '../base/types.js';
 
 /** How long the first call of a token function may take. It doubles with each call that takes longer. */
 const requestMsMax = 10_000;
 const requestMsMin = 1_000;
+
+/** What an HTTP header can hold. */
+const headerText = /^[ -~]*$/;
 
 interface Request {
   readonly token: Promise<string | undefined>;
@@ -27,7 +30,7 @@ export class TokenSource {
 
   constructor(given: ClientOptions['token'], timeoutMs: number) {
     this.isRenewable = typeof given === 'function';
-    this.#given = given;
+    this.#given = typeof given === 'function' ? given : fixedToken(given);
     this.#requestMs = Math.max(requestMsMin, Math.min(requestMsMax, timeoutMs));
   }
 
@@ -35,10 +38,16 @@ export class TokenSource {
   async request(): Promise<string | undefined> {
     const given = this.#given;
     if (typeof given !== 'function') return given;
-    const token: unknown = await given({ topics: [...this.#topics()] });
+    let token: unknown;
+    try {
+      token = await given({ topics: [...this.#topics()] });
+    } catch (cause) {
+      const isKnown = cause instanceof ClientError && cause.status === undefined && (cause.code === 'REFUSED' || isTransient(cause));
+      throw isKnown ? cause : new ClientError('NO_TOKEN', `the token function failed: ${cause}`, undefined, { cause });
+    }
     if (token === undefined) return undefined;
-    if (typeof token === 'string' && /^[ -~]*$/.test(token.trim())) return token.trim();
-    throw new ClientError('UNREACHABLE', 'the token function did not return a token');
+    if (typeof token === 'string' && headerText.test(token.trim())) return token.trim();
+    throw new ClientError('NO_TOKEN', 'the token function did not return a token');
   }
 
   #topics(): Set<string> {
@@ -60,16 +69,23 @@ export class TokenSource {
       this.#timeoutsCount = 0;
       if (covers(request)) return token;
     } catch (cause) {
-      const isKnown = cause instanceof ClientError && cause.status === undefined && ['TIMEOUT', 'UNREACHABLE', 'REFUSED'].includes(cause.code);
       if (this.#latest === request) {
         this.#latest = undefined;
-        if (isKnown && cause.code === 'TIMEOUT') this.#timeoutsCount = Math.min(4, this.#timeoutsCount + 1);
+        if ((cause as ClientError).code === 'TIMEOUT') this.#timeoutsCount = Math.min(4, this.#timeoutsCount + 1);
       }
-      throw isKnown ? cause : new ClientError('UNREACHABLE', `the token function failed: ${cause}`, undefined, { cause });
+      throw cause;
     }
     // Calls follow each other, so that a late token cannot replace one that grants more.
     return await this.shared(ageMsMax, signal, topics);
   }
+}
+
+/** A token from a file ends with a newline, and may be a `Buffer`. The error does not quote it, because it is a secret. */
+function fixedToken(given: unknown): string | undefined {
+  if (given === undefined || given === null) return undefined;
+  const token = String(given).trim();
+  if (headerText.test(token) && !token.startsWith('[object ')) return token;
+  throw badArgument('the token must be one line of ASCII text, or a function that returns one');
 }
 
 /** All channels of a connection ask for the same token's claims. */

@@ -1,4 +1,4 @@
-import { type ClientError, unreachable } from '../base/errors.js';
+import { badArgument, type ClientError, unreachable } from '../base/errors.js';
 import type { Refusal } from '../base/refusal.js';
 import type { WebSocketClass } from '../base/types.js';
 import { Heartbeat, type HeartbeatOwner } from './heartbeat.js';
@@ -28,8 +28,20 @@ const refusalCodes = 4000;
 export const abnormal = 1006;
 const closeMs = 2_000;
 
+type Opener = Awaited<ReturnType<typeof nodeOpener>>;
+
 /** Node.js resolves a module anew for each `import`. */
-let opener: ReturnType<typeof nodeOpener> | undefined;
+let opener: Promise<Opener | undefined> | undefined;
+
+/** Undefined if the runtime's own class has to serve: `ws` does not load in an ES module bundle, or in Jest's jsdom. */
+async function loadOpener(hasOwnClass: boolean): Promise<Opener | undefined> {
+  try {
+    return await (await import('./node-socket.js')).nodeOpener();
+  } catch (cause) {
+    if (hasOwnClass) return undefined;
+    throw new Error(`the package ws does not load (${cause}): keep it out of the bundle, or pass the option WebSocket`, { cause });
+  }
+}
 
 /** One WebSocket on any platform. It ends by itself if its handshake takes too long, or a ping is left unanswered. */
 export class WatchedWebSocket {
@@ -44,7 +56,8 @@ export class WatchedWebSocket {
   constructor(options: WebSocketOptions) {
     this.#options = options;
     this.#timer = setTimeout(() => this.#fail(`no response within ${options.timeoutMs / 1000} s`), options.timeoutMs);
-    this.#begin().catch((error: Error) => this.#fail(error.message, error));
+    // No connection was tried, so the cause lies in the runtime or the options.
+    this.#begin().catch((cause: Error) => this.#end(badArgument(`a WebSocket cannot be created: ${cause.message}`, { cause })));
   }
 
   send(data: string | Uint8Array): void {
@@ -62,10 +75,11 @@ export class WatchedWebSocket {
 
   async #begin(): Promise<void> {
     const { url, token, WebSocket, message } = this.#options;
-    const given = WebSocket ?? (isNode ? undefined : (globalThis as { WebSocket?: WebSocketClass }).WebSocket);
+    const given = WebSocket ?? (globalThis as { WebSocket?: WebSocketClass }).WebSocket;
+    const triesPackage = WebSocket === undefined && (isNode || given === undefined);
+    if (triesPackage) opener ??= loadOpener(given !== undefined);
     // It waits on every platform, so that nothing is reported before the constructor has returned.
-    if (given === undefined) opener ??= import('./node-socket.js').then(({ nodeOpener }) => nodeOpener());
-    const open = await (given === undefined ? opener : undefined);
+    const open = await (triesPackage ? opener : undefined);
     if (this.#isEnded) return;
     // Pages cannot set headers, and a subprotocol has only these characters.
     if (open === undefined && /[^\w!#-'*+.^`|~-]/.test(token ?? '')) return this.#end({ status: 401, reason: 'the token is not valid' });

@@ -150,7 +150,7 @@ export class Session {
     for (let attempt = 0, sinceMs = this.#world.nowMs; attempt < 100; attempt++) {
       const error = await handle.ready({ timeoutMs: Number.POSITIVE_INFINITY }).catch((cause: ClientError) => cause);
       if (error === undefined) return ready();
-      if (error.code !== 'UNREACHABLE' && error.status !== 401 && error.status !== 503) return;
+      if (!['UNREACHABLE', 'INTERRUPTED', 'NO_TOKEN'].includes(error.code) && error.status !== 401 && error.status !== 503) return;
       this.failed(`${what}.ready()`, topic, sinceMs, error);
       await this.device.clock.sleep(1000);
     }
@@ -164,7 +164,8 @@ export class Session {
       (code === 'CLOSED' && (this.closedMs !== undefined || wasDeleted)) ||
       (code === 'REFUSED' && status === 401 && this.#hadTrouble) ||
       (code === 'REFUSED' && (status === 403 ? this.mayBeRefused(sinceMs) : wasDeleted)) ||
-      ((code === 'TIMEOUT' || code === 'UNREACHABLE') && !this.#world.isCalm(sinceMs - aftermathMs));
+      (code === 'NO_TOKEN' && this.#hadTrouble) ||
+      (['TIMEOUT', 'UNREACHABLE', 'INTERRUPTED'].includes(code) && !this.#world.isCalm(sinceMs - aftermathMs));
     this.#world.note(`${what} fails with ${code}: ${message}`);
     const holds = isExpected && error instanceof this.device.library.ClientError;
     this.#world.check(keepsWorking, holds, () => `${what} on ${this.device.name} failed with ${code} ${status ?? ''}: ${message}`);

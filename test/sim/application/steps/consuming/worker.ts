@@ -203,7 +203,7 @@ export class Worker {
     const isExpected =
       (status === 404 && mayLackTopic && member.readyMs === undefined) ||
       (status === 409 && settings.type === 'Exclusive' && hasRival) ||
-      ((code === 'UNREACHABLE' || status === 503) && member.readyMs === undefined && !isCalm) ||
+      ((code === 'UNREACHABLE' || code === 'INTERRUPTED' || status === 503) && member.readyMs === undefined && !isCalm) ||
       (code !== undefined && (subscription.wasDeleted || moves.some(({ kind, untilMs }) => kind === 'unsubscribe' && untilMs >= member.openedMs)));
     subscription.check(goesOn, isExpected, () => `${member.name} has failed with ${code} ${status}: ${code === undefined ? stack : message}`);
   }

@@ -83,7 +83,7 @@ export class Senders {
     const isKnown = error instanceof device.library.ClientError || ownCodes.includes(error.name);
     this.#world.check(errorsAreClientErrors, isKnown, () => `a send failed with ${error.stack}`);
     const code = error.name === 'ClientError' ? (error as ClientError).code : error.name;
-    const byFault = code === 'TIMEOUT' || code === 'UNREACHABLE' ? 'fault' : undefined;
+    const byFault = ['TIMEOUT', 'UNREACHABLE', 'INTERRUPTED', 'NO_TOKEN'].includes(code) ? 'fault' : undefined;
     const isFinal = finalCodes.includes(code) || error.message.startsWith('the message was not stored');
     return { reason: `${code}: ${error.message}`, isFinal, excuse: ownCodes.includes(code) ? 'own' : byFault };
   }
