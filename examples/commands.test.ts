@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import t from 'tap';
 
-for (const name of ['shop', 'jobs']) {
+for (const name of ['shop', 'jobs', 'chat']) {
   t.test(`npm run example ${name}: starts with nothing around it, says where it is, and ends on Ctrl+C`, async (t) => {
     const { DAYBOOK_URL: _url, ...environment } = process.env;
     const program = fileURLToPath(new URL(`${name}.js`, import.meta.url));

@@ -14,6 +14,7 @@ if (modifiedMs('bundle/index.js') <= modifiedMs('dist/.tsbuildinfo')) {
     absWorkingDir: folder,
     entryPoints: {
       index: 'dist/index.js',
+      react: 'dist/react/index.js',
       tokens: 'dist/base/tokens.js',
       'node-socket': 'dist/sockets/node-socket.js',
       'no-socket': 'dist/sockets/no-socket.js',

@@ -11,7 +11,7 @@ const rooms: Readonly<Record<string, string>> = {
   'metadata/src': 'store memory ledgers bookies rollback embedded zookeeper',
   'ledger/src': 'base placement bookies write read recovery . apache log blob repair',
   'bookie/src/storage': 'files checkpoint log-index entry-logs ledger-map . garbage',
-  'client/src': 'generated base messages sockets admin producing|consuming',
+  'client/src': 'generated base messages sockets admin producing|consuming . react',
   'cli/src': 'package-files.ts common terminal connection members tools servers local-cluster commands test-broker',
   'cli/src/tools': 'autoscaler|shell|backup apply|migrate',
   'broker/src': 'storage common cluster features topics admin front-ends',
