@@ -25,6 +25,12 @@ t.test('React hooks in strict mode', { skip: withoutChromium, timeout: 120_000 }
   let { port } = first;
   const proxy = await TcpProxy.start(() => port);
   t.teardown(() => proxy.close());
+  /** An open socket would stay with the former cluster. */
+  const switchTo = (cluster: { port: number }) => {
+    port = cluster.port;
+    proxy.set('reset');
+    proxy.set('none');
+  };
   const { page, close } = await openPage('@daybook/client');
   t.teardown(close);
   page.on('pageerror', (error) => t.fail(String(error)));
@@ -94,12 +100,10 @@ t.test('React hooks in strict mode', { skip: withoutChromium, timeout: 120_000 }
       await client.producer(hook).send('new');
       proxy.set('none');
       await sees(t, { texts: ['new'], state: 'connected' });
-      port = second.port;
-      proxy.set('reset');
-      proxy.set('none');
+      switchTo(second);
       await sees(t, { texts: ['elsewhere'], state: 'connected' });
       await call('render');
-      port = first.port;
+      switchTo(first);
     }
   });
 
