@@ -1,3 +1,5 @@
+// Level: long
+
 import { Client } from '@daybook/client';
 import { until, withoutChromium } from '@daybook/runtime/testing';
 import { startDaybook } from 'daybook/testing';

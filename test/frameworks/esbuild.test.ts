@@ -1,3 +1,5 @@
+// Level: slow
+
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { withoutChromium } from '@daybook/runtime/testing';

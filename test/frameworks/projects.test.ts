@@ -1,3 +1,5 @@
+// Level: long
+
 // The packed client in the tools and frameworks of fixtures/package.json, which are installed from the registry.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
