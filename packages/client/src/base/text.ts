@@ -1,7 +1,7 @@
 type Codecs = Pick<typeof globalThis, 'TextEncoder' | 'TextDecoder'>;
 
 /** Jest's jsdom environment hides these classes of Node.js. */
-const codecs: Codecs = typeof TextDecoder === 'function' ? globalThis : globalThis.process.getBuiltinModule('util');
+const codecs: Codecs = typeof TextDecoder === 'function' ? { TextEncoder, TextDecoder } : globalThis.process.getBuiltinModule('util');
 
 export const encoder: InstanceType<Codecs['TextEncoder']> = new codecs.TextEncoder();
 export const decoder: InstanceType<Codecs['TextDecoder']> = new codecs.TextDecoder();
