@@ -97,18 +97,8 @@ const saveInPage = `async (name, form) => {
   }
 }`;
 
-/** One value for each kind of form. */
-export function testPolicyForms(t: Test, stage: Stage): Promise<void> {
-  const kinds = new Set<string | undefined>();
-  return saveAll(t, stage, ({ kind }, values) => (kinds.size < kinds.add(kind?.text).size ? values.slice(0, 1) : []));
-}
-
 /** Every value of every policy, on a namespace and on a topic. */
-export function testEveryPolicyValue(t: Test, stage: Stage): Promise<void> {
-  return saveAll(t, stage, (_policy, values) => values);
-}
-
-async function saveAll(t: Test, stage: Stage, choose: (policy: Policy, values: unknown[]) => unknown[]): Promise<void> {
+export async function testPolicyForms(t: Test, stage: Stage): Promise<void> {
   const [namespace, topic] = ['namespaces/public/forms', 'public/topic-forms/one'];
   for (const path of [namespace, 'namespaces/public/topic-forms', pathOf(topic)]) await stage.call('PUT', path);
   const settable = policyTable.filter(({ kind, isRefused }) => kind !== undefined && !isRefused);
@@ -118,10 +108,8 @@ async function saveAll(t: Test, stage: Stage, choose: (policy: Policy, values: u
     for (const policy of settable) {
       const [name, kind] = [policy[level], policy.kind as Kind];
       if (name === undefined) continue;
-      const valid = valuesOf(kind, name);
-      t.not(valid.length, 0, `${name} has valid values`);
-      const values = choose(policy, valid);
-      if (values.length === 0) continue;
+      const values = valuesOf(kind, name);
+      t.not(values.length, 0, `${name} has valid values`);
       await stage.page.getByLabel('Find a policy').fill(name);
       for (const value of values) {
         const refusal: unknown = await stage.page.evaluate(`(${saveInPage})(${JSON.stringify(name)}, ${JSON.stringify(formOf(kind, value))})`);

@@ -1,7 +1,6 @@
 import { frontEndUnderTest, rest, TestClient, type UnderTest, type UnderTestOptions } from '@daybook/broker/front-end/testing';
 import { RealClock } from '@daybook/runtime/real';
-import { chromiumPath } from '@daybook/runtime/testing';
-import { chromium, type Locator, type Page } from 'playwright-core';
+import type { Locator, Page } from 'playwright-core';
 
 interface Teardown {
   teardown(end: () => unknown): void;
@@ -9,13 +8,6 @@ interface Teardown {
 
 export const namespacePath = 'namespaces/public/default';
 export const pathOf = (topic: string): string => `persistent/${topic.includes('/') ? topic : `public/default/${topic}`}`;
-
-/** A page in a new browser. */
-export async function newPage(t: Teardown): Promise<Page> {
-  const browser = await chromium.launch({ executablePath: chromiumPath as string, args: ['--no-sandbox', '--no-proxy-server'] });
-  t.teardown(() => browser.close());
-  return browser.newPage();
-}
 
 /** A broker whose time can jump ahead, and a user who looks at its console. Topics are in `public/default` unless they say otherwise. */
 export class Stage {
