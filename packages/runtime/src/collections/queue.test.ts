@@ -20,3 +20,10 @@ t.test('queue: any bursts of operations → the same as an array', async () => {
     }),
   );
 });
+
+t.test('pop takes the newest item back, also after shifts', async (t) => {
+  const queue = new Queue([1, 2, 3, 4]);
+  t.same([queue.shift(), queue.pop(), queue.pop(), queue.length], [1, 4, 3, 1]);
+  queue.push(5);
+  t.same([queue.toArray(), queue.pop(), queue.pop(), queue.pop()], [[2, 5], 5, 2, undefined]);
+});

@@ -58,6 +58,14 @@ export class Queue<T> {
     return item;
   }
 
+  /** Takes the newest item back. */
+  pop(): T | undefined {
+    const rest = this.#rest;
+    if (rest === undefined) return this.shift();
+    if (--this.#length === 1) [this.#rest, this.#head] = [undefined, 0];
+    return rest.pop();
+  }
+
   toArray(): T[] {
     if (this.#length === 0) return [];
     return (this.#rest === undefined ? [this.#first] : [this.#first].concat(this.#rest.slice(this.#head))) as T[];

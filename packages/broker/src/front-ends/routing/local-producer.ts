@@ -1,12 +1,12 @@
 import type { EntryId, Position } from '@daybook/proto';
-import { type Clock, DaybookError, type Logger, type Timer } from '@daybook/runtime';
+import { type Clock, DaybookError, invariant, type Logger, type Timer } from '@daybook/runtime';
+import { Queue } from '@daybook/runtime/internal';
 import type { StoredId } from '../../common/contract/idempotency.js';
 import type { EndReason, MessageFacts, ProducerSession, TopicProducer } from '../../common/contract/topic.js';
 import { isTransactionRefusal } from '../../common/contract/transactions.js';
 import type { Topic } from '../../topics/topic/topic.js';
 import { Refused } from '../shared/error-mapping.js';
-import { ownerLost, type PartitionProducer, type ProducerListener, type ProducerRequest, topicDeleted } from './topic-owner.js';
-import { publishOverheadBytes, UnansweredRing } from './unanswered.js';
+import { ownerLost, type PartitionProducer, type ProducerListener, type ProducerRequest, publishOverheadBytes, topicDeleted } from './topic-owner.js';
 
 const inFlightBytesMax = 16 * 1024 * 1024;
 
@@ -17,7 +17,8 @@ export class LocalProducer<Tag> implements PartitionProducer<Tag>, ProducerSessi
   readonly #topic: Topic;
   readonly #request: ProducerRequest;
   readonly #listener: ProducerListener<Tag>;
-  readonly #inFlight = new UnansweredRing<Tag>();
+  readonly #inFlight = new Queue<{ readonly tag: Tag; readonly bytes: number; readonly sentAtMs: number }>();
+  #inFlightBytes = 0;
   #producer!: TopicProducer;
   #timeout: Timer | undefined;
   /** Publishes in flight that have timed out. Their outcome is not reported. */
@@ -51,11 +52,11 @@ export class LocalProducer<Tag> implements PartitionProducer<Tag>, ProducerSessi
   }
 
   get isFull(): boolean {
-    return this.#inFlight.bytes >= inFlightBytesMax || this.#producer.isFull;
+    return this.#inFlightBytes >= inFlightBytesMax || this.#producer.isFull;
   }
 
   onDrain(task: () => void): void {
-    if (this.#inFlight.bytes >= inFlightBytesMax) this.#whenAnswered = task;
+    if (this.#inFlightBytes >= inFlightBytesMax) this.#whenAnswered = task;
     else this.#producer.onDrain(task);
   }
 
@@ -68,13 +69,14 @@ export class LocalProducer<Tag> implements PartitionProducer<Tag>, ProducerSessi
   }
 
   publish(entry: Uint8Array, facts: MessageFacts, tag: Tag, bytes: number): void {
-    this.#inFlight.push(tag, bytes + publishOverheadBytes, this.#clock.monoMs());
+    this.#inFlight.push({ tag, bytes, sentAtMs: this.#clock.monoMs() });
+    this.#inFlightBytes += bytes + publishOverheadBytes;
     this.#armTimeout();
     try {
       this.#producer.publish(entry, facts);
     } catch (error) {
       if (!(error instanceof DaybookError)) throw error;
-      this.#listener.failed(this.#inFlight.pop() as Tag, error);
+      this.#listener.failed(this.#release(this.#inFlight.pop()), error);
     }
   }
 
@@ -84,8 +86,8 @@ export class LocalProducer<Tag> implements PartitionProducer<Tag>, ProducerSessi
   }
 
   published({ ledgerId, entryId }: Position, count: number, original?: StoredId): void {
-    for (let i = this.#skipExpired(count); i < count && this.#inFlight.count > 0; i++)
-      this.#listener.stored(this.#inFlight.shift() as Tag, ledgerId, entryId < 0 ? entryId : ((entryId + i) as EntryId), original);
+    for (let i = this.#skipExpired(count); i < count && this.#inFlight.length > 0; i++)
+      this.#listener.stored(this.#release(this.#inFlight.shift()), ledgerId, entryId < 0 ? entryId : ((entryId + i) as EntryId), original);
     this.#answered();
   }
 
@@ -106,11 +108,11 @@ export class LocalProducer<Tag> implements PartitionProducer<Tag>, ProducerSessi
     this.#isEnded = true;
     this.#disarmTimeout();
     const error = new Refused(503, 'the topic was closed before the message was confirmed');
-    if (reason === 'unloaded' && this.#listener.needsOrder && this.#inFlight.count > 0) {
+    if (reason === 'unloaded' && this.#listener.needsOrder && this.#inFlight.length > 0) {
       this.#askForResend(error);
       return;
     }
-    this.#fail(this.#inFlight.count, error);
+    this.#fail(this.#inFlight.length, error);
     if (reason === 'fenced') this.#listener.ended({ kind: reason, reason: `Another producer has taken exclusive access to topic ${name.full}` });
     else this.#listener.ended(reason === 'unloaded' ? ownerLost : topicDeleted(name));
   }
@@ -119,8 +121,14 @@ export class LocalProducer<Tag> implements PartitionProducer<Tag>, ProducerSessi
     this.#listener.ended({ kind: 'serviceRestart', reason: `Reconnect and resend unconfirmed messages: ${message}` });
   }
 
+  #release(publish: { tag: Tag; bytes: number } | undefined): Tag {
+    invariant(publish !== undefined, 'a publish is in flight');
+    this.#inFlightBytes -= publish.bytes + publishOverheadBytes;
+    return publish.tag;
+  }
+
   #fail(count: number, error: Error): void {
-    for (let i = 0; i < count && this.#inFlight.count > 0; i++) this.#listener.failed(this.#inFlight.shift() as Tag, error);
+    for (let i = 0; i < count && this.#inFlight.length > 0; i++) this.#listener.failed(this.#release(this.#inFlight.shift()), error);
   }
 
   #answered(): void {
@@ -139,7 +147,7 @@ export class LocalProducer<Tag> implements PartitionProducer<Tag>, ProducerSessi
   /** The timer fires by the oldest publish's deadline. It stays armed after a receipt, which avoids a timer per message. */
   #armTimeout(): void {
     const { sendTimeoutMs } = this.#request;
-    const { oldest } = this.#inFlight;
+    const oldest = this.#inFlight.first;
     if (this.#timeout !== undefined || sendTimeoutMs === 0 || oldest === undefined) return;
     this.#timeout = this.#clock.after(Math.max(1, oldest.sentAtMs + sendTimeoutMs - this.#clock.monoMs()), () => {
       this.#timeout = undefined;
@@ -158,8 +166,8 @@ export class LocalProducer<Tag> implements PartitionProducer<Tag>, ProducerSessi
     const { sendTimeoutMs } = this.#request;
     const dueMs = this.#clock.monoMs() - sendTimeoutMs;
     let error: Error | undefined;
-    while (this.#inFlight.oldest !== undefined && this.#inFlight.oldest.sentAtMs <= dueMs) {
-      if (!this.#producer.withdraw(this.#inFlight.count)) this.#expiredCount++;
+    while (this.#inFlight.first !== undefined && this.#inFlight.first.sentAtMs <= dueMs) {
+      if (!this.#producer.withdraw(this.#inFlight.length)) this.#expiredCount++;
       error ??= new Refused(504, `The message was not confirmed within the send timeout of ${sendTimeoutMs} ms`);
       this.#fail(1, error);
     }

@@ -59,6 +59,9 @@ export interface ProducerRequest extends Omit<ProducerOptions, 'giveUp' | 'queue
   readonly sharesName?: boolean;
 }
 
+/** The memory that a publish in flight is counted as, beside its entry. */
+export const publishOverheadBytes = 256;
+
 /** A `TopicProducer` that may be on another broker. There, `isDuplicate` is also true for possible duplicates. */
 export interface PartitionProducer<Tag> extends Omit<TopicProducer, 'publish' | 'refusalOf' | 'withdraw' | 'payloadBytesMax' | 'delayMaxMs'> {
   /** Messages may share an entry up to this size. A larger message travels alone, so that the topic can refuse it alone. */

@@ -1,6 +1,6 @@
 import type { MessageFacts } from '../../../common/contract/topic.js';
 import type { Ending, PartitionProducer, ProducerListener } from '../topic-owner.js';
-import { publishOverheadBytes } from '../unanswered.js';
+import { publishOverheadBytes } from '../topic-owner.js';
 import type { ClientChannel } from './client-channel.js';
 import { FrameBatch } from './frame-batch.js';
 import type { Body, Handlers } from './peer-messages.js';
