@@ -269,8 +269,8 @@ t.test('topics without a subscription or retention → the large ones are named,
   const named = async () => (await troubles.report()).problems.flatMap(({ kind, subject }) => (kind === 'no-subscriptions' ? subject.topic : []));
   t.same(await named(), []);
   for (const { broker } of [first, second]) {
-    const storage = broker.storage.bind(broker);
-    broker.storage = async (waitMs) => {
+    const storage = broker.bookieOperations.state.bind(broker.bookieOperations);
+    broker.bookieOperations.state = async (waitMs) => {
       const state = await storage(waitMs);
       return { ...state, bookies: state.bookies.map((bookie) => ({ ...bookie, totalBytes: 500_000, freeBytes: 150_000 })) };
     };
