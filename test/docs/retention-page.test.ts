@@ -57,12 +57,22 @@ for (const [kind, words] of Object.entries(servers)) {
       const profiles = client.producer('profiles');
       await Promise.all([profiles.send('"her secret"', { key: 'alice' }), profiles.send('"his profile"', { key: 'bob' })]);
       await client.admin.put(`${topics}/profiles/compaction`);
+      const worker = await client.consumer('exports', 'workers', { type: 'Shared' });
+      const jobs = client.producer('exports');
+      const ids = [await jobs.send('her secret'), await jobs.send('her secret', { deliverAfterMs: 3_600_000 })];
+      await worker.receive();
+      t.same(await Promise.all(ids.map((id) => client.cancel('exports', 'workers', id))), ['running', 'waiting']);
       t.match(filesWith(folder, 'her secret').join(), /archive.*\.journal/);
 
       t.match((await run(erase)).stdout, /offload store +confirmed\n(bookie \S+ +confirmed\n)+erased: /);
       t.same(filesWith(folder, 'her secret'), []);
       const first = async (topic: string) => (await client.reader(topic, { startAfter: 'earliest', isCompacted: true }).receive())?.text;
       t.same([await first('inbox-bob'), await first('profiles')], ['his mail', '"his profile"']);
+
+      await jobs.send('his job', { deliverAfterMs: 3_600_000 });
+      await client.cancel('exports', 'workers', await jobs.send('her late job'));
+      await run('daybook admin erase');
+      t.not(filesWith(folder, 'her late job').length, 0, 'an unfinished job keeps the cancelled ones behind it');
     },
   );
 }
