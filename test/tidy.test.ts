@@ -267,8 +267,8 @@ t.test('docs: the page of errors has every table', async (t) => {
   t.equal(new Set(registered).size, registered.length, 'no area is used twice');
 });
 
-t.test('docs: every decision and every page of the internals is in its index', async (t) => {
-  for (const folder of ['docs/adr/', 'docs/internals/']) {
+t.test('docs: every decision and every page of the reference and the internals is in its index', async (t) => {
+  for (const folder of ['docs/adr/', 'docs/reference/', 'docs/internals/']) {
     const index = readFileSync(join(root, folder, 'README.md'), 'utf8');
     const pages = files.filter((path) => path.startsWith(folder)).map((path) => path.slice(folder.length));
     t.same(

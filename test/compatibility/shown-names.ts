@@ -17,7 +17,9 @@ function textsIn(folder: string, pattern: RegExp, { recursive }: { recursive: bo
 
 export function shownNames(root: string): ShownNames {
   const examples = textsIn(join(root, 'examples'), /\.(ts|html)$/, { recursive: true }).join('\n');
-  const pages = [root, join(root, 'docs')].flatMap((folder) => textsIn(folder, /\.md$/, { recursive: false })).join('\n');
+  const pages = [root, join(root, 'docs'), join(root, 'docs/reference')]
+    .flatMap((folder) => textsIn(folder, /\.md$/, { recursive: false }))
+    .join('\n');
   const statements = `${examples}\n${pages}`.matchAll(/import (?:type )?\{([^}]*)\} from '(@?daybook\/[^']+)'/g);
   const imports = [...statements].flatMap(([, names = '', specifier]) =>
     (names.replaceAll(/\btype | as \w+/g, '').match(/\w+/g) ?? []).map((name) => `${specifier} ${name}`),

@@ -1,4 +1,4 @@
-// The one table of deliberate differences from Pulsar. `npm run docs` publishes it in docs/differences.md.
+// The one table of deliberate differences from Pulsar. `npm run docs` publishes it in docs/reference/differences.md.
 import { type History, labelOf, type Message, nameOf } from './history.js';
 import type { Publish, Read, Step, Subscribe } from './program.js';
 
@@ -351,13 +351,13 @@ export const deliberateDifferences: readonly DeliberateDifference[] = [
   {
     situation: 'No retention is configured',
     pulsar: 'Deletes the messages that no subscription needs',
-    daybook: 'Applies its [default retention](retention.md)',
+    daybook: 'Applies its [default retention](../retention.md)',
     reason: 'A message must not be deleted before anyone could read it.',
   },
   {
     situation: 'A WebSocket consumer or a REST call creates the first subscription, and names no position',
     pulsar: 'Starts it at the end',
-    daybook: 'Gives it the [waiting messages](retention.md), which also count towards backlog quotas',
+    daybook: 'Gives it the [waiting messages](../retention.md), which also count towards backlog quotas',
     reason: 'A producer may start before its consumer.',
   },
   {

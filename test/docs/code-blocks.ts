@@ -15,7 +15,14 @@ export interface CodeBlock {
   notRun: string | undefined;
 }
 
-const folders = ['', 'docs/', 'docs/adr/', 'docs/internals/', ...readdirSync(join(root, 'packages')).map((name) => `packages/${name}/`)];
+const folders = [
+  '',
+  'docs/',
+  'docs/reference/',
+  'docs/adr/',
+  'docs/internals/',
+  ...readdirSync(join(root, 'packages')).map((name) => `packages/${name}/`),
+];
 const blockPattern = /^(?:<!-- (?:run by (?<runBy>\S+)|not run: (?<notRun>.+)) -->\n)?```(?<language>\w+)\n(?<text>[\s\S]*?)^```$/gm;
 
 /** Those of all pages, in their order. */

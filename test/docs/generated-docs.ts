@@ -24,7 +24,7 @@ export async function generatedDocs(): Promise<Map<string, string>> {
     ['docs/errors.md', errorsPage(definedErrors())],
     ['docs/configuration.md', configurationPage()],
     ['docs/policies.md', policiesPage()],
-    ['docs/differences.md', differencesPage()],
+    ['docs/reference/differences.md', differencesPage()],
     ['docs/routes.md', routesPage()],
     ['docs/commands.md', await withoutEnvironment(async () => commandsPage(await reference.program('help'), reference.shellProgram()))],
     ['packages/proto/src/generated/schema.ts', protobufSchema()],
@@ -81,7 +81,7 @@ the admin calls that respond differently.
 
 ## Behaviour
 
-A [differential test](internals/differential-test.md) runs random programs on the Java client against both brokers.
+A differential test runs random programs on the Java client against both brokers.
 Daybook differs on purpose in these situations, mostly where Pulsar loses messages, repeats them or stalls.
 
 ${table(['Situation', 'Pulsar 4.0.8', 'Daybook', 'Reason'], differences)}
@@ -106,7 +106,7 @@ function routesPage(): string {
   );
   return `# REST routes
 
-Generated from the routes in the source by \`npm run docs\`; do not edit. [REST API](rest-api.md) explains the conventions, the
+Generated from the routes in the source by \`npm run docs\`; do not edit. [REST API](reference/rest-api.md) explains the conventions, the
 status codes and the differences from Pulsar.
 
 ${sections.join('\n')}`;

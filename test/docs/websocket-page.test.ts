@@ -5,10 +5,10 @@ import { WebSocket } from 'ws';
 import { codeBlocks } from './code-blocks.js';
 
 const [fiveLines = '', binaryFrame = '', messagesOf = ''] = codeBlocks()
-  .filter(({ page, language }) => page === 'docs/websocket-api.md' && language === 'js')
+  .filter(({ page, language }) => page === 'docs/reference/websocket-api.md' && language === 'js')
   .map(({ text }) => text);
 
-t.test('docs/websocket-api.md: five lines that work → the consumer prints what the producer sent', async (t) => {
+t.test('docs/reference/websocket-api.md: five lines that work → the consumer prints what the producer sent', async (t) => {
   const { base } = await frontEndUnderTest(t);
   const sockets: WebSocket[] = [];
   class Opened extends WebSocket {
@@ -26,7 +26,7 @@ t.test('docs/websocket-api.md: five lines that work → the consumer prints what
   t.equal(printed, 'hello');
 });
 
-t.test('docs/websocket-api.md: the functions for binary frames → what one makes is stored, and the other reads what comes', async (t) => {
+t.test('docs/reference/websocket-api.md: the functions for binary frames → what one makes is stored, and the other reads what comes', async (t) => {
   const { base } = await frontEndUnderTest(t);
   const path = 'persistent/public/default/orders';
   const consumer = new WebSocket(`ws://${base}/ws/v2/consumer/${path}/billing?binary=true`);

@@ -124,7 +124,7 @@ function diskLike(inner: Disk, change: Partial<Disk>): Disk {
   };
 }
 
-/** Deliberate defects, each of which the simulator has to find (docs/internals/simulation.md lists after how many seeds). */
+/** Deliberate defects, each of which the simulator has to find: docs/internals/simulation.md#mutation-testing. */
 export const mutations: readonly Mutation[] = [
   {
     name: 'bookie acknowledges before the entries are durable',

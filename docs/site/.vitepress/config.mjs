@@ -18,6 +18,7 @@ export const tasks = {
   'Write applications': [
     ['Client library', 'docs/client.md'],
     ['Jobs', 'docs/jobs.md'],
+    ['Many tenants', 'docs/tenants.md'],
     ['Recipes', 'docs/recipes.md'],
     ['Schemas', 'docs/schemas.md'],
     ['Tutorial: build a service', 'docs/service.md'],
@@ -46,10 +47,7 @@ export const tasks = {
     ['Commands', 'docs/commands.md'],
     ['Configuration', 'docs/configuration.md'],
     ['Policies', 'docs/policies.md'],
-    ['WebSocket API', 'docs/websocket-api.md'],
-    ['REST API', 'docs/rest-api.md'],
     ['REST routes', 'docs/routes.md'],
-    ['Differences from Pulsar', 'docs/differences.md'],
     ['Benchmarks', 'docs/benchmarks.md'],
   ],
   Internals: [
@@ -69,6 +67,9 @@ function pagesOf(folder) {
 const addressOf = (path) => `/${path.replace(/(^|\/)README\.md$/, '$1').replace(/\.md$/, '')}`;
 const links = (pages) => pages.map(([text, path]) => ({ text, link: addressOf(path) }));
 const groups = Object.entries(tasks).map(([text, pages]) => ({ text, items: links(pages) }));
+groups
+  .find(({ text }) => text === 'Reference')
+  .items.push({ text: 'APIs, rules and limits', link: addressOf('docs/reference/README.md'), items: links(pagesOf('docs/reference')) });
 groups
   .at(-1)
   .items.push(
@@ -150,7 +151,12 @@ export default {
   description: 'A message broker on its own replicated ledger store',
   srcDir: '../..',
   srcExclude: ['packages/**', 'examples/**', 'test/**', 'deploy/**', 'data/**', 'cluster/**'],
-  rewrites: { 'README.md': 'index.md', 'docs/adr/README.md': 'docs/adr/index.md', 'docs/internals/README.md': 'docs/internals/index.md' },
+  rewrites: {
+    'README.md': 'index.md',
+    'docs/reference/README.md': 'docs/reference/index.md',
+    'docs/adr/README.md': 'docs/adr/index.md',
+    'docs/internals/README.md': 'docs/internals/index.md',
+  },
   outDir: 'dist',
   cacheDir: 'node_modules/.cache',
   head: [

@@ -1,4 +1,4 @@
-/* The answers of the broker's diagnosis routes (docs/internals/diagnosis.md). */
+/* The answers of the broker's diagnosis routes (docs/reference/diagnosis.md). */
 
 export interface Action {
   label: string;

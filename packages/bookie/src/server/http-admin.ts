@@ -78,7 +78,7 @@ async function answer(
   }
   const route = routes.get(path.replace(/(?<=.)\/$/, ''));
   if (route === undefined) {
-    respondError(request, response, 404, bookieHttpErrors.NOT_FOUND(`${path} here; the paths are in docs/internals/bookie-admin-api.md`));
+    respondError(request, response, 404, bookieHttpErrors.NOT_FOUND(`${path} here; the paths are in docs/reference/bookie-admin-api.md`));
     return;
   }
   await answerRoute(options, route, { query: new URLSearchParams(query), request, response });

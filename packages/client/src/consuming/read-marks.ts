@@ -1,6 +1,6 @@
 import { comparePlaces, type Place, placeOf } from '../messages/message-ids.js';
 
-/** A `marks` or `change` frame: docs/internals/websocket-extensions.md. A broker of release 0.6.0 sends only the first three members. */
+/** A `marks` or `change` frame: docs/reference/websocket-extensions.md. A broker of release 0.6.0 sends only the first three members. */
 export interface MarksFrame {
   readonly from: string;
   readonly to: string;

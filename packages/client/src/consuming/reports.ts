@@ -9,7 +9,7 @@ const frameLengthMax = 12_000;
 const uncertainMs = 5_000;
 const uncertainFailuresMax = 10_000;
 
-/** As the broker reads it: docs/internals/jobs.md. */
+/** As the broker reads it: docs/reference/websocket-extensions.md#workers. */
 export interface Attempt {
   readonly id: string;
   readonly topic?: string | undefined;

@@ -52,7 +52,7 @@ export interface ChannelNotice extends Partial<Refusal> {
   readonly bytes?: number;
 }
 
-/** One channel of a shared socket, from the wish for it to its end: docs/internals/multiplexing.md. */
+/** One channel of a shared socket, from the wish for it to its end: docs/reference/multiplexing.md. */
 export class Channel implements Socket {
   readonly id: number;
   readonly #host: ChannelHost;

@@ -10,7 +10,7 @@ import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
 import { isAcknowledged } from './partition-history.js';
 import { idOf } from './scan-formats.js';
 
-/** What one request reads of each group of entries, for all partitions together. docs/rest-api.md states them. */
+/** What one request reads of each group of entries, for all partitions together. docs/reference/rest-api.md states them. */
 const groupMax = { messages: 10_000, bytes: 16 * 1024 * 1024 };
 const keyLengthMax = 256;
 

@@ -4,7 +4,7 @@ import type { MessageIds, SeekTarget } from './topic.js';
 
 /* History and inboxes: docs/internals/history.md. */
 
-/** The limits of one request, for all partitions together. docs/internals/websocket-extensions.md states them. */
+/** The limits of one request, for all partitions together. docs/reference/websocket-extensions.md states them. */
 export const historyLimits = {
   messages: 1000,
   /** A page ends with the message that reaches this. */

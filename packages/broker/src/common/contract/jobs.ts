@@ -58,7 +58,7 @@ export interface JobCalls {
   cancelJob(body: { readonly subscription: string; readonly position: Position; readonly batchIndex: number }): Promise<CancelledJob | null>;
 }
 
-/* A worker is a consumer that says which jobs it runs: docs/internals/jobs.md. */
+/* A worker is a consumer that says which jobs it runs: docs/reference/websocket-extensions.md#workers. */
 
 /** Longer keys are told apart by their beginning. */
 export const jobKeyLengthMax = 256;

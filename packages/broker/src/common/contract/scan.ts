@@ -1,6 +1,6 @@
 import type { Position } from '@daybook/proto';
 
-/** The limits of one request, for all partitions together. docs/rest-api.md states them. */
+/** The limits of one request, for all partitions together. docs/reference/rest-api.md states them. */
 export const scanLimits = {
   scannedMessages: 20_000,
   /** After decompression. */

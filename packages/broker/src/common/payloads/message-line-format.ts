@@ -1,4 +1,4 @@
-/* A message as one JSON object of an export. docs/internals/export-format.md lists the fields. Persisted. */
+/* A message as one JSON object of an export. docs/reference/export-format.md lists the fields. Persisted. */
 import { isUtf8 } from 'node:buffer';
 import {
   batchMessagesMax,

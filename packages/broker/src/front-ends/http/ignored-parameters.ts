@@ -8,7 +8,7 @@ export interface IgnoredParameter {
 
 /**
  * Every query parameter of Pulsar is declared in its route's `querystring` or listed here: pulsar-api.test.ts checks
- * that. docs/differences.md is generated from this list.
+ * that. docs/reference/differences.md is generated from this list.
  */
 export const ignoredParameters: readonly IgnoredParameter[] = [
   { names: ['authoritative'], reason: 'brokers forward requests instead of redirecting them' },

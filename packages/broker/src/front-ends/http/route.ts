@@ -87,7 +87,7 @@ const everyMethod = [...readMethods, 'PUT', 'POST', 'DELETE', 'PATCH'];
 /** For a change that cannot check `If-Match`, and so must not be made as if it had. */
 export function refuseCondition({ headers }: Pick<Call, 'headers'>): void {
   if (headers['if-match'] === undefined) return;
-  throw new Refused(400, 'Nothing was changed: this route cannot check If-Match. See "Conditional changes" in docs/rest-api.md');
+  throw new Refused(400, 'Nothing was changed: this route cannot check If-Match. See "Conditional changes" in docs/reference/rest-api.md');
 }
 
 /** Adds routes to a Fastify server; `send` writes their answers. */

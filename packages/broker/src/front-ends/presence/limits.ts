@@ -1,4 +1,4 @@
-/** docs/internals/websocket-extensions.md#presence states these. */
+/** docs/reference/websocket-extensions.md#presence states these. */
 export const presenceLimits = {
   /** As JSON in UTF-8. */
   stateBytes: 1024,

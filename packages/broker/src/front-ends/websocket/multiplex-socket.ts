@@ -48,7 +48,7 @@ export interface MultiplexParts {
   spreadMs(): number;
 }
 
-/** Carries many producers, consumers and readers of one client, each on a channel: docs/internals/multiplexing.md. */
+/** Carries many producers, consumers and readers of one client, each on a channel: docs/reference/multiplexing.md. */
 export class MultiplexSocket implements SessionHandler, ChannelHost {
   readonly isReady = true;
   readonly session: SessionSocket;

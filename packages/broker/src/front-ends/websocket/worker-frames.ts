@@ -6,7 +6,7 @@ import type { ClientReport, Source } from '../routing/worker-routes.js';
 import { parseMessageId } from '../shared/message-id-text.js';
 import { octets } from '../shared/octet-texts.js';
 
-/* The frames of a worker: docs/internals/jobs.md. */
+/* The frames of a worker: docs/reference/websocket-extensions.md#workers. */
 
 export const extensionMsMax: number = 24 * 60 * 60 * 1000;
 

@@ -30,7 +30,7 @@ export function messageFrame(bytes: number, key?: string): Buffer {
   return clientFrame(Buffer.from(JSON.stringify({ payload, key })));
 }
 
-/** One frame with many messages, as docs/websocket-api.md has it. */
+/** One frame with many messages, as docs/reference/websocket-api.md has it. */
 function batchFrame(bytes: number, count: number, key: string | undefined): Buffer {
   const list = Buffer.from(JSON.stringify(Array.from({ length: count }, () => ({ size: bytes, key }))));
   const size = Buffer.alloc(4);

@@ -53,7 +53,7 @@ export function historyMs(policy: ScalingPolicy): number {
   return Math.max(policy.downDelayMs, rateWindowMs(policy));
 }
 
-/** The number of bookies that the cluster should have. docs/internals/autoscaling.md explains the rules. */
+/** The number of bookies that the cluster should have. docs/reference/autoscaling.md explains the rules. */
 export function decideScaling(policy: ScalingPolicy, input: ScalingInput): ScalingVerdict {
   const recent = zoneLoads(input.history, rateWindowMs(policy));
   const lasting = zoneLoads(input.history, historyMs(policy));

@@ -37,7 +37,7 @@ Examples:
   daybook shell lastmark --data ./bookie-1
   daybook shell recover bookie-3 --dryrun --metadata zk://127.0.0.1:2181/daybook
 
-Guide: docs/failures.md#bookie-shell. HTTP equivalents: docs/internals/bookie-admin-api.md.`,
+Guide: docs/failures.md#bookie-shell. HTTP equivalents: docs/reference/bookie-admin-api.md.`,
   );
   inherit(shell);
   return shell;

@@ -11,7 +11,7 @@ const intact = defineCheck(
 );
 const inTime = defineCheck('letter-extended', 'jobs.md', '`extend` takes up to a day and can be repeated.');
 const namesCause = defineCheck('letter-cause', 'jobs.md', '# the newest ones, and why they failed');
-const once = defineCheck('letter-twice', 'websocket-api.md', 'moves to the dead-letter topic, once, with its key, properties and origin');
+const once = defineCheck('letter-twice', 'reference/websocket-api.md', 'moves to the dead-letter topic, once, with its key, properties and origin');
 
 export function letterTopicOf({ settings, topics, name }: Subscription): string {
   return settings.deadLetters?.topic ?? `${topics[0]?.name}-${name}-DLQ`;

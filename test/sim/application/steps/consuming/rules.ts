@@ -25,7 +25,7 @@ const waitsAgain = defineCheck(
 const lettersKept = defineCheck('letters-consumed', 'jobs.md', 'Dead letters are kept until a consumer acknowledges them or you redrive them.');
 const pattern = defineCheck(
   'consumer-pattern',
-  'websocket-api.md',
+  'reference/websocket-api.md',
   "With `maxRedeliverCount`, a pattern never matches the consumer's own dead-letter topic",
 );
 

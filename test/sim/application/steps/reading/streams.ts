@@ -10,7 +10,7 @@ import { type SourceEvent, StandardEventSource } from './event-source.js';
 
 const staysOpen = defineCheck(
   'stream-gives-up',
-  'rest-api.md',
+  'reference/rest-api.md',
   'During any outage, a request with `Accept: text/event-stream` therefore gets 200 and a `closed` event in place of a 5xx status.',
 );
 

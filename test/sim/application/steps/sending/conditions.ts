@@ -8,10 +8,14 @@ import type { World } from '../../world.js';
 
 const staleIsRefused = defineCheck(
   'if-match-ignored',
-  'rest-api.md',
+  'reference/rest-api.md',
   'A change with the header `If-Match` gets 412 if its subject has changed since the read',
 );
-const othersRefuse = defineCheck('if-match-accepted', 'rest-api.md', 'Every other change refuses the header with 400, and changes nothing.');
+const othersRefuse = defineCheck(
+  'if-match-accepted',
+  'reference/rest-api.md',
+  'Every other change refuses the header with 400, and changes nothing.',
+);
 
 /** What is read, and a change that gives it a new value. */
 type Subject = (topic: Topic, number: number) => readonly [read: string, method: string, path: string, body: unknown];

@@ -1,4 +1,4 @@
-/** As docs/websocket-api.md tells clients to write and read binary frames. */
+/** As docs/reference/websocket-api.md tells clients to write and read binary frames. */
 
 export interface ClientMessage {
   payload: Uint8Array;

@@ -23,7 +23,7 @@ const schema: RouteSchema = {
   response: { 200: { type: 'string', contentMediaType: eventsType }, 204: { type: 'null', description: 'the client has seen the end of the topic' } },
 };
 
-/** Reading by plain HTTP: docs/rest-api.md#server-sent-events. */
+/** Reading by plain HTTP: docs/reference/rest-api.md#server-sent-events. */
 export function addEventRoute(routes: Routes, context: RouteContext): void {
   routes.add('GET', '/topics/:domain/:tenant/:namespace/:topic', 'consumer', schema, (call) => stream(context, call));
 }
