@@ -16,7 +16,7 @@ export interface UserPermission {
   publishKeys?: readonly string[];
 }
 
-/** For the defaults, see docs/browser.md#user-tokens. */
+/** For the defaults, see docs/reference/permissions.md#limits. */
 export interface UserLimits {
   connections?: number;
   sessions?: number;

@@ -56,7 +56,7 @@ export function eachTerm({ partitionKey, properties }: Filtered, visit: (field: 
   for (const { key, value } of properties) visit(`.${key}`, value);
 }
 
-/** Selects messages by key and properties, in time linear in the sizes of the filter and the message: docs/client.md#filters. */
+/** Selects messages by key and properties, in time linear in the sizes of the filter and the message: docs/reference/filters.md. */
 export class MessageFilter {
   /** The same for filters that differ only in spelling, or in the order of their values and operands. */
   readonly text: string;

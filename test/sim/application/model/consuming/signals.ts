@@ -5,8 +5,8 @@ import { type Attempt, isOverdue, type Move, type Subscription } from './subscri
 
 const sentence =
   'The signal fires when the attempt has timed out, the job was cancelled or has gone to another worker, the subscription was reset, or `close` has given up.';
-const hasCause = defineCheck('signal-false', 'jobs.md', sentence);
-const fires = defineCheck('signal-missing', 'jobs.md', sentence);
+const hasCause = defineCheck('signal-false', 'reference/jobs.md', sentence);
+const fires = defineCheck('signal-missing', 'reference/jobs.md', sentence);
 
 /** A connected worker learns of a loss within this time. */
 const noticeMs = 2000;

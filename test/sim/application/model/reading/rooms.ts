@@ -10,14 +10,14 @@ const tellsChanges = defineCheck(
   'client.md',
   'The event `change` has the names that differ since the last one, and the first has everybody as `joined`.',
 );
-const hidesOthers = defineCheck('presence-private', 'client.md', 'A user whose permission has a filter sees only itself.');
-const keepsLastState = defineCheck('presence-state', 'client.md', 'They are one member, with the state that was set last.');
+const hidesOthers = defineCheck('presence-private', 'reference/client.md', 'A user whose permission has a filter sees only itself.');
+const keepsLastState = defineCheck('presence-state', 'reference/client.md', 'They are one member, with the state that was set last.');
 const leavesInTime = defineCheck(
   'presence-leaving',
-  'client.md',
+  'reference/client.md',
   'A page that the user closes or navigates away from leaves at once, a broken connection or a revoked user after 10 s, and a silent one within 60 s.',
 );
-const staysPresent = defineCheck('presence-flicker', 'client.md', "Members that return within 20 s of a broker's failure cause no change.");
+const staysPresent = defineCheck('presence-flicker', 'reference/client.md', "Members that return within 20 s of a broker's failure cause no change.");
 
 /** One handle of presence. Its states are numbers that no other call has. */
 export interface Member {

@@ -12,10 +12,10 @@ import { Verdict } from './verdict.js';
 
 const trueGap = defineCheck(
   'gap-false',
-  'client.md',
+  'reference/client.md',
   "If messages after the reader's position have been deleted, or a chunked message began before it, the reader gets the event `gap` and continues.",
 );
-const trueReset = defineCheck('reset-false', 'client.md', 'If a reconnect leads elsewhere, the event is `reset` and messages may repeat.');
+const trueReset = defineCheck('reset-false', 'reference/client.md', 'If a reconnect leads elsewhere, the event is `reset` and messages may repeat.');
 
 /** After the last fault, a view is up to date within this time. */
 export const catchUpMs: number = 120_000;

@@ -15,10 +15,14 @@ const startChecks: Record<Trail['start']['kind'], Check> = {
   last: defineCheck('start-last', 'client.md', 'The last 1 to 1,000 matching messages of all partitions'),
   time: defineCheck(
     'start-time',
-    'client.md',
+    'reference/client.md',
     'The first message that was published then or later. A time in the future starts at the end, like no option.',
   ),
-  id: defineCheck('start-id', 'client.md', 'One id positions only its own partition and the others repeat, so store `position` to resume exactly.'),
+  id: defineCheck(
+    'start-id',
+    'reference/client.md',
+    'One id positions only its own partition and the others repeat, so store `position` to resume exactly.',
+  ),
 };
 
 /** Compares a trail with what is known of its topic by now. */

@@ -7,7 +7,11 @@ import { type Call, Sends } from './sends.js';
 import { type Stored, storedIn } from './stored.js';
 
 const nothingIsLost = defineCheck('stored-lost', 'concepts.md', 'One broker serves it, and each message is on disk before its receipt.');
-const storedOnce = defineCheck('stored-twice', 'client.md', 'Such a message is stored once, even if it has been consumed and deleted meanwhile');
+const storedOnce = defineCheck(
+  'stored-twice',
+  'reference/deduplication.md',
+  'Such a message is stored once, even if it has been consumed and deleted meanwhile',
+);
 const refusedIsAbsent = defineCheck('stored-refused', 'client.md', 'this message was not stored; others are unaffected');
 const storedAsSent = defineCheck('stored-changed', 'client.md', 'A message also has `id`, `topic`, `key`, `properties` and `publishTime`.');
 const keysKeepOrder = defineCheck('stored-order', 'scalable-topics.md', 'Per key, between additions of partitions');

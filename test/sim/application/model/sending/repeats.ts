@@ -6,12 +6,20 @@ import type { Stored } from './stored.js';
 
 const keysLast = defineCheck(
   'repeat-stored',
-  'client.md',
+  'reference/deduplication.md',
   "whatever the repeat's `key` is, and through restarts, added partitions, splits and merges.",
 );
-const keysAreOwn = defineCheck('duplicate-false', 'client.md', 'Each role or user has its own keys on each topic, and any number of them.');
+const keysAreOwn = defineCheck(
+  'duplicate-false',
+  'reference/deduplication.md',
+  'Each role or user has its own keys on each topic, and any number of them.',
+);
 const duplicateHasId = defineCheck('duplicate-id', 'client.md', "A duplicate's result has the original's id.");
-const sequenceIdsCount = defineCheck('sequence-id-stored', 'client.md', "The broker drops everything at or below that name's highest id");
+const sequenceIdsCount = defineCheck(
+  'sequence-id-stored',
+  'reference/deduplication.md',
+  "The broker drops everything at or below that name's highest id",
+);
 
 const windowMs = 3_600_000;
 

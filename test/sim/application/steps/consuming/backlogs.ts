@@ -9,7 +9,11 @@ import { type Stage, sceneKind } from './scenes.js';
 const onlyItsKey = defineCheck('retry-holds-others', 'client.md', 'A retry holds back only its key');
 const staysConnected = defineCheck('blocking-jobs', 'client.md', '`run` acknowledges a message when its handler completes');
 const passes = defineCheck('delay-holds-others', 'client.md', 'Later messages pass it, and readers get it at once.');
-const workIsBounded = defineCheck('consumer-work', 'client.md', 'What a consumer costs the broker does not grow with what it has acknowledged.');
+const workIsBounded = defineCheck(
+  'consumer-work',
+  'reference/client.md',
+  'What a consumer costs the broker does not grow with what it has acknowledged.',
+);
 
 async function sendMany({ client, topic }: Stage, count: number, text: string, options: SendOptions): Promise<void> {
   const producer = client.producer(topic.name);

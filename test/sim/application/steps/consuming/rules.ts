@@ -3,15 +3,23 @@ import { defineCheck } from '../../checks.js';
 import type { StepKind } from '../../program.js';
 import { type Stage, sceneKind } from './scenes.js';
 
-const storedFilter = defineCheck('consumer-stored-filter', 'client.md', "A consumer without a filter gets the stored one, and `''` removes it.");
+const storedFilter = defineCheck(
+  'consumer-stored-filter',
+  'reference/filters.md',
+  "A consumer without a filter gets the stored one, and `''` removes it.",
+);
 const otherFilter = defineCheck(
   'consumer-other-filter',
-  'client.md',
+  'reference/filters.md',
   'Another filter gets 409 while consumers are connected, and 412 if it would reject a message of the backlog.',
 );
 const refuses = defineCheck('consumer-bad-argument', 'client.md', 'invalid argument, option name or option value');
 const upToADay = defineCheck('job-extend-limit', 'jobs.md', '`extend` takes up to a day');
-const waits = defineCheck('consumer-receive-waits', 'client.md', '`receive` waits without a limit, or returns `undefined` after its `timeoutMs`.');
+const waits = defineCheck(
+  'consumer-receive-waits',
+  'reference/client.md',
+  '`receive` waits without a limit, or returns `undefined` after its `timeoutMs`.',
+);
 const first = defineCheck(
   'consumer-first',
   'client.md',

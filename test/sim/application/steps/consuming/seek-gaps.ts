@@ -3,7 +3,7 @@ import { defineCheck } from '../../checks.js';
 import type { StepKind } from '../../program.js';
 import { type Stage, sceneKind } from './scenes.js';
 
-const tellsGap = defineCheck('seek-gap', 'client.md', 'The event `gap` says that messages from that date or message on are deleted.');
+const tellsGap = defineCheck('seek-gap', 'reference/client.md', 'The event `gap` says that messages from that date or message on are deleted.');
 
 function seekTo(target: 'date' | 'message'): (stage: Stage) => Promise<void> {
   return async (stage) => {

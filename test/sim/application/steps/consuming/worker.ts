@@ -13,7 +13,11 @@ import { loops, type Style } from './loops.js';
 
 const exclusive = defineCheck('consumer-exclusive', 'client.md', 'The only consumer. A second one gets 409.');
 const goesOn = defineCheck('consumer-ends', 'client.md', 'A handle is usable at once, and connects and reconnects by itself.');
-const trueNotice = defineCheck('consumer-false-notice', 'client.md', 'If a reconnect leads elsewhere, the event is `reset` and messages may repeat.');
+const trueNotice = defineCheck(
+  'consumer-false-notice',
+  'reference/client.md',
+  'If a reconnect leads elsewhere, the event is `reset` and messages may repeat.',
+);
 const closeWaits = defineCheck('consumer-close', 'client.md', '`close` waits for running handlers and pending sends, so call it on `SIGTERM`.');
 const stops = defineCheck('consumer-stopped', 'client.md', '`consumer.pause()` stops delivery until `resume()`, and `close()` stops it for good.');
 

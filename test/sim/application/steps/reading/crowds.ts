@@ -9,7 +9,11 @@ import type { World } from '../../world.js';
 
 /* More members than a list has, and more handles than a user may have at once. */
 
-const listsFirst = defineCheck('presence-crowd', 'client.md', '`members` has the first 100 users by name, and `count` is exact up to 100,000.');
+const listsFirst = defineCheck(
+  'presence-crowd',
+  'reference/client.md',
+  '`members` has the first 100 users by name, and `count` is exact up to 100,000.',
+);
 
 const usersCount = 104;
 

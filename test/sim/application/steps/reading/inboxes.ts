@@ -13,8 +13,8 @@ import { drawFilter, drawWho, printFilter } from './choices.js';
 import { take, type Way } from './taking.js';
 
 const sharesMarks = defineCheck('inbox-marks', 'client.md', "with read marks that the user's devices share");
-const waitsForDelay = defineCheck('inbox-early', 'client.md', 'A delayed notification appears, and counts, when it is due.');
-const countsUnread = defineCheck('inbox-unread', 'client.md', 'Counts stop at 1,000');
+const waitsForDelay = defineCheck('inbox-early', 'reference/client.md', 'A delayed notification appears, and counts, when it is due.');
+const countsUnread = defineCheck('inbox-unread', 'reference/client.md', 'Counts stop at 1,000');
 const tellsChanges = defineCheck('inbox-change', 'client.md', 'The broker keeps `unreadCount` up to date, whatever changes it.');
 
 export interface Open extends Who {

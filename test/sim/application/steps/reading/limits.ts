@@ -6,7 +6,7 @@ import type { World } from '../../world.js';
 
 /* Topics beyond the limits of a page. A call on one gives the right result or is refused. */
 
-const isRightOrRefused = defineCheck('beyond-a-limit', 'client.md', 'a page stops at 2 MiB or after 200,000 rejected messages');
+const isRightOrRefused = defineCheck('beyond-a-limit', 'reference/client.md', 'a page stops at 2 MiB or after 200,000 rejected messages');
 
 const filter = 'properties.urgent EXISTS';
 

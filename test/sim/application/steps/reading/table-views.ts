@@ -17,7 +17,7 @@ const yieldsChanges = defineCheck(
 );
 const dropsRows = defineCheck(
   'table-private',
-  'client.md',
+  'reference/client.md',
   "It drops them first if the token is another user's, and throws `REFUSED` if it may no longer read.",
 );
 const readsView = defineCheck('compacted-reader', 'concepts.md', 'So do readers and Exclusive and Failover consumers with `readCompacted`.');

@@ -3,7 +3,7 @@ import { defineCheck } from '../../checks.js';
 import type { Device } from '../../machines/device.js';
 import type { World } from '../../world.js';
 
-const waits = defineCheck('receive-timeout', 'client.md', '`receive` waits without a limit, or returns `undefined` after its `timeoutMs`.');
+const waits = defineCheck('receive-timeout', 'reference/client.md', '`receive` waits without a limit, or returns `undefined` after its `timeoutMs`.');
 
 export const ways = ['loop', 'receive', 'timeout', 'signal', 'two at once'] as const;
 export type Way = (typeof ways)[number];

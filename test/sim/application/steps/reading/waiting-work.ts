@@ -5,7 +5,7 @@ import type { StepKind, Tenant } from '../../program.js';
 import type { World } from '../../world.js';
 import type { Setting } from './work.js';
 
-const costsAlike = defineCheck('work-for-readers', 'client.md', 'A filter that requires an `=` or `IN` costs only what it delivers.');
+const costsAlike = defineCheck('work-for-readers', 'reference/filters.md', 'A filter that requires an `=` or `IN` costs only what it delivers.');
 
 /** What may happen to a topic whose readers wait. */
 const changes: Record<string, (setting: Setting) => Promise<unknown>> = {

@@ -9,7 +9,7 @@ import { fill } from './own-topics.js';
 
 const costsLittle = defineCheck(
   'work-grows',
-  'client.md',
+  'reference/client.md',
   'The cost of a start, a page of history or a read mark does not grow with the length of the topic.',
 );
 

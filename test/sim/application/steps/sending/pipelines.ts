@@ -9,7 +9,11 @@ import { drawSender, keys, optionsOf, type Sender, Senders } from './senders.js'
 
 /* Small programs that need topics of their own, because they change what every other producer of the topic may do. */
 
-const soleIsSole = defineCheck('producer-not-sole', 'client.md', 'A producer with an exclusive `accessMode` is the only one that its topic accepts.');
+const soleIsSole = defineCheck(
+  'producer-not-sole',
+  'reference/client.md',
+  'A producer with an exclusive `accessMode` is the only one that its topic accepts.',
+);
 const schemaValidates = defineCheck('schema-ignored', 'client.md', 'The option `schema` validates each value and types `message.value`.');
 
 interface Pipeline extends Sender {

@@ -21,7 +21,7 @@ const parentsDrain = defineCheck(
 const changesEnd = defineCheck('scaling-stuck', 'scalable-topics.md', 'A topic takes one change at a time, and refuses another with 409.');
 const sealedArePruned = defineCheck(
   'scaling-unpruned',
-  'scalable-topics.md',
+  'reference/scalable-topics.md',
   'A sealed segment is deleted when its parents are gone and retention has deleted all its messages',
 );
 

@@ -4,7 +4,11 @@ import { type Topic, Topics } from '../../model/topics.js';
 import type { StepKind, Tenant } from '../../program.js';
 import type { Part, World } from '../../world.js';
 
-const workIsBounded = defineCheck('send-work', 'client.md', 'What a send costs the broker does not grow with the number of stored messages or keys.');
+const workIsBounded = defineCheck(
+  'send-work',
+  'reference/deduplication.md',
+  'What a send costs the broker does not grow with the number of stored messages or keys.',
+);
 
 const variants = ['new key', 'repeat', 'resend', 'after an unload'] as const;
 const counts = [20, 400];

@@ -5,7 +5,7 @@ import { cutReason, refText } from '../../../common/payloads/letter-format.js';
 import type { Cursor } from '../../../storage/managed-ledger-api.js';
 import { PositionMap } from '../base/position-map.js';
 
-/** The reasons that no consumer has given. docs/jobs.md lists them. */
+/** The reasons that no consumer has given. docs/reference/dead-letters.md lists them. */
 export const ownReasons = {
   none: 'the consumer gave no reason',
   timeout: 'the acknowledgement timeout passed',
