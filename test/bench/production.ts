@@ -37,7 +37,13 @@ export function productionIn(folder: string): Production {
   return {
     bookieTls: {
       daybook: toBookies,
-      pulsar: [...toBookies, ...apache, 'tlsClientAuthentication=true', 'bookkeeperTLSClientAuthentication=true'],
+      pulsar: [
+        ...toBookies,
+        ...apache,
+        'tlsClientAuthentication=true',
+        'tlsProviderFactoryClass=org.apache.bookkeeper.tls.TLSContextFactory',
+        'bookkeeperTLSClientAuthentication=true',
+      ],
     },
     settings: {
       // A journal on its own volume is never bypassed.
