@@ -96,6 +96,8 @@ export interface BrokerParts extends Pick<ReplicationParts, 'remoteLink'> {
   brokerTls?: { readonly port: number; readonly certificates: CertificateFiles } | undefined;
 }
 
+type SharedWithTopics = Pick<ConstructorParameters<typeof ServedTopics>[0], 'tombstones' | 'counts' | 'forget' | 'ledgerOptions' | 'policies'>;
+
 /** A broker without its front ends: hand it to `startFrontEnd`. */
 export interface Broker extends BrokerApi {
   /**
@@ -219,18 +221,26 @@ class RunningBroker implements Broker {
     this.erasure = new ClusterErasure({ ...shared, logs: this.logs, bookies: this.bookieOperations });
     this.cluster = connectCluster(shared, () => this.#peers);
     this.transactions = new ClusterTransactions(shared);
-    this.topics = new ServedTopics({
+    this.topics = this.#newTopics(limits, { tombstones, counts, forget, ledgerOptions, policies });
+    this.scalableTopics = new ClusterScalableTopics({ ...shared, cluster: this.cluster });
+    this.backups = new ClusterBackups({ ...shared, ledgers: this.logs, ledgerOptions });
+    this.diagnosis = this.#newDiagnosis();
+    this.#health = new HealthCheck({ brokerId, clock, random, topics: this.topics });
+    if (parts.metrics !== undefined) addBrokerMetrics(parts.metrics, this, this.#parts);
+  }
+
+  #newTopics(limits: ReturnType<typeof brokerLimits>, shared: SharedWithTopics): ServedTopics {
+    const { config, brokerId, clock, random, logger, store } = this.#parts;
+    return new ServedTopics({
       ...{ transactions: this.transactions, replication: this.replication, partitioned: this.partitionedTopics, schemas: this.schemas },
-      ...{ cluster: this.cluster, tombstones, counts, countLimits: this.#countLimits, quotas: this.quotas },
+      ...{ cluster: this.cluster, countLimits: this.#countLimits, quotas: this.quotas },
       audit: this.#audit,
       accounts: this.accounts,
       consumesIn: (namespaceName, role) => this.gate.consumesIn(namespaceName, role),
-      ...{ brokerId, clock, random, logger, store, forget },
+      ...{ brokerId, clock, random, logger, store, ...shared },
       redrives: this.directory.redrives,
       ledgers: this.logs,
-      ledgerOptions,
       ownership: this.#ownership,
-      policies,
       resourceGroup: (name: string) => this.directory.resourceGroups.get(name),
       liveBrokers: () => this.brokers.list(),
       brokerPolicies: () => this.settings.policies,
@@ -241,11 +251,6 @@ class RunningBroker implements Broker {
       makeProducerName: producerNames(config.clusterName, random),
       isAuthorizing: config.authenticationEnabled && config.authorizationEnabled,
     });
-    this.scalableTopics = new ClusterScalableTopics({ ...shared, cluster: this.cluster });
-    this.backups = new ClusterBackups({ ...shared, ledgers: this.logs, ledgerOptions });
-    this.diagnosis = this.#newDiagnosis();
-    this.#health = new HealthCheck({ brokerId, clock, random, topics: this.topics });
-    if (parts.metrics !== undefined) addBrokerMetrics(parts.metrics, this, this.#parts);
   }
 
   #newManagedLedgers({ tailCacheBytesMax, backlogYieldMaxMs, memory }: ReturnType<typeof brokerLimits>): ManagedLedgers {

@@ -4,7 +4,7 @@ import { sessionView } from '@daybook/metadata/internal';
 import type { LedgerId } from '@daybook/proto';
 import { DaybookError, TaskSet, type Timer } from '@daybook/runtime';
 import { AppendBudget } from './append/append-budget.js';
-import { type ChainLedger } from './chain/ledger-chain.js';
+import type { ChainLedger } from './chain/ledger-chain.js';
 import { chainLedger, isUnfinished, LedgerList, logNames, propertiesOf, withEnd, without, withProperties } from './chain/ledger-list.js';
 import { checkNotSwept, createLedger, discardLedger, dropLedgers, recoveredEnd } from './chain/next-ledger.js';
 import { isLowOnSpace, isOutOfSpace } from './chain/space.js';
