@@ -79,3 +79,9 @@ t.test('behind a proxy → the client, each handle, transactions and messages wo
   await inbox.markAllRead();
   t.equal(await inbox.unread(), 0);
 });
+
+t.test('a leading U+FEFF → stays in the text, and does not disturb JSON', async (t) => {
+  await client.producer('marked').send('\uFEFF{"a":1}');
+  const message = await client.reader('marked', { startAfter: 'earliest' }).receive();
+  t.same([message.text, message.json()], ['\uFEFF{"a":1}', { a: 1 }]);
+});

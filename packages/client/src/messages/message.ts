@@ -158,7 +158,7 @@ export class ReceivedMessage implements ConsumerMessage {
   }
 
   json<T = unknown>(): T {
-    return JSON.parse(this.text) as T;
+    return JSON.parse(this.text.trimStart()) as T;
   }
 
   get value(): unknown {
@@ -236,7 +236,7 @@ export class ReceivedMessage implements ConsumerMessage {
   #parsed(): unknown {
     const { schema } = this.#owner;
     try {
-      const value = schema?.acceptsBigints ? parseExact(this.text) : this.json();
+      const value = schema?.acceptsBigints ? parseExact(this.text.trimStart()) : this.json();
       return schema === undefined ? value : schema.parse(value);
     } catch (error) {
       const what = schema === undefined ? 'not valid JSON' : 'not valid for the schema';
