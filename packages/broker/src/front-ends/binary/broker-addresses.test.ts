@@ -7,9 +7,11 @@ t.test('broker addresses: a known address → one read; one that has changed own
   const addresses = new BrokerAddresses({
     brokerId: 'a',
     liveBrokers: async () => Object.keys(ports),
-    async binaryAddressesOf(id) {
-      reads.push(id);
-      return { own: { brokerServiceUrl: `pulsar://host:${ports[id]}` }, listeners: {} };
+    brokers: {
+      async binaryAddressesOf(id) {
+        reads.push(id);
+        return { own: { brokerServiceUrl: `pulsar://host:${ports[id]}` }, listeners: {} };
+      },
     },
   });
   t.equal(await addresses.brokerAt('host:3'), 'c');

@@ -90,5 +90,5 @@ t.test('concurrent changes with one ETag → exactly one is saved', async (t) =>
     t.same(answers.map(({ status }) => status).sort(), [204, 412, 412, 412], write);
   }
   const topic = await owner.broker.topics.load(parseTopicName('plain'), { create: false });
-  await t.rejects(topic.setPolicy('message_ttl_in_seconds', 1, undefined, {}), { code: 'TOPIC_POLICIES_CHANGED' });
+  await t.rejects(topic.setPolicy('message_ttl_in_seconds', 1, {}), { code: 'TOPIC_POLICIES_CHANGED' });
 });

@@ -1,7 +1,7 @@
 import { MemoryCluster } from '@daybook/ledger/testing';
 import { MemoryTree } from '@daybook/metadata';
 import { decodeMessage, MessageEncoder, managedLedgerName, type OutgoingMessage, type Position, type TopicName } from '@daybook/proto';
-import { silentLogger, type Timer } from '@daybook/runtime';
+import { errorCode, silentLogger, type Timer } from '@daybook/runtime';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import type { Policies } from '../../../cluster/policies/namespace-policies.js';
 import { brokerPolicies } from '../../../cluster/policies/policy-table.js';
@@ -263,7 +263,8 @@ export class TopicWorld {
   /** As when the topic's broker dies: another one opens it. */
   async crash(): Promise<void> {
     this.#logs = this.logsOfBroker();
-    await this.load();
+    // The old broker still runs, and may write the list during the first attempt.
+    await this.load().catch((error: unknown) => (errorCode(error) === 'MANAGED_LEDGER_FENCED' ? this.load() : Promise.reject(error)));
   }
 
   /** Sets the policies of the namespace. */
