@@ -1,9 +1,11 @@
-import { Metrics } from '@daybook/runtime';
+import { diskErrors, Metrics, silentLogger } from '@daybook/runtime';
+import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
 import { BookieModel } from '../testing/bookie-model.js';
 import { crashPoints } from '../testing/crash-points.js';
 import { SimBookie } from '../testing/sim-bookie.js';
 import { SimLedgers } from '../testing/sim-ledgers.js';
+import { FlushLoop } from './flush-loop.js';
 
 const mib = 1024 * 1024;
 const limits = {
@@ -106,4 +108,44 @@ t.test('a flush that outlasts the flush interval → the entries that arrived me
   void model.append(sim, { ledger: 1, first: 1, count: 1 });
   await sim.queue.runFor(100);
   t.match(await metrics.text(), /^daybook_bookie_write_cache_entries 0$/m);
+});
+
+t.test('a flush succeeds after a full disk, and nothing else changes → a checkpoint with the current marks follows', async (t) => {
+  const queue = new EventQueue({ seed: 1 });
+  let [current, unfinished, isFull] = [1, undefined, true];
+  const covered = [];
+  const storage = {
+    get hasUnfinishedFlush() {
+      return unfinished !== undefined;
+    },
+    stats: () => ({}),
+    publish: async () => {},
+    async flush(marks) {
+      unfinished ??= marks;
+      if (isFull) throw diskErrors.FULL('/ledgers');
+      const done = unfinished;
+      unfinished = undefined;
+      return done;
+    },
+  };
+  const loop = new FlushLoop({
+    clock: new SimClock(queue),
+    storage,
+    bypass: { beginFlush: () => undefined, journalAll() {} },
+    intervalMs: 10_000,
+    marks: () => current,
+    onCheckpoint: async (marks) => covered.push(marks),
+    onRoom() {},
+    isRoomNeeded: () => false,
+    onFatal: (error) => t.error(error),
+    onFull: async () => {},
+    logger: silentLogger,
+  });
+  loop.noteChange();
+  await queue.runFor(12_500);
+  [current, isFull] = [2, false];
+  await queue.runFor(1000);
+  t.same(covered, [1, 2]);
+  await queue.runFor(60_000);
+  t.same(covered, [1, 2], 'and no more');
 });

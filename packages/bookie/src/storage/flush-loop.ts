@@ -157,7 +157,8 @@ export class FlushLoop {
     const startMs = clock.monoMs();
     const { writeCacheBytes, writeCacheEntries } = storage.stats();
     this.#timer?.cancel();
-    this.#isDirty = false;
+    // A retry covers only the marks of its first attempt. Without another flush, the journal after them would never be released.
+    this.#isDirty = storage.hasUnfinishedFlush;
     try {
       // A retry writes the older half, which lacks the pending batches.
       if (storage.hasUnfinishedFlush) bypass.journalAll();
