@@ -272,8 +272,7 @@ class ObservedBookie implements BookieService {
     const heldBefore = this.#world.claims.claimed(this.#name, request.ledgerId)[0];
     const newest = this.#world.claims.newestUndeniable(this.#name, request.ledgerId);
     const reply = await this.#inner.fence(request);
-    // An end denies every later entry.
-    if (reply.isEnd && newest > Number(reply.lastEntry?.readBigInt64BE(8) ?? -1)) this.#answered(request.ledgerId, 'NO_ENTRY', newest);
+    if (reply.isEnd) this.#ended(request.ledgerId, Number(reply.lastEntry?.readBigInt64BE(8) ?? -1), newest);
     this.#fenced(request.ledgerId, reply.code);
     this.#answered(request.ledgerId, reply.code, heldBefore);
     return reply;
@@ -311,6 +310,13 @@ class ObservedBookie implements BookieService {
 
   info() {
     return this.#inner.info();
+  }
+
+  /** An end denies every later entry, and promises that its own is durable, also with deferred sync. */
+  #ended(ledgerId: number, last: number, newestBefore: number): void {
+    if (newestBefore > last) this.#answered(ledgerId, 'NO_ENTRY', newestBefore);
+    const seen = { bookie: this.#name, ledgerId, entryIds: [last], isRecovery: false, wasFenced: false };
+    if (last >= 0) this.#world.history.tell({ kind: 'bookie append', code: 'OK', ...seen });
   }
 
   #answered(ledgerId: number, code: BookieCode, heldBefore: number | undefined): void {
