@@ -5,7 +5,11 @@ import { errorNameOf, type Operation, type Result } from './zookeeper-format.js'
 export class ZooKeeperFailure extends Error {
   readonly reason: string;
   constructor(reason: string, cause?: unknown) {
+    // Most reads of a missing key end here. Their stack would show only the socket, and cost more than the read.
+    const { stackTraceLimit } = Error;
+    Error.stackTraceLimit = 0;
     super(`ZooKeeper returned ${reason}`, { cause });
+    Error.stackTraceLimit = stackTraceLimit;
     this.reason = reason;
   }
 

@@ -14,6 +14,9 @@ export interface ClientReport extends WorkerReport<Attempt & Source> {
   readonly from?: Source | undefined;
 }
 
+/** A pattern's worker reports for each of its topics. A list of routes is replaced, never changed. */
+const indexes = new WeakMap<readonly ConsumerRoute[], Map<string, ConsumerRoute>>();
+
 /** Finds the routes that a worker's reports are for. */
 export class WorkerRoutes {
   readonly #all: readonly ConsumerRoute[];
@@ -43,8 +46,10 @@ export class WorkerRoutes {
 
   #named({ topic, partition = -1 }: Source): ConsumerRoute | undefined {
     if (this.#sources === undefined) return this.#all[0];
-    return this.#all.find(
-      (route) => (route.topic.partition ?? -1) === partition && (topic === undefined || partitionedTopicOf(route.topic).full === topic),
-    );
+    if (topic === undefined) return this.#all.find((route) => (route.topic.partition ?? -1) === partition);
+    const index =
+      indexes.get(this.#all) ?? new Map(this.#all.map((route) => [`${route.topic.partition ?? -1} ${partitionedTopicOf(route.topic).full}`, route]));
+    indexes.set(this.#all, index);
+    return index.get(`${partition} ${topic}`);
   }
 }

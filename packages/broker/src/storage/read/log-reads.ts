@@ -119,6 +119,8 @@ export class LedgerReaders {
   readonly #idleMaxMs: number;
   readonly #background: (task: Promise<unknown>) => void;
   #opened = new Map<LedgerId, Opened>();
+  /** Those without a user, in the order of their last use. */
+  readonly #idle = new Map<LedgerId, Opened>();
 
   constructor(options: { ledgers: LedgerClient; clock: Clock; openMax: number; idleMaxMs: number; background: (task: Promise<unknown>) => void }) {
     this.#ledgers = options.ledgers;
@@ -162,9 +164,7 @@ export class LedgerReaders {
   /** Closes what nobody has used for a while. */
   sweep(): void {
     const limitMs = this.#clock.monoMs() - this.#idleMaxMs;
-    for (const [ledgerId, opened] of this.#opened) {
-      if (opened.usersCount === 0 && opened.lastUsedMs < limitMs) this.#drop(ledgerId, opened);
-    }
+    for (const [ledgerId, opened] of this.#idle) if (opened.lastUsedMs < limitMs) this.#drop(ledgerId, opened);
   }
 
   close(): void {
@@ -182,8 +182,7 @@ export class LedgerReaders {
         isDropped: false,
       };
     }
-    // Behind all others: the map's order is the order of use.
-    this.#opened.delete(ledgerId);
+    this.#idle.delete(ledgerId);
     this.#opened.set(ledgerId, opened);
     opened.usersCount++;
     try {
@@ -194,21 +193,19 @@ export class LedgerReaders {
     } finally {
       opened.usersCount--;
       opened.lastUsedMs = this.#clock.monoMs();
-      if (opened.isDropped && opened.usersCount === 0) this.#close(opened);
+      if (opened.usersCount === 0 && opened.isDropped) this.#close(opened);
+      else if (opened.usersCount === 0) this.#idle.set(ledgerId, opened);
     }
   }
 
   #makeRoom(): void {
-    if (this.#opened.size < this.#openMax) return;
-    for (const [ledgerId, opened] of this.#opened) {
-      if (opened.usersCount > 0) continue;
-      this.#drop(ledgerId, opened);
-      return;
-    }
+    const [idle] = this.#idle;
+    if (idle !== undefined && this.#opened.size >= this.#openMax) this.#drop(...idle);
   }
 
   #drop(ledgerId: LedgerId, opened: Opened): void {
     if (this.#opened.get(ledgerId) === opened) this.#opened.delete(ledgerId);
+    if (this.#idle.get(ledgerId) === opened) this.#idle.delete(ledgerId);
     opened.isDropped = true;
     if (opened.usersCount === 0) this.#close(opened);
   }
