@@ -15,12 +15,11 @@ FROM docker.io/library/node:26-bookworm-slim
 LABEL org.opencontainers.image.title="Daybook" org.opencontainers.image.version="0.7.0" org.opencontainers.image.licenses="Apache-2.0"
 COPY --from=build /daybook /daybook
 COPY --from=build --chown=1000:1000 /data /data
-# Memory that large messages took goes back to the system.
-ENV NODE_ENV=production MALLOC_MMAP_THRESHOLD_=1048576 MALLOC_TRIM_THRESHOLD_=4194304
+ENV NODE_ENV=production
 USER 1000:1000
 WORKDIR /data
 VOLUME /data
 EXPOSE 8080 6650 3181 8000 8001
-# No shell: the program is the first process, and gets the signals.
-ENTRYPOINT ["node", "--max-semi-space-size=8", "--v8-pool-size=0", "/daybook/packages/cli/bin/daybook.js"]
+# The script replaces itself with Node.js, which is then the first process and gets the signals.
+ENTRYPOINT ["sh", "/daybook/packages/cli/bin/daybook"]
 CMD ["--help"]

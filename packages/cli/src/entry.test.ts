@@ -56,6 +56,7 @@ t.test('daybook: started through links → the Node options and the limits of th
     execFileSync(join(folder, 'bin/daybook'), [word], { encoding: 'utf8', env: { ...environment, ...more } }).trim();
   t.equal(start(), '--max-semi-space-size=8 --v8-pool-size=0 4194304 a b');
   t.equal(start({ MALLOC_TRIM_THRESHOLD_: '1' }), '--max-semi-space-size=8 --v8-pool-size=0 1 a b');
+  t.equal(start({}, 'broker'), '--max-semi-space-size=32 --v8-pool-size=0 4194304 broker');
   t.equal(start({}, 'admin'), '4194304 admin', 'a short command starts faster without');
 });
 

@@ -136,6 +136,13 @@ export class ManagedLedgers implements LogKeeper {
     return lastTrimmed?.ledgerId ?? older[0]?.first ?? ledgers[0]?.ledgerId ?? Number.POSITIVE_INFINITY;
   }
 
+  /** Whether a log's last ledger is still open, as after the death of its owner. */
+  async isLeftOpen(name: string): Promise<boolean> {
+    const list = await LedgerList.read(this.#context, name);
+    const last = list.exists ? list.info.ledgers.at(-1) : undefined;
+    return last !== undefined && (await this.#context.ledgers.metadata(last.ledgerId)).state !== 'CLOSED';
+  }
+
   /** Reads the metadata of a log without opening it; undefined when there is no such log. */
   async describe(name: string): Promise<LogDescription | undefined> {
     const list = await LedgerList.read(this.#context, name);

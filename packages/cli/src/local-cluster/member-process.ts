@@ -28,7 +28,9 @@ export class MemberProcess {
     this.plan = plan;
     this.logFile = logFile;
     const log = openSync(logFile, 'a', privateFileMode);
-    this.#child = spawn(process.execPath, [...process.execArgv, daybookCommand, ...plan.arguments], {
+    // As `bin/daybook` does.
+    const own = plan.role === 'broker' ? ['--max-semi-space-size=32'] : [];
+    this.#child = spawn(process.execPath, [...process.execArgv, ...own, daybookCommand, ...plan.arguments], {
       stdio: ['ignore', log, log, 'ipc'],
       env: { ...plan.environment },
       detached: true,

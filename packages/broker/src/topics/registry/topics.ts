@@ -36,6 +36,7 @@ import { BundledTopics } from './bundled-topics.js';
 import { Handover, type HandoverParts } from './handover.js';
 import { InterruptedDeletions } from './interrupted-deletions.js';
 import { laterTopics } from './later-topics.js';
+import { Preloading } from './preloading.js';
 import type { ServedTopicsParts } from './served-topics-parts.js';
 import { checkIncarnation, refTo, withIdentity } from './topic-identities.js';
 import { TopicListing } from './topic-listing.js';
@@ -66,7 +67,7 @@ type ServedEntry = { at: 'served'; topic: Topic; bundle: string | undefined };
 type Entry = OpeningEntry | ServedEntry | { at: 'ending'; ended: Promise<void>; bundle: string | undefined; topic?: Topic };
 
 /** For each tenant, so that one that opens many topics at once delays neither the event loop nor the others' loads. */
-const openingSlots = { slotsMax: 64, holdMaxMs: 1000 };
+const openingSlots = { slotsMax: 512, holdMaxMs: 1000 };
 const openingCpuMs = 1;
 
 /** The topics this broker serves. */
@@ -83,6 +84,7 @@ export class ServedTopics implements Topics {
   /** Of topics that are not loaded. */
   readonly idleBacklogs: IdleBacklogs;
   readonly handover: Handover;
+  readonly #preloading: Preloading;
   /** Stores dead letters and redriven messages in the topics of this broker. */
   readonly letterbox: DeadLetterPublisher;
   /** Called when a topic has been unloaded, deleted or lost, and its counters are final. */
@@ -132,6 +134,12 @@ export class ServedTopics implements Topics {
       end: (name, bundle, work) => this.#end(name.full, bundle, () => work().then(() => this.#releaseUnused(bundle, name.full))),
     });
     this.idleBacklogs = new IdleBacklogs(parts);
+    this.#preloading = new Preloading({
+      unloadedBeside: (name) => this.own(name.namespaceName, this.bundleOf(name)),
+      isLeftOpen: async (name) => !this.#entries.has(name.full) && parts.ledgers.isLeftOpen(managedLedgerName(name)),
+      holds: (lease) => !this.#isClosed && parts.ownership.holds(lease),
+      load: (name) => this.#load(name, 'never', undefined),
+    });
     this.handover = new Handover({
       ...{ ownership: parts.ownership, idleBacklogs: this.idleBacklogs, unloadIf: this.#unloadIf.bind(this) },
       isLoaded: (name) => this.isLoaded(name),
@@ -489,6 +497,7 @@ export class ServedTopics implements Topics {
       throw topicErrors.UNAVAILABLE(name.full, this.#isClosed ? 'this broker is shutting down' : 'this broker lost its bundle');
     }
     logger.info({ topic: name.full, tookMs: Math.round(clock.monoMs() - startMs) }, 'topic loaded');
+    if (!isNew && lease !== undefined) this.#preloading.loaded(name, lease, clock.monoMs());
     return new PersistentTopic(this.#host, name, log, recovered, shared);
   }
 
