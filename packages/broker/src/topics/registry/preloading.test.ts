@@ -10,10 +10,11 @@ t.test('clients ask for many topics of a dead broker → its other loaded topics
   for (const name of names) await first.broker.topics.load(name, { create: true });
   const unloaded = names.splice(0, 5);
   for (const name of unloaded) await first.broker.topics.unload(name);
-  // A real crash closes no ledger.
+  // This broker still closes its ledgers, which one that crashes does not.
   const { ledgers } = first.cluster.bookies.store;
   const open = [...ledgers];
   await first.kill();
+  await until(() => [...ledgers.values()].every(({ metadata }) => metadata.state === 'CLOSED'));
   for (const [id, record] of open) ledgers.set(id, record);
   const { topics } = (await frontEndUnderTest(t, { cluster: first.cluster })).broker;
   const load = (name) => until(() => topics.load(name, { create: false }).catch(() => undefined));
