@@ -27,6 +27,7 @@ import type { Fences } from './fences.js';
 import { type Lacs, lacOfReply } from './lacs.js';
 import type { Limbo } from './limbo/limbo.js';
 import type { ReadOnlyMode } from './read-only-mode.js';
+import type { ReadOptions } from './storage/entry-reader.js';
 import { readId } from './storage/files/batch-bytes.js';
 import type { DiskMonitor } from './storage/files/disk-monitor.js';
 import type { LedgerStorage } from './storage/ledger-storage.js';
@@ -97,7 +98,7 @@ export class StoredBookie implements BookieService {
       const code = await this.#parts.fences.fence(ledgerId, fenceWithKey);
       if (code !== 'OK') return { code, entries: [] };
     }
-    return this.#readEntries(ledgerId, entryIds, request.bytesMax, allocate);
+    return this.#readEntries(ledgerId, entryIds, request.bytesMax, { allocate, skipsChecksum: request.verifiesDigests });
   }
 
   async fence({ ledgerId, masterKey }: FenceRequest): Promise<LacReply> {
@@ -207,11 +208,11 @@ export class StoredBookie implements BookieService {
     return { ...reply, overheadBytes: Math.max(0, reply.totalBytes - reply.freeBytes - this.#parts.storage.entryLogs.bytes) };
   }
 
-  async #readEntries(ledgerId: LedgerId, entryIds: readonly EntryId[], bytesMax: number, allocate?: (bytes: number) => Buffer): Promise<ReadReply> {
+  async #readEntries(ledgerId: LedgerId, entryIds: readonly EntryId[], bytesMax: number, options?: ReadOptions): Promise<ReadReply> {
     const { storage, metrics, clock, readReplyBytesMax } = this.#parts;
     const startMs = metrics === undefined ? 0 : clock.monoMs();
     if (!storage.states.has(ledgerId)) return { code: this.#absent('NO_LEDGER', ledgerId), entries: [] };
-    const result = await storage.read(ledgerId, entryIds, Math.min(bytesMax, readReplyBytesMax), allocate);
+    const result = await storage.read(ledgerId, entryIds, Math.min(bytesMax, readReplyBytesMax), options);
     const reply: ReadReply =
       result.is === 'entries'
         ? { code: 'OK', entries: result.entries }

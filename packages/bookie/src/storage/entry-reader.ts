@@ -54,8 +54,8 @@ export class EntryReader {
    * The entries with these ids (ascending) or a first part of them. `none` only when it is certain that the first is not here; anything doubtful is an
    * `error`. The buffers are the caller's.
    */
-  async read(ledgerId: number, entryIds: readonly number[], bytesMax: number, allocate?: (bytes: number) => Buffer): Promise<ReadResult> {
-    const out: Output = { entries: [], bytes: 0, bytesMax, allocate };
+  async read(ledgerId: number, entryIds: readonly number[], bytesMax: number, { allocate, skipsChecksum }: ReadOptions = {}): Promise<ReadResult> {
+    const out: Output = { entries: [], bytes: 0, bytesMax, allocate, skipsChecksum };
     const { clock } = this.#parts;
     let deadlineMs: number | undefined;
     let next = 0;
@@ -90,7 +90,7 @@ export class EntryReader {
     if (cached !== undefined) return take(out, Buffer.from(cached.bytes.subarray(cached.start, cached.end)));
     const record = this.#parts.readCache.find(ledgerId, entryId);
     if (record === undefined) return undefined;
-    const entry = decodeLogRecord(record, ledgerId, entryId);
+    const entry = decodeLogRecord(record, ledgerId, entryId, { start: 0, end: record.length, skipsChecksum: out.skipsChecksum });
     // What was read ahead is checked only now; when it is bad, the log is asked again.
     return entry === undefined ? undefined : take(out, Buffer.from(entry));
   }
@@ -173,7 +173,8 @@ export class EntryReader {
     for (let i = 0; i < wanted - first; i++) {
       const entryId = run.firstEntryId + first + i;
       const end = (positions[i + 1] as number) - start;
-      const entry = end <= read ? decodeLogRecord(bytes, run.ledgerId, entryId, { start: (positions[i] as number) - start, end }) : undefined;
+      const range = { start: (positions[i] as number) - start, end, skipsChecksum: out.skipsChecksum };
+      const entry = end <= read ? decodeLogRecord(bytes, run.ledgerId, entryId, range) : undefined;
       if (entry === undefined) {
         if (i > 0) return { is: 'taken', count: i };
         const bad = { ledgerId: run.ledgerId, entryId, logId, position: positions[i] as number };
@@ -215,11 +216,16 @@ function damaged(path: string, { entryId, ledgerId, position }: FoundBadEntry): 
   return bookieErrors.LOG_DAMAGED(path, `entry ${entryId} of ledger ${ledgerId} at ${position}`);
 }
 
-interface Output {
+export interface ReadOptions {
+  readonly allocate?: ((bytes: number) => Buffer) | undefined;
+  /** The reader verifies each digest instead. */
+  readonly skipsChecksum?: boolean | undefined;
+}
+
+interface Output extends ReadOptions {
   entries: Buffer[];
   bytes: number;
   bytesMax: number;
-  allocate?: ((bytes: number) => Buffer) | undefined;
   /** A sealed log whose copy does not count. It is still read, so that damage in it is reported. */
   ignoredLogId?: number | undefined;
   isFull?: boolean;

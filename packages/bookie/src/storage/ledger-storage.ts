@@ -14,7 +14,7 @@ import type { EntryLogs } from './entry-logs/entry-logs.js';
 import type { LogStatus } from './entry-logs/log-status.js';
 import { LogUsage } from './entry-logs/log-usage.js';
 import type { ScrubbedStorage } from './entry-logs/scrubber.js';
-import { EntryReader, type FoundBadEntry, type ReadResult } from './entry-reader.js';
+import { EntryReader, type FoundBadEntry, type ReadOptions, type ReadResult } from './entry-reader.js';
 import { Turns } from './files/turns.js';
 import { type FlushPacing, flushHalf } from './flush.js';
 import type { LedgerMap } from './ledger-map/ledger-map.js';
@@ -170,8 +170,8 @@ export class LedgerStorage implements ScrubbedStorage {
     return this.#writeCache.fullness;
   }
 
-  read(ledgerId: number, entryIds: readonly number[], bytesMax: number, allocate?: (bytes: number) => Buffer): Promise<ReadResult> {
-    return this.#reader.read(ledgerId, entryIds, bytesMax, allocate);
+  read(ledgerId: number, entryIds: readonly number[], bytesMax: number, options?: ReadOptions): Promise<ReadResult> {
+    return this.#reader.read(ledgerId, entryIds, bytesMax, options);
   }
 
   /** The highest entry id of a ledger, or -1. Rejects when an index cannot be read, also instead of saying -1 while some log cannot be used. */

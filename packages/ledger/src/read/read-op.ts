@@ -165,14 +165,16 @@ class ReadOp {
     return ids;
   }
 
-  async #ask(index: number, entryIds: readonly EntryId[], bytesMax: number): Promise<Answer> {
+  /** Each entry is checksummed once, by its digest. A bookie whose first entry fails is asked to check it too, and so learns of the damage. */
+  async #ask(index: number, entryIds: readonly EntryId[], bytesMax: number, verifiesDigests = this.#range.digest.bytes > 0): Promise<Answer> {
     const bookieId = this.#ensemble[index] as BookieId;
     const bookie = this.#d.bookies.get(bookieId);
     if (bookie === undefined) return { bookieId, code: 'UNAVAILABLE', entries: [] };
-    const reply = await bookie.service.read({ ledgerId: this.#range.ledgerId, entryIds, bytesMax });
+    const reply = await bookie.service.read({ ledgerId: this.#range.ledgerId, entryIds, bytesMax, verifiesDigests });
     this.#d.bookies.report(bookieId, reply.code);
     if (reply.code !== 'OK') return { bookieId, code: reply.code, entries: [] };
     const entries = verifiedEntries(reply.entries, entryIds, this.#range);
+    if (entries.length === 0 && verifiesDigests) return this.#ask(index, entryIds, bytesMax, false);
     return { bookieId, code: entries.length > 0 ? 'OK' : 'DIGEST_MISMATCH', entries };
   }
 

@@ -82,6 +82,8 @@ export interface ReadRequest {
   bytesMax: number;
   /** Set for recovery reads: fence the ledger first, with this master key (20 bytes). */
   fenceWithKey?: Uint8Array;
+  /** The bookie may skip its checksums. After a wrong digest, the caller reads again without this, so that the bookie finds the damage. */
+  verifiesDigests?: boolean;
 }
 
 export interface ReadReply {

@@ -68,15 +68,27 @@ export function encodeLogRecord(target: Buffer, at: number, entry: EntryRange): 
   return end;
 }
 
+interface RecordRange {
+  readonly start: number;
+  readonly end: number;
+  /** The reader verifies the entry's digest instead. */
+  readonly skipsChecksum?: boolean | undefined;
+}
+
 /** The entry in the record that fills `range`, if the record is whole and is that of this very entry. */
-export function decodeLogRecord(bytes: Buffer, ledgerId: number, entryId: number, range = { start: 0, end: bytes.length }): Buffer | undefined {
+export function decodeLogRecord(
+  bytes: Buffer,
+  ledgerId: number,
+  entryId: number,
+  range: RecordRange = { start: 0, end: bytes.length },
+): Buffer | undefined {
   return isLogRecord(bytes, range, ledgerId, entryId) ? sources.of(bytes, range.start + logRecordHeaderBytes, range.end) : undefined;
 }
 
 /** Whether the record of this very entry, whole, fills `bytes[start, end)`. */
-export function isLogRecord(bytes: Buffer, { start, end }: { start: number; end: number }, ledgerId: number, entryId: number): boolean {
+export function isLogRecord(bytes: Buffer, { start, end, skipsChecksum }: RecordRange, ledgerId: number, entryId: number): boolean {
   if (end > bytes.length || end - start < logRecordHeaderBytes + entryHeaderBytes) return false;
   if (bytes.readUInt32BE(start + 4) !== end - start - logRecordHeaderBytes) return false;
   if (readId(bytes, start + 8) !== ledgerId || readId(bytes, start + 16) !== entryId) return false;
-  return crc32c(sources.of(bytes, start + 4, end)) === bytes.readUInt32BE(start);
+  return skipsChecksum === true || crc32c(sources.of(bytes, start + 4, end)) === bytes.readUInt32BE(start);
 }
