@@ -116,7 +116,8 @@ export class Worker {
     this.#closedMs = Math.min(this.#closedMs, world.nowMs);
     // Only `run` and `for await` know of the work in progress.
     const waitsMs = ['run', 'for-await'].includes(this.args.service.style) || this.#running().length === 0 ? (timeoutMs ?? 30_000) : 0;
-    const upset = { member, fromMs: calledMs + waitsMs, untilMs: Number.POSITIVE_INFINITY };
+    // A consumer that is still connecting cannot say that it leaves.
+    const upset = { member, fromMs: member.readyMs === undefined ? calledMs : calledMs + waitsMs, untilMs: Number.POSITIVE_INFINITY };
     subscription.upsets.push(upset);
     await world.whileAlive(this.device, this[what].close(timeoutMs === undefined ? {} : { timeoutMs }));
     member.goneMs ??= world.nowMs;

@@ -81,7 +81,12 @@ export class DispatchLoop implements TailReader {
       due: (positions) => this.#due(positions),
       readAgainFrom: (position) => this.readAgainFrom(position),
     });
-    this.workers = new Workers(parts, books, () => this.changed());
+    this.workers = new Workers(
+      parts,
+      books,
+      () => this.changed(),
+      (position) => deliveries.chunks?.groupOf(position)?.leading ?? [],
+    );
     this.gate = new KeyGate(parts, books, () => this.wake());
     this.#timer = new DueTimer(parts.clock, () => this.#onTimer());
     this.reader = new EntryReader({

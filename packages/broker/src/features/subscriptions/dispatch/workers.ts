@@ -1,3 +1,4 @@
+import type { Position } from '@daybook/proto';
 import { within } from '@daybook/runtime/internal';
 import type { MessageRef } from '../../../common/contract/dead-letters.js';
 import type { LossCause } from '../../../common/contract/jobs.js';
@@ -26,6 +27,7 @@ export class Workers {
   readonly #parts: SubscriptionParts;
   readonly #books: Books;
   readonly #wake: () => void;
+  readonly #leadingChunksOf: (last: Position) => readonly Position[];
   readonly #timer: DueTimer;
   readonly #present: Set<Consumer> = new Set();
   /** Those of them without a record. */
@@ -37,10 +39,11 @@ export class Workers {
   #isClosed: boolean = false;
   #sealedKeys: SealedKeys | undefined;
 
-  constructor(parts: SubscriptionParts, books: Books, wake: () => void) {
+  constructor(parts: SubscriptionParts, books: Books, wake: () => void, leadingChunksOf: (last: Position) => readonly Position[]) {
     this.#parts = parts;
     this.#books = books;
     this.#wake = wake;
+    this.#leadingChunksOf = leadingChunksOf;
     this.#timer = new DueTimer(parts.clock, () => this.#onTimer());
     for (const [name, waitMs] of parts.cursor.records)
       if (name.startsWith(recordPrefix)) this.#expected.set(name.slice(1), parts.clock.monoMs() + Number(waitMs));
@@ -239,6 +242,7 @@ export class Workers {
       const { pending, redelivery } = this.#books.levelOf(ref);
       if (pending.deadlineOf(keyOf(ref)) !== undefined || !this.#books.takesSlot(ref)) continue;
       const count = redelivery.countOf(keyOf(ref));
+      for (const chunk of this.#leadingChunksOf(ref)) if (this.#books.pending.holderOf(chunk) === consumer) this.#books.holds.release(chunk);
       this.#books.holds.cut(ref, consumer, wasAlone(ref), ownReasons.timeout);
       this.lose(consumer, ref, count, 'timeout');
     }
