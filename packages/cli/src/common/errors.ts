@@ -44,5 +44,7 @@ export const cliErrors = defineErrors('CLI', {
     text: (topic: string, how: string) =>
       `verification of ${topic} failed: ${how}. Before its cut-over, --abort deletes the copy, so that it can be made again`,
   },
+  SOURCE_CHANGED: { retry: 'later', text: (detail: string) => detail },
+  COPY_REOPENED: { retry: 'later', text: (topic: string, when: string) => `Daybook reopened ${topic} ${when}` },
   BENCH_FAILED: { retry: 'later', text: (detail: string) => `the benchmark was aborted: ${detail}` },
 });

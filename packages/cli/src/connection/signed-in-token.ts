@@ -3,7 +3,7 @@ import { type SignIn, signInFor } from './stored-sign-ins.js';
 
 /**
  * The token of the stored sign-in for these URLs, renewed if that is due. Rejects with the client library's `REFUSED` if the
- * sign-in has ended, and with `UNREACHABLE`, which sockets retry, if the token has expired while the provider is unavailable.
+ * sign-in has ended, and with `NO_TOKEN`, which sockets and `BrokerCalls` retry, if the token has expired while the provider is unavailable.
  */
 export async function signedInToken(urls: readonly string[]): Promise<string> {
   let signIn = signInFor(urls);
@@ -24,7 +24,7 @@ export async function signedInToken(urls: readonly string[]): Promise<string> {
   }
   if (signIn !== undefined && Date.now() < signIn.session.expiresAtMs) return signIn.session.token;
   if (signIn?.session.refreshToken !== undefined && failure !== undefined)
-    throw new ClientError('UNREACHABLE', `the sign-in cannot be renewed now: ${failure}`);
+    throw new ClientError('NO_TOKEN', `the sign-in cannot be renewed now: ${failure}`);
   throw new ClientError('REFUSED', `the sign-in has expired: run 'daybook login --url ${(signIn?.urls ?? urls).join(',')}'`);
 }
 

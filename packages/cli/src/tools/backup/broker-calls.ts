@@ -26,6 +26,11 @@ export class BrokerRefusal extends ClientError {
   }
 }
 
+/** No broker was reached, or the request was not sent because the sign-in cannot be renewed now. */
+export function hasNoResponse({ code }: ClientError): boolean {
+  return code === 'UNREACHABLE' || code === 'NO_TOKEN';
+}
+
 /** Idempotent requests below `/admin/v2` (or the version that a path begins with), retried across brokers while a broker or topic is unavailable. */
 export class BrokerCalls {
   readonly #options: CallOptions;
@@ -55,8 +60,8 @@ export class BrokerCalls {
       try {
         return await this.#request(this.#urls[index] as string, { method, path, body });
       } catch (error) {
-        const { code, status = 0 } = error as ClientError;
-        if (code !== 'UNREACHABLE' && !retryStatuses.includes(status)) throw error;
+        const failure = error as ClientError;
+        if (!hasNoResponse(failure) && !retryStatuses.includes(failure.status ?? 0)) throw error;
         deadlineMs ??= performance.now() + this.#options.retryFor * 1000;
         if (this.#wasReached ? performance.now() >= deadlineMs : attempt >= this.#urls.length) throw error;
         this.#urlIndex = (index + 1) % this.#urls.length;

@@ -1,11 +1,15 @@
 import { remoteErrors } from '@daybook/broker/internal';
 import { ClientError } from '@daybook/client';
+import { cliErrors } from '../../common/errors.js';
+import { hasNoResponse } from '../backup/broker-calls.js';
 import { isLockedOut } from './redirect.js';
 
 export const isReaderError = (error: unknown): boolean => remoteErrors.UNREACHABLE.is(error) || remoteErrors.REFUSED.is(error);
 
-const isTemporary = (error: unknown): boolean =>
-  error instanceof ClientError ? error.code === 'UNREACHABLE' || (error.status ?? 0) >= 500 : isReaderError(error);
+function isTemporary(error: unknown): boolean {
+  if (error instanceof ClientError) return hasNoResponse(error) || (error.status ?? 0) >= 500;
+  return cliErrors.SOURCE_CHANGED.is(error) || cliErrors.COPY_REOPENED.is(error) || isReaderError(error);
+}
 
 /** Gives each piece of work its own time for retries, so that one that fails for good does not stop the others. */
 export class Attempts {

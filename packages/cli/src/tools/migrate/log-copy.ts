@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { type CursorState, type LoadStatus, origin, type TopicStart } from '@daybook/broker/backup';
 import { compactionWantedKey, deduplicationCursor, encodePage, stampOfTime } from '@daybook/broker/internal';
-import { ClientError, topicPath } from '@daybook/client';
+import { topicPath } from '@daybook/client';
 import { type Position, parseTopicName } from '@daybook/proto';
 import { cliErrors } from '../../common/errors.js';
 import { ignoring } from '../backup/broker-calls.js';
@@ -163,8 +163,9 @@ export class LogCopy {
       await this.#inspect(redirects);
       const log = this.log as SourceLog;
       const cursors = await this.#finalCursors(log, end);
-      if (this.#reached !== reached || isAfter(log.last, end) || (redirects && !this.isSealed) || isAfter(reached, await this.#send([], origin)))
-        throw new ClientError('UNREACHABLE', `${this.topic} changed while it was being opened`);
+      if (this.#reached !== reached || isAfter(log.last, end) || (redirects && !this.isSealed))
+        throw cliErrors.SOURCE_CHANGED(`${this.topic} changed on Pulsar while its copy was being opened`);
+      if (isAfter(reached, await this.#send([], origin))) throw cliErrors.COPY_REOPENED(this.topic, 'during its cut-over');
       await this.#set({ end, marks: cursors.map(({ name, markDelete }) => [name, markDelete]) });
       await target.calls.onTopic('PUT', this.topic, `restore/${id}/end`, {
         cursors,
@@ -245,7 +246,7 @@ export class LogCopy {
     const { subscriptions = [] } = await record.refresh('log', this.topic);
     const missing = new Set(subscriptions.flatMap(({ name }) => (cursorOf(log, name) === undefined ? name : [])));
     const listed = missing.size === 0 ? undefined : subscriptionsIn(await statsOf(source.calls, this.topic)).find(({ name }) => missing.has(name));
-    if (listed !== undefined) throw new ClientError('UNREACHABLE', `Pulsar has no position for subscription ${listed.name} of ${this.topic}`);
+    if (listed !== undefined) throw cliErrors.SOURCE_CHANGED(`Pulsar has no position for subscription ${listed.name} of ${this.topic}`);
     return this.#cursors(log, end);
   }
 
@@ -274,7 +275,7 @@ export class LogCopy {
     const stored = log.isTerminated || !isIdentified ? await storedLog(source.calls, this.topic) : undefined;
     const final = finalPositionOf(stored);
     if (log.isAbsent ? stored?.ledgers?.length : final !== undefined && isAfter(final, log.last))
-      throw new ClientError('UNREACHABLE', `${this.topic} changed on Pulsar while it was being inspected`);
+      throw cliErrors.SOURCE_CHANGED(`${this.topic} changed on Pulsar while it was being inspected`);
     this.log = log;
     const storedMs = createdMsOf(stored);
     if (storedMs !== undefined && storedMs !== (createdMs ?? storedMs)) {
@@ -333,7 +334,7 @@ export class LogCopy {
   async #copyView(log: SourceLog): Promise<void> {
     if ((this.#reached as Position).ledgerId >= 0) await this.#restart();
     if (!(await this.#copyRange({ topic: this.topic, after: origin, upTo: log.start, isCompacted: true })))
-      throw new ClientError('UNREACHABLE', `Daybook reopened ${this.topic} while its compacted view was copied`);
+      throw cliErrors.COPY_REOPENED(this.topic, 'while its compacted view was copied');
     await this.#send([], this.#reached as Position, true);
     await this.#set({ complete: { reached: this.#reached as Position, beforeLedgerId: log.start.ledgerId } });
   }
@@ -383,7 +384,7 @@ export class LogCopy {
       await verifyRange(sides, { topic, after: later(this.#verified, viewEnd), upTo, isCompacted: false }, tally, this.#noteVerified);
     } catch (error) {
       if (!cliErrors.COPY_DIFFERS.is(error) || !isAfter(reached, await this.#send([], origin))) throw error;
-      throw new ClientError('UNREACHABLE', `Daybook reopened ${topic} during its verification`);
+      throw cliErrors.COPY_REOPENED(topic, 'during its verification');
     }
   }
 
