@@ -65,7 +65,7 @@ export async function readDefinitions({ store, broker: { clusterName, directory 
     await forEachOf(level, recordsAtOnceMax, async (path) => {
       const [found, children] = await Promise.all([readRecord(store, path), store.children(path)]);
       const namespace = namespaceAt(path);
-      const record = found && namespace !== undefined ? await directory.withTopicGrants(namespace, found.record) : found?.record;
+      const record = found && namespace !== undefined ? await directory.topicGrants.merged(namespace, found.record) : found?.record;
       if (record !== undefined && record.deleted !== true) records.push([path, stringifyJson(portableRecord(path, withoutIdentity(record)))]);
       for (const child of children) below.push(`${path}/${child}`);
     });

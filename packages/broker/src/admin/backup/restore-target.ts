@@ -161,7 +161,8 @@ async function restoreNamespace(parts: TargetParts, records: Records, namespace:
     if (record !== undefined) await createRestored(parts, one, withOnlyClusters(record, known));
   }
   const allowed = (await broker.directory.tenant(tenant))?.allowedClusters ?? [];
-  await createRestored(parts, path, await broker.directory.storablePolicies(namespace, withOnlyClusters(saved, [broker.clusterName, ...allowed])));
+  const record = await broker.directory.topicGrants.storable(namespace, withOnlyClusters(saved, [broker.clusterName, ...allowed]));
+  await createRestored(parts, path, record);
   return false;
 }
 
@@ -197,7 +198,7 @@ async function writeRecords(parts: TargetParts, records: Records): Promise<void>
     // Brokers may already own the bundles of a namespace that exists.
     if (isBelow(paths.tenants, path) && existing?.bundles !== undefined) restored = { ...record, bundles: existing.bundles };
     const namespace = namespaceAt(path);
-    if (namespace !== undefined) restored = await broker.directory.storablePolicies(namespace, restored);
+    if (namespace !== undefined) restored = await broker.directory.topicGrants.storable(namespace, restored);
     while (!(await changeRecord(store, path, () => restored))) if (await createRestored(parts, path, restored)) break;
   });
   // Versions that reconnecting clients have registered would follow the restored ones unchecked.

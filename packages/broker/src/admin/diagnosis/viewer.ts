@@ -41,7 +41,7 @@ export async function viewerOf(
   await forEachOf(namespaceNames, readAtOnceMax, async (name) => {
     await takeTurn(clock, sliceOwner, 0.05);
     const stored = await directory.namespace(name);
-    policies.set(name, stored && (await directory.withTopicGrants(name, stored)));
+    policies.set(name, stored && (await directory.topicGrants.merged(name, stored)));
   });
   return {
     isSuperuser: false,

@@ -28,7 +28,7 @@ import { needsTokenKey, type TokenKey, tokenKeys } from './token-keys.js';
 import { readToken, type TokenOptions } from './tokens.js';
 
 export interface GateParts extends BrokerContext {
-  readonly directory: Pick<StoredDirectory, 'tenant' | 'namespace' | 'withTopicGrants'>;
+  readonly directory: Pick<StoredDirectory, 'tenant' | 'namespace' | 'topicGrants'>;
   readonly audit: AuditLog;
   readonly metrics?: Metrics | undefined;
   readonly features: Pick<Features, 'refusal'>;
@@ -173,7 +173,7 @@ export class BrokerGate {
     const { tenant, namespaceName, topic } = wanted;
     const tenantAdmins = tenant === undefined ? [] : ((await directory.tenant(tenant))?.adminRoles ?? []);
     let policies = namespaceName === undefined ? undefined : await directory.namespace(namespaceName);
-    if (policies !== undefined && topic !== undefined) policies = await this.#withTopicGrants(topic.namespaceName, policies, topic.full);
+    if (policies !== undefined && topic !== undefined) policies = await directory.topicGrants.merged(topic.namespaceName, policies, topic.full);
     if (this.#isAllowed(rule, identity, { ...wanted, tenantAdmins, policies })) return;
     const isPrivate = policies?.subscription_auth_mode === 'Private';
     throw authErrors.FORBIDDEN(role, isPrivate ? `${rules[rule]}, as far as the subscriptionAuthMode Private allows` : rules[rule]);
@@ -188,14 +188,11 @@ export class BrokerGate {
     return rolesOf(identity).some((role) => isAllowed(rule, role, { ...facts, allowsWildcards: this.allowsWildcards }));
   }
 
-  async #withTopicGrants(namespaceName: string, policies: Record<string, unknown>, topic?: string): Promise<Record<string, unknown>> {
-    return (await this.#parts.directory.withTopicGrants?.(namespaceName, policies, topic)) ?? policies;
-  }
-
   /** Whether a role may consume any topic of a namespace. */
   async consumesIn(namespaceName: string, role: string): Promise<boolean> {
     if (await passes(this, 'namespace consumer', { role }, { tenant: namespaceName.split('/')[0], namespaceName, isClientUse: true })) return true;
-    const policies = await this.#withTopicGrants(namespaceName, (await this.#parts.directory.namespace(namespaceName)) ?? {});
+    const { directory } = this.#parts;
+    const policies = await directory.topicGrants.merged(namespaceName, (await directory.namespace(namespaceName)) ?? {});
     return new Grants(policies, this.allowsWildcards).hasOnSomeTopic(role, 'consume');
   }
 

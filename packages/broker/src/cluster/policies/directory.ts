@@ -66,7 +66,7 @@ export class StoredDirectory {
   readonly redrives: StoredRecords;
   /** By name the namespaces that are in an anti-affinity group, or were: nobody has to look through all of them. */
   readonly #grouped: StoredRecords;
-  readonly #topicGrants: TopicGrants;
+  readonly topicGrants: TopicGrants;
   /** By namespace. Concurrent changes of grants take turns, so that they do not starve each other on its record. */
   readonly #granting = new OneAtATime();
 
@@ -77,7 +77,7 @@ export class StoredDirectory {
     this.bundlePlaces = new StoredRecords(store, paths.bundlePlaces);
     this.redrives = new StoredRecords(store, paths.redrives);
     this.#grouped = new StoredRecords(store, paths.antiAffinity);
-    this.#topicGrants = new TopicGrants({ store, newShardsId: () => options.newShardsId?.() });
+    this.topicGrants = new TopicGrants({ store, newShardsId: () => options.newShardsId?.() });
     this.#options = options;
   }
 
@@ -261,7 +261,7 @@ export class StoredDirectory {
     const group = inheritsGroup ? await this.#inheritedGroup(tenant) : undefined;
     if (group !== undefined) policies.resource_group_name = group;
     if ((await this.namespace(namespaceName)) !== undefined) throw directoryErrors.NAMESPACE_EXISTS();
-    if (!(await this.#create(tenant, paths.namespace(namespaceName), await this.#topicGrants.storable(namespaceName, policies))))
+    if (!(await this.#create(tenant, paths.namespace(namespaceName), await this.topicGrants.storable(namespaceName, policies))))
       throw directoryErrors.NAMESPACE_EXISTS();
     if (groupIn(policies) !== undefined) await this.#grouped.set(namespaceName, {});
   }
@@ -294,7 +294,7 @@ export class StoredDirectory {
   /** Also makes room in its record. */
   async #prepareUpdate(namespaceName: string): Promise<void> {
     const policies = await this.namespace(namespaceName);
-    if (policies !== undefined) return this.#topicGrants.moveIfLarge(namespaceName, policies);
+    if (policies !== undefined) return this.topicGrants.moveIfLarge(namespaceName, policies);
     const isTenant = (await this.tenant(splitNamespaceName(namespaceName).tenant)) !== undefined;
     throw directoryErrors.NAMESPACE_NOT_FOUND(isTenant ? 'Namespace' : 'Tenant');
   }
@@ -320,16 +320,6 @@ export class StoredDirectory {
     });
   }
 
-  /** Adds the grants that are stored apart from these policies: at least those on `topic`, or all. */
-  withTopicGrants(namespaceName: string, policies: Policies, topic?: string): Promise<Policies> {
-    return this.#topicGrants.merged(namespaceName, policies, topic);
-  }
-
-  /** The reverse of {@link withTopicGrants}: stores many grants apart, and returns the record for the namespace. */
-  storablePolicies(namespaceName: string, policies: Policies): Promise<Policies> {
-    return this.#topicGrants.storable(namespaceName, policies);
-  }
-
   /** Changes the grants on each item's topic, by compare-and-set. `change` returns nothing to leave them. */
   updateTopicGrants<T extends { readonly topic: string }>(
     namespaceName: string,
@@ -338,12 +328,12 @@ export class StoredDirectory {
   ): Promise<void> {
     return this.#granting.run(namespaceName, async () => {
       await this.#prepareUpdate(namespaceName);
-      await this.#topicGrants.update(namespaceName, items, change);
+      await this.topicGrants.update(namespaceName, items, change);
     });
   }
 
   async hasTopicGrants({ namespaceName, full }: TopicName): Promise<boolean> {
-    const policies = await this.withTopicGrants(namespaceName, (await this.storedPolicies(namespaceName)) ?? {}, full);
+    const policies = await this.topicGrants.merged(namespaceName, (await this.storedPolicies(namespaceName)) ?? {}, full);
     return new Grants(policies).withoutTopic(full) !== undefined;
   }
 
@@ -351,7 +341,7 @@ export class StoredDirectory {
     if (!(await this.hasTopicGrants(name))) return;
     const revoke = (policies: Readonly<Policies>) => new Grants(policies).withoutTopic(name.full);
     await this.#granting
-      .run(name.namespaceName, () => this.#topicGrants.update(name.namespaceName, [{ topic: name.full }], revoke, store))
+      .run(name.namespaceName, () => this.topicGrants.update(name.namespaceName, [{ topic: name.full }], revoke, store))
       .catch((error: unknown) => (directoryErrors.NAMESPACE_NOT_FOUND.is(error) ? undefined : Promise.reject(error)));
   }
 
@@ -397,7 +387,7 @@ export class StoredDirectory {
       throw error;
     }
     await this.#options.topics.finishDeletionsIn(namespaceName, store);
-    await this.#topicGrants.deleteAll(store, namespaceName);
+    await this.topicGrants.deleteAll(store, namespaceName);
     const places = (await store.children(paths.bundlePlaces)).map((name) => `${paths.bundlePlaces}/${name}`);
     for (const place of places) if (place.startsWith(paths.record(paths.bundlePlaces, `${namespaceName}/`))) await deleteKey(store, place);
     for (const parent of paths.parentsOfNamespace(namespaceName)) await deleteEmptyKey(store, parent);

@@ -38,7 +38,7 @@ export class OutboundSession implements RemoteListener {
   readonly #topic: TopicName;
   readonly #cluster: string;
   readonly #owner: SessionOwner;
-  readonly #schemas: RemoteSchemas;
+  readonly schemas: RemoteSchemas;
   #waitingMarkers: { readonly marker: Marker; readonly after: Position; readonly done: MarkerDone }[] = [];
   /** Each with the number of entries that were sent before it. */
   readonly #sentMarkers: { readonly entriesBefore: number; readonly done: MarkerDone }[] = [];
@@ -50,7 +50,7 @@ export class OutboundSession implements RemoteListener {
     this.#topic = topic;
     this.#cluster = cluster;
     this.#owner = owner;
-    this.#schemas = new RemoteSchemas(host, topic);
+    this.schemas = new RemoteSchemas(host, topic);
   }
 
   get acceptsEntries(): boolean {
@@ -76,12 +76,8 @@ export class OutboundSession implements RemoteListener {
     producer.send(entry);
   }
 
-  knownSchemaVersion(localVersion: number): Uint8Array | undefined {
-    return this.#schemas.knownVersion(localVersion);
-  }
-
   async registerSchema(localVersion: number): Promise<void> {
-    if (this.producer !== undefined) await this.#schemas.register(this.producer, localVersion);
+    if (this.producer !== undefined) await this.schemas.register(this.producer, localVersion);
   }
 
   queueMarker(marker: Marker, after: Position): Promise<boolean> {
@@ -129,7 +125,7 @@ export class OutboundSession implements RemoteListener {
 
   close(): void {
     this.#isClosed = true;
-    this.#schemas.close();
+    this.schemas.close();
     this.producer?.close();
     this.producer = undefined;
     this.entries.length = 0;

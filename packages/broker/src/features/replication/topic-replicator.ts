@@ -385,7 +385,7 @@ export class TopicReplicator implements Replicator, SessionOwner {
     if (this.rate?.roomCount(payload.length) === 0) return false;
     if (!this.#incarnation.isPrepared(position.ledgerId)) return this.#incarnation.prepare(position.ledgerId);
     const localVersion = schemaVersion?.length === 8 ? Number(Buffer.from(schemaVersion).readBigInt64BE()) : -1;
-    const remoteVersion = localVersion < 0 ? undefined : session.knownSchemaVersion(localVersion);
+    const remoteVersion = localVersion < 0 ? undefined : session.schemas.knownVersion(localVersion);
     if (localVersion >= 0 && remoteVersion === undefined) return session.registerSchema(localVersion);
     const parts = replicatedEntry(payload, message, { cluster: host.clusterName, position, schemaVersion: remoteVersion });
     const sent = { position, upTo: position, storedAtMs: storedMs, messagesCount, bytes: payload.length, isNew: this.#incarnation.sending(position) };

@@ -71,14 +71,7 @@ export class NonPersistentSubscription {
     }
     if (this.#consumers.length > 0 && options.type === 'Exclusive') throw topicErrors.CONSUMER_BUSY('Exclusive consumer is already connected');
     this.#type = options.type;
-    const { clock, random } = this.#parts;
-    const consumer = new NonPersistentConsumer({
-      subscription: this,
-      session,
-      options,
-      clock,
-      consumerName: options.consumerName ?? randomConsumerName(random),
-    });
+    const consumer = new NonPersistentConsumer(this, this.#parts, options, session);
     this.#consumers = [...this.#consumers, consumer].sort((a, b) => a.priorityLevel - b.priorityLevel);
     return consumer;
   }
@@ -160,18 +153,11 @@ export class NonPersistentConsumer implements TopicConsumer {
   #deliveries: EntryDelivery[] = [];
   #isClosed = false;
 
-  constructor(parts: {
-    subscription: NonPersistentSubscription;
-    session: ConsumerSession;
-    options: SubscribeOptions;
-    clock: Clock;
-    consumerName: string;
-  }) {
-    const { options } = parts;
-    this.#subscription = parts.subscription;
-    this.session = parts.session;
+  constructor(subscription: NonPersistentSubscription, parts: NonPersistentSubscriptionParts, options: SubscribeOptions, session: ConsumerSession) {
+    this.#subscription = subscription;
+    this.session = session;
     this.#clock = parts.clock;
-    this.consumerName = parts.consumerName;
+    this.consumerName = options.consumerName ?? randomConsumerName(parts.random);
     this.priorityLevel = options.priorityLevel;
     this.keyRanges = options.keyRanges;
     this.caller = options.caller;

@@ -36,7 +36,7 @@ export class Ageing {
 
   constructor(parts: AgeingParts) {
     this.#parts = parts;
-    this.#timer = new DueTimer(parts.clock, () => this.#start());
+    this.#timer = new DueTimer(parts.clock, () => this.refresh());
     // Until it is known what holds, nothing goes.
     parts.log.keepAfter = parts.log.beforeFirst;
   }
@@ -46,12 +46,7 @@ export class Ageing {
     // The boundary from the previous limits no longer counts, and finding the new one takes reads that may fail.
     this.#parts.log.keepAfter = this.#parts.log.beforeFirst;
     this.#timer.arm(undefined);
-    this.#start();
-  }
-
-  /** Checks now instead of at the next interval. */
-  refresh(): void {
-    this.#start();
+    this.refresh();
   }
 
   /** Whether the default retention applies, and is due for a check. */
@@ -76,7 +71,8 @@ export class Ageing {
     return this.#running;
   }
 
-  #start(): void {
+  /** Checks now instead of at the next interval. */
+  refresh(): void {
     // Without limits, #run would finish synchronously and leave #running set forever.
     if (!this.#isClosed && this.#limits !== undefined) this.#running ??= this.#run();
   }

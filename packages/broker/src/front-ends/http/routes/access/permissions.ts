@@ -76,7 +76,7 @@ function addTopicRoutes(routes: Routes, broker: RouteContext['broker']): void {
       .at(topic, 'tenant admin')
       .get('', tells('Returns the permissions on a topic, by role', byRole), async (call) => {
         const { full, namespaceName } = call.topic();
-        const policies = await broker.directory.withTopicGrants(namespaceName, await requireNamespace(broker, namespaceName), full);
+        const policies = await broker.directory.topicGrants.merged(namespaceName, await requireNamespace(broker, namespaceName), full);
         return versionedAnswer(new Grants(policies).forTopic(full));
       })
       .post('/:role', doesIfMatch('Grants a role permissions on a topic', { body: actionsSchema }), (call) => {

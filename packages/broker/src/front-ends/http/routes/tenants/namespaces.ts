@@ -41,7 +41,7 @@ export function addNamespaceRoutes(routes: Routes, context: RouteContext): void 
   routes
     .at(namespacePath, 'tenant admin')
     .get('', tells('Returns all policies of a namespace', policiesSchema), async (call) => {
-      const policies = await directory.withTopicGrants(call.namespaceName(), await policiesOf(call));
+      const policies = await directory.topicGrants.merged(call.namespaceName(), await policiesOf(call));
       // Its older name, for older tools.
       return { ...policies, clusterDispatchRate: policies.topicDispatchRate ?? {} };
     })
