@@ -59,7 +59,6 @@ import type { ManagedLedgers } from './storage/managed-ledgers.js';
 import { createManagedLedgers } from './storage/managed-ledgers.js';
 import type { ObjectStore } from './storage/offload/objects/object-store.js';
 import type { Tier } from './storage/offload/tier.js';
-import type { InactiveTopics } from './topics/base/inactive-topics.js';
 import { readOwnPolicies } from './topics/base/own-policies.js';
 import { Tombstones } from './topics/base/tombstones.js';
 import { StoredPartitions } from './topics/partitions/partitioned-topics.js';
@@ -67,7 +66,6 @@ import { producerNames } from './topics/publish/producer-names.js';
 import { HealthCheck } from './topics/registry/health-check.js';
 import { IdleTopics } from './topics/registry/idle-topics.js';
 import { ServedTopics } from './topics/registry/topics.js';
-import type { Topic } from './topics/topic/topic.js';
 
 export interface BrokerParts extends Pick<ReplicationParts, 'remoteLink'> {
   config: BrokerConfig;
@@ -169,7 +167,7 @@ class RunningBroker implements Broker {
   #isEnding = false;
   #election: LeaderElection | undefined;
   #housekeeping: Housekeeping | undefined;
-  #inactiveTopics: InactiveTopics<Topic> | undefined;
+  #deletingInactive: Promise<void> | undefined;
   #peers: PeerServices | undefined;
   #closing: Promise<void> | undefined;
 
@@ -177,7 +175,7 @@ class RunningBroker implements Broker {
     const { config, brokerId, clock, random, store, registry } = parts;
     const limits = brokerLimits(config, parts.usableMemoryBytes);
     const logger = parts.logger.child({ component: 'broker' });
-    this.#parts = { ...parts, logger, stop: this.#stop.signal };
+    this.#parts = { ...parts, logger, stop: this.#stop.signal, liveBrokers: () => this.liveBrokers() };
     this.#audit = new AuditLog(parts);
     this.brokerId = brokerId;
     this.clusterName = config.clusterName;
@@ -202,7 +200,7 @@ class RunningBroker implements Broker {
     this.#membership = this.#newMembership();
     this.logs = this.#newManagedLedgers(limits);
     const counts = new StoredCounts({ store, clock, ledgers: this.logs });
-    this.#countLimits = new CountLimits({ ...this.#parts, liveBrokers: () => this.liveBrokers() });
+    this.#countLimits = new CountLimits(this.#parts);
     this.quotas = this.#newQuotas(counts);
     const tombstones = new Tombstones(clock);
     const forget = this.#forget.bind(this);
@@ -230,19 +228,18 @@ class RunningBroker implements Broker {
   }
 
   #newTopics(limits: ReturnType<typeof brokerLimits>, shared: SharedWithTopics): ServedTopics {
-    const { config, brokerId, clock, random, logger, store } = this.#parts;
+    const { config, brokerId, clock, random, logger, store, liveBrokers } = this.#parts;
     return new ServedTopics({
       ...{ transactions: this.transactions, replication: this.replication, partitioned: this.partitionedTopics, schemas: this.schemas },
       ...{ cluster: this.cluster, countLimits: this.#countLimits, quotas: this.quotas },
       audit: this.#audit,
       accounts: this.accounts,
       consumesIn: (namespaceName, role) => this.gate.consumesIn(namespaceName, role),
-      ...{ brokerId, clock, random, logger, store, ...shared },
+      ...{ brokerId, clock, random, logger, store, liveBrokers, ...shared },
       redrives: this.directory.redrives,
       ledgers: this.logs,
       ownership: this.#ownership,
       resourceGroup: (name: string) => this.directory.resourceGroups.get(name),
-      liveBrokers: () => this.brokers.list(),
       brokerPolicies: () => this.settings.policies,
       limits: limits.dispatch,
       ...limits.rates,
@@ -297,7 +294,6 @@ class RunningBroker implements Broker {
       ledgers: this.logs,
       ownership: this.#ownership,
       topics: () => this.topics,
-      liveBrokers: () => this.liveBrokers(),
       changed: (tenant) => this.topics.quotasChanged(tenant),
     });
   }
@@ -309,7 +305,6 @@ class RunningBroker implements Broker {
       topics: this.topics,
       quotas: this.quotas,
       backups: this.backups.history,
-      liveBrokers: () => this.liveBrokers(),
     });
   }
 
@@ -318,7 +313,7 @@ class RunningBroker implements Broker {
     const webServiceUrlTls = brokerTls && `https://${this.brokerId.replace(/\d+$/, String(brokerTls.port))}`;
     return new Membership({
       ...this.#parts,
-      liveBrokers: this.brokers,
+      brokers: this.brokers,
       record: { webServiceUrl: this.#webServiceUrl, webServiceUrlTls, brokerVersionString: this.version, featureLevel: ownFeatureLevel },
       abandonTopics: (error) => {
         this.#ownership.forgetAll();
@@ -333,7 +328,6 @@ class RunningBroker implements Broker {
       ...this.#parts,
       bundlesCountDefault: this.#parts.config.defaultNumberOfNamespaceBundles,
       policies: (namespaceName) => this.directory.storedPolicies(namespaceName),
-      liveBrokers: () => this.brokers.list(),
       isEnding: (brokerId) => this.brokers.isEnding(brokerId),
       allowed: (namespaceName, brokerIds) => this.#isolation.allowed(namespaceName, brokerIds),
       placeOf: async (bundle) => (await this.directory.bundlePlaces.get(bundle))?.brokerId as string | undefined,
@@ -453,7 +447,7 @@ class RunningBroker implements Broker {
       idle: new IdleTopics({ ...shared, ledgerOptions: brokerLimits(config, this.#parts.usableMemoryBytes).ledgers, ownership: this.#ownership }),
       isLeader,
     });
-    this.#inactiveTopics = deleteInactiveTopics(shared, config.brokerDeleteInactiveTopicsFrequencySeconds * 1000);
+    this.#deletingInactive = deleteInactiveTopics(shared);
     void this.diagnosis.run();
     void this.replication.run(this.#stop.signal);
     logger.info({ broker: this.brokerId }, 'broker open');
@@ -495,7 +489,7 @@ class RunningBroker implements Broker {
     await this.#membership.close();
     await this.#election?.close();
     // It may wait for bookies or metadata, as long as logs are not closed.
-    const housekeeping = Promise.all([this.#housekeeping?.close(), this.#inactiveTopics?.close()]);
+    const housekeeping = Promise.all([this.#housekeeping?.ended, this.#deletingInactive]);
     this.#parts.tier?.cancel();
     await this.topics.close();
     this.replication.link.close();

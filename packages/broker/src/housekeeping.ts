@@ -33,16 +33,16 @@ export interface HousekeepingParts extends BrokerContext {
 
 /** What a broker looks after without being asked: what another one, or its own last life, began and could not finish, and topics that nobody has loaded. */
 export class Housekeeping {
+  /** Resolves once the broker stops, and the chores under way have ended. */
+  readonly ended: Promise<unknown>;
   readonly #parts: HousekeepingParts;
-  readonly #stop = new AbortController();
-  readonly #running: Promise<void>;
   #brokersBefore = '';
 
   constructor(parts: HousekeepingParts) {
     const { broker, idle, balance } = parts;
     const { topics, directory, admin, logs } = broker;
     this.#parts = parts;
-    const healthChecks = new HealthCheckCleanup({ ...parts, ledgers: logs, liveBrokers: () => broker.liveBrokers() });
+    const healthChecks = new HealthCheckCleanup({ ...parts, ledgers: logs });
     const chores: Chore[] = [
       { name: 'deletions of topics', dueRound: 0, run: () => topics.deletions.finishOwn() },
       { name: 'deletions of namespaces', isLeaders: true, deletes: true, everyRounds: 10, dueRound: 0, run: () => directory.finishDeletions() },
@@ -73,30 +73,23 @@ export class Housekeeping {
     const copies: Chore = { name: 'revocations', isLeaders: true, everyRounds: 10, dueRound: 1, run: () => broker.revocationCopies.updateAll() };
     const placement: Chore = { name: 'load balancing', dueRound: 0, run: () => balance.tick(parts.isLeader()) };
     const loops = [chores, [unfinished], [expiry], [space], [retention], [objects], [erasure], [copies]].map((loop) => this.#run(loop, roundMs));
-    this.#running = Promise.all([...loops, this.#run([placement], balanceTickMs)]).then(() => undefined);
-  }
-
-  /** Waits for what it is at. */
-  close(): Promise<void> {
-    this.#stop.abort();
-    return this.#running;
+    this.ended = Promise.all([...loops, this.#run([placement], balanceTickMs)]);
   }
 
   async #run(chores: readonly Chore[], pauseMs: number): Promise<void> {
-    const { clock, logger, isLeader, broker } = this.#parts;
+    const { clock, logger, isLeader, broker, stop } = this.#parts;
     const isDeletionHeld = (): boolean => holdIn(broker.policies) === 'held';
-    const { signal } = this.#stop;
-    for (let round = 0; !signal.aborted; round++) {
+    for (let round = 0; !stop.aborted; round++) {
       for (const chore of chores) {
-        if (signal.aborted || round < chore.dueRound || (chore.isLeaders && !isLeader()) || (chore.deletes && isDeletionHeld())) continue;
+        if (stop.aborted || round < chore.dueRound || (chore.isLeaders && !isLeader()) || (chore.deletes && isDeletionHeld())) continue;
         try {
-          await chore.run(signal);
+          await chore.run(stop);
           chore.dueRound = round + (chore.everyRounds ?? 1);
         } catch (error) {
           logger.info({ chore: chore.name, error }, 'a housekeeping task failed; retrying in a minute');
         }
       }
-      await clock.sleep(pauseMs, signal);
+      await clock.sleep(pauseMs, stop);
     }
   }
 

@@ -7,7 +7,7 @@ import type { BrokerContext } from './common/broker-context.js';
 import { bundleLoads } from './topics/metrics/topic-metrics.js';
 
 /** Connects the load balancer to a broker's records and topics. */
-export function newLoadBalance({ store, clock, logger, config }: BrokerContext, broker: BrokerApi, isolation: Isolation): LoadBalance {
+export function newLoadBalance({ store, clock, logger, config, liveBrokers }: BrokerContext, broker: BrokerApi, isolation: Isolation): LoadBalance {
   const { brokerId, directory, topics } = broker;
   return new LoadBalance({
     ...{ brokerId, clock, logger },
@@ -16,7 +16,7 @@ export function newLoadBalance({ store, clock, logger, config }: BrokerContext, 
     failureDomains: directory.failureDomains(config.clusterName),
     antiAffinityGroups: () => directory.antiAffinityGroups(),
     allowed: (namespaceName, brokerIds) => isolation.allowed(namespaceName, brokerIds),
-    liveBrokers: () => broker.liveBrokers(),
+    liveBrokers,
     ownLoads: () => bundleLoads(topics, clock.monoMs()),
     split: (bundle, hashes) => directory.splitAutomatically(...partsOfBundle(bundle), hashes),
     unload: (bundle) => topics.handover.unload(...partsOfBundle(bundle)),

@@ -1,6 +1,7 @@
 import type { MetadataStore } from '@daybook/metadata';
 import type { Clock, Logger, Random } from '@daybook/runtime';
 import type { BrokerConfig } from './config/config.js';
+
 /** The surroundings that a broker passes to each of its services. */
 export interface BrokerContext {
   readonly brokerId: string;
@@ -11,4 +12,5 @@ export interface BrokerContext {
   readonly store: MetadataStore;
   /** Aborted when the broker closes. */
   readonly stop: AbortSignal;
+  liveBrokers(): Promise<readonly string[]>;
 }

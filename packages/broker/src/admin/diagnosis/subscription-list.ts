@@ -11,16 +11,10 @@ export interface WholeSubscription {
 
 export type Trouble = 'stalled-subscription' | 'no-consumers' | 'growing-backlog';
 
-export interface SubscriptionRow {
-  readonly topic: string;
-  readonly subscription: string;
-  readonly backlog: number;
+export interface SubscriptionRow extends Pick<SurveyedSubscription, 'topic' | 'subscription' | 'backlog' | 'consumers' | 'rateIn' | 'ackRate'> {
   readonly ageMs: number | null;
   /** At the rates of the last minute; null if the backlog is not shrinking. */
   readonly drainMs: number | null;
-  readonly consumers: number;
-  readonly rateIn: number;
-  readonly ackRate: number;
   readonly problem: Trouble | null;
   /** Problems of its topic in which it has a part. */
   readonly involvedIn: readonly ('blocking-transaction' | 'backlog-quota')[];

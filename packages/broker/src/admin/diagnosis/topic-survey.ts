@@ -20,7 +20,6 @@ import { hasPrivateSubscriptions, slowestOf, type TopicWatch } from './topic-wat
 export interface TopicSurveyParts extends BrokerContext {
   readonly topics: ServedTopics;
   readonly broker: PolicySources;
-  liveBrokers(): Promise<readonly string[]>;
 }
 
 /** The owner of the diagnosis's sliced jobs, which gets one tenant's share of the CPU. */

@@ -1,7 +1,6 @@
 import type { LedgerSurvey } from '@daybook/ledger/internal';
-import type { MetadataStore } from '@daybook/metadata';
 import type { LedgerId, LedgerMetadata } from '@daybook/proto';
-import type { Clock, Random } from '@daybook/runtime';
+import type { BrokerContext } from '../../common/broker-context.js';
 import type { Decisions } from './decisions.js';
 import type { Reconciliation } from './reconciliation.js';
 
@@ -16,10 +15,7 @@ export interface FoundLedger {
 export type SurveyedLedger = FoundLedger & { readonly survey: LedgerSurvey };
 
 /** One reconciliation, as its steps use it. In a dry run it writes nothing. */
-export interface LedgerActions {
-  readonly store: MetadataStore;
-  readonly clock: Clock;
-  readonly random: Random;
+export interface LedgerActions extends Pick<BrokerContext, 'clock' | 'random' | 'store'> {
   /** Ledgers from this id on were created after the copy of the metadata was taken. */
   readonly firstNewId: number;
   /** From this id on, a ledger without a record may have been in creation when the copy was taken. */

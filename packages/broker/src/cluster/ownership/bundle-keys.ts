@@ -1,16 +1,12 @@
 import { deleteOwnKey, type MetadataStore, type Watch, watchOwnKey } from '@daybook/metadata';
 import { withWrites } from '@daybook/metadata/internal';
-import type { Clock } from '@daybook/runtime';
 import { KeyedSlots } from '@daybook/runtime/internal';
+import type { BrokerContext } from '../../common/broker-context.js';
 import { encodeRecord } from '../policies/records.js';
 import { claimEphemeral } from './claim-ephemeral.js';
 import { EphemeralBudget } from './ephemeral-budget.js';
 
-export interface BundleKeysParts {
-  readonly store: MetadataStore;
-  readonly clock: Clock;
-  readonly brokerId: string;
-  readonly liveBrokers: () => Promise<readonly string[]>;
+export interface BundleKeysParts extends Pick<BrokerContext, 'brokerId' | 'clock' | 'store' | 'liveBrokers'> {
   /** Of the paths of ephemeral ownership keys. Their leases take about twice as much again. */
   readonly ephemeralBytesMax?: number | undefined;
 }

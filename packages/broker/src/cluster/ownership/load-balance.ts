@@ -1,4 +1,5 @@
-import type { Clock, Logger } from '@daybook/runtime';
+import type { Clock } from '@daybook/runtime';
+import type { BrokerContext } from '../../common/broker-context.js';
 import type { StoredRecords } from '../policies/named-records.js';
 import { keepApart } from './anti-affinity.js';
 import { splitPoints, type TopicLoad } from './bundle-splits.js';
@@ -52,17 +53,14 @@ export function chooseMove(
   return undefined;
 }
 
-export interface LoadBalanceParts {
-  readonly brokerId: string;
+export interface LoadBalanceParts extends Pick<BrokerContext, 'brokerId' | 'logger' | 'liveBrokers'> {
   readonly clock: Pick<Clock, 'wallMs'>;
-  readonly logger: Logger;
   /** Undefined: bundles move only where they may not be. */
   readonly loads: StoredRecords | undefined;
   /** Where bundles are to be served, as `{brokerId}` by their names: over what their hash says. */
   readonly places: StoredRecords;
   /** As `{brokers}` by name. */
   readonly failureDomains: Pick<StoredRecords, 'all'>;
-  liveBrokers(): Promise<readonly string[]>;
   /** Which of these brokers may serve a namespace. */
   allowed(namespaceName: string, brokerIds: readonly string[]): Promise<readonly string[]>;
   /** Of each anti-affinity group its namespaces, with their bundles. */

@@ -6,7 +6,7 @@ import type { LiveBrokers } from './live-brokers.js';
 import type { Partition } from './partition-monitor.js';
 
 export interface MembershipParts extends BrokerContext {
-  readonly liveBrokers: Pick<LiveBrokers, 'register' | 'deregister'>;
+  readonly brokers: Pick<LiveBrokers, 'register' | 'deregister'>;
   /** The value of this broker's registration. */
   readonly record: Record<string, unknown>;
   /** Stops serving every topic at once, without releasing anything in the metadata. */
@@ -43,7 +43,7 @@ export class Membership {
 
   /** Gives up all topics and clients. Call it repeatedly while the partition lasts, because deregistering can fail. */
   withdraw(partition: Partition, witness: string | undefined): void {
-    const { logger, liveBrokers, disconnectClients, stop } = this.#parts;
+    const { logger, brokers, disconnectClients, stop } = this.#parts;
     if (stop.aborted) return;
     if (this.#partition === undefined) {
       this.#partition = partition;
@@ -54,7 +54,7 @@ export class Membership {
     }
     if (partition !== 'bookies') return;
     this.#partition = partition;
-    liveBrokers.deregister().catch((error: unknown) => logger.debug({ error }, 'could not deregister the broker'));
+    brokers.deregister().catch((error: unknown) => logger.debug({ error }, 'could not deregister the broker'));
   }
 
   endBookiePartition(): void {
@@ -70,7 +70,7 @@ export class Membership {
   }
 
   #register(): Promise<void> {
-    return this.#parts.liveBrokers.register(this.#parts.record, () => {
+    return this.#parts.brokers.register(this.#parts.record, () => {
       if (this.#state !== 'apart') this.#rejoin('rejoined the cluster after the registration was deleted');
     });
   }

@@ -1,16 +1,13 @@
 import type { BookieRegistry, MetadataStore } from '@daybook/metadata';
 import type { BookieId } from '@daybook/proto';
-import type { Clock } from '@daybook/runtime';
 import { within } from '@daybook/runtime/internal';
+import type { BrokerContext } from '../../common/broker-context.js';
 import type { BrokerProbes } from '../../common/contract/broker.js';
 
 /** The service that a withdrawn broker cannot reach. */
 export type Partition = 'metadata' | 'bookies';
 
-export interface PartitionMonitorParts {
-  readonly brokerId: string;
-  readonly clock: Clock;
-  readonly stop: AbortSignal;
+export interface PartitionMonitorParts extends Pick<BrokerContext, 'brokerId' | 'clock' | 'stop'> {
   readonly store: Pick<MetadataStore, 'session' | 'sessionTimeoutMs'>;
   readonly registry: Pick<BookieRegistry, 'list'>;
   readonly ackQuorumSize: number;

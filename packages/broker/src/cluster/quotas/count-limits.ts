@@ -10,10 +10,6 @@ import { encodeRecord, readRecord } from '../policies/records.js';
 /** Of the paths of the counts that one broker has stored. */
 const rememberedBytesMax = 64 * 1024;
 
-export interface CountLimitsParts extends BrokerContext {
-  liveBrokers(): Promise<readonly string[]>;
-}
-
 /** A cluster-wide limit on how many of something may exist. */
 export interface CountLimit {
   /** Names what is counted, on every broker. */
@@ -53,11 +49,11 @@ const reuseMaxMs = 10_000;
  * fresh count leaves no room for it, and never because of another request that may yet fail.
  */
 export class CountLimits {
-  readonly #parts: CountLimitsParts;
+  readonly #parts: BrokerContext;
   readonly #remembered = new EphemeralBudget(rememberedBytesMax);
   readonly #queues = new Map<string, Set<Request>>();
 
-  constructor(parts: CountLimitsParts) {
+  constructor(parts: BrokerContext) {
     this.#parts = parts;
   }
 

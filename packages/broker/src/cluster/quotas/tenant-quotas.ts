@@ -1,4 +1,4 @@
-import { type MetadataStore, metadataErrors, nameOfPart, paths, type Watch } from '@daybook/metadata';
+import { metadataErrors, nameOfPart, paths, type Watch } from '@daybook/metadata';
 import { partitionOf, type TopicName } from '@daybook/proto';
 import { casLoop } from '@daybook/runtime';
 import { inOneSlice, OneAtATime } from '@daybook/runtime/internal';
@@ -23,10 +23,9 @@ import type { CountLimit } from './count-limits.js';
 import { StoredBytes } from './stored-bytes.js';
 import { type QuotaRecord, TenantAccount, type TenantAccountParts } from './tenant-account.js';
 import { liveCounts, liveRates } from './topic-usage.js';
-import { UsageReports, type UsageReportsParts } from './usage-reports.js';
+import { UsageReports } from './usage-reports.js';
 
-export interface TenantQuotasParts extends Omit<TenantAccountParts, 'reports'>, UsageReportsParts {
-  readonly store: MetadataStore;
+export interface TenantQuotasParts extends Omit<TenantAccountParts, 'reports'> {
   readonly broker: Pick<BrokerCore, 'partitionedTopics' | 'transactions'> & {
     readonly directory: StoredDirectory;
     readonly settings: StoredSettings;

@@ -1,4 +1,5 @@
-import { type MetadataStore, paths } from '@daybook/metadata';
+import { paths } from '@daybook/metadata';
+import type { BrokerContext } from '../../common/broker-context.js';
 import type { QuotaValues } from '../../common/contract/quotas.js';
 import { claimEphemeral } from '../ownership/claim-ephemeral.js';
 import { encodeRecord, readRecord } from '../policies/records.js';
@@ -13,11 +14,7 @@ export interface UsageReport {
   readonly heldBytes?: number;
 }
 
-export interface UsageReportsParts {
-  readonly store: MetadataStore;
-  readonly brokerId: string;
-  liveBrokers(): Promise<readonly string[]>;
-}
+export type UsageReportsParts = Pick<BrokerContext, 'brokerId' | 'store' | 'liveBrokers'>;
 
 /** Each broker has one ephemeral record with its reports on all tenants that have quotas. */
 export class UsageReports {

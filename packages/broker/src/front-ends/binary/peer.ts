@@ -1,8 +1,8 @@
 import type { Watch } from '@daybook/metadata';
 import type { Command, CommandType, KeyValue, TopicName } from '@daybook/proto';
 import { parseTopicName } from '@daybook/proto';
-import type { Clock, Logger, Random } from '@daybook/runtime';
 import type { BrokerApi } from '../../admin/broker-api.js';
+import type { BrokerContext } from '../../common/broker-context.js';
 import type { AuditTarget } from '../../common/contract/audit.js';
 import { authErrors } from '../../common/contract/auth-errors.js';
 import type { MigrationTarget } from '../../common/contract/cluster-migration.js';
@@ -16,11 +16,8 @@ import type { Forwarder } from '../shared/forward.js';
 import type { BrokerAddresses } from './broker-addresses.js';
 
 /** What all connections of the binary front end share. */
-export interface BinaryParts {
+export interface BinaryParts extends Pick<BrokerContext, 'clock' | 'random' | 'logger'> {
   readonly broker: BrokerApi;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
   readonly forwarder: Forwarder;
   readonly clients: ClientConnections;
   readonly addresses: BrokerAddresses;

@@ -1,7 +1,8 @@
 import { protoErrors, type TopicName } from '@daybook/proto';
-import type { Clock, DaybookError, Logger, Random } from '@daybook/runtime';
+import type { DaybookError } from '@daybook/runtime';
 import type { BrokerApi } from '../../admin/broker-api.js';
 import { directoryErrors } from '../../cluster/policies/errors.js';
+import type { BrokerContext } from '../../common/broker-context.js';
 import { authErrors } from '../../common/contract/auth-errors.js';
 import type { ConnectionUse } from '../../common/contract/connections.js';
 import { topicErrors } from '../../common/contract/errors.js';
@@ -31,11 +32,8 @@ import { sessionRules } from './session-rules.js';
 import type { ClientSession, SessionHandler } from './session-socket.js';
 import { TransactionSocket, transactionsPath } from './transaction-socket.js';
 
-export interface SessionOpenerParts {
+export interface SessionOpenerParts extends Pick<BrokerContext, 'clock' | 'random' | 'logger'> {
   readonly broker: BrokerApi;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
   readonly limits: WebSocketLimits;
   readonly forwarder: Forwarder;
   readonly peers: Peers;

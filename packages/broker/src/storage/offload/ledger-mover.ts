@@ -1,7 +1,7 @@
 import type { EntryId, LedgerId } from '@daybook/proto';
 import { uuid } from '@daybook/runtime';
-import type { ChainLedger, LedgerChain } from '../chain/ledger-chain.js';
-import type { LedgerList } from '../chain/ledger-list.js';
+import type { ChainLedger } from '../chain/ledger-chain.js';
+import type { OwnedLog } from '../chain/next-ledger.js';
 import { deleteLedgers } from '../chain/next-ledger.js';
 import { managedLedgerErrors } from '../errors.js';
 import type { StoredEntry } from '../managed-ledger-api.js';
@@ -17,11 +17,7 @@ const verifiedForMs = 60_000;
 /** Of the time that the rate limit gives a ledger, the part spent reading it back. */
 const verifyShare = 0.25;
 
-export interface MovedLog {
-  readonly name: string;
-  readonly chain: LedgerChain;
-  readonly list: LedgerList;
-}
+export type MovedLog = Pick<OwnedLog, 'name' | 'chain' | 'list'>;
 
 /** The steps that move one log's ledgers to the object store. Any step may be the last one of this process. One runs at a time. Ledgers are named by their storage ids. */
 export class LedgerMover {

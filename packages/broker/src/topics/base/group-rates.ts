@@ -1,16 +1,14 @@
-import { type MetadataStore, paths, type Watch } from '@daybook/metadata';
-import type { Clock, Logger } from '@daybook/runtime';
+import { paths, type Watch } from '@daybook/metadata';
+import type { Logger } from '@daybook/runtime';
 import { LiveRecords } from '../../cluster/policies/live-records.js';
 import { MessageRate, type RateLimit, unlimited } from '../../cluster/policies/message-rate.js';
 import { rateLimit } from '../../cluster/policies/rates.js';
+import type { BrokerContext } from '../../common/broker-context.js';
 
-export interface GroupRatesParts {
-  readonly store: MetadataStore;
-  readonly clock: Clock;
+export interface GroupRatesParts extends Pick<BrokerContext, 'clock' | 'store' | 'liveBrokers'> {
   readonly logger: Pick<Logger, 'info'>;
   /** What a resource group says. */
   readonly resourceGroup: (name: string) => Promise<Readonly<Record<string, unknown>> | undefined>;
-  readonly liveBrokers: () => Promise<readonly string[]>;
 }
 
 export interface GroupRate {

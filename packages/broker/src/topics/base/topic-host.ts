@@ -1,10 +1,11 @@
 import type { TopicName } from '@daybook/proto';
-import type { Clock, Logger, Random } from '@daybook/runtime';
+import type { Logger } from '@daybook/runtime';
 import type { AuditLog } from '../../cluster/audit/audit-log.js';
 import type { MessageRate } from '../../cluster/policies/message-rate.js';
 import type { StoredRecords } from '../../cluster/policies/named-records.js';
 import type { Policies } from '../../cluster/policies/namespace-policies.js';
 import type { TenantAccount } from '../../cluster/quotas/tenant-account.js';
+import type { BrokerContext } from '../../common/broker-context.js';
 import type { Accounts } from '../../common/contract/accounts.js';
 import type { DeadLetterPublisher } from '../../common/contract/dead-letters.js';
 import type { FairBudget } from '../../common/memory/fair-budget.js';
@@ -23,10 +24,7 @@ export interface LosableTopic {
 }
 
 /** What a broker gives to its topics unchanged. */
-export interface TopicServices {
-  readonly brokerId: string;
-  readonly clock: Clock;
-  readonly random: Random;
+export interface TopicServices extends Pick<BrokerContext, 'brokerId' | 'clock' | 'random'> {
   readonly limits: DispatchLimits;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
   /** For messages read for subscriptions. */

@@ -1,10 +1,11 @@
 import { type MetadataStore, paths } from '@daybook/metadata';
 import type { TopicName } from '@daybook/proto';
-import { type Clock, type Logger, type Random, uuid } from '@daybook/runtime';
+import { type Logger, uuid } from '@daybook/runtime';
 import { leasedStore } from '../../cluster/ownership/lease.js';
 import type { Policies } from '../../cluster/policies/namespace-policies.js';
 import { changeRecord } from '../../cluster/policies/records.js';
 import type { TenantAccount } from '../../cluster/quotas/tenant-account.js';
+import type { BrokerContext } from '../../common/broker-context.js';
 import type { LastSequenceIds, PartitionedTopic, PartitionedTopics } from '../../common/contract/broker.js';
 import type { TopicRef } from '../../common/contract/calls.js';
 import { topicErrors } from '../../common/contract/errors.js';
@@ -32,10 +33,7 @@ export function isGrowth(operationId: string | undefined): boolean {
   return operationId?.startsWith(growthPrefix) === true;
 }
 
-export interface GrowthParts {
-  readonly store: MetadataStore;
-  readonly clock: Clock;
-  readonly random: Random;
+export interface GrowthParts extends Pick<BrokerContext, 'clock' | 'random' | 'store'> {
   readonly ledgers: ManagedLedgers;
   readonly ledgerOptions: (policies: Readonly<Policies>) => ManagedLedgerOptions;
   readonly logger: Pick<Logger, 'info'>;

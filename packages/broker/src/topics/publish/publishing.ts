@@ -1,5 +1,5 @@
 import { ledgerErrors } from '@daybook/ledger';
-import type { EntryId, LedgerId, Position, TopicName } from '@daybook/proto';
+import type { EntryId, LedgerId, Position } from '@daybook/proto';
 import { entryId, noEntry } from '@daybook/proto';
 import { bytesBeforePayload, checksummedFrom } from '@daybook/proto/internal';
 import { noteTraffic, recentMonoMs, within } from '@daybook/runtime/internal';
@@ -25,6 +25,7 @@ import { SourcePositions } from '../../features/replication/inbound/source-posit
 import type { CursorChoice } from '../../features/subscriptions/reading/backlog-size.js';
 import { fingerprintOf } from '../../features/transactions/participant-state.js';
 import type { TopicParticipant } from '../../features/transactions/topic-participant.js';
+import type { HostingTopic } from '../../features/transactions/transaction-host.js';
 import { type Cursor, type ManagedAppendListener, type ManagedLedger, sourcePositionsCursor } from '../../storage/managed-ledger-api.js';
 import { admitProducer } from '../base/admission.js';
 import { epochKey, soleRoleKey } from '../base/log-properties.js';
@@ -55,9 +56,8 @@ const drainMaxMs = 1000;
 
 export type TopicState = 'open' | 'closing' | 'closed';
 
-export interface PublishedTopic {
+export interface PublishedTopic extends HostingTopic {
   readonly isSegment: boolean;
-  readonly name: TopicName;
   readonly state: TopicState;
   readonly inflow: Inflow;
   readonly oldest: OldestMessages;
@@ -69,8 +69,6 @@ export interface PublishedTopic {
   backlogCursors(): readonly Cursor[];
   cursorsLimitingRemotes(quotaBytes: number): readonly Cursor[];
   evict(upTo: Position, isChosen: CursorChoice): void;
-  assertOpen(): void;
-  lose(error: Error): void;
 }
 
 /** The write path of a persistent topic: admits producers, appends their entries and returns receipts in order. */

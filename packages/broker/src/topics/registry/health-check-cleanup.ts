@@ -1,16 +1,10 @@
-import { type MetadataStore, paths } from '@daybook/metadata';
+import { paths } from '@daybook/metadata';
 import { deleteEmptyKey } from '@daybook/metadata/internal';
 import { managedLedgerName } from '@daybook/proto';
-import type { Logger } from '@daybook/runtime';
 import { healthCheckTopic, heartbeatBroker } from '../../cluster/ownership/lookup.js';
-import type { ManagedLedgers } from '../../storage/managed-ledgers.js';
+import type { ServedTopicsParts } from './served-topics-parts.js';
 
-export interface HealthCheckCleanupParts {
-  readonly store: MetadataStore;
-  readonly logger: Pick<Logger, 'info'>;
-  readonly ledgers: Pick<ManagedLedgers, 'exists' | 'delete' | 'finishDeletion'>;
-  liveBrokers(): Promise<readonly string[]>;
-}
+type HealthCheckCleanupParts = Pick<ServedTopicsParts, 'store' | 'logger' | 'ledgers' | 'liveBrokers'>;
 
 /**
  * Deletes the health-check topics of departed brokers, which no other broker can load or trim. If such a broker is only

@@ -1,7 +1,8 @@
 import { MessageEncoder, type TopicName } from '@daybook/proto';
-import { type Clock, type Random, uuid } from '@daybook/runtime';
+import { uuid } from '@daybook/runtime';
 import { within } from '@daybook/runtime/internal';
 import { healthCheckTopic } from '../../cluster/ownership/lookup.js';
+import type { BrokerContext } from '../../common/broker-context.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { Caller, ConsumerSession, Delivery, ProducerSession } from '../../common/contract/topic.js';
 import type { Topic } from '../topic/topic.js';
@@ -10,10 +11,7 @@ const itself: Caller = { role: undefined, address: '' };
 /** The whole of one check. */
 const deadlineMs = 5000;
 
-export interface HealthCheckParts {
-  brokerId: string;
-  clock: Clock;
-  random: Random;
+export interface HealthCheckParts extends Pick<BrokerContext, 'brokerId' | 'clock' | 'random'> {
   topics: { load(name: TopicName, options: { create: true }): Promise<Topic> };
 }
 

@@ -1,22 +1,16 @@
 import type { TopicName } from '@daybook/proto';
 import { parseTopicName, topicNameOfManagedLedger } from '@daybook/proto';
-import type { Clock, Logger } from '@daybook/runtime';
-import type { Ownership } from '../../cluster/ownership/ownership.js';
 import type { StoredDirectory } from '../../cluster/policies/directory.js';
 import type { ManagedLedgerOptions } from '../../storage/managed-ledger-api.js';
-import type { ManagedLedgers } from '../../storage/managed-ledgers.js';
 import { applyLimitsNow } from '../topic/free-space.js';
 import type { PersistentTopic } from '../topic/persistent-topic.js';
 import { overdueTopics, type PolicySources } from './overdue-topics.js';
+import type { ServedTopicsParts } from './served-topics-parts.js';
 import type { ServedTopics } from './topics.js';
 
-export interface IdleTopicsParts {
+export interface IdleTopicsParts extends Pick<ServedTopicsParts, 'clock' | 'logger' | 'ledgers' | 'ownership'> {
   readonly broker: PolicySources & { readonly topics: ServedTopics; readonly directory: Pick<StoredDirectory, 'redrives'> };
-  readonly clock: Clock;
-  readonly ledgers: ManagedLedgers;
   readonly ledgerOptions: ManagedLedgerOptions;
-  readonly ownership: Pick<Ownership, 'isOwn'>;
-  readonly logger: Pick<Logger, 'info'>;
 }
 
 /** A topic that full-disk cleanup has checked is not loaded again for so many rounds. */

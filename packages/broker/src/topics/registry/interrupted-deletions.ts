@@ -1,23 +1,10 @@
 import { type MetadataStore, paths } from '@daybook/metadata';
 import { type TopicName, topicNameOfManagedLedger } from '@daybook/proto';
-import type { Logger } from '@daybook/runtime';
-import type { ClusterCalls } from '../../cluster/calls/cluster-calls.js';
-import type { Ownership } from '../../cluster/ownership/ownership.js';
 import type { DeletePartition } from '../../common/contract/broker.js';
 import { attemptEach } from '../../common/rules/attempt-each.js';
 import { logOfCompacted } from '../../storage/managed-ledger-api.js';
-import type { ManagedLedgers } from '../../storage/managed-ledgers.js';
-import type { StoredPartitions } from '../partitions/partitioned-topics.js';
 import { PersistentTopic } from '../topic/persistent-topic.js';
-
-interface DeletionParts {
-  logger: Logger;
-  store: MetadataStore;
-  cluster: ClusterCalls;
-  ledgers: ManagedLedgers;
-  ownership: Ownership;
-  partitioned: StoredPartitions;
-}
+import type { ServedTopicsParts } from './served-topics-parts.js';
 
 interface LocalTopics {
   /** Defined while the topic is opening, served or ending here; `topic` only while it is served. */
@@ -30,10 +17,10 @@ interface LocalTopics {
 
 /** Finishes the deletions that a crash or an outage has interrupted. */
 export class InterruptedDeletions {
-  readonly #parts: DeletionParts;
+  readonly #parts: ServedTopicsParts;
   readonly #topics: LocalTopics;
 
-  constructor(parts: DeletionParts, topics: LocalTopics) {
+  constructor(parts: ServedTopicsParts, topics: LocalTopics) {
     this.#parts = parts;
     this.#topics = topics;
   }

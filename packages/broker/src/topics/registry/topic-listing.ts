@@ -1,19 +1,15 @@
 import { OneAtATime, takeTurn } from '@daybook/runtime/internal';
-import type { StoredCountsParts } from '../../cluster/quotas/stored-counts.js';
 import { storedLogs } from '../../cluster/quotas/stored-counts.js';
 import type { TopicGroup } from '../../common/contract/topic-groups.js';
 import type { Work } from '../../common/contract/work.js';
-
-export interface TopicListingParts extends StoredCountsParts {
-  readonly partitioned: { groupsIn(namespaceName: string): Promise<TopicGroup[]> };
-}
+import type { ServedTopicsParts } from './served-topics-parts.js';
 
 /** Lists the persistent topics of namespaces. A tenant has one list in memory at a time. */
 export class TopicListing {
-  readonly #parts: TopicListingParts;
+  readonly #parts: ServedTopicsParts;
   readonly #lists = new OneAtATime();
 
-  constructor(parts: TopicListingParts) {
+  constructor(parts: ServedTopicsParts) {
     this.#parts = parts;
   }
 
