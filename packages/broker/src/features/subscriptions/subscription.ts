@@ -362,7 +362,7 @@ export class Subscription implements ConsumerOwner, ListedSubscription {
   async seek(to: SeekTarget, { isReplay = false } = {}): Promise<void> {
     this.#seekTargets ??= new SeekTargets(this.#parts);
     const number = this.#seekTargets.begin();
-    const { start, move } = await this.#parts.host.placeOf(to, this.cursor, isReplay);
+    const { start, move } = await this.#parts.host.starts.placeOf(to, this.cursor, isReplay);
     const { log } = this.#parts;
     while (this.cursor.isDurable && log.trimInFlight !== undefined) await log.trimInFlight;
     if (this.#isClosed) throw topicErrors.UNAVAILABLE(this.#parts.topicName, 'it is being closed');

@@ -91,8 +91,8 @@ export class SubscriptionStarts {
     return { mark, properties: startingAt(log, mark, properties) };
   }
 
-  /** See `SubscriptionHost.placeOf`. */
-  async placeOf(to: SeekTarget, moved: Cursor, isReplay: boolean): ReturnType<SubscriptionHost['placeOf']> {
+  /** See `SubscriptionHost.starts`. */
+  async placeOf(to: SeekTarget, moved: Cursor, isReplay: boolean): ReturnType<SubscriptionHost['starts']['placeOf']> {
     const { name, log, compaction, waiting } = this.#parts;
     if (typeof to === 'object' && 'position' in to) checkOwnId(log, name.full, to.position, moved);
     const start = await resolvedStart(log, to, compaction);

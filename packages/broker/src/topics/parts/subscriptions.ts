@@ -1,5 +1,5 @@
-import { comparePositions, type Position, type TopicName } from '@daybook/proto';
-import { LazyMap, OneAtATime } from '@daybook/runtime/internal';
+import type { Position } from '@daybook/proto';
+import { OneAtATime } from '@daybook/runtime/internal';
 import { noRates } from '../../cluster/policies/message-rate.js';
 import type { Policies } from '../../cluster/policies/namespace-policies.js';
 import { type TopicLimits, topicLimits } from '../../cluster/policies/topic-limits.js';
@@ -12,12 +12,11 @@ import type {
   EndReason,
   InitialPosition,
   NewSubscription,
-  SeekTarget,
   SubscribeOptions,
   TopicReader,
 } from '../../common/contract/topic.js';
 import type { TopicFeature } from '../../common/contract/topic-feature.js';
-import type { Inflow, Traffic } from '../../common/contract/traffic.js';
+import type { Inflow } from '../../common/contract/traffic.js';
 import type { MessageFilter } from '../../common/filters/message-filter.js';
 import { deletedGeneration, recordDeletion } from '../../features/replication/deleted-subscriptions.js';
 import { type Consumer, readsView } from '../../features/subscriptions/base/consumer.js';
@@ -32,11 +31,10 @@ import { recordRole, withRole } from '../../features/subscriptions/base/subscrip
 import { checkFilterChange, type FilterChange, type FilterSearch } from '../../features/subscriptions/filter-changes.js';
 import type { CompactedView } from '../../features/subscriptions/reading/compacted-view.js';
 import { indexKey } from '../../features/subscriptions/reading/index-store.js';
-import type { ListedSubscription } from '../../features/subscriptions/reading/listed-subscription.js';
 import type { OpenTransactions, SubscriptionHost } from '../../features/subscriptions/reading/subscription-parts.js';
 import { TailFeed } from '../../features/subscriptions/reading/tail-feed.js';
 import { TopicIndex } from '../../features/subscriptions/reading/topic-index.js';
-import { baselineOf, migrateViewPosition, withBaseline } from '../../features/subscriptions/reading/view-position.js';
+import { migrateViewPosition, withBaseline } from '../../features/subscriptions/reading/view-position.js';
 import { copyProperties, generationOf, replicatedMark } from '../../features/subscriptions/replication-role.js';
 import { Subscription } from '../../features/subscriptions/subscription.js';
 import { storedFilter, supersedes, sweptUpTo, wantedFilter } from '../../features/subscriptions/subscription-filter.js';
@@ -56,6 +54,7 @@ import { changeFilter } from './consumer-filters.js';
 import { type DispatchRates, dispatchRates } from './dispatch-rates.js';
 import { Readers } from './readers.js';
 import { type NewCursor, type StartsParts, SubscriptionStarts } from './subscription-starts.js';
+import { SubscriptionTable } from './subscription-table.js';
 
 /** Subscriptions may be created without a pause. */
 const skipRoundsMax = 10;
@@ -69,39 +68,31 @@ export interface SubscriptionsParts extends StartsParts {
   readonly inflow: Inflow;
 }
 
-/** The subscriptions of one topic, by name: those with a durable cursor from the start, transient ones while their consumers live. */
-export class Subscriptions implements SubscriptionHost {
+/** Creates and deletes the subscriptions of one topic, and admits their consumers. */
+export class Subscriptions extends SubscriptionTable implements SubscriptionHost {
   limits: TopicLimits;
   readonly starts: SubscriptionStarts;
   readonly readers: Readers;
   /** Undefined until the policies are known. */
   #ratesOf: DispatchRates | undefined;
   readonly #host: TopicHost;
-  readonly #topic: TopicName;
   readonly #log: ManagedLedger;
   readonly #parts: SubscriptionsParts;
-  readonly #byName = new Map<string, Subscription>();
-  /** Periodic tasks concern only these, and must not visit thousands of readers. */
-  readonly #durable = new LazyMap<string, Subscription>();
   /** Names whose cursor is being made or deleted right now. Whoever wants to use one waits, looks again, and acts in the same turn: others have waited, too. */
   #busy: Map<string, Promise<void>> | undefined;
-  #openingCount = 0;
   readonly #tombstones: Tombstones;
   readonly #subscribeRate = new SubscribeRate();
   #feed: TailFeed | undefined;
   #index: TopicIndex | undefined;
   #sweeps: OneAtATime | undefined;
   #isClosed = false;
-  /** Of subscriptions that are gone. */
-  #goneMessagesOut = 0;
-  #goneBytesOut = 0;
 
   constructor(host: TopicHost, parts: SubscriptionsParts) {
+    super(parts.name);
     const { log } = parts;
     this.#parts = parts;
     this.starts = new SubscriptionStarts(parts, host.clock);
     this.#host = host;
-    this.#topic = parts.name;
     this.#log = log;
     this.#tombstones = new Tombstones(host.clock);
     this.readers = new Readers(host, parts, this);
@@ -120,7 +111,7 @@ export class Subscriptions implements SubscriptionHost {
   }
 
   get feed(): TailFeed {
-    this.#feed ??= new TailFeed({ clock: this.#host.clock, owner: this.#topic.tenant }, this.#log, this.readers);
+    this.#feed ??= new TailFeed({ clock: this.#host.clock, owner: this.topic.tenant }, this.#log, this.readers);
     return this.#feed;
   }
 
@@ -134,7 +125,7 @@ export class Subscriptions implements SubscriptionHost {
   }
 
   #newIndex(): TopicIndex {
-    const index = new TopicIndex({ work: this.accounts.named(this.#topic.tenant), log: this.#log, logger: this.#host.logger });
+    const index = new TopicIndex({ work: this.accounts.named(this.topic.tenant), log: this.#log, logger: this.#host.logger });
     if (this.#isClosed) void index.close();
     return index;
   }
@@ -159,47 +150,17 @@ export class Subscriptions implements SubscriptionHost {
   }
 
   get #account(): TenantAccount | undefined {
-    return this.#host.accountOf(this.#topic.tenant);
+    return this.#host.accountOf(this.topic.tenant);
   }
 
   get compactedView(): CompactedView | undefined {
     return this.#parts.compaction.view;
   }
 
-  /** For each subscription that reads compacted, the position after which it needs tombstones. */
-  tombstonesNeededAfter(): Position[] {
-    return this.list().flatMap(({ cursor }) => {
-      const baseline = baselineOf(cursor);
-      return baseline === undefined ? [] : comparePositions(baseline, cursor.markDelete) > 0 ? baseline : cursor.markDelete;
-    });
-  }
-
-  get names(): string[] {
-    return [...this.#byName.keys(), ...this.readers.names];
-  }
-
-  /** Including the readers. */
-  listAll(): ListedSubscription[] {
-    return [...this.#byName.values(), ...this.readers.list()];
-  }
-
-  /** The same for their counters and rates, which needs no view of each reader. */
-  listMetered(): Pick<ListedSubscription, 'name' | 'traffic' | 'throttle'>[] {
-    return [...this.#byName.values(), ...this.readers.values()];
-  }
-
-  list(): Subscription[] {
-    return [...this.#byName.values()];
-  }
-
-  listDurable(): Subscription[] {
-    return [...this.#durable.values()];
-  }
-
   /** Holds from now on, also for those who are connected: nobody is sent away. */
   limit(limits: TopicLimits, policies: Readonly<Policies>): void {
     this.limits = limits;
-    this.#ratesOf = dispatchRates(this.#host, this.#topic.tenant, this.#parts.inflow, policies);
+    this.#ratesOf = dispatchRates(this.#host, this.topic.tenant, this.#parts.inflow, policies);
     for (const { name, throttle } of this.listMetered()) throttle.rates = this.#ratesOf(name);
     this.wake();
   }
@@ -207,16 +168,10 @@ export class Subscriptions implements SubscriptionHost {
   /** `sparesFollowers`: only a transaction has ended, which the feed handles for those that follow it. */
   wake({ sparesFollowers = false } = {}): void {
     this.#feed?.wake();
-    for (const subscription of this.#byName.values()) if (!(sparesFollowers && subscription.reader.isFollowing)) subscription.wake();
+    for (const subscription of this) {
+      if (!(sparesFollowers && subscription.reader.isFollowing)) subscription.wake();
+    }
     this.readers.wake();
-  }
-
-  get hasDurable(): boolean {
-    return this.#durable.size > 0;
-  }
-
-  durableCursors(): Cursor[] {
-    return this.listDurable().map(({ cursor }) => cursor);
   }
 
   /** The cursors that expiry moves, those of replicators included. */
@@ -225,52 +180,12 @@ export class Subscriptions implements SubscriptionHost {
     return [...[...this.#log.cursors.values()].filter(expires), ...this.waiting.backlogs];
   }
 
-  get consumersCount(): number {
-    let count = this.readers.count;
-    for (const subscription of this.#byName.values()) count += subscription.consumers.length;
-    return count;
-  }
-
-  get subscriptionsCount(): number {
-    return this.#byName.size + this.#openingCount + this.readers.count;
-  }
-
-  outTotals(): { messages: number; bytes: number } {
-    const total = { messages: this.#goneMessagesOut, bytes: this.#goneBytesOut };
-    for (const subscription of this.listMetered()) {
-      total.messages += subscription.traffic.messagesOutCount;
-      total.bytes += subscription.traffic.bytesOutCount;
-    }
-    return total;
-  }
-
-  find(name: string): Subscription | undefined {
-    return this.#byName.get(name);
-  }
-
-  /** `TOPIC_SUBSCRIPTION_NOT_FOUND`, or `TOPIC_UNSUPPORTED` for a reader. */
-  get(name: string): Subscription {
-    const found = this.listed(name);
-    if (found instanceof Subscription) return found;
-    throw topicErrors.UNSUPPORTED('This operation on a reader');
-  }
-
-  findListed(name: string): ListedSubscription | undefined {
-    return this.#byName.get(name) ?? this.readers.find(name);
-  }
-
-  /** A subscription or a reader. `TOPIC_SUBSCRIPTION_NOT_FOUND`. */
-  listed(name: string): ListedSubscription {
-    const found = this.findListed(name);
-    if (found === undefined) throw topicErrors.SUBSCRIPTION_NOT_FOUND(name, this.#topic.full);
-    return found;
-  }
-
   subscribe(options: SubscribeOptions, session: ConsumerSession): Promise<Consumer> {
     return this.#join(options, async () => {
       const consumer = await this.#subscribe(options, session);
       const isInView = readsView(options) && this.compactedView !== undefined;
-      if (!options.isDurable && !isInView && this.readers.hasMissed(options.initial, this.find(options.subscription)?.filter)) session.missed?.();
+      const filter = this.find(options.subscription)?.filter;
+      if (!options.isDurable && !isInView && this.readers.hasMissed(options.initial, filter)) session.missed?.();
       return consumer;
     });
   }
@@ -294,23 +209,23 @@ export class Subscriptions implements SubscriptionHost {
 
   #admitNew(options: SubscribeOptions): void {
     const name = options.subscription;
-    if (this.#tombstones.has(name)) throw topicErrors.RECENTLY_DELETED(`subscription ${name} of ${this.#topic.full}`);
+    if (this.#tombstones.has(name)) throw topicErrors.RECENTLY_DELETED(`subscription ${name} of ${this.topic.full}`);
     if (this.findListed(name) !== undefined) throw topicErrors.CONSUMER_BUSY('Exclusive consumer is already connected');
-    admitConsumer(this.#topic, this, options, undefined);
+    admitConsumer(this.topic, this, options, undefined);
   }
 
   /** Runs `use`, which creates the subscription if it is missing, within the tenant's `maxSubscriptions`. */
   #withinQuota<T>(name: string, use: () => Promise<T>): Promise<T> {
-    const account = this.#byName.has(name) ? undefined : this.#account;
-    return account === undefined ? use() : account.addSubscriptions(() => (this.#byName.has(name) ? 0 : 1), use);
+    const account = this.byName.has(name) ? undefined : this.#account;
+    return account === undefined ? use() : account.addSubscriptions(() => (this.byName.has(name) ? 0 : 1), use);
   }
 
   async #subscribe(options: SubscribeOptions, session: ConsumerSession): Promise<Consumer> {
     const name = options.subscription;
-    const wanted = wantedFilter(this.#topic, options);
+    const wanted = wantedFilter(this.topic, options);
     for (;;) {
       this.#assertOpen();
-      const existing = this.#byName.get(name);
+      const existing = this.find(name);
       const busy = this.#busy?.get(name);
       if (busy !== undefined) await busy;
       else if (existing === undefined) {
@@ -319,9 +234,8 @@ export class Subscriptions implements SubscriptionHost {
         if (creating !== undefined) await creating;
       } else {
         const filter = wanted === 'none' ? undefined : (wanted ?? existing.filter);
-        return filter?.text === existing.filter?.text
-          ? this.#attach(existing, options, session)
-          : this.#attachWith(filter, existing, options, session);
+        if (filter?.text === existing.filter?.text) return this.#attach(existing, options, session);
+        return this.#attachWith(filter, existing, options, session);
       }
     }
   }
@@ -330,7 +244,7 @@ export class Subscriptions implements SubscriptionHost {
   #createFor(options: SubscribeOptions, isFiltered: boolean): Promise<void> | undefined {
     const { subscription: name, caller, initial, isStartUnnamed } = options;
     this.#admitNew(options);
-    admitUserSubscription(this.#topic, options.caller, name, () => new Set([...this.#byName.keys(), ...(this.#busy?.keys() ?? [])]));
+    admitUserSubscription(this.topic, options.caller, name, () => new Set([...this.byName.keys(), ...(this.#busy?.keys() ?? [])]));
     if (options.isDurable) {
       const own = new Map(withRole(new Map(), caller?.role));
       if (caller?.user !== undefined) own.set(userMark, 1n);
@@ -357,32 +271,33 @@ export class Subscriptions implements SubscriptionHost {
       await trim();
       if (this.#log.countBetween(this.#log.beforeFirst, upTo) === 0 || (this.#busy === undefined && left().length === 0)) return;
     }
-    throw topicErrors.UNAVAILABLE(this.#topic.full, 'new subscriptions keep the messages that its truncation has to delete');
+    throw topicErrors.UNAVAILABLE(this.topic.full, 'new subscriptions keep the messages that its truncation has to delete');
   }
 
   /** Records a subscription that a client has created by connecting. */
   auditCreation(subscription: string, caller: Caller | undefined): void {
     if (caller?.protocol !== undefined)
-      this.#host.audit?.created({ caller, action: 'create-subscription', target: { topic: this.#topic.full, subscription } });
+      this.#host.audit?.created({ caller, action: 'create-subscription', target: { topic: this.topic.full, subscription } });
   }
 
   /** `TOPIC_SUBSCRIPTION_EXISTS`. */
   async create(name: string, start: InitialPosition, { isStartUnnamed, isFiltered, isUsersFilter }: NewSubscription = {}): Promise<void> {
     const initial = await resolvedStart(this.#log, start, this.#parts.compaction);
-    const properties = new Map((isUsersFilter ? [userMark] : []).map((key) => [key, 1n]));
+    const properties = new Map<string, bigint>();
+    if (isUsersFilter) properties.set(userMark, 1n);
     if (isFiltered) properties.set(awaitsFilterKey, 1n);
     await this.#withinQuota(name, () => this.#create(name, { initial, isStartUnnamed, properties }));
   }
 
   /** Creates the copy of a remote cluster's replicated subscription, unless it exists, or this generation was deleted here. */
   async createCopy(name: string, generation: number): Promise<void> {
-    const isWanted = (): boolean => !this.#byName.has(name) && generation > deletedGeneration(this.#log, name);
+    const isWanted = (): boolean => !this.byName.has(name) && generation > deletedGeneration(this.#log, name);
     if (!isWanted()) return;
     await this.#withinQuota(name, async () => {
       while (this.#busy?.has(name)) await this.#busy.get(name);
       this.#assertOpen();
       if (!isWanted()) return;
-      admitSubscription(this.#topic, this, name);
+      admitSubscription(this.topic, this, name);
       const properties = new Map(copyProperties(generation)).set(awaitsFilterKey, 1n);
       await this.#whileBusy(name, () => this.#open(name, { initial: 'earliest', properties, isCopy: true }));
     });
@@ -397,7 +312,7 @@ export class Subscriptions implements SubscriptionHost {
     while (this.#busy?.has(name)) await this.#busy.get(name);
     this.#assertOpen();
     if (this.findListed(name) !== undefined) throw topicErrors.SUBSCRIPTION_EXISTS();
-    if (!wanted.isCopy) admitSubscription(this.#topic, this, name);
+    if (!wanted.isCopy) admitSubscription(this.topic, this, name);
     this.#tombstones.lift(name);
     await this.#whileBusy(name, () => this.#open(name, wanted));
   }
@@ -406,7 +321,7 @@ export class Subscriptions implements SubscriptionHost {
   async delete(name: string, force: boolean, id?: number): Promise<void> {
     while (this.#busy?.has(name)) await this.#busy.get(name);
     const subscription = this.listed(name);
-    if (id !== undefined && id !== subscriptionIdOf(subscription.cursor)) throw topicErrors.SUBSCRIPTION_NOT_FOUND(name, this.#topic.full);
+    if (id !== undefined && id !== subscriptionIdOf(subscription.cursor)) throw topicErrors.SUBSCRIPTION_NOT_FOUND(name, this.topic.full);
     if (subscription.consumers.length > 0) {
       if (!force) throw topicErrors.SUBSCRIPTION_IN_USE();
       // Its clients would come back and make it again before anybody saw that it was gone.
@@ -417,10 +332,10 @@ export class Subscriptions implements SubscriptionHost {
 
   async remove(name: string): Promise<void> {
     this.readers.find(name)?.activeConsumer.end('subscription-deleted');
-    const subscription = this.#byName.get(name);
+    const subscription = this.find(name);
     if (subscription === undefined) return;
     const { cursor } = subscription;
-    this.#forget(subscription);
+    this.forget(subscription);
     subscription.close('subscription-deleted');
     if (!cursor.isDurable) return;
     await this.#whileBusy(name, async () => {
@@ -440,13 +355,9 @@ export class Subscriptions implements SubscriptionHost {
     });
   }
 
-  placeOf(to: SeekTarget, moved: Cursor, isReplay: boolean): ReturnType<SubscriptionHost['placeOf']> {
-    return this.starts.placeOf(to, moved, isReplay);
-  }
-
   abandoned(name: string): void {
-    const subscription = this.#byName.get(name);
-    if (subscription !== undefined) this.#forget(subscription);
+    const subscription = this.find(name);
+    if (subscription !== undefined) this.forget(subscription);
   }
 
   close(reason: EndReason): void {
@@ -482,7 +393,7 @@ export class Subscriptions implements SubscriptionHost {
     this.#admit(subscription, options);
     const { consumers, type } = subscription;
     const mayJoin = cursor.isDurable && type === options.type && type !== 'Exclusive';
-    if (consumers.length > 0 && !(mayJoin && supersedes(this.#topic, options, consumers))) throw conflict();
+    if (consumers.length > 0 && !(mayJoin && supersedes(this.topic, options, consumers))) throw conflict();
     if (!cursor.isDurable) {
       subscription.setFilter(filter);
       return this.#attach(subscription, options, session);
@@ -502,11 +413,11 @@ export class Subscriptions implements SubscriptionHost {
   }
 
   #search(user: Account | undefined): FilterSearch {
-    return { work: { clock: this.#host.clock, owner: this.#topic.tenant }, log: this.#log, index: this.index, user };
+    return { work: { clock: this.#host.clock, owner: this.topic.tenant }, log: this.#log, index: this.index, user };
   }
 
   #admit(subscription: Subscription, options: SubscribeOptions): void {
-    admitConsumer(this.#topic, this, options, subscription);
+    admitConsumer(this.topic, this, options, subscription);
     if (subscription.cursor.isDurable !== options.isDurable) {
       const kind = subscription.cursor.isDurable ? 'Durable' : 'NonDurable';
       throw topicErrors.CONSUMER_BUSY(`${kind} subscription with the same name already exists.`);
@@ -514,7 +425,7 @@ export class Subscriptions implements SubscriptionHost {
   }
 
   async #open(name: string, wanted: NewCursor): Promise<void> {
-    this.#openingCount++;
+    this.openingCount++;
     try {
       const { cursor, initial } = await this.starts.open(name, {
         ...wanted,
@@ -523,7 +434,7 @@ export class Subscriptions implements SubscriptionHost {
       this.#assertOpen();
       this.#add(cursor, initial);
     } finally {
-      this.#openingCount--;
+      this.openingCount--;
     }
   }
 
@@ -532,13 +443,13 @@ export class Subscriptions implements SubscriptionHost {
     const { clock, random, limits, logger, memory, letterbox } = this.#host;
     const parts = {
       name: cursor.name,
-      topicName: this.#topic.full,
-      partition: this.#topic.partition,
+      topicName: this.topic.full,
+      partition: this.topic.partition,
       clock,
       random,
       limits,
       logger,
-      memory: memory.account(this.#topic.tenant),
+      memory: memory.account(this.topic.tenant),
       letterbox,
       log: this.#log,
       cursor,
@@ -552,19 +463,7 @@ export class Subscriptions implements SubscriptionHost {
     if (filter !== undefined) subscription.setFilter(filter, sweptUpTo(cursor));
     if (initial !== undefined) subscription.startedMs = clock.wallMs();
     if (initial === 'latest') subscription.earlierCount = this.#log.countBetween(this.#log.beforeFirst, cursor.markDelete);
-    this.#byName.set(cursor.name, subscription);
-    if (cursor.isDurable) this.#durable.set(cursor.name, subscription);
-  }
-
-  #forget(subscription: Subscription): void {
-    this.#byName.delete(subscription.name);
-    this.#durable.delete(subscription.name);
-    this.countGone(subscription.traffic);
-  }
-
-  countGone({ messagesOutCount, bytesOutCount }: Traffic): void {
-    this.#goneMessagesOut += messagesOutCount;
-    this.#goneBytesOut += bytesOutCount;
+    this.remember(subscription);
   }
 
   async #whileBusy<T>(name: string, work: () => Promise<T>): Promise<T> {
@@ -584,6 +483,6 @@ export class Subscriptions implements SubscriptionHost {
   }
 
   #assertOpen(): void {
-    if (this.#isClosed) throw topicErrors.UNAVAILABLE(this.#topic.full, 'it is being closed');
+    if (this.#isClosed) throw topicErrors.UNAVAILABLE(this.topic.full, 'it is being closed');
   }
 }

@@ -131,10 +131,6 @@ export class NonPersistentTopic implements LoadedTopic, ProducerOwner {
     return [...this.#subscriptions.values()];
   }
 
-  listSubscriptions(): readonly NonPersistentSubscription[] {
-    return this.subscriptions;
-  }
-
   listMetered(): readonly NonPersistentSubscription[] {
     return this.subscriptions;
   }

@@ -12,7 +12,6 @@ import { isOutdated } from '../../cluster/policies/outdated.js';
 import { effectivePolicies } from '../../cluster/policies/policy-table.js';
 import { replicatorDispatchRate } from '../../cluster/policies/rates.js';
 import { type TopicLimits, topicLimits } from '../../cluster/policies/topic-limits.js';
-import type { MeteredTopic } from '../../cluster/quotas/topic-usage.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { SubscriptionExplanation, TopicExplanation } from '../../common/contract/explanation.js';
 import type { Inheritance } from '../../common/contract/scalable-topics.js';
@@ -25,7 +24,6 @@ import type {
   NewSubscription,
   ProducerOptions,
   ProducerSession,
-  ReadEntry,
   SeekTarget,
   SubscribeOptions,
   TopicConsumer,
@@ -35,7 +33,6 @@ import type {
 } from '../../common/contract/topic.js';
 import type { TopicFeature } from '../../common/contract/topic-feature.js';
 import type { TopicStats } from '../../common/contract/topic-stats.js';
-import { Inflow } from '../../common/contract/traffic.js';
 import { isCoordinatorTopic } from '../../common/contract/transactions.js';
 import { afterReconciliation } from '../../common/rules/deletion-hold.js';
 import { activeSegments } from '../../common/rules/segment-layout.js';
@@ -44,19 +41,14 @@ import { DeadLetterTopic } from '../../features/dead-letters/dead-letter-topic.j
 import { dismissPatternUsers, joinWithoutLetters } from '../../features/dead-letters/letter-access.js';
 import { type ReplicationHost, remoteClustersOf } from '../../features/replication/replication-host.js';
 import { TopicReplication } from '../../features/replication/topic-replication.js';
-import { EntryDelivery } from '../../features/subscriptions/base/consumer.js';
 import type { CursorChoice } from '../../features/subscriptions/reading/backlog-size.js';
-import type { ListedSubscription } from '../../features/subscriptions/reading/listed-subscription.js';
 import type { RecoveredParticipant } from '../../features/transactions/participant-recovery.js';
 import { isReplicatorCursor } from '../../storage/cursor-kinds.js';
-import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.js';
+import type { ManagedLedger } from '../../storage/managed-ledger-api.js';
 import type { StorageCounts } from '../../storage/storage-meter.js';
-import { isAborted, isHeld, lastReadable } from '../../storage/visibility.js';
-import type { Usage } from '../base/inactive-topics.js';
-import { changeUserProperties, epochKey, isImporting, loadingKey, namedKey, userProperties } from '../base/log-properties.js';
+import { changeUserProperties, epochKey, isImporting, namedKey } from '../base/log-properties.js';
 import { OldestMessages } from '../base/oldest-messages.js';
 import { OwnPolicies, type SharedPolicies } from '../base/own-policies.js';
-import { startOf } from '../base/start-position.js';
 import type { TopicHost } from '../base/topic-host.js';
 import { WaitingMessages } from '../base/waiting-messages.js';
 import { subscribeForDeletions } from '../parts/subscribe-compacted.js';
@@ -72,6 +64,7 @@ import { explainSubscription, explainTopic } from './explain-topic.js';
 import { evictBacklogs, freeForQuota } from './free-space.js';
 import { lookAtAges, persistentTopicInternalStats, persistentTopicStats } from './persistent-topic-stats.js';
 import { StoredMessages } from './stored-messages.js';
+import { TopicContents } from './topic-contents.js';
 import { followMigration } from './topic-migration.js';
 
 const subscribingCpuMs = 0.5;
@@ -85,21 +78,14 @@ const expiryWaitMaxMs = 2000;
  * open -> closing (unload: publishes under way are answered, nobody new gets in) -> closed (sessions ended). Loss of the log goes to closed at once. The
  * log is this topic's alone, and ends with it.
  */
-export class PersistentTopic implements LoadedTopic {
-  readonly name: TopicName;
-  readonly log: ManagedLedger;
+export class PersistentTopic extends TopicContents implements LoadedTopic {
   readonly publishing: Publishing;
   readonly transactions: TopicTransactions;
   readonly subscriptions: Subscriptions;
-  readonly inflow = new Inflow();
   /** What holds for it; undefined until it is known. */
   effectivePolicies: Readonly<Policies> | undefined;
   readonly oldest: OldestMessages;
-  /** A restore or import is writing to it: clients are refused, and only storage policies apply. Changes only by an unload. */
-  readonly isLoading: boolean;
 
-  /** Undefined for a topic without remote clusters. */
-  replication: TopicReplication | undefined;
   readonly compaction: Compaction;
   readonly deadLetters: DeadLetterTopic;
   /** In the order in which they close. Replication joins once the topic has a remote cluster. */
@@ -122,24 +108,34 @@ export class PersistentTopic implements LoadedTopic {
 
   /** Over a log that was just opened: nobody listens to it yet. */
   constructor(host: TopicHost, name: TopicName, log: ManagedLedger, recovered?: RecoveredParticipant, shared?: SharedPolicies) {
-    this.name = name;
-    this.log = log;
+    super(name, log);
     this.#shared = shared;
     this.#host = host;
-    this.isLoading = log.properties.has(loadingKey);
     this.#ownPolicies = new OwnPolicies(log, shared, () => this.#applyPolicies());
 
     this.oldest = new OldestMessages(log, () => this.backlogCursors());
     // Field by field: an object that is spread from another one has a hidden class of its own, half a kilobyte for each topic.
     const { clock, logger } = host;
-    const tombstonesNeededAfter = (): Position[] => this.subscriptions.tombstonesNeededAfter();
-    this.compaction = new Compaction({ clock, logger, topicName: name, log, tombstonesNeededAfter, olderValuesAmong: shared?.olderValuesAmong });
-    const { inflow, compaction } = this;
+    this.compaction = new Compaction({
+      clock,
+      logger,
+      topicName: name,
+      log,
+      tombstonesNeededAfter: () => this.subscriptions.tombstonesNeededAfter(),
+      olderValuesAmong: shared?.olderValuesAmong,
+    });
     const hasDefaultRetention = (): boolean => this.effectivePolicies?.retention_policies === defaultRetention && isUsersTopic(name);
     const waiting = new WaitingMessages({ log, work: { clock, owner: name.tenant }, logger, hasDefaultRetention });
-    const expiredAfter = this.#expiredAfter.bind(this);
-    this.subscriptions = new Subscriptions(host, { name, log, inflow, compaction, waiting, first: shared?.firstSubscription, expiredAfter });
-    const { subscriptions } = this;
+    const subscriptions = new Subscriptions(host, {
+      name,
+      log,
+      inflow: this.inflow,
+      compaction: this.compaction,
+      waiting,
+      first: shared?.firstSubscription,
+      expiredAfter: (mark) => this.#expiredAfter(mark),
+    });
+    this.subscriptions = subscriptions;
     this.#ageing = new Ageing({
       clock,
       logger,
@@ -170,69 +166,9 @@ export class PersistentTopic implements LoadedTopic {
     return this.#host.brokerId;
   }
 
-  get subscriptionNames(): readonly string[] {
-    return this.subscriptions.names;
-  }
-
-  get hasDurableSubscription(): boolean {
-    return this.subscriptions.hasDurable;
-  }
-
-  /** The position before the first stored message. */
-  get beforeFirst(): Position {
-    return this.log.beforeFirst;
-  }
-
-  get lastPosition(): Position {
-    return this.log.lastConfirmed;
-  }
-
-  /** The last entry that consumers can receive now; undefined if transactions hide none. */
-  get lastReadablePosition(): Position | undefined {
-    return this.log.visibility && lastReadable(this.log);
-  }
-
-  /** Undefined if there is no such subscription. */
-  markDeleteOf(subscription: string): Position | undefined {
-    return this.subscriptions.findListed(subscription)?.cursor.markDelete;
-  }
-
-  /** Undefined unless the subscription was created since the topic was loaded. */
-  subscriptionStartedMs(subscription: string): number | undefined {
-    return this.subscriptions.find(subscription)?.startedMs;
-  }
-
   /** What the log wrote and read in the last complete period, and how many copies it keeps. */
   get storageUse(): { readonly counts: Readonly<StorageCounts>; readonly replicasCount: number } {
     return { counts: this.log.meter.lastComplete(this.#host.clock.monoMs()), replicasCount: this.log.options.writeQuorumSize };
-  }
-
-  get meteredBytes(): number {
-    return this.log.totalBytes + this.log.pendingBytes + (this.compaction.last?.bytes ?? 0);
-  }
-
-  get isHeldByRemoteQuota(): boolean {
-    return this.replication?.hasBacklogHeldByQuota === true;
-  }
-
-  /** Without the readers. */
-  listSubscriptions(): readonly ListedSubscription[] {
-    return this.subscriptions.list();
-  }
-
-  listMetered(): ReturnType<MeteredTopic['listMetered']> {
-    return this.subscriptions.listMetered();
-  }
-
-  /** The cursors of durable subscriptions, replicators and waiting messages, whose backlogs count towards quotas. */
-  backlogCursors(): Cursor[] {
-    const cursors = [...this.subscriptions.durableCursors(), ...this.subscriptions.waiting.backlogs];
-    for (const feature of this.features) if (feature.backlogCursors !== undefined) cursors.push(...feature.backlogCursors());
-    return cursors;
-  }
-
-  cursorsLimitingRemotes(quotaBytes: number): Cursor[] {
-    return this.replication?.cursorsLimitingRemotes(quotaBytes) ?? this.subscriptions.durableCursors();
   }
 
   /** Expires the chosen backlogs up to here. Features have no filters, so they follow the subscriptions without one. */
@@ -245,21 +181,6 @@ export class PersistentTopic implements LoadedTopic {
 
   freeAcknowledged(quota: { isReached: boolean }): Promise<void> {
     return freeForQuota(this, quota);
-  }
-
-  /** Connected producers and consumers. */
-  get connectionsCount(): number {
-    return this.publishing.producers.connectedCount + this.subscriptions.consumersCount;
-  }
-
-  get usage(): Usage {
-    return {
-      producersCount: this.publishing.producers.connectedCount,
-      consumersCount: this.subscriptions.consumersCount,
-      subscriptionsCount: this.subscriptions.subscriptionsCount,
-      hasBacklog: this.subscriptions.list().some(({ cursor }) => cursor.backlog > 0),
-      publishedCount: this.inflow.messagesCount,
-    };
   }
 
   /** A backup or export is copying it, or it has just been restored. */
@@ -298,10 +219,6 @@ export class PersistentTopic implements LoadedTopic {
   /** `TOPIC_NOT_PERSISTENT` when nothing is. */
   get storage(): StoredMessages {
     return new StoredMessages(this.#host, this);
-  }
-
-  get properties(): ReadonlyMap<string, string> {
-    return userProperties(this.log.properties);
   }
 
   /** Durable when it resolves. */
@@ -361,7 +278,8 @@ export class PersistentTopic implements LoadedTopic {
       this.#limits = topicLimits(effective);
       this.publishing.applyLoadPolicies(effective, this.#limits, isImporting(this.log.properties));
       this.#replicate(namespace, effective, undefined);
-      return void this.#wakeEntrants();
+      this.#wakeEntrants();
+      return;
     }
     this.effectivePolicies = effective;
     const rules = this.deletionRules;
@@ -438,9 +356,9 @@ export class PersistentTopic implements LoadedTopic {
       const { subscription, isCompacted, needsDeletions, initial: start } = options;
       const isNew = options.isDurable && this.subscriptions.find(subscription) === undefined;
       if (isNew && !isSubscriptionCreated(this.effectivePolicies ?? {})) throw topicErrors.SUBSCRIPTION_NOT_FOUND(subscription, this.name.full);
-      return isCompacted && needsDeletions && typeof start === 'object'
-        ? subscribeForDeletions(this, { options, start: start.position, session, clock: this.#host.clock })
-        : this.subscriptions.subscribe(isNew ? afterReconciliation(this.effectivePolicies, options) : options, session);
+      if (isCompacted && needsDeletions && typeof start === 'object')
+        return subscribeForDeletions(this, { options, start: start.position, session, clock: this.#host.clock });
+      return this.subscriptions.subscribe(isNew ? afterReconciliation(this.effectivePolicies, options) : options, session);
     });
   }
 
@@ -454,13 +372,6 @@ export class PersistentTopic implements LoadedTopic {
     await this.policiesApplied();
     const account = this.#host.accountOf(this.name.tenant);
     return joinWithoutLetters(this, options.caller, 'consume', () => account?.connect(session, options, join) ?? join());
-  }
-
-  /** Undefined when there is no such entry (any more). */
-  async read(position: Position): Promise<ReadEntry | undefined> {
-    if (isHeld(this.log, position) || isAborted(this.log, position)) return undefined;
-    const entry = await this.log.readOne(position);
-    return entry && new EntryDelivery(entry);
   }
 
   /** `TOPIC_SUBSCRIPTION_EXISTS`. */
@@ -483,11 +394,6 @@ export class PersistentTopic implements LoadedTopic {
     this.#host.logger.info({ topic: this.name.full, subscription, to, caller: caller?.address }, 'subscription reset on request');
   }
 
-  /** A subscription, or a replicator by the name of its cursor. Throws `TOPIC_SUBSCRIPTION_NOT_FOUND`. */
-  backlogOf(name: string): Pick<ListedSubscription, 'cursor' | 'skip' | 'expire'> {
-    return this.replication?.backlogNamed(name) ?? this.subscriptions.listed(name);
-  }
-
   /** Begins to keep the last message of each key, for readers that want only those. `TOPIC_COMPACTION_RUNNING`. */
   compact(caller?: Caller): void {
     this.assertOpen();
@@ -499,11 +405,6 @@ export class PersistentTopic implements LoadedTopic {
     const { clock } = this.#host;
     this.subscriptions.applyFilters();
     return persistentTopicStats(this, this.log, { monoMs: clock.monoMs(), wallMs: clock.wallMs() });
-  }
-
-  /** About how many bytes the messages have that a subscription would get from there on. */
-  bytesFrom(initial: InitialPosition): number {
-    return this.log.bytesAfter(startOf(this.log, initial));
   }
 
   get isSegment(): boolean {

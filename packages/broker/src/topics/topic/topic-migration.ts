@@ -21,7 +21,7 @@ export interface MigratingTopic {
   readonly name: TopicName;
   readonly log?: Pick<ManagedLedger, 'lastConfirmed' | 'countBetween'>;
   readonly replication?: { readonly replicators: ReadonlyMap<string, Replicator> } | undefined;
-  listSubscriptions(): readonly MigratingSubscription[];
+  readonly subscriptions: Iterable<MigratingSubscription>;
 }
 
 type ProducerKind = Pick<ProducerOptions, 'forwards' | 'replicatesFrom'>;
@@ -113,7 +113,7 @@ class TopicMigration implements Migration {
   /** A subscription that its consumers created later would miss what the producers have published there by then. */
   async #createSubscriptions(stop: AbortSignal): Promise<void> {
     const { clock, replication } = this.#host;
-    for (const { name, cursor } of this.#topic.listSubscriptions()) {
+    for (const { name, cursor } of [...this.#topic.subscriptions]) {
       while (cursor?.isDurable && !stop.aborted) {
         try {
           await replication?.createSubscriptionAt(this.target, this.#topic.name, name, stop);
@@ -136,7 +136,7 @@ class TopicMigration implements Migration {
 
   /** Readers stay: their clients would resume from a message id, which means another message in the other cluster. */
   #redirectConsumers(): void {
-    for (const { cursor, consumers } of this.#topic.listSubscriptions())
+    for (const { cursor, consumers } of [...this.#topic.subscriptions])
       if (cursor === undefined || (cursor.isDurable && cursor.backlog === 0))
         for (const { session } of [...consumers]) session.migrated?.(this.target);
   }

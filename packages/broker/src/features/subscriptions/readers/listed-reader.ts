@@ -96,7 +96,7 @@ export class ListedReader implements ListedSubscription {
   }
 
   async seek(to: SeekTarget, { isReplay = false } = {}): Promise<void> {
-    const { start } = await this.#parts.host.placeOf(to, this.cursor, isReplay);
+    const { start } = await this.#parts.host.starts.placeOf(to, this.cursor, isReplay);
     const reader = this.#reader;
     const place = this.#parts.readers.placeOf(start);
     if (reader.isClosed || (isReplay && comparePositions(place.position, reader.position) > 0)) return;

@@ -32,7 +32,9 @@ export interface SubscriptionHost {
   /** Removes the subscription and its cursor; called with no consumer connected. */
   remove(name: string): Promise<void>;
   /** Resolves a seek target, or rejects with `TOPIC_FOREIGN_MESSAGE_ID`. `move` sets a cursor there, and resolves when that is durable. */
-  placeOf(to: SeekTarget, moved: Cursor, isReplay: boolean): Promise<{ start: InitialPosition; move(cursor: Cursor): Promise<void> }>;
+  readonly starts: {
+    placeOf(to: SeekTarget, moved: Cursor, isReplay: boolean): Promise<{ start: InitialPosition; move(cursor: Cursor): Promise<void> }>;
+  };
   /** Undefined until the topic has been compacted. */
   readonly compactedView?: CompactedView | undefined;
   /** Undefined until a transaction uses the topic. */

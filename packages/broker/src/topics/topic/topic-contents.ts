@@ -1,0 +1,124 @@
+import type { Position, TopicName } from '@daybook/proto';
+import type { MeteredTopic } from '../../cluster/quotas/topic-usage.js';
+import type { InitialPosition, ReadEntry } from '../../common/contract/topic.js';
+import type { TopicFeature } from '../../common/contract/topic-feature.js';
+import { Inflow } from '../../common/contract/traffic.js';
+import type { Compaction } from '../../features/compaction/compaction.js';
+import type { TopicReplication } from '../../features/replication/topic-replication.js';
+import { EntryDelivery } from '../../features/subscriptions/base/consumer.js';
+import type { ListedSubscription } from '../../features/subscriptions/reading/listed-subscription.js';
+import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.js';
+import { isAborted, isHeld, lastReadable } from '../../storage/visibility.js';
+import type { Usage } from '../base/inactive-topics.js';
+import { loadingKey, userProperties } from '../base/log-properties.js';
+import { startOf } from '../base/start-position.js';
+import type { Subscriptions } from '../parts/subscriptions.js';
+import type { Publishing } from '../publish/publishing.js';
+
+/** Tells what a persistent topic holds and who uses it. It changes nothing. */
+export abstract class TopicContents {
+  readonly name: TopicName;
+  readonly log: ManagedLedger;
+  readonly inflow = new Inflow();
+  /** A restore or import is writing to it: clients are refused, and only storage policies apply. Changes only by an unload. */
+  readonly isLoading: boolean;
+  /** Undefined for a topic without remote clusters. */
+  replication: TopicReplication | undefined;
+  abstract readonly publishing: Publishing;
+  abstract readonly subscriptions: Subscriptions;
+  abstract readonly compaction: Compaction;
+  abstract readonly features: readonly TopicFeature[];
+
+  constructor(name: TopicName, log: ManagedLedger) {
+    this.name = name;
+    this.log = log;
+    this.isLoading = log.properties.has(loadingKey);
+  }
+
+  get subscriptionNames(): readonly string[] {
+    return this.subscriptions.names;
+  }
+
+  /** The position before the first stored message. */
+  get beforeFirst(): Position {
+    return this.log.beforeFirst;
+  }
+
+  get lastPosition(): Position {
+    return this.log.lastConfirmed;
+  }
+
+  /** The last entry that consumers can receive now; undefined if transactions hide none. */
+  get lastReadablePosition(): Position | undefined {
+    return this.log.visibility && lastReadable(this.log);
+  }
+
+  get properties(): ReadonlyMap<string, string> {
+    return userProperties(this.log.properties);
+  }
+
+  /** Undefined if there is no such subscription. */
+  markDeleteOf(subscription: string): Position | undefined {
+    return this.subscriptions.findListed(subscription)?.cursor.markDelete;
+  }
+
+  /** Undefined unless the subscription was created since the topic was loaded. */
+  subscriptionStartedMs(subscription: string): number | undefined {
+    return this.subscriptions.find(subscription)?.startedMs;
+  }
+
+  get meteredBytes(): number {
+    return this.log.totalBytes + this.log.pendingBytes + (this.compaction.last?.bytes ?? 0);
+  }
+
+  get isHeldByRemoteQuota(): boolean {
+    return this.replication?.hasBacklogHeldByQuota === true;
+  }
+
+  listMetered(): ReturnType<MeteredTopic['listMetered']> {
+    return this.subscriptions.listMetered();
+  }
+
+  /** The cursors of durable subscriptions, replicators and waiting messages, whose backlogs count towards quotas. */
+  backlogCursors(): Cursor[] {
+    const cursors = [...this.subscriptions.durableCursors(), ...this.subscriptions.waiting.backlogs];
+    for (const feature of this.features) if (feature.backlogCursors !== undefined) cursors.push(...feature.backlogCursors());
+    return cursors;
+  }
+
+  cursorsLimitingRemotes(quotaBytes: number): Cursor[] {
+    return this.replication?.cursorsLimitingRemotes(quotaBytes) ?? this.subscriptions.durableCursors();
+  }
+
+  /** A subscription, or a replicator by the name of its cursor. Throws `TOPIC_SUBSCRIPTION_NOT_FOUND`. */
+  backlogOf(name: string): Pick<ListedSubscription, 'cursor' | 'skip' | 'expire'> {
+    return this.replication?.backlogNamed(name) ?? this.subscriptions.listed(name);
+  }
+
+  /** About how many bytes the messages have that a subscription would get from there on. */
+  bytesFrom(initial: InitialPosition): number {
+    return this.log.bytesAfter(startOf(this.log, initial));
+  }
+
+  /** Connected producers and consumers. */
+  get connectionsCount(): number {
+    return this.publishing.producers.connectedCount + this.subscriptions.consumersCount;
+  }
+
+  get usage(): Usage {
+    return {
+      producersCount: this.publishing.producers.connectedCount,
+      consumersCount: this.subscriptions.consumersCount,
+      subscriptionsCount: this.subscriptions.subscriptionsCount,
+      hasBacklog: this.subscriptions.list().some(({ cursor }) => cursor.backlog > 0),
+      publishedCount: this.inflow.messagesCount,
+    };
+  }
+
+  /** Undefined when there is no such entry (any more). */
+  async read(position: Position): Promise<ReadEntry | undefined> {
+    if (isHeld(this.log, position) || isAborted(this.log, position)) return undefined;
+    const entry = await this.log.readOne(position);
+    return entry && new EntryDelivery(entry);
+  }
+}
