@@ -106,6 +106,25 @@ t.test('a filter in the permission, or a private namespace → the member sees o
   );
 });
 
+t.test('a new connection has the token of another user → `user` is right as soon as it is connected', async (t) => {
+  const { clientOf } = await securedBrokers(t);
+  const sockets: WebSocket[] = [];
+  class Kept extends WebSocket {
+    constructor(url: string, protocols: string[]) {
+      super(url, protocols);
+      sockets.push(this);
+    }
+  }
+  let user = 'ann';
+  const presence = await clientOf('', { token: () => userToken(user, reading()), WebSocket: Kept }).presence('room');
+  const seen: string[] = [];
+  presence.on('state', (state) => state === 'connected' && seen.push(presence.user));
+  user = 'bob';
+  for (const socket of sockets) socket.terminate();
+  await until(() => seen.length > 0);
+  t.same(seen, ['bob']);
+});
+
 t.test('no right to read the topic → refused, as is the list for a user', async (t) => {
   const { clientOf, root } = await securedBrokers(t);
   const client = clientOf(await userToken('ann', [...reading(), { topic: 'out', actions: ['produce'] }]));

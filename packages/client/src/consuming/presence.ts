@@ -66,6 +66,8 @@ export class Presence<T = unknown> extends Handle<PresenceEvents> {
   #missing = new Set<string>();
   #timer: ReturnType<typeof setTimeout> | undefined;
   #lostAtMs = 0;
+  /** The broker has named the user on this socket. Another token may have another user. */
+  #isNamed = false;
   #state: string | undefined;
   #calledAtMs = performance.now();
   /** When the state was set, by the broker's clock. The device's own clocks miss its sleep, or may jump. */
@@ -94,10 +96,11 @@ export class Presence<T = unknown> extends Handle<PresenceEvents> {
       path: () =>
         `/ws/v2/presence/${path}${queryText({ state: this.#state, ageMs: Math.round(performance.now() - this.#calledAtMs), setAtMs: this.#setAtMs })}`,
       opened: () => this.#send(),
-      isReady: () => this.count > 0,
+      isReady: () => this.#isNamed && this.count > 0,
       message: (data) => this.#received(JSON.parse(String(data))),
       lost: () => {
         this.#lostAtMs = performance.now();
+        this.#isNamed = false;
         clearTimeout(this.#timer);
         this.#sent?.resolve(this.#nextSend());
         this.#sent = undefined;
@@ -165,9 +168,10 @@ export class Presence<T = unknown> extends Handle<PresenceEvents> {
     }
     if (user !== undefined) {
       this.user = user;
+      this.#isNamed = true;
       this.#missing = new Set(settleMs > 0 && performance.now() - this.#lostAtMs < absenceMsMax ? this.members.keys() : []);
       if (this.#missing.size > 0) this.#timer = setTimeout(() => this.#show(true), settleMs);
-      return;
+      return void this.#connection.release();
     }
     if (members !== undefined) this.#told.clear();
     for (const name of left) {
