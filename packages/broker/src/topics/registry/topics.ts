@@ -48,6 +48,8 @@ interface OpenRequest {
   properties?: ReadonlyMap<string, string>;
   /** Who causes an automatic creation. */
   caller?: Caller | undefined;
+  /** Nobody has asked for it yet, so it takes no slot from those who do. */
+  isPreload?: boolean;
 }
 
 /** A deletion at the topic's owner. */
@@ -67,7 +69,7 @@ type ServedEntry = { at: 'served'; topic: Topic; bundle: string | undefined };
 type Entry = OpeningEntry | ServedEntry | { at: 'ending'; ended: Promise<void>; bundle: string | undefined; topic?: Topic };
 
 /** For each tenant, so that one that opens many topics at once delays neither the event loop nor the others' loads. */
-const openingSlots = { slotsMax: 512, holdMaxMs: 1000 };
+const openingSlots = { slotsMax: 64, holdMaxMs: 1000 };
 const openingCpuMs = 1;
 
 /** The topics this broker serves. */
@@ -78,6 +80,7 @@ export class ServedTopics implements Topics {
   readonly listing: TopicListing;
   readonly creation: CreationRules;
   readonly #opening: KeyedSlots;
+  readonly #openingAhead: KeyedSlots;
   readonly deletions: InterruptedDeletions;
   readonly #live: LiveRecords;
   readonly #groupRates: GroupRates;
@@ -127,6 +130,7 @@ export class ServedTopics implements Topics {
     this.listing = new TopicListing(parts);
     this.creation = new CreationRules(parts, (tenant) => this.servedOf(tenant));
     this.#opening = new KeyedSlots(clock, openingSlots);
+    this.#openingAhead = new KeyedSlots(clock, { ...openingSlots, slotsMax: 512 });
     this.deletions = new InterruptedDeletions(parts, {
       entryOf: (name) => this.#entries.get(name.full),
       underWay: (name) => this.#underWay(name),
@@ -138,7 +142,7 @@ export class ServedTopics implements Topics {
       unloadedBeside: (name) => this.own(name.namespaceName, this.bundleOf(name)),
       isLeftOpen: async (name) => !this.#entries.has(name.full) && parts.ledgers.isLeftOpen(managedLedgerName(name)),
       holds: (lease) => !this.#isClosed && parts.ownership.holds(lease),
-      load: (name) => this.#load(name, 'never', undefined),
+      load: async (name) => this.#entries.has(name.full) || this.#open({ name, creation: 'never', isPreload: true }),
     });
     this.handover = new Handover({
       ...{ ownership: parts.ownership, idleBacklogs: this.idleBacklogs, unloadIf: this.#unloadIf.bind(this) },
@@ -428,9 +432,9 @@ export class ServedTopics implements Topics {
       return topic;
     };
     // A new topic holds no slot while it waits for its limits. Its namespace may be deleted meanwhile.
-    const create = (): Promise<Topic> => this.#inSlot(name, () => this.creation.checkNamespace(name).then(() => serve(true)));
+    const create = (): Promise<Topic> => this.#inSlot(request, () => this.creation.checkNamespace(name).then(() => serve(true)));
     try {
-      const existing = await this.#inSlot(name, async () => ((await this.#checkOpening(request)) ? undefined : serve(false)));
+      const existing = await this.#inSlot(request, async () => ((await this.#checkOpening(request)) ? undefined : serve(false)));
       return existing ?? (await (heartbeatBroker(name) === undefined ? this.creation.admit(name, 1, create, request.caller) : serve(true)));
     } catch (error) {
       this.#entries.delete(name.full);
@@ -443,9 +447,9 @@ export class ServedTopics implements Topics {
     if (epoch !== this.#epoch) throw topicErrors.UNAVAILABLE(name.full, 'the metadata session was lost');
   }
 
-  #inSlot<T>(name: TopicName, work: () => Promise<T>): Promise<T> {
+  #inSlot<T>({ name, isPreload }: OpenRequest, work: () => Promise<T>): Promise<T> {
     const refuse = (): Promise<T> => Promise.reject(topicErrors.UNAVAILABLE(name.full, 'this broker is shutting down'));
-    return this.#opening.run(name.tenant, async () => {
+    return (isPreload ? this.#openingAhead : this.#opening).run(name.tenant, async () => {
       await takeTurn(this.#parts.clock, name.tenant, openingCpuMs);
       return await (this.#isClosed ? refuse() : work());
     });
