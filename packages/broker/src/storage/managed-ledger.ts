@@ -82,7 +82,7 @@ export class OpenManagedLedger extends LedgerChain implements ManagedLedger, Own
     const onFetched = (count: number): void => {
       this.meter.addReads(clock.monoMs(), count);
     };
-    this.#reads = new LogReads({ chain: this, tail: this.#queue.tail, readers, readAhead, pacer, tiers: this.offload, onFetched });
+    this.#reads = new LogReads({ name: this.name, chain: this, tail: this.#queue.tail, readers, readAhead, pacer, tiers: this.offload, onFetched });
     this.#cursors = new Cursors(context, this);
     this.#appender = new Appender(context, this, this.#queue, log.writer);
     this.#nextTrimMs = context.clock.monoMs() + context.settings.trimDelayMs;

@@ -13,14 +13,14 @@ function world(yieldMaxMs = 4) {
   const pacer = new BacklogPacer(clock, appends, yieldMaxMs);
   async function read({ bytesMax = 1024 * 1024, fetchMs = 0 } = {}) {
     const startMs = clock.monoMs();
-    const entries = pacer.read({ entriesMax: 1, bytesMax }, async (limits) => {
+    const entries = pacer.read('acme/shop/persistent/t', { entriesMax: 1, bytesMax }, async (limits) => {
       if (fetchMs > 0) await clock.sleep(fetchMs);
       return [{ position: { ledgerId: ledgerId(1), entryId: entryId(0) }, payload: Buffer.alloc(limits.bytesMax) }];
     });
     const [entry] = await queue.complete(entries);
     return { kib: (entry?.payload.length ?? 0) / 1024, tookMs: Math.round(clock.monoMs() - startMs) };
   }
-  return { queue, clock, appends, read };
+  return { queue, clock, appends, pacer, read };
 }
 
 t.test('a slice waits for the appends in flight, but not for later ones', async (t) => {
@@ -59,4 +59,18 @@ t.test('no pacing without producers, with heavy ones, or when turned off', async
   const off = world(0);
   off.appends.add(off.appends.shareOf('public'), 1000);
   t.same(await off.read(), whole);
+});
+
+t.test("a tenant's reads start 64 at a time, even behind stuck ones, and another tenant's do not wait", async (t) => {
+  const { queue, clock, pacer } = world();
+  const startsMs = { acme: [], other: [] };
+  const beginMs = clock.monoMs();
+  const read = (tenant) =>
+    pacer.read(`${tenant}/shop/persistent/t`, { entriesMax: 1, bytesMax: 1 }, async () => {
+      startsMs[tenant].push(Math.round(clock.monoMs() - beginMs));
+      await clock.sleep(5000);
+      return [];
+    });
+  await queue.complete(Promise.all([...Array(65).fill('acme'), 'other'].map(read)));
+  t.same(startsMs, { acme: [...Array(64).fill(0), 100], other: [0] });
 });

@@ -1,4 +1,5 @@
 import type { Clock } from '@daybook/runtime';
+import { KeyedSlots } from '@daybook/runtime/internal';
 import type { AppendBudget } from '../append/append-budget.js';
 import type { StoredEntry } from '../managed-ledger-api.js';
 import type { ReadLimits } from './read-ahead-cache.js';
@@ -7,6 +8,8 @@ const sliceBytes = 256 * 1024;
 /** Well below a slice, so that a paced reader still gains on the producers. */
 const lightLoadBytesMax = sliceBytes / 4;
 const quietMs = 100;
+/** Thousands of reads that advance together survive every young collection. A slow one gives up its slot. */
+const readSlots = { slotsMax: 64, holdMaxMs: 100 };
 
 /**
  * Gives publishing priority over backlog reads, for all logs of a broker. A publish needs several turns of the event loop,
@@ -17,6 +20,7 @@ export class BacklogPacer {
   readonly #clock: Clock;
   readonly #appends: AppendBudget;
   readonly #yieldMaxMs: number;
+  readonly #slots: KeyedSlots;
   #appendedBytes = 0;
   #pacedUntilMs = 0;
   #bytesSinceYield = 0;
@@ -26,10 +30,13 @@ export class BacklogPacer {
     this.#clock = clock;
     this.#appends = appends;
     this.#yieldMaxMs = yieldMaxMs;
+    this.#slots = new KeyedSlots(clock, readSlots);
   }
 
-  read(limits: ReadLimits, fetch: (limits: ReadLimits) => Promise<StoredEntry[]>): Promise<StoredEntry[]> {
-    return this.#yieldMaxMs > 0 && this.#isLoadLight() ? this.#readSlice(limits, fetch) : fetch(limits);
+  /** The name of a log begins with its tenant, whose reads wait for each other only. */
+  read(logName: string, limits: ReadLimits, fetch: (limits: ReadLimits) => Promise<StoredEntry[]>): Promise<StoredEntry[]> {
+    const [tenant = ''] = logName.split('/', 1);
+    return this.#slots.run(tenant, () => (this.#yieldMaxMs > 0 && this.#isLoadLight() ? this.#readSlice(limits, fetch) : fetch(limits)));
   }
 
   #isLoadLight(): boolean {

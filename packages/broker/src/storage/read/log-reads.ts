@@ -14,6 +14,7 @@ interface Tiers {
 }
 
 interface LogReadsParts {
+  name: string;
   chain: LedgerChain;
   tail: TailIndex;
   readers: LedgerReaders;
@@ -41,7 +42,7 @@ export class LogReads {
       if (!this.#chain.has(first)) return [];
       try {
         const entries =
-          this.#cached(first, limits) ?? (await this.#parts.pacer.read(limits, (slice) => this.#stored(first, slice, { readsAhead: true })));
+          this.#cached(first, limits) ?? (await this.#parts.pacer.read(this.#parts.name, limits, (slice) => this.#stored(first, slice, { readsAhead: true })));
         // The log forgets the ordinals and aborts of a trimmed ledger, so callers could not interpret its entries.
         if (this.#chain.has(first)) return entries.map(unstamped);
       } catch (error) {
