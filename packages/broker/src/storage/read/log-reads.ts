@@ -42,7 +42,8 @@ export class LogReads {
       if (!this.#chain.has(first)) return [];
       try {
         const entries =
-          this.#cached(first, limits) ?? (await this.#parts.pacer.read(this.#parts.name, limits, (slice) => this.#stored(first, slice, { readsAhead: true })));
+          this.#cached(first, limits) ??
+          (await this.#parts.pacer.read(this.#parts.name, limits, (slice) => this.#stored(first, slice, { readsAhead: true })));
         // The log forgets the ordinals and aborts of a trimmed ledger, so callers could not interpret its entries.
         if (this.#chain.has(first)) return entries.map(unstamped);
       } catch (error) {
