@@ -1,4 +1,4 @@
-// Level: slow
+// Level: long
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { tokenOf } from '@daybook/broker/front-end/testing';

@@ -1,4 +1,4 @@
-// Level: slow
+// Level: long
 
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';

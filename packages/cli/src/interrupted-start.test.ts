@@ -1,4 +1,4 @@
-// Level: slow
+// Level: long
 
 import { Client } from '@daybook/client';
 import { ZooKeeperServer } from '@daybook/metadata/local-zookeeper';

@@ -1,4 +1,4 @@
-// Level: slow
+// Level: long
 
 import { withoutChromium } from '@daybook/runtime/testing';
 import t from 'tap';

@@ -1,4 +1,4 @@
-// Level: slow
+// Level: long
 
 import { closeSync, openSync, renameSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
