@@ -105,7 +105,10 @@ function checkOverlap(subscription: Subscription, { sent, topic, member }: Attem
   if (mayBeLeftOver(subscription, sent, topic)) return;
   for (const other of running) {
     if (!keepsKeyOrder || other.topic !== topic || topic.mayBeDiscarded(other.sent) || isOverdue(other, world.nowMs)) continue;
-    if (subscription.wasCancelled(other.sent, topic)) continue;
+    if (subscription.wasCancelled(other.sent, topic) || subscription.sleptThrough(member, other)) continue;
+    // "If a handler ignores the signal, its job and key go on without it after one more timeout." A seek aborts the signal.
+    const timeoutMs = settings.ackTimeoutMs || Number.POSITIVE_INFINITY;
+    if (moves.some(({ kind, fromMs, untilMs }) => kind === 'seek' && untilMs >= other.begunMs && fromMs + timeoutMs <= world.nowMs)) continue;
     const isUndisturbed =
       subscription.isKept(other) && moves.every(({ kind, untilMs }) => kind === 'start' || kind === 'cancel' || untilMs < other.begunMs);
     const text = (): string => `${member.name} got ${sent.name} while ${other.member.name} was handling ${other.sent.name}`;

@@ -201,6 +201,12 @@ export class Subscription {
     return (member.leavingMs ?? Number.POSITIVE_INFINITY) > endedMs + aftermathMs && this.isKept(attempt, endedMs + aftermathMs);
   }
 
+  /** Whether the worker has just woken, and so still gets what was sent to it before another's attempt. */
+  sleptThrough(member: Member, attempt: Attempt): boolean {
+    const isOver = (untilMs: number): boolean => Math.abs(this.world.nowMs - untilMs) < transitMs;
+    return attempt.member !== member && this.upsets.some((one) => one.member === member && one.fromMs <= attempt.begunMs && isOver(one.untilMs));
+  }
+
   /** Whether no seek or cancellation can have ended the attempt. */
   isUnmoved({ sent, topic, begunMs }: Attempt): boolean {
     const mayEnd = ({ kind, untilMs }: Move): boolean => (kind === 'seek' || kind === 'unsubscribe') && untilMs >= begunMs;

@@ -43,6 +43,7 @@ export function checkTiming(subscription: Subscription, attempt: Attempt, messag
   if (!subscription.hasMemory || subscription.wasDeleted || topic.mayBeDiscarded(sent)) return;
   if (subscription.wasRedriven(sent, topic) && subscription.movesOf(sent, topic).length > 1) return;
   const before = subscription.recentAttemptsAt(sent, topic);
+  if (before.some((one) => subscription.sleptThrough(attempt.member, one))) return;
   for (const holder of before) if (holder.outcome === 'running') checkLease(subscription, attempt, holder);
   checkRetry(subscription, attempt, before, message.redeliveryCount);
   checkNoExtraCount(subscription, attempt, message.redeliveryCount);

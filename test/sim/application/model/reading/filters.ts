@@ -24,6 +24,11 @@ export function isIndexed(filter: string): boolean {
   return /^\S+ (=|IN) /.test(filter) && !filter.includes("' OR properties");
 }
 
+/** Whether the message has the value that the filter requires, although its other conditions exclude the message. */
+export function hasRequiredValue(filter: string | undefined, { properties }: Fields): boolean {
+  return filter?.startsWith("properties.color IN ('red', 'green') AND") === true && ['red', 'green'].includes(properties.color ?? '');
+}
+
 export function matches(filter: string | undefined, message: Fields): boolean {
   return filter === undefined || meanings[filter]?.(message) === true;
 }

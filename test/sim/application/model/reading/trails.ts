@@ -3,7 +3,7 @@ import type { Program } from '../../program.js';
 import type { Part, World } from '../../world.js';
 import { Sends } from '../sending/sends.js';
 import type { Sent, Topic } from '../topics.js';
-import { isIndexed } from './filters.js';
+import { hasRequiredValue, isIndexed } from './filters.js';
 import { Logs } from './log.js';
 import { type Notice, Sessions } from './sessions.js';
 import type { Start } from './starts.js';
@@ -75,7 +75,9 @@ export class Trails implements Part {
       const mayStartInPast = trail.start.kind === 'time' || trail.start.kind === 'id';
       const unseen = verdict.unseen.filter(({ sent }) => sent.isChunked || trail.mayBeGone(sent));
       const missed = unseen.filter(({ sent }) => mayStartInPast || !this.#world.part(Logs).wasDeleted(sent, trail.openedMs));
-      const hasMissedMatch = wasDeleted || missed.some(({ sent }) => trail.maySelect(sent) || !mayBeIndexed(trail, sent) || mayForget);
+      const hasMissedMatch =
+        wasDeleted ||
+        missed.some(({ sent }) => trail.maySelect(sent) || hasRequiredValue(trail.filter, sent) || !mayBeIndexed(trail, sent) || mayForget);
       const innocence = unseen.length > 0 ? 'nothing was deleted since it began' : 'it has missed nothing';
       const gapFault = missed.length > 0 ? 'no deleted message matches its filter' : `${innocence}, on a ${trail.topic.shape} topic`;
       accuse(gaps, trail.notices('gap'), hasMissedMatch ? undefined : `${trail.name} had the event gap, though ${gapFault}`);
