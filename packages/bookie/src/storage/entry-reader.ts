@@ -218,7 +218,7 @@ function damaged(path: string, { entryId, ledgerId, position }: FoundBadEntry): 
 
 export interface ReadOptions {
   readonly allocate?: ((bytes: number) => Buffer) | undefined;
-  /** The reader verifies each digest instead. */
+  /** The ledger client verifies each digest instead. */
   readonly skipsChecksum?: boolean | undefined;
 }
 

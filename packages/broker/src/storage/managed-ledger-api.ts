@@ -33,6 +33,12 @@ export function sideLogNames(log: string): string[] {
   return [...compactedLogNames(log), ...sideLogKinds.flatMap((kind) => sideLogName(log, kind) ?? [])];
 }
 
+/** The name of a log begins with its tenant. */
+export function tenantOfLog(log: string): string {
+  const [tenant = ''] = log.split('/', 1);
+  return tenant;
+}
+
 /** A cursor of the broker itself, for deduplication: its mark says up to where the log is in the snapshot that its properties are. No subscription has this name. */
 export const deduplicationCursor = 'pulsar.dedup';
 /** The same for deduplicating the entries of remote replicators. */

@@ -28,7 +28,7 @@ export class MemberProcess {
     this.plan = plan;
     this.logFile = logFile;
     const log = openSync(logFile, 'a', privateFileMode);
-    // As `bin/daybook` does.
+    // A broker gets the same young generation as from `bin/daybook`.
     const own = plan.role === 'broker' ? ['--max-semi-space-size=32'] : [];
     this.#child = spawn(process.execPath, [...process.execArgv, ...own, daybookCommand, ...plan.arguments], {
       stdio: ['ignore', log, log, 'ipc'],

@@ -71,7 +71,7 @@ export function encodeLogRecord(target: Buffer, at: number, entry: EntryRange): 
 interface RecordRange {
   readonly start: number;
   readonly end: number;
-  /** The reader verifies the entry's digest instead. */
+  /** The ledger client verifies the entry's digest instead. */
   readonly skipsChecksum?: boolean | undefined;
 }
 

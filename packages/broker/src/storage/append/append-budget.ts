@@ -1,3 +1,5 @@
+import { tenantOfLog } from '../managed-ledger-api.js';
+
 /** Who waits for room. */
 export interface RoomWaiter {
   /** There is room again. */
@@ -36,9 +38,8 @@ export class AppendBudget {
     return this.#settledBytes + this.#bytes;
   }
 
-  /** The name of a log begins with its tenant. */
   shareOf(logName: string): AppendShare {
-    const [tenant = ''] = logName.split('/', 1);
+    const tenant = tenantOfLog(logName);
     const share = this.#shares.get(tenant) ?? { bytes: 0 };
     this.#shares.set(tenant, share);
     return share;

@@ -1,8 +1,7 @@
 import type { EntryId, LedgerId } from '@daybook/proto';
 import { uuid } from '@daybook/runtime';
 import type { ChainLedger } from '../chain/ledger-chain.js';
-import type { OwnedLog } from '../chain/next-ledger.js';
-import { deleteLedgers } from '../chain/next-ledger.js';
+import { deleteLedgers, type OwnedLog } from '../chain/next-ledger.js';
 import { managedLedgerErrors } from '../errors.js';
 import type { StoredEntry } from '../managed-ledger-api.js';
 import { abandonedKeptMs, discard, proveTarget, type TierContext } from './discard.js';

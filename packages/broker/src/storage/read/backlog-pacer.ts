@@ -1,14 +1,14 @@
 import type { Clock } from '@daybook/runtime';
 import { KeyedSlots } from '@daybook/runtime/internal';
 import type { AppendBudget } from '../append/append-budget.js';
-import type { StoredEntry } from '../managed-ledger-api.js';
+import { type StoredEntry, tenantOfLog } from '../managed-ledger-api.js';
 import type { ReadLimits } from './read-ahead-cache.js';
 
 const sliceBytes = 256 * 1024;
 /** Well below a slice, so that a paced reader still gains on the producers. */
 const lightLoadBytesMax = sliceBytes / 4;
 const quietMs = 100;
-/** Thousands of reads that advance together survive every young collection. A slow one gives up its slot. */
+/** The objects of thousands of concurrent reads would survive every young-generation GC. A slow read gives up its slot. */
 const readSlots = { slotsMax: 64, holdMaxMs: 100 };
 
 /**
@@ -33,9 +33,9 @@ export class BacklogPacer {
     this.#slots = new KeyedSlots(clock, readSlots);
   }
 
-  /** The name of a log begins with its tenant, whose reads wait for each other only. */
+  /** A read waits only for other reads of the same tenant. */
   read(logName: string, limits: ReadLimits, fetch: (limits: ReadLimits) => Promise<StoredEntry[]>): Promise<StoredEntry[]> {
-    const [tenant = ''] = logName.split('/', 1);
+    const tenant = tenantOfLog(logName);
     return this.#slots.run(tenant, () => (this.#yieldMaxMs > 0 && this.#isLoadLight() ? this.#readSlice(limits, fetch) : fetch(limits)));
   }
 

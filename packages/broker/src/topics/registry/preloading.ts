@@ -2,16 +2,16 @@ import type { TopicName } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
 import type { Lease } from '../../cluster/ownership/lease.js';
 
-/** Clients have asked for so many topics of a bundle within this time of the first, so they probably want the others too. */
+/** Preloading starts when clients have loaded this many of a bundle's topics within this time of the first load. */
 const demand = { count: 32, withinMs: 5000 };
 const atOnceMax = 256;
-/** A bundle may have very many topics that nobody had loaded. The search ends when it has met so many more of those than of the others. */
+/** The search ends when cleanly closed topics outnumber those left open by this count. */
 const missesMax = 2000;
 
 export interface PreloadingParts {
   /** The bundle's topics that are not loaded. */
   unloadedBeside(name: TopicName): Promise<TopicName[]>;
-  /** Whether its last owner has ended without closing it. */
+  /** Whether the topic's last owner stopped without closing its ledger. */
   isLeftOpen(name: TopicName): Promise<boolean>;
   holds(lease: Lease): boolean;
   load(name: TopicName): Promise<unknown>;
@@ -26,7 +26,7 @@ export class Preloading {
     this.#parts = parts;
   }
 
-  /** An existing topic has been loaded. What fails here is left to the clients' own requests. */
+  /** An existing topic has been loaded. If a preload fails, clients load the remaining topics on demand. */
   loaded(name: TopicName, lease: Lease, nowMs: number): void {
     const loads = this.#loads.get(lease) ?? { sinceMs: nowMs, count: 0 };
     this.#loads.set(lease, loads);

@@ -48,7 +48,7 @@ interface OpenRequest {
   properties?: ReadonlyMap<string, string>;
   /** Who causes an automatic creation. */
   caller?: Caller | undefined;
-  /** Nobody has asked for it yet, so it takes no slot from those who do. */
+  /** No client has requested the topic yet, so the load takes none of the clients' slots. */
   isPreload?: boolean;
 }
 
