@@ -78,3 +78,12 @@ t.test('one namespace migrates by its own mark, and invalid requests change noth
   await client.ask('SUBSCRIBE', { topic: 'non-persistent://geo/shop/live', subscription: 's', subType: 'Shared', consumerId: 1n, requestId: 2n });
   t.match(await client.next(), { type: 'TOPIC_MIGRATED' });
 });
+
+t.test('clusterMigrationAutoResourceCreation is off → the topic moves without creating its subscriptions in the new cluster', async (t) => {
+  const { a, b } = await testClusters(t, ['a', 'b'], () => ({ config: { clusterMigrationAutoResourceCreation: false } }));
+  await (await a.topic('orders')).createSubscription('s', 'earliest');
+  await a.publish('orders', 'early');
+  await a.admin('POST', 'clusters/a/migrate?migrated=true', b.record);
+  await until(async () => (await explained(a))?.code === 'migrated', 'the topic has moved', 20_000);
+  t.same((await b.topic('orders')).subscriptionNames, []);
+});
