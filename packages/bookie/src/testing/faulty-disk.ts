@@ -1,4 +1,4 @@
-import { type Disk, type DiskFile, type DiskLock, type DiskUsage, diskErrors, type OpenOptions } from '@daybook/runtime';
+import { type Disk, type DiskFile, type DiskLock, type DiskUsage, diskErrors, type OpenOptions, type TransferHints } from '@daybook/runtime';
 
 /** `dead`: nothing works. `read only`: what is there can be read. `full`: nothing grows; names, removals and overwriting work. */
 export type DirectoryFault = 'dead' | 'read only' | 'full';
@@ -94,9 +94,9 @@ class FaultyFile implements DiskFile {
     return this.#inner.readAt(position, target);
   }
 
-  async writeAt(position: number, source: Uint8Array): Promise<void> {
+  async writeAt(position: number, source: Uint8Array, hints?: TransferHints): Promise<void> {
     if (this.#disk.check(this.path, 'write') === 'full' && position + source.length > (await this.#inner.bytes())) throw diskErrors.FULL(this.path);
-    return this.#inner.writeAt(position, source);
+    return this.#inner.writeAt(position, source, hints);
   }
 
   async sync(): Promise<void> {

@@ -56,6 +56,8 @@ export interface DiskOperation {
   /** Of a read or write: where, and how many bytes. */
   readonly position?: number;
   readonly bytes?: number;
+  /** The write asks to bypass the page cache. */
+  readonly isDirect?: boolean;
 }
 
 export interface CrashOptions {

@@ -1,4 +1,4 @@
-import type { DiskFile } from '../base/disk.js';
+import type { DiskFile, TransferHints } from '../base/disk.js';
 import { diskErrors } from '../base/disk-errors.js';
 import { invariant } from '../base/invariant.js';
 import type { PendingOperation } from './disk-faults.js';
@@ -41,7 +41,7 @@ export class SimDiskFile implements DiskFile {
     return this.#perform({ kind: 'read', path: this.path, position, bytes: target.length, apply });
   }
 
-  writeAt(position: number, source: Uint8Array): Promise<void> {
+  writeAt(position: number, source: Uint8Array, { isDirect = false }: TransferHints = {}): Promise<void> {
     invariant(!this.#writing, `two writes at a time to ${this.path}`);
     this.#writing = true;
     const apply = () => {
@@ -53,7 +53,7 @@ export class SimDiskFile implements DiskFile {
     const interrupt = (powerLost: boolean) => {
       this.#file.write(position, powerLost ? source : this.#platter.partOf(position, source), false);
     };
-    const operation = { kind: 'write', path: this.path, position, bytes: source.length, syncs: this.#syncEachWrite } as const;
+    const operation = { kind: 'write', path: this.path, position, bytes: source.length, isDirect, syncs: this.#syncEachWrite } as const;
     return this.#perform({ ...operation, apply, interrupt });
   }
 
