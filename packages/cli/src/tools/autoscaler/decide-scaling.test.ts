@@ -155,6 +155,7 @@ t.test('a scaling setting → changes the count', async (t) => {
   };
   const rows: [settings: object, Situation, byDefault: number, whenSet: number][] = [
     [{ bookieScalingDiskPercent: 40 }, { zones: 'abc', usedGb: 50 }, 3, 6],
+    [{ bookieScalingWriteBytesPerSecond: 10e6 }, { zones: 'abc', usedGb: 5, writtenMbPerSecond: 15 }, 3, 6],
     [{ bookieScalingLookaheadSeconds: 3600 }, { zones: 'abc', usedGb: 40, growthGbPerHour: 30 }, 3, 6],
     [{ bookieScalingDownDelaySeconds: 1200 }, { zones: 'abcabc', usedGb: 5, minutes: 30 }, 6, 3],
   ];

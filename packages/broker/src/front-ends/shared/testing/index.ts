@@ -1,3 +1,4 @@
+export { RawClient } from '../../binary/testing/raw-client.js';
 export { Authority } from './authority.js';
 export { listen, type ServerEvent } from './event-listener.js';
 export { frontEndUnderTest, rest, TestClient, TestCluster, type UnderTest, type UnderTestOptions } from './front-end-under-test.js';
