@@ -228,6 +228,16 @@ t.test('settings: each is read somewhere', async (t) => {
   }
 });
 
+t.test('settings: each is named by a test', async (t) => {
+  // Pages, benchmarks and the recorded lists of names show no effect, so they do not count.
+  const words = new Set(sources.filter(({ path }) => isTest(path)).flatMap(({ text }) => text.match(/\w+/g) ?? []));
+  const names = new Set(Object.values(schemas).flatMap((schema) => configKeys(schema).map(({ name }) => name)));
+  t.same(
+    [...names].filter((name) => !words.has(name)),
+    [],
+  );
+});
+
 t.test('environment: each of our variables is a setting or known to be none', async (t) => {
   const settings = new Set(Object.values(schemas).flatMap((schema) => configKeys(schema).map((key) => key.environmentName)));
   const used = sources
