@@ -87,7 +87,9 @@ export class Attempts implements AttemptReports {
       if (serial !== undefined) workers.unblock(worker, serial);
     } else {
       if (kind !== 'update') this.#startOver(consumer, worker, kind === 'leave');
-      for (const attempt of worker.asked?.why === 'reset' ? [] : attempts) this.#apply(consumer, attempt);
+      // The answer to `reclaim` names the running jobs. An earlier update may name one that the worker has given up since.
+      const isStale = ({ failure }: Attempt): boolean => kind === 'update' && worker.asked !== undefined && failure === undefined;
+      for (const attempt of worker.asked?.why === 'reset' ? [] : attempts) if (!isStale(attempt)) this.#apply(consumer, attempt);
     }
     this.#loop.changed();
   }
