@@ -372,4 +372,7 @@ export const fixedConsumerFaults: Readonly<Record<string, Program>> = {
     ],
     { seed: 80274, brokersCount: 3, latencyMaxMs: 5 },
   ),
+  'a Pulsar client hands out what it prefetched before a Failover handover': JSON.parse(
+    `{"seed":11000926,"brokersCount":2,"latencyMaxMs":1,"shapes":{"acme":"partitioned","beta":"plain"},"steps":[{"kind":"send","afterMs":1050,"args":{"tenant":"acme","device":"acmeServer2","keys":["bob","cy","bob","cy","cy","ann"],"color":"blue"}},{"kind":"binary-consumer","afterMs":4081,"args":{"tenant":"acme","variant":"Failover","worker":"worker11","service":{"subscription":"billing10","settings":{"type":"Failover","start":"earliest"},"style":"binary","habits":["long"]},"concurrency":1}},{"kind":"binary-consumer","afterMs":3000,"args":{"tenant":"acme","variant":"Failover","worker":"worker12","service":{"subscription":"billing10","settings":{"type":"Failover","start":"earliest"},"style":"binary","habits":["long"]},"concurrency":1}}]}`,
+  ),
 };

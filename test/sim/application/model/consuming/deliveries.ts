@@ -79,6 +79,7 @@ function checkRepeat(subscription: Subscription, attempt: Attempt): void {
   // A seek replays both a message and its redriven copy.
   const hasCopy = subscription.wasRedriven(sent, topic) && subscription.movesOf(sent, topic).length > 1;
   if (hasCopy || before.some((one) => isOverdue(one, world.nowMs))) return;
+  if (before.every((one) => one.member !== member) && subscription.mayBeHandedOver(attempt)) return;
   // A worker that was blocked or cut off handles what it has prefetched before it learns that others have.
   const isKnown = (one: Attempt): boolean =>
     subscription.isReported(one, storedMs) && (subscription.isKept(attempt) || subscription.isCalm(one.begunMs, one.endedMs + storedMs));

@@ -174,10 +174,12 @@ export class Subscription {
   }
 
   /** Failover spreads partitions anew when a consumer comes or goes, and waits only for running jobs. */
-  mayBeHandedOver({ member, topic, begunMs, endedMs }: Attempt): boolean {
+  mayBeHandedOver({ member, topic, sent, begunMs, endedMs }: Attempt): boolean {
     if (this.settings.type !== 'Failover' || topic.shape === 'plain' || this.reportsJobs(member)) return false;
+    // "A Pulsar client still hands out the messages that it has prefetched."
+    const heldMs = member.style === 'binary' ? Math.min(begunMs, Math.max(sent.begunMs, member.openedMs)) : begunMs;
     const overlaps = (fromMs: number, untilMs: number = this.world.nowMs): boolean =>
-      fromMs <= endedMs + transitMs && untilMs >= begunMs - 4 * transitMs;
+      fromMs <= endedMs + transitMs && untilMs >= heldMs - 4 * transitMs;
     return this.members.some(
       (one) => one !== member && (overlaps(one.openedMs, one.readyMs) || (one.leavingMs !== undefined && overlaps(one.leavingMs, one.goneMs))),
     );

@@ -32,7 +32,7 @@ const calls: Record<string, (client: Client, name: string) => Promise<number>> =
   async inbox(client, name) {
     const inbox = client.inbox(name, { filter });
     try {
-      await inbox.ready({ timeoutMs: 1500 });
+      await inbox.ready();
       return await inbox.unread();
     } finally {
       await inbox.close();

@@ -22,6 +22,7 @@ const terminatedGoes = defineCheck(
 /** The twelve minutes of a limit, and those of an inactive topic. */
 const deadlineMinutes = 15;
 const limitsApplyMs = 120_000;
+const matchedMs = 1000;
 export const operations = [
   'send',
   'subscribe',
@@ -92,6 +93,8 @@ export class Keeper {
 
   async #subscribe(name: string, isAtEnd: boolean): Promise<void> {
     if (this.#model.backlogs.has(name)) return;
+    // "A message stops waiting shortly after a user's filter has matched it."
+    if (!isUser(name) && this.#model.backlogs.size > 0) await this.#world.clock.sleep(matchedMs);
     await this.#receive(name, { prefetchCount: 0, ...(isAtEnd && { start: 'latest' }) }, false);
     this.#model.subscribed(name, isAtEnd, this.#world.nowMs);
   }
