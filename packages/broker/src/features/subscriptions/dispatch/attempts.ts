@@ -85,13 +85,18 @@ export class Attempts implements AttemptReports {
     } else if (kind === 'release') {
       for (const attempt of attempts) this.#release(consumer, attempt);
       if (serial !== undefined) workers.unblock(worker, serial);
+    } else if (kind === 'update') {
+      this.#update(consumer, worker, attempts);
     } else {
-      if (kind !== 'update') this.#startOver(consumer, worker, kind === 'leave');
-      // The answer to `reclaim` names the running jobs. An earlier update may name one that the worker has given up since.
-      const isStale = ({ failure }: Attempt): boolean => kind === 'update' && worker.asked !== undefined && failure === undefined;
-      for (const attempt of worker.asked?.why === 'reset' ? [] : attempts) if (!isStale(attempt)) this.#apply(consumer, attempt);
+      this.#startOver(consumer, worker, kind === 'leave');
+      for (const attempt of worker.asked?.why === 'reset' ? [] : attempts) this.#apply(consumer, attempt);
     }
     this.#loop.changed();
+  }
+
+  /** The answer to `reclaim` names the running jobs. An earlier update may name one that the worker has given up since. */
+  #update(consumer: Consumer, { asked }: Worker, attempts: readonly Attempt[]): void {
+    for (const attempt of attempts) if (asked === undefined || attempt.failure !== undefined) this.#apply(consumer, attempt);
   }
 
   /** The messages that consumers hold, and those that have a record. */
