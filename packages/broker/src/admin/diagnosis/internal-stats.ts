@@ -7,6 +7,7 @@ import type { SubscriptionReading, TopicInternalStats } from '../../common/contr
 import { creationKeys } from '../../features/subscriptions/base/creation-time.js';
 import { subscriptionIdKey } from '../../features/subscriptions/base/subscription-id.js';
 import { type CursorStats, positionText } from '../../storage/managed-ledger-api.js';
+import { dueAfterKey } from '../../topics/base/waiting-messages.js';
 
 /** The managed ledger's state as Pulsar's PersistentTopicInternalStats: names are Pulsar's, `ensemble` is ours. */
 export function internalStatsJson(
@@ -136,9 +137,8 @@ function textOf(record: LedgerMetadata | undefined): string | undefined {
   return `LedgerMetadata{formatVersion=${record.formatVersion}, ${sizes}, state=${record.state}${end}, ${rest}}`;
 }
 
-/** Incarnation ids and creation times are internal. */
+/** Incarnation ids, creation times and start positions are internal. */
 function shownProperties({ properties }: { readonly properties: ReadonlyMap<string, bigint> }): Record<string, number> {
-  return Object.fromEntries(
-    [...properties].filter(([key]) => ![subscriptionIdKey, ...creationKeys].includes(key)).map(([key, value]) => [key, Number(value)]),
-  );
+  const isInternal = (key: string): boolean => [subscriptionIdKey, ...creationKeys].includes(key) || key.startsWith(`${dueAfterKey}.`);
+  return Object.fromEntries([...properties].filter(([key]) => !isInternal(key)).map(([key, value]) => [key, Number(value)]));
 }
