@@ -39,7 +39,7 @@ end() {
     quietly compose down --volumes --timeout 0
     kill "$engine" && wait "$engine"
   fi
-  umount "$scratch/storage/overlay" 2>/dev/null
+  umount --recursive --lazy "$scratch/storage/overlay" 2>/dev/null
   rm -rf "$scratch"
 }
 trap end EXIT
