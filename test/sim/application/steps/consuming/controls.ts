@@ -157,8 +157,10 @@ const unsubscribe = control({
       subscription.check(unsubscribes, stayed === undefined, () => `${member.name} has unsubscribed beside ${stayed?.name}`);
     else if (isCalm) subscription.check(unsubscribes, !isAlone, () => `${member.name} could not unsubscribe: ${result}`);
     // A consumer that has connected meanwhile may have created the subscription anew, so its position stays unknown.
+    // "It still closes with 4008 if one of several topics has deleted the subscription."
+    const isPartial = String(result).includes('(4008)');
     if (result === 'done' && isAlone) endMove(subscription, move);
-    else if (result !== 'done' && isCalm) moves.splice(moves.indexOf(move), 1);
+    else if (result !== 'done' && isCalm && !isPartial) moves.splice(moves.indexOf(move), 1);
     await worker.close('client');
   },
   print: ({ worker }) => `${worker}.consumer.unsubscribe();`,
