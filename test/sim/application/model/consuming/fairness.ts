@@ -63,7 +63,10 @@ function checkTurns(subscription: Subscription, { member, sent, topic }: Attempt
   const firsts = [...subscription.attempts.values()].flatMap((attempts) => attempts.slice(0, 1));
   const turnsSince = (sinceMs: number): number =>
     firsts.filter((one) => one.topic === topic && one.sent.key === sent.key && one.begunMs > sinceMs).length;
-  const passed = waitingIn(subscription, topic).find((one) => one.sent.key !== sent.key && turnsSince(one.sinceMs) >= 2);
+  // "Each chunk of a chunked message takes a turn of its own."
+  const waiting = waitingIn(subscription, topic);
+  const chunkedKeys = topic.sent.filter(({ isChunked }) => isChunked).map(({ key }) => key);
+  const passed = waiting.find((one) => one.sent.key !== sent.key && !chunkedKeys.includes(one.sent.key) && turnsSince(one.sinceMs) >= 2);
   subscription.check(keyTurns, passed === undefined, () => `${member.name} got a third job of ${sent.key} while ${passed?.sent.name} was waiting`);
 }
 
