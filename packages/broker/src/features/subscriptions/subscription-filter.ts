@@ -19,16 +19,15 @@ export function imposedFilter(topic: TopicName, { caller }: Pick<SubscribeOption
 
 /**
  * Whether the connected consumers are the same user's, with older tokens that impose another filter. Throws `AUTH_REFUSED` if one of them has
- * the newer token, so that the caller's client fetches a new one.
+ * a newer token or one of the same second, so that the caller's client fetches a new one.
  */
 export function supersedes(topic: TopicName, { caller }: SubscribeOptions, connected: readonly Pick<SubscribeOptions, 'caller'>[]): boolean {
   const { issuedAtS = Number.NaN } = caller?.user ?? {};
   const imposed = imposedFilter(topic, { caller })?.text;
-  const leadsS = connected.map((other) =>
-    other.caller?.role === caller?.role && imposedFilter(topic, other)?.text !== imposed ? issuedAtS - Number(other.caller?.user?.issuedAtS) : 0,
-  );
-  if (leadsS.some((leadS) => leadS < 0)) throw authErrors.REFUSED('a newer token of this user has given the subscription another filter');
-  return leadsS.every((leadS) => leadS > 0);
+  const rivals = connected.filter((other) => other.caller?.role === caller?.role && imposedFilter(topic, other)?.text !== imposed);
+  const leadsS = rivals.map((other) => issuedAtS - Number(other.caller?.user?.issuedAtS));
+  if (leadsS.some((leadS) => leadS <= 0)) throw authErrors.REFUSED('a newer token of this user has given the subscription another filter');
+  return rivals.length === connected.length && leadsS.every((leadS) => leadS > 0);
 }
 
 /** The filter of a consumer together with that of its token. `none` removes a filter, and undefined leaves it as it is. */
