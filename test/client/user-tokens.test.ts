@@ -144,8 +144,9 @@ for (const partitionsCount of [0, 2])
       let [current, connectionsCount] = [old, 0];
       const renewing = await open(() => current, { onConnection: ({ kind }) => kind === 'connected' && connectionsCount++ });
       const fixed = await open(old);
-      const unordered = [tokenWith("'blue'"), tokenWith("'blue'", 100), tokenWith("'blue'", 300, 'other')];
+      const unordered = [tokenWith("'blue'"), tokenWith("'blue'", 300, 'other')];
       for (const token of unordered) t.equal(await statusOf(open(await token)), 409);
+      t.equal(await statusOf(open(await tokenWith("'blue'", 100))), 401, 'a token of the same second has to be renewed');
       current = newer;
       const newest = await open(newer);
       await t.rejects(fixed.receive(), { status: 401, message: /newer token/ });

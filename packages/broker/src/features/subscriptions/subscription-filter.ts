@@ -26,7 +26,8 @@ export function supersedes(topic: TopicName, { caller }: SubscribeOptions, conne
   const imposed = imposedFilter(topic, { caller })?.text;
   const rivals = connected.filter((other) => other.caller?.role === caller?.role && imposedFilter(topic, other)?.text !== imposed);
   const leadsS = rivals.map((other) => issuedAtS - Number(other.caller?.user?.issuedAtS));
-  if (leadsS.some((leadS) => leadS <= 0)) throw authErrors.REFUSED('a newer token of this user has given the subscription another filter');
+  if (leadsS.some((leadS) => leadS <= 0))
+    throw authErrors.REFUSED('a newer token of this user, or one of the same second, has given the subscription another filter');
   return rivals.length === connected.length && leadsS.every((leadS) => leadS > 0);
 }
 
