@@ -180,6 +180,22 @@ t.test('a worker is cut off → its signal fires at the timeout', async (t) => {
   t.match(job.signal.reason.message, /timeout has passed/);
 });
 
+for (const before of ['Exclusive', 'Shared', 'Key_Shared'])
+  for (const type of ['Exclusive', 'Key_Shared'].filter((other) => other !== before))
+    t.test(`a ${before} worker is cut off, and a ${type} one connects → its job comes before the later ones of that key`, async (t) => {
+      const { client, first, admin } = await setUp(t);
+      const proxy = await TcpProxy.start(() => first.frontEnd.port);
+      const worker = new Client(`http://127.0.0.1:${proxy.port}`);
+      t.teardown(() => worker.close({ timeoutMs: 100 }));
+      await client.producer('t').send('held', { key: 'k' });
+      await worker.consumer('t', 's', { type: before, ackTimeoutMs: 60_000 }).receive();
+      await proxy.close();
+      await until(async () => (await admin.get(`${topics}/t/stats`)).subscriptions.s.consumers.length === 0);
+      await client.producer('t').send('later', { key: 'k' });
+      const next = client.consumer('t', 's', { type });
+      t.same([(await next.receive()).text, (await next.receive()).text], ['held', 'later']);
+    });
+
 t.test('close while the topic moves → the last acknowledgement holds', async (t) => {
   const { client, admin, move } = await setUp(t, 'partitioned');
   for (const text of numbers(5)) {

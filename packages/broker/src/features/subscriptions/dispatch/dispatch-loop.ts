@@ -217,6 +217,7 @@ export class DispatchLoop implements TailReader {
   /** A consumer has joined `dispatcher`, which may be of another type than the last one. */
   serve(dispatcher: Dispatcher): void {
     const changesOrder = this.#dispatcher?.isOrdered === !dispatcher.isOrdered;
+    if (dispatcher !== this.#dispatcher) this.workers.giveUpAbsent();
     this.#books.serve(dispatcher);
     this.consumersChanged();
     // Ordered types ignore delays. Without a rewind, returned entries would overtake delayed messages or their earlier chunks.

@@ -187,6 +187,11 @@ export class Workers {
     this.#arm();
   }
 
+  /** Call it before the subscription changes its type. Absent workers cannot return then, and the next dispatcher does not know what they hold. */
+  giveUpAbsent(): void {
+    for (const [consumer, { isCut }] of this.#absent) this.#giveUp(consumer, consumer.worker as Worker, isCut);
+  }
+
   /** A seek has ended all attempts. */
   reset(): void {
     for (const absence of this.#absent.values()) absence.dueMs = 0;
