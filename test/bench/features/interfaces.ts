@@ -238,8 +238,12 @@ function rest({ main }: Site): Partial<Operations> {
       const request = get(`${main.httpUrl}/topics/${topicPath(topic)}?${new URLSearchParams({ startAfter: 'earliest', ...(filter && { filter }) })}`);
       const [input] = (await once(request, 'response')) as [IncomingMessage];
       const ids: number[] = [];
-      for await (const line of createInterface({ input }).on('error', () => {}))
-        if (line.startsWith('data:') && ids.push(idOf(JSON.parse(line.slice(5)).text)) === count) break;
+      // Only the unnamed events are messages.
+      let isNamed = false;
+      for await (const line of createInterface({ input }).on('error', () => {})) {
+        isNamed = line !== '' && (isNamed || line.startsWith('event:'));
+        if (!isNamed && line.startsWith('data:') && ids.push(idOf(JSON.parse(line.slice(5)).text)) === count) break;
+      }
       input.on('error', () => {}).destroy();
       return ids;
     },
