@@ -28,6 +28,13 @@ interface Profile {
   readonly key: string;
 }
 
+/** Independent choices would rarely delete a key that has a value and then erase it. */
+const nextInRecipe: Partial<Record<Profile['variant'], readonly Profile['variant'][]>> = {
+  set: ['delete', 'delete elsewhere'],
+  delete: ['erase'],
+  'delete elsewhere': ['erase'],
+};
+
 interface Value {
   readonly topic: Topic;
   readonly key: string;
@@ -170,11 +177,12 @@ export const profile: StepKind<Profile> = {
   role: 'feature',
   variants: operations,
   weight: 4,
-  draw: ({ tenant, pick, earlier }) => ({
-    tenant,
-    variant: earlier(profile).length === 0 ? 'set' : pick(['set', 'delete', ...operations]),
-    key: pick(keys.slice(0, 2)),
-  }),
+  draw({ tenant, random, pick, earlier }) {
+    const last = earlier(profile).at(-1);
+    const next = last && nextInRecipe[last.variant];
+    if (next !== undefined && random.chance(0.5)) return { ...(last as Profile), variant: pick(next) };
+    return { tenant, variant: last === undefined ? 'set' : pick(['set', 'delete', ...operations]), key: pick(keys.slice(0, 2)) };
+  },
   run: (world, args) => world.part(Profiles).perform(args),
   print: ({ tenant, variant, key }) => `// On ${tenant}/shop/profiles, which is compacted: ${variant}${/set|delete/.test(variant) ? ` ${key}` : ''}.`,
 };
