@@ -11,6 +11,7 @@ import { transform } from './consuming/recipes/transform.js';
 import { consumerRules } from './consuming/rules.js';
 import { seekGaps } from './consuming/seek-gaps.js';
 import { sendJobs } from './consuming/send-jobs.js';
+import { typeChange } from './consuming/type-changes.js';
 import { wrongClockSeek } from './consuming/wrong-clocks.js';
 
 export const consumingKinds: readonly StepKind[] = [
@@ -29,4 +30,5 @@ export const consumingKinds: readonly StepKind[] = [
   fairQueues,
   wrongClockSeek,
   seekGaps,
+  typeChange,
 ];

@@ -5,7 +5,7 @@ import type { Style } from './loops.js';
 import { type Service, topicsOf, type WorkerArguments } from './worker.js';
 import { Workers } from './workers.js';
 
-const types = ['Exclusive', 'Failover', 'Shared', 'Key_Shared'] as const;
+export const types = ['Exclusive', 'Failover', 'Shared', 'Key_Shared'] as const;
 const costlyHabits: readonly Habit[] = ['very-long', 'blocks-long', 'extends-long'];
 
 /** A property with one of the values, or none. */

@@ -1,0 +1,55 @@
+import { defineCheck } from '../../checks.js';
+import type { StepKind } from '../../program.js';
+import { types } from './consume.js';
+import { type Stage, sceneKind } from './scenes.js';
+
+/* A deployment changes a subscription's type while the old worker has unfinished jobs. */
+
+const isHandedOver = defineCheck(
+  'type-change',
+  'reference/jobs.md',
+  'A disconnected worker loses its jobs as soon as a consumer of another subscription type connects.',
+);
+
+type Type = (typeof types)[number];
+
+/** The old worker holds one job of `ann`, has failed one of `bob`, and has prefetched the others when it dies. */
+function change(before: Type, after: Type): (stage: Stage) => Promise<void> {
+  return async (stage) => {
+    const { world, client, topic } = stage;
+    const send = (texts: string[]): Promise<unknown> =>
+      Promise.all(texts.map((text) => client.producer(topic.name).send(text, { key: text.slice(0, 3) })));
+    await send(['ann1', 'ann2', 'bob1', 'bob2']);
+    const device = world.device(`old-${topic.tenant}`);
+    const options = { type: before, start: 'earliest', ackTimeoutMs: 60_000, retryDelayMs: 1500 } as const;
+    const old = device.client({ token: world.serviceToken(topic.tenant) }).consumer(topic.name, 'billing', options);
+    for (let message = await old.receive(); ; message = await old.receive()) {
+      if (message.text !== 'bob1') continue;
+      message.nack();
+      break;
+    }
+    await world.clock.sleep(500);
+    device.kill();
+    await send(['ann3', 'bob3']);
+    const next = await world.persist(
+      async () => await stage.consumer({ type: after }),
+      ({ message }) => message.includes('409'),
+    );
+    const receiveAll = async (): Promise<string[]> => {
+      const texts = await stage.drain(next);
+      const [ann, bob] = [texts.filter((text) => text.startsWith('ann')), texts.filter((text) => text.startsWith('bob'))];
+      // A failure under `Shared` does not hold back its key.
+      if (before === 'Shared') bob.sort();
+      return after === 'Shared' ? texts.sort() : [...ann, ...bob];
+    };
+    await stage.expect(isHandedOver, `a change from ${before} to ${after}`, receiveAll, 'ann1,ann2,ann3,bob1,bob2,bob3');
+  };
+}
+
+const pairs = types.flatMap((before) => types.filter((after) => after !== before).map((after) => [before, after] as const));
+
+export const typeChange: StepKind = sceneKind(
+  'type-change',
+  0.2,
+  Object.fromEntries(pairs.map(([before, after]) => [`from ${before} to ${after}`, change(before, after)])),
+);
