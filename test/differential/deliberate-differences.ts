@@ -126,7 +126,7 @@ export const deliberateDifferences: readonly DeliberateDifference[] = [
       const at = history.steps.findIndex((step) => step.op === 'abort' || ((step.op === 'nack' || step.op === 'redeliver') && step.name === name));
       const isAcknowledged = (other: Message): boolean => other.publish === publish && history.acknowledgedAt(name, other.label) >= 0;
       const isPartial = publish.batch !== undefined && history.messages.some(isAcknowledged);
-      return at >= 0 && (isPartial || history.follows(at, 'reopen', 'close', 'disconnect', 'seek', 'resetCursor'));
+      return at >= 0 && (isPartial || history.follows(at, 'reopen', 'close', 'disconnect', 'seek', 'resetCursor', 'unload', 'trim'));
     },
   },
   {
