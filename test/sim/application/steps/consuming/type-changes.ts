@@ -13,7 +13,7 @@ const isHandedOver = defineCheck(
 
 type Type = (typeof types)[number];
 
-/** The old worker holds one job of `ann`, has failed one of `bob`, and has prefetched the others when it dies. */
+/** When the old worker dies, it has failed `bob1`, and has received or prefetched the other jobs without acknowledging them. */
 function change(before: Type, after: Type): (stage: Stage) => Promise<void> {
   return async (stage) => {
     const { world, client, topic } = stage;
@@ -23,11 +23,9 @@ function change(before: Type, after: Type): (stage: Stage) => Promise<void> {
     const device = world.device(`old-${topic.tenant}`);
     const options = { type: before, start: 'earliest', ackTimeoutMs: 60_000, retryDelayMs: 1500 } as const;
     const old = device.client({ token: world.serviceToken(topic.tenant) }).consumer(topic.name, 'billing', options);
-    for (let message = await old.receive(); ; message = await old.receive()) {
-      if (message.text !== 'bob1') continue;
-      message.nack();
-      break;
-    }
+    let message = await old.receive();
+    while (message.text !== 'bob1') message = await old.receive();
+    message.nack();
     await world.clock.sleep(500);
     device.kill();
     await send(['ann3', 'bob3']);
