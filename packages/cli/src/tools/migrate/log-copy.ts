@@ -53,7 +53,7 @@ export class LogCopy {
   isFinal = false;
   /** The topic's schemas and settings are on the target. */
   isPrepared = false;
-  /** Clients are waiting, so of an earlier run's entries only those that a subscription needs are verified again. */
+  /** Clients are waiting, so of an earlier run's entries only those are verified that it has not verified and a subscription needs. */
   readonly wasSkipped: boolean;
   log: SourceLog | undefined;
   readonly #parts: CopyParts;
@@ -114,7 +114,8 @@ export class LogCopy {
     this.#viewEnd = isBegun ? (await sides.target.calls.onTopic<TopicStart>('GET', this.topic, 'start')).lastTrimmed : undefined;
     // Release 0.4.0 kept its progress in a note.
     const noted = isBegun ? (JSON.parse(status?.note ?? '{}') as LogPart) : {};
-    const fresh: LogPart = isBegun ? {} : { complete: undefined, end: undefined, marks: undefined, isLate: this.#isCuttingOver || undefined };
+    const unknown: LogPart = { complete: undefined, verified: undefined, end: undefined, marks: undefined };
+    const fresh: LogPart = isBegun ? {} : { ...unknown, isLate: this.#isCuttingOver || undefined };
     const added: LogPart = !isBegun && this.#isAddedLate ? { isAdded: true } : {};
     await this.#update((part) => ({ ...noted, ...part, ...fresh, ...added }));
     await this.#start();
@@ -133,9 +134,12 @@ export class LogCopy {
     });
   }
 
-  /** Records the subscriptions, before the mark lets the source delete the drained ones. */
-  recordSubscriptions(): Promise<void> {
-    return this.#unlessOpened(() => this.#inspect(false));
+  /** Records the subscriptions, before the mark lets the source delete the drained ones, and how far the copy is verified. */
+  recordBeforeMark(): Promise<void> {
+    return this.#unlessOpened(async () => {
+      await this.#inspect(false);
+      if (!this.wasSkipped) await this.#set({ verified: this.#verified });
+    });
   }
 
   /** Copies the rest, the schemas and the subscriptions, and opens the topic. The source must not take messages any more. */
@@ -314,7 +318,8 @@ export class LogCopy {
     const log = this.log as SourceLog;
     this.#reached = await this.#send([], origin);
     this.#verified = earlier(this.#verified, this.#reached);
-    const { complete } = this.#part;
+    const { complete, verified = origin } = this.#part;
+    if (isAfter(verified, this.#reached)) await this.#set({ verified: this.#reached });
     const completeBefore = Math.max(this.#reached.ledgerId, complete && !isAfter(complete.reached, this.#reached) ? complete.beforeLedgerId : -1);
     if (log.isCompacted && log.start.ledgerId > completeBefore) await this.#copyView(log);
     if (!(await this.#copyRange({ topic: this.topic, after: this.#reached, upTo: log.last, isCompacted: false }))) return this.#copy();
@@ -373,7 +378,8 @@ export class LogCopy {
     const { sides, tally } = this.#parts;
     const [topic, reached, viewEnd] = [this.topic, this.#reached as Position, this.#viewEnd ?? origin];
     const subscriptions = this.#cursors(this.log as SourceLog, reached).filter(({ name }) => name !== deduplicationCursor);
-    const needed = subscriptions.reduce((first, { markDelete }) => earlier(first, markDelete), this.#skipped);
+    const acknowledged = subscriptions.reduce((first, { markDelete }) => earlier(first, markDelete), this.#skipped);
+    const needed = later(acknowledged, this.#part.verified ?? origin);
     if (isAfter(this.#skipped, needed)) {
       [this.#skipped, this.#verified] = [needed, needed];
       this.#isViewVerified &&= !isAfter(viewEnd, needed);

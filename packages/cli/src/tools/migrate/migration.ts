@@ -245,7 +245,7 @@ export class Migration {
   async #recordLastChanges(): Promise<void> {
     await repeatWhileSlow(async () => {
       await this.#completeSurvey(false);
-      await this.#forEach(this.#closed, cutOverAtOnceMax, (copy) => copy.recordSubscriptions());
+      await this.#forEach(this.#closed, cutOverAtOnceMax, (copy) => copy.recordBeforeMark());
     });
     this.#refuseIfProblems();
   }

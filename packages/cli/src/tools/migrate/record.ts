@@ -73,6 +73,8 @@ export interface LogPart {
   readonly isTerminated?: boolean | undefined;
   /** Of a compacted topic: the copy up to `reached` lacks nothing from the ledgers before this one. */
   readonly complete?: { readonly reached: Position; readonly beforeLedgerId: number } | undefined;
+  /** The copy was equal to the source up to here before the cut-over began. */
+  readonly verified?: Position | undefined;
   /** Gives the topic its settings back after its copy was deleted to start again. */
   readonly restore?: readonly Request[] | undefined;
   /** Of an open topic: the target got every message of the source up to here. */
