@@ -54,7 +54,7 @@ type SharedDependencies = WriterDependencies & ReaderDependencies & RecoveryDepe
 class EnsembleClient implements LedgerClient {
   readonly #d: SharedDependencies;
   readonly #random: Random;
-  readonly #writers = new Set<EnsembleWriter>();
+  readonly #writers = new Map<LedgerId, EnsembleWriter>();
   readonly #readers = new Set<EnsembleReader>();
   readonly #registryWatch: { stop(): void };
   #isClosed = false;
@@ -67,13 +67,13 @@ class EnsembleClient implements LedgerClient {
     const logger = dependencies.logger ?? silentLogger;
     this.#random = random;
     const limits = writerLimits(options, placement);
-    const writerEnded = (writer: EnsembleWriter) => void this.#writers.delete(writer);
+    const writerEnded = (writer: EnsembleWriter) => void this.#writers.delete(writer.ledgerId);
     const distanceTo = options.networkLocation === undefined ? undefined : (bookieId: BookieId) => placement.distanceTo(bookieId);
     const { onMissingCopies = () => undefined } = dependencies;
     const pacer = options.isPaced ? new FlushPacer(clock) : undefined;
     this.#d = { pacer, clock, records, registry, bookies, placement, logger, ...options, options, limits, writerEnded, distanceTo, onMissingCopies };
     this.#registryWatch = registry.onChange(() => {
-      for (const writer of this.#writers) writer.registryChanged();
+      for (const writer of this.#writers.values()) writer.registryChanged();
     });
   }
 
@@ -95,7 +95,7 @@ class EnsembleClient implements LedgerClient {
     this.#checkOpen();
     const isDeferredSync = options.writeFlags?.includes('DEFERRED_SYNC') === true;
     const writer = new EnsembleWriter(this.#d, { ledgerId, stored, members, isDeferredSync });
-    this.#writers.add(writer);
+    this.#writers.set(ledgerId, writer);
     return writer;
   }
 
@@ -119,10 +119,11 @@ class EnsembleClient implements LedgerClient {
   }
 
   async openWithoutRecovery(ledgerId: LedgerId, options: OpenLedgerOptions): Promise<LedgerReader> {
-    const stored = await this.#readRecord(ledgerId, options);
+    const writer = options.skipsLacQuery ? this.#writers.get(ledgerId) : undefined;
+    const stored = await this.#readRecord(ledgerId, options, writer?.stored);
     const { metadata } = stored;
     if (metadata.state === 'CLOSED') return this.#newReader(ledgerId, stored, metadata.lastEntryId);
-    return this.#newReader(ledgerId, stored, options.skipsLacQuery ? (-1 as EntryId) : await this.#learnEnd(ledgerId, metadata));
+    return this.#newReader(ledgerId, stored, options.skipsLacQuery ? (-1 as EntryId) : await this.#learnEnd(ledgerId, metadata), writer);
   }
 
   async delete(ledgerId: LedgerId): Promise<void> {
@@ -158,7 +159,7 @@ class EnsembleClient implements LedgerClient {
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#registryWatch.stop();
-    for (const writer of [...this.#writers]) writer.abandon(ledgerErrors.CLIENT_CLOSED());
+    for (const writer of [...this.#writers.values()]) writer.abandon(ledgerErrors.CLIENT_CLOSED());
     await Promise.all([...this.#readers].map((reader) => reader.close()));
   }
 
@@ -214,9 +215,9 @@ class EnsembleClient implements LedgerClient {
     return (BigInt(this.#random.u32() >>> 1) << 32n) | BigInt(this.#random.u32() | 1);
   }
 
-  async #readRecord(ledgerId: LedgerId, options: OpenLedgerOptions): Promise<VersionedLedger> {
+  async #readRecord(ledgerId: LedgerId, options: OpenLedgerOptions, known?: VersionedLedger): Promise<VersionedLedger> {
     this.#checkOpen();
-    const stored = await this.#read(ledgerId);
+    const stored = known ?? (await this.#read(ledgerId));
     const { password, digestType } = stored.metadata;
     if (options.digestType !== undefined && options.digestType !== digestType) {
       throw ledgerErrors.WRONG_DIGEST(ledgerId, digestType, options.digestType);
@@ -231,8 +232,8 @@ class EnsembleClient implements LedgerClient {
     return stored;
   }
 
-  #newReader(ledgerId: LedgerId, stored: VersionedLedger, lastAddConfirmed: EntryId): LedgerReader {
-    const reader = new EnsembleReader(this.#d, { ledgerId, stored, lastAddConfirmed, onClosed: (closed) => this.#readers.delete(closed) });
+  #newReader(ledgerId: LedgerId, stored: VersionedLedger, lastAddConfirmed: EntryId, writer?: EnsembleWriter): LedgerReader {
+    const reader = new EnsembleReader(this.#d, { ledgerId, stored, lastAddConfirmed, writer, onClosed: (closed) => this.#readers.delete(closed) });
     this.#readers.add(reader);
     return reader;
   }

@@ -64,7 +64,10 @@ export interface OpenLedgerOptions {
   password: Uint8Array;
   /** Default: what the metadata says. A different one is `LEDGER_WRONG_DIGEST`. */
   digestType?: DigestType;
-  /** `openWithoutRecovery` contacts no bookie, and an open ledger's `lastAddConfirmed` starts at -1. For callers of `readUnconfirmed`. */
+  /**
+   * `openWithoutRecovery` contacts no bookie, and an open ledger's `lastAddConfirmed` starts at -1. If this client writes the ledger, it does not ask
+   * the metadata store either. For callers of `readUnconfirmed`.
+   */
   skipsLacQuery?: boolean;
 }
 

@@ -166,3 +166,20 @@ t.test('ledger reader: skipsLacQuery opens while all bookies stall, and reads un
   t.equal((await world.run(reader.readUnconfirmed(0, 1, 1000))).map(({ payload }) => payload).join(''), 'ab');
   await reader.close();
 });
+
+t.test("ledger reader: skipsLacQuery in the writer's client needs no metadata store, also after an ensemble change", async (t) => {
+  const world = new SimWorld({ bookiesCount: 6 });
+  const { client, records } = world.cluster.connect();
+  const writer = await world.run(client.create(ledgerOptions(3, 3, 2)));
+  await world.run(writer.append(Buffer.from('a')));
+  records.isUnavailable = true;
+  const open = (given) => client.openWithoutRecovery(writer.ledgerId, { password: given, skipsLacQuery: true });
+  t.equal((await world.rejection(open(Buffer.from('wrong')))).code, 'LEDGER_UNAUTHORIZED');
+  const reader = await world.run(open(password));
+
+  records.isUnavailable = false;
+  for (const name of writer.metadata.segments[0].ensemble) world.cluster.bookie(name).refuseAppends = 'IO_ERROR';
+  await world.run(writer.append(Buffer.from('b')));
+  records.isUnavailable = true;
+  t.equal(`${(await world.run(reader.readUnconfirmed(1, 1, 1000)))[0].payload}`, 'b');
+});

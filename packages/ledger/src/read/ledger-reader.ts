@@ -15,6 +15,15 @@ export interface ReaderDependencies extends ReadDependencies {
   readAheadBytes: number;
 }
 
+interface OpenedLedger {
+  ledgerId: LedgerId;
+  stored: VersionedLedger;
+  lastAddConfirmed: EntryId;
+  /** The ledger's writer in this process. Its copy of the record replaces a watch. */
+  writer?: { readonly stored: VersionedLedger } | undefined;
+  onClosed: (reader: EnsembleReader) => void;
+}
+
 /** A poll of bookies ends after this at the latest, and begins again with what is known then. */
 const pollMsMax = 30_000;
 /** Before bookies that could not be asked are asked again. */
@@ -29,6 +38,7 @@ export class EnsembleReader implements LedgerReader {
   readonly #d: ReaderDependencies;
   readonly #digest: Digest;
   readonly #onClosed: (reader: EnsembleReader) => void;
+  readonly #writer: OpenedLedger['writer'];
   #stored: VersionedLedger;
   #lastAddConfirmed: EntryId;
   #watch: { stop(): void } | undefined;
@@ -39,17 +49,15 @@ export class EnsembleReader implements LedgerReader {
   /** Of those who wait for the ledger to grow: the record changed, or the reader is closed. */
   readonly #interrupts = new Set<AbortController>();
 
-  constructor(
-    dependencies: ReaderDependencies,
-    ledger: { ledgerId: LedgerId; stored: VersionedLedger; lastAddConfirmed: EntryId; onClosed: (reader: EnsembleReader) => void },
-  ) {
+  constructor(dependencies: ReaderDependencies, ledger: OpenedLedger) {
     this.#d = dependencies;
     this.ledgerId = ledger.ledgerId;
     this.#stored = ledger.stored;
+    this.#writer = ledger.writer;
     this.#onClosed = ledger.onClosed;
     this.#lastAddConfirmed = ledger.lastAddConfirmed;
     this.#digest = createDigest(this.metadata.digestType, this.metadata.password);
-    if (!this.isClosed) {
+    if (!this.isClosed && ledger.writer === undefined) {
       this.#watch = dependencies.records.watch(ledger.ledgerId, () => {
         this.#isStale = true;
         this.#interrupt();
@@ -215,6 +223,7 @@ export class EnsembleReader implements LedgerReader {
 
   /** The record may have changed; while the store is away, what is known has to do. */
   async #refreshIfStale(): Promise<void> {
+    if (this.#writer !== undefined) this.#adopt(this.#writer.stored);
     if (!this.#isStale) return;
     try {
       await this.#refresh();
@@ -228,7 +237,11 @@ export class EnsembleReader implements LedgerReader {
     this.#isStale = false;
     const stored = await this.#d.records.read(this.ledgerId);
     if (stored === undefined) throw ledgerErrors.NOT_FOUND(this.ledgerId);
-    if (stored.version < this.#stored.version) return; // A lagging replica of the store.
+    this.#adopt(stored);
+  }
+
+  #adopt(stored: VersionedLedger): void {
+    if (stored.version < this.#stored.version) return; // A lagging replica of the store, or a writer that was fenced.
     this.#stored = stored;
     if (!this.isClosed) return;
     this.#watch?.stop();
