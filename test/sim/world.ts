@@ -86,6 +86,7 @@ export class World {
   /** 0: nobody knows where bookies stand. */
   racksCount = 0;
   logSettings: Partial<ManagedLedgersSettings> = {
+    cursorBurstWritesMax: 1,
     cursorEntriesPerLedgerMax: 20,
     cursorBytesPerLedgerMax: 8 * 1024,
     cursorWriteWaitMaxMs: 2_000,

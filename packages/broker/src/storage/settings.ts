@@ -59,8 +59,10 @@ export const defaultSettings = {
   cursorEntryBytesMax: 4 * mebibyte,
   /** A cursor state up to this many bytes may live in the metadata (on close, while it changes rarely, or while no ledger can be made). */
   cursorInlineBytesMax: 128 * 1024,
-  /** A ledger costs several writes of metadata, so a cursor gets one only when it changes twice within this time. */
+  /** A ledger costs many requests for metadata, so a cursor gets one only when it keeps changing more often than once in this time. */
   cursorRareWriteMs: 60_000,
+  /** So many writes in quick succession also go to the metadata. A consumer causes them when it catches up with a short backlog. */
+  cursorBurstWritesMax: 5,
   /** A cursor's ledger that does not answer within this time is left for a new one. */
   cursorWriteWaitMaxMs: 5_000,
   /** Unanswered appends of one log, and of all logs together. */

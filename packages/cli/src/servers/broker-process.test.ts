@@ -63,13 +63,13 @@ for (const how of ['killed', 'hanging'] as const) {
       const consumer = client.consumer('orders', 'billing', { start: 'earliest' });
       await consumer.ready();
       for (const text of ['one', 'two', 'three']) await client.producer('orders').send(text);
-      await client.admin.put('persistent/public/default/orders/subscription/billing/properties', { first: 'change' });
+      for (const change of '12345') await client.admin.put('persistent/public/default/orders/subscription/billing/properties', { change });
       const acknowledge = async (probe: string, isDone: (answer: string) => boolean) => {
         (await consumer.receive())?.ack();
         const path = `http://${address}/admin/v2/persistent/public/default/orders/${probe}`;
         for (const endMs = Date.now() + 10_000; !isDone(await (await fetch(path)).text()); ) if (Date.now() > endMs) throw new Error(`${path} stays`);
       };
-      // The first one is a second change, and makes the subscription's ledger, which takes the next one without any metadata.
+      // The first one exceeds a burst of changes, and makes the subscription's ledger, which takes the next one without any metadata.
       await acknowledge('internalStats', (answer) => /"cursorLedger":\d/.test(answer));
       const socket = new WebSocket(`ws://${address}/ws/v2/producer/persistent/public/default/orders`);
       await once(socket, 'open');

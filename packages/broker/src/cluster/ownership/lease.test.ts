@@ -2,6 +2,7 @@
 
 import { paths } from '@daybook/metadata';
 import t from 'tap';
+import { defaultSettings } from '../../storage/settings.js';
 import { ClusterWorld, topicName } from './testing/cluster-world.js';
 
 const name = topicName('orders');
@@ -17,7 +18,7 @@ async function fill(world, { topics, schemas }) {
   const producer = await world.attachProducer(topic);
   for (const text of ['a', 'b']) producer.publish(text);
   await world.clock.sleep(100);
-  await topic.log.cursors.get('s').setNotes(new Map());
+  for (let i = 0; i < defaultSettings.cursorBurstWritesMax; i++) await topic.log.cursors.get('s').setNotes(new Map());
   consumer.ack('a');
   topic.compaction.start();
   await world.clock.sleep(1000);

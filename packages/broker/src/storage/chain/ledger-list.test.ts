@@ -34,7 +34,7 @@ const keysOf = (world: LogWorld) => [...world.tree.values.keys()].map((path) => 
 
 t.test('ledger list: more ledgers than its record takes → older ones have their own, all are there after a start, trimmed ones go', async (t) => {
   const world = new LogWorld();
-  const settings = { ledgersPerRecord: 3, cursorRareWriteMs: Number.POSITIVE_INFINITY };
+  const settings = { ledgersPerRecord: 3, cursorBurstWritesMax: 0 };
   const first = world.broker(settings);
   const log = await world.settle(first.logs.open(name, smallOptions));
   await world.settle(log.openCursor('c', log.beforeFirst));

@@ -3,7 +3,7 @@ import t from 'tap';
 import { LogWorld, smallOptions } from '../testing/log-world.js';
 
 async function open(world, settings = {}) {
-  const broker = world.broker({ cursorRareWriteMs: Number.POSITIVE_INFINITY, ...settings });
+  const broker = world.broker({ cursorBurstWritesMax: 0, ...settings });
   const log = await world.settle(broker.logs.open('tenant/ns/persistent/topic', smallOptions));
   return { broker, log, cursor: await world.settle(log.openCursor('s', log.beforeFirst)) };
 }

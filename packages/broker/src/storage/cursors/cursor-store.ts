@@ -41,7 +41,8 @@ export class CursorStore {
   #allRecordsAt: { readonly writer: LedgerWriter; readonly entryId: number; readonly offset: number } | undefined;
   /** Nothing more is written to it. */
   #spentLedgerId: LedgerId | undefined;
-  #movedMonoMs = Number.NEGATIVE_INFINITY;
+  /** When the writes so far would have ended, had they been rare. */
+  #rareUntilMs = Number.NEGATIVE_INFINITY;
   /** Counts changes; what is durable trails behind. */
   #changes = 0;
   #durable = 0;
@@ -274,9 +275,12 @@ export class CursorStore {
   }
 
   #isRarelyWritten(): boolean {
-    const [beforeMs, nowMs] = [this.#movedMonoMs, this.#context.clock.monoMs()];
-    this.#movedMonoMs = nowMs;
-    return this.#ledger === undefined && nowMs - beforeMs > this.#context.settings.cursorRareWriteMs;
+    const { cursorRareWriteMs, cursorBurstWritesMax } = this.#context.settings;
+    const nowMs = this.#context.clock.monoMs();
+    const dueMs = Math.max(this.#rareUntilMs, nowMs) + cursorRareWriteMs;
+    if (this.#ledger !== undefined || dueMs > nowMs + cursorBurstWritesMax * cursorRareWriteMs) return false;
+    this.#rareUntilMs = dueMs;
+    return true;
   }
 
   async #newLedger(): Promise<LedgerWriter> {

@@ -25,7 +25,7 @@ interface Opened {
 }
 
 async function open(world: LogWorld, settings: Partial<ManagedLedgersSettings> = {}, options: ManagedLedgerOptions = smallOptions): Promise<Opened> {
-  const broker = world.broker({ cursorRareWriteMs: Number.POSITIVE_INFINITY, ...settings });
+  const broker = world.broker({ cursorBurstWritesMax: 0, ...settings });
   const log = await world.settle(broker.logs.open(name, options));
   const answers = new Answers(log);
   const cursor = await world.settle(log.openCursor('s', log.beforeFirst));
@@ -489,23 +489,27 @@ t.test(
   },
 );
 
-t.test('cursor: it changes rarely → no ledger, and a crash loses nothing; twice in a minute → a ledger', async (t) => {
+t.test('cursor: it changes rarely or in a short burst → no ledger, and a crash loses nothing; it keeps changing → a ledger', async (t) => {
   const world = new LogWorld();
-  const settings = { cursorRareWriteMs: 60_000 };
+  const settings = { cursorBurstWritesMax: 5 };
   let opened = await open(world, settings);
-  const entries = await append(world, opened, 9);
-  const acknowledge = async (index: number) => {
-    opened.cursor.acknowledge(entries[index] as Position);
-    await world.settle(opened.cursor.flush());
-    return decodeManagedCursorInfo(world.tree.values.get(cursorPath)?.value as Buffer).cursorLedgerId;
+  const entries = await append(world, opened, 60);
+  let next = 1;
+  const inlineCountOf = async (count: number, pauseMs: number) => {
+    let inlineCount = 0;
+    for (let i = 0; i < count; i++, next += 2) {
+      opened.cursor.acknowledge(entries[next] as Position);
+      await world.settle(opened.cursor.flush());
+      if (decodeManagedCursorInfo(world.tree.values.get(cursorPath)?.value as Buffer).cursorLedgerId === undefined) inlineCount++;
+      await world.runFor(pauseMs);
+    }
+    return inlineCount;
   };
-  t.equal(await acknowledge(1), undefined);
-  await world.runFor(61_000);
-  t.equal(await acknowledge(3), undefined);
+  t.equal(await inlineCountOf(10, 61_000), 10);
+  t.equal(await inlineCountOf(5, 100), 5);
   opened.broker.crash();
   opened = await open(world, settings);
-  t.equal(await acknowledge(5), undefined);
-  t.not(await acknowledge(7), undefined);
+  t.equal(await inlineCountOf(15, 20_000), 7);
   opened.broker.crash();
   opened = await open(world, settings);
   t.same(
