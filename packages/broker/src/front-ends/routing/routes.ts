@@ -8,7 +8,8 @@ import { LocalOwner, type RoutingParts } from './local-owner.js';
 import { type Ending, type TopicOwner, topicDeleted } from './topic-owner.js';
 import type { TopicSet } from './topic-sets.js';
 
-const attachingAtOnceMax = 32;
+/** More than a tenant may load at once, because topics that load together share their requests. */
+const attachingAtOnceMax = 256;
 const refreshAgainMs = 1000;
 const deletionGapMaxMs = 2000;
 /** How long a route waits for a topic that was unloaded or added. */
