@@ -1,4 +1,5 @@
 import t from 'tap';
+import { defaultSettings } from '../../storage/settings.js';
 import { ClusterWorld, topicName } from './testing/cluster-world.js';
 
 const name = topicName('orders');
@@ -86,7 +87,7 @@ for (const isLostFirst of [true, false]) {
   t.test(`the session is lost ${isLostFirst ? 'before' : 'while'} a cursor creates its ledger → no writer stays open`, async (t) => {
     const { world, former, topic } = await twoOwners();
     const consumer = await world.consumer(topic);
-    await world.complete(topic.log.cursors.get('s').setNotes(new Map()));
+    for (let i = 0; i < defaultSettings.cursorBurstWritesMax; i++) await world.complete(topic.log.cursors.get('s').setNotes(new Map()));
     await world.settle();
     const { ledgers, store } = former;
     const create = ledgers.create.bind(ledgers);

@@ -33,7 +33,7 @@ async function started(t, ...entries) {
   await sender.ask('PRODUCER', { topic: 't', producerId: 1n, requestId: 1n });
   await rest(under.base, 'PUT', `${path}/subscription/s`);
   // The next change then waits for the bookies.
-  await rest(under.base, 'PUT', `${path}/subscription/s/properties`, '{"first":"change"}');
+  for (const change of '12345') await rest(under.base, 'PUT', `${path}/subscription/s/properties`, JSON.stringify({ change }));
   const ids = [];
   for (const entry of entries) ids.push((await sender.ask('SEND', { producerId: 1n, sequenceId: 0n }, entry)).command.messageId);
   const subscribe = async (more = {}) => {

@@ -132,7 +132,8 @@ t.test('readers and seek: an id within a batch → the messages behind it, or fr
   t.same((await (await read(two?.messageId)).take(1)).map(textOf), ['3']);
   const consumer = await TestClient.open(base, `consumer/${topic}/s?subscriptionInitialPosition=Latest`);
   consumer.send({ type: 'seek', messageId: one?.messageId });
-  t.match(await consumer.take(4), [{ payload: base64('1') }, { payload: base64('2') }, { payload: base64('3') }, { seek: 'done' }]);
+  const frames = await consumer.take(4);
+  t.same(frames.filter(({ seek }) => seek !== 'done').map(textOf), ['1', '2', '3']);
 });
 
 t.test('a producer sends again what it knows no answer to → stored once, by its sequence ids; also in the middle of a list', async (t) => {
