@@ -2,6 +2,7 @@
 
 import { getPriority } from 'node:os';
 import t from 'tap';
+import { callWithinCpu } from './worker-deadline.js';
 import { WorkerPool } from './worker-pool.js';
 
 const script = `
@@ -54,4 +55,7 @@ t.test('worker pool: a low priority, and deadlines that allow for it', { skip: p
   t.same([await pool.run('a', 'priority'), getPriority()], [Math.min(19, own + 10), own]);
   t.equal(await pool.run('a', 'stalledOnce', new Int32Array(new SharedArrayBuffer(8))), 'repeated');
   await t.rejects(pool.run('a', 'endless'), /timed out/);
+  const gate = new Int32Array(new SharedArrayBuffer(8));
+  const stalledOnce = () => (Atomics.add(gate, 1, 1) === 0 ? Atomics.wait(gate, 0, 0, 30_000) : 'repeated');
+  t.equal(callWithinCpu(200, stalledOnce), 'repeated', 'a simulation runs its tasks on the main thread');
 });
