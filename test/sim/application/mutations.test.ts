@@ -85,7 +85,7 @@ const finders: Readonly<Record<string, readonly [string, ...Program[]]>> = {
   ],
   'nobody completes an interrupted change': [
     'send-fails',
-    ...[19, 18, 20, 17, 21, 16, 22].map((writesCount) =>
+    ...[24, 23, 25, 22, 26, 21, 27].map((writesCount) =>
       program('scalable', [traffic('Exclusive', 300, 3), step('kill-broker-at-write', { writesCount }, 400)]),
     ),
   ],

@@ -21,6 +21,11 @@ function ackSetOf(size, isLeft) {
   return [...words].slice(0, words.findLastIndex((word) => word !== 0n) + 1);
 }
 
+/** The subscription's next change then waits for the bookies. */
+async function needBookies(base, topicPath) {
+  for (const change of '12345') await rest(base, 'PUT', `${topicPath}/subscription/s/properties`, JSON.stringify({ change }));
+}
+
 async function started(t, ...entries) {
   const under = await frontEndUnderTest(t, { binary: { port: 0 } });
   const open = async () => {
@@ -32,8 +37,7 @@ async function started(t, ...entries) {
   const sender = await open();
   await sender.ask('PRODUCER', { topic: 't', producerId: 1n, requestId: 1n });
   await rest(under.base, 'PUT', `${path}/subscription/s`);
-  // The next change then waits for the bookies.
-  for (const change of '12345') await rest(under.base, 'PUT', `${path}/subscription/s/properties`, JSON.stringify({ change }));
+  await needBookies(under.base, path);
   const ids = [];
   for (const entry of entries) ids.push((await sender.ask('SEND', { producerId: 1n, sequenceId: 0n }, entry)).command.messageId);
   const subscribe = async (more = {}) => {
@@ -113,7 +117,7 @@ t.test('a consumer that still seeks on one topic → resubscribes to its others 
   await client.ask('SUBSCRIBE', { ...consumer, topic: 'slow', consumerName: 'a', consumerId: 2n });
   await client.ask('SEEK', { consumerId: 1n, requestId: 2n, messageId });
   await client.next();
-  await rest(base, 'PUT', `${path.replace(/t$/, 'slow')}/subscription/s/properties`, '{"next":"to a ledger"}');
+  await needBookies(base, path.replace(/t$/, 'slow'));
   cluster.stall();
   client.send('SEEK', { consumerId: 2n, requestId: 3n, messageId });
   client.send('SUBSCRIBE', { ...consumer, consumerName: 'a', requestId: 4n });
