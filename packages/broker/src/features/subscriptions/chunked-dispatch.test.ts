@@ -187,3 +187,38 @@ t.test('a producer abandons a chunked message → cumulative acknowledgements co
     await world.advance(61 * 60_000);
   }
 });
+
+for (const type of ['Exclusive', 'Shared', 'Key_Shared'])
+  for (const readCount of [0, 1, 2])
+    t.test(`${type}: the last chunk is acknowledged after ${readCount} were read, as after a move → the others leave the backlog`, async (t) => {
+      const world = await TopicWorld.open();
+      const positions = await world.publishEntries(...chunks('one', ['a0', 'a1', 'a2']));
+      await world.publishEntries(...chunks('two', ['b0'], 2));
+      const session = await world.consumer({ type, flow: { kind: 'credit' } });
+      session.consumer.permit(readCount);
+      await world.settle();
+      session.consumer.acknowledge([positions[2]]);
+      session.consumer.permit(10);
+      await world.settle();
+      t.equal(world.topic.stats().subscriptions.s.msgBacklog, 1, 'the chunk of another message stays');
+    });
+
+t.test('an abandoned chunk before many acknowledged messages → most of those are not read again', async (t) => {
+  const world = await TopicWorld.open();
+  await world.publishEntries(...chunks('one', ['a0'], 2));
+  const done = await world.publishMessages(...names('m', 15_000).map((text) => ({ text })));
+  await world.publishMessages({ text: 'new' });
+  const session = await world.consumer({ type: 'Shared', flow: { kind: 'credit' } });
+  session.consumer.acknowledge(done);
+  const { log } = world.topic;
+  const read = log.read.bind(log);
+  let readCount = 0;
+  log.read = async (...parameters) => {
+    const entries = await read(...parameters);
+    readCount += entries.length;
+    return entries;
+  };
+  session.consumer.permit(1000);
+  await world.advance(1000);
+  t.same([session.texts, readCount > 0 && readCount < 12_000], [['a0', 'new'], true], `${readCount} were read`);
+});

@@ -10,6 +10,9 @@ const evictionInterval = 1000;
 /** A message whose next chunk has not been stored within this time is taken for abandoned by its producer. */
 const abandonedAfterMs = 60 * 60 * 1000;
 
+/** An abandoned message must not make a subscription read everything that it has acknowledged since. */
+const searchedMax = 10_000;
+
 export interface ChunkGroup {
   /** In order. It includes the chunks of abandoned attempts with the same uuid. */
   readonly leading: readonly Position[];
@@ -28,6 +31,7 @@ export class ChunkGroups {
   readonly #storedMs = new WeakMap<object, number>();
   #reachedMs = 0;
   #addedCount = 0;
+  #searchedCount = 0;
   /** By the position of each chunk, oldest first. */
   readonly #complete = new Map<string, ChunkGroup>();
   /** A client that repeats an id must not cause the work for all chunks again. */
@@ -35,6 +39,15 @@ export class ChunkGroups {
 
   constructor(cursor: Pick<Cursor, 'isAcknowledged'>) {
     this.#cursor = cursor;
+  }
+
+  /** Whether the last chunk of an incomplete message is still looked for among acknowledged entries. */
+  get isSearching(): boolean {
+    return this.#incomplete.size > 0 && this.#searchedCount < searchedMax;
+  }
+
+  searched(): void {
+    this.#searchedCount++;
   }
 
   /** Returns the chunk's group, or undefined until the last chunk has been added. */
@@ -49,6 +62,7 @@ export class ChunkGroups {
       this.#incomplete.set(key, chunks.set(positionText(position), position));
       this.#incompleteCount += chunks.size;
       this.#storedMs.set(chunks, this.#reachedMs);
+      this.#searchedCount = 0;
       return undefined;
     }
     const leading = [...(known?.leading ?? []), ...chunks.values()].filter((chunk) => comparePositions(chunk, position) < 0);

@@ -8,6 +8,7 @@ import { isSmall } from '../../../common/payloads/unpack.js';
 import type { StoredEntry } from '../../../storage/managed-ledger-api.js';
 import { type Consumer, EntryDelivery } from '../base/consumer.js';
 import { creationKeys } from '../base/creation-time.js';
+import { messageIn } from '../base/decoded-entry.js';
 import type { Handout } from '../base/pending-acks.js';
 import { subscriptionIdKey, userMark } from '../base/subscription-id.js';
 import { rolesKey } from '../base/subscription-roles.js';
@@ -105,6 +106,20 @@ export class Deliveries {
     if (facts.chunkId !== undefined) this.chunks ??= new ChunkGroups(this.#parts.cursor);
     this.chunks?.reached(stamp?.storedAtMs ?? facts.publishTimeMs);
     return facts.chunkId === undefined ? undefined : this.chunks?.add(position, facts);
+  }
+
+  /** Whether an acknowledged entry may be the last chunk of a message whose other chunks are still in the backlog. */
+  mayEndChunks(position: Position): boolean {
+    return this.chunks?.isSearching === true && comparePositions(position, this.#parts.cursor.markDelete) > 0;
+  }
+
+  /** A client names only a message's last chunk. If that was before this owner had read the others, they are acknowledged now. */
+  passAcknowledged(entry: StoredEntry): void {
+    if (!this.mayEndChunks(entry.position)) return;
+    this.chunks?.searched();
+    const facts = messageIn(entry)?.metadata;
+    if (facts?.chunkId === undefined || isLeadingChunk(facts)) return;
+    for (const chunk of this.note(entry, facts)?.leading ?? []) this.#settlement.settle(chunk);
   }
 
   /** True if the entry has to wait until the consumer holds nothing else. The consumer then gets nothing more. */

@@ -95,7 +95,7 @@ export class DispatchLoop implements TailReader {
       start: parts.cursor.markDelete,
       entriesMax: parts.limits.readEntriesMax,
       bytesMax: parts.limits.readBytesMax,
-      isAcknowledged: (position) => isPassed(parts.log, parts.cursor, position),
+      isAcknowledged: (position) => isPassed(parts.log, parts.cursor, position) && !deliveries.mayEndChunks(position),
       memory: parts.memory,
       host: parts.host,
       received: (entries, run, upTo) => this.#received(entries, run, upTo),

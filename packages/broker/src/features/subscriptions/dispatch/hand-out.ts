@@ -81,7 +81,11 @@ export class HandOut {
 
   /** False if the entry finds no room. */
   #handOut(entry: StoredEntry, touched: Consumer[]): boolean {
-    if (isPassed(this.#parts.log, this.#parts.cursor, entry.position) || !this.#passesFilter(entry)) return true;
+    if (isPassed(this.#parts.log, this.#parts.cursor, entry.position)) {
+      this.#deliveries.passAcknowledged(entry);
+      return true;
+    }
+    if (!this.#passesFilter(entry)) return true;
     const delivery = new EntryDelivery(entry);
     if (this.#passIfForOthers(delivery) || this.#isDelayed(delivery, this.#loop.reader.position)) return true;
     const consumer = this.#consumerFor(delivery, true);
