@@ -10,7 +10,7 @@ t.test('REST: acts on a whole namespace, or one of its bundles → done by every
   const config = { defaultNumberOfNamespaceBundles: 64 };
   const near = await frontEndUnderTest(t, { config });
   const far = await frontEndUnderTest(t, { cluster: near.cluster, config });
-  const topics = Array.from({ length: 12 }, (_, i) => `t${i}`);
+  const topics = Array.from({ length: 32 }, (_, i) => `t${i}`);
   for (const topic of topics) {
     await play(t, near.base, [
       ['PUT', `persistent/public/default/${topic}`, undefined, 204],
