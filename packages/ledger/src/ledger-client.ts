@@ -54,7 +54,9 @@ type SharedDependencies = WriterDependencies & ReaderDependencies & RecoveryDepe
 class EnsembleClient implements LedgerClient {
   readonly #d: SharedDependencies;
   readonly #random: Random;
-  readonly #writers = new Map<LedgerId, EnsembleWriter>();
+  readonly #writers = new Set<EnsembleWriter>();
+  /** A caller can reuse the id of a deleted ledger whose writer is still open. */
+  readonly #newestWriters = new Map<LedgerId, EnsembleWriter>();
   readonly #readers = new Set<EnsembleReader>();
   readonly #registryWatch: { stop(): void };
   #isClosed = false;
@@ -67,13 +69,16 @@ class EnsembleClient implements LedgerClient {
     const logger = dependencies.logger ?? silentLogger;
     this.#random = random;
     const limits = writerLimits(options, placement);
-    const writerEnded = (writer: EnsembleWriter) => void this.#writers.delete(writer.ledgerId);
+    const writerEnded = (writer: EnsembleWriter): void => {
+      this.#writers.delete(writer);
+      if (this.#newestWriters.get(writer.ledgerId) === writer) this.#newestWriters.delete(writer.ledgerId);
+    };
     const distanceTo = options.networkLocation === undefined ? undefined : (bookieId: BookieId) => placement.distanceTo(bookieId);
     const { onMissingCopies = () => undefined } = dependencies;
     const pacer = options.isPaced ? new FlushPacer(clock) : undefined;
     this.#d = { pacer, clock, records, registry, bookies, placement, logger, ...options, options, limits, writerEnded, distanceTo, onMissingCopies };
     this.#registryWatch = registry.onChange(() => {
-      for (const writer of this.#writers.values()) writer.registryChanged();
+      for (const writer of this.#writers) writer.registryChanged();
     });
   }
 
@@ -95,7 +100,8 @@ class EnsembleClient implements LedgerClient {
     this.#checkOpen();
     const isDeferredSync = options.writeFlags?.includes('DEFERRED_SYNC') === true;
     const writer = new EnsembleWriter(this.#d, { ledgerId, stored, members, isDeferredSync });
-    this.#writers.set(ledgerId, writer);
+    this.#writers.add(writer);
+    this.#newestWriters.set(ledgerId, writer);
     return writer;
   }
 
@@ -119,7 +125,7 @@ class EnsembleClient implements LedgerClient {
   }
 
   async openWithoutRecovery(ledgerId: LedgerId, options: OpenLedgerOptions): Promise<LedgerReader> {
-    const writer = options.skipsLacQuery ? this.#writers.get(ledgerId) : undefined;
+    const writer = options.skipsLacQuery ? this.#newestWriters.get(ledgerId) : undefined;
     const stored = await this.#readRecord(ledgerId, options, writer?.stored);
     const { metadata } = stored;
     if (metadata.state === 'CLOSED') return this.#newReader(ledgerId, stored, metadata.lastEntryId);
@@ -159,7 +165,7 @@ class EnsembleClient implements LedgerClient {
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#registryWatch.stop();
-    for (const writer of [...this.#writers.values()]) writer.abandon(ledgerErrors.CLIENT_CLOSED());
+    for (const writer of [...this.#writers]) writer.abandon(ledgerErrors.CLIENT_CLOSED());
     await Promise.all([...this.#readers].map((reader) => reader.close()));
   }
 
