@@ -8,7 +8,7 @@ import { LocalOwner, type RoutingParts } from './local-owner.js';
 import { type Ending, type TopicOwner, topicDeleted } from './topic-owner.js';
 import type { TopicSet } from './topic-sets.js';
 
-/** More than a tenant may load at once, because topics that load together share their requests. */
+/** This limit keeps all of a tenant's loading slots busy. Topics that load together share their requests. */
 const attachingAtOnceMax = 256;
 const refreshAgainMs = 1000;
 const deletionGapMaxMs = 2000;

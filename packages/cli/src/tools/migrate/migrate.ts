@@ -131,7 +131,8 @@ function verifiedText({ tally, copies }: Migration): string {
   const unverified = [
     tally.goneFromSourceCount > 0 && `${entries(tally.goneFromSourceCount)} that Pulsar has deleted since they were copied`,
     tally.goneFromTargetCount > 0 && `${entries(tally.goneFromTargetCount)} that Daybook has deleted since the cut-over`,
-    copies.some(({ wasSkipped }) => wasSkipped) && 'the entries that an earlier run has verified, or that it has copied and no subscription needs',
+    copies.some(({ wasSkipped }) => wasSkipped) &&
+      'in this run, the entries that an earlier run has verified, and those of its copy that no subscription needs',
   ].filter((text) => text !== false);
   const verified = `Verified: ${counted(tally.messagesCount, 'message')} in ${entries(tally.entriesCount)}.`;
   return [verified, ...unverified.map((text) => `Not verified: ${text}.`)].join('\n');
