@@ -10,20 +10,26 @@ async function setUp(t) {
   const [from, to] = [await site(t, { clusterName: 'old' }, undefined, { binary: { port: 0 } }), await site(t, { clusterName: 'new' })];
   await from.calls.json('PUT', `${topics}/orders/subscription/behind`);
   const options = { from: from.url, fromServiceUrl: from.frontEnd.binary.urls.brokerServiceUrl, url: to.url, retryFor: 10 };
-  const run = async (isMarked) => {
+  const start = async (isMarked) => {
     const sides = await connectSides(options, t.fail);
     t.teardown(() => sides.client.close());
     const tally = { entriesCount: 0, messagesCount: 0, goneFromSourceCount: 0, goneFromTargetCount: 0 };
     const parts = { sides, tally, partitionsOf: () => [], advanced: () => {}, warn: t.fail };
     const copy = new LogCopy(parts, topic, await loadStatusOf(sides, topic), isMarked);
+    return { copy, sides, tally };
+  };
+  const run = async (isMarked) => {
+    const { copy, sides, tally } = await start(isMarked);
     await copy.follow(false);
     return { copy, sides, verifiedCount: tally.entriesCount };
   };
   const publish = (count) => from.publish('orders', Array(count).fill(entry('order')));
   await publish(5);
   const first = await run(false);
+  const outdated = await start(false);
+  await outdated.copy.begin();
   await first.copy.recordBeforeMark();
-  return { to, run, publish, first };
+  return { to, run, publish, first, outdated };
 }
 
 t.test('a resumed cut-over verifies only the backlog that came after the mark', async (t) => {
@@ -46,3 +52,10 @@ for (const [loss, lose] of Object.entries({
     t.equal((await run(true)).verifiedCount, 5, 'the run before may have stopped between copying and verifying');
   });
 }
+
+t.test('a run that read the record before the mark copies lost entries again → they no longer count as verified', async (t) => {
+  const { to, run, outdated } = await setUp(t);
+  await to.calls.json('PUT', 'namespaces/public/default/unload');
+  await outdated.copy.follow(false);
+  t.equal((await run(true)).verifiedCount, 5);
+});

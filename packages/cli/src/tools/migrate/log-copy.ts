@@ -318,6 +318,8 @@ export class LogCopy {
     const log = this.log as SourceLog;
     this.#reached = await this.#send([], origin);
     this.#verified = earlier(this.#verified, this.#reached);
+    // Another run may have recorded the entries that are missing now as verified.
+    if (isAfter(log.last, this.#reached)) await this.#parts.sides.record.refresh('log', this.topic);
     const { complete, verified = origin } = this.#part;
     if (isAfter(verified, this.#reached)) await this.#set({ verified: this.#reached });
     const completeBefore = Math.max(this.#reached.ledgerId, complete && !isAfter(complete.reached, this.#reached) ? complete.beforeLedgerId : -1);
