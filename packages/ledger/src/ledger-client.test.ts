@@ -117,6 +117,17 @@ t.test('ledger client: open without recovery → reads what is confirmed, the wr
   t.ok(tailer.isClosed);
 });
 
+t.test('ledger client: an id is reused while its former writer is open → closing the client ends both writers', async (t) => {
+  const world = new SimWorld();
+  const { client } = world.cluster.connect();
+  const create = () => world.run(client.createAdv({ ...ledgerOptions(3, 3, 2), ledgerId: 70 }));
+  const former = await create();
+  await world.run(client.delete(70));
+  const writers = [former, await create()];
+  await world.run(client.close());
+  for (const writer of writers) t.equal((await world.rejection(writer.write(0, Buffer.from('x')))).code, 'LEDGER_CLIENT_CLOSED');
+});
+
 t.test('ledger client: closed → its writers fail, everything else is refused', async (t) => {
   const world = new SimWorld();
   const { client } = world.cluster.connect();
