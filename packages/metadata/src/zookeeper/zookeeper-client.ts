@@ -9,7 +9,7 @@ import { checked, ZooKeeperBatches, ZooKeeperFailure } from './zookeeper-batches
 import { decodeResponse, encodeRequest, errorNameOf, type NodeData, type Operation, opCodes, type Result } from './zookeeper-format.js';
 
 /**
- * One ZooKeeper session through node-zookeeper-client, the only file that knows the library. It adds what the library lacks (version 1.1.3):
+ * One ZooKeeper session through node-zookeeper-client, the only file that knows the library. It adds what the library lacks (version 1.2.1):
  * - a dead connection is noticed: the library sends pings but never looks for the answers, nor for an answer to its first message;
  * - pings are sent on a timer: the library postpones them whenever it receives something, such as a watch event;
  * - concurrent reads and writes share requests, and reads follow a `sync`, so that a lagging follower catches up with its leader before it answers;
