@@ -1,6 +1,9 @@
-// npm run sim:mutations -- [--seeds N] [--seconds S] [--only TEXT]: is each deliberate defect found, and after how many seeds?
+// npm run sim:mutations -- [--seeds N] [--seconds CPU_SECONDS] [--only TEXT]: is each deliberate defect found, and after how many seeds?
 import { parseArgs } from 'node:util';
 import { applicationDefects, type BrokerDefect, brokerDefects } from '@daybook/broker/testing';
+import { finders } from './application/finders.js';
+import { programOf } from './application/generate.js';
+import { kindNamed } from './application/kinds.js';
 import type { Mutation } from './mutation.js';
 import { mutations } from './mutations.js';
 import { runSeed, watchRejections } from './run-seed.js';
@@ -26,6 +29,14 @@ function inSeeds(mutation: Mutation): Search {
   return { name: `${name} (world ${world})`, find };
 }
 
+/** Each feature of the world `application` is on in few seeds, so the others are not worth running. */
+function usesFeatureOf(defectName: string, seed: number): boolean {
+  const [, ...programs] = finders[defectName] as (typeof finders)[string];
+  const kinds = programs.flatMap(({ steps }) => steps.map(({ kind }) => kind));
+  const features = kinds.filter((kind) => kind !== 'send' && kindNamed(kind).role === 'feature');
+  return features.length === 0 || programOf(seed).steps.some(({ kind }) => features.includes(kind));
+}
+
 function inBrokers({ name, plant }: BrokerDefect, world: 'broker' | 'application'): Search {
   const run = async (seed: number, isPlanted: boolean) => {
     const undo = isPlanted ? plant() : undefined;
@@ -37,6 +48,7 @@ function inBrokers({ name, plant }: BrokerDefect, world: 'broker' | 'application
   };
   const find: Search['find'] = async ({ seedsMax, isTimeOver }) => {
     for (let seed = 1; seed <= seedsMax && !isTimeOver(); seed++) {
+      if (world === 'application' && !usesFeatureOf(name, seed)) continue;
       const violation = await run(seed, true);
       if (violation !== undefined && (await run(seed, false)) === undefined) return { seeds: seed, text: violation.text.split('\n')[0] as string };
     }
@@ -55,6 +67,12 @@ function inTinyWorld(defect: TinyDefect): Search {
   };
 }
 
+/** A busy machine must not shorten a search. */
+function cpuMs(): number {
+  const { user, system } = process.cpuUsage();
+  return (user + system) / 1000;
+}
+
 async function main(): Promise<void> {
   const { values } = parseArgs({
     options: { seeds: { type: 'string', default: '10000' }, seconds: { type: 'string', default: '600' }, only: { type: 'string', default: '' } },
@@ -68,12 +86,12 @@ async function main(): Promise<void> {
   ].filter(({ name }) => name.includes(values.only));
   let [passed, failed] = [0, 0];
   for (const search of searches) {
-    const startMs = Date.now();
+    const startMs = cpuMs();
     const endMs = startMs + Number(values.seconds) * 1000;
-    const found = await search.find({ seedsMax: Number(values.seeds), isTimeOver: () => Date.now() > endMs });
+    const found = await search.find({ seedsMax: Number(values.seeds), isTimeOver: () => cpuMs() > endMs });
     if (found === undefined) failed++;
     else passed++;
-    const took = `${((Date.now() - startMs) / 1000).toFixed(0)} s`;
+    const took = `${((cpuMs() - startMs) / 1000).toFixed(0)} s`;
     console.log(`${search.name}: ${found === undefined ? `not caught in ${took}` : `caught after ${found.seeds} seeds, ${took} (${found.text})`}`);
   }
   console.log(`${passed} passed, ${failed} failed`);

@@ -4,6 +4,7 @@ import { type Arguments, type Draft, type Program, type Step, type StepKind, sha
 
 /** Most steps overlap with the one before them. */
 const pausesMs = [0, 0, 0, 1, 2, 5, 10, 20, 50, 100, 300, 1000, 3000];
+const sequelPausesMs = [5, 50, 300];
 
 /** Each seed turns on its own few features and events, so that they meet often. With `only`, its features are among those. */
 export function programOf(seed: number, only?: readonly string[]): Program {
@@ -24,9 +25,11 @@ export function programOf(seed: number, only?: readonly string[]): Program {
   for (let attempt = 0, count = integer(8, 24); steps.length < count && attempt < 200; attempt++) {
     const tenant = random.chance(0.9) ? tenants[0] : tenants[1];
     const draft: Draft = { random, tenant, shape: setUp.shapes[tenant], isFirst: steps.length === 0, pick, integer, name, earlier };
-    const kind = weighted(random, [...chosen]);
-    const args = kind.shapes?.includes(draft.shape) === false ? undefined : kind.draw(draft);
-    if (args !== undefined) steps.push({ kind: kind.name, afterMs: pick(pausesMs), args });
+    const first = weighted(random, [...chosen]);
+    for (const kind of [first, ...(first.sequel ?? []).map(kindNamed)]) {
+      const args = kind.shapes?.includes(draft.shape) === false ? undefined : kind.draw(draft);
+      if (args !== undefined) steps.push({ kind: kind.name, afterMs: pick(kind === first ? pausesMs : sequelPausesMs), args });
+    }
   }
   const lag = random.chance(0.3) && { metadataLagMaxMs: 100 };
   const domain = setUp.shapes.acme === 'scalable' && random.chance(0.4) && { usesTopicDomain: true };

@@ -2,94 +2,9 @@
 
 import { applicationDefects } from '@daybook/broker/testing';
 import t from 'tap';
-import { program, step } from './known/fixed.js';
-import type { Program, Step } from './program.js';
+import { finders } from './finders.js';
+import type { Program } from './program.js';
 import { runProgram } from './run.js';
-
-const sendOnce = (key: string, afterMs: number = 100): Step =>
-  step('send-once', { device: 'server', variant: 'library', messages: [{ key, idempotencyKey: 'a' }] }, afterMs);
-const send = step('send', { device: 'server', keys: ['ann'], color: 'red' });
-const userSend = step('user-send', { user: 'dee', variant: 'plain', messages: [{ key: 'ann' }] }, 2000);
-const profile = (variant: string): Step => step('profile', { variant, key: 'ann' }, 1000);
-const change = (variant: string): Step => step('change-if-match', { variant, number: 10_000, pauseMs: 0 });
-const keep = (...list: string[]): Step => step('keep', { list: list.map((operation) => operation.split(': ')) });
-const daysPass = step('days-pass', { days: 9 });
-const traffic = (variant: string, pauseMs: number, round: number): Step =>
-  step('scale-under-traffic', { device: 'server', variant, pauseMs, workMs: 150, changes: [round] });
-const jobs = (...keys: string[]): Step => step('send-jobs', { variant: 'now', keys });
-const worker = (name: string, settings: object, habits: string[]): Step => {
-  const service = { subscription: 'billing', settings: { type: 'Shared', start: 'earliest', ...settings }, style: 'run', habits };
-  return step('consume', { worker: name, service, concurrency: 2 });
-};
-
-/** For each defect, the check that finds it, and a program. Where the timing decides, there are several to try in turn. */
-const finders: Readonly<Record<string, readonly [string, ...Program[]]>> = {
-  'an idempotency key is known only to its partition': [
-    'repeat-stored',
-    program('scalable', [sendOnce('ann'), step('split', { number: 0 }), sendOnce('bob', 1000)]),
-  ],
-  "a duplicate does not get its original's id": [
-    'duplicate-id',
-    program('scalable', [sendOnce('ann'), step('split', { number: 0 }), sendOnce('bob', 1000)]),
-  ],
-  'a resend is recognised only while the log has its first copy': [
-    'stored-twice',
-    program('plain', [send, step('lose-responses', { number: 0, durationMs: 2000 }), send, step('unload')]),
-  ],
-  'an erasure leaves values in ancestors and other partitions': [
-    'erased-readable',
-    program('scalable', [profile('set'), step('split', { number: 0 }, 1000), profile('delete'), profile('erase')]),
-  ],
-  "a revocation misses tokens that the cluster's key has signed": [
-    'user-revoked',
-    program('plain', [step('revoke-writer', { user: 'dee' }), userSend]),
-  ],
-  'the policies of a partitioned topic ignore If-Match': ['if-match-ignored', program('partitioned', [change('topic policy')])],
-  'tenant quotas ignore If-Match': ['if-match-ignored', program('plain', [change('quotas')])],
-  "a user's filter releases other users' messages": [
-    'waiting-not-delivered',
-    program('plain', [keep('subscribe: ann', 'send: bob', 'send: ann', 'consume: ann')]),
-  ],
-  'consumed messages wait again when their subscription is deleted': [
-    'consumed-returns',
-    program('plain', [keep('subscribe: billing', 'send: ann', 'consume: billing', 'unsubscribe: billing')]),
-  ],
-  'a terminated topic is never deleted': [
-    'terminated-stays',
-    program('plain', [keep('subscribe: billing', 'send: ann', 'consume: billing', 'terminate'), daysPass]),
-  ],
-  'children are read before their parents have been received': ['scaling-order', program('scalable', [traffic('Failover', 20, 5)])],
-  'a message that a sealed segment has counts as new': [
-    'sequence-id-stored',
-    program('scalable', [
-      step('resume-import', { device: 'server', topic: 'lines', variant: 'keyed', pauseMs: 300 }),
-      step('split', { number: 0 }, 200),
-    ]),
-  ],
-  'a running job takes no slot of its key': [
-    'key-limit',
-    program('plain', [worker('worker', { concurrencyPerKey: 1 }, ['long']), jobs('ann'), jobs('ann')]),
-  ],
-  'a worker is not told that it has lost a job': [
-    'signal-missing',
-    program('plain', [worker('worker', {}, ['heeds-long']), jobs('ann'), step('cancel-job', { subscription: 'billing', age: 0 }, 1000)]),
-  ],
-  'a worker cannot reclaim its jobs': [
-    'job-kept',
-    ...[1, 2, 3, 4, 5, 6].map((seed) =>
-      program('plain', [worker('worker1', {}, ['long', 'long']), jobs('ann', 'bob'), worker('worker2', {}, []), step('unload', {}, 1000)], {
-        seed,
-        latencyMaxMs: 40,
-      }),
-    ),
-  ],
-  'nobody completes an interrupted change': [
-    'send-fails',
-    ...[24, 23, 25, 22, 26, 21, 27].map((writesCount) =>
-      program('scalable', [traffic('Exclusive', 300, 3), step('kill-broker-at-write', { writesCount }, 400)]),
-    ),
-  ],
-};
 
 const failedChecks = async (finder: Program): Promise<string[]> => (await runProgram(finder)).failures.map((failure) => failure.check.id);
 

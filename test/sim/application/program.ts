@@ -67,6 +67,8 @@ export interface StepKind<A extends Arguments = Arguments> {
   readonly weight?: number;
   /** Kinds that a seed turns on together with this one. */
   readonly needs?: readonly string[];
+  /** Kinds that follow it at once, because they would seldom meet it by chance. */
+  readonly sequel?: readonly string[];
   /** The next step begins only when this one has ended. */
   readonly isExclusive?: boolean;
   /** Returns plain JSON, or undefined if the step makes no sense here. */

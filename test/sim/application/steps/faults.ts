@@ -145,18 +145,32 @@ const reset = ofDevice({
   },
 });
 
+async function loseResponsesOf({ network, clock }: World, devices: readonly Device[], durationMs: number): Promise<void> {
+  const sockets = devices.flatMap((device) => network.socketsOf(device));
+  for (const { peer } of sockets) if (peer !== undefined) peer.isMuted = true;
+  await clock.sleep(durationMs);
+  for (const socket of sockets) socket.break();
+}
+
 const loseResponses = ofDevice({
   name: 'lose-responses',
   cutsOff: true,
   durationsMs: [100, 2000],
   text: (seconds) => `gets no responses for ${seconds} s, and then loses its connections`,
-  async strike({ network, clock }, device, durationMs) {
-    const sockets = network.socketsOf(device);
-    for (const { peer } of sockets) if (peer !== undefined) peer.isMuted = true;
-    await clock.sleep(durationMs);
-    for (const socket of sockets) socket.break();
-  },
+  strike: (world, device, durationMs) => loseResponsesOf(world, [device], durationMs),
 });
+
+const loseAllResponses = fault<readonly Device[]>(
+  {
+    name: 'lose-all-responses',
+    cutsOff: true,
+    durationsMs: [2000],
+    text: (seconds) => `drops the responses to all devices for ${seconds} s, and then their connections`,
+    strike: loseResponsesOf,
+  },
+  'proxy',
+  ({ devices }) => devices,
+);
 
 const silence = ofDevice({
   name: 'silent-network',
@@ -240,6 +254,7 @@ export const faultKinds: readonly StepKind[] = [
   metadataOutage,
   reset,
   loseResponses,
+  { ...loseAllResponses, sequel: ['send', 'unload'] },
   silence,
   sleep,
   die,

@@ -94,7 +94,7 @@ function mayBeIndexed({ filter, readyMs }: Trail, { begunMs }: Sent): boolean {
   return (filter === undefined || isIndexed(filter)) && begunMs > readyMs;
 }
 
-const cuts = ['reset-connections', 'lose-responses', 'silent-network', 'device-sleeps', 'device-dies'];
+const cuts = ['reset-connections', 'lose-responses', 'lose-all-responses', 'silent-network', 'device-sleeps', 'device-dies'];
 const moves = [
   'restart-broker',
   'kill-broker',

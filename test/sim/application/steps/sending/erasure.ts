@@ -177,6 +177,7 @@ export const profile: StepKind<Profile> = {
   role: 'feature',
   variants: operations,
   weight: 4,
+  needs: ['split'],
   draw({ tenant, random, pick, earlier }) {
     const last = earlier(profile).at(-1);
     const next = last && nextInRecipe[last.variant];
