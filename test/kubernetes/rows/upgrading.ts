@@ -183,7 +183,9 @@ export async function protectRunningRelease(world: World): Promise<string> {
   await rejects(cluster.upgrade({ 'clusterAuth.mode': 'enforced' }), /would lock out the pod/);
   await cluster.upgrade({ 'clusterAuth.mode': 'auto' });
   await world.serving(3);
-  deepEqual(await world.protections(), { bookies: false, metadata: false });
+  deepEqual((await world.protections()).bookies, false);
+  await world.until('the members have closed the metadata', 60_000, async () => (await world.protections()).metadata);
+  await rejects(cluster.upgrade({ 'clusterAuth.mode': 'disabled' }), /clusterAuth.mode=permissive first/);
   const oldPods = '--selector=app.kubernetes.io/component in (broker,bookie,autorecovery),!daybook/credentials';
   await world.until('the last old pod is gone', 120_000, async () => (await cluster.kubectl('get', 'pods', oldPods, '--output=name')).trim() === '');
   await cluster.upgrade({ 'clusterAuth.mode': 'auto' });

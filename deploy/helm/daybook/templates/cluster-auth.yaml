@@ -5,8 +5,10 @@
 {{- with and (eq $mode "enforced") (include "daybook.podWithoutCredentials" .) -}}
   {{- fail (printf "clusterAuth.mode=enforced would lock out the pod %s. Upgrade with clusterAuth.mode=permissive first, and wait until all pods are replaced." .) -}}
 {{- end -}}
-{{- if and (eq $mode "disabled") (hasKey $live "bookie.secret") -}}
-  {{- fail "ZooKeeper and the bookies still require the credentials. Upgrade with clusterAuth.mode=permissive first, and wait for its job and pods." -}}
+{{- /* In mode auto, whose bookies name that key, the members close ZooKeeper before the key exists. */ -}}
+{{- $bookies := lookup "apps/v1" "StatefulSet" .Release.Namespace (printf "%s-bookie" (include "daybook.name" .)) -}}
+{{- if and (eq $mode "disabled") (or (hasKey $live "bookie.secret") (contains "bookie.secret" (toJson $bookies.spec))) -}}
+  {{- fail "ZooKeeper or the bookies still require the credentials. Upgrade with clusterAuth.mode=permissive first, and wait for its job and pods." -}}
 {{- end -}}
 
 {{- if and (ne $mode "disabled") (not (.Values.clusterAuth).existingSecret) }}
