@@ -79,7 +79,7 @@ t.test('a malformed claim → 401 that names the place', async (t) => {
     'Invalid filter: expected': { topic: 't', actions: both, filter: 'key = a' },
     'only in the last part': { topic: 'public/*/t', actions: both },
     'without quotes': { topic: 't', actions: both, filter: "key = '{role}'" },
-    'subscriptions of its own': { topic: 't', actions: both, subscriptions: ['inbox'], filter: 'key = $role' },
+    'in each subscription': { topic: 't', actions: both, subscriptions: ['inbox'], filter: 'key = $role' },
     'put a separator': { topic: 't', actions: both, subscriptions: ['{role}*'] },
     'need the action "consume"': { topic: 't', actions: ['produce'], filter: "key = 'a'" },
   };

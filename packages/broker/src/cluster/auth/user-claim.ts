@@ -87,7 +87,7 @@ function permissionOf(given: UserClaim['permissions'][number], role: string, ten
   if (filter !== undefined && /\{role\}|'\$role'/.test(filter)) throw new RangeError('in a filter, write $role without quotes');
   // Each user's filter would acknowledge the messages of the others.
   if (filter?.includes('$role') && !topic.includes('{role}') && subscriptions.some((text) => !text.includes('{role}')))
-    throw new RangeError('with $role in the filter, each user needs subscriptions of its own: put {role} into their names');
+    throw new RangeError('a filter with $role needs {role} in each subscription');
   if (topic.split('/').length === 2) throw new RangeError('a topic is TOPIC or TENANT/NAMESPACE/TOPIC');
   const cut = topic.lastIndexOf('/') + 1;
   if (/\*|\{role\}/.test(topic.slice(0, cut))) throw new RangeError("* and {role} can stand only in the last part of a topic's name");
