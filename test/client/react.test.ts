@@ -10,6 +10,7 @@ import t, { type Test } from 'tap';
 import { TcpProxy } from '../chaos/tcp-proxy.js';
 import { openPage } from './chromium-page.js';
 import { numbers, topics } from './two-brokers.js';
+import { userToken } from './users.js';
 
 const inRepository = (path: string): string => fileURLToPath(new URL(`../../../${path}`, import.meta.url));
 
@@ -136,6 +137,14 @@ t.test('React hooks in strict mode', { skip: withoutChromium, timeout: 120_000 }
     await until(() => watcher.count === 1, 'the member to leave');
   });
 
+  await t.test('useReader with a start of its own → offers no older messages', async (t) => {
+    await call('render', { hook: 'useReader', topic: 'a', options: { startAfter: await client.producer('a').send('start') } });
+    await client.producer('a').send('next');
+    await sees(t, { texts: ['next'] });
+    await call('result.loadOlder');
+    await sees(t, { texts: ['next'], hasOlder: false });
+  });
+
   await t.test('useTableView → follows changes, and leaves out an invalid value', async (t) => {
     const put = (key: string, text: string) => client.producer('table').send(text, { key });
     await Promise.all([put('a', '1'), put('b', '-1')]);
@@ -143,5 +152,40 @@ t.test('React hooks in strict mode', { skip: withoutChromium, timeout: 120_000 }
     await sees(t, { values: [['a', 1]], state: 'connected', error: 'BAD_VALUE' });
     await Promise.all([put('a', ''), put('b', '2')]);
     await sees(t, { values: [['b', 2]], error: null });
+  });
+
+  await t.test('every hook → names the present cause while it connects, and is empty after a sign-out', async (t) => {
+    await client.producer('own').send('1', { key: 'k' });
+    const hooks = {
+      useReader: [{ texts: ['1'] }, { texts: [] }],
+      useInbox: [
+        { texts: ['1'], unread: 1 },
+        { texts: [], unread: 0 },
+      ],
+      usePresence: [{ count: 1 }, { count: 0, members: [] }],
+      useTableView: [{ values: [['k', 1]] }, { values: [] }],
+    };
+    for (const [hook, [full, empty]] of Object.entries(hooks)) {
+      await page.evaluate(`void (token = () => Promise.reject(new Error('offline')))`);
+      await call('render', { hook, topic: 'own' });
+      await sees(t, { state: 'connecting', error: 'NO_TOKEN' });
+      await page.evaluate('void (token = () => undefined)');
+      await sees(t, { ...full, state: 'connected', error: null });
+      await call('signOut');
+      switchTo(first);
+      await sees(t, { ...empty, state: 'failed', error: 'REFUSED' });
+    }
+  });
+
+  await t.test("usePresence for another user → has the option's state, and not the one that was set", async (t) => {
+    const signIn = async (user: string) => page.evaluate(`void (token = () => '${await userToken(user, [])}')`);
+    await call('render');
+    await signIn('ann');
+    await call('render', { hook: 'usePresence', topic: 'desk', options: { state: 'declared' } });
+    await call('result.set', 'of ann');
+    await sees(t, { members: ['of ann'] });
+    await signIn('bob');
+    switchTo(second);
+    await sees(t, { members: ['declared'], state: 'connected' });
   });
 });

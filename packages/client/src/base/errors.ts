@@ -72,6 +72,11 @@ export function badArgument(text: string, options?: ErrorOptions): ClientError {
   return new ClientError('BAD_ARGUMENT', text, undefined, options);
 }
 
+/** A call must not take effect in the name of the next user. */
+export function otherUser(): ClientError {
+  return new ClientError('CLOSED', 'the token is for another user');
+}
+
 export function noMoreMessages(): ClientError {
   return new ClientError('CLOSED', 'the handle is closed, so no message will come');
 }

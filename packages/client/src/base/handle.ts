@@ -42,11 +42,12 @@ export class HandleStatus {
 
   /** `closed` and `failed` are final. */
   enter(state: HandleState, error?: ClientError): void {
-    const before = this.state;
+    const [before, codeBefore] = [this.state, this.error?.code];
     if (before === 'closed' || before === 'failed') return;
     this.state = before === 'connecting' && state === 'reconnecting' ? before : state;
     this.error = error;
     if (this.state !== before) this.emit('state', state);
+    if (this.state !== before || error?.code !== codeBefore) this.emit('status');
   }
 
   on(name: string, listener: Listener): () => void {
@@ -100,6 +101,11 @@ export abstract class Handle<Events extends HandleEvents = HandleEvents> {
     if (!this.#status.names.includes(name) || typeof listener !== 'function')
       throw badArgument(`on takes one of the events ${this.#status.names.join(', ')}, and a function`);
     return this.#status.on(name, listener);
+  }
+
+  /** @internal Calls the listener whenever `state` or the code of `error` changes. */
+  watch(listener: () => void): void {
+    this.#status.on('status', listener);
   }
 
   /** Resolves once it is connected. */

@@ -1,4 +1,4 @@
-import { badArgument, type ClientError } from '../base/errors.js';
+import { badArgument, type ClientError, otherUser } from '../base/errors.js';
 import { Handle, type HandleEvents, HandleStatus } from '../base/handle.js';
 import { checkAgainst } from '../base/options.js';
 import { acceptProxies } from '../base/proxies.js';
@@ -26,6 +26,8 @@ export interface PresenceChange {
 export interface PresenceEvents extends HandleEvents {
   /** `members` or `count` has changed. */
   change: PresenceChange;
+  /** The token is for another user, who joins without a state. */
+  reset: undefined;
 }
 
 type Snapshot = Pick<Presence, 'members' | 'count'>;
@@ -80,7 +82,7 @@ export class Presence<T = unknown> extends Handle<PresenceEvents> {
 
   /** @internal Made by `client.presence()`. */
   constructor(brokers: Brokers, topic: string, options: PresenceOptions<T>) {
-    const status = new HandleStatus('change');
+    const status = new HandleStatus('change', 'reset');
     super(status);
     const path = topicPath(topic);
     checkAgainst({ state: 'any' }, 'presence', options);
@@ -95,6 +97,7 @@ export class Presence<T = unknown> extends Handle<PresenceEvents> {
       topics: [topic],
       path: () =>
         `/ws/v2/presence/${path}${queryText({ state: this.#state, ageMs: Math.round(performance.now() - this.#calledAtMs), setAtMs: this.#setAtMs })}`,
+      userChanged: () => this.#forgetUser(),
       opened: () => this.#send(),
       isReady: () => this.#isNamed && this.count > 0,
       message: (data) => this.#received(JSON.parse(String(data))),
@@ -121,9 +124,11 @@ export class Presence<T = unknown> extends Handle<PresenceEvents> {
     this.#state = stateText(state);
     this.#calledAtMs = performance.now();
     if (this.#end === undefined) {
+      const { userChangesCount } = this.#connection;
       const confirmed = this.#nextSend();
       this.#send();
       await within(confirmed, { timeoutMs: this.#brokers.timeoutMs, ...options }, () => `the state is not set yet${this.#connection.trouble}`);
+      if (userChangesCount !== this.#connection.userChangesCount) throw otherUser();
     }
     if (typeof this.#end === 'object') throw this.#end;
   }
@@ -144,6 +149,16 @@ export class Presence<T = unknown> extends Handle<PresenceEvents> {
   async close(): Promise<void> {
     this.#finish('closed');
     await this.#connection.close();
+  }
+
+  #forgetUser(): void {
+    this.#unsent?.resolve();
+    this.#state = this.#setAtMs = this.#unsent = undefined;
+    this.user = '';
+    this.#told.clear();
+    this.#toldCount = 0;
+    this.#show(true);
+    this.#status.notify('reset');
   }
 
   #nextSend(): Promise<void> {

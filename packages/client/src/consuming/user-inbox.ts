@@ -61,14 +61,14 @@ export class UserInbox<T = unknown> extends Handle<InboxEvents> implements Async
       },
     });
     this.#reader = new Reader(brokers, topic, { ...options, last: options.last ?? 50 });
-    this.#reader.on('state', () => this.#updateState());
+    this.#reader.watch(() => this.#updateState());
     this.#reader.on('gap', () => status.notify('gap'));
     this.#reader.on('reset', () => {
       this.#due.clear();
       this.#delayed.clear();
       status.notify('reset');
     });
-    this.#marksStatus.on('state', () => this.#updateState());
+    this.#marksStatus.on('status', () => this.#updateState());
     this.#connection = new Connection(brokers, {
       name: `inbox of ${topic}`,
       status: this.#marksStatus,

@@ -1,5 +1,5 @@
 import { endOfTurn } from '../base/end-of-turn.js';
-import { badArgument, ClientError } from '../base/errors.js';
+import { badArgument, ClientError, otherUser } from '../base/errors.js';
 import { HandleStatus } from '../base/handle.js';
 import { checkSendOptions } from '../base/options.js';
 import { timerMsMax, within } from '../base/time-limit.js';
@@ -115,7 +115,7 @@ export class SendQueue<T = Payload> {
           this.#schemaVersion = version;
         });
       },
-      userChanged: () => this.#failAll(new ClientError('CLOSED', 'the token is for another user')),
+      userChanged: () => this.#failAll(otherUser()),
       opened: () => this.#sendAgain(),
       message: (data) => {
         const frame = JSON.parse(String(data)) as Answer | Answer[] | { topicEpochs: string } | { cluster: string };

@@ -47,7 +47,8 @@ export class Store<Data, Open extends Session<Data> = Session<Data>> {
   readonly changed: () => void = oncePerTurn(() => {
     if (this.#session === undefined) return;
     const { handle, read } = this.#session;
-    const data = read();
+    // The user may have signed out, or lost the right to the data.
+    const data = handle.state === 'failed' ? this.initial : read();
     this.snapshot = { ...data, state: handle.state, error: handle.error ?? data.error };
     this.#listener?.();
   });
@@ -58,9 +59,7 @@ export class Store<Data, Open extends Session<Data> = Session<Data>> {
     if (this.#listener === undefined) return;
     try {
       this.#session = this.#open?.();
-      this.#session?.handle.on('state', this.changed);
-      // No event tells that the first connection keeps failing.
-      this.#session?.handle.ready({ timeoutMs: Number.POSITIVE_INFINITY }).catch(this.changed);
+      this.#session?.handle.watch(this.changed);
     } catch (error) {
       this.snapshot = { ...this.initial, state: 'failed', error: error as ClientError };
     }

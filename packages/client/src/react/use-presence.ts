@@ -37,6 +37,11 @@ function presenceStore<T>(client: Client | undefined, topic: string, given: Pres
   const open = (client: Client): PresenceSession<T> => {
     const handle = client.presence<T>(topic, options);
     handle.on('change', store.changed);
+    // The next user gets the component's state, and not what the last one has set.
+    handle.on('reset', () => {
+      options.state = declared && JSON.parse(declared);
+      store.reopen();
+    });
     return { handle, read: () => ({ members: handle.members, count: handle.count, user: handle.user, set, error }) };
   };
   const store: Store<Data<T>, PresenceSession<T>> = new Store<Data<T>, PresenceSession<T>>(

@@ -9,7 +9,7 @@ export interface UseReaderOptions<T = unknown> extends ReaderOptions<T>, ListOpt
 export interface UseReaderResult<T = unknown> extends Status {
   /** Oldest first. */
   readonly messages: readonly Message<T>[];
-  /** Older messages are stored, and `messagesMax` leaves room for them. */
+  /** The list began with `last`, older messages are stored, and `messagesMax` leaves room for them. */
   readonly hasOlder: boolean;
   /** Adds a page of older messages. It never rejects: a failure becomes `error`, and the call can be repeated. */
   loadOlder(): Promise<void>;
@@ -41,12 +41,13 @@ function readerStore<T>(client: Client | undefined, topic: string, given: UseRea
     const older = new OlderPages(list, (before, count) => client.history<T>(topic, { before, count, ...selectionOf(options) }), store.changed);
     watch(reader, list);
     void list.follow(reader, () => {
-      older.start();
+      // After another start, the first message need not be the oldest of all partitions.
+      if (options.last !== undefined) older.start();
       store.changed();
     });
     return {
       handle: reader,
-      loadOlder: () => older.load(options.last ?? 50),
+      loadOlder: () => older.load(options.last as number),
       read: () => ({ messages: [...list.messages], hasOlder: older.canLoad, loadOlder, error: older.error }),
     };
   };

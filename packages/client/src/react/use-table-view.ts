@@ -32,7 +32,7 @@ function tableStore<T>(client: Client | undefined, topic: string, options: Table
       }
       store.changed();
     });
-    return { handle, read: () => ({ values: new Map(handle.state === 'failed' ? [] : values), error: errors.values().next().value }) };
+    return { handle, read: () => ({ values: new Map(values), error: errors.values().next().value }) };
   };
   const store: Store<Data<T>> = new Store<Data<T>>({ values: new Map() }, client && (() => open(client)));
   return store;

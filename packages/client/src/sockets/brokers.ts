@@ -39,6 +39,8 @@ export class Brokers {
   readonly receiving = new Set<Closable>();
   readonly sending = new Set<Closable>();
   closesCount = 0;
+  /** Whom the last token of any connection was for, if it was a user token. */
+  tokenUser: string | undefined;
   /** The user has left the page, which the browser keeps for its back button. */
   isPageCached = false;
   /** Counts the messages that consumers have handed out. */

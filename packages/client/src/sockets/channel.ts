@@ -79,6 +79,8 @@ export class Channel implements Socket {
   begin(token: string | undefined): void {
     if (this.#state !== 'waiting') return;
     const { path, commands } = this.#user.request(token);
+    // A listener of the event `reset` may have closed it.
+    if (this.#state !== 'waiting') return;
     this.#state = 'opening';
     this.#commands = commands;
     // Of a frame that is far too large, the broker keeps only the end.

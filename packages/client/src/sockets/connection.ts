@@ -79,6 +79,8 @@ interface Outcome {
 
 /** Keeps one channel open: after a loss it makes another one, with another broker if there is one, until it is closed or a broker says no for good. */
 export class Connection {
+  /** How often a token has been for another user than the one before. */
+  userChangesCount = 0;
   #socket: Socket | undefined;
   readonly #brokers: Brokers;
   readonly #user: ConnectionUser;
@@ -194,7 +196,7 @@ export class Connection {
       this.#lastError = error;
       const goesOn = wasOpen ? this.#user.lost(error) || !isFinal(error) : this.#isPassing(error);
       if (!goesOn) return this.#ended(error, url);
-      this.#user.status?.enter('reconnecting', error);
+      this.#user.status?.enter('reconnecting', error.code === 'CLOSED' ? new ClientError('INTERRUPTED', error.message, error.status) : error);
       this.#tell(wasOpen ? 'lost' : 'failed', url, error);
       if (!wasOpen) this.#user.refused?.(error);
       // After a timeout or during a failover somebody is there, and calls have their own limits.
@@ -209,10 +211,15 @@ export class Connection {
       const preparing = this.#user.prepare?.(signal);
       if (preparing !== undefined) await preparing;
       const token = await this.#brokers.tokens.shared(tokenAgeMsMax, signal, this.#topics);
+      // Anything but a user token may be an error text, until a broker has accepted it.
+      if ('daybook' in claimsOf(token)) this.#noteUser(url, token);
+      else this.#tokenUser ??= this.#brokers.tokenUser;
       signal.throwIfAborted();
       if (this.#brokers.isPageCached) throw new ClientError('TIMEOUT', 'the page is cached');
       return await this.#runChannel(url, token);
     } catch (error) {
+      // Calls that wait for the first token are the last known user's.
+      this.#tokenUser ??= this.#brokers.tokenUser;
       this.#failuresCount++;
       return { error: error instanceof ClientError ? error : new ClientError('INTERRUPTED', String(error), undefined, { cause: error }) };
     }
@@ -249,16 +256,20 @@ export class Connection {
     });
   }
 
-  #request(url: string, token: string | undefined): { path: string; commands: readonly string[] | undefined } {
-    const { receiver } = this.#user;
+  #noteUser(url: string, token: string | undefined): void {
     const { daybook, iss, sub } = claimsOf(token);
     const before = this.#tokenUser;
-    this.#tokenUser = daybook === undefined ? undefined : JSON.stringify([iss, sub]);
-    if (before !== undefined && before !== this.#tokenUser) {
-      this.#user.userChanged?.();
-      // The other user's position would skip this user's messages.
-      if (receiver !== undefined) this.#readAgain(url);
-    }
+    this.#brokers.tokenUser = this.#tokenUser = daybook === undefined ? undefined : JSON.stringify([iss, sub]);
+    if (before === undefined || before === this.#tokenUser) return;
+    this.userChangesCount++;
+    this.#user.userChanged?.();
+    // The other user's position would skip this user's messages.
+    if (this.#user.receiver !== undefined && this.#hasWorked) this.#readAgain(url);
+  }
+
+  #request(url: string, token: string | undefined): { path: string; commands: readonly string[] | undefined } {
+    const { receiver } = this.#user;
+    this.#noteUser(url, token);
     this.#user.opening?.(token);
     const { query, commands } = (receiver && this.#origins.resumption(receiver.position?.())) ?? {};
     // A reader takes no place that its next connection would need.
