@@ -55,6 +55,8 @@ export async function longParts(seed) {
     'chaos/scalable-topics': `${program('pulsar-clients/scalable-main.js')} ${chaosSeconds}`,
     'chaos/service': chaos('service-soak-main.js'),
     'clients/go': `${program('pulsar-clients/main.js')} go go-http`,
+    'clients/scalable-topics': program('pulsar-clients/scalable-main.js'),
+    'clients/migration-small': program('pulsar-clients/migration-main.js'),
     'clients/migration': `${program('pulsar-clients/migration-main.js')} 1000000`,
     'clients/migration-stalled': `${program('pulsar-clients/migration-main.js')} 100000 --stalled`,
     'clients/migration-seeds': `${program('pulsar-clients/migration-seeds.js')} ${seed} 100`,

@@ -1,4 +1,4 @@
-// Level: slow
+// Level: long
 
 import { execFileSync, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';

@@ -1,4 +1,4 @@
-// Level: slow
+// Level: long
 
 import t from 'tap';
 import { clusterTestOptions } from './mixed-cluster.js';

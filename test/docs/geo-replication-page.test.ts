@@ -1,4 +1,4 @@
-// Level: slow
+// Level: long
 
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
