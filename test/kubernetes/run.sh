@@ -44,7 +44,7 @@ release_image() {
 check_chart() { [[ " ${rows[*]:-1} " != *" 1 "* ]] || $cluster exec test/kubernetes/check-chart.sh local; }
 
 [[ ! " ${rows[*]:-46} " =~ \ 4[67]\  ]] || (. test/kubernetes/tools.sh && ensure_networking) || { echo '0 passed, 1 failed'; exit 1; }
-nodes=$("${main[@]}" --print-nodes) && $cluster up "$nodes" && $cluster $image && release_image 32 6913115 && release_image 38 dadb368 &&
+nodes=$("${main[@]}" --print-nodes) && $cluster up "$nodes" && $cluster $image && release_image 32 6913115 && release_image 38 3513e7f &&
   check_chart ||
   { echo '0 passed, 1 failed'; exit 1; }
 echo "The cluster is ready after $SECONDS s."
