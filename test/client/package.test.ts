@@ -67,6 +67,6 @@ t.test('bundled for a browser → under 31 KiB with Brotli, and without any part
   const [client, all] = [await bundleOf('{ Client }'), await bundleOf('*')];
   const [brotliBytes, gzipBytes] = [brotliCompressSync(client).length, gzipSync(client).length];
   t.ok(brotliBytes > 0 && brotliBytes < 31 * kibibyte, `${brotliBytes} bytes with Brotli, ${gzipBytes} with gzip`);
-  t.ok(gzipSync(all).length < 35 * kibibyte, 'with all exports');
+  t.ok(gzipSync(all).length < 36 * kibibyte, 'with all exports');
   t.notMatch(all, /node:|require\("/);
 });

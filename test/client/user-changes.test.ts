@@ -19,7 +19,7 @@ async function pageOf(t, isTokenOffline) {
   const token = () => (isTokenOffline && proxy.cut !== 'none' ? Promise.reject(new Error('offline')) : tokenOf(user));
   const failures = [];
   const client = clientOf(token, { url: `http://127.0.0.1:${proxy.port}`, onConnection: ({ kind, of }) => kind === 'failed' && failures.push(of) });
-  const switchOffline = async (name, call) => {
+  const switchOffline = async (name, call, whileOffline = () => {}) => {
     proxy.set('reset');
     await until(() => failures.length > 0, 'the page is offline');
     const outcome = call();
@@ -28,13 +28,14 @@ async function pageOf(t, isTokenOffline) {
     user = 'bob';
     // A retry reuses its token, but a new handle asks for one.
     client.reader('inbox-spare');
+    await whileOffline();
     proxy.set('none');
     return outcome;
   };
   return { client, switchOffline };
 }
 
-await root.producer('inbox-spare').send('x');
+for (const topic of ['inbox-spare', 'room-reset', 'room-stream']) await root.producer(topic).ready();
 for (const isTokenOffline of [false, true]) {
   const how = isTokenOffline ? 'without tokens' : 'with tokens';
 
@@ -68,6 +69,15 @@ for (const isTokenOffline of [false, true]) {
     );
   });
 
+  t.test(`the user changes while history waits offline ${how} → it fails`, async (t) => {
+    const { client, switchOffline } = await pageOf(t, isTokenOffline);
+    await client.reader('inbox-spare');
+    await t.rejects(
+      switchOffline('history of inbox-spare', () => client.history('inbox-spare')),
+      otherUser,
+    );
+  });
+
   t.test(`the user changes while a presence state waits offline ${how} → the next user has no state`, async (t) => {
     const topic = `room-presence-${isTokenOffline}`;
     const { client, switchOffline } = await pageOf(t, isTokenOffline);
@@ -85,3 +95,31 @@ for (const isTokenOffline of [false, true]) {
     await until(() => presence.members.get('bob') === 'of bob', 'the state of bob');
   });
 }
+
+t.test('the user changes offline → a table view drops its rows, and calls from a listener of reset belong to the next user', async (t) => {
+  await root.producer('inbox-rows').send('1', { key: 'ann' });
+  const { client, switchOffline } = await pageOf(t, false);
+  const [table, reader, producer] = await Promise.all([client.tableView('inbox-rows'), client.reader('room-reset'), client.producer('room-reset')]);
+  const presence = await client.presence('room-reset');
+  const called = new Promise((resolve) => reader.on('reset', () => resolve(Promise.all([producer.send('of bob'), presence.set('of bob')]))));
+  t.equal(table.size, 1);
+  await switchOffline(
+    'reader of room-reset',
+    () => called,
+    () => until(() => table.size === 0, 'the rows are dropped'),
+  );
+  t.equal((await reader.receive()).text, 'of bob');
+  await until(() => presence.members.get('bob') === 'of bob', 'the state of bob');
+});
+
+t.test('the user changes while sendAll waits for its source → it fails, and stores nothing more', async (t) => {
+  const { client, switchOffline } = await pageOf(t, false);
+  const producer = await client.producer('room-stream');
+  async function* source() {
+    await switchOffline('producer of room-stream', async () => {});
+    await producer.ready();
+    yield 'of ann';
+  }
+  await t.rejects(producer.sendAll(source()), otherUser);
+  t.same((await root.history('room-stream')).messages, []);
+});

@@ -1,3 +1,4 @@
+import { otherUser } from '../base/errors.js';
 import { checkOptions } from '../base/options.js';
 import type { CallOptions, Message, Schema } from '../base/types.js';
 import { fullTopicName, queryText, topicPath } from '../base/url.js';
@@ -50,7 +51,9 @@ export async function readHistory<T>(brokers: Brokers, topic: string, options: H
   });
   brokers.receiving.add(connection);
   try {
+    const caller = connection.caller();
     await connection.ready(options);
+    if (caller !== connection.caller()) throw otherUser();
     return { messages, before: end?.before ?? undefined };
   } finally {
     brokers.receiving.delete(connection);

@@ -121,14 +121,14 @@ export class Presence<T = unknown> extends Handle<PresenceEvents> {
 
   /** Replaces this user's state. Of calls that come faster than the broker takes them, only the last is sent. */
   async set(state: T, options: CallOptions = {}): Promise<void> {
+    const caller = this.#connection.caller();
     this.#state = stateText(state);
     this.#calledAtMs = performance.now();
     if (this.#end === undefined) {
-      const { userChangesCount } = this.#connection;
       const confirmed = this.#nextSend();
       this.#send();
       await within(confirmed, { timeoutMs: this.#brokers.timeoutMs, ...options }, () => `the state is not set yet${this.#connection.trouble}`);
-      if (userChangesCount !== this.#connection.userChangesCount) throw otherUser();
+      if (caller !== this.#connection.caller()) throw otherUser();
     }
     if (typeof this.#end === 'object') throw this.#end;
   }

@@ -70,6 +70,7 @@ export class TableView<T> extends Handle<TableViewEvents<T>> implements Iterable
       status,
       topics: [topic],
       path: () => `/ws/v2/reader/${path}${queryText(parameters)}`,
+      userChanged: () => this.#dropRows(),
       opening: (token) => this.#readAs(token),
       receiver: {
         position: () => `${this.#place}`,
@@ -172,7 +173,11 @@ export class TableView<T> extends Handle<TableViewEvents<T>> implements Iterable
     if (before === undefined) return;
     const isOtherUser = before.user !== this.#reader.user;
     if (isOtherUser || before.rights !== this.#reader.rights) this.#readAgain();
-    if (isOtherUser) for (const key of [...(this.#rows?.keys() ?? [])]) this.#put(key, undefined);
+    if (isOtherUser) this.#dropRows();
+  }
+
+  #dropRows(): void {
+    for (const key of [...(this.#rows?.keys() ?? [])]) this.#put(key, undefined);
   }
 
   #readAgain(): void {

@@ -215,7 +215,9 @@ export class SendQueue<T = Payload> {
     };
     const aheadBytes = Math.min(readAheadBytes, this.#queueBytesMax / 2);
     const isFull = () => this.#queuedBytes > aheadBytes && !task.isStopped;
+    const caller = this.#connection.caller();
     const sendOne = (payload: T) => {
+      if (caller !== this.#connection.caller()) throw otherUser();
       this.#add(this.#bytesOf(payload), options, sender);
       count++;
     };
@@ -274,6 +276,8 @@ export class SendQueue<T = Payload> {
     if (this.#end !== undefined) throw this.#end;
     if (this.#isClosing) throw new ClientError('CLOSED', `the producer of ${this.topic} is closing and accepts no more messages`);
     checkSendOptions(options);
+    // A change of the user fails the earlier messages, and must not include this one.
+    this.#connection.caller();
     if ((options.deliverAfterMs ?? options.deliverAt) !== undefined && this.topic.startsWith('non-persistent://'))
       throw badArgument('a non-persistent topic cannot delay messages');
     const members = membersOf(options);

@@ -29,9 +29,9 @@ export class Commands {
   }
 
   /** After `INTERRUPTED` or `TIMEOUT`, the command may or may not have taken effect. */
-  async send(command: Command, timeoutMs: number, userChangesCount: number = this.#connection.userChangesCount): Promise<CommandResponse> {
+  async send(command: Command, timeoutMs: number, caller: number = this.#connection.caller()): Promise<CommandResponse> {
     while (this.#connection.socket === undefined) await this.#connection.ready({ timeoutMs });
-    if (userChangesCount !== this.#connection.userChangesCount) throw otherUser();
+    if (caller !== this.#connection.caller()) throw otherUser();
     const context = String(this.#count++);
     const responded = new Promise<CommandResponse>((resolve, reject) => this.#waiting.set(context, { resolve, reject }));
     this.#connection.socket.send(JSON.stringify({ ...command, context }));
@@ -42,10 +42,10 @@ export class Commands {
 
   /** For a command that can be repeated: sends it again after each interruption, until the time is up. */
   async repeat(command: () => Command, timeoutMs: number): Promise<CommandResponse> {
-    const { userChangesCount } = this.#connection;
+    const caller = this.#connection.caller();
     for (const deadlineMs = performance.now() + timeoutMs; ; await pause(retryMs)) {
       try {
-        return await this.send(command(), Math.max(1, deadlineMs - performance.now()), userChangesCount);
+        return await this.send(command(), Math.max(1, deadlineMs - performance.now()), caller);
       } catch (cause) {
         const { code, message, status } = cause as ClientError;
         if (code === 'TIMEOUT' || !isTransient(cause)) throw cause;

@@ -79,8 +79,6 @@ interface Outcome {
 
 /** Keeps one channel open: after a loss it makes another one, with another broker if there is one, until it is closed or a broker says no for good. */
 export class Connection {
-  /** How often a token has been for another user than the one before. */
-  userChangesCount = 0;
   #socket: Socket | undefined;
   readonly #brokers: Brokers;
   readonly #user: ConnectionUser;
@@ -101,6 +99,7 @@ export class Connection {
   readonly #origins: Origins;
   /** Whom the last token was for, if it was a user token. */
   #tokenUser: string | undefined;
+  #userChangesCount = 0;
   #isRestarting = false;
   #end: ClientError | undefined;
   #lastError: ClientError | undefined;
@@ -131,6 +130,12 @@ export class Connection {
   /** Why nothing moves, for errors of calls that waited in vain. */
   get trouble(): string {
     return this.#socket === undefined && this.#lastError !== undefined ? ` (${this.#lastError.message})` : '';
+  }
+
+  /** Stands for the application's user whose call is being made. Another connection may have learned of a change first. */
+  caller(): number {
+    if (this.#channel === undefined && this.#tokenUser !== undefined) this.#changeUser(this.#brokers.tokenUser);
+    return this.#userChangesCount;
   }
 
   /** Resolves once there is a connection, and its user is ready; rejects when the broker says no, or none can be reached. */
@@ -212,7 +217,7 @@ export class Connection {
       if (preparing !== undefined) await preparing;
       const token = await this.#brokers.tokens.shared(tokenAgeMsMax, signal, this.#topics);
       // Anything but a user token may be an error text, until a broker has accepted it.
-      if ('daybook' in claimsOf(token)) this.#noteUser(url, token);
+      if ('daybook' in claimsOf(token)) this.#noteUser(token);
       else this.#tokenUser ??= this.#brokers.tokenUser;
       signal.throwIfAborted();
       if (this.#brokers.isPageCached) throw new ClientError('TIMEOUT', 'the page is cached');
@@ -235,7 +240,7 @@ export class Connection {
       this.#channel = this.#multiplexer.channel(url, token, patienceMs, {
         // The broker first loads every topic that matches.
         timeoutMs: /[?&]topicsPattern=/.test(user.path()) ? Math.max(patienceMs, this.#brokers.timeoutMs) : patienceMs,
-        request: (shown) => this.#request(url, shown),
+        request: (shown) => this.#request(shown),
         opened: (socket, attachment) => {
           openedMs = performance.now();
           this.#opened(socket, url, attachment);
@@ -256,20 +261,25 @@ export class Connection {
     });
   }
 
-  #noteUser(url: string, token: string | undefined): void {
+  #noteUser(token: string | undefined): void {
     const { daybook, iss, sub } = claimsOf(token);
-    const before = this.#tokenUser;
-    this.#brokers.tokenUser = this.#tokenUser = daybook === undefined ? undefined : JSON.stringify([iss, sub]);
-    if (before === undefined || before === this.#tokenUser) return;
-    this.userChangesCount++;
-    this.#user.userChanged?.();
-    // The other user's position would skip this user's messages.
-    if (this.#user.receiver !== undefined && this.#hasWorked) this.#readAgain(url);
+    this.#brokers.tokenUser = daybook === undefined ? undefined : JSON.stringify([iss, sub]);
+    this.#changeUser(this.#brokers.tokenUser);
   }
 
-  #request(url: string, token: string | undefined): { path: string; commands: readonly string[] | undefined } {
+  #changeUser(tokenUser: string | undefined): void {
+    const before = this.#tokenUser;
+    this.#tokenUser = tokenUser;
+    if (before === undefined || before === tokenUser) return;
+    this.#userChangesCount++;
+    this.#user.userChanged?.();
+    // The other user's position would skip this user's messages.
+    if (this.#user.receiver !== undefined && this.#hasWorked) this.#readAgain(this.#multiplexer.nextUrl(this.#failuresCount));
+  }
+
+  #request(token: string | undefined): { path: string; commands: readonly string[] | undefined } {
     const { receiver } = this.#user;
-    this.#noteUser(url, token);
+    this.#noteUser(token);
     this.#user.opening?.(token);
     const { query, commands } = (receiver && this.#origins.resumption(receiver.position?.())) ?? {};
     // A reader takes no place that its next connection would need.
