@@ -29,12 +29,14 @@ function inSeeds(mutation: Mutation): Search {
   return { name: `${name} (world ${world})`, find };
 }
 
-/** Each feature of the world `application` is on in few seeds, so the others are not worth running. */
-function usesFeatureOf(defectName: string, seed: number): boolean {
+/** Few seeds have the shape, and a feature or the last step, of the program that finds a defect, and the others are not worth running. */
+function isCandidate(defectName: string, seed: number): boolean {
   const [, ...programs] = finders[defectName] as (typeof finders)[string];
   const kinds = programs.flatMap(({ steps }) => steps.map(({ kind }) => kind));
-  const features = kinds.filter((kind) => kind !== 'send' && kindNamed(kind).role === 'feature');
-  return features.length === 0 || programOf(seed).steps.some(({ kind }) => features.includes(kind));
+  const wanted = kinds.filter((kind) => kind === kinds.at(-1) || (kind !== 'send' && kindNamed(kind).role === 'feature'));
+  const { shapes, steps } = programOf(seed);
+  const hasShape = programs.some((finder) => finder.shapes.acme !== 'scalable') || shapes.acme === 'scalable';
+  return hasShape && steps.some(({ kind }) => wanted.includes(kind));
 }
 
 function inBrokers({ name, plant }: BrokerDefect, world: 'broker' | 'application'): Search {
@@ -48,7 +50,7 @@ function inBrokers({ name, plant }: BrokerDefect, world: 'broker' | 'application
   };
   const find: Search['find'] = async ({ seedsMax, isTimeOver }) => {
     for (let seed = 1; seed <= seedsMax && !isTimeOver(); seed++) {
-      if (world === 'application' && !usesFeatureOf(name, seed)) continue;
+      if (world === 'application' && !isCandidate(name, seed)) continue;
       const violation = await run(seed, true);
       if (violation !== undefined && (await run(seed, false)) === undefined) return { seeds: seed, text: violation.text.split('\n')[0] as string };
     }
@@ -75,7 +77,7 @@ function cpuMs(): number {
 
 async function main(): Promise<void> {
   const { values } = parseArgs({
-    options: { seeds: { type: 'string', default: '10000' }, seconds: { type: 'string', default: '600' }, only: { type: 'string', default: '' } },
+    options: { seeds: { type: 'string', default: '100000' }, seconds: { type: 'string', default: '600' }, only: { type: 'string', default: '' } },
   });
   watchRejections();
   const searches = [

@@ -90,7 +90,9 @@ const killAtWrite: StepKind<Arguments & { readonly writesCount: number }> = {
   name: 'kill-broker-at-write',
   role: 'event',
   weight: 0.5,
-  draw: ({ integer, pick }) => ({ writesCount: integer(1, pick([3, 12])) }),
+  sequel: ['split', 'send'],
+  // A split takes about 20 writes.
+  draw: ({ integer, pick, shape }) => ({ writesCount: integer(1, shape === 'scalable' ? 24 : pick([3, 12])) }),
   async run(world, { writesCount }) {
     const { brokers } = world;
     if (brokers.some(({ isBusy }) => isBusy)) return;
