@@ -24,6 +24,9 @@ export interface ReceiverEvents extends HandleEvents {
   reset: undefined;
 }
 
+/** Names a method that is for the library only. */
+export const watchStatus: unique symbol = Symbol.for('daybook.watchStatus');
+
 type Listener = (value: never) => void;
 
 /** A handle's state and listeners. Its connection moves the state, and the handle adds events of its own with {@link emit}. */
@@ -104,7 +107,7 @@ export abstract class Handle<Events extends HandleEvents = HandleEvents> {
   }
 
   /** @internal Calls the listener whenever `state` or the code of `error` changes. */
-  watch(listener: () => void): void {
+  [watchStatus](listener: () => void): void {
     this.#status.on('status', listener);
   }
 

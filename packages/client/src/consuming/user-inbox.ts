@@ -1,6 +1,6 @@
 import { oncePerTurn } from '../base/end-of-turn.js';
 import { badArgument, ClientError, noMoreMessages } from '../base/errors.js';
-import { Handle, HandleStatus, type ReceiverEvents } from '../base/handle.js';
+import { Handle, HandleStatus, type ReceiverEvents, watchStatus } from '../base/handle.js';
 import { checkOptions } from '../base/options.js';
 import { acceptProxies } from '../base/proxies.js';
 import type { CallOptions, Message, ReaderOptions, ReceiveOptions } from '../base/types.js';
@@ -61,7 +61,7 @@ export class UserInbox<T = unknown> extends Handle<InboxEvents> implements Async
       },
     });
     this.#reader = new Reader(brokers, topic, { ...options, last: options.last ?? 50 });
-    this.#reader.watch(() => this.#updateState());
+    this.#reader[watchStatus](() => this.#updateState());
     this.#reader.on('gap', () => status.notify('gap'));
     this.#reader.on('reset', () => {
       this.#due.clear();

@@ -1,7 +1,7 @@
 import { useMemo, useSyncExternalStore } from 'react';
 import { oncePerTurn } from '../base/end-of-turn.js';
 import { ClientError } from '../base/errors.js';
-import type { Handle, HandleState } from '../base/handle.js';
+import { type Handle, type HandleState, watchStatus } from '../base/handle.js';
 import type { Schema } from '../base/types.js';
 import type { Client } from '../client.js';
 
@@ -59,7 +59,7 @@ export class Store<Data, Open extends Session<Data> = Session<Data>> {
     if (this.#listener === undefined) return;
     try {
       this.#session = this.#open?.();
-      this.#session?.handle.watch(this.changed);
+      this.#session?.handle[watchStatus](this.changed);
     } catch (error) {
       this.snapshot = { ...this.initial, state: 'failed', error: error as ClientError };
     }
