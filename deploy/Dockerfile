@@ -7,7 +7,7 @@ COPY packages packages
 COPY scripts scripts
 COPY test test
 COPY examples examples
-RUN npm ci --no-audit --no-fund && node scripts/build.mjs --product
+RUN npm ci --no-audit --no-fund && node scripts/build.mjs
 # What runs: the package `daybook` as it is installed from a registry, which needs no other.
 RUN mkdir -p /data /daybook/packages/cli && cd packages/cli && cp -r package.json LICENSE bin bundle /daybook/packages/cli
 

@@ -5,9 +5,9 @@ import { until, withoutChromium } from '@daybook/runtime/testing';
 import { startDaybook } from 'daybook/testing';
 import type { Page } from 'playwright-core';
 import t from 'tap';
-import { chatServer } from './chat/chat-server.js';
-import { listen } from './surroundings.js';
-import { openBrowser } from './testing/browser.js';
+import { chatServer } from './chat/chat-server.ts';
+import { listen } from './surroundings.ts';
+import { openBrowser } from './testing/browser.ts';
 
 const shows = (page: Page, selector: string, ...wanted: string[]) =>
   until(async () => (await page.locator(selector).allTextContents()).join('|') === wanted.join('|'), `${wanted} in ${selector}`);

@@ -4,7 +4,7 @@
  *     npm run example chat                        (then open http://127.0.0.1:3000)
  *     DAYBOOK_URL=http://127.0.0.1:8080 npm run example chat
  */
-import { chatServer } from './chat/chat-server.js';
-import { brokerUrl, listen } from './surroundings.js';
+import { chatServer } from './chat/chat-server.ts';
+import { brokerUrl, listen } from './surroundings.ts';
 
 console.log(`Chat at ${await listen(await chatServer(await brokerUrl()))}`);

@@ -8,7 +8,7 @@ import t from 'tap';
 for (const name of ['shop', 'jobs', 'chat']) {
   t.test(`npm run example ${name}: starts with nothing around it, says where it is, and ends on Ctrl+C`, async (t) => {
     const { DAYBOOK_URL: _url, ...environment } = process.env;
-    const program = fileURLToPath(new URL(`${name}.js`, import.meta.url));
+    const program = fileURLToPath(new URL(`${name}.ts`, import.meta.url));
     const child = spawn(process.execPath, [program], { env: { ...environment, PORT: '0' }, stdio: ['ignore', 'pipe', 'inherit'] });
     t.teardown(() => child.kill('SIGKILL'));
     const ended = once(child, 'exit');

@@ -4,11 +4,11 @@ import { Client } from '@daybook/client';
 import { until, withoutChromium } from '@daybook/runtime/testing';
 import { startDaybook } from 'daybook/testing';
 import t, { type Test } from 'tap';
-import { startJobPage } from './jobs/job-page.js';
-import { JobQueue, type JobState, startWorker } from './jobs/job-queue.js';
-import { listen } from './surroundings.js';
-import { brokenPost } from './testing/broken-post.js';
-import { openBrowser } from './testing/browser.js';
+import { startJobPage } from './jobs/job-page.ts';
+import { JobQueue, type JobState, startWorker } from './jobs/job-queue.ts';
+import { listen } from './surroundings.ts';
+import { brokenPost } from './testing/broken-post.ts';
+import { openBrowser } from './testing/browser.ts';
 
 /** Each job fails as often as is said for its name. */
 async function jobPage(t: Test, failures: Readonly<Record<string, number>>) {

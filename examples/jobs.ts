@@ -6,9 +6,9 @@
  */
 import { setTimeout } from 'node:timers/promises';
 import { Client } from '@daybook/client';
-import { startJobPage } from './jobs/job-page.js';
-import { JobQueue, startWorker } from './jobs/job-queue.js';
-import { brokerUrl, closeAtEnd, listen } from './surroundings.js';
+import { startJobPage } from './jobs/job-page.ts';
+import { JobQueue, startWorker } from './jobs/job-queue.ts';
+import { brokerUrl, closeAtEnd, listen } from './surroundings.ts';
 
 const client = new Client(await brokerUrl());
 closeAtEnd(client);

@@ -1,7 +1,7 @@
 /**
  * One node of the key-value store of kv-store.ts, a process of its own: HTTP in front, a named log as its write-ahead log. Started by kv-store.ts, or by hand:
  *
- *     node examples/dist/kv-node.js --metadata zk://127.0.0.1:2181/daybook --name a --port 9001
+ *     node examples/kv-node.ts --metadata zk://127.0.0.1:2181/daybook --name a --port 9001
  *     curl -X PUT -d Lisbon http://127.0.0.1:9001/keys/city
  *     curl http://127.0.0.1:9001/keys/city
  */
@@ -10,7 +10,7 @@ import type { AddressInfo } from 'node:net';
 import { parseArgs } from 'node:util';
 import { createLogs, type Log, type LogPosition, type LogReader, type LogRecord, type LogWriter, logErrors } from '@daybook/ledger/log';
 import { errorCode } from '@daybook/runtime';
-import { clock, connectNode, random } from './sample-cluster.js';
+import { clock, connectNode, random } from './sample-cluster.ts';
 
 interface Change {
   key: string;

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { keyValueStory } from './kv-store.js';
+import { keyValueStory } from './kv-store.ts';
 
 t.test(
   'key-value store: primary killed with kill -9 while it writes → the standby, another process, has everything acknowledged and goes on',

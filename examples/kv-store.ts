@@ -8,8 +8,8 @@
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
-import { fileURLToPath, pathToFileURL } from 'node:url';
-import { clock, metadataOption, openSampleCluster } from './sample-cluster.js';
+import { fileURLToPath } from 'node:url';
+import { clock, metadataOption, openSampleCluster } from './sample-cluster.ts';
 
 interface RunningNode {
   readonly name: string;
@@ -66,7 +66,7 @@ export async function keyValueStory(metadataUrl: string | undefined, print: (lin
 }
 
 async function startNode(name: string, metadataUrl: string): Promise<RunningNode> {
-  const file = fileURLToPath(new URL('./kv-node.js', import.meta.url));
+  const file = fileURLToPath(new URL('./kv-node.ts', import.meta.url));
   const child = spawn(process.execPath, [file, '--metadata', metadataUrl, '--name', name], { stdio: ['pipe', 'pipe', 'inherit'] });
   const line = await new Promise<string>((resolve, reject) => {
     createInterface({ input: child.stdout }).once('line', resolve);
@@ -111,7 +111,7 @@ async function writeUntilItFails(node: RunningNode, writer: number, acknowledged
   }
 }
 
-if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
+if (import.meta.main) {
   const { missing } = await keyValueStory(metadataOption(), (line) => process.stdout.write(`${line}\n`));
   process.exitCode = missing.length === 0 ? 0 : 1;
 }

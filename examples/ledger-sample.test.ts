@@ -1,6 +1,6 @@
 import t from 'tap';
-import { ledgerSample } from './ledger-sample.js';
-import { openSampleCluster } from './sample-cluster.js';
+import { ledgerSample } from './ledger-sample.ts';
+import { openSampleCluster } from './sample-cluster.ts';
 
 t.test('ledger sample: on three bookies in this process → prints what was appended', async (t) => {
   await using cluster = await openSampleCluster(undefined);

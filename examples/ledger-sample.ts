@@ -1,15 +1,6 @@
-/**
- * The first steps with ledgers: create one, append, close, open it again, read.
- *
- * By itself (three bookies in this process, on a temporary folder), or against a running cluster:
- *
- *     npm run example ledger-sample
- *     npm run example ledger-sample -- --metadata zk://127.0.0.1:2181/daybook
- */
-import { pathToFileURL } from 'node:url';
 import type { LedgerClient } from '@daybook/ledger';
 import { type EntryId, entryId } from '@daybook/proto';
-import { metadataOption, openSampleCluster } from './sample-cluster.js';
+import { metadataOption, openSampleCluster } from './sample-cluster.ts';
 
 export async function ledgerSample(client: LedgerClient, print: (line: string) => void): Promise<void> {
   const password = Buffer.from('foobar');
@@ -31,7 +22,7 @@ export async function ledgerSample(client: LedgerClient, print: (line: string) =
   await client.delete(reader.ledgerId);
 }
 
-if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
+if (import.meta.main) {
   await using cluster = await openSampleCluster(metadataOption());
   await ledgerSample(cluster.client, (line) => process.stdout.write(`${line}\n`));
 }

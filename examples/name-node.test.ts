@@ -1,6 +1,6 @@
 import t from 'tap';
-import { nameNodeStory } from './name-node.js';
-import { openSampleCluster } from './sample-cluster.js';
+import { nameNodeStory } from './name-node.ts';
+import { openSampleCluster } from './sample-cluster.ts';
 
 t.test('name nodes: the standby takes over from one that hangs → no edit is lost, the old one is fenced, a new one reads it all', async (t) => {
   await using cluster = await openSampleCluster(undefined);

@@ -1,12 +1,5 @@
-/**
- * Two name nodes over one journal of edit-log segments: the active one writes, the standby follows, takes over and fences it, with not one edit lost.
- *
- *     npm run example name-node
- *     npm run example name-node -- --metadata zk://127.0.0.1:2181/daybook
- */
-import { pathToFileURL } from 'node:url';
 import { Journal, type JournalOutput } from '@daybook/ledger/log';
-import { clock, metadataOption, openSampleCluster, type SampleNode } from './sample-cluster.js';
+import { clock, metadataOption, openSampleCluster, type SampleNode } from './sample-cluster.ts';
 
 type Edit = { do: 'mkdir' | 'delete'; path: string };
 
@@ -113,7 +106,7 @@ export async function nameNodeStory(connect: () => Promise<SampleNode>, print: (
   await second.journal.format();
 }
 
-if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
+if (import.meta.main) {
   await using cluster = await openSampleCluster(metadataOption());
   await nameNodeStory(cluster.connect, (line) => process.stdout.write(`${line}\n`));
 }

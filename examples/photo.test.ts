@@ -1,7 +1,7 @@
 import { createBlobStore } from '@daybook/ledger/blob';
 import t from 'tap';
-import { photoSample } from './photo.js';
-import { clock, openSampleCluster, random } from './sample-cluster.js';
+import { photoSample } from './photo.ts';
+import { clock, openSampleCluster, random } from './sample-cluster.ts';
 
 t.test('photo: put on three bookies, fetched by range → the bytes of that range, and nothing is left', async (t) => {
   await using cluster = await openSampleCluster(undefined);

@@ -6,9 +6,8 @@
  *     npm run example photo -- --metadata zk://127.0.0.1:2181/daybook
  */
 import { createReadStream } from 'node:fs';
-import { pathToFileURL } from 'node:url';
 import { type BlobStore, createBlobStore } from '@daybook/ledger/blob';
-import { clock, metadataOption, openSampleCluster, random } from './sample-cluster.js';
+import { clock, metadataOption, openSampleCluster, random } from './sample-cluster.ts';
 
 const width = 640;
 const height = 480;
@@ -50,7 +49,7 @@ async function read(blobs: BlobStore, name: string, offset: number, length: numb
   return Buffer.concat(pieces);
 }
 
-if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
+if (import.meta.main) {
   const file = process.argv.slice(2).find((text, i, all) => !text.startsWith('-') && all[i - 1] !== '--metadata' && !text.startsWith('zk://'));
   await using cluster = await openSampleCluster(metadataOption());
   await using node = await cluster.connect();

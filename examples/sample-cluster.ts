@@ -10,7 +10,7 @@ import { createBookieRegistry, createLedgerRecords, MemoryTree, type MetadataSto
 import type { BookieId } from '@daybook/proto';
 import { silentLogger } from '@daybook/runtime';
 import { RealClock, RealDisk, RealRandom } from '@daybook/runtime/real';
-import { connectSharedMetadata, type SharedMetadataServer, shareMetadata } from './shared-metadata.js';
+import { connectSharedMetadata, type SharedMetadataServer, shareMetadata } from './shared-metadata.ts';
 
 export const clock = new RealClock();
 export const random = new RealRandom();

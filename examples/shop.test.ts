@@ -4,11 +4,11 @@ import { Client } from '@daybook/client';
 import { until } from '@daybook/runtime/testing';
 import { startDaybook } from 'daybook/testing';
 import t, { type Test } from 'tap';
-import { createSubscriptions } from './shop/orders.js';
-import { startPayments } from './shop/payments.js';
-import { startShipping } from './shop/shipping.js';
-import { startWebShop } from './shop/web-shop.js';
-import { brokenPost } from './testing/broken-post.js';
+import { createSubscriptions } from './shop/orders.ts';
+import { startPayments } from './shop/payments.ts';
+import { startShipping } from './shop/shipping.ts';
+import { startWebShop } from './shop/web-shop.ts';
+import { brokenPost } from './testing/broken-post.ts';
 
 async function shop(t: Test) {
   const daybook = await startDaybook({ memory: true });

@@ -5,11 +5,11 @@
  *     DAYBOOK_URL=http://127.0.0.1:8080 npm run example shop
  */
 import { Client } from '@daybook/client';
-import { createSubscriptions } from './shop/orders.js';
-import { startPayments } from './shop/payments.js';
-import { startShipping } from './shop/shipping.js';
-import { startWebShop } from './shop/web-shop.js';
-import { brokerUrl, closeAtEnd, listen } from './surroundings.js';
+import { createSubscriptions } from './shop/orders.ts';
+import { startPayments } from './shop/payments.ts';
+import { startShipping } from './shop/shipping.ts';
+import { startWebShop } from './shop/web-shop.ts';
+import { brokerUrl, closeAtEnd, listen } from './surroundings.ts';
 
 // In production each service is a process of its own, with a client of its own.
 const client = new Client(await brokerUrl());

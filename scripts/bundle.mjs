@@ -1,28 +1,40 @@
-// Makes what is installed as `daybook` (packages/cli/bundle): all of our packages and their libraries in few files, which need nothing else. Loading 670 modules one
-// by one would also take half of a start. Part of `npm run build`; packages/cli/scripts/newest-build.mjs says when the built modules themselves are used.
+// Makes what is installed as `daybook` (packages/cli/bundle): all of our packages and their libraries in few files, which need nothing else.
+// Loading the modules one by one would also take most of a start.
 import { spawnSync } from 'node:child_process';
-import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { build } from 'esbuild';
 import { cacheFile } from '../packages/cli/bin/code-cache.js';
+import { inputsFile, isBundleCurrent } from '../packages/cli/scripts/bundle-age.mjs';
 import { licencesOf } from './licences.mjs';
 import { root } from './steps.mjs';
 
 const outdir = join(root, 'packages', 'cli', 'bundle');
 
-/** Libraries that our sources load at their first use, in a way that esbuild does not follow. */
-const loadedLate = {
-  name: 'loaded late',
+/** A plug-in that changes the text of the source files whose paths match. */
+const rewrite = (filter, change) => ({
+  name: `rewrite ${filter}`,
   setup({ onLoad }) {
-    onLoad({ filter: /packages\/runtime\/dist\/telemetry\/(log|metrics)\.js$/ }, ({ path }) => {
+    onLoad({ filter }, async ({ path }) => {
       const source = readFileSync(path, 'utf8');
-      const contents = source.replaceAll(/\b(?:load|createRequire\(import\.meta\.url\))\(('[^']+')\)/g, 'require($1)');
-      if (contents === source) throw new Error(`${path} loads no library late any more: adapt scripts/bundle.mjs`);
-      return { contents, loader: 'js' };
+      const contents = await change(source, path);
+      if (contents === source) throw new Error(`scripts/bundle.mjs finds nothing to change in ${path}.`);
+      return { contents, loader: 'ts' };
     });
   },
-};
+});
+
+const rewrites = [
+  // These files load a library at its first use, in a way that esbuild does not follow.
+  rewrite(/runtime\/src\/telemetry\/(log|metrics)\.ts$/, (source) =>
+    source.replaceAll(/\b(?:load|createRequire\(import\.meta\.url\))\(('[^']+')\)/g, 'require($1)'),
+  ),
+  // These files name others, which have another place in the bundle.
+  rewrite(/workers\/in-worker\.ts$/, (source) => source.replace('./worker-thread.ts', './worker-thread.js')),
+  rewrite(/console\/src\/index\.ts$/, (source) => source.replace('../dist/site/', './site/')),
+  rewrite(/machines\/client-script\.ts$/, async (_, path) => `export const clientScript = ${JSON.stringify((await import(path)).clientScript)};`),
+];
 
 const settings = {
   absWorkingDir: root,
@@ -35,14 +47,12 @@ const settings = {
   external: ['bufferutil'],
   // The default entry of jsonc-parser is UMD, whose imports esbuild cannot follow.
   alias: { 'jsonc-parser': 'jsonc-parser/lib/esm/main.js', semver: join(root, 'scripts', 'no-semver.mjs') },
-  plugins: [loadedLate],
+  plugins: rewrites,
   banner: { js: "import { createRequire as createRequireOfBundle } from 'node:module';\nconst require = createRequireOfBundle(import.meta.url);" },
   // Half of what a start reads is white space and comments; lines stay short enough for the traces of errors.
   minifyWhitespace: true,
   lineLimit: 160,
   logLevel: 'warning',
-  // The client's bundle imports its own chunks only to fix their order.
-  logOverride: { 'ignored-bare-import': 'silent' },
 };
 
 function recordCodeCaches() {
@@ -57,14 +67,7 @@ function recordCodeCaches() {
 }
 
 // Running processes load parts of the bundle on demand, so an up-to-date bundle is left alone.
-const modifiedMs = (path) => statSync(join(root, path), { throwIfNoEntry: false })?.mtimeMs ?? 0;
-const inputs = [
-  'package-lock.json',
-  'packages/console/dist/site/index.html',
-  ...readdirSync(join(root, 'packages')).map((name) => `packages/${name}/dist/.tsbuildinfo`),
-  ...['scripts', 'test/sim'].flatMap((folder) => readdirSync(join(root, folder), { recursive: true }).map((name) => join(folder, name))),
-];
-if (inputs.every((path) => modifiedMs(path) < modifiedMs('packages/cli/bundle/site/index.html'))) {
+if (isBundleCurrent()) {
   // The bundle may come from another Node.js version or processor.
   if (!existsSync(cacheFile)) recordCodeCaches();
   process.exit(0);
@@ -78,11 +81,11 @@ const { metafile } = await build({
   splitting: true,
   metafile: true,
   entryPoints: {
-    index: 'packages/cli/dist/index.js',
-    testing: 'packages/cli/dist/test-broker/index.js',
+    index: 'packages/cli/src/index.ts',
+    testing: 'packages/cli/src/test-broker/index.ts',
     // `daybook sim` starts the simulator as a program: no package depends on it.
     simulator: 'test/sim/main.ts',
-    'worker-thread': 'packages/broker/dist/common/workers/worker-thread.js',
+    'worker-thread': 'packages/broker/src/common/workers/worker-thread.ts',
   },
 });
 
@@ -91,24 +94,24 @@ const onlyCommand = (file) => ({
   name: 'only one command',
   setup({ onResolve }) {
     onResolve({ filter: /^\.\// }, ({ kind, importer, path }) => ({
-      external: kind === 'dynamic-import' && importer.endsWith('cli/dist/main.js') && path !== file,
+      external: kind === 'dynamic-import' && importer.endsWith('cli/src/main.ts') && path !== file,
     }));
   },
 });
 const nothing = 'data:text/javascript,';
 await build({
   ...settings,
-  entryPoints: { admin: 'packages/cli/dist/index.js' },
+  entryPoints: { admin: 'packages/cli/src/index.ts' },
   // It opens no WebSocket, and starts no processes, for which commander is prepared.
   alias: { ...settings.alias, ws: nothing, 'node:child_process': nothing },
-  plugins: [loadedLate, onlyCommand('./commands/admin/command.js')],
+  plugins: [...rewrites, onlyCommand('./commands/admin/command.ts')],
 });
 
 // Node.js 20 caches the bytecode of scripts, but not of modules (packages/cli/bin/code-cache.js).
 await build({
   ...settings,
-  entryPoints: { standalone: 'packages/cli/dist/index.js' },
-  plugins: [loadedLate, onlyCommand('./commands/standalone.js')],
+  entryPoints: { standalone: 'packages/cli/src/index.ts' },
+  plugins: [...rewrites, onlyCommand('./commands/standalone.ts')],
   format: 'cjs',
   outExtension: { '.js': '.cjs' },
   supported: { 'dynamic-import': false },
@@ -121,3 +124,6 @@ writeFileSync(join(outdir, 'LICENSES.txt'), licencesOf(Object.keys(metafile.inpu
 
 // The console's files are looked for beside the code that serves them.
 cpSync(join(root, 'packages', 'console', 'dist', 'site'), join(outdir, 'site'), { recursive: true });
+
+const sources = Object.keys(metafile.inputs).filter((path) => !path.includes('node_modules/'));
+writeFileSync(inputsFile, [...sources, 'package-lock.json', 'scripts/bundle.mjs', 'packages/console/dist/site/index.html'].join('\n'));

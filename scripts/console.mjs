@@ -1,8 +1,8 @@
 // Builds the console, the page that brokers serve at /console, into packages/console/dist/site: when something of it changed. Part of `npm run build`.
-import { readdirSync, rmSync, statSync } from 'node:fs';
+import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { licencesOf } from './licences.mjs';
-import { root, run } from './steps.mjs';
+import { root } from './steps.mjs';
 
 const folder = join(root, 'packages', 'console');
 const sources = [
@@ -22,10 +22,6 @@ const licences = {
 };
 
 if (sources.some((name) => modifiedMs(join(folder, name)) > builtMs)) {
-  const check = run(process.execPath, [join(root, 'node_modules', 'typescript', 'bin', 'tsc'), '-p', join(folder, 'app')]);
   const { build } = await import('vite');
   await build({ configFile: join(folder, 'vite.config.ts'), plugins: [licences], logLevel: 'warn' });
-  process.exitCode = await check;
-  // Otherwise the next build would find the output current and hide the type error.
-  if (process.exitCode !== 0) rmSync(join(folder, 'dist', 'site', 'index.html'));
 }

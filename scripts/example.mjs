@@ -27,4 +27,4 @@ for (const step of [install, build]) {
 // Ctrl-C reaches the example directly; `kill` reaches only this process.
 process.on('SIGINT', () => {});
 const onStart = (example) => process.on('SIGTERM', () => example.kill('SIGTERM'));
-process.exit(await run(process.execPath, [join(folder, 'dist', `${name}.js`), ...options], { onStart }));
+process.exit(await run(process.execPath, [join(folder, `${name}.ts`), ...options], { onStart }));

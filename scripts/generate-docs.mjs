@@ -2,10 +2,9 @@
 // and the types of the client's admin calls. test/docs/generated-docs.ts lists the files.
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { build, root } from './steps.mjs';
+import { generatedDocs } from '../test/docs/generated-docs.ts';
+import { root } from './steps.mjs';
 
-if ((await build()) !== 0) process.exit(1);
-const { generatedDocs } = await import('../test/dist/docs/generated-docs.js');
 for (const [path, content] of await generatedDocs()) {
   const file = join(root, path);
   const isCurrent = existsSync(file) && readFileSync(file, 'utf8') === content;

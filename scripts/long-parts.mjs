@@ -4,7 +4,7 @@ import { basename } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { root } from './steps.mjs';
 
-const program = (path) => `node test/dist/${path}`;
+const program = (path) => `node test/${path}`;
 const rowsPerPart = 6;
 const simulationSeconds = 150;
 const chaosSeconds = 180;
@@ -20,7 +20,7 @@ function crashParts() {
 }
 
 async function kubernetesParts() {
-  const { rows } = await import(pathToFileURL(`${root}/test/dist/kubernetes/rows.js`).href);
+  const { rows } = await import(pathToFileURL(`${root}/test/kubernetes/rows.ts`).href);
   const numbers = [...rows.keys()].filter((number) => !rows.get(number).hasZones);
   const parts = { 'kubernetes/zones': `test/kubernetes/run.sh --bundle ${[...rows.keys()].filter((number) => !numbers.includes(number)).join(' ')}` };
   while (numbers.length > 0) {
@@ -34,46 +34,46 @@ async function kubernetesParts() {
 /** Maps each part's name to its command. `seed` chooses the random inputs. The build must be current. */
 export async function longParts(seed) {
   const worlds = ['ledger', 'bookie', 'cluster', 'rollback', 'broker', 'transactions', 'geo', 'admin', 'application'];
-  const simulate = (world) => `${program('sim/main.js')} --world ${world} --from ${seed} --seconds ${simulationSeconds} --jobs 2`;
+  const simulate = (world) => `${program('sim/main.ts')} --world ${world} --from ${seed} --seconds ${simulationSeconds} --jobs 2`;
   const chaos = (path) => `${program(`chaos/${path}`)} --seconds ${chaosSeconds}`;
   return {
     'tests/long': 'npm test -- --level long',
     'tests/properties': `TEST_SEED=${seed} npm run --silent test:unit`,
     ...Object.fromEntries(worlds.map((world) => [`sim/${world}`, simulate(world)])),
-    'sim/tiny': `${program('sim/main.js')} --world tiny --seconds ${simulationSeconds}`,
-    'sim/mutations': program('sim/mutation-main.js'),
+    'sim/tiny': `${program('sim/main.ts')} --world tiny --seconds ${simulationSeconds}`,
+    'sim/mutations': program('sim/mutation-main.ts'),
     ...crashParts(),
     'chaos/kills': 'DAYBOOK_KILL_ROUNDS=20 TAP_TIMEOUT=1800 npm test -- test/chaos/kill-standalone.test.ts test/chaos/kill-bookie.test.ts',
-    'chaos/power-cuts': program('chaos/power-cut-main.js'),
-    'chaos/ledgers': `${chaos('ledger-chaos/main.js')} --seed ${seed}`,
-    'chaos/brokers': chaos('broker-chaos-main.js'),
-    'chaos/apache-bookies': `${chaos('broker-chaos-main.js')} --apache-bookies`,
-    'chaos/client': chaos('client-chaos-main.js'),
-    'chaos/geo': `${chaos('geo-chaos-main.js')} --partition-seconds 60`,
-    'chaos/geo-three': `${program('chaos/geo-chaos-main.js')} --clusters 3 --seconds 120 --partition-seconds 45`,
-    'chaos/java-clients': `${program('pulsar-clients/chaos-main.js')} ${chaosSeconds}`,
-    'chaos/scalable-topics': `${program('pulsar-clients/scalable-main.js')} ${chaosSeconds}`,
-    'chaos/service': chaos('service-soak-main.js'),
-    'clients/go': `${program('pulsar-clients/main.js')} go go-http`,
-    'clients/scalable-topics': program('pulsar-clients/scalable-main.js'),
-    'clients/migration-small': program('pulsar-clients/migration-main.js'),
-    'clients/migration': `${program('pulsar-clients/migration-main.js')} 1000000`,
-    'clients/migration-stalled': `${program('pulsar-clients/migration-main.js')} 100000 --stalled`,
-    'clients/migration-seeds': `${program('pulsar-clients/migration-seeds.js')} ${seed} 100`,
-    'clients/integrations': program('pulsar-clients/integrations-main.js'),
-    'clients/pulsar-admin': program('conformance/pulsar-admin/main.js'),
+    'chaos/power-cuts': program('chaos/power-cut-main.ts'),
+    'chaos/ledgers': `${chaos('ledger-chaos/main.ts')} --seed ${seed}`,
+    'chaos/brokers': chaos('broker-chaos-main.ts'),
+    'chaos/apache-bookies': `${chaos('broker-chaos-main.ts')} --apache-bookies`,
+    'chaos/client': chaos('client-chaos-main.ts'),
+    'chaos/geo': `${chaos('geo-chaos-main.ts')} --partition-seconds 60`,
+    'chaos/geo-three': `${program('chaos/geo-chaos-main.ts')} --clusters 3 --seconds 120 --partition-seconds 45`,
+    'chaos/java-clients': `${program('pulsar-clients/chaos-main.ts')} ${chaosSeconds}`,
+    'chaos/scalable-topics': `${program('pulsar-clients/scalable-main.ts')} ${chaosSeconds}`,
+    'chaos/service': chaos('service-soak-main.ts'),
+    'clients/go': `${program('pulsar-clients/main.ts')} go go-http`,
+    'clients/scalable-topics': program('pulsar-clients/scalable-main.ts'),
+    'clients/migration-small': program('pulsar-clients/migration-main.ts'),
+    'clients/migration': `${program('pulsar-clients/migration-main.ts')} 1000000`,
+    'clients/migration-stalled': `${program('pulsar-clients/migration-main.ts')} 100000 --stalled`,
+    'clients/migration-seeds': `${program('pulsar-clients/migration-seeds.ts')} ${seed} 100`,
+    'clients/integrations': program('pulsar-clients/integrations-main.ts'),
+    'clients/pulsar-admin': program('conformance/pulsar-admin/main.ts'),
     'clients/go-admin': 'test/conformance/go-admin.sh',
     'clients/rest-fuzzer': 'test/conformance/schemathesis.sh 40',
-    'clients/pulsar-broker': program('bookkeeper/pulsar-main.js'),
-    'storage/apache-bookies': `${program('bookkeeper/bookies-main.js')} --long`,
+    'clients/pulsar-broker': program('bookkeeper/pulsar-main.ts'),
+    'storage/apache-bookies': `${program('bookkeeper/bookies-main.ts')} --long`,
     ...Object.fromEntries(
       ['plain', 'partitioned', 'scalable'].map((shape) => [
         `shapes/${shape}`,
-        `${program('shapes/main.js')} --shape ${shape} --from ${seed} --seeds 400`,
+        `${program('shapes/main.ts')} --shape ${shape} --from ${seed} --seeds 400`,
       ]),
     ),
-    'differential/metrics': program('differential/metrics.js'),
-    'differential/live': `${program('differential/main.js')} --seeds 2001-2150`,
+    'differential/metrics': program('differential/metrics.ts'),
+    'differential/live': `${program('differential/main.ts')} --seeds 2001-2150`,
     compose: 'test/compose/run.sh',
     ...(await kubernetesParts()),
   };

@@ -1,7 +1,7 @@
 // Builds the product before npm packs it: for `npm pack`, and for an install from a git URL or a folder.
 import { existsSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
-import { buildProduct, install, logToStandardError, requireSupportedSystem, root } from './steps.mjs';
+import { build, install, logToStandardError, requireSupportedSystem, root } from './steps.mjs';
 
 const { INIT_CWD: startFolder = root, npm_command: command, npm_config_global: global } = process.env;
 const isInCheckout = `${realpathSync(startFolder)}/`.startsWith(`${root}/`);
@@ -14,5 +14,5 @@ if (isNeeded) {
   // `npm pack` prints the name of the archive on standard output.
   logToStandardError();
   const hasTools = existsSync(join(root, 'node_modules/typescript')) && existsSync(join(root, 'node_modules/@daybook/runtime'));
-  process.exitCode = (hasTools ? 0 : await install()) || (await buildProduct());
+  process.exitCode = (hasTools ? 0 : await install()) || (await build());
 }

@@ -32,7 +32,9 @@ export function versionOf(root) {
  * @returns {(string | undefined)[]} The package's version, and those that it requires of Daybook's other packages.
  */
 function versionsIn({ version, dependencies, devDependencies } = {}) {
-  const ours = Object.entries({ ...dependencies, ...devDependencies }).filter(([name]) => /^(@daybook\/|daybook$)/.test(name));
+  const ours = Object.entries({ ...dependencies, ...devDependencies }).filter(
+    ([name, range]) => /^(@daybook\/|daybook$)/.test(name) && !range.startsWith('file:'),
+  );
   return [version, ...ours.map(([, range]) => range)];
 }
 

@@ -13,7 +13,6 @@ const errorLinesMax = 40;
 
 /** Tests run much code briefly, on busy cores. Fewer collections and later optimization save a third of their CPU time. */
 const nodeFlags = [
-  '--enable-source-maps',
   '--min-semi-space-size=64',
   '--max-semi-space-size=64',
   '--single-threaded-gc',

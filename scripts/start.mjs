@@ -1,9 +1,9 @@
 // npm start [-- options]: installs, builds and runs `daybook standalone`.
 import { join } from 'node:path';
-import { buildProduct, install, requireSupportedSystem, root, run } from './steps.mjs';
+import { build, install, requireSupportedSystem, root, run } from './steps.mjs';
 
 requireSupportedSystem();
-for (const step of [install, buildProduct]) {
+for (const step of [install, build]) {
   const code = await step();
   if (code !== 0) process.exit(code);
 }

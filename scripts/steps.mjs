@@ -3,11 +3,10 @@ import { spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { requireSupportedNode } from '../packages/cli/bin/supported-node.js';
 import { startGroup } from './process-group.mjs';
 
-export const root = dirname(dirname(fileURLToPath(import.meta.url)));
+export const root = dirname(import.meta.dirname);
 
 let output = process.stdout;
 
@@ -55,30 +54,22 @@ export async function install(folder = root) {
   return code;
 }
 
-const tsc = 'node_modules/typescript/bin/tsc';
-const clientSteps = [['scripts/bundle-client.mjs'], ['scripts/bundle-simulated-client.mjs']];
-const compileSteps = [['scripts/transpile-tests.mjs'], [tsc, '-b'], ...clientSteps];
-const bundleSteps = [['scripts/console.mjs'], ['scripts/bundle.mjs']];
-
-async function runSteps(steps) {
-  for (const step of steps) {
-    const code = await runStep(process.execPath, step);
+/** Runs each script, with its arguments, until one fails. */
+async function runScripts(scripts) {
+  for (const script of scripts) {
+    const code = await runStep(process.execPath, script);
     if (code !== 0) return code;
   }
   return 0;
 }
 
-export function compile() {
-  return runSteps(compileSteps);
+/** Type-checks the source, and writes the declarations that the installed packages ship. */
+export function checkTypes(projects = ['.', 'packages/console/app']) {
+  return runScripts([['node_modules/typescript/bin/tsc', '-b', ...projects]]);
 }
 
-export function build() {
+/** Builds what users install: the `daybook` command with its console, and the client library. */
+export async function build() {
   output.write('Building ...\n');
-  return runSteps([...compileSteps, ...bundleSteps]);
-}
-
-/** The `daybook` command and its console, without tests or examples. */
-export function buildProduct() {
-  output.write('Building ...\n');
-  return runSteps([[tsc, '-b', 'packages/cli'], ...clientSteps, ...bundleSteps]);
+  return (await checkTypes(['packages/cli'])) || runScripts([['scripts/bundle-client.mjs'], ['scripts/console.mjs'], ['scripts/bundle.mjs']]);
 }

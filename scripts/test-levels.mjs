@@ -19,18 +19,9 @@ export function declarationIn(path, text) {
   return { level, given };
 }
 
-/** The source of a built file or directory. A source stays as it is. */
-export function sourceOf(path) {
-  return path
-    .replace(/^(packages\/[^/]+)\/dist\b/, '$1/src')
-    .replace(/^(test|examples)\/dist\b/, '$1')
-    .replace(/\.js$/, '.ts');
-}
-
 const declarations = new Map();
 
-function declarationOf(file) {
-  const path = sourceOf(file);
+function declarationOf(path) {
   if (!declarations.has(path)) declarations.set(path, declarationIn(path, readFileSync(join(root, path), 'utf8')));
   return declarations.get(path);
 }

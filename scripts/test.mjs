@@ -4,8 +4,8 @@ import { availableParallelism } from 'node:os';
 import { join, relative, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { runTestFiles } from './run-test-files.mjs';
-import { build, compile, install, requireSupportedSystem, root, run } from './steps.mjs';
-import { levelOf, levels, needsOwnProcess, runsAlone, sourceOf } from './test-levels.mjs';
+import { build, checkTypes, install, requireSupportedSystem, root, run } from './steps.mjs';
+import { levelOf, levels, needsOwnProcess, runsAlone } from './test-levels.mjs';
 import { installZooKeeper } from './zookeeper.mjs';
 
 const usage = `npm test [-- OPTIONS] [FILE or DIRECTORY ...]
@@ -48,16 +48,11 @@ function readOptions() {
   }
 }
 
-/** The built test files for a path, which names a source or a built file or directory. */
 function testFilesAt(path) {
-  const source = sourceOf(path);
-  if (!existsSync(join(root, source))) return [];
-  if (statSync(join(root, source)).isDirectory()) {
-    const names = readdirSync(join(root, source)).filter((name) => !/^(\.|node_modules$|dist$)/.test(name));
-    return names.sort().flatMap((name) => testFilesAt(join(source, name)));
-  }
-  const built = source.replace(/^(packages\/[^/]+)\/src\/|^(test|examples)\//, '$1$2/dist/').replace(/\.ts$/, '.js');
-  return source.endsWith('.test.ts') && built.includes('/dist/') ? [built] : [];
+  if (!existsSync(join(root, path))) return [];
+  if (!statSync(join(root, path)).isDirectory()) return path.endsWith('.test.ts') ? [path] : [];
+  const names = readdirSync(join(root, path)).filter((name) => !/^(\.|(node_modules|dist|fixtures)$)/.test(name));
+  return names.sort().flatMap((name) => testFilesAt(join(path, name)));
 }
 
 function chosenFiles({ paths, levels }) {
@@ -123,7 +118,8 @@ requireSupportedSystem();
 const options = readOptions();
 const files = chosenFiles(options);
 const startsProcesses = files.some((file) => levelOf(file) !== 'unit');
-if (!(await step('install', install())) || !(await step('build', startsProcesses ? build() : compile()))) end();
+if (!(await step('install', install())) || (startsProcesses && !(await step('build', build())))) end();
+if (options.isComplete) await step('types', checkTypes());
 if (options.isComplete) await step('format and lint', run(join(root, 'node_modules/.bin/biome'), ['check', '--error-on-warnings', '.']));
 if (options.isWithoutZooKeeper || (startsProcesses && !(await installZooKeeper()))) process.env.DAYBOOK_WITHOUT_ZOOKEEPER = '1';
 console.log(`Running ${files.length} test files ...`);

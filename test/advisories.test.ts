@@ -9,7 +9,7 @@ import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { gunzipSync } from 'node:zlib';
 import t from 'tap';
-import { currentRoot, scratchFolder } from './compatibility/releases.js';
+import { currentRoot, scratchFolder } from './compatibility/releases.ts';
 
 let answer: [status: number, body: string];
 let asked: unknown;

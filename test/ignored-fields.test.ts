@@ -3,10 +3,10 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { ignoredFields } from '@daybook/broker/testing';
 import t from 'tap';
-import { root } from './docs/generated-docs.js';
+import { root } from './root.ts';
 
 type Fields = Record<string, readonly [number, unknown]>;
-const { commandTable } = (await import(pathToFileURL(join(root, 'packages/proto/dist/pulsar/commands.js')).href)) as {
+const { commandTable } = (await import(pathToFileURL(join(root, 'packages/proto/src/pulsar/commands.ts')).href)) as {
   commandTable: Record<string, readonly [number, Fields]>;
 };
 

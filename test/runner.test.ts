@@ -6,7 +6,7 @@ import { basename, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { root } from './docs/generated-docs.js';
+import { root } from './root.ts';
 
 const { runTestFiles } = await import(pathToFileURL(join(root, 'scripts/run-test-files.mjs')).href);
 

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import t from 'tap';
-import { root } from './docs/generated-docs.js';
+import { root } from './root.ts';
 
 const { declarationIn } = await import(pathToFileURL(join(root, 'scripts/test-levels.mjs')).href);
 

@@ -3,9 +3,10 @@ import { dirname, join, normalize } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { configKeys, definedErrors } from '@daybook/runtime';
 import t from 'tap';
-import { generatedDocs, reference, root } from './docs/generated-docs.js';
-import { faultsOf, filesPerFolderMax } from './tidy/rooms.js';
-import { circles, importsOf, isForTests, isGitThere, isTest, packageOf, readSource, repositoryFiles } from './tidy/source-files.js';
+import { generatedDocs, reference } from './docs/generated-docs.ts';
+import { root } from './root.ts';
+import { faultsOf, filesPerFolderMax } from './tidy/rooms.ts';
+import { circles, importsOf, isForTests, isGitThere, isTest, packageOf, readSource, repositoryFiles } from './tidy/source-files.ts';
 
 if (!isGitThere) {
   t.pass('the house rules hold', { skip: 'there is no git to say which files belong to the repository' });
@@ -92,7 +93,7 @@ t.test('packages: nobody reaches past the exports of another', async (t) => {
       if (name !== undefined) {
         const { exports } = JSON.parse(readFileSync(join(root, `packages/${name}/package.json`), 'utf8')) as { exports: Record<string, unknown> };
         if (!(`.${subPath ?? ''}` in exports)) wrong.push(`${path} imports ${specifier}, which is no export`);
-      } else if (target !== undefined && packageOf(path) !== packageOf(target) && target !== 'packages/cli/dist/reference.ts')
+      } else if (target !== undefined && packageOf(path) !== packageOf(target) && target !== 'packages/cli/src/reference.ts')
         wrong.push(`${path} imports ${specifier}, a file of another package`);
     }
   }

@@ -6,7 +6,7 @@ import { pathToFileURL } from 'node:url';
 import { ZooKeeperServer } from '@daybook/metadata/local-zookeeper';
 import { freePort, withoutZooKeeper } from '@daybook/runtime/testing';
 import t from 'tap';
-import { currentRoot, runDaybook, scratchFolder, startStandalone, untilStarted } from './compatibility/releases.js';
+import { currentRoot, runDaybook, scratchFolder, startStandalone, untilStarted } from './compatibility/releases.ts';
 
 const { versionOf, versionProblems } = await import(pathToFileURL(join(currentRoot, 'scripts/release-checks.mjs')).href);
 const version: string = versionOf(currentRoot);

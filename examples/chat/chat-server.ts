@@ -1,5 +1,4 @@
 import { createServer, type Server } from 'node:http';
-import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 
 const html = '<!doctype html><html lang="en"><meta charset="utf-8"><title>Chat</title><main></main><script type="module" src="/page.js"></script>';
@@ -7,7 +6,7 @@ const html = '<!doctype html><html lang="en"><meta charset="utf-8"><title>Chat</
 /** Bundles and serves the page, which talks to the broker itself. For sign-in and tokens, see docs/browser.md. */
 export async function chatServer(brokerUrl: string): Promise<Server> {
   const { outputFiles } = await build({
-    absWorkingDir: fileURLToPath(new URL('../../chat/', import.meta.url)),
+    absWorkingDir: import.meta.dirname,
     entryPoints: ['page.jsx'],
     bundle: true,
     write: false,

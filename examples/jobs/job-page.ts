@@ -2,11 +2,11 @@ import { readFileSync } from 'node:fs';
 import { createServer, type Server, type ServerResponse } from 'node:http';
 import { text } from 'node:stream/consumers';
 import type { Client } from '@daybook/client';
-import { JobQueue, type JobState, watchJobs } from './job-queue.js';
+import { JobQueue, type JobState, watchJobs } from './job-queue.ts';
 
 /** Jobs that the page remembers. */
 const jobsMax = 1_000;
-const page = readFileSync(new URL('../../jobs/page.html', import.meta.url));
+const page = readFileSync(new URL('./page.html', import.meta.url));
 
 /** A page with every job and how far it is (`/`), live (`/states`, server-sent events); `POST /jobs` adds one, `POST /jobs/ID` tries one again. */
 export async function startJobPage(client: Client): Promise<Server> {

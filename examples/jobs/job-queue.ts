@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import type { Client } from '@daybook/client';
-import { ensureSubscription } from '../ensure-subscription.js';
+import { ensureSubscription } from '../ensure-subscription.ts';
 
 export interface Job {
   readonly id: string;

@@ -1,6 +1,6 @@
 // What the services of the shop tell each other.
 import type { Client } from '@daybook/client';
-import { ensureSubscription } from '../ensure-subscription.js';
+import { ensureSubscription } from '../ensure-subscription.ts';
 
 /** Runs before the first order, so that a service that starts late misses nothing. */
 export async function createSubscriptions(client: Client): Promise<void> {

@@ -1,5 +1,5 @@
 import type { Client } from '@daybook/client';
-import type { Order, OrderEvent } from './orders.js';
+import type { Order, OrderEvent } from './orders.ts';
 
 /** As payment services have it: a second charge under the same key is the first one again. */
 export interface Bank {

@@ -1,5 +1,5 @@
 import type { Client } from '@daybook/client';
-import type { Order, OrderEvent } from './orders.js';
+import type { Order, OrderEvent } from './orders.ts';
 
 /** Sends what is paid. */
 export function startShipping(client: Client, send: (order: Order) => unknown): Promise<void> {

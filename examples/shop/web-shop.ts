@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { createServer, type Server } from 'node:http';
 import { text } from 'node:stream/consumers';
 import type { Client } from '@daybook/client';
-import { type OrderEvent, readOrder } from './orders.js';
+import { type OrderEvent, readOrder } from './orders.ts';
 
 /** Takes orders (`POST /orders`), and says how far each is (`GET /orders/ID`). It waits for nobody but the broker. */
 export function startWebShop(client: Client): Server {

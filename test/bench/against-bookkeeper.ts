@@ -1,15 +1,15 @@
 import { loadavg } from 'node:os';
 import { parseArgs } from 'node:util';
-import { pause } from '../chaos/processes.js';
-import { startBookKeeper } from './bookkeeper-side.js';
-import { startDaybook } from './daybook-side.js';
-import { writeOutDirtyPages } from './page-cache.js';
-import type { Side } from './side.js';
-import type { Answer, TurnWorker } from './turn-worker.js';
+import { pause } from '../chaos/processes.ts';
+import { startBookKeeper } from './bookkeeper-side.ts';
+import { startDaybook } from './daybook-side.ts';
+import { writeOutDirtyPages } from './page-cache.ts';
+import type { Side } from './side.ts';
+import type { Answer, TurnWorker } from './turn-worker.ts';
 
 /**
  * Daybook's ledger client and bookies against Apache BookKeeper's, in turns on one machine, both with their defaults (fsync on):
- * `node test/dist/bench/against-bookkeeper.js --peer FOLDER [--turns 5] [--seconds 5] [--only append,latency,bookie,recovery,kill,read]`.
+ * `node test/bench/against-bookkeeper.ts --peer FOLDER [--turns 5] [--seconds 5] [--only append,latency,bookie,recovery,kill,read]`.
  * FOLDER has BookKeeper's `lib/`, `start.sh` and `stop.sh`; without it Daybook is measured alone. Prints each turn, and in the end a table with medians.
  */
 const { values } = parseArgs({

@@ -4,8 +4,8 @@ import { connect, createServer, type Server, Socket, type SocketConstructorOpts 
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { freePort } from '@daybook/runtime/testing';
-import { type ChildProgram, until } from '../chaos/processes.js';
-import { spawnServer } from './processes.js';
+import { type ChildProgram, until } from '../chaos/processes.ts';
+import { spawnServer } from './processes.ts';
 
 export type Append = (bytes: Buffer) => void;
 /** Called with the total number of durable bytes, and of those whose buffers the log no longer needs. */
@@ -89,7 +89,7 @@ export function replicaServer(path: string): Server {
 
 /** Three processes that run {@link replicaServer}. */
 export async function startReplicas(folder: string): Promise<{ ports: number[]; programs: ChildProgram[] }> {
-  const program = fileURLToPath(new URL('bare-sockets.js', import.meta.url));
+  const program = fileURLToPath(new URL('bare-sockets.ts', import.meta.url));
   const ports = [await freePort(), await freePort(), await freePort()];
   const programs = ports.map((port, index) => spawnServer(process.execPath, [program, String(port), 'replica', join(folder, `log-${index}`)]));
   await until('the replicas listen', 30_000, () => programs.every(({ output }) => output.includes('listening')));

@@ -6,8 +6,8 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import { decodePulsarFrame, encodePulsarFrame } from '@daybook/proto';
 import t from 'tap';
-import { until } from '../chaos/processes.js';
-import { startBarePulsar } from './servers.js';
+import { until } from '../chaos/processes.ts';
+import { startBarePulsar } from './servers.ts';
 
 const linuxOnly = { skip: process.platform !== 'linux' && 'Linux only' };
 

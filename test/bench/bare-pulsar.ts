@@ -6,7 +6,7 @@ import { mkdirSync } from 'node:fs';
 import { createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { decodePulsarFrame, encodePulsarFrame, encodeSharedPlainBatch, type PulsarFrame } from '@daybook/proto';
-import { Intake, replicatedLog, startReplicas, syncedLog } from './bare-log.js';
+import { Intake, replicatedLog, startReplicas, syncedLog } from './bare-log.ts';
 
 /** The frame's size and the command's size. */
 const headBytes = 8;

@@ -5,7 +5,7 @@
 //   PORT replica FILE       one of those replicas
 import { createServer } from 'node:http';
 import type { Duplex } from 'node:stream';
-import { type Append, replicaServer, replicatedLog, syncedLog } from './bare-log.js';
+import { type Append, replicaServer, replicatedLog, syncedLog } from './bare-log.ts';
 
 const receipt = '{"result":"ok","messageId":"CAAQADAA","errorCode":0,"schemaVersion":0}';
 const receiptFrame = String.fromCharCode(0x81, receipt.length) + receipt;

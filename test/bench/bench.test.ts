@@ -4,13 +4,13 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
-import { root } from '../docs/generated-docs.js';
-import { markdownOf, ratioTitle, sectionsIn, summaryOf, withSection } from './page.js';
-import { figureRows } from './section.js';
+import { root } from '../root.ts';
+import { markdownOf, ratioTitle, sectionsIn, summaryOf, withSection } from './page.ts';
+import { figureRows } from './section.ts';
 
 const page = readFileSync(join(root, 'docs/benchmarks.md'), 'utf8');
 const bench = (words: string): string =>
-  execFileSync(process.execPath, [join(root, 'test/dist/bench/main.js'), ...words.split(' ')], { encoding: 'utf8', stdio: 'pipe', timeout: 120_000 });
+  execFileSync(process.execPath, [join(root, 'test/bench/main.ts'), ...words.split(' ')], { encoding: 'utf8', stdio: 'pipe', timeout: 120_000 });
 
 t.test('each section replaces its own table and nothing else', async (t) => {
   const listed = /Sections: (.*)/.exec(bench('--help'))?.[1] ?? '';

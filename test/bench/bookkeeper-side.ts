@@ -4,12 +4,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { dropFromPageCache } from './page-cache.js';
-import type { Side } from './side.js';
-import { TurnWorker } from './turn-worker.js';
+import { dropFromPageCache } from './page-cache.ts';
+import type { Side } from './side.ts';
+import { TurnWorker } from './turn-worker.ts';
 
 const run = promisify(execFile);
-const source = fileURLToPath(new URL('../../bench/LedgerTurns.java', import.meta.url));
+const source = fileURLToPath(new URL('./LedgerTurns.java', import.meta.url));
 const metadata = 'zk+hierarchical://127.0.0.1:12181/ledgers';
 
 /**

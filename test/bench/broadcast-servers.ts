@@ -3,8 +3,8 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { freePort } from '@daybook/runtime/testing';
-import { isListening, ready, type Service, startGroup } from './processes.js';
-import { goProgram, natsProgram } from './servers.js';
+import { isListening, ready, type Service, startGroup } from './processes.ts';
+import { goProgram, natsProgram } from './servers.ts';
 
 const centrifugoVersion = '6.9.1';
 

@@ -1,4 +1,4 @@
-// node test/dist/bench/codecs.js: what is on the way of each message, by our own codecs and by protobufjs. The figures of docs/adr/0002-libraries.md.
+// node test/bench/codecs.ts: what is on the way of each message, by our own codecs and by protobufjs. The figures of docs/adr/0002-libraries.md.
 import { join } from 'node:path';
 import {
   bookieServiceDefinition,
@@ -11,7 +11,7 @@ import {
   messageIdText,
 } from '@daybook/proto';
 import protobuf from 'protobufjs';
-import { root } from '../docs/generated-docs.js';
+import { root } from '../root.ts';
 
 const files = ['message/message.proto', 'bookie/bookie.proto'].map((file) => join(root, 'packages/proto/src', file));
 const types = protobuf.loadSync(files);

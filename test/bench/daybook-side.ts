@@ -1,12 +1,12 @@
 import { fileURLToPath } from 'node:url';
 import { ZooKeeperServer } from '@daybook/metadata/local-zookeeper';
 import { freePort } from '@daybook/runtime/testing';
-import { DaybookProcess, temporaryFolder, until } from '../chaos/processes.js';
-import { dropFromPageCache } from './page-cache.js';
-import type { Side } from './side.js';
-import { TurnWorker } from './turn-worker.js';
+import { DaybookProcess, temporaryFolder, until } from '../chaos/processes.ts';
+import { dropFromPageCache } from './page-cache.ts';
+import type { Side } from './side.ts';
+import { TurnWorker } from './turn-worker.ts';
 
-const program = fileURLToPath(new URL('./ledger-turns.js', import.meta.url));
+const program = fileURLToPath(new URL('./ledger-turns.ts', import.meta.url));
 
 /** Bookies as `daybook bookie` starts them, with their defaults. */
 export async function startDaybook(bookiesCount: number): Promise<Side> {

@@ -5,9 +5,9 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { Client } from '@daybook/client';
 import { freePort } from '@daybook/runtime/testing';
-import { root } from '../docs/generated-docs.js';
-import { isListening, ready, type Service, startGroup } from './processes.js';
-import { condaFolder } from './servers.js';
+import { root } from '../root.ts';
+import { isListening, ready, type Service, startGroup } from './processes.ts';
+import { condaFolder } from './servers.ts';
 
 export const peerVersions = { bullmq: '6.9.14', ioredis: '6.2.0', redis: '8.8.0' } as const;
 

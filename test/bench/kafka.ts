@@ -2,9 +2,9 @@ import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { freePort } from '@daybook/runtime/testing';
-import { root } from '../docs/generated-docs.js';
-import { mavenClassPath } from '../pulsar-clients/toolchains.js';
-import { isListening, ready, type Service, startGroup, succeeded } from './processes.js';
+import { mavenClassPath } from '../pulsar-clients/toolchains.ts';
+import { root } from '../root.ts';
+import { isListening, ready, type Service, startGroup, succeeded } from './processes.ts';
 
 export const javaSources = join(root, 'test/bench/java');
 /** Those of `kafka-server-start.sh`. */

@@ -2,7 +2,7 @@ import { createInterface } from 'node:readline';
 import type { LedgerReader, LedgerWriter } from '@daybook/ledger';
 import { AppendBatchBuilder, type BookieService, createDigest, type EntryId, type LedgerId, ledgerId as ledgerIdOf, masterKey } from '@daybook/proto';
 import { keepHeapHeadroom } from '@daybook/runtime/real';
-import { openView } from '../chaos/lose-bookie.js';
+import { openView } from '../chaos/lose-bookie.ts';
 
 /**
  * A ledger client that measures what it is told, one line of standard input at a time: `node ledger-turns.js METADATA`. `LedgerTurns.java` understands the same lines

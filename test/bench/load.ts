@@ -1,9 +1,9 @@
 // Loads that are the same for every system.
-import { pause, until } from '../chaos/processes.js';
-import type { Driver, Publisher } from './drivers/driver.js';
-import { NatsDriver } from './drivers/nats.js';
-import { WebSocketDriver } from './drivers/websocket.js';
-import type { Server } from './servers.js';
+import { pause, until } from '../chaos/processes.ts';
+import type { Driver, Publisher } from './drivers/driver.ts';
+import { NatsDriver } from './drivers/nats.ts';
+import { WebSocketDriver } from './drivers/websocket.ts';
+import type { Server } from './servers.ts';
 
 export const waitMaxMs = 600_000;
 

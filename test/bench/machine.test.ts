@@ -1,5 +1,5 @@
 import t from 'tap';
-import { untilQuiet, watchMachine } from './machine.js';
+import { untilQuiet, watchMachine } from './machine.ts';
 
 t.test('a turn waits until the machine is idle, and no longer', async (t) => {
   const conditions = watchMachine();

@@ -1,25 +1,25 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type ParseArgsConfig, parseArgs } from 'node:util';
-import { root } from '../docs/generated-docs.js';
-import { watchMachine } from './machine.js';
-import { markdownOf, sectionsIn, summaryOf, withSection } from './page.js';
-import { stopAll } from './processes.js';
-import type { Report, Run, ServerSystem, System } from './section.js';
-import { fanOut, users } from './sections/fan-out.js';
-import { features } from './sections/features.js';
-import { growth } from './sections/growth.js';
-import { inbox } from './sections/inbox.js';
-import { java, javaSystems } from './sections/java.js';
-import { jobs } from './sections/jobs.js';
-import { drain, tail } from './sections/latency.js';
-import { live, liveCluster } from './sections/live.js';
-import { neighbours } from './sections/neighbours.js';
-import { presence } from './sections/presence.js';
-import { scaleOut } from './sections/scale-out.js';
-import { shapes } from './sections/shapes.js';
-import { startup } from './sections/startup.js';
-import { failover, idleTopics, topics } from './sections/topics.js';
+import { root } from '../root.ts';
+import { watchMachine } from './machine.ts';
+import { markdownOf, sectionsIn, summaryOf, withSection } from './page.ts';
+import { stopAll } from './processes.ts';
+import type { Report, Run, ServerSystem, System } from './section.ts';
+import { fanOut, users } from './sections/fan-out.ts';
+import { features } from './sections/features.ts';
+import { growth } from './sections/growth.ts';
+import { inbox } from './sections/inbox.ts';
+import { java, javaSystems } from './sections/java.ts';
+import { jobs } from './sections/jobs.ts';
+import { drain, tail } from './sections/latency.ts';
+import { live, liveCluster } from './sections/live.ts';
+import { neighbours } from './sections/neighbours.ts';
+import { presence } from './sections/presence.ts';
+import { scaleOut } from './sections/scale-out.ts';
+import { shapes } from './sections/shapes.ts';
+import { startup } from './sections/startup.ts';
+import { failover, idleTopics, topics } from './sections/topics.ts';
 import {
   imageNodeFolder,
   type Server,
@@ -31,7 +31,7 @@ import {
   startDaybook,
   startNats,
   startPulsar,
-} from './servers.js';
+} from './servers.ts';
 
 interface Section {
   readonly measure: (run: Run) => Promise<Report>;

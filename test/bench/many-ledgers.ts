@@ -3,12 +3,12 @@ import { loadavg } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { ZooKeeperServer } from '@daybook/metadata/local-zookeeper';
 import { AppendBatchBuilder, type BookieService, createDigest, type EntryId, type LedgerId, masterKey } from '@daybook/proto';
-import { openView } from '../chaos/lose-bookie.js';
-import { ChildProgram, pause, temporaryFolder, until } from '../chaos/processes.js';
+import { openView } from '../chaos/lose-bookie.ts';
+import { ChildProgram, pause, temporaryFolder, until } from '../chaos/processes.ts';
 
 /**
  * The memory of a bookie process that has many ledgers, while they are written and read over gRPC, against its caches plus 100 MiB:
- * `node test/dist/bench/many-ledgers.js [ledgers 100000] [entriesEach 10] [entryBytes 1024]`.
+ * `node test/bench/many-ledgers.ts [ledgers 100000] [entriesEach 10] [entryBytes 1024]`.
  */
 const [ledgersCount = 100_000, entriesEach = 10, entryBytes = 1_024] = process.argv.slice(2).map(Number);
 /** writeCacheMaxSizeMB, readCacheMaxSizeMB and ledgerCacheMaxSizeMB, as they are by default. */
@@ -23,7 +23,7 @@ const folder = temporaryFolder();
 const metadata = `zk://${zookeeper.address}/daybook`;
 const ports = ['--port', '0', '--http-port', '0'];
 // With the option that the command itself starts Node with.
-const daybook = ['--max-semi-space-size=8', fileURLToPath(new URL('../../../packages/cli/bin/daybook.js', import.meta.url))];
+const daybook = ['--max-semi-space-size=8', fileURLToPath(new URL('../../packages/cli/bin/daybook.js', import.meta.url))];
 const bookie = new ChildProgram(process.execPath, [
   ...daybook,
   'bookie',

@@ -2,8 +2,8 @@
 // It posts once when it is prepared, runs between the next two messages, and then posts the outcomes of its requests.
 import { once } from 'node:events';
 import { existsSync, writeFileSync } from 'node:fs';
-import { pause } from '../chaos/processes.js';
-import { Scene, type Target, workloads } from './noisy-tenant.js';
+import { pause } from '../chaos/processes.ts';
+import { Scene, type Target, workloads } from './noisy-tenant.ts';
 
 const { names, ...target } = JSON.parse(process.argv[2] as string) as Target & { names: string[] };
 const roundPauseMs = 500;

@@ -5,7 +5,7 @@ import { connect } from 'node:net';
 import { deflateSync } from 'node:zlib';
 import { type Command, encodeMessage, encodePulsarFrame, joinBatch, type MessageMetadata } from '@daybook/proto';
 import { WebSocket } from 'ws';
-import { BinaryConnection } from './drivers/binary.js';
+import { BinaryConnection } from './drivers/binary.ts';
 
 export interface Target {
   readonly httpUrl: string;

@@ -1,4 +1,4 @@
-import type { Report } from './section.js';
+import type { Report } from './section.ts';
 
 function tableMarkdown([header = [], ...rows]: Report['table']): string {
   return [header, header.map(() => '---'), ...rows].map((cells) => `|${cells.join('|')}|\n`).join('');

@@ -1,7 +1,7 @@
 // The processes and data folders of the servers under test. Linux only: usage is read from /proc.
 import { existsSync, readFileSync } from 'node:fs';
 import { connect } from 'node:net';
-import { ChildProgram, pause, temporaryFolder } from '../chaos/processes.js';
+import { ChildProgram, pause, temporaryFolder } from '../chaos/processes.ts';
 
 /** One or more processes on loopback, with an empty data folder. */
 export interface Service {

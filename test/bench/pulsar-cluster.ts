@@ -1,8 +1,8 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { freePort } from '@daybook/runtime/testing';
-import { isListening, ready, respondsOk, type Service, startGroup, succeeded } from './processes.js';
-import { brokerHealth, pulsarConfig, pulsarHome, pulsarMemory } from './servers.js';
+import { isListening, ready, respondsOk, type Service, startGroup, succeeded } from './processes.ts';
+import { brokerHealth, pulsarConfig, pulsarHome, pulsarMemory } from './servers.ts';
 
 /** BookKeeper's own defaults. The distribution's are ZGC and 2 GiB, which suit a machine per bookie. */
 const bookieJvm = [

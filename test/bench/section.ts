@@ -1,6 +1,6 @@
-import type { Throughput } from './load.js';
-import { writeOutDirtyPages } from './page-cache.js';
-import type { Server } from './servers.js';
+import type { Throughput } from './load.ts';
+import { writeOutDirtyPages } from './page-cache.ts';
+import type { Server } from './servers.ts';
 
 /** Those that {@link Run.servers} starts. */
 export type ServerSystem = 'daybook' | 'cluster' | 'pulsar' | 'nats' | 'nats-unsynced' | 'bare' | 'bare-synced' | 'bare-cluster' | 'baseline';

@@ -2,10 +2,10 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { freePort } from '@daybook/runtime/testing';
-import { type ChildProgram, clusterMembers } from '../chaos/processes.js';
-import { root } from '../docs/generated-docs.js';
-import { startReplicas } from './bare-log.js';
-import { dataFolder, ready, respondsOk, type Service, spawnServer, startGroup, usageOf } from './processes.js';
+import { type ChildProgram, clusterMembers } from '../chaos/processes.ts';
+import { root } from '../root.ts';
+import { startReplicas } from './bare-log.ts';
+import { dataFolder, ready, respondsOk, type Service, spawnServer, startGroup, usageOf } from './processes.ts';
 
 const pulsarVersion = '4.0.8';
 const natsVersion = '2.15.3';
@@ -156,7 +156,7 @@ export function startNats({ isSynced }: { isSynced: boolean }): Promise<Server> 
 }
 
 function bareProgram(...words: (string | number)[]): ChildProgram {
-  return spawnServer(process.execPath, [join(root, 'test/dist/bench/bare-sockets.js'), ...words.map(String)]);
+  return spawnServer(process.execPath, [join(root, 'test/bench/bare-sockets.ts'), ...words.map(String)]);
 }
 
 export function startBareSockets(): Promise<Server> {
@@ -178,7 +178,7 @@ export async function startBareCluster(): Promise<Server> {
 export function startBarePulsar(topology: 'standalone' | 'cluster'): Promise<Service> {
   return startGroup('Bare', async (folder, spawn) => {
     const port = await freePort();
-    const program = spawn(process.execPath, [join(root, 'test/dist/bench/bare-pulsar.js'), String(port), topology, folder]);
+    const program = spawn(process.execPath, [join(root, 'test/bench/bare-pulsar.ts'), String(port), topology, folder]);
     await ready(program, () => program.output.includes('listening'));
     const replicas = /pids (.*)/.exec(program.output)?.[1]?.split(',').slice(1);
     return { httpUrl: '', serviceUrl: `pulsar://127.0.0.1:${port}`, otherPids: replicas?.map(Number) ?? [] };

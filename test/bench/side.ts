@@ -1,4 +1,4 @@
-import type { TurnWorker } from './turn-worker.js';
+import type { TurnWorker } from './turn-worker.ts';
 
 /** One of the two that are compared: ZooKeeper, bookies, and a way to start ledger clients. */
 export interface Side {

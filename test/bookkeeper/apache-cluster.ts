@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import { ZooKeeperServer } from '@daybook/metadata/testing';
 import { freePort } from '@daybook/runtime/testing';
-import { type ClusterMember, DaybookProcess, temporaryFolder, until } from '../chaos/processes.js';
-import { ChaosCluster } from '../chaos/real-cluster.js';
-import { type ApacheOptions, ApacheProcess, apacheShell } from './apache.js';
+import { type ClusterMember, DaybookProcess, temporaryFolder, until } from '../chaos/processes.ts';
+import { ChaosCluster } from '../chaos/real-cluster.ts';
+import { type ApacheOptions, ApacheProcess, apacheShell } from './apache.ts';
 
 type Settings = NonNullable<ApacheOptions['settings']>;
 

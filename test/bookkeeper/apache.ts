@@ -5,8 +5,8 @@ import { closeSync, existsSync, mkdirSync, openSync, readFileSync, writeFileSync
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { root } from '../docs/generated-docs.js';
-import { mavenClassPath } from '../pulsar-clients/toolchains.js';
+import { mavenClassPath } from '../pulsar-clients/toolchains.ts';
+import { root } from '../root.ts';
 
 export const bookKeeperVersion = '4.17.3';
 /** Apache's bookie, client and shell, logging to standard error. */

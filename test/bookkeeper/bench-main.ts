@@ -1,4 +1,4 @@
-// node test/dist/bookkeeper/bench-main.js [SECONDS] [ROUNDS] [db|sorted]
+// node test/bookkeeper/bench-main.ts [SECONDS] [ROUNDS] [db|sorted]
 // Apache's Java client appends (E3 Qw3 Qa2) to three of Apache's bookies and three of Daybook's, in alternating turns.
 // Needs Linux, Maven and Java 17.
 
@@ -6,10 +6,10 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ZooKeeperServer } from '@daybook/metadata/local-zookeeper';
 import { freePort } from '@daybook/runtime/testing';
-import { TurnWorker } from '../bench/turn-worker.js';
-import { temporaryFolder } from '../chaos/processes.js';
-import { ApacheProcess, apacheShell, classPath, javaOptions } from './apache.js';
-import { BookieProcesses, compile } from './clients/programs.js';
+import { TurnWorker } from '../bench/turn-worker.ts';
+import { temporaryFolder } from '../chaos/processes.ts';
+import { ApacheProcess, apacheShell, classPath, javaOptions } from './apache.ts';
+import { BookieProcesses, compile } from './clients/programs.ts';
 
 const [seconds = 4, rounds = 3] = process.argv.slice(2).map(Number);
 /** Pulsar configures DbLedgerStorage. SortedLedgerStorage is the default of BookKeeper's own code. */

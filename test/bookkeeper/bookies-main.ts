@@ -1,4 +1,4 @@
-// node test/dist/bookkeeper/bookies-main.js [--long]
+// node test/bookkeeper/bookies-main.ts [--long]
 // Daybook's ledger client, broker and autorecovery on real Apache bookies. Each step builds on the previous ones.
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -8,11 +8,11 @@ import { connectApacheBookie } from '@daybook/ledger/apache';
 import { readAuditor } from '@daybook/ledger/repair';
 import { Departures, isCurrentApacheBookie, type RegisteredBookie } from '@daybook/metadata';
 import { bookieId, type LedgerId } from '@daybook/proto';
-import { Publisher } from '../chaos/clients.js';
-import { findLosses } from '../chaos/losses.js';
-import { DaybookProcess, pause, until } from '../chaos/processes.js';
-import { apacheShell } from './apache.js';
-import { type ApacheBookie, ApacheCluster } from './apache-cluster.js';
+import { Publisher } from '../chaos/clients.ts';
+import { findLosses } from '../chaos/losses.ts';
+import { DaybookProcess, pause, until } from '../chaos/processes.ts';
+import { apacheShell } from './apache.ts';
+import { type ApacheBookie, ApacheCluster } from './apache-cluster.ts';
 import {
   checkContents,
   checkEmptyLedger,
@@ -23,7 +23,7 @@ import {
   openSession,
   quorum,
   type Session,
-} from './ledger-checks.js';
+} from './ledger-checks.ts';
 
 const authority = new Authority({ teardown: (end) => process.once('exit', end) });
 const current = { ...authority.sign('member'), ca: readFileSync(authority.file('ca.pem')) };

@@ -1,12 +1,12 @@
-// node test/dist/bookkeeper/clients-main.js [ledgers] [security] [legacy]
+// node test/bookkeeper/clients-main.ts [ledgers] [security] [legacy]
 // Runs programs on Apache BookKeeper's client against Daybook's bookies. Needs Maven and Java 17.
 import { join } from 'node:path';
 import { Authority } from '@daybook/broker/front-end/testing';
 import { ZooKeeperServer } from '@daybook/metadata/local-zookeeper';
-import { DaybookProcess, temporaryFolder, until } from '../chaos/processes.js';
-import { RealCluster } from '../chaos/real-cluster.js';
-import { apacheShell, bookKeeperArtifacts, bookKeeperVersion, classPath, javaOptions } from './apache.js';
-import { BookieProcesses, compile, runJava } from './clients/programs.js';
+import { DaybookProcess, temporaryFolder, until } from '../chaos/processes.ts';
+import { RealCluster } from '../chaos/real-cluster.ts';
+import { apacheShell, bookKeeperArtifacts, bookKeeperVersion, classPath, javaOptions } from './apache.ts';
+import { BookieProcesses, compile, runJava } from './clients/programs.ts';
 
 const folder = temporaryFolder();
 const libraries = classPath([...bookKeeperArtifacts, `org.apache.distributedlog:distributedlog-core:${bookKeeperVersion}`]);

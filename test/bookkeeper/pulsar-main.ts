@@ -1,4 +1,4 @@
-// node test/dist/bookkeeper/pulsar-main.js [MESSAGES]
+// node test/bookkeeper/pulsar-main.ts [MESSAGES]
 // Publishes through an Apache Pulsar broker on three Daybook bookies, which are killed in turn. Then restarts everything
 // and reads the messages back. Needs Maven and Java 17; downloads Pulsar unless PULSAR_HOME is set.
 
@@ -6,10 +6,10 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ZooKeeperServer } from '@daybook/metadata/local-zookeeper';
 import { freePort } from '@daybook/runtime/testing';
-import { pulsarHome } from '../bench/servers.js';
-import { ChildProgram, isHealthy, pause, temporaryFolder, until } from '../chaos/processes.js';
-import { javaOptions } from './apache.js';
-import { BookieProcesses, compile, runJava } from './clients/programs.js';
+import { pulsarHome } from '../bench/servers.ts';
+import { ChildProgram, isHealthy, pause, temporaryFolder, until } from '../chaos/processes.ts';
+import { javaOptions } from './apache.ts';
+import { BookieProcesses, compile, runJava } from './clients/programs.ts';
 
 const count = process.argv[2] ?? '1000000';
 const folder = temporaryFolder();

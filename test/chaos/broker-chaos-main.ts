@@ -1,7 +1,7 @@
-// node test/dist/chaos/broker-chaos-main.js [--seconds 600] [--fault-every 20] [--apache-bookies]
+// node test/chaos/broker-chaos-main.ts [--seconds 600] [--fault-every 20] [--apache-bookies]
 import { parseArgs } from 'node:util';
-import { ApacheCluster } from '../bookkeeper/apache-cluster.js';
-import { brokerChaos } from './broker-chaos.js';
+import { ApacheCluster } from '../bookkeeper/apache-cluster.ts';
+import { brokerChaos } from './broker-chaos.ts';
 
 const { values } = parseArgs({
   options: { seconds: { type: 'string', default: '600' }, 'fault-every': { type: 'string', default: '20' }, 'apache-bookies': { type: 'boolean' } },

@@ -2,7 +2,7 @@
 
 import { withoutZooKeeper } from '@daybook/runtime/testing';
 import t from 'tap';
-import { brokerChaos } from './broker-chaos.js';
+import { brokerChaos } from './broker-chaos.ts';
 
 t.setTimeout(300_000);
 

@@ -1,6 +1,6 @@
-import { Acknowledger, Publisher } from './clients.js';
-import { pause, until } from './processes.js';
-import { type ChaosCluster, killOrder, RealCluster } from './real-cluster.js';
+import { Acknowledger, Publisher } from './clients.ts';
+import { pause, until } from './processes.ts';
+import { type ChaosCluster, killOrder, RealCluster } from './real-cluster.ts';
 
 const namespace = 'persistent/public/default';
 const types = ['Exclusive', 'Failover', 'Shared', 'Key_Shared'] as const;

@@ -1,6 +1,6 @@
-// node test/dist/chaos/client-chaos-main.js [--seconds 600] [--browser]
+// node test/chaos/client-chaos-main.ts [--seconds 600] [--browser]
 import { parseArgs } from 'node:util';
-import { clientChaos } from './client-chaos.js';
+import { clientChaos } from './client-chaos.ts';
 
 const { values } = parseArgs({ options: { seconds: { type: 'string', default: '600' }, browser: { type: 'boolean', default: false } } });
 const log = (line: string) => console.log(line);

@@ -2,7 +2,7 @@
 
 import { withoutZooKeeper } from '@daybook/runtime/testing';
 import t from 'tap';
-import { clientChaos, sentCountMin } from './client-chaos.js';
+import { clientChaos, sentCountMin } from './client-chaos.ts';
 
 const options = { timeout: 300_000, skip: withoutZooKeeper };
 

@@ -1,10 +1,10 @@
 import { Session } from 'node:inspector/promises';
 import { fileURLToPath } from 'node:url';
-import { openPage } from '../client/chromium-page.js';
-import { ClientLoad, type ClientLoadResult } from './client-load.js';
-import { pause } from './processes.js';
-import { RealCluster } from './real-cluster.js';
-import { type Cut, TcpProxy } from './tcp-proxy.js';
+import { openPage } from '../client/chromium-page.ts';
+import { ClientLoad, type ClientLoadResult } from './client-load.ts';
+import { pause } from './processes.ts';
+import { RealCluster } from './real-cluster.ts';
+import { type Cut, TcpProxy } from './tcp-proxy.ts';
 
 export interface ClientChaosOptions {
   seconds: number;
@@ -77,7 +77,7 @@ async function startHere(urls: string[]): Promise<RunningLoad> {
 }
 
 async function startInPage(urls: string[]): Promise<RunningLoad> {
-  const { page, close } = await openPage(fileURLToPath(new URL('client-load.js', import.meta.url)));
+  const { page, close } = await openPage(fileURLToPath(new URL('client-load.ts', import.meta.url)));
   // Runs in the page, as what is handed to `evaluate`.
   const start = ([urls, topics]: [string[], string[]]) =>
     (globalThis as unknown as { daybook: { ClientLoad: typeof ClientLoad } }).daybook.ClientLoad.start(urls, topics);

@@ -3,8 +3,8 @@
 import { Client } from '@daybook/client';
 import { withoutZooKeeper } from '@daybook/runtime/testing';
 import t from 'tap';
-import { pause, until } from './processes.js';
-import { RealCluster } from './real-cluster.js';
+import { pause, until } from './processes.ts';
+import { RealCluster } from './real-cluster.ts';
 
 const options = { timeout: 180_000, skip: withoutZooKeeper };
 

@@ -1,6 +1,6 @@
-// node test/dist/chaos/geo-chaos-main.js [--clusters 2] [--seconds 600] [--partition-seconds 120]
+// node test/chaos/geo-chaos-main.ts [--clusters 2] [--seconds 600] [--partition-seconds 120]
 import { parseArgs } from 'node:util';
-import { geoChaos } from './geo-chaos.js';
+import { geoChaos } from './geo-chaos.ts';
 
 const { values } = parseArgs({
   options: {

@@ -1,7 +1,7 @@
 // Level: long, alone
 
 import t from 'tap';
-import { geoChaos } from './geo-chaos.js';
+import { geoChaos } from './geo-chaos.ts';
 
 t.setTimeout(300_000);
 t.jobs = 2;

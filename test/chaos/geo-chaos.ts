@@ -1,6 +1,6 @@
-import { GeoLoad, subscription } from './geo-load.js';
-import { namespace, type PartitionStats, Region, settleMaxMs } from './geo-regions.js';
-import { pause, until } from './processes.js';
+import { GeoLoad, subscription } from './geo-load.ts';
+import { namespace, type PartitionStats, Region, settleMaxMs } from './geo-regions.ts';
+import { pause, until } from './processes.ts';
 
 export interface GeoChaosOptions {
   clustersCount: number;

@@ -1,7 +1,7 @@
 import type { Consumer } from '@daybook/client';
-import { Arrivals, keysCount } from './client-load.js';
-import { namespace, type Region, settleMaxMs } from './geo-regions.js';
-import { pause, until } from './processes.js';
+import { Arrivals, keysCount } from './client-load.ts';
+import { namespace, type Region, settleMaxMs } from './geo-regions.ts';
+import { pause, until } from './processes.ts';
 
 export const subscription = 'roaming';
 const burstMs = 150;

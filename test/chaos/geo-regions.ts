@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { Client } from '@daybook/client';
 import { freePort } from '@daybook/runtime/testing';
-import { DaybookProcess, temporaryFolder } from './processes.js';
-import { TcpProxy } from './tcp-proxy.js';
+import { DaybookProcess, temporaryFolder } from './processes.ts';
+import { TcpProxy } from './tcp-proxy.ts';
 
 export const namespace = 'geo/shop';
 export const settleMaxMs = 120_000;

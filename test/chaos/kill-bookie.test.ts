@@ -2,9 +2,9 @@
 
 import { withoutZooKeeper } from '@daybook/runtime/testing';
 import t from 'tap';
-import { killBookie } from './kill-bookie.js';
+import { killBookie } from './kill-bookie.ts';
 
-/** `DAYBOOK_KILL_ROUNDS=20 TAP_TIMEOUT=0 node test/dist/chaos/kill-bookie.test.js` for a long run. */
+/** `DAYBOOK_KILL_ROUNDS=20 TAP_TIMEOUT=0 node test/chaos/kill-bookie.test.ts` for a long run. */
 const rounds = Number(process.env.DAYBOOK_KILL_ROUNDS ?? 4);
 
 t.test(

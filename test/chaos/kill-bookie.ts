@@ -2,10 +2,10 @@ import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { ZooKeeperServer } from '@daybook/metadata/local-zookeeper';
 import type { BookieId } from '@daybook/proto';
-import { BookieLoad } from './bookie-load.js';
-import { type EntryLog, type GarbageDetails, KilledBookie } from './killed-bookie.js';
-import { openView, type View } from './lose-bookie.js';
-import { pause, temporaryFolder, until } from './processes.js';
+import { BookieLoad } from './bookie-load.ts';
+import { type EntryLog, type GarbageDetails, KilledBookie } from './killed-bookie.ts';
+import { openView, type View } from './lose-bookie.ts';
+import { pause, temporaryFolder, until } from './processes.ts';
 
 export interface KillBookieOptions {
   rounds: number;

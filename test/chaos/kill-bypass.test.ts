@@ -3,10 +3,10 @@
 import { ZooKeeperServer } from '@daybook/metadata/local-zookeeper';
 import { withoutZooKeeper } from '@daybook/runtime/testing';
 import t from 'tap';
-import { contentOf } from './contents.js';
-import { KilledBookie } from './killed-bookie.js';
-import { openView, type View } from './lose-bookie.js';
-import { temporaryFolder, until } from './processes.js';
+import { contentOf } from './contents.ts';
+import { KilledBookie } from './killed-bookie.ts';
+import { openView, type View } from './lose-bookie.ts';
+import { temporaryFolder, until } from './processes.ts';
 
 const rounds = Number(process.env.DAYBOOK_KILL_ROUNDS ?? 2);
 const mib = 1 << 20;

@@ -2,7 +2,7 @@
 
 import { withoutZooKeeper } from '@daybook/runtime/testing';
 import t from 'tap';
-import { killCluster } from './kill-cluster.js';
+import { killCluster } from './kill-cluster.ts';
 
 t.setTimeout(180_000);
 

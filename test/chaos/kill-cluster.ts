@@ -1,7 +1,7 @@
-import { Acknowledger, Publisher } from './clients.js';
-import { findLosses } from './losses.js';
-import { pause, until } from './processes.js';
-import { RealCluster } from './real-cluster.js';
+import { Acknowledger, Publisher } from './clients.ts';
+import { findLosses } from './losses.ts';
+import { pause, until } from './processes.ts';
+import { RealCluster } from './real-cluster.ts';
 
 export interface KillClusterResult {
   problems: string[];

@@ -1,7 +1,7 @@
 // Level: slow, alone
 
 import t from 'tap';
-import { killStandalone } from './kill-standalone.js';
+import { killStandalone } from './kill-standalone.ts';
 
 t.setTimeout(60_000 + Number(process.env.DAYBOOK_KILL_ROUNDS ?? 6) * 15_000);
 const rounds = Number(process.env.DAYBOOK_KILL_ROUNDS ?? 6);

@@ -1,7 +1,7 @@
 import { freePort } from '@daybook/runtime/testing';
-import { Acknowledger, type Published, Publisher } from './clients.js';
-import { findLosses } from './losses.js';
-import { DaybookProcess, pause, temporaryFolder, until } from './processes.js';
+import { Acknowledger, type Published, Publisher } from './clients.ts';
+import { findLosses } from './losses.ts';
+import { DaybookProcess, pause, temporaryFolder, until } from './processes.ts';
 
 export interface KillRounds {
   rounds: number;

@@ -1,8 +1,8 @@
 import { fileURLToPath } from 'node:url';
 import type { BookieService, LedgerId } from '@daybook/proto';
-import { ChildProgram, until } from './processes.js';
+import { ChildProgram, until } from './processes.ts';
 
-const program = fileURLToPath(new URL('./bookie-program.js', import.meta.url));
+const program = fileURLToPath(new URL('./bookie-program.ts', import.meta.url));
 
 interface CompactionTally {
   count: number;

@@ -2,7 +2,7 @@
 
 import { withoutZooKeeper } from '@daybook/runtime/testing';
 import t from 'tap';
-import { loseBookie } from './lose-bookie.js';
+import { loseBookie } from './lose-bookie.ts';
 
 t.test(
   'repair: one of four bookies is killed for good -> all copies are back in bounded time, open ledgers too',

@@ -6,7 +6,7 @@ import { ZooKeeperServer } from '@daybook/metadata/local-zookeeper';
 import { openZooKeeperStore } from '@daybook/metadata/zookeeper';
 import type { BookieService, EntryId, LedgerId, LedgerMetadata } from '@daybook/proto';
 import { RealClock, RealRandom } from '@daybook/runtime/real';
-import { DaybookProcess, pause, temporaryFolder, until } from './processes.js';
+import { DaybookProcess, pause, temporaryFolder, until } from './processes.ts';
 
 export interface LoseBookieOptions {
   log: (line: string) => void;

@@ -2,8 +2,8 @@
 
 import { withoutZooKeeper } from '@daybook/runtime/testing';
 import t from 'tap';
-import { loseCluster } from './lose-cluster.js';
-import { temporaryFolder } from './processes.js';
+import { loseCluster } from './lose-cluster.ts';
+import { temporaryFolder } from './processes.ts';
 
 t.setTimeout(240_000);
 

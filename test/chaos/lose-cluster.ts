@@ -4,10 +4,10 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { Client } from '@daybook/client';
 import { freePort } from '@daybook/runtime/testing';
-import { DaybookProcess, pause, temporaryFolder } from './processes.js';
-import { RealCluster } from './real-cluster.js';
+import { DaybookProcess, pause, temporaryFolder } from './processes.ts';
+import { RealCluster } from './real-cluster.ts';
 
-const program = fileURLToPath(new URL('../../../packages/cli/bin/daybook.js', import.meta.url));
+const program = fileURLToPath(new URL('../../packages/cli/bin/daybook.js', import.meta.url));
 const topic = 'persistent/public/default/orders';
 const keysCount = 7;
 

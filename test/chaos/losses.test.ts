@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
 import t from 'tap';
 import { WebSocketServer } from 'ws';
-import { findLosses } from './losses.js';
+import { findLosses } from './losses.ts';
 
 const published = [0, 1, 2].map((number) => ({ number, messageId: `id${number}`, atMs: 0 }));
 const server = new WebSocketServer({ host: '127.0.0.1', port: 0, verifyClient: ({ req }, answer) => answer(req.url !== '/refuse', 503) });

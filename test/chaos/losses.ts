@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { WebSocket } from 'ws';
-import type { Published } from './clients.js';
+import type { Published } from './clients.ts';
 
 type Stored = Pick<Published, 'number' | 'messageId'>;
 

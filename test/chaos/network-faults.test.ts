@@ -12,5 +12,5 @@ function obstacle() {
   return spawnSync('unshare', ['--net', 'nft', rules]).status !== 0 && 'the kernel refuses nftables in a new network namespace';
 }
 
-const program = fileURLToPath(new URL('network-faults.js', import.meta.url));
+const program = fileURLToPath(new URL('network-faults.ts', import.meta.url));
 t.spawn('unshare', ['--net', process.execPath, program], { skip: withoutZooKeeper || obstacle(), timeout: 500_000 }, 'silent partitions');

@@ -2,8 +2,8 @@
 import { Client } from '@daybook/client';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { type PartitionedBroker, PartitionedCluster } from './partitioned-cluster.js';
-import { isHealthy, pause } from './processes.js';
+import { type PartitionedBroker, PartitionedCluster } from './partitioned-cluster.ts';
+import { isHealthy, pause } from './processes.ts';
 
 /** Longer than a session, and than a broker takes to withdraw. */
 const outageMs = 16_000;

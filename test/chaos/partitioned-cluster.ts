@@ -2,8 +2,8 @@ import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { ZooKeeperServer } from '@daybook/metadata/local-zookeeper';
 import { freePort } from '@daybook/runtime/testing';
-import { root } from '../docs/generated-docs.js';
-import { ChildProgram, DaybookProcess, isHealthy, temporaryFolder, until } from './processes.js';
+import { root } from '../root.ts';
+import { ChildProgram, DaybookProcess, isHealthy, temporaryFolder, until } from './processes.ts';
 
 export interface PartitionedBroker {
   readonly url: string;

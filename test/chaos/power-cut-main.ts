@@ -1,13 +1,13 @@
-// node test/dist/chaos/power-cut-main.js [--seconds 120] [--set NAME=VALUE ...]
+// node test/chaos/power-cut-main.ts [--seconds 120] [--set NAME=VALUE ...]
 // Cuts the power of a standalone's disk under load. With `--set journalSyncData=false` it must fail.
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { freePort } from '@daybook/runtime/testing';
-import { type Published, Publisher, type PublisherOptions } from './clients.js';
-import { CuttableDisk } from './cuttable-disk.js';
-import { findLosses } from './losses.js';
-import { DaybookProcess, pause, temporaryFolder, until } from './processes.js';
+import { type Published, Publisher, type PublisherOptions } from './clients.ts';
+import { CuttableDisk } from './cuttable-disk.ts';
+import { findLosses } from './losses.ts';
+import { DaybookProcess, pause, temporaryFolder, until } from './processes.ts';
 
 const { values } = parseArgs({
   options: { seconds: { type: 'string', default: '120' }, set: { type: 'string', multiple: true, default: [] }, folder: { type: 'string' } },

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { until as poll } from '@daybook/runtime/testing';
 
-const daybook = fileURLToPath(new URL('../../../packages/cli/bin/daybook.js', import.meta.url));
+const daybook = fileURLToPath(new URL('../../packages/cli/bin/daybook.js', import.meta.url));
 
 // Each process that a test starts listens for its end.
 process.setMaxListeners(100);

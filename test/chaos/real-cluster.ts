@@ -11,7 +11,7 @@ import {
   startPrinted,
   temporaryFolder,
   until,
-} from './processes.js';
+} from './processes.ts';
 
 /** Chaos runs kill the members of a {@link RealCluster} in this order. */
 export const killOrder = [

@@ -1,4 +1,4 @@
-// node test/dist/chaos/service-soak-main.js [--seconds 600]
+// node test/chaos/service-soak-main.ts [--seconds 600]
 // Runs the service of docs/service.md on a cluster with default settings, through restarts and failing orders.
 
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -7,9 +7,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { Client, type Message } from '@daybook/client';
 import { freePort } from '@daybook/runtime/testing';
-import { codeBlocks } from '../docs/code-blocks.js';
-import { ChildProgram, temporaryFolder, until } from './processes.js';
-import { RealCluster } from './real-cluster.js';
+import { codeBlocks } from '../docs/code-blocks.ts';
+import { ChildProgram, temporaryFolder, until } from './processes.ts';
+import { RealCluster } from './real-cluster.ts';
 
 const { values } = parseArgs({ options: { seconds: { type: 'string', default: '600' } } });
 const folder = temporaryFolder();

@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import t from 'tap';
-import { pause, until } from './processes.js';
-import { TcpProxy } from './tcp-proxy.js';
+import { pause, until } from './processes.ts';
+import { TcpProxy } from './tcp-proxy.ts';
 
 /** A server that says everything back, and remembers what it heard. */
 async function echo(t: { teardown(task: () => Promise<void>): unknown }, delayMs = 0) {

@@ -5,9 +5,9 @@ import { tokenOf } from '@daybook/broker/front-end/testing';
 import type * as Library from '@daybook/client';
 import { until, withoutChromium } from '@daybook/runtime/testing';
 import t from 'tap';
-import { TcpProxy } from '../chaos/tcp-proxy.js';
-import { openPage } from './chromium-page.js';
-import { securedBrokers } from './users.js';
+import { TcpProxy } from '../chaos/tcp-proxy.ts';
+import { openPage } from './chromium-page.ts';
+import { securedBrokers } from './users.ts';
 
 /** The globals of the page. */
 interface Page {

@@ -4,8 +4,8 @@ import { frontEndUnderTest, tokenOf, withTokens } from '@daybook/broker/front-en
 import type * as Library from '@daybook/client';
 import { withoutChromium } from '@daybook/runtime/testing';
 import t from 'tap';
-import { TcpProxy } from '../chaos/tcp-proxy.js';
-import { openPage } from './chromium-page.js';
+import { TcpProxy } from '../chaos/tcp-proxy.ts';
+import { openPage } from './chromium-page.ts';
 
 t.test(
   'client in a web page → sends, receives, goes on after its connections broke or fell silent, and is told why it is refused',

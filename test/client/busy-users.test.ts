@@ -1,8 +1,8 @@
 import { EventEmitter, once } from 'node:events';
 import { TestClient } from '@daybook/broker/front-end/testing';
 import t from 'tap';
-import { topics } from './two-brokers.js';
-import { securedBrokers, userToken } from './users.js';
+import { topics } from './two-brokers.ts';
+import { securedBrokers, userToken } from './users.ts';
 
 const permissions = [{ topic: 'public/default/*', actions: ['produce', 'consume'], subscriptions: ['s'] }];
 

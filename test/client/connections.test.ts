@@ -4,7 +4,7 @@ import { frontEndUnderTest, TestCluster, tokenOf, withTokens } from '@daybook/br
 import { Client, type ClientOptions, type ConnectionEvent } from '@daybook/client';
 import t from 'tap';
 import { WebSocket } from 'ws';
-import { TcpProxy } from '../chaos/tcp-proxy.js';
+import { TcpProxy } from '../chaos/tcp-proxy.ts';
 
 t.test('a broker is gone, another one is there → producer, consumer and reader fail over; nothing is lost, nothing doubled', async (t) => {
   const options = { cluster: new TestCluster(), config: { brokerDeduplicationEnabled: true } };

@@ -2,7 +2,7 @@ import type { Client, ConsumerMessage } from '@daybook/client';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
 import { WebSocket } from 'ws';
-import { namespace, numbers, take, textsOf, topics, twoBrokers } from './two-brokers.js';
+import { namespace, numbers, take, textsOf, topics, twoBrokers } from './two-brokers.ts';
 
 const statusOf = async (client: Client, path: string) => (await client.admin.get(`${path}/redrive`).catch(() => ({}))) as Record<string, unknown>;
 

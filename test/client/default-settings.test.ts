@@ -4,7 +4,7 @@ import { SimRandom } from '@daybook/runtime/sim';
 import { until } from '@daybook/runtime/testing';
 import { startDaybook } from 'daybook/testing';
 import t from 'tap';
-import { topics } from './two-brokers.js';
+import { topics } from './two-brokers.ts';
 
 /*
  * A model of the default settings. After any requests that do not ask to discard, restarts and passing days, each subscription

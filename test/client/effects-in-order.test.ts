@@ -1,8 +1,8 @@
 import { Client } from '@daybook/client';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { TcpProxy } from '../chaos/tcp-proxy.js';
-import { numbers, take, textsOf, topics, twoBrokers } from './two-brokers.js';
+import { TcpProxy } from '../chaos/tcp-proxy.ts';
+import { numbers, take, textsOf, topics, twoBrokers } from './two-brokers.ts';
 
 /** The other broker owns the topic `t`, which has the subscription `s`. */
 async function setUp(t, partitions = 0) {

@@ -1,8 +1,8 @@
 import { Client } from '@daybook/client';
 import { until } from '@daybook/runtime/testing';
 import t, { type Test } from 'tap';
-import { TwoBrokers } from '../shapes/cluster.js';
-import { namespace, topics, twoBrokers } from './two-brokers.js';
+import { TwoBrokers } from '../shapes/cluster.ts';
+import { namespace, topics, twoBrokers } from './two-brokers.ts';
 
 const scalable = 'scalable/public/default/profiles';
 const users = Array.from({ length: 12 }, (_, index) => `user${index}`);

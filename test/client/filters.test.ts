@@ -1,8 +1,8 @@
 import { TestClient } from '@daybook/broker/front-end/testing';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { namespace, numbers, take, textsOf, topics, twoBrokers } from './two-brokers.js';
-import { securedBrokers, statusOf, userToken } from './users.js';
+import { namespace, numbers, take, textsOf, topics, twoBrokers } from './two-brokers.ts';
+import { securedBrokers, statusOf, userToken } from './users.ts';
 
 const keyOf = (text: string) => `k${Number(text) % 3}`;
 const mine = (count: number, from = 0) => numbers(count).filter((text) => keyOf(text) === 'k1' && Number(text) >= from);

@@ -4,8 +4,8 @@ import { Client } from '@daybook/client';
 import { parseTopicName } from '@daybook/proto';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { TcpProxy } from '../chaos/tcp-proxy.js';
-import { numbers, take, textsOf, topics, twoBrokers } from './two-brokers.js';
+import { TcpProxy } from '../chaos/tcp-proxy.ts';
+import { numbers, take, textsOf, topics, twoBrokers } from './two-brokers.ts';
 
 /* Where a new subscription starts, and what a reader is told about deleted messages. The other broker owns the topics. */
 

@@ -1,7 +1,7 @@
 import { tokenOf } from '@daybook/broker/front-end/testing';
 import t from 'tap';
-import { namespace, numbers, topics } from './two-brokers.js';
-import { securedBrokers, statusOf } from './users.js';
+import { namespace, numbers, topics } from './two-brokers.ts';
+import { securedBrokers, statusOf } from './users.ts';
 
 const multiRoles = 'org.apache.pulsar.broker.authorization.MultiRolesTokenAuthorizationProvider';
 

@@ -1,7 +1,7 @@
 import { Client } from '@daybook/client';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { numbers, textsOf, topics, twoBrokers } from './two-brokers.js';
+import { numbers, textsOf, topics, twoBrokers } from './two-brokers.ts';
 
 const ownNames = ({ broker }) => broker.topics.loaded().map(({ name }) => name.local);
 

@@ -3,8 +3,8 @@ import { setTimeout } from 'node:timers/promises';
 import { rest, tokenOf } from '@daybook/broker/front-end/testing';
 import { compareIds, recordSchema } from '@daybook/client';
 import t from 'tap';
-import { numbers, take, textsOf, topics } from './two-brokers.js';
-import { securedBrokers, statusOf, userToken } from './users.js';
+import { numbers, take, textsOf, topics } from './two-brokers.ts';
+import { securedBrokers, statusOf, userToken } from './users.ts';
 
 const { root, admin, clientOf, near } = await securedBrokers(t);
 const sockets = new Set<Socket>();

@@ -1,7 +1,7 @@
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { numbers, take, textsOf, topics } from './two-brokers.js';
-import { securedBrokers, statusOf, userToken } from './users.js';
+import { numbers, take, textsOf, topics } from './two-brokers.ts';
+import { securedBrokers, statusOf, userToken } from './users.ts';
 
 const ofShared = (topic) => [{ topic, actions: ['consume'], subscriptions: ['{role}'], filter: 'key = $role' }];
 const unreadIn = (inbox, messages) => textsOf(messages.filter((message) => !inbox.isRead(message))).sort();

@@ -2,9 +2,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Client } from '@daybook/client';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { TcpProxy } from '../chaos/tcp-proxy.js';
-import { createTopic, shapes } from './shapes.js';
-import { numbers, topics, twoBrokers } from './two-brokers.js';
+import { TcpProxy } from '../chaos/tcp-proxy.ts';
+import { createTopic, shapes } from './shapes.ts';
+import { numbers, topics, twoBrokers } from './two-brokers.ts';
 
 /** The other broker owns the topic `t`. `move` gives it to the broker that does not have it. */
 async function setUp(t, shape = 'plain') {

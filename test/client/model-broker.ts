@@ -1,5 +1,5 @@
 import { decodeMessageIdText, type EntryId, type LedgerId, messageIdText } from '@daybook/proto';
-import type { Endpoint, NetworkModel, Peer } from './network-model.js';
+import type { Endpoint, NetworkModel, Peer } from './network-model.ts';
 
 interface Claims {
   readonly sub: string;

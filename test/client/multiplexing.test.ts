@@ -2,8 +2,8 @@ import { TestClient } from '@daybook/broker/front-end/testing';
 import { Client } from '@daybook/client';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { numbers, take, textsOf, topics, twoBrokers } from './two-brokers.js';
-import { securedBrokers, statusOf, userToken } from './users.js';
+import { numbers, take, textsOf, topics, twoBrokers } from './two-brokers.ts';
+import { securedBrokers, statusOf, userToken } from './users.ts';
 
 t.test('20 topics on two brokers → one socket, which survives their moves and closes with the client', async (t) => {
   const { first, second, client, moveTo } = await twoBrokers(t);

@@ -2,8 +2,8 @@
 
 import { Client, type ClientOptions, type ConnectionEvent, type Reader } from '@daybook/client';
 import t, { type Test } from 'tap';
-import { ModelBroker } from './model-broker.js';
-import { NetworkModel } from './network-model.js';
+import { ModelBroker } from './model-broker.ts';
+import { NetworkModel } from './network-model.ts';
 
 const minuteMs = 60_000;
 const nothingLeft = { timers: 0, sockets: 0, listeners: 0 };

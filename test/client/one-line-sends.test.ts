@@ -1,6 +1,6 @@
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { numbers, textsOf, topics, twoBrokers } from './two-brokers.js';
+import { numbers, textsOf, topics, twoBrokers } from './two-brokers.ts';
 
 t.test('client.producer(topic).send() in a loop → one producer, in order, and none once it is idle', async (t) => {
   const { client, admin, read } = await twoBrokers(t);

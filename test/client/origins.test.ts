@@ -6,8 +6,8 @@ import { RealRandom } from '@daybook/runtime/real';
 import { until } from '@daybook/runtime/testing';
 import t, { type Test } from 'tap';
 import { WebSocket } from 'ws';
-import { TcpProxy } from '../chaos/tcp-proxy.js';
-import { numbers, take, textsOf, topics, twoBrokers } from './two-brokers.js';
+import { TcpProxy } from '../chaos/tcp-proxy.ts';
+import { numbers, take, textsOf, topics, twoBrokers } from './two-brokers.ts';
 
 const named = (prefix: string, count: number): string[] => numbers(count).map((number) => prefix + number);
 

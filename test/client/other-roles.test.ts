@@ -1,7 +1,7 @@
 import { tokenOf } from '@daybook/broker/front-end/testing';
 import t, { type Test } from 'tap';
-import { namespace, numbers, take, textsOf, topics } from './two-brokers.js';
-import { securedBrokers, statusOf } from './users.js';
+import { namespace, numbers, take, textsOf, topics } from './two-brokers.ts';
+import { securedBrokers, statusOf } from './users.ts';
 
 const scalable = 'scalable/public/default/t';
 

@@ -5,9 +5,9 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { frontEndUnderTest, tokenOf, withTokens } from '@daybook/broker/front-end/testing';
 import t from 'tap';
-import { TcpProxy } from '../chaos/tcp-proxy.js';
+import { TcpProxy } from '../chaos/tcp-proxy.ts';
 
-const program = fileURLToPath(new URL('program-for-runtimes.js', import.meta.url));
+const program = fileURLToPath(new URL('program-for-runtimes.ts', import.meta.url));
 const runtimes = [
   { name: 'deno', words: ['run', '--allow-net', '--allow-env', '--allow-read', program] },
   { name: 'bun', words: ['run', program] },

@@ -10,7 +10,7 @@ import { frontEndUnderTest } from '@daybook/broker/front-end/testing';
 import { build } from 'esbuild';
 import t from 'tap';
 
-const root = fileURLToPath(new URL('../../../', import.meta.url));
+const root = fileURLToPath(new URL('../../', import.meta.url));
 const kibibyte = 1024;
 
 const program = `

@@ -4,7 +4,7 @@ import { inspect } from 'node:util';
 import { frontEndUnderTest } from '@daybook/broker/front-end/testing';
 import { Client } from '@daybook/client';
 import t from 'tap';
-import { blocksIn } from '../docs/code-blocks.js';
+import { blocksIn } from '../docs/code-blocks.ts';
 
 /** Beside this file, where the package is found. */
 const folder = fileURLToPath(new URL('page/', import.meta.url));

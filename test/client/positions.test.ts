@@ -1,7 +1,7 @@
 import { Client } from '@daybook/client';
 import t from 'tap';
-import { createTopic, keepEverything, shapes } from './shapes.js';
-import { take, textsOf, topics, twoBrokers } from './two-brokers.js';
+import { createTopic, keepEverything, shapes } from './shapes.ts';
+import { take, textsOf, topics, twoBrokers } from './two-brokers.ts';
 
 const { first, client, admin } = await twoBrokers(t);
 await keepEverything(admin);

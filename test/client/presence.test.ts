@@ -3,9 +3,9 @@ import { Client, type Presence, type PresenceChange } from '@daybook/client';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
 import { WebSocket } from 'ws';
-import { createTopic, shapes } from './shapes.js';
-import { namespace, topics, twoBrokers } from './two-brokers.js';
-import { securedBrokers, statusOf, userToken } from './users.js';
+import { createTopic, shapes } from './shapes.ts';
+import { namespace, topics, twoBrokers } from './two-brokers.ts';
+import { securedBrokers, statusOf, userToken } from './users.ts';
 
 const reading = (filter?: string) => [{ topic: 'room', actions: ['consume'], filter }];
 const listOf = ({ members }: Presence) => Object.fromEntries(members);

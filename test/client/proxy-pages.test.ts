@@ -5,7 +5,7 @@ import { frontEndUnderTest } from '@daybook/broker/front-end/testing';
 import { Client } from '@daybook/client';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { TcpProxy } from '../chaos/tcp-proxy.js';
+import { TcpProxy } from '../chaos/tcp-proxy.ts';
 
 const pages: [status: number, headers: Record<string, string>, body: string][] = [
   [404, { 'content-type': 'text/plain; charset=utf-8' }, '404 page not found'],

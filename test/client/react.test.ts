@@ -7,12 +7,12 @@ import { Client } from '@daybook/client';
 import { until, withoutChromium } from '@daybook/runtime/testing';
 import { build } from 'esbuild';
 import t, { type Test } from 'tap';
-import { TcpProxy } from '../chaos/tcp-proxy.js';
-import { openPage } from './chromium-page.js';
-import { numbers, topics } from './two-brokers.js';
-import { userToken } from './users.js';
+import { TcpProxy } from '../chaos/tcp-proxy.ts';
+import { openPage } from './chromium-page.ts';
+import { numbers, topics } from './two-brokers.ts';
+import { userToken } from './users.ts';
 
-const inRepository = (path: string): string => fileURLToPath(new URL(`../../../${path}`, import.meta.url));
+const inRepository = (path: string): string => fileURLToPath(new URL(`../../${path}`, import.meta.url));
 
 async function broker(t: Test) {
   const { base } = await frontEndUnderTest(t);

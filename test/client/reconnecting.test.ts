@@ -2,8 +2,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Client, type ConsumerMessage } from '@daybook/client';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { TcpProxy } from '../chaos/tcp-proxy.js';
-import { namespace, numbers, take, textsOf, topics, twoBrokers } from './two-brokers.js';
+import { TcpProxy } from '../chaos/tcp-proxy.ts';
+import { namespace, numbers, take, textsOf, topics, twoBrokers } from './two-brokers.ts';
 
 /** `proxied` is a client whose connections the proxy can cut. The other broker owns the topic `t`. */
 async function setUp(t, partitions = 0, options = {}) {

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { ConsumerMessage } from '@daybook/client';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { numbers, take, textsOf, topics, twoBrokers } from './two-brokers.js';
+import { numbers, take, textsOf, topics, twoBrokers } from './two-brokers.ts';
 
 for (const type of ['Key_Shared', 'Exclusive', 'Failover'] as const) {
   t.test(`${type} with concurrency → each key in order, and a slow key blocks no other`, async (t) => {

@@ -4,9 +4,9 @@ import { cpSync } from 'node:fs';
 import { Client } from '@daybook/client';
 import { freePort } from '@daybook/runtime/testing';
 import t from 'tap';
-import { DaybookProcess, temporaryFolder } from '../chaos/processes.js';
-import { TcpProxy } from '../chaos/tcp-proxy.js';
-import { take, textsOf, topics } from './two-brokers.js';
+import { DaybookProcess, temporaryFolder } from '../chaos/processes.ts';
+import { TcpProxy } from '../chaos/tcp-proxy.ts';
+import { take, textsOf, topics } from './two-brokers.ts';
 
 t.test('a reader keeps its position across a restart, but not in an older copy of the data that reuses its ids', async (t) => {
   const [port, folder] = [await freePort(), temporaryFolder()];

@@ -4,8 +4,8 @@ import { issueUserToken } from '@daybook/client/tokens';
 import { until } from '@daybook/runtime/testing';
 import { startDaybook } from 'daybook/testing';
 import t from 'tap';
-import { createTopic, shapes, terminate } from './shapes.js';
-import { namespace, numbers, take, textsOf, topics } from './two-brokers.js';
+import { createTopic, shapes, terminate } from './shapes.ts';
+import { namespace, numbers, take, textsOf, topics } from './two-brokers.ts';
 
 /* What a topic keeps under default settings, on every shape, with a restart and a change of partitions in the middle. */
 

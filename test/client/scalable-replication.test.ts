@@ -4,7 +4,7 @@ import { frontEndUnderTest } from '@daybook/broker/front-end/testing';
 import { Client } from '@daybook/client';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { take, textsOf } from './two-brokers.js';
+import { take, textsOf } from './two-brokers.ts';
 
 const topic = 'topic://geo/shop/orders';
 const path = 'scalable/geo/shop/orders';

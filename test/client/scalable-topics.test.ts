@@ -5,7 +5,7 @@ import { TestClient } from '@daybook/broker/front-end/testing';
 import { Client, type ConnectionEvent, type Consumer } from '@daybook/client';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { take, textsOf, twoBrokers } from './two-brokers.js';
+import { take, textsOf, twoBrokers } from './two-brokers.ts';
 
 const topic = 'topic://public/default/orders';
 const path = 'scalable/public/default/orders';

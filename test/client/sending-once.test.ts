@@ -3,10 +3,10 @@ import { Client } from '@daybook/client';
 import { decodeMessageIdText } from '@daybook/proto';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { TcpProxy } from '../chaos/tcp-proxy.js';
-import { TwoBrokers } from '../shapes/cluster.js';
-import { namespace, numbers, take, textsOf, topics } from './two-brokers.js';
-import { securedBrokers, userToken } from './users.js';
+import { TcpProxy } from '../chaos/tcp-proxy.ts';
+import { TwoBrokers } from '../shapes/cluster.ts';
+import { namespace, numbers, take, textsOf, topics } from './two-brokers.ts';
+import { securedBrokers, userToken } from './users.ts';
 
 const scalable = 'scalable/public/default/t';
 const shapes = {

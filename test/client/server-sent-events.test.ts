@@ -2,9 +2,9 @@ import { listen, type ServerEvent, tokenOf } from '@daybook/broker/front-end/tes
 import { silentLogger } from '@daybook/runtime';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { createTopic, keepEverything, shapes, terminate } from './shapes.js';
-import { numbers, topics, twoBrokers } from './two-brokers.js';
-import { securedBrokers, userToken } from './users.js';
+import { createTopic, keepEverything, shapes, terminate } from './shapes.ts';
+import { numbers, topics, twoBrokers } from './two-brokers.ts';
+import { securedBrokers, userToken } from './users.ts';
 
 const shown = (events: readonly ServerEvent[]) => events.map(({ event, data }) => data.text ?? event);
 

@@ -1,5 +1,5 @@
 import type { AdminClient } from '@daybook/client';
-import { namespace, topics } from './two-brokers.js';
+import { namespace, topics } from './two-brokers.ts';
 
 export const shapes = ['plain', 'partitioned', 'scalable'] as const;
 type Shape = (typeof shapes)[number];

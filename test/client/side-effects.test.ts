@@ -3,8 +3,8 @@ import { Client } from '@daybook/client';
 import { until } from '@daybook/runtime/testing';
 import t, { type Test } from 'tap';
 import { WebSocket } from 'ws';
-import { namespace, numbers, take, textsOf, topics, twoBrokers } from './two-brokers.js';
-import { statusOf } from './users.js';
+import { namespace, numbers, take, textsOf, topics, twoBrokers } from './two-brokers.ts';
+import { statusOf } from './users.ts';
 
 const subscription = `${topics}/t/subscription/s`;
 const eu = "properties.region = 'eu'";

@@ -8,8 +8,8 @@ import { Client } from '@daybook/client';
 import { until } from '@daybook/runtime/testing';
 import t, { type Test } from 'tap';
 import { WebSocket } from 'ws';
-import { numbers, topics, twoBrokers } from './two-brokers.js';
-import { securedBrokers } from './users.js';
+import { numbers, topics, twoBrokers } from './two-brokers.ts';
+import { securedBrokers } from './users.ts';
 
 /** A proxy that buffers everything, and passes on `bytesPerTick` in each direction every 20 ms. */
 async function slowLink(t: Test, to: string) {

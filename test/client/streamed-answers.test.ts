@@ -1,9 +1,9 @@
 import { tokenOf } from '@daybook/broker/front-end/testing';
 import type { Client, Producer } from '@daybook/client';
 import t, { type Test } from 'tap';
-import { createTopic, keepEverything, shapes } from './shapes.js';
-import { namespace, topics } from './two-brokers.js';
-import { securedBrokers, statusOf, userToken } from './users.js';
+import { createTopic, keepEverything, shapes } from './shapes.ts';
+import { namespace, topics } from './two-brokers.ts';
+import { securedBrokers, statusOf, userToken } from './users.ts';
 
 async function withRoles(t: Test) {
   const brokers = await securedBrokers(t);

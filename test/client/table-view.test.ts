@@ -4,7 +4,7 @@ import { frontEndUnderTest } from '@daybook/broker/front-end/testing';
 import { Client, type ClientError, type ConnectionEvent, type TableChange, type TableView } from '@daybook/client';
 import { until } from '@daybook/runtime/testing';
 import t, { type Test } from 'tap';
-import { TcpProxy } from '../chaos/tcp-proxy.js';
+import { TcpProxy } from '../chaos/tcp-proxy.ts';
 
 async function started(t: Test) {
   const { base } = await frontEndUnderTest(t);

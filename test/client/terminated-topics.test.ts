@@ -1,8 +1,8 @@
 import type { Client, Reader } from '@daybook/client';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { createTopic, keepEverything, shapes, terminate } from './shapes.js';
-import { numbers, topics, twoBrokers } from './two-brokers.js';
+import { createTopic, keepEverything, shapes, terminate } from './shapes.ts';
+import { numbers, topics, twoBrokers } from './two-brokers.ts';
 
 async function readAll(reader: Reader): Promise<string[]> {
   const texts: string[] = [];

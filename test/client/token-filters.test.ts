@@ -1,6 +1,6 @@
 import t from 'tap';
-import { take, textsOf, topics } from './two-brokers.js';
-import { securedBrokers, userToken } from './users.js';
+import { take, textsOf, topics } from './two-brokers.ts';
+import { securedBrokers, userToken } from './users.ts';
 
 const wide = "key IN ('a', 'b')";
 

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { namespace, numbers, take, textsOf, topics, twoBrokers } from './two-brokers.js';
+import { namespace, numbers, take, textsOf, topics, twoBrokers } from './two-brokers.ts';
 
 t.test('bundles with connected clients → move to the named broker and back, and messages keep flowing', async (t) => {
   const { client, admin, first, second, moveTo } = await twoBrokers(t);

@@ -6,9 +6,9 @@ import { Client } from '@daybook/client';
 import { encodeMessage, parseTopicName } from '@daybook/proto';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { TwoBrokers } from '../shapes/cluster.js';
-import { run } from '../shapes/run.js';
-import { numbers, take, textsOf } from './two-brokers.js';
+import { TwoBrokers } from '../shapes/cluster.ts';
+import { run } from '../shapes/run.ts';
+import { numbers, take, textsOf } from './two-brokers.ts';
 
 /* What the random programs in test/shapes do not reach. */
 

@@ -3,7 +3,7 @@ import { frontEndUnderTest } from '@daybook/broker/front-end/testing';
 import { Client } from '@daybook/client';
 import t, { type Test } from 'tap';
 import { WebSocket } from 'ws';
-import { take, topics } from './two-brokers.js';
+import { take, topics } from './two-brokers.ts';
 
 const halves = ['a\ud83d', '\ude00a', '\ude00\ud83d', '\\\ud83d'];
 const optionsWith = (text: string) => [{ key: text }, { properties: { a: text } }, { properties: { [text]: 'a' } }, { idempotencyKey: text }];

@@ -1,7 +1,7 @@
 import { inSlices } from '@daybook/runtime/internal';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { securedBrokers, userToken } from './users.js';
+import { securedBrokers, userToken } from './users.ts';
 
 const { near, far, root, clientOf } = await securedBrokers(t);
 const permissions = [

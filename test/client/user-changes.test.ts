@@ -1,7 +1,7 @@
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { TcpProxy } from '../chaos/tcp-proxy.js';
-import { securedBrokers, userToken } from './users.js';
+import { TcpProxy } from '../chaos/tcp-proxy.ts';
+import { securedBrokers, userToken } from './users.ts';
 
 const { root, near, clientOf } = await securedBrokers(t);
 const otherUser = { code: 'CLOSED', message: /another user/ };

@@ -1,8 +1,8 @@
 import { rest, tokenOf } from '@daybook/broker/front-end/testing';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { take, textsOf, topics } from './two-brokers.js';
-import { securedBrokers, statusOf, userToken } from './users.js';
+import { take, textsOf, topics } from './two-brokers.ts';
+import { securedBrokers, statusOf, userToken } from './users.ts';
 
 const both = ['produce', 'consume'];
 

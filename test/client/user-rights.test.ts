@@ -5,9 +5,9 @@ import { issueUserToken } from '@daybook/client/tokens';
 import { paths } from '@daybook/metadata';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { createTopic, shapes } from './shapes.js';
-import { take, textsOf, topics } from './two-brokers.js';
-import { securedBrokers, statusOf, userToken } from './users.js';
+import { createTopic, shapes } from './shapes.ts';
+import { take, textsOf, topics } from './two-brokers.ts';
+import { securedBrokers, statusOf, userToken } from './users.ts';
 
 const both = ['produce', 'consume'] as const;
 

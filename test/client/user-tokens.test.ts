@@ -3,8 +3,8 @@ import { rest, TestClient, tokenOf } from '@daybook/broker/front-end/testing';
 import { issueUserToken } from '@daybook/client/tokens';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { namespace, numbers, take, textsOf, topics } from './two-brokers.js';
-import { securedBrokers, statusOf, userToken } from './users.js';
+import { namespace, numbers, take, textsOf, topics } from './two-brokers.ts';
+import { securedBrokers, statusOf, userToken } from './users.ts';
 
 const both = ['produce', 'consume'];
 const bearer = (token: string) => ({ authorization: `Bearer ${token}` });

@@ -2,8 +2,8 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Client } from '@daybook/client';
 import t from 'tap';
-import { type Contents, checkContents } from './contents.js';
-import { currentRoot, daybookOf, isAtLeast, releases, startStandalone, unpack } from './releases.js';
+import { type Contents, checkContents } from './contents.ts';
+import { currentRoot, daybookOf, isAtLeast, releases, startStandalone, unpack } from './releases.ts';
 
 t.setTimeout(300_000);
 for (const release of releases.filter((each) => isAtLeast(each, '0.3.0'))) {

@@ -1,7 +1,7 @@
 import { type Client, topicPath } from '@daybook/client';
 import type { Test } from 'tap';
-import { type AppContents, readApp } from './sample-app.js';
-import { endedScalablePath, endedScalableTopic, scalablePath, scalableTopic } from './sample-data.js';
+import { type AppContents, readApp } from './sample-app.ts';
+import { endedScalablePath, endedScalableTopic, scalablePath, scalableTopic } from './sample-data.ts';
 
 /** What a release returned from its own data: REST responses by path, and the messages of each source. */
 export interface Contents {

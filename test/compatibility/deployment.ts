@@ -1,9 +1,9 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import type { ChildProgram } from '../chaos/processes.js';
-import { type Member, planCluster } from './mixed-cluster.js';
-import { isAtLeast, startStandalone } from './releases.js';
-import { lastingKeysSetting } from './sample-app.js';
+import type { ChildProgram } from '../chaos/processes.ts';
+import { type Member, planCluster } from './mixed-cluster.ts';
+import { isAtLeast, startStandalone } from './releases.ts';
+import { lastingKeysSetting } from './sample-app.ts';
 
 /** The processes that serve the data in one folder. */
 export interface Deployment {

@@ -2,9 +2,9 @@
 
 import { freePort, until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { clusterTestOptions, startCluster } from './mixed-cluster.js';
-import { checkStartAfter } from './old-cluster.js';
-import { buildRelease, currentRoot, installRelease, releases, runDaybook } from './releases.js';
+import { clusterTestOptions, startCluster } from './mixed-cluster.ts';
+import { checkStartAfter } from './old-cluster.ts';
+import { buildRelease, currentRoot, installRelease, releases, runDaybook } from './releases.ts';
 
 t.setTimeout(1_800_000);
 for (const release of releases) {

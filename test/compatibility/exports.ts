@@ -1,14 +1,13 @@
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { API, type Checker, SymbolFlags, type Symbol as TypeSymbol } from 'typescript/sync';
-import { shownNames } from './shown-names.js';
+import { shownNames } from './shown-names.ts';
 
 interface EntryPoint {
   readonly specifier: string;
-  readonly types: string;
-  readonly code: string;
+  readonly source: string;
 }
 
 interface Export {
@@ -31,12 +30,12 @@ function entryPoints(root: string): EntryPoint[] {
     const at = (path: string): string => join(root, 'packages', folder, path);
     const { name, exports = {} } = JSON.parse(readFileSync(at('package.json'), 'utf8')) as {
       name: string;
-      exports?: Record<string, { types?: string }>;
+      exports?: Record<string, string | { types: string }>;
     };
-    return Object.entries(exports).flatMap(([path, { types }]) => {
+    return Object.entries(exports).flatMap(([path, target]) => {
       const specifier = name + path.slice(1);
-      if (types === undefined || privateEntries.test(specifier) || !existsSync(at(types))) return [];
-      return { specifier, types: at(types), code: at(types.replace(/\.d\.ts$/, '.js')) };
+      const source = typeof target === 'string' ? target : target.types.replace(/^\.\/dist\/(.*)\.d\.ts$/, './src/$1.ts');
+      return privateEntries.test(specifier) ? [] : { specifier, source: at(source) };
     });
   });
 }
@@ -70,17 +69,24 @@ async function allExports(root: string): Promise<Export[]> {
   const entries = entryPoints(root);
   const folder = mkdtempSync(join(tmpdir(), 'daybook-exports-'));
   const config = join(folder, 'tsconfig.json');
-  const compilerOptions = { module: 'nodenext', strict: true, typeRoots: [join(root, 'node_modules/@types')], types: ['node'] };
-  writeFileSync(config, JSON.stringify({ compilerOptions, files: entries.map(({ types }) => types) }));
+  const compilerOptions = {
+    module: 'nodenext',
+    strict: true,
+    noEmit: true,
+    allowImportingTsExtensions: true,
+    typeRoots: [join(root, 'node_modules/@types')],
+    types: ['node'],
+  };
+  writeFileSync(config, JSON.stringify({ compilerOptions, files: entries.map(({ source }) => source) }));
   const api = new API({ cwd: folder });
   try {
     const project = api.createSnapshot({ openProjects: [config] }).getConfiguredProject(config);
     const found: Export[] = [];
-    for (const { specifier, types, code } of entries) {
-      const file = project?.program.getSourceFile(types);
+    for (const { specifier, source } of entries) {
+      const file = project?.program.getSourceFile(source);
       const module = file && project?.checker.getSymbolAtLocation(file);
       if (project === undefined || module === undefined) throw new Error(`cannot read the exports of ${specifier}`);
-      const values: object = await import(pathToFileURL(code).href);
+      const values: object = await import(pathToFileURL(source).href);
       for (const exported of project.checker.getExportsOfModule(module)) {
         const { name, flags } = exported;
         const symbol = flags & SymbolFlags.Alias ? project.checker.getAliasedSymbol(exported) : exported;
@@ -95,7 +101,7 @@ async function allExports(root: string): Promise<Export[]> {
 }
 
 /**
- * The exports of a built checkout that the user docs and examples show, and the types that those need. Each has its members, and
+ * The exports of a checkout that the user docs and examples show, and the types that those need. Each has its members, and
  * `value` if it exists at run time. Outside the documented entries, only the members that an example names count.
  */
 export async function exportsOf(root: string): Promise<[string, string[]][]> {

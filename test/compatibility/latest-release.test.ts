@@ -5,9 +5,9 @@ import { pathToFileURL } from 'node:url';
 import { Client } from '@daybook/client';
 import { ownFeatureLevel } from '@daybook/metadata';
 import t from 'tap';
-import { drain, Load } from './load.js';
-import { clusterTestOptions, startCluster } from './mixed-cluster.js';
-import { buildRelease, currentRoot, releases } from './releases.js';
+import { drain, Load } from './load.ts';
+import { clusterTestOptions, startCluster } from './mixed-cluster.ts';
+import { buildRelease, currentRoot, releases } from './releases.ts';
 
 const release = releases.at(-1);
 const topics = 'persistent/public/default';

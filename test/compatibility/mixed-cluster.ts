@@ -1,8 +1,8 @@
 import { join } from 'node:path';
 import { ZooKeeperServer } from '@daybook/metadata/testing';
 import { freePort, withoutZooKeeper } from '@daybook/runtime/testing';
-import { type ChildProgram, until } from '../chaos/processes.js';
-import { missingHistory, runDaybook, scratchFolder, untilStarted } from './releases.js';
+import { type ChildProgram, until } from '../chaos/processes.ts';
+import { missingHistory, runDaybook, scratchFolder, untilStarted } from './releases.ts';
 
 /** A bookie or broker that keeps its ports and data across releases. */
 export class Member {

@@ -1,9 +1,9 @@
 // Level: long
 
 import t from 'tap';
-import { clusterTestOptions } from './mixed-cluster.js';
-import { checkStartAfter } from './old-cluster.js';
-import { buildRelease, releases } from './releases.js';
+import { clusterTestOptions } from './mixed-cluster.ts';
+import { checkStartAfter } from './old-cluster.ts';
+import { buildRelease, releases } from './releases.ts';
 
 /** The newest release that cannot run beside this build. */
 const release = releases.at(-2);

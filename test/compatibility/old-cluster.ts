@@ -5,9 +5,9 @@ import { Client } from '@daybook/client';
 import { freePort } from '@daybook/runtime/testing';
 import type { Test } from 'tap';
 import { WebSocket } from 'ws';
-import { type ChildProgram, clusterMembers } from '../chaos/processes.js';
-import { drain } from './load.js';
-import { currentRoot, runDaybook, scratchFolder, untilStarted } from './releases.js';
+import { type ChildProgram, clusterMembers } from '../chaos/processes.ts';
+import { drain } from './load.ts';
+import { currentRoot, runDaybook, scratchFolder, untilStarted } from './releases.ts';
 
 /** Releases before 0.5.0 lack the shared socket of this build's client. */
 async function publishPlainly(port: number, text: string): Promise<void> {

@@ -7,9 +7,9 @@ import { promisify } from 'node:util';
 import { Client } from '@daybook/client';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { Load } from './load.js';
-import { clusterTestOptions, startCluster } from './mixed-cluster.js';
-import { buildRelease, currentRoot, releases, scratchFolder } from './releases.js';
+import { Load } from './load.ts';
+import { clusterTestOptions, startCluster } from './mixed-cluster.ts';
+import { buildRelease, currentRoot, releases, scratchFolder } from './releases.ts';
 
 function daybook(words: string[], env = {}) {
   return promisify(execFile)(process.execPath, [join(currentRoot, 'packages/cli/bin/daybook.js'), ...words], { env, timeout: 60_000 });

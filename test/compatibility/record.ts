@@ -1,19 +1,19 @@
 // Records what a release promises. See docs/internals/stored-formats.md.
-//   node test/dist/compatibility/record.js surface [CHECKOUT]   adds the surface of a built checkout to the snapshot
-//   node test/dist/compatibility/record.js data VERSION         stores a standalone data folder that this release has written
-//   node test/dist/compatibility/record.js cluster VERSION      stores the metadata and the bookies' folders of a cluster
-//   node test/dist/compatibility/record.js backup VERSION       stores backups and an export
+//   node test/compatibility/record.ts surface [CHECKOUT]   adds the surface of a checkout to the snapshot
+//   node test/compatibility/record.ts data VERSION         stores a standalone data folder that this release has written
+//   node test/compatibility/record.ts cluster VERSION      stores the metadata and the bookies' folders of a cluster
+//   node test/compatibility/record.ts backup VERSION       stores backups and an export
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { Client } from '@daybook/client';
 import { ZooKeeperServer } from '@daybook/metadata/testing';
-import { readContents } from './contents.js';
-import { clusterIn, type Deployment, standaloneIn } from './deployment.js';
-import { dumpMetadata } from './metadata-dump.js';
-import { currentRoot, fixtures, installRelease, pack, scratchFolder } from './releases.js';
-import { recordBackup } from './sample-backup.js';
-import { writeSampleData } from './sample-data.js';
-import { formatSurface, parseSurface, surfaceOf, union } from './surface.js';
+import { readContents } from './contents.ts';
+import { clusterIn, type Deployment, standaloneIn } from './deployment.ts';
+import { dumpMetadata } from './metadata-dump.ts';
+import { currentRoot, fixtures, installRelease, pack, scratchFolder } from './releases.ts';
+import { recordBackup } from './sample-backup.ts';
+import { writeSampleData } from './sample-data.ts';
+import { formatSurface, parseSurface, surfaceOf, union } from './surface.ts';
 
 async function recordSurface(root: string): Promise<void> {
   const file = join(fixtures, 'surface.txt');
@@ -57,4 +57,4 @@ if (what === 'surface') await recordSurface(resolve(argument ?? currentRoot));
 else if (what === 'data' && argument !== undefined) await recordData(argument);
 else if (what === 'cluster' && argument !== undefined) await recordCluster(argument);
 else if (what === 'backup' && argument !== undefined) await recordBackup(argument, await installRelease(argument));
-else throw new Error('usage: record.js surface [CHECKOUT] | data VERSION | cluster VERSION | backup VERSION');
+else throw new Error('usage: record.ts surface [CHECKOUT] | data VERSION | cluster VERSION | backup VERSION');

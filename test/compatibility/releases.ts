@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { freePort } from '@daybook/runtime/testing';
 import { build } from 'esbuild';
-import { ChildProgram, isHealthy, temporaryFolder, until } from '../chaos/processes.js';
+import { ChildProgram, isHealthy, temporaryFolder, until } from '../chaos/processes.ts';
 
 const commits: Readonly<Record<string, string>> = {
   '0.1.0': 'c878d18',
@@ -17,7 +17,7 @@ const commits: Readonly<Record<string, string>> = {
 };
 /** The released versions, oldest first. */
 export const releases: readonly string[] = Object.keys(commits);
-export const currentRoot: string = fileURLToPath(new URL('../../../', import.meta.url));
+export const currentRoot: string = fileURLToPath(new URL('../../', import.meta.url));
 export const fixtures: string = join(currentRoot, 'test/compatibility/fixtures');
 
 export function commitOf(release: string): string {

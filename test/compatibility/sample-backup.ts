@@ -2,10 +2,10 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Client } from '@daybook/client';
 import { until } from '@daybook/runtime/testing';
-import { readContents } from './contents.js';
-import { daybookOf, isAtLeast, pack, scratchFolder, startStandalone } from './releases.js';
-import { writeApp } from './sample-app.js';
-import { fill, importBatchesAndChunks, writeLevelFiveFormats, writeLevelFourFormats, writeLevelTwoFormats } from './sample-data.js';
+import { readContents } from './contents.ts';
+import { daybookOf, isAtLeast, pack, scratchFolder, startStandalone } from './releases.ts';
+import { writeApp } from './sample-app.ts';
+import { fill, importBatchesAndChunks, writeLevelFiveFormats, writeLevelFourFormats, writeLevelTwoFormats } from './sample-data.ts';
 
 async function writeTransactions(client: Client): Promise<void> {
   await fill(client, 'shop/eu/transfers');

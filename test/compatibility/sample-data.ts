@@ -4,10 +4,10 @@ import { join } from 'node:path';
 import { deflateSync } from 'node:zlib';
 import { Client, type Consumer, type ConsumerMessage } from '@daybook/client';
 import { joinBatch } from '@daybook/proto';
-import { pause, until } from '../chaos/processes.js';
-import type { Deployment } from './deployment.js';
-import { daybookOf, isAtLeast, scratchFolder } from './releases.js';
-import { sendWithKey, writeApp } from './sample-app.js';
+import { pause, until } from '../chaos/processes.ts';
+import type { Deployment } from './deployment.ts';
+import { daybookOf, isAtLeast, scratchFolder } from './releases.ts';
+import { sendWithKey, writeApp } from './sample-app.ts';
 
 export const longName: string = 'n'.repeat(1_100);
 export const scalableTopic: string = 'topic://shop/eu/events';

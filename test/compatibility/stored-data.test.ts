@@ -6,12 +6,12 @@ import { Client, topicPath } from '@daybook/client';
 import { ZooKeeperServer } from '@daybook/metadata/testing';
 import { withoutZooKeeper } from '@daybook/runtime/testing';
 import t, { type Test } from 'tap';
-import { type Contents, checkContents } from './contents.js';
-import { clusterIn, type Deployment, standaloneIn } from './deployment.js';
-import { loadMetadata } from './metadata-dump.js';
-import { currentRoot, fixtures, releases, unpack } from './releases.js';
-import { checkKeys } from './sample-app.js';
-import { longName } from './sample-data.js';
+import { type Contents, checkContents } from './contents.ts';
+import { clusterIn, type Deployment, standaloneIn } from './deployment.ts';
+import { loadMetadata } from './metadata-dump.ts';
+import { currentRoot, fixtures, releases, unpack } from './releases.ts';
+import { checkKeys } from './sample-app.ts';
+import { longName } from './sample-data.ts';
 
 async function checkNewNames(t: Test, client: Client): Promise<void> {
   for (const path of ['namespaces/shop/', 'persistent/shop/eu/', 'persistent/shop/eu/orders/subscription/']) {

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
-import { currentRoot, fixtures } from './releases.js';
-import { missingFrom, parseSurface, surfaceOf } from './surface.js';
+import { currentRoot, fixtures } from './releases.ts';
+import { missingFrom, parseSurface, surfaceOf } from './surface.ts';
 
 const snapshot = parseSurface(readFileSync(join(fixtures, 'surface.txt'), 'utf8'));
 
@@ -13,7 +13,7 @@ t.test('public surface: every documented export, option, flag, setting, route an
   t.same(
     [...surface.keys()].filter((item) => item.startsWith('export ') && !snapshot.has(item)),
     [],
-    'an export that the docs or examples show is a promise: add it with `record.js surface`',
+    'an export that the docs or examples show is a promise: add it with `record.ts surface`',
   );
 });
 

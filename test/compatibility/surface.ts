@@ -2,8 +2,8 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { Client } from '@daybook/client';
-import { exportsOf } from './exports.js';
-import { startStandalone } from './releases.js';
+import { exportsOf } from './exports.ts';
+import { startStandalone } from './releases.ts';
 
 /** Public items (`command daybook produce`), each with its details (`--key`). */
 export type Surface = Map<string, Set<string>>;
@@ -34,7 +34,7 @@ function commandItems(command: Command, parent: string): Items {
 
 /** No release exports its command tree, so it is captured when `main` is about to run it. */
 async function commandsOf(root: string): Promise<Items> {
-  const entry = pathToFileURL(join(root, 'packages/cli/dist/main.js'));
+  const entry = pathToFileURL(join(root, 'packages/cli/src/main.ts'));
   const { prototype } = (createRequire(entry)('commander') as { Command: { prototype: Command } }).Command;
   const { parseAsync } = prototype;
   let items: Items = [];
@@ -43,7 +43,7 @@ async function commandsOf(root: string): Promise<Items> {
   };
   await (await import(entry.href)).main(['node', 'daybook', 'completion']);
   prototype.parseAsync = parseAsync;
-  const { shellProgram } = await import(new URL('tools/shell/shell-program.js', entry).href);
+  const { shellProgram } = await import(new URL('tools/shell/shell-program.ts', entry).href);
   return [...items, ...(shellProgram() as Command).commands.flatMap((command) => commandItems(command, 'command daybook shell'))];
 }
 
@@ -55,7 +55,7 @@ function settingItems(item: string, { properties, enum: choices = [], minimum, m
 
 async function settingsOf(root: string): Promise<Items> {
   const reference: Record<string, { toJSONSchema(options: object): ValueSchema }> = await import(
-    pathToFileURL(join(root, 'packages/cli/dist/reference.js')).href
+    pathToFileURL(join(root, 'packages/cli/src/reference.ts')).href
   );
   return Object.entries(reference).flatMap(([name, schema]) => {
     const role = /^(\w+?)(Process)?ConfigSchema$/.exec(name)?.[1];

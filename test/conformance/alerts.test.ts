@@ -6,7 +6,7 @@ import t from 'tap';
 
 const skip = spawnSync('promtool', ['--version']).status !== 0 && 'promtool is not installed (Debian: the promtool or prometheus package)';
 const rules = ['alerts.yaml', 'backup-alerts.yaml']
-  .map((name) => readFileSync(new URL(`../../../deploy/helm/daybook/${name}`, import.meta.url), 'utf8'))
+  .map((name) => readFileSync(new URL(`../../deploy/helm/daybook/${name}`, import.meta.url), 'utf8'))
   .join('');
 
 /** Values at one per minute, by series. */

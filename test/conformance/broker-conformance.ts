@@ -1,5 +1,5 @@
 import type { Test } from 'tap';
-import { decoded, encoded, type Frame, Refused, Session } from './session.js';
+import { decoded, encoded, type Frame, Refused, Session } from './session.ts';
 
 /** Two brokers of one cluster, or twice the same: what one of them takes, the other one has. */
 export interface Brokers {

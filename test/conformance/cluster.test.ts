@@ -2,8 +2,8 @@
 
 import { withoutZooKeeper } from '@daybook/runtime/testing';
 import t from 'tap';
-import { clusterMembers, DaybookProcess, temporaryFolder, until } from '../chaos/processes.js';
-import { brokerConformance } from './broker-conformance.js';
+import { clusterMembers, DaybookProcess, temporaryFolder, until } from '../chaos/processes.ts';
+import { brokerConformance } from './broker-conformance.ts';
 
 t.setTimeout(110_000);
 

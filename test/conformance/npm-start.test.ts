@@ -4,7 +4,7 @@ import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t from 'tap';
-import { root } from '../docs/generated-docs.js';
+import { root } from '../root.ts';
 
 t.test('npm start: ended by kill → the broker ends too, and gives its port back', async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'daybook-start-'));

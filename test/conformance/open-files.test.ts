@@ -3,9 +3,9 @@ import { fileURLToPath } from 'node:url';
 import { Client } from '@daybook/client';
 import { freePort, until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { ChildProgram, temporaryFolder } from '../chaos/processes.js';
+import { ChildProgram, temporaryFolder } from '../chaos/processes.ts';
 
-const daybook = fileURLToPath(new URL('../../../packages/cli/bin/daybook.js', import.meta.url));
+const daybook = fileURLToPath(new URL('../../packages/cli/bin/daybook.js', import.meta.url));
 
 t.test('a server without spare descriptors refuses connections on each port, and keeps storing', async (t) => {
   const [port, binaryPort, folder] = [await freePort(), await freePort(), temporaryFolder()];

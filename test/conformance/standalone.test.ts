@@ -1,6 +1,6 @@
 import t from 'tap';
-import { DaybookProcess, temporaryFolder, until } from '../chaos/processes.js';
-import { brokerConformance } from './broker-conformance.js';
+import { DaybookProcess, temporaryFolder, until } from '../chaos/processes.ts';
+import { brokerConformance } from './broker-conformance.ts';
 
 t.setTimeout(110_000);
 

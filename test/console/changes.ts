@@ -3,9 +3,9 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { until } from '@daybook/runtime/testing';
 import type { Test } from 'tap';
-import { pathOf, type Stage } from './stage.js';
+import { pathOf, type Stage } from './stage.ts';
 
-const daybook = fileURLToPath(new URL('../../../packages/cli/bin/daybook.js', import.meta.url));
+const daybook = fileURLToPath(new URL('../../packages/cli/bin/daybook.js', import.meta.url));
 
 /** A change discards nothing unasked, and reports what has happened. */
 export async function testChanges(t: Test, stage: Stage): Promise<void> {

@@ -1,9 +1,9 @@
 // Level: slow
 import t from 'tap';
-import { testCounts } from './counts.js';
-import { testDeletions } from './deletions.js';
-import { testPolicies } from './policies.js';
-import { runParts } from './run-parts.js';
+import { testCounts } from './counts.ts';
+import { testDeletions } from './deletions.ts';
+import { testPolicies } from './policies.ts';
+import { runParts } from './run-parts.ts';
 
 // The last part moves the broker's time.
 runParts(t, 'the console shows true policies and counts, and deletes only what it has shown', [testPolicies, testDeletions, testCounts]);

@@ -1,7 +1,7 @@
 import { Client } from '@daybook/client';
 import { until } from '@daybook/runtime/testing';
 import type { Test } from 'tap';
-import { pathOf, type Stage } from './stage.js';
+import { pathOf, type Stage } from './stage.ts';
 
 /** Numbers are exact, and cover all partitions. */
 export async function testCounts(t: Test, stage: Stage): Promise<void> {

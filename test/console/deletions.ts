@@ -1,5 +1,5 @@
 import type { Test } from 'tap';
-import { pathOf, type Stage } from './stage.js';
+import { pathOf, type Stage } from './stage.ts';
 
 /** Namespaces and tenants go only with what their dialog has shown. */
 export async function testDeletions(t: Test, stage: Stage): Promise<void> {

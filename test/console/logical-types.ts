@@ -1,5 +1,5 @@
 import type { Test } from 'tap';
-import { pathOf, type Stage } from './stage.js';
+import { pathOf, type Stage } from './stage.ts';
 
 interface Case {
   readonly type: Readonly<Record<string, unknown>>;

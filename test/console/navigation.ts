@@ -1,6 +1,6 @@
 import { until } from '@daybook/runtime/testing';
 import type { Test } from 'tap';
-import { pathOf, type Stage } from './stage.js';
+import { pathOf, type Stage } from './stage.ts';
 
 /** Links, lists and the focus lead to what they name. */
 export async function testNavigation(t: Test, stage: Stage): Promise<void> {

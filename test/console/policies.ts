@@ -1,5 +1,5 @@
 import type { Test } from 'tap';
-import { namespacePath, pathOf, Stage } from './stage.js';
+import { namespacePath, pathOf, Stage } from './stage.ts';
 
 const quorums = (ensemble: number, write: number, ack: number): Record<string, string> => ({
   bookkeeperEnsemble: `${ensemble}`,

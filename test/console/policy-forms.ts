@@ -1,6 +1,6 @@
 import { type Policy, policyTable } from '@daybook/broker/policies';
 import type { Test } from 'tap';
-import { pathOf, type Stage } from './stage.js';
+import { pathOf, type Stage } from './stage.ts';
 
 /* Generated from the table of policies: each choice of each field, and the edges of each number, go through the form. */
 

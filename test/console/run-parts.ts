@@ -1,7 +1,7 @@
 import { chromiumPath, withoutChromium } from '@daybook/runtime/testing';
 import { chromium } from 'playwright-core';
 import type { Test } from 'tap';
-import { Stage } from './stage.js';
+import { Stage } from './stage.ts';
 
 const timeout = 900_000;
 

@@ -1,5 +1,5 @@
 import type { Test } from 'tap';
-import type { Stage } from './stage.js';
+import type { Stage } from './stage.ts';
 
 /** A broker that does not answer. These tests move the time of a page of their own. */
 export async function testSilence(t: Test, shared: Stage): Promise<void> {

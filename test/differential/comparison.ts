@@ -1,10 +1,10 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { DeliberateDifference } from './deliberate-differences.js';
-import { type Difference, firstDifference } from './difference.js';
-import { explain } from './explain.js';
-import type { Broker, Interpreter } from './interpreter.js';
-import type { Observation, Program } from './program.js';
-import { type Recording, RecordingCache } from './recordings.js';
+import type { DeliberateDifference } from './deliberate-differences.ts';
+import { type Difference, firstDifference } from './difference.ts';
+import { explain } from './explain.ts';
+import type { Broker, Interpreter } from './interpreter.ts';
+import type { Observation, Program } from './program.ts';
+import { type Recording, RecordingCache } from './recordings.ts';
 
 export type Verdict = { recording: Recording } & (
   | { outcome: 'same' }

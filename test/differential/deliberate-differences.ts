@@ -1,6 +1,6 @@
 // The one table of deliberate differences from Pulsar. `npm run docs` publishes it in docs/reference/differences.md.
-import { type History, labelOf, type Message, nameOf } from './history.js';
-import type { Publish, Read, Step, Subscribe } from './program.js';
+import { type History, labelOf, type Message, nameOf } from './history.ts';
+import type { Publish, Read, Step, Subscribe } from './program.ts';
 
 interface Delivery {
   message: Message;

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { describeObservation, describeStep, type Observation, type Program, type Step } from './program.js';
+import { describeObservation, describeStep, type Observation, type Program, type Step } from './program.ts';
 
 /** The first step at which the brokers disagree. Later steps are not compared, because the brokers' states have diverged. */
 export interface Difference {

@@ -1,6 +1,6 @@
 import t from 'tap';
-import { explain } from './explain.js';
-import type { Observation, Step } from './program.js';
+import { explain } from './explain.ts';
+import type { Observation, Step } from './program.ts';
 
 /** Returns the situations that excuse a difference in the last step. */
 function excuses(earlier: [Step, Observation?][], step: Step, pulsar: Observation, daybook: Observation, partitions?: number): string | undefined {

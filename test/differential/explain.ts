@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
-import { type DeliberateDifference, deliberateDifferences } from './deliberate-differences.js';
-import type { Difference } from './difference.js';
-import { History, labelOf } from './history.js';
-import type { Observation } from './program.js';
+import { type DeliberateDifference, deliberateDifferences } from './deliberate-differences.ts';
+import type { Difference } from './difference.ts';
+import { History, labelOf } from './history.ts';
+import type { Observation } from './program.ts';
 
 /** Returns the rows that together account for a difference, or undefined if something remains unexplained. */
 export function explain(difference: Difference): DeliberateDifference[] | undefined {

@@ -1,5 +1,5 @@
 import { SimRandom } from '@daybook/runtime/sim';
-import type { Position, Program, Publish, Read, Selection, Step, Subscribe, Target } from './program.js';
+import type { Position, Program, Publish, Read, Selection, Step, Subscribe, Target } from './program.ts';
 
 /** The share of programs that use each feature. A program with few features exercises their combinations more densely. */
 const featureShares = {

@@ -1,5 +1,5 @@
-import type { Difference } from './difference.js';
-import type { Observation, Position, Publish, Read, Step, Subscribe, Target } from './program.js';
+import type { Difference } from './difference.ts';
+import type { Observation, Position, Publish, Read, Step, Subscribe, Target } from './program.ts';
 
 export interface Message {
   label: number;

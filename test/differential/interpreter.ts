@@ -6,9 +6,9 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
 import { until } from '@daybook/runtime/testing';
-import { root } from '../docs/generated-docs.js';
-import { mavenClassPath } from '../pulsar-clients/toolchains.js';
-import type { Observation, Program } from './program.js';
+import { mavenClassPath } from '../pulsar-clients/toolchains.ts';
+import { root } from '../root.ts';
+import type { Observation, Program } from './program.ts';
 
 export const cacheFolder = join(root, 'node_modules/.cache/differential');
 const sources = join(root, 'test/differential/java');

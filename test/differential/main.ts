@@ -1,15 +1,15 @@
 // Runs the same programs on Pulsar and Daybook and compares the results. See docs/internals/differential-test.md.
 
 import { parseArgs } from 'node:util';
-import { startPulsar } from '../bench/servers.js';
-import { ChildProgram, DaybookProcess, temporaryFolder, until } from '../chaos/processes.js';
-import { Comparison, type Verdict } from './comparison.js';
-import { type Difference, describeDifference, describeProgram } from './difference.js';
-import { generate } from './generate.js';
-import { brokerAt, Interpreter } from './interpreter.js';
-import type { Program } from './program.js';
-import { type Recording, readSample, writeSample } from './recordings.js';
-import { shrink } from './shrink.js';
+import { startPulsar } from '../bench/servers.ts';
+import { ChildProgram, DaybookProcess, temporaryFolder, until } from '../chaos/processes.ts';
+import { Comparison, type Verdict } from './comparison.ts';
+import { type Difference, describeDifference, describeProgram } from './difference.ts';
+import { generate } from './generate.ts';
+import { brokerAt, Interpreter } from './interpreter.ts';
+import type { Program } from './program.ts';
+import { type Recording, readSample, writeSample } from './recordings.ts';
+import { shrink } from './shrink.ts';
 
 const { values: options } = parseArgs({
   options: {
@@ -63,7 +63,7 @@ function chosenCases(): Case[] {
 
 function replayCommand({ name, recorded }: Case, { program }: Difference): string {
   const words = recorded ? `--only '${name}'` : `${options.pulsar ? `--pulsar ${options.pulsar} ` : ''}--program '${JSON.stringify(program)}'`;
-  return `node test/dist/differential/main.js${options.daybook ? ` --daybook ${options.daybook}` : ''} ${words}`;
+  return `node test/differential/main.ts${options.daybook ? ` --daybook ${options.daybook}` : ''} ${words}`;
 }
 
 /** The shrinker takes quick guesses, so its result is judged again. */

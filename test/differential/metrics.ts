@@ -2,8 +2,8 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { WebSocket } from 'ws';
-import { type Server, startDaybook, startPulsar } from '../bench/servers.js';
-import { until } from '../chaos/processes.js';
+import { type Server, startDaybook, startPulsar } from '../bench/servers.ts';
+import { until } from '../chaos/processes.ts';
 
 const topic = 'persistent/public/default/metered';
 const payload = Buffer.alloc(3000).toString('base64');

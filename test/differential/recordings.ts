@@ -1,9 +1,9 @@
 import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gunzipSync, gzipSync } from 'node:zlib';
-import { root } from '../docs/generated-docs.js';
-import { cacheFolder } from './interpreter.js';
-import type { Observation, Program } from './program.js';
+import { root } from '../root.ts';
+import { cacheFolder } from './interpreter.ts';
+import type { Observation, Program } from './program.ts';
 
 /** A program with Pulsar's observations. */
 export interface Recording {

@@ -1,5 +1,5 @@
-import type { Difference } from './difference.js';
-import type { Program, Step } from './program.js';
+import type { Difference } from './difference.ts';
+import type { Program, Step } from './program.ts';
 
 /** Options that a step cannot lose. */
 const required = new Set(['op', 'name', 'first', 'count', 'start', 'to', 'pick', 'seconds']);

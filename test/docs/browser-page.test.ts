@@ -8,9 +8,9 @@ import { Client } from '@daybook/client';
 import { chromiumPath, freePort, until, withoutChromium, withoutZooKeeper } from '@daybook/runtime/testing';
 import { chromium } from 'playwright-core';
 import t, { type Test } from 'tap';
-import { ChildProgram, temporaryFolder } from '../chaos/processes.js';
-import { codeBlocks } from './code-blocks.js';
-import { root } from './generated-docs.js';
+import { ChildProgram, temporaryFolder } from '../chaos/processes.ts';
+import { root } from '../root.ts';
+import { codeBlocks } from './code-blocks.ts';
 
 const blocksOf = (page: string) => codeBlocks().flatMap((block) => (block.page === page && block.runBy?.includes('browser-page') ? block.text : []));
 

@@ -1,6 +1,6 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { root } from './generated-docs.js';
+import { root } from '../root.ts';
 
 /** Whatever of a page a reader may copy: a block that names its language. */
 export interface CodeBlock {

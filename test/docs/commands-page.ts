@@ -1,5 +1,5 @@
 import { type Command, Help, type Option } from 'commander';
-import { groupedBy, prose, table } from './markdown.js';
+import { groupedBy, prose, table } from './markdown.ts';
 
 /** An option that this many commands have in the same words is described once. */
 const sharedCountMin = 4;

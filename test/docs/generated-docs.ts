@@ -1,21 +1,19 @@
 import { readdirSync, readFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
-import { fileURLToPath, pathToFileURL } from 'node:url';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { policyRows } from '@daybook/broker';
 import { areaOf, type DescribedRoute, describedRoutes, ignoredFields, ignoredParameters, ignoredPolicies, rules } from '@daybook/broker/testing';
 import { configKeys, type DefinedErrors, definedErrors } from '@daybook/runtime';
 import protobuf from 'protobufjs';
-import { deliberateDifferences } from '../differential/deliberate-differences.js';
-import { adminTypes } from './admin-types.js';
-import { commandsPage } from './commands-page.js';
-import { groupedBy, table } from './markdown.js';
-import { settingsTables } from './settings-tables.js';
+import * as reference from '../../packages/cli/src/reference.ts';
+import { deliberateDifferences } from '../differential/deliberate-differences.ts';
+import { root } from '../root.ts';
+import { adminTypes } from './admin-types.ts';
+import { commandsPage } from './commands-page.ts';
+import { groupedBy, table } from './markdown.ts';
+import { settingsTables } from './settings-tables.ts';
 
-export const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..', '..');
-
-const referencePath = pathToFileURL(join(root, 'packages/cli/dist/reference.js')).href;
-/** What the command's package has to say of its settings and commands. It exports nothing of that, as it is installed without the packages that its types come from. */
-export const reference = (await import(referencePath)) as typeof import('../../packages/cli/dist/reference.js');
+export { reference };
 
 /** The files that are made from tables and schemas: path in the repository → content. */
 export async function generatedDocs(): Promise<Map<string, string>> {

@@ -4,9 +4,9 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { freePort } from '@daybook/runtime/testing';
 import t from 'tap';
-import { DaybookProcess, temporaryFolder, until } from '../chaos/processes.js';
-import { codeBlocks } from './code-blocks.js';
-import { root } from './generated-docs.js';
+import { DaybookProcess, temporaryFolder, until } from '../chaos/processes.ts';
+import { root } from '../root.ts';
+import { codeBlocks } from './code-blocks.ts';
 
 t.test('docs/geo-replication.md: its commands on two standalones → messages cross both ways', { timeout: 120_000 }, async (t) => {
   const folder = temporaryFolder();

@@ -9,8 +9,8 @@ import { promisify } from 'node:util';
 import { Client } from '@daybook/client';
 import { freePort, until, withoutZooKeeper } from '@daybook/runtime/testing';
 import t from 'tap';
-import { codeBlocks } from './code-blocks.js';
-import { root } from './generated-docs.js';
+import { root } from '../root.ts';
+import { codeBlocks } from './code-blocks.ts';
 
 const [prepare = '', erase = ''] = codeBlocks()
   .filter(({ runBy }) => runBy === 'test/docs/retention-page.test.ts')

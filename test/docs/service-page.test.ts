@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { freePort } from '@daybook/runtime/testing';
 import { startDaybook } from 'daybook/testing';
 import t from 'tap';
-import { codeBlocks } from './code-blocks.js';
-import { root } from './generated-docs.js';
+import { root } from '../root.ts';
+import { codeBlocks } from './code-blocks.ts';
 
 t.test('docs/service.md: its files in a folder → their test passes, and the service takes an order, bills it, and ends when told to', async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'daybook-service-'));

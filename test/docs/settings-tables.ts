@@ -1,5 +1,5 @@
 import type { ConfigKey } from '@daybook/runtime';
-import { groupedBy, table } from './markdown.js';
+import { groupedBy, table } from './markdown.ts';
 
 interface Use {
   readonly role: string;

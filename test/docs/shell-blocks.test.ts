@@ -7,8 +7,8 @@ import { join } from 'node:path';
 import { freePort, withoutZooKeeper } from '@daybook/runtime/testing';
 
 import t from 'tap';
-import { blocksIn, codeBlocks } from './code-blocks.js';
-import { root } from './generated-docs.js';
+import { root } from '../root.ts';
+import { blocksIn, codeBlocks } from './code-blocks.ts';
 
 /** What the general tests run; a block in any other language says what runs it, or why nothing does. */
 const languages = ['sh', 'js'];

@@ -3,7 +3,8 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { posix } from 'node:path';
 import t from 'tap';
-import { generatedDocs, root } from './generated-docs.js';
+import { root } from '../root.ts';
+import { generatedDocs } from './generated-docs.ts';
 
 const guideWordsMax = 45_000;
 const internalsWordsMax = 40_000;

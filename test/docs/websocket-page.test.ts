@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { frontEndUnderTest } from '@daybook/broker/front-end/testing';
 import t from 'tap';
 import { WebSocket } from 'ws';
-import { codeBlocks } from './code-blocks.js';
+import { codeBlocks } from './code-blocks.ts';
 
 const [fiveLines = '', binaryFrame = '', messagesOf = ''] = codeBlocks()
   .filter(({ page, language }) => page === 'docs/reference/websocket-api.md' && language === 'js')

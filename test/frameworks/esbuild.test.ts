@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { withoutChromium } from '@daybook/runtime/testing';
 import { build } from 'esbuild';
 import t from 'tap';
-import { newProject, roundTripResult, serve } from './project.js';
+import { newProject, roundTripResult, serve } from './project.ts';
 
 t.setTimeout(120_000);
 const { folder, run, addPacked, shows } = await newProject(t);

@@ -12,7 +12,7 @@ import { chromiumPath } from '@daybook/runtime/testing';
 import { chromium, type Page } from 'playwright-core';
 import type { Test } from 'tap';
 
-export const root: string = fileURLToPath(new URL('../../../', import.meta.url));
+export const root: string = fileURLToPath(new URL('../../', import.meta.url));
 
 /** What `roundTrip` in the fixtures returns. */
 export const roundTripResult = 'ann: hello, 1 in the history, 0 in the backlog';

@@ -7,8 +7,8 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { freePort, until, withoutChromium } from '@daybook/runtime/testing';
 import t from 'tap';
-import { codeBlocks } from '../docs/code-blocks.js';
-import { newProject, root, roundTripResult, serve } from './project.js';
+import { codeBlocks } from '../docs/code-blocks.ts';
+import { newProject, root, roundTripResult, serve } from './project.ts';
 
 t.setTimeout(900_000);
 const { folder, environment, run, shows } = await newProject(t);

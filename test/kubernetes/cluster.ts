@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { promisify } from 'node:util';
-import { scratchFolder } from '../compatibility/releases.js';
+import { scratchFolder } from '../compatibility/releases.ts';
 
 export type Role = 'zookeeper' | 'bookie' | 'broker' | 'autorecovery';
 export const release = 'daybook';

@@ -1,7 +1,7 @@
 import { parseArgs } from 'node:util';
-import { Cluster } from './cluster.js';
-import { rows } from './rows.js';
-import { World } from './world.js';
+import { Cluster } from './cluster.ts';
+import { rows } from './rows.ts';
+import { World } from './world.ts';
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,

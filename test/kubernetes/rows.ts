@@ -1,7 +1,7 @@
-import type { Values } from './cluster.js';
-import { followBacklog, growVolumes } from './rows/autoscaling.js';
-import { inCompany } from './rows/company.js';
-import { evictions, foreignMetadata, forgottenMetadata, loseVolume, lostNode, unansweredQuestion } from './rows/failures.js';
+import type { Values } from './cluster.ts';
+import { followBacklog, growVolumes } from './rows/autoscaling.ts';
+import { inCompany } from './rows/company.ts';
+import { evictions, foreignMetadata, forgottenMetadata, loseVolume, lostNode, unansweredQuestion } from './rows/failures.ts';
 import {
   appliedTwice,
   encrypted,
@@ -15,9 +15,9 @@ import {
   restricted,
   servicePorts,
   uninstallWhileDraining,
-} from './rows/installing.js';
-import { followManual } from './rows/manual.js';
-import { enforcedPolicy, policyValues, throughGateway } from './rows/networking.js';
+} from './rows/installing.ts';
+import { followManual } from './rows/manual.ts';
+import { enforcedPolicy, policyValues, throughGateway } from './rows/networking.ts';
 import {
   changeOfMind,
   cutOff,
@@ -29,7 +29,7 @@ import {
   toldWhileStarting,
   tooFew,
   withoutAutorecovery,
-} from './rows/scaling.js';
+} from './rows/scaling.ts';
 import {
   brokerUpdate,
   fromOlderRelease,
@@ -41,10 +41,10 @@ import {
   restartZooKeeper,
   upgrade,
   upgradeAndRollBack,
-} from './rows/upgrading.js';
-import { drainNode, loseZone, scheduleWithoutZone } from './rows/zones.js';
-import type { World } from './world.js';
-import { productionSpread, zonedValues } from './zones.js';
+} from './rows/upgrading.ts';
+import { drainNode, loseZone, scheduleWithoutZone } from './rows/zones.ts';
+import type { World } from './world.ts';
+import { productionSpread, zonedValues } from './zones.ts';
 
 /** Resolves to what was seen; rejects when something does not hold. */
 export type Row = (world: World) => Promise<string>;

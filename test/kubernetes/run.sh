@@ -14,8 +14,8 @@ while [ $# -gt 0 ]; do
   esac
   shift
 done
-[ -d test/dist/kubernetes ] || { npm install --no-audit --no-fund && npm run build; } >/dev/null || exit 1
-main=(node test/dist/kubernetes/main.js "${options[@]}" "${rows[@]}")
+node scripts/build.mjs --install >/dev/null || exit 1
+main=(node test/kubernetes/main.ts "${options[@]}" "${rows[@]}")
 [ -z "$context" ] || exec "${main[@]}" --context "$context"
 
 if ! command -v micromamba >/dev/null; then

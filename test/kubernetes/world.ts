@@ -1,7 +1,7 @@
 import { deepEqual } from 'node:assert/strict';
-import { pause } from '../chaos/processes.js';
-import type { Cluster, Role, Values } from './cluster.js';
-import { Load } from './load.js';
+import { pause } from '../chaos/processes.ts';
+import type { Cluster, Role, Values } from './cluster.ts';
+import { Load } from './load.ts';
 
 /** What brokers say of a bookie: `GET /admin/v2/bookies/members`. */
 interface Member {

@@ -2,11 +2,11 @@ import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { Client, type ClientOptions, type ConnectionEvent } from '@daybook/client';
-import type { Published } from '../chaos/clients.js';
-import { findLosses } from '../chaos/losses.js';
-import { pause } from '../chaos/processes.js';
-import { chart, type Values } from './cluster.js';
-import type { World } from './world.js';
+import type { Published } from '../chaos/clients.ts';
+import { findLosses } from '../chaos/losses.ts';
+import { pause } from '../chaos/processes.ts';
+import { chart, type Values } from './cluster.ts';
+import type { World } from './world.ts';
 
 /** One broker and one ZooKeeper server in each zone, and requests that three nodes on two cores can meet. */
 export const zonedValues: Values = {
@@ -18,7 +18,7 @@ export const zonedValues: Values = {
 };
 
 const [, hosts = '', zones = ''] =
-  /^spread: { hosts: (\w+), zones: (\w+) }$/m.exec(readFileSync(new URL(`../../../${chart}/values-production.yaml`, import.meta.url), 'utf8')) ?? [];
+  /^spread: { hosts: (\w+), zones: (\w+) }$/m.exec(readFileSync(new URL(`../../${chart}/values-production.yaml`, import.meta.url), 'utf8')) ?? [];
 /** With the spread constraints of the production values. */
 export const productionSpread: Values = { ...zonedValues, 'spread.hosts': hosts, 'spread.zones': zones };
 

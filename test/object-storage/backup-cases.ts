@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import type { S3Options } from '@daybook/broker/objects';
-import { daybook, loseCluster, withStandalone } from '../chaos/lose-cluster.js';
-import { withStore } from './driver-cases.js';
-import type { S3Cases } from './s3-server.js';
-import { TieredBroker } from './tiered-broker.js';
+import { daybook, loseCluster, withStandalone } from '../chaos/lose-cluster.ts';
+import { withStore } from './driver-cases.ts';
+import type { S3Cases } from './s3-server.ts';
+import { TieredBroker } from './tiered-broker.ts';
 
 const locationOf = ({ bucket, endpoint }: S3Options): string[] => [`s3://${bucket}/daybook/`, '--s3-endpoint', String(endpoint)];
 

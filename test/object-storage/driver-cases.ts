@@ -4,7 +4,7 @@ import { S3 } from '@aws-sdk/client-s3';
 import { type ObjectStore, openObjectStore, type S3Options } from '@daybook/broker/objects';
 import { objectStoreConformance } from '@daybook/broker/testing';
 import { forEachOf } from '@daybook/runtime';
-import type { S3Cases } from './s3-server.js';
+import type { S3Cases } from './s3-server.ts';
 
 export async function withStore(options: S3Options, use: (store: ObjectStore) => Promise<void>): Promise<void> {
   const store = await openObjectStore(options);

@@ -1,10 +1,10 @@
-// node test/dist/object-storage/main.js [GROUP ...]
+// node test/object-storage/main.ts [GROUP ...]
 // Runs the tests that need a real S3 server. Needs micromamba, to install MinIO.
 
-import { backupCases } from './backup-cases.js';
-import { driverCases } from './driver-cases.js';
-import { offloadCases } from './offload-cases.js';
-import { type S3Cases, startS3Server } from './s3-server.js';
+import { backupCases } from './backup-cases.ts';
+import { driverCases } from './driver-cases.ts';
+import { offloadCases } from './offload-cases.ts';
+import { type S3Cases, startS3Server } from './s3-server.ts';
 
 const groups: Record<string, S3Cases> = {
   driver: driverCases,

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { type ObjectStore, type ObjectStoreOptions, openObjectStore } from '@daybook/broker/objects';
-import { pause, until } from '../chaos/processes.js';
-import { withStore } from './driver-cases.js';
-import type { S3Cases } from './s3-server.js';
-import { TieredBroker, waitMs } from './tiered-broker.js';
+import { pause, until } from '../chaos/processes.ts';
+import { withStore } from './driver-cases.ts';
+import type { S3Cases } from './s3-server.ts';
+import { TieredBroker, waitMs } from './tiered-broker.ts';
 
 interface Source {
   receive(options: { timeoutMs: number }): Promise<{ text: string } | undefined>;

@@ -5,10 +5,10 @@ import { fileURLToPath } from 'node:url';
 import { CreateBucketCommand, S3Client } from '@aws-sdk/client-s3';
 import type { S3Options } from '@daybook/broker/objects';
 import { freePort } from '@daybook/runtime/testing';
-import { ChildProgram, temporaryFolder, until } from '../chaos/processes.js';
+import { ChildProgram, temporaryFolder, until } from '../chaos/processes.ts';
 
 const version = '2025.01.20.14.49.07';
-const prefix = fileURLToPath(new URL(`../../../node_modules/.cache/minio-${version}`, import.meta.url));
+const prefix = fileURLToPath(new URL(`../../node_modules/.cache/minio-${version}`, import.meta.url));
 const credentials = { accessKeyId: 'daybook-test', secretAccessKey: 'daybook-test-secret' };
 const region = 'us-east-1';
 

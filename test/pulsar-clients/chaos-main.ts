@@ -1,10 +1,10 @@
-// node test/dist/pulsar-clients/chaos-main.js [SECONDS]
+// node test/pulsar-clients/chaos-main.ts [SECONDS]
 // Runs Java clients and transactional money transfers while brokers, bookies and ZooKeeper are killed in turn.
 // Needs Maven and ports 26650 and 26651.
-import { ChildProgram, pause, until } from '../chaos/processes.js';
-import { killOrder, RealCluster } from '../chaos/real-cluster.js';
-import { toolchains } from './toolchains.js';
-import { TransferWorkload } from './transfers.js';
+import { ChildProgram, pause, until } from '../chaos/processes.ts';
+import { killOrder, RealCluster } from '../chaos/real-cluster.ts';
+import { toolchains } from './toolchains.ts';
+import { TransferWorkload } from './transfers.ts';
 
 const seconds = Number(process.argv[2] ?? 600);
 const [java = '', ...words] = toolchains.java('Chaos.java');

@@ -1,11 +1,11 @@
-// node test/dist/pulsar-clients/integrations-main.js [Spring] [Flink] [Functions]
+// node test/pulsar-clients/integrations-main.ts [Spring] [Flink] [Functions]
 // Builds and runs the examples of docs/pulsar-clients.md#integrations against standalone, with the page's commands. Needs Maven.
 import assert from 'node:assert/strict';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { ChildProgram, DaybookProcess, temporaryFolder, until } from '../chaos/processes.js';
-import { codeBlocks } from '../docs/code-blocks.js';
-import { root } from '../docs/generated-docs.js';
+import { ChildProgram, DaybookProcess, temporaryFolder, until } from '../chaos/processes.ts';
+import { codeBlocks } from '../docs/code-blocks.ts';
+import { root } from '../root.ts';
 
 /** By a word of the section's title: the lines that its commands print, or else its program. */
 const expected: Readonly<Record<string, readonly string[]>> = {

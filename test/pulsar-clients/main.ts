@@ -1,8 +1,8 @@
-// node test/dist/pulsar-clients/main.js [java] [python] [go] [go-http] [transactions] [jobs]
+// node test/pulsar-clients/main.ts [java] [python] [go] [go-http] [transactions] [jobs]
 // Runs programs on Pulsar's own clients against standalone and against a cluster. Needs Maven, Python and Go.
-import { ChildProgram, DaybookProcess, temporaryFolder, until } from '../chaos/processes.js';
-import { RealCluster } from '../chaos/real-cluster.js';
-import { toolchains } from './toolchains.js';
+import { ChildProgram, DaybookProcess, temporaryFolder, until } from '../chaos/processes.ts';
+import { RealCluster } from '../chaos/real-cluster.ts';
+import { toolchains } from './toolchains.ts';
 
 const wanted = process.argv.slice(2);
 const variants = {

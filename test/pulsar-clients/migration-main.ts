@@ -1,4 +1,4 @@
-// node test/dist/pulsar-clients/migration-main.js [RETAINED_MESSAGES] [--stalled]
+// node test/pulsar-clients/migration-main.ts [RETAINED_MESSAGES] [--stalled]
 // Migrates a real Pulsar with live Java clients to Daybook. The command is killed while it copies.
 // From 100,000 messages it is also killed during the cut-over. Below that, some seeds of migration-seeds.ts follow.
 // With --stalled, Daybook has two brokers, and the link to Pulsar stalls for 30 s during the copy and again under the mark.
@@ -8,12 +8,12 @@ import { spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { decodePage } from '@daybook/broker/backup';
-import { type Server, startCluster, startDaybook, startPulsar } from '../bench/servers.js';
-import { ChildProgram, DaybookProcess, temporaryFolder, until } from '../chaos/processes.js';
-import { Cluster } from './migration/cluster.js';
-import { Link } from './migration/link.js';
-import { pulsarSettings, runSeeds } from './migration/seeded-migration.js';
-import { toolchains } from './toolchains.js';
+import { type Server, startCluster, startDaybook, startPulsar } from '../bench/servers.ts';
+import { ChildProgram, DaybookProcess, temporaryFolder, until } from '../chaos/processes.ts';
+import { Cluster } from './migration/cluster.ts';
+import { Link } from './migration/link.ts';
+import { pulsarSettings, runSeeds } from './migration/seeded-migration.ts';
+import { toolchains } from './toolchains.ts';
 
 const retainedCount = Number(process.argv[2] ?? 20_000);
 const isLong = retainedCount >= 100_000;

@@ -1,11 +1,11 @@
-// node test/dist/pulsar-clients/migration-seeds.js [FIRST_SEED] [COUNT]
+// node test/pulsar-clients/migration-seeds.ts [FIRST_SEED] [COUNT]
 // Migrates one namespace of a real Pulsar for each seed, while the source changes and the command is killed.
 // Needs Maven and Java 17; downloads Pulsar unless PULSAR_HOME is set.
 
-import { startDaybook, startPulsar } from '../bench/servers.js';
-import { until } from '../chaos/processes.js';
-import { Cluster } from './migration/cluster.js';
-import { pulsarSettings, runSeeds } from './migration/seeded-migration.js';
+import { startDaybook, startPulsar } from '../bench/servers.ts';
+import { until } from '../chaos/processes.ts';
+import { Cluster } from './migration/cluster.ts';
+import { pulsarSettings, runSeeds } from './migration/seeded-migration.ts';
 
 const [firstSeed = 1, count = 20] = process.argv.slice(2).map(Number);
 const seeds = Array.from({ length: count }, (_, index) => firstSeed + index);

@@ -1,10 +1,10 @@
-// node test/dist/pulsar-clients/scalable-main.js [SECONDS]
+// node test/pulsar-clients/scalable-main.ts [SECONDS]
 // Runs Pulsar 5's stock Java clients against two brokers. With SECONDS, they and a WebSocket client use a topic that scales by
 // itself while every role is killed in turn. Needs Maven, Java 17, and ports 22650 and 22651.
-import { ChildProgram, temporaryFolder, until } from '../chaos/processes.js';
-import { RealCluster } from '../chaos/real-cluster.js';
-import { soak } from './scalable-soak.js';
-import { javaV5 } from './toolchains.js';
+import { ChildProgram, temporaryFolder, until } from '../chaos/processes.ts';
+import { RealCluster } from '../chaos/real-cluster.ts';
+import { soak } from './scalable-soak.ts';
+import { javaV5 } from './toolchains.ts';
 
 const [java = '', ...words] = javaV5();
 const seconds = process.argv[2];

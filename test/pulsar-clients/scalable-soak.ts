@@ -1,8 +1,8 @@
 import { renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Client } from '@daybook/client';
-import { type ChildProgram, pause, until } from '../chaos/processes.js';
-import { killOrder, type RealCluster } from '../chaos/real-cluster.js';
+import { type ChildProgram, pause, until } from '../chaos/processes.ts';
+import { killOrder, type RealCluster } from '../chaos/real-cluster.ts';
 
 const topic = 'topic://public/default/soak';
 const route = 'scalable/public/default/soak';

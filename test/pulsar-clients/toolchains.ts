@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { root } from '../docs/generated-docs.js';
+import { root } from '../root.ts';
 
 const sources = join(root, 'test/pulsar-clients');
 const cache = join(root, 'node_modules/.cache/pulsar-clients');

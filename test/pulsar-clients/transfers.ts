@@ -1,6 +1,6 @@
 import { Client, type ConsumerMessage } from '@daybook/client';
-import { pause, until } from '../chaos/processes.js';
-import type { RealCluster } from '../chaos/real-cluster.js';
+import { pause, until } from '../chaos/processes.ts';
+import type { RealCluster } from '../chaos/real-cluster.ts';
 
 interface Transfer {
   readonly id: number;

@@ -1,7 +1,7 @@
 import type { LedgerWriter } from '@daybook/ledger';
 import { SimWorld } from '@daybook/ledger/testing';
 import t from 'tap';
-import { e3 } from './open-ledger.js';
+import { e3 } from './open-ledger.ts';
 
 t.test('#4557 completions that race with each other get stuck: whoever is told of one appends, changes and closes from there', async (t) => {
   const world = new SimWorld({ bookiesCount: 4, delayMs: 1 });

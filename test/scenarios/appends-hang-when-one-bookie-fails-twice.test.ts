@@ -1,6 +1,6 @@
 import { ledgerOptions, numbered, pushAll, SimWorld } from '@daybook/ledger/testing';
 import t from 'tap';
-import { openLedger, segmentsOf } from './open-ledger.js';
+import { openLedger, segmentsOf } from './open-ledger.ts';
 
 for (const [crashAfterMs, when] of [
   [5_100, 'while its replacement is written down'],

@@ -1,6 +1,6 @@
 import { password, SimWorld } from '@daybook/ledger/testing';
 import t from 'tap';
-import { e3 } from './open-ledger.js';
+import { e3 } from './open-ledger.ts';
 
 t.test('BOOKKEEPER-795 fenced with appends under way: some of them are never answered', async (t) => {
   const world = new SimWorld({ delayMs: 5 });

@@ -1,6 +1,6 @@
 import { ledgerOptions, numbered, pushAll, SimWorld } from '@daybook/ledger/testing';
 import t from 'tap';
-import { openLedger } from './open-ledger.js';
+import { openLedger } from './open-ledger.ts';
 
 t.test('#1857 a bookie is replaced that has no part in the oldest entry, which is complete by then: nobody looks at it again (E > Qw)', async (t) => {
   const world = new SimWorld({ bookiesCount: 5, delayMs: 2 });

@@ -1,6 +1,6 @@
 import { ledgerOptions, pushAll, SimWorld } from '@daybook/ledger/testing';
 import t from 'tap';
-import { holdersOf, openLedger } from './open-ledger.js';
+import { holdersOf, openLedger } from './open-ledger.ts';
 
 t.test(
   '#3005 two bookies are replaced at once; when the first one is, what the second one said still counts, and an entry is acknowledged',

@@ -1,6 +1,6 @@
 import { ledgerOptions, pushAll, SimWorld } from '@daybook/ledger/testing';
 import t from 'tap';
-import { openLedger, recover } from './open-ledger.js';
+import { openLedger, recover } from './open-ledger.ts';
 
 t.test(
   'BP-46 scenario 1: a bookie forgets its fence, and the old writer is acknowledged after the close → in limbo it takes nothing from writers',

@@ -1,6 +1,6 @@
 import { numbered, password, pushAll, SimWorld } from '@daybook/ledger/testing';
 import t from 'tap';
-import { openLedger, recover } from './open-ledger.js';
+import { openLedger, recover } from './open-ledger.ts';
 
 t.test(
   'BP-46 scenario 2: a bookie lost the tail of its journal, another never had it, and recovery closes before it → in limbo that proves nothing',

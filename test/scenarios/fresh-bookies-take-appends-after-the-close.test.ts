@@ -1,6 +1,6 @@
 import { ledgerOptions, pushAll, SimWorld } from '@daybook/ledger/testing';
 import t from 'tap';
-import { openLedger, recover } from './open-ledger.js';
+import { openLedger, recover } from './open-ledger.ts';
 
 t.test('#4812 bookies are replaced by fresh ones under the same name, and the old writer is acknowledged after the ledger was closed', async (t) => {
   const world = new SimWorld({ bookiesCount: 4, delayMs: 1 });

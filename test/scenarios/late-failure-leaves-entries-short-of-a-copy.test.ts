@@ -1,7 +1,7 @@
 import { pushAll, SimWorld } from '@daybook/ledger/testing';
 import type { BookieId } from '@daybook/proto';
 import t from 'tap';
-import { openLedger, segmentsOf } from './open-ledger.js';
+import { openLedger, segmentsOf } from './open-ledger.ts';
 
 t.test('#1390 a bookie fails after the entry was acknowledged: nobody cares until the next append, and entries stay short of a copy', async (t) => {
   const world = new SimWorld({ bookiesCount: 4, delayMs: 1 });

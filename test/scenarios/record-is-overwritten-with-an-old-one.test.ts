@@ -1,6 +1,6 @@
 import { numbered, password, pushAll, SimWorld } from '@daybook/ledger/testing';
 import t from 'tap';
-import { openLedger } from './open-ledger.js';
+import { openLedger } from './open-ledger.ts';
 
 t.test('BOOKKEEPER-584 a record is overwritten with what somebody knew before → every write names the version it replaces', async (t) => {
   const world = new SimWorld({ bookiesCount: 4, delayMs: 1 });

@@ -1,6 +1,6 @@
 import { ledgerOptions, numbered, pushAll, readTexts, SimWorld } from '@daybook/ledger/testing';
 import t from 'tap';
-import { openLedger, recover, segmentsOf } from './open-ledger.js';
+import { openLedger, recover, segmentsOf } from './open-ledger.ts';
 
 t.test('#2615 no bookie of the last segment knows of any entry, and recovery begins at entry 0 → it begins where that segment does', async (t) => {
   const world = new SimWorld({ bookiesCount: 6 });

@@ -1,6 +1,6 @@
 import { numbered, password, pushAll, SimWorld } from '@daybook/ledger/testing';
 import t from 'tap';
-import { openLedger, recover } from './open-ledger.js';
+import { openLedger, recover } from './open-ledger.ts';
 
 t.test('BOOKKEEPER-150 recovery goes on with too few bookies and drops an entry that was acknowledged', async (t) => {
   const world = new SimWorld({ delayMs: 1 });

@@ -2,7 +2,7 @@ import { numbered, pushAll, SimWorld } from '@daybook/ledger/testing';
 import type { EntryId } from '@daybook/proto';
 import { entryLastAddConfirmed } from '@daybook/proto';
 import t from 'tap';
-import { openLedger, recover } from './open-ledger.js';
+import { openLedger, recover } from './open-ledger.ts';
 
 t.test('TLA+ "freeze LAC of recovery writes": rewritten entries vouch for an end that another recoverer does not reach', async (t) => {
   const world = new SimWorld({ delayMs: 1 });

@@ -1,6 +1,6 @@
 import { pushAll, SimWorld } from '@daybook/ledger/testing';
 import t from 'tap';
-import { holdersOf, openLedger } from './open-ledger.js';
+import { holdersOf, openLedger } from './open-ledger.ts';
 
 t.test('#4651 #4097 a bookie acknowledges and dies; while its successor is written down, its old answer completes the entry', async (t) => {
   const world = new SimWorld({ bookiesCount: 4, delayMs: 1 });

@@ -1,6 +1,6 @@
 import { numbered, password, pushAll, SimWorld } from '@daybook/ledger/testing';
 import t from 'tap';
-import { openLedger, recover } from './open-ledger.js';
+import { openLedger, recover } from './open-ledger.ts';
 
 /** Acknowledged by two of three bookies; one of the two has lost its disks since, the other one is silent. */
 async function wiped({ isInLimbo }: { isInLimbo: boolean }) {

@@ -1,6 +1,6 @@
 import { startAutoRecovery } from '@daybook/ledger/repair';
 import t from 'tap';
-import { RealBookies } from './real-bookies.js';
+import { RealBookies } from './real-bookies.ts';
 
 const password = Buffer.from('secret');
 const sizes = { ensembleSize: 3, writeQuorumSize: 3, ackQuorumSize: 2, password };

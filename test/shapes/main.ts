@@ -4,12 +4,12 @@ import { setMaxListeners } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { forEachOf } from '@daybook/runtime';
-import { TwoBrokers } from './cluster.js';
-import { generate, type Program, parseProgram, programText, type Shape, shapes } from './program.js';
-import { type Failure, run } from './run.js';
-import { shrink } from './shrink.js';
+import { TwoBrokers } from './cluster.ts';
+import { generate, type Program, parseProgram, programText, type Shape, shapes } from './program.ts';
+import { type Failure, run } from './run.ts';
+import { shrink } from './shrink.ts';
 
-const usage = `node test/dist/shapes/main.js [--from SEED] [--seeds COUNT] [--shape ${shapes.join('|')}] [--clusters COUNT] [--no-shrink] [--program FILE]`;
+const usage = `node test/shapes/main.ts [--from SEED] [--seeds COUNT] [--shape ${shapes.join('|')}] [--clusters COUNT] [--no-shrink] [--program FILE]`;
 /** The bookies in memory never give space back. */
 const programsPerCluster = 50;
 

@@ -1,4 +1,4 @@
-import type { Publish, Settings } from './program.js';
+import type { Publish, Settings } from './program.ts';
 
 /* The reference model: one log and its subscriptions. Time is counted in days, one for each `advance`. */
 

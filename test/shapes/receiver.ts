@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Consumer, ConsumerMessage, Reader, Message as Received } from '@daybook/client';
-import type { Backlog, Message, Model } from './model.js';
-import { letFramesArrive, patienceMs } from './subject.js';
+import type { Backlog, Message, Model } from './model.ts';
+import { letFramesArrive, patienceMs } from './subject.ts';
 
 export function messageOf({ messages }: Model, { properties, key }: Pick<Received, 'properties' | 'key'>): Message {
   const message = messages[Number(properties.id)];

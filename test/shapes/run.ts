@@ -1,10 +1,10 @@
 import { TestClient } from '@daybook/broker/front-end/testing';
 import type { Consumer, Producer, Reader, SendOptions, TableView } from '@daybook/client';
-import type { TwoBrokers } from './cluster.js';
-import { type Message, Model } from './model.js';
-import type { Change, Program, Publish, Shape, Step } from './program.js';
-import { messageOf, Receiver } from './receiver.js';
-import { dayMs, eventually, letFramesArrive, Subject } from './subject.js';
+import type { TwoBrokers } from './cluster.ts';
+import { type Message, Model } from './model.ts';
+import type { Change, Program, Publish, Shape, Step } from './program.ts';
+import { messageOf, Receiver } from './receiver.ts';
+import { dayMs, eventually, letFramesArrive, Subject } from './subject.ts';
 
 type StepOf<Op extends Step['op']> = Step & { readonly op: Op };
 

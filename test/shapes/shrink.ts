@@ -1,5 +1,5 @@
-import type { Program, Step } from './program.js';
-import type { Failure } from './run.js';
+import type { Program, Step } from './program.ts';
+import type { Failure } from './run.ts';
 
 /** Candidates that run at once. A failing run mostly waits. */
 const candidatesCount = 6;

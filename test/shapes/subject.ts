@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Client, type ClientError } from '@daybook/client';
-import type { TwoBrokers } from './cluster.js';
-import type { Change, Settings, Shape } from './program.js';
+import type { TwoBrokers } from './cluster.ts';
+import type { Change, Settings, Shape } from './program.ts';
 
 export const dayMs = 24 * 60 * 60 * 1000;
 /** How long a correct broker may take for anything, on a busy machine. */

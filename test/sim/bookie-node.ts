@@ -17,8 +17,8 @@ import type {
 import { decodeSentBatch } from '@daybook/proto/internal';
 import { ByteBudget } from '@daybook/runtime';
 import { SimClock, SimDisk } from '@daybook/runtime/sim';
-import type { NodeSession } from './node-session.js';
-import type { World } from './world.js';
+import type { NodeSession } from './node-session.ts';
+import type { World } from './world.ts';
 
 /** Small bounds, so that a short life rolls files, fills caches and seals logs. */
 export const smallBookieLimits = {

@@ -12,8 +12,8 @@ import {
 } from '@daybook/metadata';
 import type { Logger } from '@daybook/runtime';
 import { SimClock, type SimRandom } from '@daybook/runtime/sim';
-import type { NodeSession } from './node-session.js';
-import type { World } from './world.js';
+import type { NodeSession } from './node-session.ts';
+import type { World } from './world.ts';
 
 /** One life of a process that uses ledgers: its own clock, session, connections. */
 export interface ClientRun {

@@ -1,9 +1,9 @@
 import type { LedgerReader, LedgerWriter } from '@daybook/ledger';
 import type { EntryId, LedgerId } from '@daybook/proto';
 import { below } from '@daybook/runtime';
-import type { ClientRun, Script } from './client-node.js';
-import { type Directory, expected, type LedgerWorkload, password, type Quorum } from './workload.js';
-import type { World } from './world.js';
+import type { ClientRun, Script } from './client-node.ts';
+import { type Directory, expected, type LedgerWorkload, password, type Quorum } from './workload.ts';
+import type { World } from './world.ts';
 
 /** Follows ledgers by long polls, deletes some, writes some whose entries become durable only when they are forced. */
 export function followerScript(world: World, directory: Directory, workload: LedgerWorkload): Script {

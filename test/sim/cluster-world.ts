@@ -1,18 +1,18 @@
 import { type AutoRecoveryOptions, startAutoRecovery } from '@daybook/ledger/repair';
 import { below } from '@daybook/runtime';
 import type { SimRandom } from '@daybook/runtime/sim';
-import { repairBookieLimits } from './bookie-node.js';
-import { Repair } from './checkers/repair.js';
-import type { Script } from './client-node.js';
-import { followerScript } from './cluster-workload.js';
-import { departingScript } from './departing.js';
-import { drawLog, drawWorkload } from './ledger-world.js';
-import { logScript } from './log-workload.js';
-import { Losses, operatorScript, partsOf } from './losses.js';
-import { drawFaults, Nemesis } from './nemesis.js';
-import { countCopies, settle, verify } from './settle.js';
-import { Directory, expected, ledgerScript } from './workload.js';
-import { World, type WorldOptions } from './world.js';
+import { repairBookieLimits } from './bookie-node.ts';
+import { Repair } from './checkers/repair.ts';
+import type { Script } from './client-node.ts';
+import { followerScript } from './cluster-workload.ts';
+import { departingScript } from './departing.ts';
+import { drawLog, drawWorkload } from './ledger-world.ts';
+import { logScript } from './log-workload.ts';
+import { Losses, operatorScript, partsOf } from './losses.ts';
+import { drawFaults, Nemesis } from './nemesis.ts';
+import { countCopies, settle, verify } from './settle.ts';
+import { Directory, expected, ledgerScript } from './workload.ts';
+import { World, type WorldOptions } from './world.ts';
 
 const safetyMs = { from: 4_000, to: 15_000 };
 /** From the last fault until everything has all its copies: periodic checks, grace for open ledgers, back-offs, one after another. */

@@ -1,11 +1,11 @@
 import { type DepartureReason, Departures } from '@daybook/metadata';
 import { type BookieId, bookieId } from '@daybook/proto';
 import { below } from '@daybook/runtime';
-import type { BookieNode } from './bookie-node.js';
-import type { ClientRun, Script } from './client-node.js';
-import type { Losses } from './losses.js';
-import { expected } from './workload.js';
-import type { World } from './world.js';
+import type { BookieNode } from './bookie-node.ts';
+import type { ClientRun, Script } from './client-node.ts';
+import type { Losses } from './losses.ts';
+import { expected } from './workload.ts';
+import type { World } from './world.ts';
 
 /** How long somebody waits for a bookie to leave before the next one is asked. */
 const patienceMs = { from: 500, to: 20_000 };

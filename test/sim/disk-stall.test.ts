@@ -1,7 +1,7 @@
 import { defaultLedgerClientOptions } from '@daybook/ledger';
 import t from 'tap';
-import { repairBookieLimits } from './bookie-node.js';
-import { World } from './world.js';
+import { repairBookieLimits } from './bookie-node.ts';
+import { World } from './world.ts';
 
 for (const stallMs of [3_000, 12_000, 27_000]) {
   t.test(`all disks stall for ${stallMs} ms → an entry is sent at most twice, and confirmed as soon as they work again`, async (t) => {

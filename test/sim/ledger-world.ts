@@ -1,10 +1,10 @@
 import { below } from '@daybook/runtime';
 import type { SimRandom } from '@daybook/runtime/sim';
-import { type LogWorkload, logScript } from './log-workload.js';
-import { drawFaults, isCalm, Nemesis } from './nemesis.js';
-import { countCopies, settle, verify } from './settle.js';
-import { Directory, type LedgerWorkload, ledgerScript, type Quorum } from './workload.js';
-import { World, type WorldOptions } from './world.js';
+import { type LogWorkload, logScript } from './log-workload.ts';
+import { drawFaults, isCalm, Nemesis } from './nemesis.ts';
+import { countCopies, settle, verify } from './settle.ts';
+import { Directory, type LedgerWorkload, ledgerScript, type Quorum } from './workload.ts';
+import { World, type WorldOptions } from './world.ts';
 
 const quorums: readonly (readonly [ensembleSize: number, writeQuorumSize: number, ackQuorumSize: number])[] = [
   [3, 3, 2],

@@ -1,9 +1,9 @@
 import type { Cursor, ManagedLedger, ManagedLedgerOptions, StoredEntry } from '@daybook/broker';
 import { below } from '@daybook/runtime';
-import type { ClientRun, Script } from './client-node.js';
-import type { LogPromises } from './history.js';
-import { expected, type Quorum } from './workload.js';
-import type { World } from './world.js';
+import type { ClientRun, Script } from './client-node.ts';
+import type { LogPromises } from './history.ts';
+import { expected, type Quorum } from './workload.ts';
+import type { World } from './world.ts';
 
 export interface LogWorkload {
   readonly name: string;

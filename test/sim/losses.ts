@@ -2,11 +2,11 @@ import { decommissionBookie, openRepairTools, type RepairTools } from '@daybook/
 import { type BookieId, bookieId } from '@daybook/proto';
 import { below, DaybookError } from '@daybook/runtime';
 import type { SimRandom } from '@daybook/runtime/sim';
-import type { BookieNode } from './bookie-node.js';
-import type { Repair } from './checkers/repair.js';
-import type { ClientRun, Script } from './client-node.js';
-import { expected } from './workload.js';
-import type { World } from './world.js';
+import type { BookieNode } from './bookie-node.ts';
+import type { Repair } from './checkers/repair.ts';
+import type { ClientRun, Script } from './client-node.ts';
+import { expected } from './workload.ts';
+import type { World } from './world.ts';
 
 /**
  * Whole disks that are lost, and bookies that are taken away, one at a time: the next one only when all that was committed has its Qa copies again and nothing

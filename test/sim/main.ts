@@ -3,14 +3,14 @@ import { execFileSync, fork } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { bufferAccountingFlags } from '@daybook/runtime/real';
-import { coverageReport } from './application/coverage.js';
-import { kindNamed } from './application/kinds.js';
-import { parseProgram } from './application/parse-program.js';
-import type { Program } from './application/program.js';
-import { programOption } from './application/report.js';
-import { runSeed, watchRejections, worldNames } from './run-seed.js';
-import { type SeedReport, seedReport } from './seed-report.js';
-import { runTinyCases } from './tiny/tiny-worlds.js';
+import { coverageReport } from './application/coverage.ts';
+import { kindNamed } from './application/kinds.ts';
+import { parseProgram } from './application/parse-program.ts';
+import type { Program } from './application/program.ts';
+import { programOption } from './application/report.ts';
+import { runSeed, watchRejections, worldNames } from './run-seed.ts';
+import { type SeedReport, seedReport } from './seed-report.ts';
+import { runTinyCases } from './tiny/tiny-worlds.ts';
 
 const help = `Runs the simulator: each seed is a small cluster on virtual time in which things go wrong.
 

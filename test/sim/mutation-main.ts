@@ -1,13 +1,13 @@
 // npm run sim:mutations -- [--seeds N] [--seconds CPU_SECONDS] [--only TEXT]: is each deliberate defect found, and after how many seeds?
 import { parseArgs } from 'node:util';
 import { applicationDefects, type BrokerDefect, brokerDefects } from '@daybook/broker/testing';
-import { finders } from './application/finders.js';
-import { programOf } from './application/generate.js';
-import { kindNamed } from './application/kinds.js';
-import type { Mutation } from './mutation.js';
-import { mutations } from './mutations.js';
-import { runSeed, watchRejections } from './run-seed.js';
-import { findDefect, type TinyDefect, tinyDefects } from './tiny/tiny-worlds.js';
+import { finders } from './application/finders.ts';
+import { programOf } from './application/generate.ts';
+import { kindNamed } from './application/kinds.ts';
+import type { Mutation } from './mutation.ts';
+import { mutations } from './mutations.ts';
+import { runSeed, watchRejections } from './run-seed.ts';
+import { findDefect, type TinyDefect, tinyDefects } from './tiny/tiny-worlds.ts';
 
 interface Search {
   name: string;

@@ -12,8 +12,8 @@ import {
   type ReadReply,
 } from '@daybook/proto';
 import type { Disk, DiskFile } from '@daybook/runtime';
-import type { Mutation } from './mutation.js';
-import { password } from './workload.js';
+import type { Mutation } from './mutation.ts';
+import { password } from './workload.ts';
 
 const digest = createDigest('CRC32C', password);
 

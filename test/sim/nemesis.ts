@@ -1,6 +1,6 @@
 import { below } from '@daybook/runtime';
 import { noDiskFaults, type SimRandom } from '@daybook/runtime/sim';
-import type { World } from './world.js';
+import type { World } from './world.ts';
 
 /** How often each thing goes wrong, per virtual second; drawn per seed, some of them zero. */
 export interface FaultPlan {

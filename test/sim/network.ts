@@ -26,7 +26,7 @@ import {
 } from '@daybook/proto';
 import { type ByteBudget, below } from '@daybook/runtime';
 import type { EventQueue, SimClock, SimRandom } from '@daybook/runtime/sim';
-import { machineOf, Stream, type StreamOptions } from './stream.js';
+import { machineOf, Stream, type StreamOptions } from './stream.ts';
 
 /** What goes wrong on the way. Chances are per message. */
 export interface NetworkFaults {

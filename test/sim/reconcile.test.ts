@@ -2,8 +2,8 @@ import { encodeCompactedEntry, reconcile } from '@daybook/broker/internal';
 import { LedgerIds, paths } from '@daybook/metadata';
 import { acceptRollback, declareRollback } from '@daybook/metadata/internal';
 import t from 'tap';
-import { repairBookieLimits } from './bookie-node.js';
-import { World } from './world.js';
+import { repairBookieLimits } from './bookie-node.ts';
+import { World } from './world.ts';
 
 const [orders, prices] = ['orders', 'prices'].map((topic) => `public/default/persistent/${topic}`);
 const viewOfPrices = (slot: number) => `public/default/compacted/prices=${slot}`;

@@ -5,12 +5,12 @@ import { type MetadataStore, paths } from '@daybook/metadata';
 import { acceptRollback, callRoll, RollbackGuard, readRollback } from '@daybook/metadata/internal';
 import type { Position } from '@daybook/proto';
 import { below } from '@daybook/runtime';
-import { repairBookieLimits } from './bookie-node.js';
-import type { ClientNode, ClientRun, Script } from './client-node.js';
-import { partsOf } from './losses.js';
-import { drawFaults, Nemesis, noFaultPlan } from './nemesis.js';
-import { expected } from './workload.js';
-import { World, type WorldOptions } from './world.js';
+import { repairBookieLimits } from './bookie-node.ts';
+import type { ClientNode, ClientRun, Script } from './client-node.ts';
+import { partsOf } from './losses.ts';
+import { drawFaults, Nemesis, noFaultPlan } from './nemesis.ts';
+import { expected } from './workload.ts';
+import { World, type WorldOptions } from './world.ts';
 
 const logNames = ['early', 'idle', 'late'].map((topic) => `public/default/persistent/${topic}`);
 const livenessMs = 120_000;

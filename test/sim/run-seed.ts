@@ -1,13 +1,13 @@
 import { runBookieLife, runGarbageLife } from '@daybook/bookie/testing';
 import { runAdminLife, runBrokerLife, runGeoLife, runTransactionLife } from '@daybook/broker/testing';
 import { type EventQueue, SimulationFailure } from '@daybook/runtime/sim';
-import { runApplicationSeed } from './application/seed.js';
-import { runClusterWorld } from './cluster-world.js';
-import type { Violation } from './history.js';
-import { runLedgerWorld } from './ledger-world.js';
-import { runRollbackWorld } from './rollback-world.js';
-import type { SeedOptions, SeedResult } from './seed-result.js';
-import type { World, WorldOptions } from './world.js';
+import { runApplicationSeed } from './application/seed.ts';
+import { runClusterWorld } from './cluster-world.ts';
+import type { Violation } from './history.ts';
+import { runLedgerWorld } from './ledger-world.ts';
+import { runRollbackWorld } from './rollback-world.ts';
+import type { SeedOptions, SeedResult } from './seed-result.ts';
+import type { World, WorldOptions } from './world.ts';
 
 /** A world of several machines is a file with one such function. */
 const clusters: Readonly<Record<string, (options: WorldOptions) => Promise<World>>> = {

@@ -1,5 +1,5 @@
-import type { Violation } from './history.js';
-import type { SeedResult } from './seed-result.js';
+import type { Violation } from './history.ts';
+import type { SeedResult } from './seed-result.ts';
 
 /** What is said of a seed; small enough to go from process to process. */
 export interface SeedReport extends Pick<SeedResult, 'known' | 'combinations'> {

@@ -1,6 +1,6 @@
-import type { Program } from './application/program.js';
-import type { Violation } from './history.js';
-import type { Mutation } from './mutation.js';
+import type { Program } from './application/program.ts';
+import type { Violation } from './history.ts';
+import type { Mutation } from './mutation.ts';
 
 export interface SeedResult {
   readonly seed: number;

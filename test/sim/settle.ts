@@ -1,9 +1,9 @@
 import type { LedgerId } from '@daybook/proto';
-import { checkCopies } from './checkers/copies.js';
-import type { ClientRun } from './client-node.js';
-import { type LogWorkload, lastReader } from './log-workload.js';
-import { type Directory, expected, lookAt } from './workload.js';
-import type { World } from './world.js';
+import { checkCopies } from './checkers/copies.ts';
+import type { ClientRun } from './client-node.ts';
+import { type LogWorkload, lastReader } from './log-workload.ts';
+import { type Directory, expected, lookAt } from './workload.ts';
+import type { World } from './world.ts';
 
 /** Longer than all time-outs of a client one after another. */
 const livenessMs = 90_000;

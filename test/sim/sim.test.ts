@@ -1,12 +1,12 @@
 // Level: long
 
 import t from 'tap';
-import type { Mutation } from './mutation.js';
-import { mutations } from './mutations.js';
-import { runSeed, watchRejections } from './run-seed.js';
-import { seedReport } from './seed-report.js';
-import { explore } from './tiny/explore.js';
-import { findDefect, tinyCases, tinyDefects } from './tiny/tiny-worlds.js';
+import type { Mutation } from './mutation.ts';
+import { mutations } from './mutations.ts';
+import { runSeed, watchRejections } from './run-seed.ts';
+import { seedReport } from './seed-report.ts';
+import { explore } from './tiny/explore.ts';
+import { findDefect, tinyCases, tinyDefects } from './tiny/tiny-worlds.ts';
 
 // Ten times as long as it takes: others may use the machine.
 t.setTimeout(600_000);

@@ -3,8 +3,8 @@ import type { AppendTransport, AppendTransportEvents } from '@daybook/ledger/tes
 import { type AppendReply, bookieServiceDefinition } from '@daybook/proto';
 import { below } from '@daybook/runtime';
 import type { SimClock } from '@daybook/runtime/sim';
-import type { Listener, Network } from './network.js';
-import { Pipe } from './pipe.js';
+import type { Listener, Network } from './network.ts';
+import { Pipe } from './pipe.ts';
 
 export interface StreamOptions {
   machine: string;

@@ -2,8 +2,8 @@ import type { CreateLedgerOptions, LedgerReader, LedgerWriter } from '@daybook/l
 import type { EntryId, LedgerId } from '@daybook/proto';
 import { below, DaybookError } from '@daybook/runtime';
 import type { SimRandom } from '@daybook/runtime/sim';
-import type { ClientRun, Script } from './client-node.js';
-import type { World } from './world.js';
+import type { ClientRun, Script } from './client-node.ts';
+import type { World } from './world.ts';
 
 export type Quorum = Pick<CreateLedgerOptions, 'ensembleSize' | 'writeQuorumSize' | 'ackQuorumSize'>;
 

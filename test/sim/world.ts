@@ -4,16 +4,16 @@ import { defaultLedgerClientOptions, type LedgerClientOptions } from '@daybook/l
 import { initialiseCluster, type MemoryFaults, MemoryTree, updateBookieRacks } from '@daybook/metadata';
 import { DaybookError, type Logger } from '@daybook/runtime';
 import { EventQueue, SimClock, type SimRandom } from '@daybook/runtime/sim';
-import { BookieNode, smallBookieLimits } from './bookie-node.js';
-import { Bookies } from './checkers/bookies.js';
-import { Ledgers } from './checkers/ledgers.js';
-import { Log } from './checkers/log.js';
-import { Reads } from './checkers/reads.js';
-import { ClientNode, type Script } from './client-node.js';
-import { History } from './history.js';
-import type { Mutation } from './mutation.js';
-import { Network } from './network.js';
-import { NodeSession } from './node-session.js';
+import { BookieNode, smallBookieLimits } from './bookie-node.ts';
+import { Bookies } from './checkers/bookies.ts';
+import { Ledgers } from './checkers/ledgers.ts';
+import { Log } from './checkers/log.ts';
+import { Reads } from './checkers/reads.ts';
+import { ClientNode, type Script } from './client-node.ts';
+import { History } from './history.ts';
+import type { Mutation } from './mutation.ts';
+import { Network } from './network.ts';
+import { NodeSession } from './node-session.ts';
 
 export interface WorldOptions {
   seed: number;

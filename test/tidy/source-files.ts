@@ -1,7 +1,7 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { lstatSync, readFileSync } from 'node:fs';
 import { dirname, join, normalize } from 'node:path';
-import { root } from '../docs/generated-docs.js';
+import { root } from '../root.ts';
 
 export interface SourceFile {
   /** From the root of the repository, with `/`. */
@@ -52,7 +52,7 @@ export function importsOf({ path, text }: SourceFile): Import[] {
   return [...text.matchAll(importPattern)].map((match) => {
     const specifier = match[1] ?? match[2] ?? match[3] ?? '';
     const isRelative = specifier.startsWith('.');
-    return { specifier, path: isRelative ? normalize(join(dirname(path), specifier)).replace(/\.js$/, '.ts') : undefined };
+    return { specifier, path: isRelative ? normalize(join(dirname(path), specifier)) : undefined };
   });
 }
 

@@ -1,16 +1,16 @@
 import { type AppendBatch, type BookieCode, explicitLacOf, type ForceRequest, type WriteLacRequest } from '@daybook/proto';
 import { masterKeyOffset } from '@daybook/proto/internal';
 import { DaybookError } from '@daybook/runtime';
-import { DeferredSyncs } from './deferred-syncs.js';
-import type { JournalOutcome } from './journal/journal.js';
-import { encodeLacRecord, recordTypes } from './journal/journal-format.js';
-import type { Journals } from './journal/journals.js';
-import type { JournalBypass } from './journal-bypass.js';
-import type { Lacs } from './lacs.js';
-import type { Limbo } from './limbo/limbo.js';
-import type { ReadOnlyMode } from './read-only-mode.js';
-import type { LedgerStorage } from './storage/ledger-storage.js';
-import { UndurableEntries } from './undurable-entries.js';
+import { DeferredSyncs } from './deferred-syncs.ts';
+import type { JournalOutcome } from './journal/journal.ts';
+import { encodeLacRecord, recordTypes } from './journal/journal-format.ts';
+import type { Journals } from './journal/journals.ts';
+import type { JournalBypass } from './journal-bypass.ts';
+import type { Lacs } from './lacs.ts';
+import type { Limbo } from './limbo/limbo.ts';
+import type { ReadOnlyMode } from './read-only-mode.ts';
+import type { LedgerStorage } from './storage/ledger-storage.ts';
+import { UndurableEntries } from './undurable-entries.ts';
 
 export interface AppendPathOptions {
   storage: LedgerStorage;

@@ -2,18 +2,18 @@ import type { Departures, RegisteredBookie } from '@daybook/metadata';
 import type { ErasureRecords } from '@daybook/metadata/internal';
 import type { BookieId, BookieService, LedgerId } from '@daybook/proto';
 import type { Clock, Disk, Logger, Metrics, Random } from '@daybook/runtime';
-import type { BookieState } from './bookie-service.js';
-import type { BookieConfig } from './config.js';
-import type { CookieRecords, Identity } from './cookie.js';
-import type { JournalStatus } from './journal/journals.js';
-import type { BookieLimits } from './limits.js';
-import type { MetadataHistory } from './metadata-age.js';
-import type { ReadOnlyReason } from './read-only-mode.js';
-import type { BadEntry } from './storage/entry-logs/bad-entries.js';
-import type { ScrubReport, ScrubStatus } from './storage/entry-logs/scrubber.js';
-import type { DirectoryStatus } from './storage/files/disk-monitor.js';
-import type { LedgerListing, ReplicationGuard } from './storage/garbage/deleted-ledgers.js';
-import type { GarbageCollector } from './storage/garbage/gc.js';
+import type { BookieState } from './bookie-service.ts';
+import type { BookieConfig } from './config.ts';
+import type { CookieRecords, Identity } from './cookie.ts';
+import type { JournalStatus } from './journal/journals.ts';
+import type { BookieLimits } from './limits.ts';
+import type { MetadataHistory } from './metadata-age.ts';
+import type { ReadOnlyReason } from './read-only-mode.ts';
+import type { BadEntry } from './storage/entry-logs/bad-entries.ts';
+import type { ScrubReport, ScrubStatus } from './storage/entry-logs/scrubber.ts';
+import type { DirectoryStatus } from './storage/files/disk-monitor.ts';
+import type { LedgerListing, ReplicationGuard } from './storage/garbage/deleted-ledgers.ts';
+import type { GarbageCollector } from './storage/garbage/gc.ts';
 
 /** Presence in the cluster, as made by {@link BookieMetadata.register}. */
 export interface Registration {

@@ -1,15 +1,15 @@
 // Level: slow
 
 import t, { type Test } from 'tap';
-import { lastCheckpoint } from './last-checkpoint.js';
-import { decodeLedgerStates, encodeLedgerStates, ledgerStatesFileName } from './storage/checkpoint/ledger-state-format.js';
-import { readWholeFile, replaceFile } from './storage/files/replace-file.js';
-import { entryOf, testKey } from './testing/batches.js';
-import { BookieModel } from './testing/bookie-model.js';
-import { crashPoints } from './testing/crash-points.js';
-import type { DirectoryFault } from './testing/faulty-disk.js';
-import { SimBookie } from './testing/sim-bookie.js';
-import { SimLedgers } from './testing/sim-ledgers.js';
+import { lastCheckpoint } from './last-checkpoint.ts';
+import { decodeLedgerStates, encodeLedgerStates, ledgerStatesFileName } from './storage/checkpoint/ledger-state-format.ts';
+import { readWholeFile, replaceFile } from './storage/files/replace-file.ts';
+import { entryOf, testKey } from './testing/batches.ts';
+import { BookieModel } from './testing/bookie-model.ts';
+import { crashPoints } from './testing/crash-points.ts';
+import type { DirectoryFault } from './testing/faulty-disk.ts';
+import { SimBookie } from './testing/sim-bookie.ts';
+import { SimLedgers } from './testing/sim-ledgers.ts';
 
 const ledgerDirectories = ['/data/one', '/data/two'];
 const journalDirectories = ['/data/j0', '/data/j1'];

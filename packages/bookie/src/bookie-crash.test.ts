@@ -1,10 +1,10 @@
 // Level: slow
 
 import t from 'tap';
-import { runBookieLife } from './testing/bookie-life.js';
-import { BookieModel } from './testing/bookie-model.js';
-import { crashPoints } from './testing/crash-points.js';
-import { SimBookie } from './testing/sim-bookie.js';
+import { runBookieLife } from './testing/bookie-life.ts';
+import { BookieModel } from './testing/bookie-model.ts';
+import { crashPoints } from './testing/crash-points.ts';
+import { SimBookie } from './testing/sim-bookie.ts';
 
 /** A short life that touches everything: batches in flight together, a fence, sealed logs, journal files rolled and recycled, a flush. */
 async function life(sim: SimBookie, model: BookieModel): Promise<void> {

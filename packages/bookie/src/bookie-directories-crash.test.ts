@@ -1,9 +1,9 @@
 // Level: integration
 
 import t from 'tap';
-import { BookieModel } from './testing/bookie-model.js';
-import { crashPoints } from './testing/crash-points.js';
-import { SimBookie, type SimBookieOptions } from './testing/sim-bookie.js';
+import { BookieModel } from './testing/bookie-model.ts';
+import { crashPoints } from './testing/crash-points.ts';
+import { SimBookie, type SimBookieOptions } from './testing/sim-bookie.ts';
 
 const ledgerDirectories = ['/data/one', '/data/two', '/data/three'];
 const config = { ledgerDirectories, journalDirectories: ['/data/j0', '/data/j1'] };

@@ -1,8 +1,8 @@
 import t from 'tap';
-import type { Bookie } from './bookie-api.js';
-import { entryOf } from './testing/batches.js';
-import type { DirectoryFault } from './testing/faulty-disk.js';
-import { SimBookie, type SimBookieOptions } from './testing/sim-bookie.js';
+import type { Bookie } from './bookie-api.ts';
+import { entryOf } from './testing/batches.ts';
+import type { DirectoryFault } from './testing/faulty-disk.ts';
+import { SimBookie, type SimBookieOptions } from './testing/sim-bookie.ts';
 
 const ledgerDirectories = ['/data/one', '/data/two', '/data/three'];
 const journalDirectories = ['/data/j0', '/data/j1'];

@@ -2,11 +2,11 @@ import { createBookieRegistry, createCookieRecords, MemoryTree, paths } from '@d
 import { Metrics, silentLogger } from '@daybook/runtime';
 import { SimClock, SimRandom } from '@daybook/runtime/sim';
 import t from 'tap';
-import { openBookie } from './bookie.js';
-import { bookieConfigSchema } from './config.js';
-import { bookieMetadata } from './registration.js';
-import { entryOf } from './testing/batches.js';
-import { SimBookie } from './testing/sim-bookie.js';
+import { openBookie } from './bookie.ts';
+import { bookieConfigSchema } from './config.ts';
+import { bookieMetadata } from './registration.ts';
+import { entryOf } from './testing/batches.ts';
+import { SimBookie } from './testing/sim-bookie.ts';
 
 async function filled(): Promise<SimBookie> {
   const sim = new SimBookie({ limits: { logBytesMax: 200 * 1024, openIndexBytesMax: 1 << 20, ledgerCacheBytesMax: 1 << 20 } });

@@ -2,13 +2,13 @@ import { createBookieRegistry, MemoryTree } from '@daybook/metadata';
 import { Metrics, silentLogger } from '@daybook/runtime';
 import { SimClock, SimRandom } from '@daybook/runtime/sim';
 import t from 'tap';
-import type { Bookie } from './bookie-api.js';
-import { bookieMetadata } from './registration.js';
-import { entryOf, testKey } from './testing/batches.js';
-import { BookieModel } from './testing/bookie-model.js';
-import { crashPoints } from './testing/crash-points.js';
-import { appended, SimBookie, type SimBookieOptions } from './testing/sim-bookie.js';
-import { SimLedgers } from './testing/sim-ledgers.js';
+import type { Bookie } from './bookie-api.ts';
+import { bookieMetadata } from './registration.ts';
+import { entryOf, testKey } from './testing/batches.ts';
+import { BookieModel } from './testing/bookie-model.ts';
+import { crashPoints } from './testing/crash-points.ts';
+import { appended, SimBookie, type SimBookieOptions } from './testing/sim-bookie.ts';
+import { SimLedgers } from './testing/sim-ledgers.ts';
 
 const limits = { diskCheckIntervalMs: 2000, logBytesMax: 12 * 1024, journalFileBytesMax: 16 * 1024 };
 

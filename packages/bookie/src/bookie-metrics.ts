@@ -1,9 +1,9 @@
 import type { BookieCode } from '@daybook/proto';
 import { type Counter, type Histogram, type MetricFamily, type Metrics, sizeBytesBuckets } from '@daybook/runtime';
-import type { JournalStatus } from './journal/journals.js';
-import type { ScrubStatus } from './storage/entry-logs/scrubber.js';
-import type { DirectoryStatus } from './storage/files/disk-monitor.js';
-import type { StorageStats } from './storage/ledger-storage.js';
+import type { JournalStatus } from './journal/journals.ts';
+import type { ScrubStatus } from './storage/entry-logs/scrubber.ts';
+import type { DirectoryStatus } from './storage/files/disk-monitor.ts';
+import type { StorageStats } from './storage/ledger-storage.ts';
 
 /** What is asked of the bookie when the metrics page is scraped. */
 export interface BookieGauges {

@@ -1,21 +1,21 @@
 import type { Logger } from '@daybook/runtime';
-import type { AppendPath } from './append-path.js';
-import type { BookieOptions } from './bookie-api.js';
-import type { Fences } from './fences.js';
-import type { JournalOptions } from './journal/journal.js';
-import type { Journals } from './journal/journals.js';
-import type { BypassLimits, JournalBypass } from './journal-bypass.js';
-import type { Limbo } from './limbo/limbo.js';
-import type { LimboExit } from './limbo/limbo-exit.js';
-import type { BookieLimits } from './limits.js';
-import { markerNames, readMarker } from './marker-files.js';
-import { ReadOnlyMode } from './read-only-mode.js';
-import type { Scrubber } from './storage/entry-logs/scrubber.js';
-import { DiskMonitor, type DiskMonitorOptions } from './storage/files/disk-monitor.js';
-import type { LedgerDirectories } from './storage/files/ledger-directories.js';
-import type { FlushLoop } from './storage/flush-loop.js';
-import type { GarbageCollector } from './storage/garbage/gc.js';
-import { LedgerStorage, type LedgerStorageOptions } from './storage/ledger-storage.js';
+import type { AppendPath } from './append-path.ts';
+import type { BookieOptions } from './bookie-api.ts';
+import type { Fences } from './fences.ts';
+import type { JournalOptions } from './journal/journal.ts';
+import type { Journals } from './journal/journals.ts';
+import type { BypassLimits, JournalBypass } from './journal-bypass.ts';
+import type { Limbo } from './limbo/limbo.ts';
+import type { LimboExit } from './limbo/limbo-exit.ts';
+import type { BookieLimits } from './limits.ts';
+import { markerNames, readMarker } from './marker-files.ts';
+import { ReadOnlyMode } from './read-only-mode.ts';
+import type { Scrubber } from './storage/entry-logs/scrubber.ts';
+import { DiskMonitor, type DiskMonitorOptions } from './storage/files/disk-monitor.ts';
+import type { LedgerDirectories } from './storage/files/ledger-directories.ts';
+import type { FlushLoop } from './storage/flush-loop.ts';
+import type { GarbageCollector } from './storage/garbage/gc.ts';
+import { LedgerStorage, type LedgerStorageOptions } from './storage/ledger-storage.ts';
 
 /** What the parts of a bookie are made from. */
 export interface PartsContext {

@@ -6,11 +6,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import t from 'tap';
-import type { BookieStatus } from './bookie-api.js';
-import { entryOf } from './testing/batches.js';
-import type { BookieCommand } from './testing/bookie-program.js';
+import type { BookieStatus } from './bookie-api.ts';
+import { entryOf } from './testing/batches.ts';
+import type { BookieCommand } from './testing/bookie-program.ts';
 
-const program = fileURLToPath(new URL('./testing/bookie-program.js', import.meta.url));
+const program = fileURLToPath(new URL('./testing/bookie-program.ts', import.meta.url));
 
 /** A bookie process that is killed, never asked to end. */
 class BookieProcess {

@@ -21,16 +21,16 @@ import {
 } from '@daybook/proto';
 import { type Clock, DaybookError, type Logger } from '@daybook/runtime';
 import { recentMonoMs } from '@daybook/runtime/internal';
-import { type AppendPath, answerSoon } from './append-path.js';
-import type { BookieMetrics } from './bookie-metrics.js';
-import type { Fences } from './fences.js';
-import { type Lacs, lacOfReply } from './lacs.js';
-import type { Limbo } from './limbo/limbo.js';
-import type { ReadOnlyMode } from './read-only-mode.js';
-import type { ReadOptions } from './storage/entry-reader.js';
-import { readId } from './storage/files/batch-bytes.js';
-import type { DiskMonitor } from './storage/files/disk-monitor.js';
-import type { LedgerStorage } from './storage/ledger-storage.js';
+import { type AppendPath, answerSoon } from './append-path.ts';
+import type { BookieMetrics } from './bookie-metrics.ts';
+import type { Fences } from './fences.ts';
+import { type Lacs, lacOfReply } from './lacs.ts';
+import type { Limbo } from './limbo/limbo.ts';
+import type { ReadOnlyMode } from './read-only-mode.ts';
+import type { ReadOptions } from './storage/entry-reader.ts';
+import { readId } from './storage/files/batch-bytes.ts';
+import type { DiskMonitor } from './storage/files/disk-monitor.ts';
+import type { LedgerStorage } from './storage/ledger-storage.ts';
 
 /** starting -> running -> closing -> closed; failed from any but closed. Only `running` answers. */
 export type BookieState = 'starting' | 'running' | 'closing' | 'closed' | 'failed';

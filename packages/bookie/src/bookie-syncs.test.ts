@@ -3,9 +3,9 @@
 import { diskErrors } from '@daybook/runtime';
 import type { DiskOperation } from '@daybook/runtime/sim';
 import t from 'tap';
-import type { Bookie } from './bookie-api.js';
-import { entryOf } from './testing/batches.js';
-import { SimBookie } from './testing/sim-bookie.js';
+import type { Bookie } from './bookie-api.ts';
+import { entryOf } from './testing/batches.ts';
+import { SimBookie } from './testing/sim-bookie.ts';
 
 const limits = { logBytesMax: 6 * 1024, journalFileBytesMax: 16 * 1024, diskCheckIntervalMs: 2000, readAheadBytes: 0, scrubIntervalMs: 0 };
 const ledgerDirectories = ['/data/one', '/data/two'];

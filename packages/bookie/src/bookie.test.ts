@@ -1,9 +1,9 @@
 import t from 'tap';
-import type { Bookie } from './bookie-api.js';
-import { bookieConfigSchema } from './config.js';
-import { bookieLimits } from './limits.js';
-import { entryOf, otherKey, testKey } from './testing/batches.js';
-import { appended, SimBookie } from './testing/sim-bookie.js';
+import type { Bookie } from './bookie-api.ts';
+import { bookieConfigSchema } from './config.ts';
+import { bookieLimits } from './limits.ts';
+import { entryOf, otherKey, testKey } from './testing/batches.ts';
+import { appended, SimBookie } from './testing/sim-bookie.ts';
 
 const range = (first: number, count: number): number[] => Array.from({ length: count }, (_, i) => first + i);
 

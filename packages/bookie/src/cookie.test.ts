@@ -2,9 +2,9 @@ import { type BookieId, decodeCookie } from '@daybook/proto';
 import { diskErrors } from '@daybook/runtime';
 import { EventQueue, SimClock, SimDisk, SimRandom } from '@daybook/runtime/sim';
 import t from 'tap';
-import { type CookieRecords, checkIdentity, type IdentityOptions } from './cookie.js';
-import { renewIncarnation } from './incarnation.js';
-import { LedgerDirectories } from './storage/files/ledger-directories.js';
+import { type CookieRecords, checkIdentity, type IdentityOptions } from './cookie.ts';
+import { renewIncarnation } from './incarnation.ts';
+import { LedgerDirectories } from './storage/files/ledger-directories.ts';
 
 class Records implements CookieRecords {
   readonly cookies = new Map<string, { bytes: Buffer; version: number }>();

@@ -1,10 +1,10 @@
 import { type BookieId, type Cookie, decodeCookie, encodeCookie } from '@daybook/proto';
 import { type Disk, type Random, uuid } from '@daybook/runtime';
-import { bookieErrors } from './errors.js';
-import { endRenewal, incarnationFileName, readIncarnation, type StoredIncarnation } from './incarnation.js';
-import { markerNames, readMarker, setMarker } from './marker-files.js';
-import type { LedgerDirectories } from './storage/files/ledger-directories.js';
-import { readWholeFile, replaceFile } from './storage/files/replace-file.js';
+import { bookieErrors } from './errors.ts';
+import { endRenewal, incarnationFileName, readIncarnation, type StoredIncarnation } from './incarnation.ts';
+import { markerNames, readMarker, setMarker } from './marker-files.ts';
+import type { LedgerDirectories } from './storage/files/ledger-directories.ts';
+import { readWholeFile, replaceFile } from './storage/files/replace-file.ts';
 
 const cookieFileName = 'VERSION';
 

@@ -1,9 +1,9 @@
 import type { BookieId } from '@daybook/proto';
 import t from 'tap';
-import type { BookieMetadata } from './bookie-api.js';
-import { endLimbo } from './repair-journals.js';
-import { testKey } from './testing/batches.js';
-import { SimBookie } from './testing/sim-bookie.js';
+import type { BookieMetadata } from './bookie-api.ts';
+import { endLimbo } from './repair-journals.ts';
+import { testKey } from './testing/batches.ts';
+import { SimBookie } from './testing/sim-bookie.ts';
 
 /** The cookies of a cluster; the rest of its metadata is not asked. */
 function newMetadata(): BookieMetadata {

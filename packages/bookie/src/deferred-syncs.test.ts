@@ -1,8 +1,8 @@
 import { AppendBatchBuilder, createDigest, type EntryId, type LedgerId } from '@daybook/proto';
 import t from 'tap';
-import { DeferredSyncs } from './deferred-syncs.js';
-import { testKey } from './testing/batches.js';
-import { SimBookie } from './testing/sim-bookie.js';
+import { DeferredSyncs } from './deferred-syncs.ts';
+import { testKey } from './testing/batches.ts';
+import { SimBookie } from './testing/sim-bookie.ts';
 
 const digest = createDigest('CRC32C', Buffer.from('secret'));
 const ledgerId = 1 as LedgerId;

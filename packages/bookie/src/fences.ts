@@ -1,8 +1,8 @@
 import { type BookieCode, type LedgerId, masterKeyBytes } from '@daybook/proto';
-import { encodeFence, recordTypes } from './journal/journal-format.js';
-import type { Journals } from './journal/journals.js';
-import type { JournalBypass } from './journal-bypass.js';
-import type { LedgerStates } from './storage/checkpoint/ledger-state.js';
+import { encodeFence, recordTypes } from './journal/journal-format.ts';
+import type { Journals } from './journal/journals.ts';
+import type { JournalBypass } from './journal-bypass.ts';
+import type { LedgerStates } from './storage/checkpoint/ledger-state.ts';
 
 /**
  * Fences ledgers, durably before it says so (rule "fences are durable"). The bit is set at once, so that no append passes the fence record in the journal; whoever fences

@@ -1,11 +1,11 @@
 // Level: slow
 
 import t, { type Test } from 'tap';
-import { BookieModel } from './testing/bookie-model.js';
-import { crashPoints } from './testing/crash-points.js';
-import { checkFiles, checkSpace, NoReuse } from './testing/life-checks.js';
-import { SimBookie } from './testing/sim-bookie.js';
-import { SimLedgers } from './testing/sim-ledgers.js';
+import { BookieModel } from './testing/bookie-model.ts';
+import { crashPoints } from './testing/crash-points.ts';
+import { checkFiles, checkSpace, NoReuse } from './testing/life-checks.ts';
+import { SimBookie } from './testing/sim-bookie.ts';
+import { SimLedgers } from './testing/sim-ledgers.ts';
 
 const ledgersCount = 8;
 

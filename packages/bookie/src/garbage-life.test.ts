@@ -1,7 +1,7 @@
 // Level: slow
 
 import t from 'tap';
-import { runGarbageLife } from './testing/garbage-life.js';
+import { runGarbageLife } from './testing/garbage-life.ts';
 
 t.test('garbage collection: random lives with everything that can go wrong → nothing lost, what is gone gives its space back', async (t) => {
   const seeds = Number(process.env.BOOKIE_SEEDS ?? 30);

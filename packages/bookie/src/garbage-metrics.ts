@@ -1,5 +1,5 @@
 import type { Counter, Histogram, Metrics } from '@daybook/runtime';
-import type { GarbageLog, GarbageStatus } from './storage/garbage/garbage-status.js';
+import type { GarbageLog, GarbageStatus } from './storage/garbage/garbage-status.ts';
 
 interface GarbageSource {
   status(): GarbageStatus;

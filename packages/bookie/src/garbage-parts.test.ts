@@ -1,7 +1,7 @@
 import t from 'tap';
-import { BookieModel } from './testing/bookie-model.js';
-import { SimBookie } from './testing/sim-bookie.js';
-import { SimLedgers } from './testing/sim-ledgers.js';
+import { BookieModel } from './testing/bookie-model.ts';
+import { SimBookie } from './testing/sim-bookie.ts';
+import { SimLedgers } from './testing/sim-ledgers.ts';
 
 /** Fills several entry logs with two ledgers, deletes the larger, and counts the logs that are compacted within a minute. */
 async function compactedCount(settings: object): Promise<number> {

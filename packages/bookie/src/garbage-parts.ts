@@ -1,15 +1,15 @@
 import type { LedgerId } from '@daybook/proto';
 import type { Clock, Disk, Logger } from '@daybook/runtime';
-import type { BookieMetadata } from './bookie-api.js';
-import type { BookieConfig } from './config.js';
-import type { Identity } from './cookie.js';
-import type { GarbageMetrics } from './garbage-metrics.js';
-import type { BookieLimits } from './limits.js';
-import type { MetadataAge } from './metadata-age.js';
-import { Compactor } from './storage/garbage/compaction.js';
-import { DeletedLedgers } from './storage/garbage/deleted-ledgers.js';
-import { type CompactionSettings, GarbageCollector, type GarbageSettings } from './storage/garbage/gc.js';
-import type { LedgerStorage } from './storage/ledger-storage.js';
+import type { BookieMetadata } from './bookie-api.ts';
+import type { BookieConfig } from './config.ts';
+import type { Identity } from './cookie.ts';
+import type { GarbageMetrics } from './garbage-metrics.ts';
+import type { BookieLimits } from './limits.ts';
+import type { MetadataAge } from './metadata-age.ts';
+import { Compactor } from './storage/garbage/compaction.ts';
+import { DeletedLedgers } from './storage/garbage/deleted-ledgers.ts';
+import { type CompactionSettings, GarbageCollector, type GarbageSettings } from './storage/garbage/gc.ts';
+import type { LedgerStorage } from './storage/ledger-storage.ts';
 
 export interface GarbageParts {
   config: BookieConfig;

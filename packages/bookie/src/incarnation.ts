@@ -1,6 +1,6 @@
 import type { Disk } from '@daybook/runtime';
-import { readWholeFile, replaceFile } from './storage/files/replace-file.js';
-import { syncOrFail } from './storage/files/sync-or-fail.js';
+import { readWholeFile, replaceFile } from './storage/files/replace-file.ts';
+import { syncOrFail } from './storage/files/sync-or-fail.ts';
 
 export const incarnationFileName = 'INCARNATION';
 const pendingFileName: string = `${incarnationFileName}.next`;

@@ -1,13 +1,13 @@
 import { decodeSentBatch } from '@daybook/proto/internal';
 import t from 'tap';
-import { bypassLimitsFor } from './bookie-parts.js';
-import { bookieLimits } from './limits.js';
-import { decodeCheckpoint } from './storage/checkpoint/checkpoint-format.js';
-import { readWholeFile } from './storage/files/replace-file.js';
-import { entryOf, makeBatch, testKey } from './testing/batches.js';
-import { BookieModel } from './testing/bookie-model.js';
-import { crashPoints } from './testing/crash-points.js';
-import { appended, SimBookie, smallBypass } from './testing/sim-bookie.js';
+import { bypassLimitsFor } from './bookie-parts.ts';
+import { bookieLimits } from './limits.ts';
+import { decodeCheckpoint } from './storage/checkpoint/checkpoint-format.ts';
+import { readWholeFile } from './storage/files/replace-file.ts';
+import { entryOf, makeBatch, testKey } from './testing/batches.ts';
+import { BookieModel } from './testing/bookie-model.ts';
+import { crashPoints } from './testing/crash-points.ts';
+import { appended, SimBookie, smallBypass } from './testing/sim-bookie.ts';
 
 const large = (first, ledger = 1) => ({ ledger, first, count: 1, bytes: 2000 });
 const small = (first, ledger = 1) => ({ ledger, first, count: 1, bytes: 20 });

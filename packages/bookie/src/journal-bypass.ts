@@ -1,9 +1,9 @@
 import type { AppendBatch } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
-import type { JournalOutcome } from './journal/journal.js';
-import { recordTypes } from './journal/journal-format.js';
-import type { Journals } from './journal/journals.js';
-import type { LedgerStorage } from './storage/ledger-storage.js';
+import type { JournalOutcome } from './journal/journal.ts';
+import { recordTypes } from './journal/journal-format.ts';
+import type { Journals } from './journal/journals.ts';
+import type { LedgerStorage } from './storage/ledger-storage.ts';
 
 export interface BypassLimits {
   /** A smaller batch is journaled at once, unless it follows a pending batch of its ledger. */

@@ -1,7 +1,7 @@
 import { createDigest, decodeExplicitLac, type EntryId, encodeExplicitLac, entryEntryId, type LedgerId } from '@daybook/proto';
 import t from 'tap';
-import { otherKey, testKey } from './testing/batches.js';
-import { SimBookie } from './testing/sim-bookie.js';
+import { otherKey, testKey } from './testing/batches.ts';
+import { SimBookie } from './testing/sim-bookie.ts';
 
 const digest = createDigest('CRC32C', Buffer.from('secret'));
 const ledgerId = 1 as LedgerId;

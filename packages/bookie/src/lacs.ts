@@ -1,6 +1,6 @@
 import { type AppendBatch, entryLastAddConfirmed, explicitLacOf, type LacReply } from '@daybook/proto';
 import type { Clock, Timer } from '@daybook/runtime';
-import { ExplicitLacs } from './storage/checkpoint/explicit-lacs.js';
+import { ExplicitLacs } from './storage/checkpoint/explicit-lacs.ts';
 
 /** Requests that wait at once, all clients together; each is a few hundred bytes. */
 const waitersMax = 20_000;

@@ -1,8 +1,8 @@
 import type { Disk } from '@daybook/runtime';
-import { Checkpoints } from './storage/checkpoint/checkpoint.js';
-import { CheckpointDirectories } from './storage/checkpoint/checkpoint-directories.js';
-import type { Checkpoint } from './storage/checkpoint/checkpoint-format.js';
-import { LedgerDirectories } from './storage/files/ledger-directories.js';
+import { Checkpoints } from './storage/checkpoint/checkpoint.ts';
+import { CheckpointDirectories } from './storage/checkpoint/checkpoint-directories.ts';
+import type { Checkpoint } from './storage/checkpoint/checkpoint-format.ts';
+import { LedgerDirectories } from './storage/files/ledger-directories.ts';
 
 export interface BookieDirectories {
   disk: Disk;

@@ -1,9 +1,9 @@
 import { batchBytesMax } from '@daybook/proto';
 import { invariant } from '@daybook/runtime';
 import { directBlockBytes, reservedDescriptors } from '@daybook/runtime/internal';
-import type { BookieConfig } from './config.js';
-import { bodyBytesMax } from './journal/journal.js';
-import type { BypassLimits } from './journal-bypass.js';
+import type { BookieConfig } from './config.ts';
+import { bodyBytesMax } from './journal/journal.ts';
+import type { BypassLimits } from './journal-bypass.ts';
 
 /** Every bound of a bookie in bytes, derived from its configuration. */
 export interface BookieLimits {

@@ -1,6 +1,6 @@
 import type { Disk } from '@daybook/runtime';
-import type { LedgerDirectories } from './storage/files/ledger-directories.js';
-import { readWholeFile, removeFile, replaceFile } from './storage/files/replace-file.js';
+import type { LedgerDirectories } from './storage/files/ledger-directories.ts';
+import { readWholeFile, removeFile, replaceFile } from './storage/files/replace-file.ts';
 
 /**
  * Modes that outlive a restart, as small files in every ledger directory; one of them is enough. `READONLY`: an operator wants the bookie to take nothing in.

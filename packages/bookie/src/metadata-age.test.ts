@@ -3,10 +3,10 @@ import { resolveRollback } from '@daybook/metadata/internal';
 import { silentLogger } from '@daybook/runtime';
 import { SimClock, SimDisk, SimRandom } from '@daybook/runtime/sim';
 import t from 'tap';
-import type { BookieMetadata } from './bookie-api.js';
-import { bookieMetadata } from './registration.js';
-import { SimBookie } from './testing/sim-bookie.js';
-import { metadataOf } from './testing/sim-ledgers.js';
+import type { BookieMetadata } from './bookie-api.ts';
+import { bookieMetadata } from './registration.ts';
+import { SimBookie } from './testing/sim-bookie.ts';
+import { metadataOf } from './testing/sim-ledgers.ts';
 
 type Copy = ReadonlyMap<string, Buffer>;
 const directory = '/metadata';

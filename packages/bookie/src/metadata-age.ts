@@ -2,9 +2,9 @@ import { blockOfLedgerId, type LedgerIds, type LedgerRecords, type MetadataStore
 import { leaveBlockOf, wasAcceptedBetween, whyIdsAreOlder } from '@daybook/metadata/internal';
 import type { LedgerId } from '@daybook/proto';
 import type { Logger } from '@daybook/runtime';
-import { bookieErrors } from './errors.js';
-import type { RollbackWatch } from './rollback/rollback-watch.js';
-import type { MetadataMark } from './storage/checkpoint/checkpoint-format.js';
+import { bookieErrors } from './errors.ts';
+import type { RollbackWatch } from './rollback/rollback-watch.ts';
+import type { MetadataMark } from './storage/checkpoint/checkpoint-format.ts';
 
 /** What a bookie asks to tell whether the metadata is as new as its disks. */
 export interface MetadataHistory {

@@ -2,8 +2,8 @@ import type { Departure } from '@daybook/metadata';
 import { type BookieId, bookieId } from '@daybook/proto';
 import { silentLogger } from '@daybook/runtime';
 import t from 'tap';
-import type { BookieMetadata } from './bookie-api.js';
-import { Presence } from './presence.js';
+import type { BookieMetadata } from './bookie-api.ts';
+import { Presence } from './presence.ts';
 
 const b1 = bookieId('b1');
 const options = { logger: silentLogger, onDeparture: () => undefined };

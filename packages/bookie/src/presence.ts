@@ -1,8 +1,8 @@
 import type { Departure, RegisteredBookie } from '@daybook/metadata';
 import type { BookieId } from '@daybook/proto';
 import type { Logger } from '@daybook/runtime';
-import type { BookieMetadata, Registration } from './bookie-api.js';
-import { bookieErrors } from './errors.js';
+import type { BookieMetadata, Registration } from './bookie-api.ts';
+import { bookieErrors } from './errors.ts';
 
 export interface PresenceOptions {
   logger: Logger;

@@ -1,6 +1,6 @@
 import t from 'tap';
-import { ReadOnlyMode, type ReadOnlyModeOptions } from './read-only-mode.js';
-import type { DirectoryStatus } from './storage/files/disk-monitor.js';
+import { ReadOnlyMode, type ReadOnlyModeOptions } from './read-only-mode.ts';
+import type { DirectoryStatus } from './storage/files/disk-monitor.ts';
 
 function make(more: Partial<ReadOnlyModeOptions> = {}) {
   const changes: boolean[] = [];

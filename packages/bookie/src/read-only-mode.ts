@@ -1,4 +1,4 @@
-import type { DirectoryStatus } from './storage/files/disk-monitor.js';
+import type { DirectoryStatus } from './storage/files/disk-monitor.ts';
 
 /** Why a bookie takes no ordinary appends. */
 export type ReadOnlyReason =

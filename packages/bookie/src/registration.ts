@@ -10,8 +10,8 @@ import {
 } from '@daybook/metadata';
 import { ErasureRecords } from '@daybook/metadata/internal';
 import type { Clock, Logger, Random } from '@daybook/runtime';
-import type { BookieMetadata } from './bookie-api.js';
-import { replicationGuard } from './replication-guard.js';
+import type { BookieMetadata } from './bookie-api.ts';
+import { replicationGuard } from './replication-guard.ts';
 
 export interface BookieMetadataOptions {
   clock: Clock;

@@ -2,13 +2,13 @@
 
 import { type SimDisk, SimRandom } from '@daybook/runtime/sim';
 import t from 'tap';
-import { journalFileName } from './journal/journal-format.js';
-import type { JournalMark } from './journal/journal-mark.js';
-import { loadCheckpoints } from './last-checkpoint.js';
-import { endLimbo, inspectJournals, repairJournals, type StoppedBookie } from './repair-journals.js';
-import type { Checkpoint } from './storage/checkpoint/checkpoint-format.js';
-import { entryOf, testKey } from './testing/batches.js';
-import { SimBookie } from './testing/sim-bookie.js';
+import { journalFileName } from './journal/journal-format.ts';
+import type { JournalMark } from './journal/journal-mark.ts';
+import { loadCheckpoints } from './last-checkpoint.ts';
+import { endLimbo, inspectJournals, repairJournals, type StoppedBookie } from './repair-journals.ts';
+import type { Checkpoint } from './storage/checkpoint/checkpoint-format.ts';
+import { entryOf, testKey } from './testing/batches.ts';
+import { SimBookie } from './testing/sim-bookie.ts';
 
 const limits = { flushIntervalMs: 1_000_000, writeCacheBytesMax: 1 << 20, journalFileBytesMax: 17 * 1024, journalPrefillBytes: 4096 };
 const journalDirectories = ['/data/journal0', '/data/journal1'];

@@ -1,9 +1,9 @@
 import type { DiskLock } from '@daybook/runtime';
-import { renewIncarnation } from './incarnation.js';
-import { inspectJournal, type JournalInspection } from './journal/journal-inspection.js';
-import { repairJournal } from './journal/journal-repair.js';
-import { type BookieDirectories, directoriesOf, lastCheckpoint, loadCheckpoints } from './last-checkpoint.js';
-import { markerNames, removeMarker, setMarker } from './marker-files.js';
+import { renewIncarnation } from './incarnation.ts';
+import { inspectJournal, type JournalInspection } from './journal/journal-inspection.ts';
+import { repairJournal } from './journal/journal-repair.ts';
+import { type BookieDirectories, directoriesOf, lastCheckpoint, loadCheckpoints } from './last-checkpoint.ts';
+import { markerNames, removeMarker, setMarker } from './marker-files.ts';
 
 export type StoppedBookie = BookieDirectories;
 

@@ -1,11 +1,11 @@
 import { decodeAppendBatch } from '@daybook/proto';
 import { DaybookError, diskErrors } from '@daybook/runtime';
-import { bookieErrors } from './errors.js';
-import { decodeFence, decodeLacRecord, recordTypes } from './journal/journal-format.js';
-import type { JournalMarks } from './journal/journal-mark.js';
-import type { ReplayedRecord } from './journal/replay.js';
-import type { Lacs } from './lacs.js';
-import type { LedgerStorage } from './storage/ledger-storage.js';
+import { bookieErrors } from './errors.ts';
+import { decodeFence, decodeLacRecord, recordTypes } from './journal/journal-format.ts';
+import type { JournalMarks } from './journal/journal-mark.ts';
+import type { ReplayedRecord } from './journal/replay.ts';
+import type { Lacs } from './lacs.ts';
+import type { LedgerStorage } from './storage/ledger-storage.ts';
 
 export interface Replay {
   onRecord(record: ReplayedRecord): Promise<void> | void;

@@ -2,7 +2,7 @@ import { MemoryTree, type MetadataStore, paths, RepairLocks } from '@daybook/met
 import { bookieId, ledgerId } from '@daybook/proto';
 import { EventQueue, SimClock, SimRandom } from '@daybook/runtime/sim';
 import t from 'tap';
-import { replicationGuard } from './replication-guard.js';
+import { replicationGuard } from './replication-guard.ts';
 
 const ledger = ledgerId(7);
 const b1 = bookieId('b1');

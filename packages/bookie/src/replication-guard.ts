@@ -1,6 +1,6 @@
 import { type MetadataStore, paths, RepairLocks } from '@daybook/metadata';
 import type { Clock } from '@daybook/runtime';
-import type { BookieMetadata } from './bookie-api.js';
+import type { BookieMetadata } from './bookie-api.ts';
 
 /**
  * Takes the lock under which a ledger is repaired, so that no copy is made here while one is deleted because it belongs to other bookies. Undefined when

@@ -1,10 +1,10 @@
 import type { BookieId } from '@daybook/proto';
 import t from 'tap';
-import type { BookieConfigInput } from './config.js';
-import { bookieLimits } from './limits.js';
-import { ledgersOnDisk } from './testing/life-checks.js';
-import { SimBookie } from './testing/sim-bookie.js';
-import { metadataOf, SimLedgers } from './testing/sim-ledgers.js';
+import type { BookieConfigInput } from './config.ts';
+import { bookieLimits } from './limits.ts';
+import { ledgersOnDisk } from './testing/life-checks.ts';
+import { SimBookie } from './testing/sim-bookie.ts';
+import { metadataOf, SimLedgers } from './testing/sim-ledgers.ts';
 
 const kib = 1024;
 const mib = 1024 * kib;

@@ -1,19 +1,19 @@
 import { clusterErrors } from '@daybook/metadata';
 import { bookieId as parseBookieId } from '@daybook/proto';
 import type { Disk, DiskLock, Logger } from '@daybook/runtime';
-import type { BookieMetadata, BookieOptions } from './bookie-api.js';
-import { checkIdentity, type Identity, storedInstanceId } from './cookie.js';
-import { bookieErrors } from './errors.js';
-import type { JournalDirectory } from './journal/journal-directory.js';
-import { fileHeaderBytes } from './journal/journal-format.js';
-import type { JournalMark } from './journal/journal-mark.js';
-import { checkJournal, replayJournal } from './journal/replay.js';
-import type { Lacs } from './lacs.js';
-import { replayInto } from './replay-into.js';
-import type { Checkpoint } from './storage/checkpoint/checkpoint-format.js';
-import { LedgerDirectories } from './storage/files/ledger-directories.js';
-import type { LedgerStorage } from './storage/ledger-storage.js';
-import { whyNamed } from './why-named.js';
+import type { BookieMetadata, BookieOptions } from './bookie-api.ts';
+import { checkIdentity, type Identity, storedInstanceId } from './cookie.ts';
+import { bookieErrors } from './errors.ts';
+import type { JournalDirectory } from './journal/journal-directory.ts';
+import { fileHeaderBytes } from './journal/journal-format.ts';
+import type { JournalMark } from './journal/journal-mark.ts';
+import { checkJournal, replayJournal } from './journal/replay.ts';
+import type { Lacs } from './lacs.ts';
+import { replayInto } from './replay-into.ts';
+import type { Checkpoint } from './storage/checkpoint/checkpoint-format.ts';
+import { LedgerDirectories } from './storage/files/ledger-directories.ts';
+import type { LedgerStorage } from './storage/ledger-storage.ts';
+import { whyNamed } from './why-named.ts';
 
 /** What a start finds out before anything is read. */
 export interface OpenedDirectories {

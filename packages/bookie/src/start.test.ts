@@ -1,8 +1,8 @@
 import type { EntryId, LedgerId } from '@daybook/proto';
 import t, { type Test } from 'tap';
-import { entryOf } from './testing/batches.js';
-import { SimBookie } from './testing/sim-bookie.js';
-import { entriesPerRun, makeSparseLogs, sparsePayloadBytes } from './testing/sparse-logs.js';
+import { entryOf } from './testing/batches.ts';
+import { SimBookie } from './testing/sim-bookie.ts';
+import { entriesPerRun, makeSparseLogs, sparsePayloadBytes } from './testing/sparse-logs.ts';
 
 const size = { logsCount: 200, ledgersCount: 50, logBytes: 1 << 20 };
 

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { ledgerId } from '@daybook/proto';
 import fc from 'fast-check';
 import t from 'tap';
-import { makeBatch } from './testing/batches.js';
-import { UndurableEntries } from './undurable-entries.js';
+import { makeBatch } from './testing/batches.ts';
+import { UndurableEntries } from './undurable-entries.ts';
 
 const ledger = ledgerId(5);
 const batch = (first: number, count: number) => makeBatch({ ledger: 5, first, count });

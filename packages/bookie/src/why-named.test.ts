@@ -1,8 +1,8 @@
 import { metadataErrors } from '@daybook/metadata';
 import type { BookieId } from '@daybook/proto';
 import t from 'tap';
-import { metadataOf, SimLedgers, unavailable } from './testing/sim-ledgers.js';
-import { whyNamed } from './why-named.js';
+import { metadataOf, SimLedgers, unavailable } from './testing/sim-ledgers.ts';
+import { whyNamed } from './why-named.ts';
 
 const [b1, b2] = ['b1', 'b2'] as BookieId[] as [BookieId, BookieId];
 

@@ -1,7 +1,7 @@
 import { metadataErrors } from '@daybook/metadata';
 import type { BookieId, LedgerId } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
-import type { LedgerListing } from './storage/garbage/deleted-ledgers.js';
+import type { LedgerListing } from './storage/garbage/deleted-ledgers.ts';
 
 const batchLedgers = 1_000;
 const readsAtOnceMax = 32;

@@ -1,11 +1,11 @@
 import type { Metrics } from '@daybook/runtime';
-import type { BrokerApi } from './admin/broker-api.js';
-import { addQuotaMetrics } from './cluster/quotas/quota-metrics.js';
-import type { BrokerContext } from './common/broker-context.js';
-import type { Tier } from './storage/offload/tier.js';
-import { addLabelledMetrics } from './topics/metrics/labelled-metrics.js';
-import { addOffloadMetrics } from './topics/metrics/offload-metrics.js';
-import { addTopicMetrics } from './topics/metrics/topic-metrics.js';
+import type { BrokerApi } from './admin/broker-api.ts';
+import { addQuotaMetrics } from './cluster/quotas/quota-metrics.ts';
+import type { BrokerContext } from './common/broker-context.ts';
+import type { Tier } from './storage/offload/tier.ts';
+import { addLabelledMetrics } from './topics/metrics/labelled-metrics.ts';
+import { addOffloadMetrics } from './topics/metrics/offload-metrics.ts';
+import { addTopicMetrics } from './topics/metrics/topic-metrics.ts';
 
 export function addBrokerMetrics(
   metrics: Metrics,

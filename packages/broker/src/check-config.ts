@@ -1,10 +1,10 @@
-import { Passwords } from './cluster/auth/passwords.js';
-import { needsTokenKey, tokenKeys } from './cluster/auth/token-keys.js';
-import { checkMetricsSettings, signInSettings } from './common/config/auth-settings.js';
-import type { BrokerConfig } from './common/config/config.js';
-import { authConfigErrors } from './common/contract/auth-errors.js';
-import { brokerLimits } from './limits.js';
-import { offloadDestination } from './open-tier.js';
+import { Passwords } from './cluster/auth/passwords.ts';
+import { needsTokenKey, tokenKeys } from './cluster/auth/token-keys.ts';
+import { checkMetricsSettings, signInSettings } from './common/config/auth-settings.ts';
+import type { BrokerConfig } from './common/config/config.ts';
+import { authConfigErrors } from './common/contract/auth-errors.ts';
+import { brokerLimits } from './limits.ts';
+import { offloadDestination } from './open-tier.ts';
 
 /** Throws for contradictory settings and unusable token keys, without opening a broker. */
 export function checkBrokerConfig(config: BrokerConfig): void {

@@ -1,9 +1,9 @@
-import type { AdminServiceParts } from './admin/operations/admin-service.js';
-import { AdminService } from './admin/operations/admin-service.js';
-import { ClusterCalls } from './cluster/calls/cluster-calls.js';
-import type { PeerServices } from './common/contract/broker.js';
-import { topicErrors } from './common/contract/errors.js';
-import type { ClusterTransactions } from './features/transactions/cluster-transactions.js';
+import type { AdminServiceParts } from './admin/operations/admin-service.ts';
+import { AdminService } from './admin/operations/admin-service.ts';
+import { ClusterCalls } from './cluster/calls/cluster-calls.ts';
+import type { PeerServices } from './common/contract/broker.ts';
+import { topicErrors } from './common/contract/errors.ts';
+import type { ClusterTransactions } from './features/transactions/cluster-transactions.ts';
 
 /** Joins the calls between brokers to their transport and to the services of this broker. */
 export function connectCluster(

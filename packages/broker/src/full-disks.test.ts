@@ -1,8 +1,8 @@
 import { createLedgerRecords } from '@daybook/metadata';
 import t from 'tap';
-import { ClusterWorld, topicName } from './cluster/ownership/testing/cluster-world.js';
-import { names } from './features/subscriptions/testing/topic-world.js';
-import { createSubscriptionIn } from './testing/create-subscription.js';
+import { ClusterWorld, topicName } from './cluster/ownership/testing/cluster-world.ts';
+import { names } from './features/subscriptions/testing/topic-world.ts';
+import { createSubscriptionIn } from './testing/create-subscription.ts';
 
 const consumed = topicName('consumed');
 const unread = topicName('unread');

@@ -1,11 +1,11 @@
-import type { BrokerApi } from './admin/broker-api.js';
-import { expireSubscriptions } from './admin/operations/expire-subscriptions.js';
-import { balanceTickMs, type LoadBalance } from './cluster/ownership/load-balance.js';
-import type { BrokerContext } from './common/broker-context.js';
-import { attemptEach } from './common/rules/attempt-each.js';
-import { holdIn } from './common/rules/deletion-hold.js';
-import { HealthCheckCleanup } from './topics/registry/health-check-cleanup.js';
-import type { IdleTopics } from './topics/registry/idle-topics.js';
+import type { BrokerApi } from './admin/broker-api.ts';
+import { expireSubscriptions } from './admin/operations/expire-subscriptions.ts';
+import { balanceTickMs, type LoadBalance } from './cluster/ownership/load-balance.ts';
+import type { BrokerContext } from './common/broker-context.ts';
+import { attemptEach } from './common/rules/attempt-each.ts';
+import { holdIn } from './common/rules/deletion-hold.ts';
+import { HealthCheckCleanup } from './topics/registry/health-check-cleanup.ts';
+import type { IdleTopics } from './topics/registry/idle-topics.ts';
 
 const roundMs = 60_000;
 /** A broker may also give a topic away while none of them comes or goes. */

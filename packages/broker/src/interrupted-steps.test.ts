@@ -3,11 +3,11 @@
 import { createLedgerRecords, type MemoryStore, paths } from '@daybook/metadata';
 import { decodeManagedCursorInfo, decodeManagedLedgerInfo, partitionOf } from '@daybook/proto';
 import t from 'tap';
-import { ClusterWorld, type TestBroker, topicName } from './cluster/ownership/testing/cluster-world.js';
-import type { SubscribeOptions } from './common/contract/topic.js';
-import { names, testCaller } from './features/subscriptions/testing/topic-world.js';
-import { createSubscriptionIn } from './testing/create-subscription.js';
-import type { PersistentTopic } from './topics/topic/persistent-topic.js';
+import { ClusterWorld, type TestBroker, topicName } from './cluster/ownership/testing/cluster-world.ts';
+import type { SubscribeOptions } from './common/contract/topic.ts';
+import { names, testCaller } from './features/subscriptions/testing/topic-world.ts';
+import { createSubscriptionIn } from './testing/create-subscription.ts';
+import type { PersistentTopic } from './topics/topic/persistent-topic.ts';
 
 const namespaceName = 'acme/orders';
 const topic = topicName('acme/orders/new');

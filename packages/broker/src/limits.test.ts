@@ -1,7 +1,7 @@
 import t from 'tap';
-import { ClusterWorld, topicName } from './cluster/ownership/testing/cluster-world.js';
-import type { BrokerConfig } from './common/config/config.js';
-import { names } from './features/subscriptions/testing/topic-world.js';
+import { ClusterWorld, topicName } from './cluster/ownership/testing/cluster-world.ts';
+import type { BrokerConfig } from './common/config/config.ts';
+import { names } from './features/subscriptions/testing/topic-world.ts';
 
 /** A topic with 50 messages of about 100 bytes, which a subscription has yet to read. */
 async function filled(config: Partial<BrokerConfig>) {

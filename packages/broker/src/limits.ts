@@ -1,11 +1,11 @@
 import { defineErrors } from '@daybook/runtime';
-import type { RateLimit } from './cluster/policies/message-rate.js';
-import { rateLimit } from './cluster/policies/rates.js';
-import type { BrokerConfig } from './common/config/config.js';
-import type { MemoryLimits } from './common/memory/message-memory.js';
-import type { DispatchLimits } from './features/subscriptions/reading/subscription-parts.js';
-import { webSocketLimits } from './front-ends/shared/session-limits.js';
-import type { ManagedLedgerOptions } from './storage/managed-ledger-api.js';
+import type { RateLimit } from './cluster/policies/message-rate.ts';
+import { rateLimit } from './cluster/policies/rates.ts';
+import type { BrokerConfig } from './common/config/config.ts';
+import type { MemoryLimits } from './common/memory/message-memory.ts';
+import type { DispatchLimits } from './features/subscriptions/reading/subscription-parts.ts';
+import { webSocketLimits } from './front-ends/shared/session-limits.ts';
+import type { ManagedLedgerOptions } from './storage/managed-ledger-api.ts';
 
 export const brokerConfigErrors = defineErrors('BROKER_CONFIG', {
   INVALID: { retry: 'never', text: (detail: string) => `conflicting settings: ${detail}` },

@@ -1,10 +1,10 @@
 import { paths } from '@daybook/metadata';
-import type { BrokerApi } from './admin/broker-api.js';
-import type { Isolation } from './cluster/ownership/isolation.js';
-import { LoadBalance, partsOfBundle } from './cluster/ownership/load-balance.js';
-import { StoredRecords } from './cluster/policies/named-records.js';
-import type { BrokerContext } from './common/broker-context.js';
-import { bundleLoads } from './topics/metrics/topic-metrics.js';
+import type { BrokerApi } from './admin/broker-api.ts';
+import type { Isolation } from './cluster/ownership/isolation.ts';
+import { LoadBalance, partsOfBundle } from './cluster/ownership/load-balance.ts';
+import { StoredRecords } from './cluster/policies/named-records.ts';
+import type { BrokerContext } from './common/broker-context.ts';
+import { bundleLoads } from './topics/metrics/topic-metrics.ts';
 
 /** Connects the load balancer to a broker's records and topics. */
 export function newLoadBalance({ store, clock, logger, config, liveBrokers }: BrokerContext, broker: BrokerApi, isolation: Isolation): LoadBalance {

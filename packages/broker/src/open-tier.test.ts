@@ -3,8 +3,8 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { RealClock } from '@daybook/runtime/real';
 import t from 'tap';
-import { brokerConfigSchema } from './common/config/config.js';
-import { openTier } from './open-tier.js';
+import { brokerConfigSchema } from './common/config/config.ts';
+import { openTier } from './open-tier.ts';
 
 for (const name of Object.keys(process.env)) if (name.startsWith('AWS_')) delete process.env[name];
 Object.assign(process.env, {

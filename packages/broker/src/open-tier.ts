@@ -1,10 +1,10 @@
 import { fileURLToPath } from 'node:url';
 import type { Clock } from '@daybook/runtime';
-import type { BrokerConfig } from './common/config/config.js';
-import { brokerConfigErrors } from './limits.js';
-import type { ObjectStore } from './storage/offload/objects/object-store.js';
-import { type ObjectStoreOptions, openObjectStore } from './storage/offload/objects/open-store.js';
-import { Tier } from './storage/offload/tier.js';
+import type { BrokerConfig } from './common/config/config.ts';
+import { brokerConfigErrors } from './limits.ts';
+import type { ObjectStore } from './storage/offload/objects/object-store.ts';
+import { type ObjectStoreOptions, openObjectStore } from './storage/offload/objects/open-store.ts';
+import { Tier } from './storage/offload/tier.ts';
 
 /** After this, the step fails visibly and starts again. */
 const retryForMs = 120_000;

@@ -1,8 +1,8 @@
 import { MessageEncoder } from '@daybook/proto';
 import t from 'tap';
-import { ClusterWorld, topicName } from './cluster/ownership/testing/cluster-world.js';
-import type { BrokerConfig } from './common/config/config.js';
-import { ScriptedRemote } from './features/replication/testing/scripted-remote.js';
+import { ClusterWorld, topicName } from './cluster/ownership/testing/cluster-world.ts';
+import type { BrokerConfig } from './common/config/config.ts';
+import { ScriptedRemote } from './features/replication/testing/scripted-remote.ts';
 
 const messagesCount = 60;
 const entry = Buffer.from(new MessageEncoder('p').encode({ sequenceId: 0, publishTimeMs: 1, payload: Buffer.alloc(1000) }));

@@ -4,10 +4,10 @@ import { readFileSync } from 'node:fs';
 import { connect } from 'node:tls';
 import { parseTopicName } from '@daybook/proto';
 import t from 'tap';
-import { RawClient } from './front-ends/binary/testing/raw-client.js';
-import { Authority } from './front-ends/shared/testing/authority.js';
-import { frontEndUnderTest } from './front-ends/shared/testing/front-end-under-test.js';
-import { withTokens } from './front-ends/shared/testing/tokens.js';
+import { RawClient } from './front-ends/binary/testing/raw-client.ts';
+import { Authority } from './front-ends/shared/testing/authority.ts';
+import { frontEndUnderTest } from './front-ends/shared/testing/front-end-under-test.ts';
+import { withTokens } from './front-ends/shared/testing/tokens.ts';
 
 t.test('only a TLS port for the binary protocol → a client certificate gives the role, also through a relay', async (t) => {
   const authority = new Authority(t);

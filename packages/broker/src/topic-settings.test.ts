@@ -2,11 +2,11 @@ import { MessageEncoder, type OutgoingMessage } from '@daybook/proto';
 import { withIdempotencyDigest } from '@daybook/proto/internal';
 import { errorCode } from '@daybook/runtime';
 import t from 'tap';
-import { ClusterWorld, topicName } from './cluster/ownership/testing/cluster-world.js';
-import type { BrokerConfig } from './common/config/config.js';
-import { idempotencyDigest } from './common/contract/idempotency.js';
-import { coordinatorOf } from './common/contract/transactions.js';
-import { names, testCaller } from './features/subscriptions/testing/topic-world.js';
+import { ClusterWorld, topicName } from './cluster/ownership/testing/cluster-world.ts';
+import type { BrokerConfig } from './common/config/config.ts';
+import { idempotencyDigest } from './common/contract/idempotency.ts';
+import { coordinatorOf } from './common/contract/transactions.ts';
+import { names, testCaller } from './features/subscriptions/testing/topic-world.ts';
 
 const minuteMs = 60_000;
 const kibibyte = 1024;

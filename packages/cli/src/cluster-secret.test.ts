@@ -9,7 +9,7 @@ import { silentLogger } from '@daybook/runtime';
 import { RealClock, RealRandom } from '@daybook/runtime/real';
 import { withoutZooKeeper } from '@daybook/runtime/testing';
 import t from 'tap';
-import { Daybook, runDaybook, temporaryFolder } from './testing/run-daybook.js';
+import { Daybook, runDaybook, temporaryFolder } from './testing/run-daybook.ts';
 
 function batch() {
   const password = Buffer.from('password');

@@ -9,8 +9,8 @@ import { Lifecycle, silentLogger } from '@daybook/runtime';
 import { RealClock, RealRandom } from '@daybook/runtime/real';
 import { withoutZooKeeper } from '@daybook/runtime/testing';
 import t from 'tap';
-import { connectLedgers } from './members/connect-ledgers.js';
-import { Daybook, temporaryFolder } from './testing/run-daybook.js';
+import { connectLedgers } from './members/connect-ledgers.ts';
+import { Daybook, temporaryFolder } from './testing/run-daybook.ts';
 
 const options = { skip: withoutZooKeeper, timeout: 60_000 };
 

@@ -7,7 +7,7 @@ import { Client } from '@daybook/client';
 import { issueUserToken } from '@daybook/client/tokens';
 import { freePort, until } from '@daybook/runtime/testing';
 import t, { type Test } from 'tap';
-import { Daybook, runDaybook, temporaryFolder } from './testing/run-daybook.js';
+import { Daybook, runDaybook, temporaryFolder } from './testing/run-daybook.ts';
 
 const topics = 'persistent/public/default';
 const shapes = ['plain', 'partitioned', 'scalable'];

@@ -7,10 +7,10 @@ import { ZooKeeperServer } from '@daybook/metadata/local-zookeeper';
 import { openZooKeeperStore } from '@daybook/metadata/zookeeper';
 import { withoutZooKeeper } from '@daybook/runtime/testing';
 import t, { type Test } from 'tap';
-import { chosenPort } from './common/free-port.js';
-import { plainFetch } from './common/plain-fetch.js';
-import { nodeParts } from './members/node-parts.js';
-import { Daybook, runDaybook, temporaryFolder } from './testing/run-daybook.js';
+import { chosenPort } from './common/free-port.ts';
+import { plainFetch } from './common/plain-fetch.ts';
+import { nodeParts } from './members/node-parts.ts';
+import { Daybook, runDaybook, temporaryFolder } from './testing/run-daybook.ts';
 
 /** As docs/security.md says: with another port, for encrypted connections alone. */
 async function startZooKeeper(t: Test, authority: Authority, securePort: number, ...more: string[]): Promise<void> {

@@ -1,45 +1,44 @@
 import { execFileSync } from 'node:child_process';
-import { chmodSync, copyFileSync, mkdirSync, readdirSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs';
+import { chmodSync, copyFileSync, cpSync, mkdirSync, readdirSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import t, { type Test } from 'tap';
-import { daybookCommand } from './package-files.js';
+import t from 'tap';
+import { daybookCommand } from './package-files.ts';
 
-/** A repository with the real entry file, a bundle and built files that say which they are, and the times at which they were made. */
-function run(t: Test, { bundleMadeAt, builtAt }: { bundleMadeAt: number | undefined; builtAt: number }, ...words: string[]): string {
-  const packages = join(t.testdir(), 'packages');
-  const write = (path: string, text: string, seconds: number) => {
-    const file = join(packages, path);
-    mkdirSync(join(file, '..'), { recursive: true });
+/** Runs the real entry file in a repository whose bundle and source say which they are. The times are those of their last change. */
+function run(t, { bundleAt, sourceAt, isInstalled = false }, ...words) {
+  const root = t.testdir();
+  const write = (path, text, seconds) => {
+    const file = join(root, 'packages', path);
+    mkdirSync(dirname(file), { recursive: true });
     writeFileSync(file, text);
     utimesSync(file, seconds, seconds);
   };
-  const says = (text: string) => `export const main = () => console.log('${text}');`;
+  const says = (text) => `export const main = () => console.log('${text}');`;
   write('cli/package.json', '{ "type": "module" }', 1);
-  write('cli/dist/index.js', says('built'), 1);
-  write('cli/dist/.tsbuildinfo', '', 1);
-  write('bookie/dist/.tsbuildinfo', '', builtAt);
-  write('notes/README', 'not a package', 1);
-  if (bundleMadeAt !== undefined) {
-    write('cli/bundle/index.js', says('bundle'), bundleMadeAt);
-    write('cli/bundle/admin.js', says('admin alone'), bundleMadeAt);
+  write('cli/src/index.ts', says('source'), 1);
+  if (sourceAt !== undefined) write('bookie/src/index.ts', '', sourceAt);
+  if (bundleAt !== undefined) {
+    write('cli/bundle/index.js', says('bundle'), bundleAt);
+    write('cli/bundle/admin.js', says('admin alone'), bundleAt);
+    write('cli/bundle/.inputs', 'packages/cli/src/index.ts\npackages/bookie/src/index.ts', bundleAt);
   }
-  const folder = join(dirname(daybookCommand), '..');
-  for (const path of ['bin/daybook.js', 'bin/code-cache.js', 'bin/supported-node.js', 'scripts/newest-build.mjs']) {
-    mkdirSync(join(packages, 'cli', path, '..'), { recursive: true });
-    copyFileSync(join(folder, path), join(packages, 'cli', path));
+  for (const folder of isInstalled ? ['bin'] : ['bin', 'scripts']) {
+    cpSync(join(dirname(daybookCommand), '..', folder), join(root, 'packages/cli', folder), { recursive: true });
   }
-  return execFileSync(process.execPath, [join(packages, 'cli/bin/daybook.js'), ...words], { encoding: 'utf8' }).trim();
+  return execFileSync(process.execPath, [join(root, 'packages/cli/bin/daybook.js'), ...words], { encoding: 'utf8' }).trim();
 }
 
-t.test('daybook: a bundle as new as the build → it is used', async (t) => {
-  t.equal(run(t, { bundleMadeAt: 100, builtAt: 100 }), 'bundle');
-  t.equal(run(t, { bundleMadeAt: 100, builtAt: 100 }, 'admin', 'topics'), 'admin alone');
+t.test('daybook: a bundle as new as the source, or an installed package → the bundle runs', async (t) => {
+  t.equal(run(t, { bundleAt: 100, sourceAt: 100 }), 'bundle');
+  t.equal(run(t, { bundleAt: 100, sourceAt: 100 }, 'admin', 'topics'), 'admin alone');
+  t.equal(run(t, { bundleAt: 100, sourceAt: 101, isInstalled: true }), 'bundle');
 });
 
-t.test('daybook: a package built after the bundle, or no bundle → the built files', async (t) => {
-  t.equal(run(t, { bundleMadeAt: 100, builtAt: 101 }), 'built');
-  t.equal(run(t, { bundleMadeAt: 100, builtAt: 101 }, 'admin', 'topics'), 'built');
-  t.equal(run(t, { bundleMadeAt: undefined, builtAt: 1 }), 'built');
+t.test('daybook: a file changed or removed after the build, or no bundle → the source runs', async (t) => {
+  t.equal(run(t, { bundleAt: 100, sourceAt: 101 }), 'source');
+  t.equal(run(t, { bundleAt: 100, sourceAt: 101 }, 'admin', 'topics'), 'source');
+  t.equal(run(t, { bundleAt: 100 }), 'source');
+  t.equal(run(t, { sourceAt: 1 }), 'source');
 });
 
 t.test('daybook: started through links → the Node options and the limits of the allocator, which may be given', async (t) => {

@@ -1,7 +1,7 @@
 import { chmodSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
-import { Daybook, runDaybook, temporaryFolder } from './testing/run-daybook.js';
+import { Daybook, runDaybook, temporaryFolder } from './testing/run-daybook.ts';
 
 const pathsIn = (folder: string): string[] => readdirSync(folder, { recursive: true, encoding: 'utf8' }).map((name) => join(folder, name));
 const isOpen = (path: string): boolean => !statSync(path).isSocket() && (statSync(path).mode & 0o077) !== 0;

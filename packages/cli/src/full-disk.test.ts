@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { Client } from '@daybook/client';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { Daybook, temporaryFolder } from './testing/run-daybook.js';
+import { Daybook, temporaryFolder } from './testing/run-daybook.ts';
 
 const readyPattern = /Daybook is ready: (http:\/\/[\d.]+:\d+)/;
 

@@ -2,10 +2,10 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
-import { checkPlatform } from './common/preconditions.js';
-import { daybookCommand } from './package-files.js';
-import { storeAll } from './terminal/store-all.js';
-import { Daybook, plainEnvironment, runDaybook, temporaryFolder } from './testing/run-daybook.js';
+import { checkPlatform } from './common/preconditions.ts';
+import { daybookCommand } from './package-files.ts';
+import { storeAll } from './terminal/store-all.ts';
+import { Daybook, plainEnvironment, runDaybook, temporaryFolder } from './testing/run-daybook.ts';
 
 const folder = temporaryFolder(t);
 function file(name: string, content: string | Buffer): string {

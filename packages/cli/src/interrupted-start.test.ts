@@ -4,7 +4,7 @@ import { Client } from '@daybook/client';
 import { ZooKeeperServer } from '@daybook/metadata/local-zookeeper';
 import { freePort, TcpProxy, until, withoutZooKeeper } from '@daybook/runtime/testing';
 import t from 'tap';
-import { Daybook, temporaryFolder } from './testing/run-daybook.js';
+import { Daybook, temporaryFolder } from './testing/run-daybook.ts';
 
 t.setTimeout(240_000);
 

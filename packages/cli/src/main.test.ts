@@ -1,7 +1,7 @@
 // Level: slow
 
 import t from 'tap';
-import { runDaybook } from './testing/run-daybook.js';
+import { runDaybook } from './testing/run-daybook.ts';
 
 t.jobs = 2;
 

@@ -1,36 +1,36 @@
 import { Command, CommanderError } from 'commander';
-import { errorText, exitCodeOf, exitCodes } from './common/exit.js';
-import { checkArgumentEncoding, checkPlatform } from './common/preconditions.js';
-import { withoutSecret } from './common/without-secret.js';
-import { version } from './package-files.js';
-import { refuseUnknownCommands } from './terminal/unknown-commands.js';
+import { errorText, exitCodeOf, exitCodes } from './common/exit.ts';
+import { checkArgumentEncoding, checkPlatform } from './common/preconditions.ts';
+import { withoutSecret } from './common/without-secret.ts';
+import { version } from './package-files.ts';
+import { refuseUnknownCommands } from './terminal/unknown-commands.ts';
 
 /** Each sub-command lives in its own file, and what it does in further ones: a cold start pays for nothing else. */
 const commands = new Map<string, () => Promise<{ command(): Command }>>([
-  ['standalone', () => import('./commands/standalone.js')],
-  ['broker', () => import('./commands/broker.js')],
-  ['bookie', () => import('./commands/bookie.js')],
-  ['autorecovery', () => import('./commands/autorecovery.js')],
-  ['cluster', () => import('./commands/cluster.js')],
-  ['config', () => import('./commands/config/command.js')],
-  ['produce', () => import('./commands/produce.js')],
-  ['consume', () => import('./commands/consume.js')],
-  ['admin', () => import('./commands/admin/command.js')],
-  ['apply', () => import('./tools/apply/command.js')],
-  ['doctor', () => import('./commands/doctor.js')],
-  ['backup', async () => ({ command: (await import('./tools/backup/commands.js')).backupCommand })],
-  ['restore', async () => ({ command: (await import('./tools/backup/commands.js')).restoreCommand })],
-  ['export', async () => ({ command: (await import('./tools/backup/commands.js')).exportCommand })],
-  ['import', async () => ({ command: (await import('./tools/backup/commands.js')).importCommand })],
-  ['migrate', () => import('./tools/migrate/command.js')],
-  ['completion', () => import('./terminal/completion.js')],
-  ['login', async () => ({ command: (await import('./commands/login/commands.js')).loginCommand })],
-  ['logout', async () => ({ command: (await import('./commands/login/commands.js')).logoutCommand })],
-  ['tokens', () => import('./commands/tokens.js')],
-  ['ledger', () => import('./commands/ledger.js')],
-  ['shell', () => import('./commands/shell.js')],
-  ['bench', () => import('./commands/bench.js')],
-  ['sim', () => import('./commands/sim.js')],
+  ['standalone', () => import('./commands/standalone.ts')],
+  ['broker', () => import('./commands/broker.ts')],
+  ['bookie', () => import('./commands/bookie.ts')],
+  ['autorecovery', () => import('./commands/autorecovery.ts')],
+  ['cluster', () => import('./commands/cluster.ts')],
+  ['config', () => import('./commands/config/command.ts')],
+  ['produce', () => import('./commands/produce.ts')],
+  ['consume', () => import('./commands/consume.ts')],
+  ['admin', () => import('./commands/admin/command.ts')],
+  ['apply', () => import('./tools/apply/command.ts')],
+  ['doctor', () => import('./commands/doctor.ts')],
+  ['backup', async () => ({ command: (await import('./tools/backup/commands.ts')).backupCommand })],
+  ['restore', async () => ({ command: (await import('./tools/backup/commands.ts')).restoreCommand })],
+  ['export', async () => ({ command: (await import('./tools/backup/commands.ts')).exportCommand })],
+  ['import', async () => ({ command: (await import('./tools/backup/commands.ts')).importCommand })],
+  ['migrate', () => import('./tools/migrate/command.ts')],
+  ['completion', () => import('./terminal/completion.ts')],
+  ['login', async () => ({ command: (await import('./commands/login/commands.ts')).loginCommand })],
+  ['logout', async () => ({ command: (await import('./commands/login/commands.ts')).logoutCommand })],
+  ['tokens', () => import('./commands/tokens.ts')],
+  ['ledger', () => import('./commands/ledger.ts')],
+  ['shell', () => import('./commands/shell.ts')],
+  ['bench', () => import('./commands/bench.ts')],
+  ['sim', () => import('./commands/sim.ts')],
 ]);
 
 /** With the command that `word` names, or with all of them when it names none (then help or an error lists them). */

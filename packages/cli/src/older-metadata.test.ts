@@ -6,7 +6,7 @@ import { Client } from '@daybook/client';
 import { ZooKeeperServer } from '@daybook/metadata/local-zookeeper';
 import { freePort, until, withoutZooKeeper } from '@daybook/runtime/testing';
 import t, { type Test } from 'tap';
-import { Daybook, type Ended, runDaybook, temporaryFolder } from './testing/run-daybook.js';
+import { Daybook, type Ended, runDaybook, temporaryFolder } from './testing/run-daybook.ts';
 
 t.setTimeout(400_000);
 const page = readFileSync(new URL('../../../docs/failures.md', import.meta.url), 'utf8');

@@ -6,8 +6,8 @@ import { fileURLToPath } from 'node:url';
 /** The command itself, to start other processes of it. */
 export const daybookCommand: string = fileURLToPath(new URL('../bin/daybook.js', import.meta.url));
 
-/** Where the simulator may be: beside this module in the bundle; else as it was built in the repository, or in the bundle all the same. */
-export const simulatorPrograms: readonly string[] = ['./simulator.js', '../../../test/dist/sim/main.js', '../bundle/simulator.js'].map((path) =>
+/** The simulator lies beside this module in the bundle, and among the tests in the source. */
+export const simulatorPrograms: readonly string[] = ['./simulator.js', '../../../test/sim/main.ts'].map((path) =>
   fileURLToPath(new URL(path, import.meta.url)),
 );
 

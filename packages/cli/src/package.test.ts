@@ -7,7 +7,7 @@ import { delimiter, dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import t from 'tap';
-import { plainEnvironment, temporaryFolder } from './testing/run-daybook.js';
+import { plainEnvironment, temporaryFolder } from './testing/run-daybook.ts';
 
 const source = fileURLToPath(new URL('../', import.meta.url));
 const compiler = fileURLToPath(new URL('../../../node_modules/typescript/bin/tsc', import.meta.url));

@@ -1,11 +1,11 @@
 // What the generated pages of `docs/` describe. Not loaded by the command itself.
 
-export { cliErrors } from './common/errors.js';
-export { shellErrors } from './common/shell-errors.js';
-export { program } from './main.js';
-export { autoRecoveryProcessConfigSchema } from './members/autorecovery-config.js';
-export { bookieProcessConfigSchema } from './members/bookie-process-config.js';
-export { brokerProcessConfigSchema } from './members/broker-config.js';
-export { otherVariables } from './members/settings.js';
-export { standaloneConfigSchema } from './members/standalone-config.js';
-export { shellProgram } from './tools/shell/shell-program.js';
+export { cliErrors } from './common/errors.ts';
+export { shellErrors } from './common/shell-errors.ts';
+export { program } from './main.ts';
+export { autoRecoveryProcessConfigSchema } from './members/autorecovery-config.ts';
+export { bookieProcessConfigSchema } from './members/bookie-process-config.ts';
+export { brokerProcessConfigSchema } from './members/broker-config.ts';
+export { otherVariables } from './members/settings.ts';
+export { standaloneConfigSchema } from './members/standalone-config.ts';
+export { shellProgram } from './tools/shell/shell-program.ts';

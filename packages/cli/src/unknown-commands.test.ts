@@ -1,10 +1,10 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import t from 'tap';
-import { command as admin } from './commands/admin/command.js';
-import { command as bookie } from './commands/bookie.js';
-import { refuseUnknownCommands } from './terminal/unknown-commands.js';
-import { backupCommand, restoreCommand } from './tools/backup/commands.js';
+import { command as admin } from './commands/admin/command.ts';
+import { command as bookie } from './commands/bookie.ts';
+import { refuseUnknownCommands } from './terminal/unknown-commands.ts';
+import { backupCommand, restoreCommand } from './tools/backup/commands.ts';
 
 const programs = { admin, backup: backupCommand, bookie, restore: restoreCommand };
 

@@ -2,7 +2,7 @@ import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { frontEndUnderTest, tokenOf, withTokens } from '@daybook/broker/front-end/testing';
 import { Client } from '@daybook/client';
 import t, { type Test } from 'tap';
-import { runDaybook, temporaryFolder } from './testing/run-daybook.js';
+import { runDaybook, temporaryFolder } from './testing/run-daybook.ts';
 
 async function setUp(t: Test) {
   const url = `http://${(await frontEndUnderTest(t, { config: withTokens })).base}`;

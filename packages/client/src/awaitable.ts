@@ -1,5 +1,5 @@
-import { ClientError } from './base/errors.js';
-import type { CallOptions } from './base/types.js';
+import { ClientError } from './base/errors.ts';
+import type { CallOptions } from './base/types.ts';
 
 interface Attachable {
   ready(options?: CallOptions): Promise<void>;

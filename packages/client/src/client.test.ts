@@ -1,7 +1,7 @@
 import t from 'tap';
-import type { ClientOptions, SendOptions } from './base/types.js';
-import { Client } from './client.js';
-import type { Producer } from './producing/producer.js';
+import type { ClientOptions, SendOptions } from './base/types.ts';
+import { Client } from './client.ts';
+import type { Producer } from './producing/producer.ts';
 
 t.test('client: what cannot be right → refused at once, with what to write instead', async (t) => {
   for (const given of ['localhost:8080', '', { url: 'ws://x' }, {}, undefined, [], ['http://x', 'y']]) {

@@ -1,9 +1,9 @@
-import { AdminClient } from './admin/admin.js';
-import { type Awaitable, awaitable } from './awaitable.js';
-import { badArgument } from './base/errors.js';
-import { checkOptions } from './base/options.js';
-import { acceptProxies, markTarget } from './base/proxies.js';
-import { within } from './base/time-limit.js';
+import { AdminClient } from './admin/admin.ts';
+import { type Awaitable, awaitable } from './awaitable.ts';
+import { badArgument } from './base/errors.ts';
+import { checkOptions } from './base/options.ts';
+import { acceptProxies, markTarget } from './base/proxies.ts';
+import { within } from './base/time-limit.ts';
 import type {
   CallOptions,
   ClientOptions,
@@ -14,18 +14,18 @@ import type {
   Schema,
   TableViewOptions,
   Topics,
-} from './base/types.js';
-import { topicPath } from './base/url.js';
-import { Consumer } from './consuming/consumer.js';
-import { type HistoryOptions, type HistoryPage, readHistory } from './consuming/history.js';
-import { Presence, type PresenceOptions } from './consuming/presence.js';
-import { Reader } from './consuming/reader.js';
-import { TableView } from './consuming/table-view.js';
-import { type InboxOptions, UserInbox } from './consuming/user-inbox.js';
-import { Producer } from './producing/producer.js';
-import { Brokers } from './sockets/brokers.js';
-import type { Transaction, TransactionOptions } from './transaction.js';
-import { TransactionRunner } from './transaction.js';
+} from './base/types.ts';
+import { topicPath } from './base/url.ts';
+import { Consumer } from './consuming/consumer.ts';
+import { type HistoryOptions, type HistoryPage, readHistory } from './consuming/history.ts';
+import { Presence, type PresenceOptions } from './consuming/presence.ts';
+import { Reader } from './consuming/reader.ts';
+import { TableView } from './consuming/table-view.ts';
+import { type InboxOptions, UserInbox } from './consuming/user-inbox.ts';
+import { Producer } from './producing/producer.ts';
+import { Brokers } from './sockets/brokers.ts';
+import type { Transaction, TransactionOptions } from './transaction.ts';
+import { TransactionRunner } from './transaction.ts';
 
 /**
  * Creates producers, consumers and readers, which share one connection, and calls the REST API. Runs in Node, Deno,

@@ -1,12 +1,12 @@
-import { badArgument, ClientError } from './base/errors.js';
-import { acceptProxies, markTarget } from './base/proxies.js';
-import type { ConsumerMessage, SendOptions } from './base/types.js';
-import { ReceivedMessage } from './messages/message.js';
-import type { TaggedSendOptions } from './messages/message-batch.js';
-import type { Producer } from './producing/producer.js';
-import type { Brokers } from './sockets/brokers.js';
-import { type Command, type CommandResponse, Commands } from './sockets/commands.js';
-import { Connection } from './sockets/connection.js';
+import { badArgument, ClientError } from './base/errors.ts';
+import { acceptProxies, markTarget } from './base/proxies.ts';
+import type { ConsumerMessage, SendOptions } from './base/types.ts';
+import { ReceivedMessage } from './messages/message.ts';
+import type { TaggedSendOptions } from './messages/message-batch.ts';
+import type { Producer } from './producing/producer.ts';
+import type { Brokers } from './sockets/brokers.ts';
+import { type Command, type CommandResponse, Commands } from './sockets/commands.ts';
+import { Connection } from './sockets/connection.ts';
 
 /** The sends and acknowledgements that take effect together. Valid until the function that received it has ended. */
 export interface Transaction {

@@ -1,8 +1,8 @@
 import { QueryClientProvider } from '@tanstack/react-query';
 import { createRoot } from 'react-dom/client';
-import { resumeSignIn } from './api/credentials.js';
-import { queries } from './api/queries.js';
-import { Console } from './console.js';
+import { resumeSignIn } from './api/credentials.ts';
+import { queries } from './api/queries.ts';
+import { Console } from './console.tsx';
 import './theme.css';
 import './layout.css';
 import './ui/parts.css';
@@ -11,7 +11,7 @@ import './pages/topics.css';
 import './pages/topic.css';
 import './pages/segments.css';
 import './pages/administration.css';
-import { applyTheme } from './ui/theme.js';
+import { applyTheme } from './ui/theme.ts';
 
 applyTheme();
 void resumeSignIn().then(() => render(null), render);

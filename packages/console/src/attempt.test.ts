@@ -1,5 +1,5 @@
 import t from 'tap';
-import { Attempt, CallFailed, covers, OutcomeUnknown, Unconfirmed } from './attempt.js';
+import { Attempt, CallFailed, covers, OutcomeUnknown, Unconfirmed } from './attempt.ts';
 
 /** Runs `act` against a broker that gives these answers, and returns what the user is told. */
 async function outcome(answers: unknown[], act: (attempt: Attempt, cancel: () => void) => Promise<unknown>, confirmed: string[] = []) {

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { pairIn } from './filter-pair.js';
+import { pairIn } from './filter-pair.ts';
 
 t.test('a name, or a name and a value → both parts, with quoted text taken literally', async (t) => {
   t.equal(pairIn(' '), undefined);

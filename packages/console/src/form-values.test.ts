@@ -1,7 +1,7 @@
 import t from 'tap';
-import { propertiesIn, quotasIn, rolesIn, topicIn } from './form-values.js';
-import { subscriptionsOverQuota } from './over-quota.js';
-import { searchIn } from './search.js';
+import { propertiesIn, quotasIn, rolesIn, topicIn } from './form-values.ts';
+import { subscriptionsOverQuota } from './over-quota.ts';
+import { searchIn } from './search.ts';
 
 t.test('roles → split at lines and commas, unless quoted or already stored', async (t) => {
   t.same(rolesIn('ann, bob,\n\n carl \nann'), ['ann', 'bob', 'carl']);

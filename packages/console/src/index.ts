@@ -1,2 +1,2 @@
-/** Where the console's files are, `index.html` among them. Vite puts them there, beside this file. */
-export const consoleFolder: URL = new URL('./site/', import.meta.url);
+/** Where Vite puts the console's files, `index.html` among them. The bundle has its own copy, and scripts/bundle.mjs changes this path. */
+export const consoleFolder: URL = new URL('../dist/site/', import.meta.url);

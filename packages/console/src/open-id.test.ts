@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import t from 'tap';
-import { renew } from './open-id.js';
+import { renew } from './open-id.ts';
 
 // The tests of the console and of `daybook login` use a real provider. These are responses that it never gives.
 t.test('renew: which token is used, and whether the refresh token survives', async (t) => {

@@ -1,4 +1,4 @@
-import type { Reason, TopicStats } from './answers.js';
+import type { Reason, TopicStats } from './answers.ts';
 
 /** The subscriptions whose backlog on some partition reaches a quota that stops the producers. Any one of them keeps them stopped. */
 export function subscriptionsOverQuota(stats: TopicStats, publishing: readonly Reason[], nowMs: number): string[] {

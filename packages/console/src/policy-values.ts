@@ -1,5 +1,5 @@
-import type { ExplainedPolicy } from './answers.js';
-import { rolesIn } from './form-values.js';
+import type { ExplainedPolicy } from './answers.ts';
+import { rolesIn } from './form-values.ts';
 
 /* What the fields of a policy's form mean. An invalid value is refused here, before the console asks about its consequences. */
 

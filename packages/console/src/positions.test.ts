@@ -1,6 +1,6 @@
 import t from 'tap';
-import type { InternalStats } from './answers.js';
-import { ledgerRecord, stretchesOf } from './positions.js';
+import type { InternalStats } from './answers.ts';
+import { ledgerRecord, stretchesOf } from './positions.ts';
 
 /** Ledgers with so many entries each; the last one is open, so that its own number says nothing. */
 function statsOf(entries: readonly number[]): Pick<InternalStats, 'ledgers' | 'lastConfirmedEntry'> {

@@ -1,4 +1,4 @@
-import type { CursorInfo, InternalStats, LedgerInfo } from './answers.js';
+import type { CursorInfo, InternalStats, LedgerInfo } from './answers.ts';
 
 /** Where an entry is: ledgers follow each other, entries count from 0. */
 export interface Position {

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { prettyJson } from './pretty-json.js';
+import { prettyJson } from './pretty-json.ts';
 
 const textOf = (json: string) =>
   prettyJson(json)

@@ -1,4 +1,4 @@
-import { pairIn } from './filter-pair.js';
+import { pairIn } from './filter-pair.ts';
 
 export interface MessageFilter {
   key?: string;

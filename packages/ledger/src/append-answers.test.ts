@@ -1,8 +1,8 @@
 import { DaybookError } from '@daybook/runtime';
 import type { SimRandom } from '@daybook/runtime/sim';
 import t from 'tap';
-import { defaultLedgerClientOptions, type LedgerClientOptions } from './base/ledger-client-options.js';
-import { ledgerOptions, SimWorld } from './testing/sim-world.js';
+import { defaultLedgerClientOptions, type LedgerClientOptions } from './base/ledger-client-options.ts';
+import { ledgerOptions, SimWorld } from './testing/sim-world.ts';
 
 /**
  * The quorum time-out and what the timer that looks at it may be late; before that an append may wait for room, as long as one bookie after the other says

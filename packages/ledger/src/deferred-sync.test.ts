@@ -1,5 +1,5 @@
 import t from 'tap';
-import { ledgerOptions, numbered, password, pushAll, readTexts, SimWorld, Told } from './testing/sim-world.js';
+import { ledgerOptions, numbered, password, pushAll, readTexts, SimWorld, Told } from './testing/sim-world.ts';
 
 const deferred = { ...ledgerOptions(3, 3, 2), writeFlags: ['DEFERRED_SYNC'] as const };
 

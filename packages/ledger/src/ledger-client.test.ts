@@ -1,6 +1,6 @@
 import type { DigestType, EntryId, LedgerId } from '@daybook/proto';
 import t from 'tap';
-import { ledgerOptions, numbered, password, pushAll, readTexts, SimWorld, Told } from './testing/sim-world.js';
+import { ledgerOptions, numbered, password, pushAll, readTexts, SimWorld, Told } from './testing/sim-world.ts';
 
 for (const digestType of ['CRC32C', 'CRC32', 'HMAC', 'DUMMY'] as DigestType[]) {
   t.test(`ledger client: create, append, close, open, read with digest ${digestType}`, async (t) => {

@@ -1,8 +1,8 @@
 import { type BookieRegistry, type BookieTopology, type LedgerRecords, metadataErrors, type VersionedLedger } from '@daybook/metadata';
 import { type BookieId, createDigest, type EntryId, type LedgerId, type LedgerMetadata } from '@daybook/proto';
 import { type Clock, type Logger, type Random, silentLogger } from '@daybook/runtime';
-import { lastSegment } from './base/distribution.js';
-import { ledgerErrors } from './base/errors.js';
+import { lastSegment } from './base/distribution.ts';
+import { ledgerErrors } from './base/errors.ts';
 import type {
   AdvLedgerWriter,
   CreateAdvLedgerOptions,
@@ -12,19 +12,19 @@ import type {
   LedgerReader,
   LedgerWriter,
   OpenLedgerOptions,
-} from './base/ledger-api.js';
-import { defaultLedgerClientOptions, type LedgerClientOptions } from './base/ledger-client-options.js';
-import { checkQuorumSizes, type QuorumSizes } from './base/quorum.js';
-import type { BookiePool } from './bookies/bookie-pool.js';
-import { type Placed, Placement } from './placement/placement.js';
-import { regionRuleProblem } from './placement/rack-placement.js';
-import { readLastAddConfirmed } from './read/lac.js';
-import { EnsembleReader, type ReaderDependencies } from './read/ledger-reader.js';
-import { type RecoveryDependencies, recoverLedger } from './recovery/recovery-op.js';
-import { EnsembleAdvWriter } from './write/adv-writer.js';
-import { FlushPacer } from './write/flush-pacer.js';
-import { EnsembleWriter, type WriterDependencies, writerLimits } from './write/ledger-writer.js';
-import type { MemberIdentity } from './write/writer-state.js';
+} from './base/ledger-api.ts';
+import { defaultLedgerClientOptions, type LedgerClientOptions } from './base/ledger-client-options.ts';
+import { checkQuorumSizes, type QuorumSizes } from './base/quorum.ts';
+import type { BookiePool } from './bookies/bookie-pool.ts';
+import { type Placed, Placement } from './placement/placement.ts';
+import { regionRuleProblem } from './placement/rack-placement.ts';
+import { readLastAddConfirmed } from './read/lac.ts';
+import { EnsembleReader, type ReaderDependencies } from './read/ledger-reader.ts';
+import { type RecoveryDependencies, recoverLedger } from './recovery/recovery-op.ts';
+import { EnsembleAdvWriter } from './write/adv-writer.ts';
+import { FlushPacer } from './write/flush-pacer.ts';
+import { EnsembleWriter, type WriterDependencies, writerLimits } from './write/ledger-writer.ts';
+import type { MemberIdentity } from './write/writer-state.ts';
 
 export interface LedgerClientDependencies {
   clock: Clock;

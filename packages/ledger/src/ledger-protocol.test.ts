@@ -2,9 +2,9 @@ import type { EntryId, LedgerId, LedgerMetadata } from '@daybook/proto';
 import { DaybookError } from '@daybook/runtime';
 import type { SimRandom } from '@daybook/runtime/sim';
 import t from 'tap';
-import { storesEntry } from './base/distribution.js';
-import type { LedgerWriter } from './base/ledger-api.js';
-import { password, readTexts, SimWorld } from './testing/sim-world.js';
+import { storesEntry } from './base/distribution.ts';
+import type { LedgerWriter } from './base/ledger-api.ts';
+import { password, readTexts, SimWorld } from './testing/sim-world.ts';
 
 /**
  * Random schedules of one writer, several recoverers and a nemesis over bookies in memory, on simulated time. The checks are made from outside (reference

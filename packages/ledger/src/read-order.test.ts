@@ -1,8 +1,8 @@
 import type { BookieId, EntryId } from '@daybook/proto';
 import t from 'tap';
-import type { LedgerClientOptions } from './base/ledger-client-options.js';
-import { topologyOf } from './testing/racks.js';
-import { ledgerOptions, numbered, password, pushAll, SimWorld } from './testing/sim-world.js';
+import type { LedgerClientOptions } from './base/ledger-client-options.ts';
+import { topologyOf } from './testing/racks.ts';
+import { ledgerOptions, numbered, password, pushAll, SimWorld } from './testing/sim-world.ts';
 
 const e3 = ledgerOptions(3, 3, 2);
 

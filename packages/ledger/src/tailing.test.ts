@@ -1,8 +1,8 @@
 import { createLedgerRecords, MemoryTree } from '@daybook/metadata';
 import type { EntryId } from '@daybook/proto';
 import t from 'tap';
-import { createLedgerClient } from './ledger-client.js';
-import { ledgerOptions, numbered, password, pushAll, SimWorld } from './testing/sim-world.js';
+import { createLedgerClient } from './ledger-client.ts';
+import { ledgerOptions, numbered, password, pushAll, SimWorld } from './testing/sim-world.ts';
 
 const e3 = ledgerOptions(3, 3, 2);
 const id = (n: number) => n as EntryId;

@@ -1,9 +1,9 @@
 // Shared with Daybook's other packages. Not public API: any release may change it.
 
-export { type BookieScaling, isScalingStale, readBookieScaling, writeBookieScaling } from './bookies/bookie-scaling.js';
-export { type ErasurePart, ErasureRecords, type ErasureReport, type ErasureRequest } from './bookies/erasures.js';
-export { watchLedgerMoves } from './bookies/ledger-moves.js';
-export { outlastOldMembers } from './bookies/old-members.js';
+export { type BookieScaling, isScalingStale, readBookieScaling, writeBookieScaling } from './bookies/bookie-scaling.ts';
+export { type ErasurePart, ErasureRecords, type ErasureReport, type ErasureRequest } from './bookies/erasures.ts';
+export { watchLedgerMoves } from './bookies/ledger-moves.ts';
+export { outlastOldMembers } from './bookies/old-members.ts';
 export {
   keepZoneRecorded,
   locationOfZone,
@@ -11,11 +11,11 @@ export {
   readPlacementFacts,
   recordZone,
   updatePlacementFacts,
-} from './bookies/placement-facts.js';
-export { rebalanceRateDefault } from './bookies/rebalancing.js';
-export { advanceLedgerIds, blockStartOf, wasAcceptedBetween, whyIdsAreOlder } from './ledgers/ledger-ids.js';
-export { catchUpIdsMax, encodeClaim, type IdShare, isInShare } from './rollback/id-shares.js';
-export { callForReports, callRoll } from './rollback/roll-call.js';
+} from './bookies/placement-facts.ts';
+export { rebalanceRateDefault } from './bookies/rebalancing.ts';
+export { advanceLedgerIds, blockStartOf, wasAcceptedBetween, whyIdsAreOlder } from './ledgers/ledger-ids.ts';
+export { catchUpIdsMax, encodeClaim, type IdShare, isInShare } from './rollback/id-shares.ts';
+export { callForReports, callRoll } from './rollback/roll-call.ts';
 export {
   acceptRollback,
   type BookieReport,
@@ -30,12 +30,12 @@ export {
   renewReport,
   resolveRollback,
   withdrawReport,
-} from './rollback/rollback.js';
-export { RollbackGuard } from './rollback/rollback-guard.js';
-export { type AccessState, readAccessState } from './store/access-state.js';
-export { deleteEmptyKey } from './store/delete-key.js';
-export type { Features } from './store/feature-levels.js';
-export { inOneSession, onOneConnection, sessionView, withWrites } from './store/one-connection.js';
-export { untilAnswered } from './store/until-answered.js';
-export { updateKey } from './store/update-key.js';
-export { isZooKeeperServing } from './zookeeper/zookeeper-probe.js';
+} from './rollback/rollback.ts';
+export { RollbackGuard } from './rollback/rollback-guard.ts';
+export { type AccessState, readAccessState } from './store/access-state.ts';
+export { deleteEmptyKey } from './store/delete-key.ts';
+export type { Features } from './store/feature-levels.ts';
+export { inOneSession, onOneConnection, sessionView, withWrites } from './store/one-connection.ts';
+export { untilAnswered } from './store/until-answered.ts';
+export { updateKey } from './store/update-key.ts';
+export { isZooKeeperServing } from './zookeeper/zookeeper-probe.ts';

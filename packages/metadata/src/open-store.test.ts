@@ -1,7 +1,7 @@
 import { EventQueue, SimClock, SimDisk } from '@daybook/runtime/sim';
 import t from 'tap';
-import { openMetadataStore } from './open-store.js';
-import { parseZooKeeperUrl } from './zookeeper/zookeeper-url.js';
+import { openMetadataStore } from './open-store.ts';
+import { parseZooKeeperUrl } from './zookeeper/zookeeper-url.ts';
 
 t.test('metadata URL: memory and file -> a store that works', async (tt) => {
   const queue = new EventQueue({ seed: 1 });

@@ -1,9 +1,9 @@
 import type { Clock, Disk } from '@daybook/runtime';
-import { openEmbeddedStore } from './embedded/embedded-store.js';
-import { MemoryTree } from './memory/memory-store.js';
-import { clusterErrors } from './store/errors.js';
-import type { MetadataStore } from './store/metadata-store.js';
-import type { ZooKeeperOptions } from './zookeeper/zookeeper-store.js';
+import { openEmbeddedStore } from './embedded/embedded-store.ts';
+import { MemoryTree } from './memory/memory-store.ts';
+import { clusterErrors } from './store/errors.ts';
+import type { MetadataStore } from './store/metadata-store.ts';
+import type { ZooKeeperOptions } from './zookeeper/zookeeper-store.ts';
 
 export interface OpenStoreOptions {
   clock: Clock;
@@ -25,7 +25,7 @@ export async function openMetadataStore(url: string, options: OpenStoreOptions):
   const { clock, disk, metadataSessionTimeoutMs, credentials, certificates, onFailure } = options;
   if (url.startsWith('zk://')) {
     // Only who uses ZooKeeper loads its library.
-    const { openZooKeeperStore } = await import('./zookeeper/zookeeper-store.js');
+    const { openZooKeeperStore } = await import('./zookeeper/zookeeper-store.ts');
     return openZooKeeperStore({ url, clock, credentials, certificates, ...(metadataSessionTimeoutMs !== undefined && { metadataSessionTimeoutMs }) });
   }
   if (url.startsWith('file:')) {

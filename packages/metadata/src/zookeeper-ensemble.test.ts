@@ -3,9 +3,9 @@
 import { RealClock } from '@daybook/runtime/real';
 import { freePort, TcpProxy, withoutZooKeeper } from '@daybook/runtime/testing';
 import t, { type Test } from 'tap';
-import { createLedgerRecords } from './ledgers/ledger-records.js';
-import { ZooKeeperServer } from './zookeeper/zookeeper-server.js';
-import { openZooKeeperStore, type ZooKeeperOptions, type ZooKeeperStore } from './zookeeper/zookeeper-store.js';
+import { createLedgerRecords } from './ledgers/ledger-records.ts';
+import { ZooKeeperServer } from './zookeeper/zookeeper-server.ts';
+import { openZooKeeperStore, type ZooKeeperOptions, type ZooKeeperStore } from './zookeeper/zookeeper-store.ts';
 
 const clock = new RealClock();
 const value = Buffer.from('x');

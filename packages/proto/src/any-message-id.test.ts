@@ -1,6 +1,6 @@
 import t from 'tap';
-import { anyMessageIdText, parseAnyMessageId } from './any-message-id.js';
-import { earliestMessageId, encodeMessageIdText, latestMessageId, messageIdOf } from './message-id.js';
+import { anyMessageIdText, parseAnyMessageId } from './any-message-id.ts';
+import { earliestMessageId, encodeMessageIdText, latestMessageId, messageIdOf } from './message-id.ts';
 
 t.test('parseAnyMessageId: every printed form → the same message', async (t) => {
   const batched = encodeMessageIdText(messageIdOf(7n, 5n, { partition: 3, batchIndex: 2, batchSize: 4 }));

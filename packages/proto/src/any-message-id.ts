@@ -1,6 +1,6 @@
-import { protoErrors } from './errors.js';
-import type { Position } from './ids.js';
-import { decodeMessageIdText, positionOf } from './message-id.js';
+import { protoErrors } from './errors.ts';
+import type { Position } from './ids.ts';
+import { decodeMessageIdText, positionOf } from './message-id.ts';
 
 /** A stored message as a person names it. Ledger ids are unique in a cluster, so the position also identifies the partition. */
 export interface AnyMessageId extends Position {

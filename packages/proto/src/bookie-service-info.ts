@@ -1,5 +1,5 @@
-import { decoding, Malformed, protoErrors } from './errors.js';
-import { MessageFormat } from './message-format.js';
+import { decoding, Malformed, protoErrors } from './errors.ts';
+import { MessageFormat } from './message-format.ts';
 
 /** One way to reach a bookie. */
 export interface BookieEndpoint {

@@ -1,5 +1,5 @@
-import { decoding, Malformed, protoErrors } from './errors.js';
-import { MessageFormat } from './message-format.js';
+import { decoding, Malformed, protoErrors } from './errors.ts';
+import { MessageFormat } from './message-format.ts';
 
 /**
  * The proof of a bookie's identity: file `VERSION` on each of its disks, and a record in the metadata store; both must be equal. BookKeeper's text:

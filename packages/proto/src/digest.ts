@@ -2,10 +2,10 @@ import { createHmac } from 'node:crypto';
 import { crc32 } from 'node:zlib';
 import { crc32c } from '@daybook/runtime';
 import { crc32cCombine } from '@daybook/runtime/internal';
-import { headerCrc32c } from './header-crc32c.js';
-import type { DigestType } from './ledger-metadata.js';
-import { macKey } from './master-key.js';
-import { readUint32, writeUint32 } from './wire/int64.js';
+import { headerCrc32c } from './header-crc32c.ts';
+import type { DigestType } from './ledger-metadata.ts';
+import { macKey } from './master-key.ts';
+import { readUint32, writeUint32 } from './wire/int64.ts';
 
 /**
  * The checksum of an entry, between its header and its payload, over both.

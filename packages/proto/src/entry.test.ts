@@ -1,7 +1,7 @@
 import { crc32c } from '@daybook/runtime';
 import fc from 'fast-check';
 import t from 'tap';
-import { createDigest } from './digest.js';
+import { createDigest } from './digest.ts';
 import {
   crc32cFromDigest,
   decodeEntry,
@@ -14,12 +14,12 @@ import {
   entryLastAddConfirmed,
   entryLedgerId,
   entryLength,
-} from './entry.js';
-import { protoErrors } from './errors.js';
-import type { EntryId, LedgerId } from './ids.js';
-import type { DigestType } from './ledger-metadata.js';
-import { macKey, masterKey } from './master-key.js';
-import { checkTruncations, codeOf, fixture, hex } from './testing/fixtures.js';
+} from './entry.ts';
+import { protoErrors } from './errors.ts';
+import type { EntryId, LedgerId } from './ids.ts';
+import type { DigestType } from './ledger-metadata.ts';
+import { macKey, masterKey } from './master-key.ts';
+import { checkTruncations, codeOf, fixture, hex } from './testing/fixtures.ts';
 
 interface Vectors {
   keys: { password: string; masterKey: string; macKey: string }[];

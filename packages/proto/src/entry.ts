@@ -1,9 +1,9 @@
 import { crc32cCombine } from '@daybook/runtime/internal';
-import { crc32cDigestBytes, type Digest } from './digest.js';
-import { protoErrors } from './errors.js';
-import { headerCrc32c } from './header-crc32c.js';
-import type { EntryId, LedgerId } from './ids.js';
-import { readInt64, readUint32, writeInt64 } from './wire/int64.js';
+import { crc32cDigestBytes, type Digest } from './digest.ts';
+import { protoErrors } from './errors.ts';
+import { headerCrc32c } from './header-crc32c.ts';
+import type { EntryId, LedgerId } from './ids.ts';
+import { readInt64, readUint32, writeInt64 } from './wire/int64.ts';
 
 /**
  * An entry as it lies on bookies and travels between them (persisted; BookKeeper's layout). All integers big endian.

@@ -1,7 +1,7 @@
 import { crc32c } from '@daybook/runtime';
 import fc from 'fast-check';
 import t from 'tap';
-import { headerCrc32c } from './header-crc32c.js';
+import { headerCrc32c } from './header-crc32c.ts';
 
 t.test('header CRC-32C: any bytes -> that of the general function', async () => {
   fc.assert(

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { bookieId, comparePositions, entryId, ledgerId } from './ids.js';
+import { bookieId, comparePositions, entryId, ledgerId } from './ids.ts';
 
 t.test('ids: within 2^53 -> the number; anything else -> RangeError', async (t) => {
   t.same([ledgerId(0), ledgerId(2n ** 53n - 1n), entryId(-1), entryId(5n)], [0, 2 ** 53 - 1, -1, 5]);

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { parseJson, stringifyJson } from './json.js';
-import { codeOf } from './testing/fixtures.js';
+import { parseJson, stringifyJson } from './json.ts';
+import { codeOf } from './testing/fixtures.ts';
 
 t.test('json: integers beyond 2^53 -> bigint, and the same text again', async (t) => {
   const text = '{"a":9223372036854775807,"b":[-9007199254740992,9007199254740991,1.5,1e300,-0,9007199254740993],"c":"9223372036854775807","d":{}}';

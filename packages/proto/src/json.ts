@@ -1,6 +1,6 @@
 import { jsonShapeFault } from '@daybook/runtime/portable';
-import { protoErrors } from './errors.js';
-import { type LiteralJson, NumberText, parseLiteralJson } from './literal-json.js';
+import { protoErrors } from './errors.ts';
+import { type LiteralJson, NumberText, parseLiteralJson } from './literal-json.ts';
 
 /**
  * JSON without loss: integers beyond 2^53 are bigint, and bigint is printed as a number. With limits, so that no text can exhaust the stack or the memory

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { murmur3 } from './key-hash.js';
+import { murmur3 } from './key-hash.ts';
 
 t.test('murmur3: published values of the 32-bit variant, seed 0, without the sign bit', async (t) => {
   const known: [string, number][] = [

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { protoErrors } from './errors.js';
-import type { BookieId, EntryId } from './ids.js';
+import { protoErrors } from './errors.ts';
+import type { BookieId, EntryId } from './ids.ts';
 import {
   type DigestType,
   decodeLedgerMetadata,
@@ -9,8 +9,8 @@ import {
   type LedgerMetadata,
   type LedgerSegment,
   type LedgerState,
-} from './ledger-metadata.js';
-import { checkTruncations, codeOf, fixture, hex } from './testing/fixtures.js';
+} from './ledger-metadata.ts';
+import { checkTruncations, codeOf, fixture, hex } from './testing/fixtures.ts';
 
 interface Row {
   name: string;

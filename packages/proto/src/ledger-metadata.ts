@@ -1,6 +1,6 @@
-import { decoding, Malformed, protoErrors } from './errors.js';
-import { type BookieId, bookieId, type EntryId } from './ids.js';
-import { MessageFormat } from './message-format.js';
+import { decoding, Malformed, protoErrors } from './errors.ts';
+import { type BookieId, bookieId, type EntryId } from './ids.ts';
+import { MessageFormat } from './message-format.ts';
 
 export type LedgerState = 'OPEN' | 'IN_RECOVERY' | 'CLOSED';
 export type DigestType = 'CRC32' | 'HMAC' | 'CRC32C' | 'DUMMY';

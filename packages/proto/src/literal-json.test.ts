@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { JsonSyntaxError, type LiteralJson, NumberText, parseLiteralJson } from './literal-json.js';
+import { JsonSyntaxError, type LiteralJson, NumberText, parseLiteralJson } from './literal-json.ts';
 
 function plain(value: LiteralJson): unknown {
   if (value instanceof NumberText) return Number(value.text);

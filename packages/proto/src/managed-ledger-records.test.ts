@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import protobuf from 'protobufjs';
 import t from 'tap';
-import { protoErrors } from './errors.js';
-import type { EntryId, LedgerId, Position } from './ids.js';
+import { protoErrors } from './errors.ts';
+import type { EntryId, LedgerId, Position } from './ids.ts';
 import {
   type CursorPosition,
   decodeCursorPosition,
@@ -15,8 +15,8 @@ import {
   type ManagedCursorInfo,
   type ManagedLedgerInfo,
   newLedgerInfo,
-} from './managed-ledger-records.js';
-import { checkTruncations, codeOf, fixture, hex } from './testing/fixtures.js';
+} from './managed-ledger-records.ts';
+import { checkTruncations, codeOf, fixture, hex } from './testing/fixtures.ts';
 
 interface WirePosition {
   ledgerId: string;

@@ -1,7 +1,7 @@
-import { decoding, Malformed, protoErrors } from './errors.js';
-import { type LedgerId, ledgerId, type Position } from './ids.js';
-import type { KeyValue } from './message/metadata.js';
-import { MessageFormat } from './message-format.js';
+import { decoding, Malformed, protoErrors } from './errors.ts';
+import { type LedgerId, ledgerId, type Position } from './ids.ts';
+import type { KeyValue } from './message/metadata.ts';
+import { MessageFormat } from './message-format.ts';
 
 /*
  * Records of managed ledgers and their cursors; fields of a later version are kept in `unknown`. All decoders throw `PROTO_MANAGED_LEDGER_MALFORMED`.

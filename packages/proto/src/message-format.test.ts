@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { Malformed } from './errors.js';
-import { MessageFormat } from './message-format.js';
-import { hex } from './testing/fixtures.js';
+import { Malformed } from './errors.ts';
+import { MessageFormat } from './message-format.ts';
+import { hex } from './testing/fixtures.ts';
 
 interface Ledger {
   quorumSize: number;

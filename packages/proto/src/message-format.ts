@@ -1,7 +1,7 @@
 import textFormat from 'protobufjs/ext/textformat.js';
 import protobuf from 'protobufjs/light.js';
-import { Malformed } from './errors.js';
-import { schema } from './generated/schema.js';
+import { Malformed } from './errors.ts';
+import { schema } from './generated/schema.ts';
 
 type Protocol = keyof typeof schema;
 type Definitions = Record<string, object>;

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import t from 'tap';
-import type { EntryId, LedgerId } from './ids.js';
-import { decodeMessageIdText, messageIdText } from './message-id.js';
-import { scanMessageId } from './message-id-scan.js';
+import type { EntryId, LedgerId } from './ids.ts';
+import { decodeMessageIdText, messageIdText } from './message-id.ts';
+import { scanMessageId } from './message-id-scan.ts';
 
 const scan = (text: string) => scanMessageId(Buffer.from(`"${text}"`), 1, text.length + 1);
 

@@ -1,5 +1,5 @@
-import { valueOfCharacter } from './base64.js';
-import type { EntryId, LedgerId, Position } from './ids.js';
+import { valueOfCharacter } from './base64.ts';
+import type { EntryId, LedgerId, Position } from './ids.ts';
 
 export interface ScannedMessageId extends Position {
   /** -1: none. */

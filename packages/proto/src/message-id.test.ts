@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { bytesOfBase64, shortBase64 } from './base64.js';
-import { protoErrors } from './errors.js';
-import type { EntryId, LedgerId } from './ids.js';
+import { bytesOfBase64, shortBase64 } from './base64.ts';
+import { protoErrors } from './errors.ts';
+import type { EntryId, LedgerId } from './ids.ts';
 import {
   decodeMessageId,
   decodeMessageIdText,
@@ -14,8 +14,8 @@ import {
   messageIdOf,
   messageIdText,
   positionOf,
-} from './message-id.js';
-import { checkTruncations, codeOf, fixture, hex } from './testing/fixtures.js';
+} from './message-id.ts';
+import { checkTruncations, codeOf, fixture, hex } from './testing/fixtures.ts';
 
 interface Vectors {
   java: {

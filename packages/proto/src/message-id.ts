@@ -1,8 +1,8 @@
-import { bytesOfBase64, shortBase64 } from './base64.js';
-import { decoding, Malformed, protoErrors } from './errors.js';
-import type { EntryId, LedgerId, Position } from './ids.js';
-import { WireReader } from './wire/reader.js';
-import { writeVarint, writeVarint64 } from './wire/varint.js';
+import { bytesOfBase64, shortBase64 } from './base64.ts';
+import { decoding, Malformed, protoErrors } from './errors.ts';
+import type { EntryId, LedgerId, Position } from './ids.ts';
+import { WireReader } from './wire/reader.ts';
+import { writeVarint, writeVarint64 } from './wire/varint.ts';
 
 /**
  * Which message a client means: Pulsar's MessageIdData, opaque base64 to WebSocket clients. Runs in browsers.

@@ -1,4 +1,4 @@
-import { WireReader } from './wire/reader.js';
+import { WireReader } from './wire/reader.ts';
 
 /* Field numbers of google/protobuf/descriptor.proto. */
 const setField = { file: 1 } as const;

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { type BookieServiceInfo, decodeBookieServiceInfo, encodeBookieServiceInfo } from './bookie-service-info.js';
-import { type Cookie, decodeCookie, encodeCookie } from './cookie.js';
-import { protoErrors } from './errors.js';
-import { checkTruncations, codeOf, fixture, hex } from './testing/fixtures.js';
+import { type BookieServiceInfo, decodeBookieServiceInfo, encodeBookieServiceInfo } from './bookie-service-info.ts';
+import { type Cookie, decodeCookie, encodeCookie } from './cookie.ts';
+import { protoErrors } from './errors.ts';
+import { checkTruncations, codeOf, fixture, hex } from './testing/fixtures.ts';
 
 const vectors = fixture<{ cookies: { path: string; hex: string }[]; serviceInfos: { path: string; hex: string }[] }>('registration.json');
 const [cookie, relative] = vectors.cookies.map((row) => decodeCookie(hex(row.hex))) as [Cookie, Cookie];

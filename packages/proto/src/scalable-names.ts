@@ -1,4 +1,4 @@
-import type { TopicName } from './topic-name.js';
+import type { TopicName } from './topic-name.ts';
 
 /** `topic://tenant/namespace/local`. */
 export function scalableNameOf({ namespaceName, local }: TopicName): string {

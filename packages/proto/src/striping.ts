@@ -1,4 +1,4 @@
-import type { LedgerMetadata } from './ledger-metadata.js';
+import type { LedgerMetadata } from './ledger-metadata.ts';
 
 export type StripingSizes = Pick<LedgerMetadata, 'ensembleSize' | 'writeQuorumSize'>;
 

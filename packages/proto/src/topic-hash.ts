@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib';
-import type { TopicName } from './topic-name.js';
+import type { TopicName } from './topic-name.ts';
 
 const utf8 = new TextEncoder();
 

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { codeOf } from './testing/fixtures.js';
-import { topicHash } from './topic-hash.js';
+import { codeOf } from './testing/fixtures.ts';
+import { topicHash } from './topic-hash.ts';
 import {
   checkNewTopicName,
   formDecode,
@@ -16,7 +16,7 @@ import {
   topicNameOf,
   topicNameOfManagedLedger,
   topicUrlPath,
-} from './topic-name.js';
+} from './topic-name.ts';
 
 t.test('topic name: every accepted form -> its full name', async (t) => {
   const forms = {

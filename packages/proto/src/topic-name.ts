@@ -1,4 +1,4 @@
-import { protoErrors } from './errors.js';
+import { protoErrors } from './errors.ts';
 
 export type TopicDomain = 'persistent' | 'non-persistent';
 

@@ -1,4 +1,4 @@
 // What browsers can load too: nothing here imports from Node.js. Not public API.
-export { jsonShapeFault } from './collections/json-shape.js';
-export { forEachOf } from './tasks/each.js';
-export { bytesText, durationText } from './text/units.js';
+export { jsonShapeFault } from './collections/json-shape.ts';
+export { forEachOf } from './tasks/each.ts';
+export { bytesText, durationText } from './text/units.ts';

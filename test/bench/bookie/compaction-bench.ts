@@ -1,13 +1,13 @@
 /**
  * What compaction at its rate limit costs appends: entries per second of one bookie through its service, on a real disk, in windows with and without
  * compaction by turns.
- * `node test/dist/bench/bookie/compaction-bench.js DIRECTORY [secondsPerWindow] [windows]`
+ * `node test/bench/bookie/compaction-bench.ts DIRECTORY [secondsPerWindow] [windows]`
  */
 
 import type { LedgerListing } from '@daybook/bookie';
 import { AppendBatchBuilder, type BookieCode, createDigest, type EntryId, type LedgerId, ledgerId, masterKey } from '@daybook/proto';
 import { RealClock } from '@daybook/runtime/real';
-import { openBenchBookie } from './open-bench-bookie.js';
+import { openBenchBookie } from './open-bench-bookie.ts';
 
 const [directory = '/tmp/daybook-compaction-bench', seconds = '4', windows = '6'] = process.argv.slice(2);
 const payloadBytes = 1024;

@@ -1,11 +1,11 @@
 /**
  * What one flush costs after so many ledgers were written to: syncs by the kind of file, bytes, time.
- * `node test/dist/bench/bookie/flush-bench.js DIRECTORY [ledgers] [entryBytes]`
+ * `node test/bench/bookie/flush-bench.ts DIRECTORY [ledgers] [entryBytes]`
  */
 import { AppendBatchBuilder, createDigest, type EntryId, type LedgerId, masterKey } from '@daybook/proto';
 import type { DiskFile, OpenOptions } from '@daybook/runtime';
 import { RealClock, RealDisk } from '@daybook/runtime/real';
-import { openBenchBookie } from './open-bench-bookie.js';
+import { openBenchBookie } from './open-bench-bookie.ts';
 
 const [directory = '/tmp/daybook-flush-bench', ledgersCount = '100000', entryBytes = '100'] = process.argv.slice(2);
 const clock = new RealClock();

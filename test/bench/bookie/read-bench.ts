@@ -1,13 +1,13 @@
 /**
  * Counts the disk reads for single entries at random places in a bookie with 1,000 ledgers:
- * `node test/dist/bench/bookie/read-bench.js DIRECTORY [gigabytes]`
+ * `node test/bench/bookie/read-bench.ts DIRECTORY [gigabytes]`
  */
 
 import type { Bookie } from '@daybook/bookie';
 import { AppendBatchBuilder, createDigest, type EntryId, type LedgerId, masterKey } from '@daybook/proto';
 import { below, type DiskFile, type OpenOptions } from '@daybook/runtime';
 import { RealDisk, RealRandom } from '@daybook/runtime/real';
-import { openBenchBookie } from './open-bench-bookie.js';
+import { openBenchBookie } from './open-bench-bookie.ts';
 
 const [directory = '/tmp/daybook-read-bench', gigabytes = '10'] = process.argv.slice(2);
 const payloadBytes = 1024;

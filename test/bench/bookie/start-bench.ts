@@ -1,13 +1,13 @@
 /**
  * How long the start of a bookie with many large entry logs takes, and what it costs in memory; the logs are sparse files.
- * `node test/dist/bench/bookie/start-bench.js DIRECTORY [logs] [ledgersPerLog] [MiBPerLog]`. The first start finds no ledger maps and makes them.
+ * `node test/bench/bookie/start-bench.ts DIRECTORY [logs] [ledgersPerLog] [MiBPerLog]`. The first start finds no ledger maps and makes them.
  */
 
 import type { Bookie } from '@daybook/bookie';
 import { entriesPerRun, entryOf, makeSparseLogs, sparsePayloadBytes } from '@daybook/bookie/testing';
 import type { EntryId, LedgerId } from '@daybook/proto';
 import { RealClock, RealDisk } from '@daybook/runtime/real';
-import { openBenchBookie } from './open-bench-bookie.js';
+import { openBenchBookie } from './open-bench-bookie.ts';
 
 const [directory = '/tmp/daybook-start-bench', logs = '1000', ledgers = '1000', mib = '100'] = process.argv.slice(2);
 const clock = new RealClock();

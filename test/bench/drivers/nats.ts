@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
-import { until } from '../../chaos/processes.js';
-import type { Connection, Driver, Publisher } from './driver.js';
+import { until } from '../../chaos/processes.ts';
+import type { Connection, Driver, Publisher } from './driver.ts';
 
 type OnMessage = (payload: Buffer, replyTo: string | undefined) => void;
 

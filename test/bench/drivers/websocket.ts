@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { request } from 'node:http';
 import { text } from 'node:stream/consumers';
-import type { Connection, Driver, Publisher } from './driver.js';
+import type { Connection, Driver, Publisher } from './driver.ts';
 
 interface Socket extends Connection {
   send(frame: Buffer): void;
@@ -9,9 +9,9 @@ interface Socket extends Connection {
 type OnText = (bytes: Buffer, start: number, end: number) => void;
 
 // The sockets of `daybook bench`: an ordinary WebSocket library costs more per message than the broker does.
-const generator = new URL('../../../../packages/cli/dist/commands/bench/', import.meta.url);
-const { clientFrame } = (await import(`${generator}frames.js`)) as { clientFrame(payload: Buffer): Buffer };
-const { LoadSocket } = (await import(`${generator}load-socket.js`)) as {
+const generator = new URL('../../../packages/cli/src/commands/bench/', import.meta.url);
+const { clientFrame } = (await import(`${generator}frames.ts`)) as { clientFrame(payload: Buffer): Buffer };
+const { LoadSocket } = (await import(`${generator}load-socket.ts`)) as {
   LoadSocket: { open(options: { url: string; path: string; onText: OnText; onLost(reason: string): void }): Promise<Socket> };
 };
 

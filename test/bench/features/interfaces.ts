@@ -6,9 +6,9 @@ import { createInterface } from 'node:readline';
 import { Client, recordSchema } from '@daybook/client';
 import { forEachOf } from '@daybook/runtime';
 import WebSocket from 'ws';
-import { until } from '../../chaos/processes.js';
-import { call } from '../drivers/websocket.js';
-import { type Site, topicPath, turnMaxMs } from './site.js';
+import { until } from '../../chaos/processes.ts';
+import { call } from '../drivers/websocket.ts';
+import { type Site, topicPath, turnMaxMs } from './site.ts';
 
 export interface Job {
   readonly topic: string;

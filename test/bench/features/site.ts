@@ -3,13 +3,13 @@ import { execFile } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { pause, until } from '../../chaos/processes.js';
-import { call } from '../drivers/websocket.js';
-import { dataFolder, respondsOk, type Service, tethered } from '../processes.js';
-import { startPulsarCluster } from '../pulsar-cluster.js';
-import type { Run } from '../section.js';
-import { daybookCommand, pulsarHome, startCluster } from '../servers.js';
-import type { TurnWorker } from '../turn-worker.js';
+import { pause, until } from '../../chaos/processes.ts';
+import { call } from '../drivers/websocket.ts';
+import { dataFolder, respondsOk, type Service, tethered } from '../processes.ts';
+import { startPulsarCluster } from '../pulsar-cluster.ts';
+import type { Run } from '../section.ts';
+import { daybookCommand, pulsarHome, startCluster } from '../servers.ts';
+import type { TurnWorker } from '../turn-worker.ts';
 
 export type Product = 'daybook' | 'pulsar';
 /** On all but `shared`, each turn starts without topics. */

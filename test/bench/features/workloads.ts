@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { pause, until } from '../../chaos/processes.js';
-import { each, type Interface, interfaces, type Job, type Operations, range, record } from './interfaces.js';
-import { type Shape, type Site, topicPath, turnMaxMs } from './site.js';
+import { pause, until } from '../../chaos/processes.ts';
+import { each, type Interface, interfaces, type Job, type Operations, range, record } from './interfaces.ts';
+import { type Shape, type Site, topicPath, turnMaxMs } from './site.ts';
 
 export interface Turn {
   readonly site: Site;

@@ -3,11 +3,11 @@ import { subscribe } from 'node:diagnostics_channel';
 import type { Socket } from 'node:net';
 import { parentPort, workerData } from 'node:worker_threads';
 import { forEachOf } from '@daybook/runtime';
-import { pause, until } from '../../chaos/processes.js';
-import { usageOf } from '../processes.js';
-import { quantile } from '../section.js';
-import { signedToken } from '../tokens.js';
-import { type Audience, products } from './products.js';
+import { pause, until } from '../../chaos/processes.ts';
+import { usageOf } from '../processes.ts';
+import { quantile } from '../section.ts';
+import { signedToken } from '../tokens.ts';
+import { type Audience, products } from './products.ts';
 
 export interface Plan {
   readonly product: keyof typeof products;

@@ -6,9 +6,9 @@ import { Client } from '@daybook/client';
 import { forEachOf } from '@daybook/runtime';
 import { Centrifuge } from 'centrifuge';
 import { WebSocket } from 'ws';
-import { pause, until } from '../../chaos/processes.js';
-import { usageOf } from '../processes.js';
-import { signedToken } from '../tokens.js';
+import { pause, until } from '../../chaos/processes.ts';
+import { usageOf } from '../processes.ts';
+import { signedToken } from '../tokens.ts';
 
 export interface CrowdPlan {
   readonly product: 'daybook' | 'centrifugo';

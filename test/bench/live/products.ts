@@ -4,8 +4,8 @@ import { Client } from '@daybook/client';
 import { forEachOf } from '@daybook/runtime';
 import { Centrifuge } from 'centrifuge';
 import { WebSocket } from 'ws';
-import { pause } from '../../chaos/processes.js';
-import { issuedToken, issuerPublicKey, signedToken } from '../tokens.js';
+import { pause } from '../../chaos/processes.ts';
+import { issuedToken, issuerPublicKey, signedToken } from '../tokens.ts';
 
 export interface Note {
   readonly sentMs: number;

@@ -1,16 +1,16 @@
 // Times each feature through each interface that offers it, at a small and a tenfold size: features/workloads.ts.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { compile } from '../../bookkeeper/clients/programs.js';
-import { each, type Interface, interfaces, type Operations } from '../features/interfaces.js';
-import { type Product, preciseCpuMs, type Shape, Site, turnMaxMs } from '../features/site.js';
-import { type Turn, type Workload, workloads } from '../features/workloads.js';
-import { javaSources } from '../kafka.js';
-import { ratioTitle } from '../page.js';
-import { dataFolder, tethered } from '../processes.js';
-import { figure, progress, type Report, type Run } from '../section.js';
-import { pulsarHome } from '../servers.js';
-import { TurnWorker } from '../turn-worker.js';
+import { compile } from '../../bookkeeper/clients/programs.ts';
+import { each, type Interface, interfaces, type Operations } from '../features/interfaces.ts';
+import { type Product, preciseCpuMs, type Shape, Site, turnMaxMs } from '../features/site.ts';
+import { type Turn, type Workload, workloads } from '../features/workloads.ts';
+import { javaSources } from '../kafka.ts';
+import { ratioTitle } from '../page.ts';
+import { dataFolder, tethered } from '../processes.ts';
+import { figure, progress, type Report, type Run } from '../section.ts';
+import { pulsarHome } from '../servers.ts';
+import { TurnWorker } from '../turn-worker.ts';
 
 /** Per item. The client's CPU leaves out Java's. */
 type Cost = Readonly<Record<'serverUs' | 'clientUs' | 'elapsedUs', number>>;

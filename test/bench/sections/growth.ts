@@ -1,10 +1,10 @@
 import { forEachOf } from '@daybook/runtime';
-import { pause, until } from '../../chaos/processes.js';
-import type { Connection, Publisher } from '../drivers/driver.js';
-import { WebSocketDriver } from '../drivers/websocket.js';
-import { fill, waitMaxMs } from '../load.js';
-import { figure, progress, type Report, type Run } from '../section.js';
-import type { Server } from '../servers.js';
+import { pause, until } from '../../chaos/processes.ts';
+import type { Connection, Publisher } from '../drivers/driver.ts';
+import { WebSocketDriver } from '../drivers/websocket.ts';
+import { fill, waitMaxMs } from '../load.ts';
+import { figure, progress, type Report, type Run } from '../section.ts';
+import type { Server } from '../servers.ts';
 
 interface Trial {
   readonly server: Server;

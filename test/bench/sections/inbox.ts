@@ -1,9 +1,9 @@
 // One topic holds the messages of many users: what it costs to find those of one key.
 import { Client } from '@daybook/client';
 import { MessageEncoder } from '@daybook/proto';
-import { BinaryConnection } from '../drivers/binary.js';
-import { figure, median, progress, type Report, type Run } from '../section.js';
-import { type Server, startDaybook } from '../servers.js';
+import { BinaryConnection } from '../drivers/binary.ts';
+import { figure, median, progress, type Report, type Run } from '../section.ts';
+import { type Server, startDaybook } from '../servers.ts';
 
 const sentAtOnce = 5000;
 const messagesPerUser = 100;

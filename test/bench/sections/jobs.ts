@@ -1,10 +1,10 @@
 // A job queue on Daybook and on BullMQ: docs/benchmarks.md#jobs.
 import { forEachOf } from '@daybook/runtime';
-import { pause } from '../../chaos/processes.js';
-import { bullQueue, daybookQueue, type Job, type JobQueue, type OpenQueue, peerVersions, startRedis, type Working } from '../job-queues.js';
-import { untilQuiet } from '../machine.js';
-import type { Service } from '../processes.js';
-import { figure, median, progress, quantile, type Report, type Run, turnsText } from '../section.js';
+import { pause } from '../../chaos/processes.ts';
+import { bullQueue, daybookQueue, type Job, type JobQueue, type OpenQueue, peerVersions, startRedis, type Working } from '../job-queues.ts';
+import { untilQuiet } from '../machine.ts';
+import type { Service } from '../processes.ts';
+import { figure, median, progress, quantile, type Report, type Run, turnsText } from '../section.ts';
 
 /** With the other fields, a job has about 200 bytes. */
 const text = 'x'.repeat(150);

@@ -2,10 +2,10 @@ import { once } from 'node:events';
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
-import { pause } from '../../chaos/processes.js';
-import { driverOf, fill, flood, steadyLatencies } from '../load.js';
-import { dropFromPageCache } from '../page-cache.js';
-import { alternate, figure, median, quantile, type Report, type Run, turnsText } from '../section.js';
+import { pause } from '../../chaos/processes.ts';
+import { driverOf, fill, flood, steadyLatencies } from '../load.ts';
+import { dropFromPageCache } from '../page-cache.ts';
+import { alternate, figure, median, quantile, type Report, type Run, turnsText } from '../section.ts';
 
 const header = ['Receipt latency, ms', 'p50', 'p99', 'p99.9', 'Max'];
 const backlogMessageBytes = 32_000;
@@ -67,7 +67,7 @@ export async function drain(run: Run): Promise<Report> {
     await dropFromPageCache(server.folder);
     await pause(run.backlogMegabytes * settleMsPerMegabyte);
     const { httpUrl, serviceUrl } = server;
-    const worker = new Worker(new URL('../drain-worker.js', import.meta.url), { workerData: { httpUrl, serviceUrl, topic, total } });
+    const worker = new Worker(new URL('../drain-worker.ts', import.meta.url), { workerData: { httpUrl, serviceUrl, topic, total } });
     const drained = once(worker, 'message') as Promise<[number]>;
     const latencies = await steadyLatencies(driverOf(server, `${topic}-live`), run.rate, () => {
       worker.postMessage('start');

@@ -4,14 +4,14 @@ import { closeSync, fdatasyncSync, openSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { Client } from '@daybook/client';
-import { clusterMembers } from '../../chaos/processes.js';
-import { startBareChannels, startCentrifugo } from '../broadcast-servers.js';
-import type { Figures, Plan } from '../live/application.js';
-import { untilQuiet } from '../machine.js';
-import type { Service } from '../processes.js';
-import { figure, progress, quantile, type Report, type Run } from '../section.js';
-import { startCluster, startDaybook } from '../servers.js';
-import { issuerPublicKey, signedToken, withTokens } from '../tokens.js';
+import { clusterMembers } from '../../chaos/processes.ts';
+import { startBareChannels, startCentrifugo } from '../broadcast-servers.ts';
+import type { Figures, Plan } from '../live/application.ts';
+import { untilQuiet } from '../machine.ts';
+import type { Service } from '../processes.ts';
+import { figure, progress, quantile, type Report, type Run } from '../section.ts';
+import { startCluster, startDaybook } from '../servers.ts';
+import { issuerPublicKey, signedToken, withTokens } from '../tokens.ts';
 
 const seconds = 6;
 const idleSeconds = 30;
@@ -33,7 +33,7 @@ const centrifugoWithHistory = {
 async function figuresOf(run: Run, service: Service, product: Plan['product'], own: Partial<Plan> = {}): Promise<Figures> {
   const workerData: Plan = { product, urls: [service.httpUrl], pids: service.pids(), usersCount: run.usersCount, seconds, idleSeconds, ...own };
   await untilQuiet();
-  const worker = new Worker(new URL('../live/application.js', import.meta.url), { workerData, resourceLimits: { maxOldGenerationSizeMb: 4096 } });
+  const worker = new Worker(new URL('../live/application.ts', import.meta.url), { workerData, resourceLimits: { maxOldGenerationSizeMb: 4096 } });
   try {
     const [figures] = await once(worker, 'message');
     progress([service.name, JSON.stringify(figures)]);

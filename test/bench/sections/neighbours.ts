@@ -3,11 +3,11 @@ import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { pause, temporaryFolder, until } from '../../chaos/processes.js';
-import { driverOf, steadyLatencies } from '../load.js';
-import { passwordLine, workloads } from '../noisy-tenant.js';
-import { figure, median, progress, quantile, type Report, type Run, turnsText } from '../section.js';
-import type { Server } from '../servers.js';
+import { pause, temporaryFolder, until } from '../../chaos/processes.ts';
+import { driverOf, steadyLatencies } from '../load.ts';
+import { passwordLine, workloads } from '../noisy-tenant.ts';
+import { figure, median, progress, quantile, type Report, type Run, turnsText } from '../section.ts';
+import type { Server } from '../servers.ts';
 
 const rate = 1000;
 const prepareMsMax = 240_000;
@@ -26,7 +26,7 @@ async function longestPauseMs({ httpUrl }: Server): Promise<number> {
 
 async function measure(run: Run, server: Server, names: string[], topic: string): Promise<Figures> {
   const { httpUrl, serviceUrl } = server;
-  const program = [process.execPath, fileURLToPath(new URL('../noisy-program.js', import.meta.url)), JSON.stringify({ httpUrl, serviceUrl, names })];
+  const program = [process.execPath, fileURLToPath(new URL('../noisy-program.ts', import.meta.url)), JSON.stringify({ httpUrl, serviceUrl, names })];
   const noisy = spawn('nice', ['-n', '19', ...program], { detached: true, stdio: ['ignore', 'inherit', 'inherit', 'ipc'] });
   const exited = once(noisy, 'exit');
   const reported = (): Promise<unknown[]> =>

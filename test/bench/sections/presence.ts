@@ -1,13 +1,13 @@
 // A crowd joins one topic's presence, on Daybook and on Centrifugo.
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
-import { startCentrifugo } from '../broadcast-servers.js';
-import type { CrowdPlan } from '../live/crowd.js';
-import { untilQuiet } from '../machine.js';
-import type { Service } from '../processes.js';
-import { figure, progress, type Report, type Run } from '../section.js';
-import { startDaybook } from '../servers.js';
-import { tokenSecret, withTokens } from '../tokens.js';
+import { startCentrifugo } from '../broadcast-servers.ts';
+import type { CrowdPlan } from '../live/crowd.ts';
+import { untilQuiet } from '../machine.ts';
+import type { Service } from '../processes.ts';
+import { figure, progress, type Report, type Run } from '../section.ts';
+import { startDaybook } from '../servers.ts';
+import { tokenSecret, withTokens } from '../tokens.ts';
 
 const limitSeconds = 120;
 
@@ -23,7 +23,7 @@ function centrifugo(watches: boolean): Promise<Service> {
 async function figuresOf(service: Service, plan: Omit<CrowdPlan, 'url' | 'pids'>): Promise<Record<string, number> | undefined> {
   const workerData: CrowdPlan = { ...plan, url: service.httpUrl, pids: service.pids() };
   await untilQuiet();
-  const worker = new Worker(new URL('../live/crowd.js', import.meta.url), { workerData, resourceLimits: { maxOldGenerationSizeMb: 4096 } });
+  const worker = new Worker(new URL('../live/crowd.ts', import.meta.url), { workerData, resourceLimits: { maxOldGenerationSizeMb: 4096 } });
   const signal = AbortSignal.timeout(limitSeconds * 1000);
   try {
     return (await once(worker, 'message', { signal }))[0];

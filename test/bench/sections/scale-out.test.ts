@@ -1,5 +1,5 @@
 import t from 'tap';
-import { simulatedLoads } from './scale-out.js';
+import { simulatedLoads } from './scale-out.ts';
 
 t.test('four times the bookies at the same load per bookie → the same data per member, and the same load on ZooKeeper per bookie', async (t) => {
   const [small, large] = [await simulatedLoads(9), await simulatedLoads(36)];

@@ -4,10 +4,10 @@ import { defaultLedgerClientOptions } from '@daybook/ledger';
 import { startAutoRecovery } from '@daybook/ledger/repair';
 import type { MetadataStore } from '@daybook/metadata';
 import type { BookieService } from '@daybook/proto';
-import type { Script } from '../../sim/client-node.js';
-import { partsOf } from '../../sim/losses.js';
-import { World } from '../../sim/world.js';
-import { figure, progress, type Report, type Run } from '../section.js';
+import type { Script } from '../../sim/client-node.ts';
+import { partsOf } from '../../sim/losses.ts';
+import { World } from '../../sim/world.ts';
+import { figure, progress, type Report, type Run } from '../section.ts';
 
 const bookiesPerBroker = 3;
 const topicsPerBroker = 2;

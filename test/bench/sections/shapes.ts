@@ -1,8 +1,8 @@
 import { Client } from '@daybook/client';
-import { pause, until } from '../../chaos/processes.js';
-import type { Connection } from '../drivers/driver.js';
-import { driverOf, fill, flood, throughput, waitMaxMs } from '../load.js';
-import { alternate, compareThroughput, type Report, type Run, type Workload } from '../section.js';
+import { pause, until } from '../../chaos/processes.ts';
+import type { Connection } from '../drivers/driver.ts';
+import { driverOf, fill, flood, throughput, waitMaxMs } from '../load.ts';
+import { alternate, compareThroughput, type Report, type Run, type Workload } from '../section.ts';
 
 function publish(producers: number, inFlight: number): Workload {
   return async ({ server, topic, seconds }) => {

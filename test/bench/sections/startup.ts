@@ -1,6 +1,6 @@
 import { mkdirSync, rmSync } from 'node:fs';
-import { driverOf, fill } from '../load.js';
-import { alternate, figure, median, type Report, type Run, spread, turnsText } from '../section.js';
+import { driverOf, fill } from '../load.ts';
+import { alternate, figure, median, type Report, type Run, spread, turnsText } from '../section.ts';
 
 export async function startup(run: Run): Promise<Report> {
   const servers = await run.servers('daybook', 'baseline', 'pulsar', 'nats');

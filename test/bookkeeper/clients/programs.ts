@@ -1,8 +1,8 @@
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { freePort } from '@daybook/runtime/testing';
-import { ChildProgram, DaybookProcess, until } from '../../chaos/processes.js';
-import { root } from '../../docs/generated-docs.js';
+import { ChildProgram, DaybookProcess, until } from '../../chaos/processes.ts';
+import { root } from '../../root.ts';
 
 /** Compiles Java files, named relative to this directory, into `classes`. Returns the class path that runs them. */
 export function compile(classes: string, libraries: string, files: readonly string[]): string {

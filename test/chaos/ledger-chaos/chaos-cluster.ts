@@ -3,13 +3,13 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { ZooKeeperServer } from '@daybook/metadata/local-zookeeper';
 import { freePort } from '@daybook/runtime/testing';
-import { ChildProgram, DaybookProcess, pause, until } from '../processes.js';
-import { TcpProxy } from '../tcp-proxy.js';
+import { ChildProgram, DaybookProcess, pause, until } from '../processes.ts';
+import { TcpProxy } from '../tcp-proxy.ts';
 
 export const sessionTimeoutMs = 4_000;
 
-const writerProgram = fileURLToPath(new URL('./writer-program.js', import.meta.url));
-const readerProgram = fileURLToPath(new URL('./reader-program.js', import.meta.url));
+const writerProgram = fileURLToPath(new URL('./writer-program.ts', import.meta.url));
+const readerProgram = fileURLToPath(new URL('./reader-program.ts', import.meta.url));
 
 const startMsMax = 60_000;
 const unreachable = /metadata store cannot be reached/;

@@ -1,10 +1,10 @@
 import { connectGrpcBookie } from '@daybook/ledger/grpc';
 import { type BookieService, createDigest, decodeEntry, type EntryId, type LedgerId, type LedgerMetadata } from '@daybook/proto';
 import { RealClock } from '@daybook/runtime/real';
-import { contentOf } from '../contents.js';
-import type { View } from '../lose-bookie.js';
-import type { ChaosBookie } from './chaos-cluster.js';
-import { chaosPassword } from './shared.js';
+import { contentOf } from '../contents.ts';
+import type { View } from '../lose-bookie.ts';
+import type { ChaosBookie } from './chaos-cluster.ts';
+import { chaosPassword } from './shared.ts';
 
 /**
  * Looks at bookies one by one, past proxies and past the ledger client, and works out by itself which of them must have an entry: member `x` of an ensemble of E has

@@ -2,9 +2,9 @@
 
 import { withoutZooKeeper } from '@daybook/runtime/testing';
 import t from 'tap';
-import { ledgerChaos } from './ledger-chaos.js';
+import { ledgerChaos } from './ledger-chaos.ts';
 
-/** Longer, or with a seed of your own: `node test/dist/chaos/ledger-chaos/main.js --seconds 600 --bookies 5 --seed N`. */
+/** Longer, or with a seed of your own: `node test/chaos/ledger-chaos/main.ts --seconds 600 --bookies 5 --seed N`. */
 const options = { seconds: 20, bookies: 5, seed: Math.floor(Math.random() * 1_000_000) };
 
 t.test(

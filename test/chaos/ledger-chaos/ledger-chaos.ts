@@ -1,11 +1,11 @@
 import type { LedgerId } from '@daybook/proto';
-import { openView, type View } from '../lose-bookie.js';
-import { pause, temporaryFolder, until } from '../processes.js';
-import { type ChaosBookie, ChaosCluster } from './chaos-cluster.js';
-import { Copies } from './copies.js';
-import { acknowledgedIn, complaintsIn, endsIn, entriesReadIn, tallyOf } from './logged.js';
-import { Nemesis } from './nemesis.js';
-import { chaosPassword, oneOf, seededRandom } from './shared.js';
+import { openView, type View } from '../lose-bookie.ts';
+import { pause, temporaryFolder, until } from '../processes.ts';
+import { type ChaosBookie, ChaosCluster } from './chaos-cluster.ts';
+import { Copies } from './copies.ts';
+import { acknowledgedIn, complaintsIn, endsIn, entriesReadIn, tallyOf } from './logged.ts';
+import { Nemesis } from './nemesis.ts';
+import { chaosPassword, oneOf, seededRandom } from './shared.ts';
 
 /** By the same bookie once nothing names it any more, by another one, or by the same one at once, in limbo. */
 export type Replacement = 'same' | 'other' | 'limbo';

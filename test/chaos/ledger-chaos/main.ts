@@ -1,7 +1,7 @@
 import { parseArgs } from 'node:util';
-import { ledgerChaos, type Replacement } from './ledger-chaos.js';
+import { ledgerChaos, type Replacement } from './ledger-chaos.ts';
 
-/** `node test/dist/chaos/ledger-chaos/main.js [--seconds 600] [--bookies 5] [--seed N] [--replace same|other|limbo]`; exit code 1 when anything is wrong. */
+/** `node test/chaos/ledger-chaos/main.ts [--seconds 600] [--bookies 5] [--seed N] [--replace same|other|limbo]`; exit code 1 when anything is wrong. */
 const { values } = parseArgs({
   options: {
     seconds: { type: 'string', default: '600' },

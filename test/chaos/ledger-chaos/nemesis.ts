@@ -2,12 +2,12 @@ import { appendFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { LedgerId } from '@daybook/proto';
 import { errorCode } from '@daybook/runtime';
-import type { View } from '../lose-bookie.js';
-import { pause } from '../processes.js';
-import type { ChaosBookie, ChaosCluster, ChaosNode } from './chaos-cluster.js';
-import { sessionTimeoutMs } from './chaos-cluster.js';
-import { acknowledgedIn } from './logged.js';
-import { below, chaosPassword, oneOf } from './shared.js';
+import type { View } from '../lose-bookie.ts';
+import { pause } from '../processes.ts';
+import type { ChaosBookie, ChaosCluster, ChaosNode } from './chaos-cluster.ts';
+import { sessionTimeoutMs } from './chaos-cluster.ts';
+import { acknowledgedIn } from './logged.ts';
+import { below, chaosPassword, oneOf } from './shared.ts';
 
 interface Fault {
   name: string;

@@ -2,11 +2,11 @@ import { appendFileSync } from 'node:fs';
 import { ledgerErrors } from '@daybook/ledger';
 import type { EntryId, LedgerId } from '@daybook/proto';
 import { errorCode } from '@daybook/runtime';
-import { contentOf } from '../contents.js';
-import { pause } from '../processes.js';
-import { acknowledgedIn } from './logged.js';
-import { openViewPatiently } from './patience.js';
-import { below, chaosPassword, seededRandom } from './shared.js';
+import { contentOf } from '../contents.ts';
+import { pause } from '../processes.ts';
+import { acknowledgedIn } from './logged.ts';
+import { openViewPatiently } from './patience.ts';
+import { below, chaosPassword, seededRandom } from './shared.ts';
 
 /**
  * Reads what writers noted as acknowledged, without disturbing them, and compares every byte: `node reader-program.js METADATA FOLDER FILE SEED`. Lines of its file:

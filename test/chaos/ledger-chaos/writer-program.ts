@@ -1,10 +1,10 @@
 import { appendFileSync } from 'node:fs';
 import type { LedgerWriter } from '@daybook/ledger';
 import { errorCode } from '@daybook/runtime';
-import { contentOf } from '../contents.js';
-import { pause } from '../processes.js';
-import { openViewPatiently } from './patience.js';
-import { below, chaosPassword, seededRandom } from './shared.js';
+import { contentOf } from '../contents.ts';
+import { pause } from '../processes.ts';
+import { openViewPatiently } from './patience.ts';
+import { below, chaosPassword, seededRandom } from './shared.ts';
 
 /**
  * Writes ledgers one after another, two at a time, and notes in a file what was acknowledged to it, right when it was:

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import { folder } from './fixture.js';
+import { folder } from './fixture.ts';
 
 /** One thing that an answer says otherwise. `at` is the place in a JSON document, or "" for a text. */
 export interface Difference {

@@ -2,7 +2,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
 /** In the source, not beside the built program. */
-export const folder = fileURLToPath(new URL('../../../conformance/pulsar-admin/fixtures/', import.meta.url));
+export const folder = fileURLToPath(new URL('./fixtures/', import.meta.url));
 
 /** An HTTP request that pulsar-admin made, and what Pulsar said. */
 export interface Call {

@@ -1,10 +1,10 @@
 import { parseArgs } from 'node:util';
-import { pulsarHome } from '../../bench/servers.js';
-import { DaybookProcess, temporaryFolder, until } from '../../chaos/processes.js';
-import { acceptedDifferences, accepts, type Difference, differencesOf, withoutChance } from './differences.js';
-import { type Answer, commands, filled, prepare, record, recordedAnswers } from './fixture.js';
-import { startRecorder } from './recorder.js';
-import { runShell } from './shell.js';
+import { pulsarHome } from '../../bench/servers.ts';
+import { DaybookProcess, temporaryFolder, until } from '../../chaos/processes.ts';
+import { acceptedDifferences, accepts, type Difference, differencesOf, withoutChance } from './differences.ts';
+import { type Answer, commands, filled, prepare, record, recordedAnswers } from './fixture.ts';
+import { startRecorder } from './recorder.ts';
+import { runShell } from './shell.ts';
 
 /**
  * Runs the commands of fixtures/commands.txt through Pulsar's own pulsar-admin against a new `daybook standalone`, and compares what is printed with what a

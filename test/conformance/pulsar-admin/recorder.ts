@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createServer, request as forward, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { buffer } from 'node:stream/consumers';
-import type { Call } from './fixture.js';
+import type { Call } from './fixture.ts';
 
 /** What is longer is all settings of the broker, and not kept. */
 const answerBytesMax = 10_000;

@@ -1,7 +1,7 @@
 import { startDaybook } from 'daybook/testing';
 import t from 'tap';
-import { acceptedDifferences, accepts, differencesOf, withoutChance } from './differences.js';
-import { filled, prepare, recordedAnswers } from './fixture.js';
+import { acceptedDifferences, accepts, differencesOf, withoutChance } from './differences.ts';
+import { filled, prepare, recordedAnswers } from './fixture.ts';
 
 t.test('the HTTP calls that pulsar-admin makes → answered as a real Pulsar did, but for differences with a reason', async (t) => {
   const daybook = await startDaybook({ memory: true });

@@ -9,7 +9,7 @@ interface PulsarRoute {
   readonly parameters: readonly string[];
 }
 
-const pulsarRoutes: PulsarRoute[] = readFileSync(new URL('../../../conformance/pulsar-admin/fixtures/routes.txt', import.meta.url), 'utf8')
+const pulsarRoutes: PulsarRoute[] = readFileSync(new URL('./fixtures/routes.txt', import.meta.url), 'utf8')
   .split('\n')
   .filter((line) => /^[A-Z]/.test(line))
   .map((line) => {

@@ -1,8 +1,8 @@
 import { deepEqual, match, ok } from 'node:assert/strict';
-import { pause } from '../../chaos/processes.js';
-import type { Values } from '../cluster.js';
-import { Broken, bookie, seconds, testValues, type World } from '../world.js';
-import { Application, doctor, ownerNode, untilSpread, without, zonedValues } from '../zones.js';
+import { pause } from '../../chaos/processes.ts';
+import type { Values } from '../cluster.ts';
+import { Broken, bookie, seconds, testValues, type World } from '../world.ts';
+import { Application, doctor, ownerNode, untilSpread, without, zonedValues } from '../zones.ts';
 
 const volumeBytes = 1024 ** 3;
 const payloadBytes = 100_000;

@@ -4,9 +4,9 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:tls';
-import { scratchFolder } from '../../compatibility/releases.js';
-import { chart, release } from '../cluster.js';
-import { bookie, lines, type World } from '../world.js';
+import { scratchFolder } from '../../compatibility/releases.ts';
+import { chart, release } from '../cluster.ts';
+import { bookie, lines, type World } from '../world.ts';
 
 const topics = { created: { partitions: 3, subscriptions: { billing: {} } } };
 const values = {

@@ -1,5 +1,5 @@
 import { match } from 'node:assert/strict';
-import { bookie, lines, seconds, type World } from '../world.js';
+import { bookie, lines, seconds, type World } from '../world.ts';
 
 /** An empty disk under a known name: filled up where it is, and not counted as ready before. */
 export async function loseVolume(world: World): Promise<string> {

@@ -1,9 +1,9 @@
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { pause } from '../../chaos/processes.js';
-import { scratchFolder } from '../../compatibility/releases.js';
-import { chart } from '../cluster.js';
-import { bookie, lines, roles, seconds, testValues, type World } from '../world.js';
+import { pause } from '../../chaos/processes.ts';
+import { scratchFolder } from '../../compatibility/releases.ts';
+import { chart } from '../cluster.ts';
+import { bookie, lines, roles, seconds, testValues, type World } from '../world.ts';
 
 /** All pods become ready, nothing was restarted, and the command that the notes print publishes. */
 export async function install(world: World): Promise<string> {

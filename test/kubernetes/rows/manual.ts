@@ -1,7 +1,7 @@
 import { deepEqual, equal, match } from 'node:assert/strict';
-import { codeBlocks } from '../../docs/code-blocks.js';
-import { chart, release } from '../cluster.js';
-import { bookie, type World } from '../world.js';
+import { codeBlocks } from '../../docs/code-blocks.ts';
+import { chart, release } from '../cluster.ts';
+import { bookie, type World } from '../world.ts';
 
 /** The image is loaded already, and the autoscaler needs volumes that enforce their size. */
 const prelude = `

@@ -5,10 +5,10 @@ import { readFileSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import { connect as connectSecurely } from 'node:tls';
 import { Client } from '@daybook/client';
-import { scratchFolder } from '../../compatibility/releases.js';
-import type { Role, Values } from '../cluster.js';
-import { bookie, type World } from '../world.js';
-import { localCluster, productionSpread } from '../zones.js';
+import { scratchFolder } from '../../compatibility/releases.ts';
+import type { Role, Values } from '../cluster.ts';
+import { bookie, type World } from '../world.ts';
+import { localCluster, productionSpread } from '../zones.ts';
 
 /** Of the local cluster. The tests run there too, so it stands for the world outside the release. */
 const controlPlane = '10.97.0.1';

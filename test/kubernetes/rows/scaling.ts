@@ -1,4 +1,4 @@
-import { Broken, bookie, seconds, type World } from '../world.js';
+import { Broken, bookie, seconds, type World } from '../world.ts';
 
 /** Neither may end before it has left. */
 async function waitUntilGone(world: World): Promise<void> {

@@ -1,9 +1,9 @@
 import { deepEqual, doesNotMatch, match, ok, rejects } from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { pause } from '../../chaos/processes.js';
-import { commitOf, releases, scratchFolder } from '../../compatibility/releases.js';
-import { chart, release } from '../cluster.js';
-import { seconds, testValues, type World } from '../world.js';
+import { pause } from '../../chaos/processes.ts';
+import { commitOf, releases, scratchFolder } from '../../compatibility/releases.ts';
+import { chart, release } from '../cluster.ts';
+import { seconds, testValues, type World } from '../world.ts';
 
 /** Far more than the writer's messages of the moment in which a bookie goes away, far less than one ledger with data. */
 const missedBytesMax = 200_000;

@@ -1,7 +1,7 @@
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
-import { pause } from '../../chaos/processes.js';
-import { bookie, seconds, type World } from '../world.js';
-import { Application, doctor, ownerNode, untilSpread, without, zooKeeperLeaderNode } from '../zones.js';
+import { pause } from '../../chaos/processes.ts';
+import { bookie, seconds, type World } from '../world.ts';
+import { Application, doctor, ownerNode, untilSpread, without, zooKeeperLeaderNode } from '../zones.ts';
 
 const pauseMsMax = 20_000;
 const pauseText = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { below, forEachOf, shuffled } from '@daybook/runtime';
 import { SimRandom } from '@daybook/runtime/sim';
-import { DaybookProcess, pause, until } from '../../chaos/processes.js';
-import { Cluster } from './cluster.js';
-import { type Hook, Link } from './link.js';
-import { logsOf, type ModelTopic, pathOf, SourceModel } from './source-model.js';
+import { DaybookProcess, pause, until } from '../../chaos/processes.ts';
+import { Cluster } from './cluster.ts';
+import { type Hook, Link } from './link.ts';
+import { logsOf, type ModelTopic, pathOf, SourceModel } from './source-model.ts';
 
 /*
  * A seed chooses the changes on Pulsar, the faults of the link and the steps at which `daybook migrate` is killed. The changes happen

@@ -1,5 +1,5 @@
 import { below, type Random } from '@daybook/runtime';
-import type { Cluster } from './cluster.js';
+import type { Cluster } from './cluster.ts';
 
 export interface ModelTopic {
   readonly name: string;

@@ -1,8 +1,8 @@
 // Level: integration, own-process
 
 import t from 'tap';
-import { program, step } from './known/fixed.js';
-import { runProgram } from './run.js';
+import { program, step } from './known/fixed.ts';
+import { runProgram } from './run.ts';
 
 const answer = (variant: string) => step('stream-answer', { variant, name: 'answer', pauseMs: 1000, wording: 'different' });
 

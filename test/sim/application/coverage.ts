@@ -1,5 +1,5 @@
-import { kindNamed, kinds } from './kinds.js';
-import { type Program, type Step, type StepKind, shapes } from './program.js';
+import { kindNamed, kinds } from './kinds.ts';
+import { type Program, type Step, type StepKind, shapes } from './program.ts';
 
 /* A combination is a feature, an event that begins after it on the same topic, and that topic's shape. */
 

@@ -1,5 +1,5 @@
-import { program, step } from './known/fixed.js';
-import type { Program, Step } from './program.js';
+import { program, step } from './known/fixed.ts';
+import type { Program, Step } from './program.ts';
 
 const sendOnce = (key: string, afterMs: number = 100): Step =>
   step('send-once', { device: 'server', variant: 'library', messages: [{ key, idempotencyKey: 'a' }] }, afterMs);

@@ -1,13 +1,13 @@
 // Level: integration, own-process
 
 import t from 'tap';
-import { fixedFaults } from './known/fixed.js';
-import { fixedConsumerFaults } from './known/fixed-consuming.js';
-import { fixedInboxFaults } from './known/fixed-inbox.js';
-import { fixedJobFaults } from './known/fixed-jobs.js';
-import { fixedPositionFaults } from './known/fixed-positions.js';
-import { fixedReaderFaults } from './known/fixed-readers.js';
-import { runProgram } from './run.js';
+import { fixedFaults } from './known/fixed.ts';
+import { fixedConsumerFaults } from './known/fixed-consuming.ts';
+import { fixedInboxFaults } from './known/fixed-inbox.ts';
+import { fixedJobFaults } from './known/fixed-jobs.ts';
+import { fixedPositionFaults } from './known/fixed-positions.ts';
+import { fixedReaderFaults } from './known/fixed-readers.ts';
+import { runProgram } from './run.ts';
 
 t.setTimeout(300_000);
 

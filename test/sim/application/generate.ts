@@ -1,6 +1,6 @@
 import { SimRandom } from '@daybook/runtime/sim';
-import { kindNamed, kinds } from './kinds.js';
-import { type Arguments, type Draft, type Program, type Step, type StepKind, shapes, tenants } from './program.js';
+import { kindNamed, kinds } from './kinds.ts';
+import { type Arguments, type Draft, type Program, type Step, type StepKind, shapes, tenants } from './program.ts';
 
 /** Most steps overlap with the one before them. */
 const pausesMs = [0, 0, 0, 1, 2, 5, 10, 20, 50, 100, 300, 1000, 3000];

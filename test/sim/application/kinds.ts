@@ -1,9 +1,9 @@
-import type { StepKind } from './program.js';
-import { consumingKinds } from './steps/consuming.js';
-import { faultKinds } from './steps/faults.js';
-import { layoutKinds } from './steps/layouts.js';
-import { readingKinds } from './steps/reading.js';
-import { sendingKinds } from './steps/sending.js';
+import type { StepKind } from './program.ts';
+import { consumingKinds } from './steps/consuming.ts';
+import { faultKinds } from './steps/faults.ts';
+import { layoutKinds } from './steps/layouts.ts';
+import { readingKinds } from './steps/reading.ts';
+import { sendingKinds } from './steps/sending.ts';
 
 export const kinds: readonly StepKind[] = [...sendingKinds, ...consumingKinds, ...readingKinds, ...faultKinds, ...layoutKinds];
 

@@ -1,8 +1,8 @@
 // Level: slow, own-process
 
 import t from 'tap';
-import { explains, knownFailures } from './known/index.js';
-import { runProgram } from './run.js';
+import { explains, knownFailures } from './known/index.ts';
+import { runProgram } from './run.ts';
 
 t.setTimeout(300_000);
 

@@ -3,16 +3,16 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
-import { root } from '../../docs/generated-docs.js';
-import { allChecks } from './checks.js';
-import { uncalledFeatures } from './client-features.js';
-import { combinationsIn, coverageReport } from './coverage.js';
-import { programOf } from './generate.js';
-import { kinds } from './kinds.js';
-import { knownFailures } from './known/index.js';
-import { parseProgram } from './parse-program.js';
-import { programOption } from './report.js';
-import { shrunk } from './shrink.js';
+import { root } from '../../root.ts';
+import { allChecks } from './checks.ts';
+import { uncalledFeatures } from './client-features.ts';
+import { combinationsIn, coverageReport } from './coverage.ts';
+import { programOf } from './generate.ts';
+import { kinds } from './kinds.ts';
+import { knownFailures } from './known/index.ts';
+import { parseProgram } from './parse-program.ts';
+import { programOption } from './report.ts';
+import { shrunk } from './shrink.ts';
 
 const plain = (text) =>
   text

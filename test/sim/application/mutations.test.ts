@@ -2,9 +2,9 @@
 
 import { applicationDefects } from '@daybook/broker/testing';
 import t from 'tap';
-import { finders } from './finders.js';
-import type { Program } from './program.js';
-import { runProgram } from './run.js';
+import { finders } from './finders.ts';
+import type { Program } from './program.ts';
+import { runProgram } from './run.ts';
 
 const failedChecks = async (finder: Program): Promise<string[]> => (await runProgram(finder)).failures.map((failure) => failure.check.id);
 

@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { kindNamed, kinds } from './kinds.js';
-import { type Program, shapes, tenants } from './program.js';
+import { kindNamed, kinds } from './kinds.ts';
+import { type Program, shapes, tenants } from './program.ts';
 
 const milliseconds = z.number().min(0);
 

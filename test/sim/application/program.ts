@@ -1,5 +1,5 @@
 import type { SimRandom } from '@daybook/runtime/sim';
-import type { World } from './world.js';
+import type { World } from './world.ts';
 
 /* A run is a program: plain data that a seed determines, and that shrinks by leaving out steps. */
 

@@ -1,6 +1,6 @@
-import type { Failure } from './checks.js';
-import { kindNamed } from './kinds.js';
-import type { Program } from './program.js';
+import type { Failure } from './checks.ts';
+import { kindNamed } from './kinds.ts';
+import type { Program } from './program.ts';
 
 /** A failure as a bug report: the program, what it saw, and what the manual promises. */
 export function bugReport(program: Program, { check, detail }: Failure): string {

@@ -1,10 +1,10 @@
 import { loadLibraries } from '@daybook/broker/testing';
-import { callsEnd, type Failure, nothingCrashes } from './checks.js';
-import { kindNamed } from './kinds.js';
-import { RealWork } from './machines/real-work.js';
-import { Topics } from './model/topics.js';
-import type { Program, Step } from './program.js';
-import { World } from './world.js';
+import { callsEnd, type Failure, nothingCrashes } from './checks.ts';
+import { kindNamed } from './kinds.ts';
+import { RealWork } from './machines/real-work.ts';
+import { Topics } from './model/topics.ts';
+import type { Program, Step } from './program.ts';
+import { World } from './world.ts';
 
 export interface Run {
   readonly failures: readonly Failure[];

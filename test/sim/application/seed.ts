@@ -1,12 +1,12 @@
-import type { SeedOptions, SeedResult } from '../seed-result.js';
-import type { Failure } from './checks.js';
-import { combinationsIn } from './coverage.js';
-import { programOf } from './generate.js';
-import { knownAs } from './known/index.js';
-import type { Program } from './program.js';
-import { bugReport } from './report.js';
-import { runProgram } from './run.js';
-import { shrunk } from './shrink.js';
+import type { SeedOptions, SeedResult } from '../seed-result.ts';
+import type { Failure } from './checks.ts';
+import { combinationsIn } from './coverage.ts';
+import { programOf } from './generate.ts';
+import { knownAs } from './known/index.ts';
+import type { Program } from './program.ts';
+import { bugReport } from './report.ts';
+import { runProgram } from './run.ts';
+import { shrunk } from './shrink.ts';
 
 /** Runs a seed of the world `application`. Known failures do not fail it. */
 export async function runApplicationSeed({ seed, print, only, program: given, shrinks }: SeedOptions): Promise<SeedResult> {

@@ -1,7 +1,7 @@
 // Level: integration, own-process
 
 import t from 'tap';
-import { runApplicationSeed } from './seed.js';
+import { runApplicationSeed } from './seed.ts';
 
 t.setTimeout(300_000);
 

@@ -1,4 +1,4 @@
-import type { Program, Step } from './program.js';
+import type { Program, Step } from './program.ts';
 
 /** Timing decides many failures, so a program that passes is also tried with another seed. */
 const seedsCount = 2;

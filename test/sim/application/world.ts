@@ -1,12 +1,12 @@
 import { ClusterWorld } from '@daybook/broker/testing';
 import type { AdminClient, Client } from '@daybook/client';
 import type { EventQueue, SimClock } from '@daybook/runtime/sim';
-import { type Check, type Failure, nothingCrashes } from './checks.js';
-import { BrokerMachine } from './machines/brokers.js';
-import { Device } from './machines/device.js';
-import { Network } from './machines/network.js';
-import { signToken, superuser } from './machines/tokens.js';
-import type { Program, Tenant } from './program.js';
+import { type Check, type Failure, nothingCrashes } from './checks.ts';
+import { BrokerMachine } from './machines/brokers.ts';
+import { Device } from './machines/device.ts';
+import { Network } from './machines/network.ts';
+import { signToken, superuser } from './machines/tokens.ts';
+import type { Program, Tenant } from './program.ts';
 
 /** A part of the model. The world creates it on first use. */
 export interface Part {

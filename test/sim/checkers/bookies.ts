@@ -1,6 +1,6 @@
-import type { Checker, History, Observation } from '../history.js';
-import type { Ledgers } from './ledgers.js';
-import { writeSetOf } from './record-format.js';
+import type { Checker, History, Observation } from '../history.ts';
+import type { Ledgers } from './ledgers.ts';
+import { writeSetOf } from './record-format.ts';
 
 /**
  * What bookies answered, and whether they stand by it: an entry answered with OK is there after every restart (I13), a fence too (I12), and nothing is

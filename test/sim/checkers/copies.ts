@@ -1,6 +1,6 @@
 import type { BookieService, EntryId, LedgerId } from '@daybook/proto';
-import type { World } from '../world.js';
-import { writeSetOf } from './record-format.js';
+import type { World } from '../world.ts';
+import { writeSetOf } from './record-format.ts';
 
 const headerBytes = 32;
 const digestBytes = 4;

@@ -1,5 +1,5 @@
-import type { Checker, History, Observation } from '../history.js';
-import { decodeLedgerRecord, type LedgerRecord, ledgerOfPath } from './record-format.js';
+import type { Checker, History, Observation } from '../history.ts';
+import { decodeLedgerRecord, type LedgerRecord, ledgerOfPath } from './record-format.ts';
 
 export interface KnownLedger {
   readonly ledgerId: number;

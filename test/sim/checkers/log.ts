@@ -1,6 +1,6 @@
-import type { Checker, History, LogPromises, Observation, Place } from '../history.js';
-import type { Ledgers } from './ledgers.js';
-import { decodeLogRecord } from './record-format.js';
+import type { Checker, History, LogPromises, Observation, Place } from '../history.ts';
+import type { Ledgers } from './ledgers.ts';
+import { decodeLogRecord } from './record-format.ts';
 
 interface Acknowledgement {
   /** `br1.2/3`: by the second life of br1, the third time it had the log. */

@@ -1,5 +1,5 @@
-import type { Checker, History, Observation } from '../history.js';
-import type { Ledgers } from './ledgers.js';
+import type { Checker, History, Observation } from '../history.ts';
+import type { Ledgers } from './ledgers.ts';
 
 /** Readers see what was written (I10), and all of it up to the last-add-confirmed they were told (I14). */
 export class Reads implements Checker {

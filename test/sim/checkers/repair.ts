@@ -1,6 +1,6 @@
-import type { Checker, History, Observation } from '../history.js';
-import type { Bookies } from './bookies.js';
-import { decodeLedgerRecord, type LedgerRecord, ledgerOfPath, membersOf, writeSetOf } from './record-format.js';
+import type { Checker, History, Observation } from '../history.ts';
+import type { Bookies } from './bookies.ts';
+import { decodeLedgerRecord, type LedgerRecord, ledgerOfPath, membersOf, writeSetOf } from './record-format.ts';
 
 const markPath = /^\/ledgers\/underreplication\/ledgers\/.*\/urL(\d+)$/;
 const departurePath = /^\/daybook\/departures\/(.+)$/;

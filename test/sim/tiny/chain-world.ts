@@ -1,4 +1,4 @@
-import type { TinyWorld } from './explore.js';
+import type { TinyWorld } from './explore.ts';
 
 export interface ChainOptions {
   readonly brokersCount: number;

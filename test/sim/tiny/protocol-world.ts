@@ -1,9 +1,9 @@
 import type { LedgerMetadata } from '@daybook/proto';
-import type { TinyWorld } from './explore.js';
-import { type Message, TinyBookie, textOf } from './tiny-bookie.js';
-import { type Choice, type ProtocolOptions, placesIn, type TinyNet } from './tiny-net.js';
-import { TinyRecoverer } from './tiny-recoverer.js';
-import { TinyWriter } from './tiny-writer.js';
+import type { TinyWorld } from './explore.ts';
+import { type Message, TinyBookie, textOf } from './tiny-bookie.ts';
+import { type Choice, type ProtocolOptions, placesIn, type TinyNet } from './tiny-net.ts';
+import { TinyRecoverer } from './tiny-recoverer.ts';
+import { TinyWriter } from './tiny-writer.ts';
 
 /** A writer or a recoverer. */
 interface Client {

@@ -1,5 +1,5 @@
 import type { BookieId, LedgerMetadata } from '@daybook/proto';
-import type { Message } from './tiny-bookie.js';
+import type { Message } from './tiny-bookie.ts';
 
 export interface ProtocolOptions {
   bookiesCount: number;

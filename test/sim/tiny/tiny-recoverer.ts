@@ -13,9 +13,9 @@ import {
   withEnsembleFrom,
 } from '@daybook/ledger/testing';
 import { type BookieId, type EntryId, isNegative, type LedgerMetadata } from '@daybook/proto';
-import { type Message, replyText, type TinyReply } from './tiny-bookie.js';
-import { type Choice, placesIn, type TinyNet } from './tiny-net.js';
-import { batchOf, cloneOf, fingerprintOf, memberView, noLimits, sizesOf, type TinyBatch } from './tiny-writer.js';
+import { type Message, replyText, type TinyReply } from './tiny-bookie.ts';
+import { type Choice, placesIn, type TinyNet } from './tiny-net.ts';
+import { batchOf, cloneOf, fingerprintOf, memberView, noLimits, sizesOf, type TinyBatch } from './tiny-writer.ts';
 
 type Phase = 'begin' | 'fence' | 'read' | 'settle' | 'close' | 'done';
 

@@ -1,7 +1,7 @@
-import { type ChainOptions, ChainWorld } from './chain-world.js';
-import { type Exploration, explore, type TinyWorld } from './explore.js';
-import { ProtocolWorld } from './protocol-world.js';
-import type { ProtocolOptions } from './tiny-net.js';
+import { type ChainOptions, ChainWorld } from './chain-world.ts';
+import { type Exploration, explore, type TinyWorld } from './explore.ts';
+import { ProtocolWorld } from './protocol-world.ts';
+import type { ProtocolOptions } from './tiny-net.ts';
 
 const three: ProtocolOptions = {
   bookiesCount: 3,

@@ -9,8 +9,8 @@ import {
   withEnsembleFrom,
 } from '@daybook/ledger/testing';
 import type { BookieId, EntryId, LedgerMetadata } from '@daybook/proto';
-import type { Message } from './tiny-bookie.js';
-import { type Choice, type ProtocolOptions, placesIn, type TinyNet } from './tiny-net.js';
+import type { Message } from './tiny-bookie.ts';
+import { type Choice, type ProtocolOptions, placesIn, type TinyNet } from './tiny-net.ts';
 
 export const noLimits = { appendTimeoutMs: 1, quorumTimeoutMs: 1, lagBytesMax: 1, lagMsMax: 1 };
 

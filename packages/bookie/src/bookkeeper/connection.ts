@@ -1,13 +1,13 @@
 import type { Duplex } from 'node:stream';
 import { type BookieService, bookkeeper, protoErrors } from '@daybook/proto';
 import type { BudgetWaiter, Clock, Timer } from '@daybook/runtime';
-import type { Admission } from '../server/admission.js';
-import { Access, type AccessOptions } from './access.js';
-import { Adds } from './adds.js';
-import { Reads } from './reads.js';
-import type { Session } from './session.js';
-import { serveV2 } from './v2-requests.js';
-import { V3Requests } from './v3-requests.js';
+import type { Admission } from '../server/admission.ts';
+import { Access, type AccessOptions } from './access.ts';
+import { Adds } from './adds.ts';
+import { Reads } from './reads.ts';
+import type { Session } from './session.ts';
+import { serveV2 } from './v2-requests.ts';
+import { V3Requests } from './v3-requests.ts';
 
 export interface ConnectionOptions extends AccessOptions {
   readonly service: BookieService;

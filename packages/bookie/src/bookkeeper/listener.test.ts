@@ -5,11 +5,11 @@ import { RealClock } from '@daybook/runtime/real';
 import { SimRandom } from '@daybook/runtime/sim';
 import { until } from '@daybook/runtime/testing';
 import t, { type Test } from 'tap';
-import { createAdmission } from '../server/admission.js';
-import { type BookieServerOptions, startBookieServer } from '../server/grpc-server.js';
-import { entryOf, otherKey, testKey } from '../testing/batches.js';
-import { RawClient } from '../testing/bookkeeper-client.js';
-import { SimBookie } from '../testing/sim-bookie.js';
+import { createAdmission } from '../server/admission.ts';
+import { type BookieServerOptions, startBookieServer } from '../server/grpc-server.ts';
+import { entryOf, otherKey, testKey } from '../testing/batches.ts';
+import { RawClient } from '../testing/bookkeeper-client.ts';
+import { SimBookie } from '../testing/sim-bookie.ts';
 
 const { decodeResponse, decodeV2Response, encodeV2Request, secretPluginName, secretProof } = bookkeeper;
 const { EOK, ENOLEDGER, ENOENTRY, EBADREQ, EBADVERSION, EUA, EFENCED, EREADONLY } = bookkeeper.status;

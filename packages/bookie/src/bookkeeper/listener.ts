@@ -4,8 +4,8 @@ import type { BookieService } from '@daybook/proto';
 import { streamPrefaces } from '@daybook/proto/internal';
 import type { Clock, Logger } from '@daybook/runtime';
 import { type CertificateFiles, RealRandom, rareWarnings, tellRefused } from '@daybook/runtime/real';
-import type { Admission } from '../server/admission.js';
-import { Connection, stallTimeoutMs } from './connection.js';
+import type { Admission } from '../server/admission.ts';
+import { Connection, stallTimeoutMs } from './connection.ts';
 
 type CertificateProvider = Pick<CertificateFiles, `${'add' | 'remove'}${'Ca' | 'Identity'}CertificateListener`>;
 

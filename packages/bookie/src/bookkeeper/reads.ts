@@ -1,7 +1,7 @@
 import { type BookieCode, type BookieService, type EntryId, type LedgerId, masterKeyBytes, type ReadReply } from '@daybook/proto';
 import { ByteBudget } from '@daybook/runtime';
-import { lacOfReply } from '../lacs.js';
-import { isId } from './adds.js';
+import { lacOfReply } from '../lacs.ts';
+import { isId } from './adds.ts';
 
 export interface Read {
   readonly ledgerId: number;

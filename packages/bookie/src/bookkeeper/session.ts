@@ -1,7 +1,7 @@
 import type { BookieService } from '@daybook/proto';
-import type { Access } from './access.js';
-import type { Adds } from './adds.js';
-import type { Reads } from './reads.js';
+import type { Access } from './access.ts';
+import type { Adds } from './adds.ts';
+import type { Reads } from './reads.ts';
 
 /** A connection, as the handlers of both protocol versions see it. */
 export interface Session {

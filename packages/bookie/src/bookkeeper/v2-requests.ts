@@ -1,6 +1,6 @@
 import { bookkeeper, entryEntryId, entryLedgerId, readEntriesCountMax } from '@daybook/proto';
-import type { Read } from './reads.js';
-import type { Session } from './session.js';
+import type { Read } from './reads.ts';
+import type { Session } from './session.ts';
 
 const { encodeV2Response, statusOfCode, v2Flag } = bookkeeper;
 

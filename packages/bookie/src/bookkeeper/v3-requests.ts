@@ -1,7 +1,7 @@
 import { bookkeeper, type EntryId, explicitLacBytesMax, isNegative, type LedgerId, masterKeyBytes } from '@daybook/proto';
-import { lacOfReply } from '../lacs.js';
-import { isId } from './adds.js';
-import type { Session } from './session.js';
+import { lacOfReply } from '../lacs.ts';
+import { isId } from './adds.ts';
+import type { Session } from './session.ts';
 
 const { addFlag, encodeResponse, infoFlag, operation, readFlag, statusOfCode } = bookkeeper;
 const { EOK, EBADREQ, ENOENTRY, ETOOMANYREQUESTS, EUA } = bookkeeper.status;

@@ -3,12 +3,12 @@ import { ErasureRecords } from '@daybook/metadata/internal';
 import type { BookieId } from '@daybook/proto';
 import { SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
-import { replaceFile } from '../storage/files/replace-file.js';
-import { BookieModel } from '../testing/bookie-model.js';
-import { crashPoints } from '../testing/crash-points.js';
-import { checkFiles, ledgersOnDisk } from '../testing/life-checks.js';
-import { SimBookie, smallBypass } from '../testing/sim-bookie.js';
-import { SimLedgers, unavailable } from '../testing/sim-ledgers.js';
+import { replaceFile } from '../storage/files/replace-file.ts';
+import { BookieModel } from '../testing/bookie-model.ts';
+import { crashPoints } from '../testing/crash-points.ts';
+import { checkFiles, ledgersOnDisk } from '../testing/life-checks.ts';
+import { SimBookie, smallBypass } from '../testing/sim-bookie.ts';
+import { SimLedgers, unavailable } from '../testing/sim-ledgers.ts';
 
 const dayMs = 24 * 3_600_000;
 

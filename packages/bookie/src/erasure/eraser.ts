@@ -1,8 +1,8 @@
 import { DaybookError, type Logger, type Metrics, TaskSet } from '@daybook/runtime';
 import { OneAtATime } from '@daybook/runtime/internal';
-import { bookieErrors } from '../errors.js';
-import { markerNames, readMarker, switchMarker } from '../marker-files.js';
-import { ErasurePass, type PassOptions, type PassParts } from './erasure-pass.js';
+import { bookieErrors } from '../errors.ts';
+import { markerNames, readMarker, switchMarker } from '../marker-files.ts';
+import { ErasurePass, type PassOptions, type PassParts } from './erasure-pass.ts';
 
 export interface EraserOptions extends PassParts {
   /** 0: only on request. */

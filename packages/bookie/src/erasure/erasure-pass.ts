@@ -1,10 +1,10 @@
 import { type Clock, DaybookError, type Disk } from '@daybook/runtime';
-import type { Parts } from '../bookie-parts.js';
-import { bookieErrors } from '../errors.js';
-import type { LogUse } from '../storage/entry-logs/log-usage.js';
-import type { LedgerDirectories } from '../storage/files/ledger-directories.js';
-import { syncOrFail } from '../storage/files/sync-or-fail.js';
-import { logHeaderBytes, logIdIn } from '../storage/log-index/entry-log-format.js';
+import type { Parts } from '../bookie-parts.ts';
+import { bookieErrors } from '../errors.ts';
+import type { LogUse } from '../storage/entry-logs/log-usage.ts';
+import type { LedgerDirectories } from '../storage/files/ledger-directories.ts';
+import { syncOrFail } from '../storage/files/sync-or-fail.ts';
+import { logHeaderBytes, logIdIn } from '../storage/log-index/entry-log-format.ts';
 
 export interface PassParts extends Pick<Parts, 'storage' | 'journals' | 'flushLoop' | 'garbageCollector' | 'limbo'> {
   readonly disk: Disk;

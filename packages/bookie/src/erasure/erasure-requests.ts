@@ -3,7 +3,7 @@ import type { ErasureRecords, ErasureReport } from '@daybook/metadata/internal';
 import type { BookieId } from '@daybook/proto';
 import { type Clock, DaybookError, type Logger, TaskSet } from '@daybook/runtime';
 import { WakeUp } from '@daybook/runtime/internal';
-import type { Eraser } from './eraser.js';
+import type { Eraser } from './eraser.ts';
 
 export interface ErasureRequestsOptions {
   readonly records: ErasureRecords;

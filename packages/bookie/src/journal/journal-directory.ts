@@ -1,5 +1,5 @@
 import type { Disk } from '@daybook/runtime';
-import { journalFileId, journalFileName } from './journal-format.js';
+import { journalFileId, journalFileName } from './journal-format.ts';
 
 const spareSuffix = '.spare';
 

@@ -8,7 +8,7 @@ import {
   type FileHeader,
   fileHeaderBytes,
   journalFileName,
-} from './journal-format.js';
+} from './journal-format.ts';
 
 export interface JournalFileOptions {
   disk: Disk;

@@ -13,7 +13,7 @@ import {
   journalFileName,
   type RecordType,
   recordTypes,
-} from './journal-format.js';
+} from './journal-format.ts';
 
 const header = { fileId: 0x1122, previousFileId: 0x1121, previousEnd: 4096 };
 const goldenHeader = '44424a4c00000001000000000000112200000000000011210000000000001000';

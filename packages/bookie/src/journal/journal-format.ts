@@ -1,8 +1,8 @@
 import { explicitLacBytesMax, explicitLacOf, masterKeyBytes } from '@daybook/proto';
 import { crc32c } from '@daybook/runtime';
 import { BufferViews } from '@daybook/runtime/internal';
-import { bookieErrors } from '../errors.js';
-import { readId, writeId } from '../storage/files/batch-bytes.js';
+import { bookieErrors } from '../errors.ts';
+import { readId, writeId } from '../storage/files/batch-bytes.ts';
 
 /**
  * Bytes of a journal file, `<16 hex digits of the file id>.journal`. All integers big endian.

@@ -1,9 +1,9 @@
 import { decodeAppendBatch } from '@daybook/proto';
 import { DaybookError, type Disk } from '@daybook/runtime';
-import { JournalDirectory } from './journal-directory.js';
-import { decodeFence, decodeFileHeader, type FileHeader, fileHeaderBytes, type JournalRecord, mayLackHeader, recordTypes } from './journal-format.js';
-import type { JournalMark } from './journal-mark.js';
-import { FileWindow, findCommitAfter, findRecordBetween, hasCommit, isCutOff, readRecord } from './journal-window.js';
+import { JournalDirectory } from './journal-directory.ts';
+import { decodeFence, decodeFileHeader, type FileHeader, fileHeaderBytes, type JournalRecord, mayLackHeader, recordTypes } from './journal-format.ts';
+import type { JournalMark } from './journal-mark.ts';
+import { FileWindow, findCommitAfter, findRecordBetween, hasCommit, isCutOff, readRecord } from './journal-window.ts';
 
 /** Bytes of a journal file that cannot be read although something that was acknowledged was in them. */
 export interface JournalDamage {

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { compareMarks, covers } from './journal-mark.js';
+import { compareMarks, covers } from './journal-mark.ts';
 
 const marks = (...offsets: number[]) => offsets.map((offset) => ({ fileId: 1, offset }));
 

@@ -1,5 +1,5 @@
 import { type Disk, diskErrors } from '@daybook/runtime';
-import { syncOrFail } from '../storage/files/sync-or-fail.js';
+import { syncOrFail } from '../storage/files/sync-or-fail.ts';
 import {
   commitAlignmentBytes,
   encodeFileHeader,
@@ -8,8 +8,8 @@ import {
   journalFileName,
   type RecordType,
   recordBytesFor,
-} from './journal-format.js';
-import { type InspectedFile, type InspectOptions, inspectJournal, type JournalInspection } from './journal-inspection.js';
+} from './journal-format.ts';
+import { type InspectedFile, type InspectOptions, inspectJournal, type JournalInspection } from './journal-inspection.ts';
 
 const repairedSuffix = '.repaired';
 const damagedSuffix = '.damaged';

@@ -1,6 +1,6 @@
 import type { Disk, DiskFile } from '@daybook/runtime';
-import { commitAlignmentBytes, decodeRecord, type JournalRecord, recordHeaderBytes } from './journal-format.js';
-import { compareMarks, type JournalMark } from './journal-mark.js';
+import { commitAlignmentBytes, decodeRecord, type JournalRecord, recordHeaderBytes } from './journal-format.ts';
+import { compareMarks, type JournalMark } from './journal-mark.ts';
 
 const windowBytes = 1 << 20;
 

@@ -1,10 +1,10 @@
 import { EventQueue, SimClock, SimDisk } from '@daybook/runtime/sim';
 import t from 'tap';
-import { Journal, type JournalOptions, type JournalOutcome } from './journal.js';
-import { JournalDirectory } from './journal-directory.js';
-import { journalFileName, recordTypes } from './journal-format.js';
-import type { JournalMark } from './journal-mark.js';
-import { replayJournal } from './replay.js';
+import { Journal, type JournalOptions, type JournalOutcome } from './journal.ts';
+import { JournalDirectory } from './journal-directory.ts';
+import { journalFileName, recordTypes } from './journal-format.ts';
+import type { JournalMark } from './journal-mark.ts';
+import { replayJournal } from './replay.ts';
 
 class World {
   readonly queue: EventQueue;

@@ -1,9 +1,9 @@
 import { type Clock, type Disk, diskErrors, invariant, type Timer } from '@daybook/runtime';
 import { alignedBufferBytes, alignedMemory, flushAtEndOfTurn } from '@daybook/runtime/internal';
-import type { JournalDirectory } from './journal-directory.js';
-import { JournalFile, type JournalFileOptions } from './journal-file.js';
-import { commitAlignmentBytes, encodeRecord, fileHeaderBytes, type RecordType, recordBytesFor } from './journal-format.js';
-import type { JournalMark } from './journal-mark.js';
+import type { JournalDirectory } from './journal-directory.ts';
+import { JournalFile, type JournalFileOptions } from './journal-file.ts';
+import { commitAlignmentBytes, encodeRecord, fileHeaderBytes, type RecordType, recordBytesFor } from './journal-format.ts';
+import type { JournalMark } from './journal-mark.ts';
 
 export interface JournalOptions {
   disk: Disk;

@@ -1,7 +1,7 @@
-import { Journal, type JournalOptions, type JournalOutcome, type JournalRecordToWrite } from './journal.js';
-import type { JournalDirectory } from './journal-directory.js';
-import { fileHeaderBytes } from './journal-format.js';
-import { compareMarks, type JournalMark, type JournalMarks } from './journal-mark.js';
+import { Journal, type JournalOptions, type JournalOutcome, type JournalRecordToWrite } from './journal.ts';
+import type { JournalDirectory } from './journal-directory.ts';
+import { fileHeaderBytes } from './journal-format.ts';
+import { compareMarks, type JournalMark, type JournalMarks } from './journal-mark.ts';
 
 /** What one journal looks like from outside. */
 export interface JournalStatus {

@@ -1,10 +1,10 @@
 import type { Disk } from '@daybook/runtime';
-import { bookieErrors } from '../errors.js';
-import { syncOrFail } from '../storage/files/sync-or-fail.js';
-import type { JournalDirectory } from './journal-directory.js';
-import { decodeFileHeader, type FileHeader, fileHeaderBytes, journalFileName, mayLackHeader } from './journal-format.js';
-import type { JournalMark } from './journal-mark.js';
-import { FileWindow, findCommitAfter, hasCommit, isCutOff, readRecord } from './journal-window.js';
+import { bookieErrors } from '../errors.ts';
+import { syncOrFail } from '../storage/files/sync-or-fail.ts';
+import type { JournalDirectory } from './journal-directory.ts';
+import { decodeFileHeader, type FileHeader, fileHeaderBytes, journalFileName, mayLackHeader } from './journal-format.ts';
+import type { JournalMark } from './journal-mark.ts';
+import { FileWindow, findCommitAfter, hasCommit, isCutOff, readRecord } from './journal-window.ts';
 
 export interface ReplayedRecord {
   type: number;

@@ -1,8 +1,8 @@
 import { metadataErrors } from '@daybook/metadata';
 import type { BookieId, EntryId, LedgerMetadata } from '@daybook/proto';
 import t, { type Test } from 'tap';
-import { SimBookie } from '../testing/sim-bookie.js';
-import { SimLedgers, unavailable } from '../testing/sim-ledgers.js';
+import { SimBookie } from '../testing/sim-bookie.ts';
+import { SimLedgers, unavailable } from '../testing/sim-ledgers.ts';
 
 const password = Buffer.from('secret');
 const closed = (lastEntryId: number): Partial<LedgerMetadata> => ({ state: 'CLOSED', lastEntryId: lastEntryId as EntryId, password });

@@ -1,13 +1,13 @@
 import { type BookieId, type LedgerId, type LedgerMetadata, masterKey } from '@daybook/proto';
 import { type Clock, DaybookError, errorCode, type Logger, TaskSet } from '@daybook/runtime';
 import { RateLimit } from '@daybook/runtime/internal';
-import { bookieErrors } from '../errors.js';
-import type { Fences } from '../fences.js';
-import type { LedgerListing } from '../storage/garbage/deleted-ledgers.js';
-import type { LedgerStorage } from '../storage/ledger-storage.js';
-import type { UndurableEntries } from '../undurable-entries.js';
-import type { Limbo } from './limbo.js';
-import { lacksOwnEntries } from './own-entries.js';
+import { bookieErrors } from '../errors.ts';
+import type { Fences } from '../fences.ts';
+import type { LedgerListing } from '../storage/garbage/deleted-ledgers.ts';
+import type { LedgerStorage } from '../storage/ledger-storage.ts';
+import type { UndurableEntries } from '../undurable-entries.ts';
+import type { Limbo } from './limbo.ts';
+import { lacksOwnEntries } from './own-entries.ts';
 
 export interface LimboExitOptions {
   limbo: Limbo;

@@ -1,9 +1,9 @@
-import type { Parts, PartsContext } from '../bookie-parts.js';
-import type { Identity } from '../cookie.js';
-import { markerNames, readMarker, switchMarker } from '../marker-files.js';
-import type { MetadataAge } from '../metadata-age.js';
-import { Limbo } from './limbo.js';
-import { LimboExit } from './limbo-exit.js';
+import type { Parts, PartsContext } from '../bookie-parts.ts';
+import type { Identity } from '../cookie.ts';
+import { markerNames, readMarker, switchMarker } from '../marker-files.ts';
+import type { MetadataAge } from '../metadata-age.ts';
+import { Limbo } from './limbo.ts';
+import { LimboExit } from './limbo-exit.ts';
 
 /** With what a repair of the journal, or the loss of all disks, left for this start. */
 export async function createLimbo({ options, ledgers, logger }: PartsContext): Promise<Limbo> {

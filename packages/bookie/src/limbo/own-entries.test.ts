@@ -1,8 +1,8 @@
 import type { BookieId, EntryId, LedgerMetadata } from '@daybook/proto';
 import { SimRandom } from '@daybook/runtime/sim';
 import t from 'tap';
-import { metadataOf } from '../testing/sim-ledgers.js';
-import { lacksOwnEntries } from './own-entries.js';
+import { metadataOf } from '../testing/sim-ledgers.ts';
+import { lacksOwnEntries } from './own-entries.ts';
 
 const names = ['a', 'b', 'c', 'd', 'e'] as BookieId[];
 

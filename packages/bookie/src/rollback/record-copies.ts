@@ -1,8 +1,8 @@
 import type { BookieId } from '@daybook/proto';
 import { crc32c, type Disk } from '@daybook/runtime';
-import type { LedgerDirectories } from '../storage/files/ledger-directories.js';
-import { readWholeFile, replaceFile } from '../storage/files/replace-file.js';
-import { syncOrFail } from '../storage/files/sync-or-fail.js';
+import type { LedgerDirectories } from '../storage/files/ledger-directories.ts';
+import { readWholeFile, replaceFile } from '../storage/files/replace-file.ts';
+import { syncOrFail } from '../storage/files/sync-or-fail.ts';
 
 /** How far the metadata had come when this bookie last confirmed it. */
 export interface Progress {

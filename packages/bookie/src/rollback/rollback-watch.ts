@@ -17,9 +17,9 @@ import {
 import { asBookieId, type BookieId, type LedgerId } from '@daybook/proto';
 import { type Clock, DaybookError, diskErrors, forEachOf, type Logger, TaskSet } from '@daybook/runtime';
 import { WakeUp } from '@daybook/runtime/internal';
-import { bookieErrors } from '../errors.js';
-import { KeptIds } from './kept-ids.js';
-import type { Copies, Progress, RecordCopies } from './record-copies.js';
+import { bookieErrors } from '../errors.ts';
+import { KeptIds } from './kept-ids.ts';
+import type { Copies, Progress, RecordCopies } from './record-copies.ts';
 
 export interface RollbackWatchOptions {
   store: MetadataStore;

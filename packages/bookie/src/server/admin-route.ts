@@ -1,6 +1,6 @@
 import { parseJson } from '@daybook/proto';
 import { DaybookError } from '@daybook/runtime';
-import { bookieHttpErrors } from './http-errors.js';
+import { bookieHttpErrors } from './http-errors.ts';
 
 export type AdminMethod = 'GET' | 'PUT' | 'DELETE';
 export const adminMethods: readonly AdminMethod[] = ['GET', 'PUT', 'DELETE'];

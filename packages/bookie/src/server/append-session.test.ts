@@ -2,8 +2,8 @@ import type { AppendReply, BookieCode, BookieService } from '@daybook/proto';
 import { ByteBudget } from '@daybook/runtime';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
-import { makeBatch } from '../testing/batches.js';
-import { AppendSession } from './append-session.js';
+import { makeBatch } from '../testing/batches.ts';
+import { AppendSession } from './append-session.ts';
 
 const identity = { bookieId: 'b1' as never, incarnation: 'i1' };
 

@@ -2,11 +2,11 @@ import { type LedgerId, ledgerId } from '@daybook/proto';
 import { Metrics, silentLogger } from '@daybook/runtime';
 import { RealClock } from '@daybook/runtime/real';
 import t, { type Test } from 'tap';
-import { SimBookie } from '../testing/sim-bookie.js';
-import { bodyBytesMax } from './admin-route.js';
-import { bookieRoutes } from './bookie-routes.js';
-import { type GarbageControl, garbageRoutes } from './garbage-routes.js';
-import { startBookieHttp } from './http-admin.js';
+import { SimBookie } from '../testing/sim-bookie.ts';
+import { bodyBytesMax } from './admin-route.ts';
+import { bookieRoutes } from './bookie-routes.ts';
+import { type GarbageControl, garbageRoutes } from './garbage-routes.ts';
+import { startBookieHttp } from './http-admin.ts';
 
 /** Remembers what was asked of it. */
 class FakeGarbage implements GarbageControl {

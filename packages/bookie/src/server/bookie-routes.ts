@@ -1,8 +1,8 @@
 import type { LedgerId } from '@daybook/proto';
 import { type Clock, DaybookError, type Disk, type Logger, TaskSet } from '@daybook/runtime';
-import type { Bookie } from '../bookie-api.js';
-import { diskFileKinds, listFilesOnDisk } from '../shell/files-on-disk.js';
-import { readLastMark } from '../shell/last-mark.js';
+import type { Bookie } from '../bookie-api.ts';
+import { diskFileKinds, listFilesOnDisk } from '../shell/files-on-disk.ts';
+import { readLastMark } from '../shell/last-mark.ts';
 import {
   type AdminHandler,
   type AdminRoute,
@@ -12,9 +12,9 @@ import {
   numberParameter,
   objectBody,
   optionalNumber,
-} from './admin-route.js';
-import { bookieHttpErrors } from './http-errors.js';
-import { SanityCheck } from './sanity-check.js';
+} from './admin-route.ts';
+import { bookieHttpErrors } from './http-errors.ts';
+import { SanityCheck } from './sanity-check.ts';
 
 export interface BookieRoutesOptions {
   bookie: Bookie;

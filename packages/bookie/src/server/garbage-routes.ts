@@ -1,6 +1,6 @@
 import { type Logger, TaskSet } from '@daybook/runtime';
-import { type AdminRoute, booleanField, objectBody } from './admin-route.js';
-import { bookieHttpErrors } from './http-errors.js';
+import { type AdminRoute, booleanField, objectBody } from './admin-route.ts';
+import { bookieHttpErrors } from './http-errors.ts';
 
 type Kind = 'minor' | 'major';
 

@@ -13,10 +13,10 @@ import { silentLogger } from '@daybook/runtime';
 import { RealClock } from '@daybook/runtime/real';
 import { Client, credentials } from '@grpc/grpc-js';
 import t, { type Test } from 'tap';
-import { entryOf, makeBatch, testKey } from '../testing/batches.js';
-import { SimBookie } from '../testing/sim-bookie.js';
-import { createAdmission } from './admission.js';
-import { startBookieServer } from './grpc-server.js';
+import { entryOf, makeBatch, testKey } from '../testing/batches.ts';
+import { SimBookie } from '../testing/sim-bookie.ts';
+import { createAdmission } from './admission.ts';
+import { startBookieServer } from './grpc-server.ts';
 
 async function world(t: Test) {
   const sim = new SimBookie();

@@ -33,11 +33,11 @@ import {
   ServerListenerBuilder,
   status,
 } from '@grpc/grpc-js';
-import { serveBookKeeperOn } from '../bookkeeper/listener.js';
-import { type Admission, createAdmission, readBytesOf } from './admission.js';
-import { AppendSession } from './append-session.js';
-import { ReadSession } from './read-session.js';
-import { streamSocketServer } from './stream-socket.js';
+import { serveBookKeeperOn } from '../bookkeeper/listener.ts';
+import { type Admission, createAdmission, readBytesOf } from './admission.ts';
+import { AppendSession } from './append-session.ts';
+import { ReadSession } from './read-session.ts';
+import { streamSocketServer } from './stream-socket.ts';
 
 export const bookieServerErrors = defineErrors('BOOKIE_SERVER', {
   LISTEN: {

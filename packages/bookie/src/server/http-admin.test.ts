@@ -2,7 +2,7 @@ import { request } from 'node:http';
 import { networkInterfaces } from 'node:os';
 import { Metrics, silentLogger } from '@daybook/runtime';
 import t from 'tap';
-import { startBookieHttp } from './http-admin.js';
+import { startBookieHttp } from './http-admin.ts';
 
 t.test('bookie http: health, readiness, metrics; anything else is refused', async (t) => {
   const metrics = new Metrics();

@@ -3,11 +3,11 @@ import type { AddressInfo } from 'node:net';
 import { DaybookError, type Logger, type Metrics } from '@daybook/runtime';
 import { closeHttpServer, isFromThisMachine } from '@daybook/runtime/internal';
 import { type CertificateFiles, createHttpServer } from '@daybook/runtime/real';
-import { type AdminMethod, type AdminRoute, adminMethods, bodyBytesMax, parseBody, statusOf } from './admin-route.js';
-import { bookieHttpErrors } from './http-errors.js';
+import { type AdminMethod, type AdminRoute, adminMethods, bodyBytesMax, parseBody, statusOf } from './admin-route.ts';
+import { bookieHttpErrors } from './http-errors.ts';
 
-export type { AdminHandler, AdminMethod, AdminRequest, AdminRoute } from './admin-route.js';
-export { bookieHttpErrors } from './http-errors.js';
+export type { AdminHandler, AdminMethod, AdminRequest, AdminRoute } from './admin-route.ts';
+export { bookieHttpErrors } from './http-errors.ts';
 
 export interface BookieHttpOptions {
   /** Where metrics, health and status are read; changes are taken from this machine only. */

@@ -8,7 +8,7 @@ export {
   numberParameter,
   objectBody,
   optionalNumber,
-} from './admin-route.js';
-export { bookieRoutes } from './bookie-routes.js';
-export { garbageRoutes } from './garbage-routes.js';
-export { bookieHttpErrors } from './http-errors.js';
+} from './admin-route.ts';
+export { bookieRoutes } from './bookie-routes.ts';
+export { garbageRoutes } from './garbage-routes.ts';
+export { bookieHttpErrors } from './http-errors.ts';

@@ -2,7 +2,7 @@ import type { EntryId, LedgerId, ReadPart, ReadReply, ReadRequest } from '@daybo
 import { ByteBudget } from '@daybook/runtime';
 import { BufferPool } from '@daybook/runtime/internal';
 import t from 'tap';
-import { ReadSession } from './read-session.js';
+import { ReadSession } from './read-session.ts';
 
 const identity = { bookieId: 'b1' as never, incarnation: 'i1' };
 const settled = () => new Promise((resolve) => setImmediate(resolve));

@@ -11,7 +11,7 @@ import {
 } from '@daybook/proto';
 import type { BudgetWaiter, ByteBudget } from '@daybook/runtime';
 import type { BufferPool } from '@daybook/runtime/internal';
-import { readBytesOf } from './admission.js';
+import { readBytesOf } from './admission.ts';
 
 /** The stream as the session needs it. */
 export interface ReadChannel {

@@ -20,9 +20,9 @@ import { silentLogger } from '@daybook/runtime';
 import { RealClock } from '@daybook/runtime/real';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t, { type Test } from 'tap';
-import { entryOf, makeBatch } from '../testing/batches.js';
-import { createAdmission } from './admission.js';
-import { type BookieServerOptions, startBookieServer } from './grpc-server.js';
+import { entryOf, makeBatch } from '../testing/batches.ts';
+import { createAdmission } from './admission.ts';
+import { type BookieServerOptions, startBookieServer } from './grpc-server.ts';
 
 const { requestSerialize, responseDeserialize } = bookieServiceDefinition.append;
 const identity = { bookieId: 'bookie-1', incarnation: '0123456789abcdef0123456789abcdef' } as BookieIdentity;

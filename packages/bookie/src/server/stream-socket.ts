@@ -11,12 +11,12 @@ import {
 import { FrameAssembler, readPartFrameParts, streamFrame, streamPrefaces } from '@daybook/proto/internal';
 import { type Clock, DaybookError, type Timer } from '@daybook/runtime';
 import { BufferPool, corkUntilNextTick, onInput } from '@daybook/runtime/internal';
-import { stallTimeoutMs } from '../bookkeeper/connection.js';
-import type { Admission } from './admission.js';
-import { AppendSession } from './append-session.js';
-import { type Block, FrameMemory } from './frame-memory.js';
-import { ReadSession } from './read-session.js';
-import { watchForStall } from './stall-watch.js';
+import { stallTimeoutMs } from '../bookkeeper/connection.ts';
+import type { Admission } from './admission.ts';
+import { AppendSession } from './append-session.ts';
+import { type Block, FrameMemory } from './frame-memory.ts';
+import { ReadSession } from './read-session.ts';
+import { watchForStall } from './stall-watch.ts';
 
 export interface StreamSocketOptions {
   readonly service: BookieService;

@@ -1,9 +1,9 @@
 import { bookieId } from '@daybook/proto';
 import t from 'tap';
-import { journalFileName } from '../journal/journal-format.js';
-import type { StoppedBookie } from '../repair-journals.js';
-import { entryOf, testKey } from '../testing/batches.js';
-import { SimBookie } from '../testing/sim-bookie.js';
+import { journalFileName } from '../journal/journal-format.ts';
+import type { StoppedBookie } from '../repair-journals.ts';
+import { entryOf, testKey } from '../testing/batches.ts';
+import { SimBookie } from '../testing/sim-bookie.ts';
 import {
   checkConsistency,
   checkFirstUse,
@@ -24,7 +24,7 @@ import {
   readRuns,
   whileStopped,
   wipeFolder,
-} from './index.js';
+} from './index.ts';
 
 /** Ledger 5 in sealed and open logs, ledger 7 in an open log and the journal, ledger 9 fenced and empty; then stopped without its last flush. */
 async function filled(): Promise<{ sim: SimBookie; bookie: StoppedBookie }> {

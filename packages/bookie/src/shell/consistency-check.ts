@@ -1,9 +1,9 @@
 import { type Cookie, encodeCookie } from '@daybook/proto';
 import { DaybookError } from '@daybook/runtime';
-import { inspectJournals, type StoppedBookie } from '../repair-journals.js';
-import { checkLog } from '../storage/log-index/log-check.js';
-import { readDirectoryIdentities } from './folder-identity.js';
-import { type LocalLog, listLocalLogs, readRuns } from './local-logs.js';
+import { inspectJournals, type StoppedBookie } from '../repair-journals.ts';
+import { checkLog } from '../storage/log-index/log-check.ts';
+import { readDirectoryIdentities } from './folder-identity.ts';
+import { type LocalLog, listLocalLogs, readRuns } from './local-logs.ts';
 
 export interface ConsistencyReport {
   logsCount: number;

@@ -2,11 +2,11 @@
 
 import { type DaybookError, diskErrors } from '@daybook/runtime';
 import t, { type Test } from 'tap';
-import type { Bookie } from '../bookie-api.js';
-import { endLimbo, type StoppedBookie } from '../repair-journals.js';
-import { entryOf, testKey } from '../testing/batches.js';
-import { SimBookie } from '../testing/sim-bookie.js';
-import { giveUpLogs, inspectLogs } from './damaged-logs.js';
+import type { Bookie } from '../bookie-api.ts';
+import { endLimbo, type StoppedBookie } from '../repair-journals.ts';
+import { entryOf, testKey } from '../testing/batches.ts';
+import { SimBookie } from '../testing/sim-bookie.ts';
+import { giveUpLogs, inspectLogs } from './damaged-logs.ts';
 
 const limits = { logBytesMax: 6 * 1024, openIndexBytesMax: 1 << 20, scrubIntervalMs: 0, readAheadBytes: 0, diskCheckIntervalMs: 1e9 };
 const directories = { journalDirectories: ['/data/journal'], ledgerDirectories: ['/data/ledgers'] };

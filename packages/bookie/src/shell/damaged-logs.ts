@@ -1,13 +1,13 @@
 import { DaybookError, type Disk, diskErrors } from '@daybook/runtime';
-import { loadCheckpoints } from '../last-checkpoint.js';
-import { enterLimbo, type StoppedBookie } from '../repair-journals.js';
-import type { Checkpoint, LogExtent } from '../storage/checkpoint/checkpoint-format.js';
-import { syncOrFail } from '../storage/files/sync-or-fail.js';
-import { logHeaderBytes } from '../storage/log-index/entry-log-format.js';
-import type { LedgerRow, Run } from '../storage/log-index/index-format.js';
-import { rebuildIndex } from '../storage/log-index/index-rebuild.js';
-import { readStates } from './local-ledgers.js';
-import { type LocalLog, ledgerRows, listLocalLogs, readRuns } from './local-logs.js';
+import { loadCheckpoints } from '../last-checkpoint.ts';
+import { enterLimbo, type StoppedBookie } from '../repair-journals.ts';
+import type { Checkpoint, LogExtent } from '../storage/checkpoint/checkpoint-format.ts';
+import { syncOrFail } from '../storage/files/sync-or-fail.ts';
+import { logHeaderBytes } from '../storage/log-index/entry-log-format.ts';
+import type { LedgerRow, Run } from '../storage/log-index/index-format.ts';
+import { rebuildIndex } from '../storage/log-index/index-rebuild.ts';
+import { readStates } from './local-ledgers.ts';
+import { type LocalLog, ledgerRows, listLocalLogs, readRuns } from './local-logs.ts';
 
 /**
  * `holes`: parts of it that nobody can say what they were. `short`: its end is missing. `missing`, `unreadable`: all of it. While there is one, the bookie

@@ -1,6 +1,6 @@
 import type { Disk } from '@daybook/runtime';
-import { journalFileId } from '../journal/journal-format.js';
-import { logIdIn } from '../storage/log-index/entry-log-format.js';
+import { journalFileId } from '../journal/journal-format.ts';
+import { logIdIn } from '../storage/log-index/entry-log-format.ts';
 
 export const diskFileKinds = ['journal', 'entrylog', 'index'] as const;
 export type DiskFileKind = (typeof diskFileKinds)[number];

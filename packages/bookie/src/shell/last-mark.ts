@@ -1,6 +1,6 @@
-import { journalFileName } from '../journal/journal-format.js';
-import { lastCheckpoint } from '../last-checkpoint.js';
-import type { StoppedBookie } from '../repair-journals.js';
+import { journalFileName } from '../journal/journal-format.ts';
+import { lastCheckpoint } from '../last-checkpoint.ts';
+import type { StoppedBookie } from '../repair-journals.ts';
 
 /** What the last checkpoint says. */
 export interface LastMark {

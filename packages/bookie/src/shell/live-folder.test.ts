@@ -1,11 +1,11 @@
 import t from 'tap';
-import type { StoppedBookie } from '../repair-journals.js';
-import { appended, SimBookie } from '../testing/sim-bookie.js';
-import { readLastMark } from './last-mark.js';
-import { listLocalLedgers, readLocalIndex } from './local-ledgers.js';
-import { listLocalLogs, readRuns } from './local-logs.js';
-import { findJournalFile, readJournalFile } from './read-journal-file.js';
-import { lookInto } from './stopped-folder.js';
+import type { StoppedBookie } from '../repair-journals.ts';
+import { appended, SimBookie } from '../testing/sim-bookie.ts';
+import { readLastMark } from './last-mark.ts';
+import { listLocalLedgers, readLocalIndex } from './local-ledgers.ts';
+import { listLocalLogs, readRuns } from './local-logs.ts';
+import { findJournalFile, readJournalFile } from './read-journal-file.ts';
+import { lookInto } from './stopped-folder.ts';
 
 const limits = { journalFileBytesMax: 16 * 1024, logBytesMax: 6 * 1024, flushIntervalMs: 60, diskCheckIntervalMs: 1e9 };
 const batchEntries = 5;

@@ -1,13 +1,13 @@
-import { journalFileName } from '../journal/journal-format.js';
-import { inspectJournal } from '../journal/journal-inspection.js';
-import { lastCheckpoint } from '../last-checkpoint.js';
-import type { StoppedBookie } from '../repair-journals.js';
-import type { Checkpoint } from '../storage/checkpoint/checkpoint-format.js';
-import { decodeLedgerStates, type LedgerState, ledgerStatesFileName } from '../storage/checkpoint/ledger-state-format.js';
-import { readWholeFile } from '../storage/files/replace-file.js';
-import { bookieShellErrors } from './errors.js';
-import { ledgerRows, listLocalLogs, readRuns } from './local-logs.js';
-import { factsOf } from './read-journal-file.js';
+import { journalFileName } from '../journal/journal-format.ts';
+import { inspectJournal } from '../journal/journal-inspection.ts';
+import { lastCheckpoint } from '../last-checkpoint.ts';
+import type { StoppedBookie } from '../repair-journals.ts';
+import type { Checkpoint } from '../storage/checkpoint/checkpoint-format.ts';
+import { decodeLedgerStates, type LedgerState, ledgerStatesFileName } from '../storage/checkpoint/ledger-state-format.ts';
+import { readWholeFile } from '../storage/files/replace-file.ts';
+import { bookieShellErrors } from './errors.ts';
+import { ledgerRows, listLocalLogs, readRuns } from './local-logs.ts';
+import { factsOf } from './read-journal-file.ts';
 
 /** What a stopped bookie has of a ledger. */
 export interface LocalLedger {

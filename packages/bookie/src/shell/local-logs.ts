@@ -1,12 +1,12 @@
 import { type Disk, diskErrors } from '@daybook/runtime';
-import { lastCheckpoint } from '../last-checkpoint.js';
-import type { StoppedBookie } from '../repair-journals.js';
-import type { Checkpoint, LogExtent } from '../storage/checkpoint/checkpoint-format.js';
-import { readWholeFile } from '../storage/files/replace-file.js';
-import { logFileName, logIdIn } from '../storage/log-index/entry-log-format.js';
-import { type CheckedIndex, checkIndex } from '../storage/log-index/index-check.js';
-import { decodeTrailer, indexFileName, type LedgerRow, type Run, trailerBytes } from '../storage/log-index/index-format.js';
-import { bookieShellErrors } from './errors.js';
+import { lastCheckpoint } from '../last-checkpoint.ts';
+import type { StoppedBookie } from '../repair-journals.ts';
+import type { Checkpoint, LogExtent } from '../storage/checkpoint/checkpoint-format.ts';
+import { readWholeFile } from '../storage/files/replace-file.ts';
+import { logFileName, logIdIn } from '../storage/log-index/entry-log-format.ts';
+import { type CheckedIndex, checkIndex } from '../storage/log-index/index-check.ts';
+import { decodeTrailer, indexFileName, type LedgerRow, type Run, trailerBytes } from '../storage/log-index/index-format.ts';
+import { bookieShellErrors } from './errors.ts';
 
 /** An entry log of a stopped bookie. */
 export interface LocalLog {

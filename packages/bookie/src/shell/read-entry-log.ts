@@ -1,6 +1,6 @@
 import { entryEntryId, entryHeaderBytes, entryLastAddConfirmed, entryLedgerId } from '@daybook/proto';
 import { crc32c, type Disk, type DiskFile } from '@daybook/runtime';
-import { decodeLogHeader, logHeaderBytes, logRecordHeaderBytes } from '../storage/log-index/entry-log-format.js';
+import { decodeLogHeader, logHeaderBytes, logRecordHeaderBytes } from '../storage/log-index/entry-log-format.ts';
 
 export interface ReadLogOptions {
   /** Bytes of the log that count; default: the whole file. */

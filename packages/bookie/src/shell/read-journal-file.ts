@@ -10,9 +10,9 @@ import {
   journalFileId,
   journalFileName,
   recordTypes,
-} from '../journal/journal-format.js';
-import { FileWindow, findCommitAfter, readRecord } from '../journal/journal-window.js';
-import { bookieShellErrors } from './errors.js';
+} from '../journal/journal-format.ts';
+import { FileWindow, findCommitAfter, readRecord } from '../journal/journal-window.ts';
+import { bookieShellErrors } from './errors.ts';
 
 export interface JournalFileRecord {
   offset: number;

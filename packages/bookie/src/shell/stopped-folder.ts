@@ -1,10 +1,10 @@
 import { type Cookie, decodeCookie } from '@daybook/proto';
 import { DaybookError, type Disk, type DiskLock, diskErrors } from '@daybook/runtime';
-import { bookieErrors } from '../errors.js';
-import { directoriesOf } from '../last-checkpoint.js';
-import type { StoppedBookie } from '../repair-journals.js';
-import { readWholeFile } from '../storage/files/replace-file.js';
-import { bookieShellErrors } from './errors.js';
+import { bookieErrors } from '../errors.ts';
+import { directoriesOf } from '../last-checkpoint.ts';
+import type { StoppedBookie } from '../repair-journals.ts';
+import { readWholeFile } from '../storage/files/replace-file.ts';
+import { bookieShellErrors } from './errors.ts';
 
 export interface FolderRequest {
   /** What the bookie was given as its data directory; absolute. */

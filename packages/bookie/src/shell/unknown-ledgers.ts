@@ -1,11 +1,11 @@
 import type { Clock } from '@daybook/runtime';
-import { checkpointDirectories } from '../last-checkpoint.js';
-import type { StoppedBookie } from '../repair-journals.js';
-import { Checkpoints } from '../storage/checkpoint/checkpoint.js';
-import { ExplicitLacs } from '../storage/checkpoint/explicit-lacs.js';
-import { LedgerStates } from '../storage/checkpoint/ledger-state.js';
-import { LedgerStateFile } from '../storage/checkpoint/ledger-state-file.js';
-import { type LocalLedger, listLocalLedgers } from './local-ledgers.js';
+import { checkpointDirectories } from '../last-checkpoint.ts';
+import type { StoppedBookie } from '../repair-journals.ts';
+import { Checkpoints } from '../storage/checkpoint/checkpoint.ts';
+import { ExplicitLacs } from '../storage/checkpoint/explicit-lacs.ts';
+import { LedgerStates } from '../storage/checkpoint/ledger-state.ts';
+import { LedgerStateFile } from '../storage/checkpoint/ledger-state-file.ts';
+import { type LocalLedger, listLocalLedgers } from './local-ledgers.ts';
 
 /** Ledgers that older metadata, which an operator accepted, does not know: garbage collection leaves them alone. */
 export async function listUnknownLedgers(bookie: StoppedBookie, isRunning = false): Promise<LocalLedger[]> {

@@ -1,7 +1,7 @@
 import { Metrics } from '@daybook/runtime';
 import t from 'tap';
-import { entryOf } from '../testing/batches.js';
-import { SimBookie } from '../testing/sim-bookie.js';
+import { entryOf } from '../testing/batches.ts';
+import { SimBookie } from '../testing/sim-bookie.ts';
 
 for (const [entriesPerRequest, readsAhead] of [
   [2, true],

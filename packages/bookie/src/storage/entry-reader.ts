@@ -1,14 +1,14 @@
 import { type Clock, DaybookError } from '@daybook/runtime';
-import { bookieErrors } from '../errors.js';
-import type { BadEntry } from './entry-logs/bad-entries.js';
-import type { EntryLogs } from './entry-logs/entry-logs.js';
-import type { LedgerMap } from './ledger-map/ledger-map.js';
-import { decodeLogRecord, logRecordHeaderBytes } from './log-index/entry-log-format.js';
-import type { Run } from './log-index/index-format.js';
-import type { LedgerCache } from './log-index/ledger-cache.js';
-import type { LogFiles } from './log-index/log-files.js';
-import type { ReadCache } from './read-cache.js';
-import type { WriteCache } from './write-cache.js';
+import { bookieErrors } from '../errors.ts';
+import type { BadEntry } from './entry-logs/bad-entries.ts';
+import type { EntryLogs } from './entry-logs/entry-logs.ts';
+import type { LedgerMap } from './ledger-map/ledger-map.ts';
+import { decodeLogRecord, logRecordHeaderBytes } from './log-index/entry-log-format.ts';
+import type { Run } from './log-index/index-format.ts';
+import type { LedgerCache } from './log-index/ledger-cache.ts';
+import type { LogFiles } from './log-index/log-files.ts';
+import type { ReadCache } from './read-cache.ts';
+import type { WriteCache } from './write-cache.ts';
 
 export interface EntryReaderParts {
   clock: Clock;

@@ -1,11 +1,11 @@
 import { diskErrors, Metrics, silentLogger } from '@daybook/runtime';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
-import { BookieModel } from '../testing/bookie-model.js';
-import { crashPoints } from '../testing/crash-points.js';
-import { SimBookie } from '../testing/sim-bookie.js';
-import { SimLedgers } from '../testing/sim-ledgers.js';
-import { FlushLoop } from './flush-loop.js';
+import { BookieModel } from '../testing/bookie-model.ts';
+import { crashPoints } from '../testing/crash-points.ts';
+import { SimBookie } from '../testing/sim-bookie.ts';
+import { SimLedgers } from '../testing/sim-ledgers.ts';
+import { FlushLoop } from './flush-loop.ts';
 
 const mib = 1024 * 1024;
 const limits = {

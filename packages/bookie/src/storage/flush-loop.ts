@@ -1,8 +1,8 @@
 import { type Clock, diskErrors, type Logger, type Timer } from '@daybook/runtime';
-import type { JournalMarks } from '../journal/journal-mark.js';
-import type { JournalBypass } from '../journal-bypass.js';
-import type { FlushPacing } from './flush.js';
-import type { LedgerStorage } from './ledger-storage.js';
+import type { JournalMarks } from '../journal/journal-mark.ts';
+import type { JournalBypass } from '../journal-bypass.ts';
+import type { FlushPacing } from './flush.ts';
+import type { LedgerStorage } from './ledger-storage.ts';
 
 export interface FlushLoopOptions {
   clock: Clock;

@@ -1,6 +1,6 @@
 import t from 'tap';
-import { BookieModel } from '../testing/bookie-model.js';
-import { SimBookie, smallBypass } from '../testing/sim-bookie.js';
+import { BookieModel } from '../testing/bookie-model.ts';
+import { SimBookie, smallBypass } from '../testing/sim-bookie.ts';
 
 const kib = 1024;
 const limits = { logSyncStepBytes: 64 * kib, batchBytesMax: 256 * kib, journalFileBytesMax: 2048 * kib, logBytesMax: 1024 * kib };

@@ -1,9 +1,9 @@
 import { alignedBufferBytes, alignedMemory, directBlockBytes } from '@daybook/runtime/internal';
-import { gentleStepBytes, type LogWrite, type OpenLog } from './entry-logs/entry-log.js';
-import type { EntryLogs } from './entry-logs/entry-logs.js';
-import { type EntryRange, encodeLogRecord, logHeaderBytes, logRecordHeaderBytes } from './log-index/entry-log-format.js';
-import { RunBuilder } from './log-index/run-builder.js';
-import type { BatchSource, WriteCacheHalf } from './write-cache.js';
+import { gentleStepBytes, type LogWrite, type OpenLog } from './entry-logs/entry-log.ts';
+import type { EntryLogs } from './entry-logs/entry-logs.ts';
+import { type EntryRange, encodeLogRecord, logHeaderBytes, logRecordHeaderBytes } from './log-index/entry-log-format.ts';
+import { RunBuilder } from './log-index/run-builder.ts';
+import type { BatchSource, WriteCacheHalf } from './write-cache.ts';
 
 /**
  * A journal commit on the same disk waits for one write of a flush, so writes are as small as the flush can afford.

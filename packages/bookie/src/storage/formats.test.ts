@@ -1,14 +1,14 @@
 import { crc32c } from '@daybook/runtime';
 import fc from 'fast-check';
 import t from 'tap';
-import { entryOf } from '../testing/batches.js';
-import { decodeCheckpoint, encodeCheckpoint } from './checkpoint/checkpoint-format.js';
-import { decodeLedgerStates, encodeLedgerStates } from './checkpoint/ledger-state-format.js';
-import { decodeMapHeader, decodeMapTrailer, encodeMapHeader, encodeMapTrailer } from './ledger-map/ledger-map-format.js';
-import { decodeLogHeader, decodeLogRecord, encodeLogHeader, encodeLogRecord } from './log-index/entry-log-format.js';
-import { decodeFrame, decodeIndexHeader, decodeTrailer, encodeFrame, encodeIndexHeader, encodeTrailer, type Run } from './log-index/index-format.js';
-import { blockAt, buildIndexTable, decodeBlock, decodeLedgerTable, findBlock, findRun, visitRuns } from './log-index/index-table.js';
-import { OpenIndex } from './log-index/open-index.js';
+import { entryOf } from '../testing/batches.ts';
+import { decodeCheckpoint, encodeCheckpoint } from './checkpoint/checkpoint-format.ts';
+import { decodeLedgerStates, encodeLedgerStates } from './checkpoint/ledger-state-format.ts';
+import { decodeMapHeader, decodeMapTrailer, encodeMapHeader, encodeMapTrailer } from './ledger-map/ledger-map-format.ts';
+import { decodeLogHeader, decodeLogRecord, encodeLogHeader, encodeLogRecord } from './log-index/entry-log-format.ts';
+import { decodeFrame, decodeIndexHeader, decodeTrailer, encodeFrame, encodeIndexHeader, encodeTrailer, type Run } from './log-index/index-format.ts';
+import { blockAt, buildIndexTable, decodeBlock, decodeLedgerTable, findBlock, findRun, visitRuns } from './log-index/index-table.ts';
+import { OpenIndex } from './log-index/open-index.ts';
 
 const zeros = (bytes: number): string => '00'.repeat(bytes);
 const run: Run = { ledgerId: 3, firstEntryId: 10, count: 2, positions: Uint32Array.of(64, 164, 300), at: 0 };

@@ -1,8 +1,8 @@
 import { diskErrors } from '@daybook/runtime';
 import t from 'tap';
-import type { Bookie } from '../bookie-api.js';
-import { entryOf } from '../testing/batches.js';
-import { SimBookie } from '../testing/sim-bookie.js';
+import type { Bookie } from '../bookie-api.ts';
+import { entryOf } from '../testing/batches.ts';
+import { SimBookie } from '../testing/sim-bookie.ts';
 
 const limits = { logBytesMax: 6 * 1024, openIndexBytesMax: 1 << 20, scrubIntervalMs: 0, readAheadBytes: 0, diskCheckIntervalMs: 1e9 };
 const entriesCount = 60;

@@ -1,11 +1,11 @@
 import type { Disk, Logger } from '@daybook/runtime';
-import type { Checkpoint } from './checkpoint/checkpoint-format.js';
-import type { LedgerStates } from './checkpoint/ledger-state.js';
-import { EntryLogs } from './entry-logs/entry-logs.js';
-import type { LedgerDirectories } from './files/ledger-directories.js';
-import { LedgerMap } from './ledger-map/ledger-map.js';
-import type { LedgerCache } from './log-index/ledger-cache.js';
-import type { LogFiles } from './log-index/log-files.js';
+import type { Checkpoint } from './checkpoint/checkpoint-format.ts';
+import type { LedgerStates } from './checkpoint/ledger-state.ts';
+import { EntryLogs } from './entry-logs/entry-logs.ts';
+import type { LedgerDirectories } from './files/ledger-directories.ts';
+import { LedgerMap } from './ledger-map/ledger-map.ts';
+import type { LedgerCache } from './log-index/ledger-cache.ts';
+import type { LogFiles } from './log-index/log-files.ts';
 
 export interface OpenLogsOptions {
   disk: Disk;

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { ReadCache } from './read-cache.js';
+import { ReadCache } from './read-cache.ts';
 
 const span = (ledgerId: number, firstEntryId: number, bytes = 20) => ({
   ledgerId,

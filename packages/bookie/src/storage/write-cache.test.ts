@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { entryOf, makeBatch } from '../testing/batches.js';
-import { WriteCache } from './write-cache.js';
+import { entryOf, makeBatch } from '../testing/batches.ts';
+import { WriteCache } from './write-cache.ts';
 
 const found = (cache: WriteCache, ledger: number, entry: number): Buffer | undefined => {
   const hit = cache.find(ledger, entry);

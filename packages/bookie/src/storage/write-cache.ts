@@ -1,7 +1,7 @@
 import type { AppendBatch } from '@daybook/proto';
 import { invariant } from '@daybook/runtime';
-import { countIn, entryBytesIn, entryIdIn, entryStartIn, indexOfEntry } from './files/batch-bytes.js';
-import { grown, RangeChains } from './files/range-chains.js';
+import { countIn, entryBytesIn, entryIdIn, entryStartIn, indexOfEntry } from './files/batch-bytes.ts';
+import { grown, RangeChains } from './files/range-chains.ts';
 
 /** An entry where it lies in the cache: good until the next `await`. */
 export interface CachedEntry {

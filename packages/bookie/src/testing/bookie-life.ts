@@ -1,9 +1,9 @@
 import { below, DaybookError } from '@daybook/runtime';
 import { type EventQueue, SimRandom } from '@daybook/runtime/sim';
-import { bookieErrors } from '../errors.js';
-import { BookieModel } from './bookie-model.js';
-import { SimBookie, smallBypass } from './sim-bookie.js';
-import { SimLedgers } from './sim-ledgers.js';
+import { bookieErrors } from '../errors.ts';
+import { BookieModel } from './bookie-model.ts';
+import { SimBookie, smallBypass } from './sim-bookie.ts';
+import { SimLedgers } from './sim-ledgers.ts';
 
 const limits = { journalFileBytesMax: 16 * 1024, logBytesMax: 12 * 1024, diskCheckIntervalMs: 2000 };
 

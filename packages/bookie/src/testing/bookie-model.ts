@@ -1,7 +1,7 @@
 import { strict as assert } from 'node:assert';
 import type { BookieCode, EntryId, LedgerId } from '@daybook/proto';
-import { type BatchOptions, entryOf, testKey } from './batches.js';
-import { appended, type SimBookie } from './sim-bookie.js';
+import { type BatchOptions, entryOf, testKey } from './batches.ts';
+import { appended, type SimBookie } from './sim-bookie.ts';
 
 interface LedgerModel {
   /** Bytes of the payload by entry id: what was acknowledged. */

@@ -1,9 +1,9 @@
 import type { EntryId, LedgerId } from '@daybook/proto';
 import { silentLogger } from '@daybook/runtime';
 import { RealClock, RealDisk, RealRandom } from '@daybook/runtime/real';
-import { openBookie } from '../bookie.js';
-import { bookieConfigSchema } from '../config.js';
-import { makeBatch, testKey } from './batches.js';
+import { openBookie } from '../bookie.ts';
+import { bookieConfigSchema } from '../config.ts';
+import { makeBatch, testKey } from './batches.ts';
 
 /** What a test tells a bookie process to do. */
 export type BookieCommand =

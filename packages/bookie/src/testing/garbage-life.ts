@@ -2,10 +2,10 @@ import { strict as assert } from 'node:assert';
 import type { BookieId, LedgerId } from '@daybook/proto';
 import { below } from '@daybook/runtime';
 import { type EventQueue, SimRandom } from '@daybook/runtime/sim';
-import { BookieModel } from './bookie-model.js';
-import { checkFiles, checkSpace, ledgersOnDisk, NoReuse } from './life-checks.js';
-import { SimBookie } from './sim-bookie.js';
-import { metadataOf, SimLedgers, unavailable } from './sim-ledgers.js';
+import { BookieModel } from './bookie-model.ts';
+import { checkFiles, checkSpace, ledgersOnDisk, NoReuse } from './life-checks.ts';
+import { SimBookie } from './sim-bookie.ts';
+import { metadataOf, SimLedgers, unavailable } from './sim-ledgers.ts';
 
 export interface GarbageLifeOptions {
   /** Runs of the process. */

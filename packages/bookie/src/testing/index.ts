@@ -1,5 +1,5 @@
-export { AppendSession } from '../server/append-session.js';
-export { entryOf } from './batches.js';
-export { runBookieLife } from './bookie-life.js';
-export { runGarbageLife } from './garbage-life.js';
-export { entriesPerRun, makeSparseLogs, sparsePayloadBytes } from './sparse-logs.js';
+export { AppendSession } from '../server/append-session.ts';
+export { entryOf } from './batches.ts';
+export { runBookieLife } from './bookie-life.ts';
+export { runGarbageLife } from './garbage-life.ts';
+export { entriesPerRun, makeSparseLogs, sparsePayloadBytes } from './sparse-logs.ts';

@@ -1,8 +1,8 @@
 import { strict as assert } from 'node:assert';
 import type { SimDisk } from '@daybook/runtime/sim';
-import { readWholeFile } from '../storage/files/replace-file.js';
-import type { GarbageCollector } from '../storage/garbage/gc.js';
-import type { SimBookie } from './sim-bookie.js';
+import { readWholeFile } from '../storage/files/replace-file.ts';
+import type { GarbageCollector } from '../storage/garbage/gc.ts';
+import type { SimBookie } from './sim-bookie.ts';
 
 /**
  * Sees that no entry log gets the id of one that was removed after there were entries in it (rule "numbers of logs never come twice"), over all runs of a bookie. One that a full disk cut

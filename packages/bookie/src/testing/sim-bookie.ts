@@ -1,14 +1,14 @@
 import type { BookieCode, BookieService, EntryId, LedgerId } from '@daybook/proto';
 import { type Metrics, silentLogger } from '@daybook/runtime';
 import { EventQueue, SimClock, SimDisk, SimRandom } from '@daybook/runtime/sim';
-import { openBookie } from '../bookie.js';
-import type { Bookie, BookieMetadata } from '../bookie-api.js';
-import { type BookieConfig, type BookieConfigInput, bookieConfigSchema } from '../config.js';
-import type { BypassLimits } from '../journal-bypass.js';
-import type { BookieLimits } from '../limits.js';
-import type { BadEntry } from '../storage/entry-logs/bad-entries.js';
-import { type BatchOptions, makeBatch } from './batches.js';
-import { type DirectoryFault, FaultyDisk } from './faulty-disk.js';
+import { openBookie } from '../bookie.ts';
+import type { Bookie, BookieMetadata } from '../bookie-api.ts';
+import { type BookieConfig, type BookieConfigInput, bookieConfigSchema } from '../config.ts';
+import type { BypassLimits } from '../journal-bypass.ts';
+import type { BookieLimits } from '../limits.ts';
+import type { BadEntry } from '../storage/entry-logs/bad-entries.ts';
+import { type BatchOptions, makeBatch } from './batches.ts';
+import { type DirectoryFault, FaultyDisk } from './faulty-disk.ts';
 
 /** Small bounds, so that a short test rolls files, fills caches and seals logs. */
 export const smallLimits: Partial<BookieLimits> = {

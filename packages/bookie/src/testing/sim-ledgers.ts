@@ -1,8 +1,8 @@
 import { metadataErrors, type VersionedLedger } from '@daybook/metadata';
 import { type BookieId, type EntryId, type LedgerId, type LedgerMetadata, ledgerId } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
-import type { BookieMetadata } from '../bookie-api.js';
-import type { LedgerListing } from '../storage/garbage/deleted-ledgers.js';
+import type { BookieMetadata } from '../bookie-api.ts';
+import type { LedgerListing } from '../storage/garbage/deleted-ledgers.ts';
 
 /** The ledgers a cluster has, as a bookie's garbage collection asks for them; a test makes and deletes them, and lets the asking fail. */
 export class SimLedgers implements LedgerListing {

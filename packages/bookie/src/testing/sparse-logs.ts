@@ -1,12 +1,12 @@
 import type { Disk } from '@daybook/runtime';
-import { checkpointFileName, decodeCheckpoint, encodeCheckpoint, type LogExtent } from '../storage/checkpoint/checkpoint-format.js';
-import { decodeLedgerStates, encodeLedgerStates, ledgerStatesFileName } from '../storage/checkpoint/ledger-state-format.js';
-import { readWholeFile, replaceFile } from '../storage/files/replace-file.js';
-import { encodeLogHeader, encodeLogRecord, logFileName, logHeaderBytes, logRecordHeaderBytes } from '../storage/log-index/entry-log-format.js';
-import { encodeIndexHeader, indexFileName, indexHeaderBytes } from '../storage/log-index/index-format.js';
-import { buildIndexTable } from '../storage/log-index/index-table.js';
-import { OpenIndex } from '../storage/log-index/open-index.js';
-import { entryOf, testKey } from './batches.js';
+import { checkpointFileName, decodeCheckpoint, encodeCheckpoint, type LogExtent } from '../storage/checkpoint/checkpoint-format.ts';
+import { decodeLedgerStates, encodeLedgerStates, ledgerStatesFileName } from '../storage/checkpoint/ledger-state-format.ts';
+import { readWholeFile, replaceFile } from '../storage/files/replace-file.ts';
+import { encodeLogHeader, encodeLogRecord, logFileName, logHeaderBytes, logRecordHeaderBytes } from '../storage/log-index/entry-log-format.ts';
+import { encodeIndexHeader, indexFileName, indexHeaderBytes } from '../storage/log-index/index-format.ts';
+import { buildIndexTable } from '../storage/log-index/index-table.ts';
+import { OpenIndex } from '../storage/log-index/open-index.ts';
+import { entryOf, testKey } from './batches.ts';
 
 export interface SparseLogsOptions {
   disk: Disk;

@@ -1,8 +1,8 @@
-import type { ClusterBackups } from './backup/cluster-backups.js';
-import type { ClusterBookies } from './bookies/bookie-operations.js';
-import type { BrokerServices } from './operations/admin-parts.js';
-import type { ClusterAdmin } from './operations/cluster-admin.js';
-import type { ClusterErasure } from './operations/erasure.js';
+import type { ClusterBackups } from './backup/cluster-backups.ts';
+import type { ClusterBookies } from './bookies/bookie-operations.ts';
+import type { BrokerServices } from './operations/admin-parts.ts';
+import type { ClusterAdmin } from './operations/cluster-admin.ts';
+import type { ClusterErasure } from './operations/erasure.ts';
 
 /** Everything that the front ends need from a broker; implemented by `broker.ts`. */
 export interface BrokerApi extends BrokerServices {

@@ -1,6 +1,6 @@
 import type { MetadataStore } from '@daybook/metadata';
 import type { Clock, Logger, Random } from '@daybook/runtime';
-import type { BrokerConfig } from './config/config.js';
+import type { BrokerConfig } from './config/config.ts';
 
 /** The surroundings that a broker passes to each of its services. */
 export interface BrokerContext {

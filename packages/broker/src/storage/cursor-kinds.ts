@@ -1,4 +1,4 @@
-import { type Cursor, isBrokersCursor } from './managed-ledger-api.js';
+import { type Cursor, isBrokersCursor } from './managed-ledger-api.ts';
 
 /** Marks a replicator's cursor: earlier releases allowed subscriptions with such names. 0 until an incarnation is drawn. Persisted. */
 export const incarnationKey = 'daybook.incarnation';

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { blankStamp, LedgerStamp, stampIn } from './entry-stamp.js';
+import { blankStamp, LedgerStamp, stampIn } from './entry-stamp.ts';
 
 t.test('a stamp reads back unchanged on both sides of every varint boundary', async (t) => {
   for (let bits = 7; bits <= 49; bits += 7) {

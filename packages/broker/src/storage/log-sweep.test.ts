@@ -1,5 +1,5 @@
 import t from 'tap';
-import { LogSweep } from './log-sweep.js';
+import { LogSweep } from './log-sweep.ts';
 
 function sweepOf(count: number) {
   const logs = Array.from({ length: count }, () => ({

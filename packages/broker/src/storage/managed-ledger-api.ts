@@ -1,11 +1,11 @@
 import type { BookieGroups } from '@daybook/ledger';
 import type { Feature } from '@daybook/metadata';
 import { comparePositions, type EntryId, type LedgerId, type Position } from '@daybook/proto';
-import type { LedgerChain } from './chain/ledger-chain.js';
-import type { BatchPart } from './cursors/batch-acks.js';
-import type { EntryFacts, EntryStamp } from './entry-stamp.js';
-import type { Offload, OffloadedLedger } from './offload/offload-api.js';
-import type { StorageMeter } from './storage-meter.js';
+import type { LedgerChain } from './chain/ledger-chain.ts';
+import type { BatchPart } from './cursors/batch-acks.ts';
+import type { EntryFacts, EntryStamp } from './entry-stamp.ts';
+import type { Offload, OffloadedLedger } from './offload/offload-api.ts';
+import type { StorageMeter } from './storage-meter.ts';
 
 const topicsLog = /^([^/]+\/[^/]+)\/persistent\/(.*)$/s;
 const compactedLog = /^([^/]+\/[^/]+)\/compacted\/(.*)=[01]$/s;

@@ -3,16 +3,16 @@ import type { MetadataStore } from '@daybook/metadata';
 import { type Feature, LedgerIds } from '@daybook/metadata';
 import { comparePositions, type EntryId, type LedgerId, noEntry, type Position } from '@daybook/proto';
 import { within } from '@daybook/runtime/internal';
-import { Appender } from './append/appender.js';
-import { PayloadQueue } from './append/payload-queue.js';
-import { RestoredLedgers } from './append/restored-ledgers.js';
-import { type ChainLedger, LedgerChain, publishedByMs } from './chain/ledger-chain.js';
-import { type LedgerList, propertiesOf, withProperties } from './chain/ledger-list.js';
-import { dropLedgers, type OwnedLog } from './chain/next-ledger.js';
-import { isLowOnSpace, isOutOfSpace } from './chain/space.js';
-import { Cursors, type LogCursor } from './cursors/cursors.js';
-import type { EntryFacts } from './entry-stamp.js';
-import { managedLedgerErrors } from './errors.js';
+import { Appender } from './append/appender.ts';
+import { PayloadQueue } from './append/payload-queue.ts';
+import { RestoredLedgers } from './append/restored-ledgers.ts';
+import { type ChainLedger, LedgerChain, publishedByMs } from './chain/ledger-chain.ts';
+import { type LedgerList, propertiesOf, withProperties } from './chain/ledger-list.ts';
+import { dropLedgers, type OwnedLog } from './chain/next-ledger.ts';
+import { isLowOnSpace, isOutOfSpace } from './chain/space.ts';
+import { Cursors, type LogCursor } from './cursors/cursors.ts';
+import type { EntryFacts } from './entry-stamp.ts';
+import { managedLedgerErrors } from './errors.ts';
 import type {
   Cursor,
   ManagedAppendListener,
@@ -22,13 +22,13 @@ import type {
   SideLogs,
   StoredEntry,
   TrimOptions,
-} from './managed-ledger-api.js';
-import { LogOffload } from './offload/log-offload.js';
-import { LogReads } from './read/log-reads.js';
-import { MessageCounts } from './read/message-counts.js';
-import { deleteLog } from './removal.js';
-import type { LogContext } from './settings.js';
-import { StorageMeter } from './storage-meter.js';
+} from './managed-ledger-api.ts';
+import { LogOffload } from './offload/log-offload.ts';
+import { LogReads } from './read/log-reads.ts';
+import { MessageCounts } from './read/message-counts.ts';
+import { deleteLog } from './removal.ts';
+import type { LogContext } from './settings.ts';
+import { StorageMeter } from './storage-meter.ts';
 
 /** Whoever holds the logs. */
 export interface LogKeeper {

@@ -1,8 +1,8 @@
 import { type BookieId, comparePositions, type LedgerId, type Position } from '@daybook/proto';
 import { type DaybookError, errorCode } from '@daybook/runtime';
 import t from 'tap';
-import type { ManagedLedger } from './managed-ledger-api.js';
-import { Answers, LogWorld, position, readAll, smallOptions } from './testing/log-world.js';
+import type { ManagedLedger } from './managed-ledger-api.ts';
+import { Answers, LogWorld, position, readAll, smallOptions } from './testing/log-world.ts';
 
 const name = 'tenant/ns/persistent/topic';
 

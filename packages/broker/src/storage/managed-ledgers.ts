@@ -3,26 +3,26 @@ import { type MetadataStore, metadataErrors, nameOfPart, paths, type Watch } fro
 import { sessionView } from '@daybook/metadata/internal';
 import type { LedgerId } from '@daybook/proto';
 import { DaybookError, TaskSet, type Timer } from '@daybook/runtime';
-import { AppendBudget } from './append/append-budget.js';
-import type { ChainLedger } from './chain/ledger-chain.js';
-import { chainLedger, isUnfinished, LedgerList, logNames, propertiesOf, withEnd, without, withProperties } from './chain/ledger-list.js';
-import { checkNotSwept, createLedger, discardLedger, dropLedgers, recoveredEnd } from './chain/next-ledger.js';
-import { isLowOnSpace, isOutOfSpace } from './chain/space.js';
-import { CursorRecord, cursorsOf } from './cursors/cursor-record.js';
-import { backlogsOf, contentsOf, inspectLog } from './cursors/stored-backlogs.js';
-import { managedLedgerErrors } from './errors.js';
-import { LogSweep } from './log-sweep.js';
-import { type LogKeeper, OpenManagedLedger } from './managed-ledger.js';
-import type { CursorBacklog, LogDescription, ManagedLedger, ManagedLedgerOptions, OrphanOptions, StoredLog } from './managed-ledger-api.js';
-import { discardAllUnlisted, eraseUnlisted, hasTier, offloadedLogs } from './offload/discard.js';
-import type { ScannedObject, ScanRequest } from './offload/offload-api.js';
-import { scanObjects } from './offload/scan-objects.js';
-import { BacklogPacer } from './read/backlog-pacer.js';
-import { EntryCache } from './read/entry-cache.js';
-import { LedgerReaders } from './read/log-reads.js';
-import { ReadAheadCache } from './read/read-ahead-cache.js';
-import { deleteLog, finishDeletion, removeUnnamedLedgers } from './removal.js';
-import { defaultSettings, type LogContext, type LogSurroundings, type ManagedLedgersSettings } from './settings.js';
+import { AppendBudget } from './append/append-budget.ts';
+import type { ChainLedger } from './chain/ledger-chain.ts';
+import { chainLedger, isUnfinished, LedgerList, logNames, propertiesOf, withEnd, without, withProperties } from './chain/ledger-list.ts';
+import { checkNotSwept, createLedger, discardLedger, dropLedgers, recoveredEnd } from './chain/next-ledger.ts';
+import { isLowOnSpace, isOutOfSpace } from './chain/space.ts';
+import { CursorRecord, cursorsOf } from './cursors/cursor-record.ts';
+import { backlogsOf, contentsOf, inspectLog } from './cursors/stored-backlogs.ts';
+import { managedLedgerErrors } from './errors.ts';
+import { LogSweep } from './log-sweep.ts';
+import { type LogKeeper, OpenManagedLedger } from './managed-ledger.ts';
+import type { CursorBacklog, LogDescription, ManagedLedger, ManagedLedgerOptions, OrphanOptions, StoredLog } from './managed-ledger-api.ts';
+import { discardAllUnlisted, eraseUnlisted, hasTier, offloadedLogs } from './offload/discard.ts';
+import type { ScannedObject, ScanRequest } from './offload/offload-api.ts';
+import { scanObjects } from './offload/scan-objects.ts';
+import { BacklogPacer } from './read/backlog-pacer.ts';
+import { EntryCache } from './read/entry-cache.ts';
+import { LedgerReaders } from './read/log-reads.ts';
+import { ReadAheadCache } from './read/read-ahead-cache.ts';
+import { deleteLog, finishDeletion, removeUnnamedLedgers } from './removal.ts';
+import { defaultSettings, type LogContext, type LogSurroundings, type ManagedLedgersSettings } from './settings.ts';
 
 export interface ManagedLedgersParts extends LogSurroundings {
   /** What differs from {@link defaultSettings}. */

@@ -1,7 +1,7 @@
 import { errorCode } from '@daybook/runtime';
 import t from 'tap';
-import type { ManagedLedgers } from './managed-ledgers.js';
-import { Answers, LogWorld, readAll, smallOptions } from './testing/log-world.js';
+import type { ManagedLedgers } from './managed-ledgers.ts';
+import { Answers, LogWorld, readAll, smallOptions } from './testing/log-world.ts';
 
 const name = 'tenant/ns/persistent/topic';
 const go = new AbortController().signal;

@@ -2,12 +2,12 @@ import { blockOfLedgerId, deleteKey, isOlderLedgersPart, LedgerIds, metadataErro
 import type { LedgerId } from '@daybook/proto';
 import { errorCode, forEachOf } from '@daybook/runtime';
 import { inGroupsOf } from '@daybook/runtime/internal';
-import { LedgerList, logNames } from './chain/ledger-list.js';
-import { deleteLedgers, type LedgerOwner, metadataOf, ownerOfLedger, recoveredEnd } from './chain/next-ledger.js';
-import { cursorLedgerAt, cursorsOf } from './cursors/cursor-record.js';
-import { type OrphanOptions, sideLogNames } from './managed-ledger-api.js';
-import { discardUnlisted, hasTier } from './offload/discard.js';
-import type { LogContext } from './settings.js';
+import { LedgerList, logNames } from './chain/ledger-list.ts';
+import { deleteLedgers, type LedgerOwner, metadataOf, ownerOfLedger, recoveredEnd } from './chain/next-ledger.ts';
+import { cursorLedgerAt, cursorsOf } from './cursors/cursor-record.ts';
+import { type OrphanOptions, sideLogNames } from './managed-ledger-api.ts';
+import { discardUnlisted, hasTier } from './offload/discard.ts';
+import type { LogContext } from './settings.ts';
 
 const cursorsAtOnceMax = 16;
 const logsAtOnceMax = 64;

@@ -2,12 +2,12 @@ import type { LedgerClient } from '@daybook/ledger';
 import type { BookieRegistry, MetadataStore } from '@daybook/metadata';
 import type { Features } from '@daybook/metadata/internal';
 import { Backoff, type Clock, type Logger, type Random } from '@daybook/runtime';
-import type { AppendBudget } from './append/append-budget.js';
-import type { Tier } from './offload/tier.js';
-import type { BacklogPacer } from './read/backlog-pacer.js';
-import type { EntryCache } from './read/entry-cache.js';
-import type { LedgerReaders } from './read/log-reads.js';
-import type { ReadAheadCache } from './read/read-ahead-cache.js';
+import type { AppendBudget } from './append/append-budget.ts';
+import type { Tier } from './offload/tier.ts';
+import type { BacklogPacer } from './read/backlog-pacer.ts';
+import type { EntryCache } from './read/entry-cache.ts';
+import type { LedgerReaders } from './read/log-reads.ts';
+import type { ReadAheadCache } from './read/read-ahead-cache.ts';
 
 /** What a broker gives to its logs. */
 export interface LogSurroundings {

@@ -1,8 +1,8 @@
 import { comparePositions } from '@daybook/proto';
 import type { Clock, Logger, Timer } from '@daybook/runtime';
-import { managedLedgerErrors } from './errors.js';
-import type { Cursor, ManagedLedger, StoredEntry } from './managed-ledger-api.js';
-import { entriesOf } from './read/entries-of.js';
+import { managedLedgerErrors } from './errors.ts';
+import type { Cursor, ManagedLedger, StoredEntry } from './managed-ledger-api.ts';
+import { entriesOf } from './read/entries-of.ts';
 
 export type Snapshot = ReadonlyMap<string, bigint>;
 

@@ -2,9 +2,9 @@ import { MemoryTree, metadataErrors, paths } from '@daybook/metadata';
 import { decodeManagedCursorInfo, newLedgerInfo } from '@daybook/proto';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
-import { LedgerList } from './chain/ledger-list.js';
-import { CursorRecord } from './cursors/cursor-record.js';
-import { defaultSettings } from './settings.js';
+import { LedgerList } from './chain/ledger-list.ts';
+import { CursorRecord } from './cursors/cursor-record.ts';
+import { defaultSettings } from './settings.ts';
 
 const name = 'a/b/persistent/c';
 const { signal } = new AbortController();

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { noStorageCounts, StorageMeter, storagePeriodMs } from './storage-meter.js';
+import { noStorageCounts, StorageMeter, storagePeriodMs } from './storage-meter.ts';
 
 t.test('storage meter: writes and reads → reported during the next period only, in their buckets', async (t) => {
   const meter = new StorageMeter();

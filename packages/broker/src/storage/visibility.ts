@@ -1,5 +1,5 @@
 import { comparePositions, type Position } from '@daybook/proto';
-import type { Cursor, ManagedLedger } from './managed-ledger-api.js';
+import type { Cursor, ManagedLedger } from './managed-ledger-api.ts';
 
 /* Read-committed isolation. Whatever shows a log's entries to users goes through these. */
 

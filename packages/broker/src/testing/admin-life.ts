@@ -1,13 +1,13 @@
 import { below, DaybookError } from '@daybook/runtime';
 import type { EventQueue, SimRandom } from '@daybook/runtime/sim';
-import type { Broker } from '../broker.js';
-import { ClusterWorld, type TestBroker } from '../cluster/ownership/testing/cluster-world.js';
-import type { Action } from '../common/contract/admin-calls.js';
-import { topicErrors } from '../common/contract/errors.js';
-import { testCaller } from '../features/subscriptions/testing/topic-world.js';
-import { AdministeredTopic, administeredName as name, type PartitionState } from './administered-topic.js';
-import type { BrokerLifeOptions } from './broker-life.js';
-import { pick } from './life-clients.js';
+import type { Broker } from '../broker.ts';
+import { ClusterWorld, type TestBroker } from '../cluster/ownership/testing/cluster-world.ts';
+import type { Action } from '../common/contract/admin-calls.ts';
+import { topicErrors } from '../common/contract/errors.ts';
+import { testCaller } from '../features/subscriptions/testing/topic-world.ts';
+import { AdministeredTopic, administeredName as name, type PartitionState } from './administered-topic.ts';
+import type { BrokerLifeOptions } from './broker-life.ts';
+import { pick } from './life-clients.ts';
 
 /** The `admin` world: two operations at once on one topic, while a broker is paused or killed at some step, or a call is delayed. */
 export async function runAdminLife(seed: number, { onMade, print }: BrokerLifeOptions = {}): Promise<EventQueue> {

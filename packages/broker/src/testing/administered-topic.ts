@@ -1,11 +1,11 @@
 import { parseTopicName, type TopicName } from '@daybook/proto';
 import { DaybookError } from '@daybook/runtime';
 import type { SimRandom } from '@daybook/runtime/sim';
-import type { Broker } from '../broker.js';
-import type { ClusterWorld } from '../cluster/ownership/testing/cluster-world.js';
-import { partitionRefs } from '../common/contract/topic-groups.js';
-import type { PersistentTopic } from '../topics/topic/persistent-topic.js';
-import { pick } from './life-clients.js';
+import type { Broker } from '../broker.ts';
+import type { ClusterWorld } from '../cluster/ownership/testing/cluster-world.ts';
+import { partitionRefs } from '../common/contract/topic-groups.ts';
+import type { PersistentTopic } from '../topics/topic/persistent-topic.ts';
+import { pick } from './life-clients.ts';
 
 export const administeredName: TopicName = parseTopicName('shop/eu/orders');
 const name = administeredName;

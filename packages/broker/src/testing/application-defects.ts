@@ -1,20 +1,20 @@
 import type { EntryId, LedgerId } from '@daybook/proto';
-import { Operations } from '../admin/operations/operations.js';
-import { LaterKeySearch } from '../admin/scalable/later-keys.js';
-import { SiblingKeys } from '../admin/scalable/sibling-keys.js';
-import { RevokedUsers } from '../cluster/auth/revoked-users.js';
-import { TenantQuotas } from '../cluster/quotas/tenant-quotas.js';
-import { KeyLanes } from '../features/subscriptions/books/key-lanes.js';
-import { Attempts } from '../features/subscriptions/dispatch/attempts.js';
-import { Workers } from '../features/subscriptions/dispatch/workers.js';
-import { Subscription } from '../features/subscriptions/subscription.js';
-import { SegmentRouter } from '../front-ends/routing/segment-router.js';
-import { WaitingMessages } from '../topics/base/waiting-messages.js';
-import { StoredPartitions } from '../topics/partitions/partitioned-topics.js';
-import { Repeats } from '../topics/publish/repeats.js';
-import { SendRecords } from '../topics/publish/send-records.js';
-import { PersistentTopic } from '../topics/topic/persistent-topic.js';
-import { type BrokerDefect, instead, together } from './defects.js';
+import { Operations } from '../admin/operations/operations.ts';
+import { LaterKeySearch } from '../admin/scalable/later-keys.ts';
+import { SiblingKeys } from '../admin/scalable/sibling-keys.ts';
+import { RevokedUsers } from '../cluster/auth/revoked-users.ts';
+import { TenantQuotas } from '../cluster/quotas/tenant-quotas.ts';
+import { KeyLanes } from '../features/subscriptions/books/key-lanes.ts';
+import { Attempts } from '../features/subscriptions/dispatch/attempts.ts';
+import { Workers } from '../features/subscriptions/dispatch/workers.ts';
+import { Subscription } from '../features/subscriptions/subscription.ts';
+import { SegmentRouter } from '../front-ends/routing/segment-router.ts';
+import { WaitingMessages } from '../topics/base/waiting-messages.ts';
+import { StoredPartitions } from '../topics/partitions/partitioned-topics.ts';
+import { Repeats } from '../topics/publish/repeats.ts';
+import { SendRecords } from '../topics/publish/send-records.ts';
+import { PersistentTopic } from '../topics/topic/persistent-topic.ts';
+import { type BrokerDefect, instead, together } from './defects.ts';
 
 /** A getter of a class always has this value. */
 function always<T extends object, K extends keyof T>(name: string, { prototype }: { prototype: T }, getter: K, value: T[K]): BrokerDefect {

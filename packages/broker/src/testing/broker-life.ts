@@ -1,16 +1,16 @@
 import { parseTopicName, partitionedTopicOf, partitionOf, type TopicName } from '@daybook/proto';
 import { below, DaybookError } from '@daybook/runtime';
 import { type EventQueue, SimClock, type SimRandom } from '@daybook/runtime/sim';
-import type { Broker } from '../broker.js';
-import { ClusterWorld, type TestBroker } from '../cluster/ownership/testing/cluster-world.js';
-import type { SubscriptionType } from '../common/contract/topic.js';
-import { testCaller } from '../features/subscriptions/testing/topic-world.js';
-import type { Topic } from '../topics/topic/topic.js';
-import { persistent } from '../topics/topic/topic.js';
-import { attach, consume, pick, produce, type Surroundings } from './life-clients.js';
-import { SubscriptionModel, type Tenure, TopicModel } from './life-model.js';
-import { runLifecycle } from './lifecycle.js';
-import { checkBucket, drawTieredStorage } from './tiered-world.js';
+import type { Broker } from '../broker.ts';
+import { ClusterWorld, type TestBroker } from '../cluster/ownership/testing/cluster-world.ts';
+import type { SubscriptionType } from '../common/contract/topic.ts';
+import { testCaller } from '../features/subscriptions/testing/topic-world.ts';
+import type { Topic } from '../topics/topic/topic.ts';
+import { persistent } from '../topics/topic/topic.ts';
+import { attach, consume, pick, produce, type Surroundings } from './life-clients.ts';
+import { SubscriptionModel, type Tenure, TopicModel } from './life-model.ts';
+import { runLifecycle } from './lifecycle.ts';
+import { checkBucket, drawTieredStorage } from './tiered-world.ts';
 
 const types: readonly SubscriptionType[] = ['Exclusive', 'Failover', 'Shared', 'Key_Shared'];
 const workingMs = { from: 4_000, to: 20_000 };

@@ -1,6 +1,6 @@
 import type { TopicName } from '@daybook/proto';
-import type { Caller, InitialPosition } from '../common/contract/topic.js';
-import type { ServedTopics } from '../topics/registry/topics.js';
+import type { Caller, InitialPosition } from '../common/contract/topic.ts';
+import type { ServedTopics } from '../topics/registry/topics.ts';
 /** Creates the subscription, and its topic if that is missing. */
 export async function createSubscriptionIn(
   topics: ServedTopics,

@@ -1,12 +1,12 @@
 import { comparePositions, decodeMessage, MessageEncoder, parseTopicName } from '@daybook/proto';
 import { below } from '@daybook/runtime';
 import { EventQueue, SimClock, type SimRandom } from '@daybook/runtime/sim';
-import type { TestBroker } from '../cluster/ownership/testing/cluster-world.js';
-import type { Delivery } from '../common/contract/topic.js';
-import { entriesOf } from '../storage/read/entries-of.js';
-import type { BrokerLifeOptions } from './broker-life.js';
-import { GeoNetwork, type SimulatedCluster } from './geo-network.js';
-import { pick } from './life-clients.js';
+import type { TestBroker } from '../cluster/ownership/testing/cluster-world.ts';
+import type { Delivery } from '../common/contract/topic.ts';
+import { entriesOf } from '../storage/read/entries-of.ts';
+import type { BrokerLifeOptions } from './broker-life.ts';
+import { GeoNetwork, type SimulatedCluster } from './geo-network.ts';
+import { pick } from './life-clients.ts';
 
 const topicName = parseTopicName('geo/shop/orders');
 const repeatMaxMs = 2000;

@@ -1,12 +1,12 @@
 import { decodeMessage, type TopicName } from '@daybook/proto';
 import type { EventQueue, SimClock, SimRandom } from '@daybook/runtime/sim';
-import { ClusterWorld, type TestBroker } from '../cluster/ownership/testing/cluster-world.js';
-import { topicErrors } from '../common/contract/errors.js';
-import type { TopicProducer } from '../common/contract/topic.js';
-import type { RemoteLink, RemoteListener, RemoteProducer, RemoteProducerRequest } from '../features/replication/remote-link.js';
-import type { PersistentTopic } from '../topics/topic/persistent-topic.js';
-import { pick } from './life-clients.js';
-import { Pipe } from './pipe.js';
+import { ClusterWorld, type TestBroker } from '../cluster/ownership/testing/cluster-world.ts';
+import { topicErrors } from '../common/contract/errors.ts';
+import type { TopicProducer } from '../common/contract/topic.ts';
+import type { RemoteLink, RemoteListener, RemoteProducer, RemoteProducerRequest } from '../features/replication/remote-link.ts';
+import type { PersistentTopic } from '../topics/topic/persistent-topic.ts';
+import { pick } from './life-clients.ts';
+import { Pipe } from './pipe.ts';
 
 const timeoutMs = 3000;
 

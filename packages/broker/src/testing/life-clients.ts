@@ -1,7 +1,7 @@
 import { batchIn, encodeSharedBatch, MessageEncoder, type OutgoingMessage, type Position, parseTopicName, type TopicName } from '@daybook/proto';
 import { below, DaybookError } from '@daybook/runtime';
 import type { SimClock, SimRandom } from '@daybook/runtime/sim';
-import type { TestBroker } from '../cluster/ownership/testing/cluster-world.js';
+import type { TestBroker } from '../cluster/ownership/testing/cluster-world.ts';
 import type {
   ConsumerSession,
   Delivery,
@@ -11,10 +11,10 @@ import type {
   SubscribeOptions,
   TopicConsumer,
   TopicProducer,
-} from '../common/contract/topic.js';
-import { testCaller, testSubscription, textOf } from '../features/subscriptions/testing/topic-world.js';
-import type { Topic } from '../topics/topic/topic.js';
-import type { Holder, Place, Sent, SubscriptionModel, Tenure, TopicModel } from './life-model.js';
+} from '../common/contract/topic.ts';
+import { testCaller, testSubscription, textOf } from '../features/subscriptions/testing/topic-world.ts';
+import type { Topic } from '../topics/topic/topic.ts';
+import type { Holder, Place, Sent, SubscriptionModel, Tenure, TopicModel } from './life-model.ts';
 
 /** `settling`: nothing goes wrong any more, and everything has to come to an end. */
 export type Phase = 'working' | 'settling' | 'over';

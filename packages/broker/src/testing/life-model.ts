@@ -1,6 +1,6 @@
 import { comparePositions, type Position } from '@daybook/proto';
-import { creepMaxMs } from '../cluster/ownership/testing/creeping-clock.js';
-import type { SubscriptionType } from '../common/contract/topic.js';
+import { creepMaxMs } from '../cluster/ownership/testing/creeping-clock.ts';
+import type { SubscriptionType } from '../common/contract/topic.ts';
 
 /** A broker from the moment it serves until it may have lost its topics; what happens to it afterwards is another tenure. */
 export interface Tenure {

@@ -1,10 +1,10 @@
 import { batchIn, encodeSharedBatch, entryId, MessageEncoder } from '@daybook/proto';
 import type { SimClock, SimRandom } from '@daybook/runtime/sim';
-import type { MessageIds, SubscribeOptions, TopicConsumer } from '../common/contract/topic.js';
-import { TestConsumer, TestProducer, testCaller, testSubscription } from '../features/subscriptions/testing/topic-world.js';
-import type { Topic } from '../topics/topic/topic.js';
-import { persistent } from '../topics/topic/topic.js';
-import { messagesOf } from './life-clients.js';
+import type { MessageIds, SubscribeOptions, TopicConsumer } from '../common/contract/topic.ts';
+import { TestConsumer, TestProducer, testCaller, testSubscription } from '../features/subscriptions/testing/topic-world.ts';
+import type { Topic } from '../topics/topic/topic.ts';
+import { persistent } from '../topics/topic/topic.ts';
+import { messagesOf } from './life-clients.ts';
 
 /** Longer than any drawn rate or delay makes a client wait: after this much silence it has everything, or has stalled. */
 const quietMs = 6000;

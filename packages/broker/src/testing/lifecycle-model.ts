@@ -2,8 +2,8 @@ import type { TopicName } from '@daybook/proto';
 import { partitionOf } from '@daybook/proto';
 import { below } from '@daybook/runtime';
 import type { SimRandom } from '@daybook/runtime/sim';
-import { creepMaxMs } from '../cluster/ownership/testing/creeping-clock.js';
-import { pick } from './life-clients.js';
+import { creepMaxMs } from '../cluster/ownership/testing/creeping-clock.ts';
+import { pick } from './life-clients.ts';
 
 const minuteMs = 60_000;
 

@@ -1,10 +1,10 @@
 import { nameOfPart, paths } from '@daybook/metadata';
 import { below } from '@daybook/runtime';
-import type { ClusterWorld } from '../cluster/ownership/testing/cluster-world.js';
-import { LedgerList } from '../storage/chain/ledger-list.js';
-import { MemoryObjectStore } from '../storage/offload/objects/testing/memory-store.js';
-import { ledgerOf } from '../storage/offload/offload-records.js';
-import { defaultSettings } from '../storage/settings.js';
+import type { ClusterWorld } from '../cluster/ownership/testing/cluster-world.ts';
+import { LedgerList } from '../storage/chain/ledger-list.ts';
+import { MemoryObjectStore } from '../storage/offload/objects/testing/memory-store.ts';
+import { ledgerOf } from '../storage/offload/offload-records.ts';
+import { defaultSettings } from '../storage/settings.ts';
 
 const swapMaxMs = 10_000;
 

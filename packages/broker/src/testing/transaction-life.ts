@@ -2,14 +2,14 @@ import type { TopicName } from '@daybook/proto';
 import { partitionOf } from '@daybook/proto';
 import { below } from '@daybook/runtime';
 import type { EventQueue, SimRandom } from '@daybook/runtime/sim';
-import type { TestBroker } from '../cluster/ownership/testing/cluster-world.js';
-import { ClusterWorld } from '../cluster/ownership/testing/cluster-world.js';
-import { coordinatorsTopic } from '../common/contract/transactions.js';
-import { testCaller } from '../features/subscriptions/testing/topic-world.js';
-import type { BrokerLifeOptions } from './broker-life.js';
-import { pick } from './life-clients.js';
-import { checkBucket, drawTieredStorage } from './tiered-world.js';
-import { inputTopic, outputTopics, TransferClients } from './transfer-clients.js';
+import type { TestBroker } from '../cluster/ownership/testing/cluster-world.ts';
+import { ClusterWorld } from '../cluster/ownership/testing/cluster-world.ts';
+import { coordinatorsTopic } from '../common/contract/transactions.ts';
+import { testCaller } from '../features/subscriptions/testing/topic-world.ts';
+import type { BrokerLifeOptions } from './broker-life.ts';
+import { pick } from './life-clients.ts';
+import { checkBucket, drawTieredStorage } from './tiered-world.ts';
+import { inputTopic, outputTopics, TransferClients } from './transfer-clients.ts';
 
 const settledMs = 180_000;
 

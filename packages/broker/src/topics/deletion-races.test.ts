@@ -5,7 +5,7 @@ import { metadataErrors, paths } from '@daybook/metadata';
 import { parseTopicName } from '@daybook/proto';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { testClusters } from '../features/replication/testing/test-clusters.js';
+import { testClusters } from '../features/replication/testing/test-clusters.ts';
 
 t.setTimeout(120_000);
 const route = 'persistent/geo/shop/t';

@@ -1,7 +1,7 @@
 import { metadataErrors } from '@daybook/metadata';
 import t from 'tap';
-import { ClusterWorld, topicName } from '../cluster/ownership/testing/cluster-world.js';
-import { createSubscriptionIn } from '../testing/create-subscription.js';
+import { ClusterWorld, topicName } from '../cluster/ownership/testing/cluster-world.ts';
+import { createSubscriptionIn } from '../testing/create-subscription.ts';
 
 const name = topicName('orders');
 

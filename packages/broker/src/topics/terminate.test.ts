@@ -1,5 +1,5 @@
 import t from 'tap';
-import { TopicWorld } from '../features/subscriptions/testing/topic-world.js';
+import { TopicWorld } from '../features/subscriptions/testing/topic-world.ts';
 
 t.test('terminate: publishes under way are stored first, later ones are refused one by one, and it stays so', async (t) => {
   const world = await TopicWorld.open();

@@ -1,6 +1,6 @@
 import t from 'tap';
-import { names, TopicWorld } from '../features/subscriptions/testing/topic-world.js';
-import { removeUnused } from './parts/unused-subscriptions.js';
+import { names, TopicWorld } from '../features/subscriptions/testing/topic-world.ts';
+import { removeUnused } from './parts/unused-subscriptions.ts';
 
 t.test('limits: a topic that has as many producers, consumers or subscriptions as it may → refuses one more, until one goes', async (t) => {
   const world = await TopicWorld.open();

@@ -1,6 +1,6 @@
 import t from 'tap';
-import { ClusterWorld, topicName } from '../cluster/ownership/testing/cluster-world.js';
-import { testCaller } from '../features/subscriptions/testing/topic-world.js';
+import { ClusterWorld, topicName } from '../cluster/ownership/testing/cluster-world.ts';
+import { testCaller } from '../features/subscriptions/testing/topic-world.ts';
 
 /** The first ledger holds a and b, and is not cached. The second holds c and d. `trim` removes the first. */
 async function twoLedgers() {

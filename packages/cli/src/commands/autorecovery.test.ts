@@ -3,7 +3,7 @@
 import { ZooKeeperServer } from '@daybook/metadata/local-zookeeper';
 import { withoutZooKeeper } from '@daybook/runtime/testing';
 import t from 'tap';
-import { Daybook, runDaybook, temporaryFolder } from '../testing/run-daybook.js';
+import { Daybook, runDaybook, temporaryFolder } from '../testing/run-daybook.ts';
 
 t.test('daybook autorecovery: against a ZooKeeper server', { skip: withoutZooKeeper }, async (t) => {
   const zookeeper = await ZooKeeperServer.start();

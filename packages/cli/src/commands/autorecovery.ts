@@ -1,7 +1,7 @@
 import { Command } from 'commander';
-import { withSettings } from '../members/settings.js';
-import type { AutoRecoveryCommandOptions } from '../servers/autorecovery-process.js';
-import { wholeNumber } from '../terminal/option-values.js';
+import { withSettings } from '../members/settings.ts';
+import type { AutoRecoveryCommandOptions } from '../servers/autorecovery-process.ts';
+import { wholeNumber } from '../terminal/option-values.ts';
 
 export function command(): Command {
   return withSettings(new Command('autorecovery'))
@@ -22,7 +22,7 @@ Examples:
   daybook autorecovery --metadata zk://127.0.0.1:2181/daybook --set replicationRateByBytes=20000000 --set lostBookieRecoveryDelay=60`,
     )
     .action(async (options: AutoRecoveryCommandOptions) => {
-      const { runAutoRecovery } = await import('../servers/autorecovery-process.js');
+      const { runAutoRecovery } = await import('../servers/autorecovery-process.ts');
       await runAutoRecovery(options);
     });
 }

@@ -1,7 +1,7 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
-import { withConnection } from '../connection/connection.js';
-import { property, wholeNumber } from '../terminal/option-values.js';
-import type { ConsumeBenchOptions, EndToEndBenchOptions, LedgerBenchOptions, ProduceBenchOptions } from './bench/bench-options.js';
+import { withConnection } from '../connection/connection.ts';
+import { property, wholeNumber } from '../terminal/option-values.ts';
+import type { ConsumeBenchOptions, EndToEndBenchOptions, LedgerBenchOptions, ProduceBenchOptions } from './bench/bench-options.ts';
 
 export function command(): Command {
   const bench = new Command('bench')
@@ -55,7 +55,7 @@ function produceCommand(): Command {
     .option('--sockets <count>', 'producers', wholeNumber(1, 10_000), 1)
     .option('--batch <count>', 'messages per frame; more than one is a Daybook extension', wholeNumber(1, 5_000), 1)
     .action(async (topic: string | undefined, options: ProduceBenchOptions) => {
-      const { benchProduce } = await import('./bench/bench-produce.js');
+      const { benchProduce } = await import('./bench/bench-produce.ts');
       await benchProduce(topic, options);
     });
 }
@@ -69,7 +69,7 @@ function consumeCommand(): Command {
     .option('--consumers <count>', 'number of consumers', wholeNumber(1, 1_000), 1)
     .option('--keys <count>', 'number of distinct message keys', wholeNumber(0, 1_000_000), 0)
     .action(async (topic: string | undefined, options: ConsumeBenchOptions) => {
-      const { benchConsume } = await import('./bench/bench-consume.js');
+      const { benchConsume } = await import('./bench/bench-consume.ts');
       await benchConsume(topic, options);
     });
 }
@@ -79,7 +79,7 @@ function endToEndCommand(): Command {
     .description('Measure publish and end-to-end latency at a steady rate.')
     .option('--rate <count>', 'messages per second', wholeNumber(1, 1_000_000), 2_000)
     .action(async (topic: string | undefined, options: EndToEndBenchOptions) => {
-      const { benchEndToEnd } = await import('./bench/bench-e2e.js');
+      const { benchEndToEnd } = await import('./bench/bench-e2e.ts');
       await benchEndToEnd(topic, options);
     });
 }
@@ -95,7 +95,7 @@ function ledgerCommand(): Command {
     .option('--outstanding <count>', 'entries in flight', wholeNumber(1, 1_000_000), 1_000)
     .option('--set <name=value>', 'bookie setting (repeatable)', property, {})
     .action(async (options: LedgerBenchOptions) => {
-      const { benchLedger } = await import('./bench/bench-ledger.js');
+      const { benchLedger } = await import('./bench/bench-ledger.ts');
       await benchLedger(options);
     });
 }

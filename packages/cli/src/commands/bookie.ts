@@ -1,9 +1,9 @@
 import { Command } from 'commander';
-import { withSettings } from '../members/settings.js';
-import type { BookieOptions } from '../servers/bookie-process.js';
-import { wholeNumber } from '../terminal/option-values.js';
-import { withCluster, withJson } from '../terminal/shell-options.js';
-import type { PlainClusterOptions } from '../tools/shell/cluster-actions.js';
+import { withSettings } from '../members/settings.ts';
+import type { BookieOptions } from '../servers/bookie-process.ts';
+import { wholeNumber } from '../terminal/option-values.ts';
+import { withCluster, withJson } from '../terminal/shell-options.ts';
+import type { PlainClusterOptions } from '../tools/shell/cluster-actions.ts';
 
 export function command(): Command {
   return withSettings(new Command('bookie'))
@@ -18,7 +18,7 @@ export function command(): Command {
     .option('--advertised-address <host:port>', 'address that brokers connect to (default: host and port)')
     .addHelpText('after', '\nExample:\n  daybook bookie --metadata zk://127.0.0.1:2181/daybook --data ./bookie-1 --port 3181 --http-port 8000')
     .action(async (options: BookieOptions) => {
-      const { runBookie } = await import('../servers/bookie-process.js');
+      const { runBookie } = await import('../servers/bookie-process.ts');
       await runBookie(options);
     })
     .addCommand(leaveCommand())
@@ -41,7 +41,7 @@ Example:
   daybook bookie leave bookie-3 ${metadata}`,
     )
     .action(async (bookie: string, options: PlainClusterOptions) => {
-      const { decommission } = await import('../tools/shell/repair-actions.js');
+      const { decommission } = await import('../tools/shell/repair-actions.ts');
       await decommission(bookie, { ...options, keepcookie: true });
     });
 }
@@ -52,7 +52,7 @@ function stayCommand(): Command {
     .argument('<bookie>', 'ID')
     .addHelpText('after', `\nExample:\n  daybook bookie stay bookie-3 ${metadata}`)
     .action(async (bookie: string, options: PlainClusterOptions) => {
-      const { decommission } = await import('../tools/shell/repair-actions.js');
+      const { decommission } = await import('../tools/shell/repair-actions.ts');
       await decommission(bookie, { ...options, cancel: true });
     });
 }

@@ -1,7 +1,7 @@
 import { Command } from 'commander';
-import { withSettings } from '../members/settings.js';
-import type { BrokerOptions } from '../servers/broker-process.js';
-import { wholeNumber } from '../terminal/option-values.js';
+import { withSettings } from '../members/settings.ts';
+import type { BrokerOptions } from '../servers/broker-process.ts';
+import { wholeNumber } from '../terminal/option-values.ts';
 
 export function command(): Command {
   return withSettings(new Command('broker'))
@@ -13,7 +13,7 @@ export function command(): Command {
     .option('--allow-anonymous', 'allow listening on a non-loopback address without authentication')
     .addHelpText('after', '\nExample:\n  daybook broker --metadata zk://127.0.0.1:2181/daybook --port 8080')
     .action(async (options: BrokerOptions) => {
-      const { runBroker } = await import('../servers/broker-process.js');
+      const { runBroker } = await import('../servers/broker-process.ts');
       await runBroker(options);
     });
 }

@@ -1,7 +1,7 @@
 import { Command } from 'commander';
-import type { ClusterOptions } from '../local-cluster/run-cluster.js';
-import { withSet } from '../members/settings.js';
-import { wholeNumber } from '../terminal/option-values.js';
+import type { ClusterOptions } from '../local-cluster/run-cluster.ts';
+import { withSet } from '../members/settings.ts';
+import { wholeNumber } from '../terminal/option-values.ts';
 
 export function command(): Command {
   return withSet(new Command('cluster'))
@@ -31,7 +31,7 @@ Examples:
   daybook cluster --bookies 5 --brokers 1 --port 9000 --data /tmp/try --set journalMaxGroupWaitMSec=1`,
     )
     .action(async (options: ClusterOptions) => {
-      const { runCluster } = await import('../local-cluster/run-cluster.js');
+      const { runCluster } = await import('../local-cluster/run-cluster.ts');
       await runCluster(options);
     });
 }

@@ -6,7 +6,7 @@ import { createServer } from 'node:http';
 import { fileURLToPath } from 'node:url';
 import t, { type Test } from 'tap';
 import { WebSocketServer } from 'ws';
-import { Daybook, plainEnvironment, runDaybook, temporaryFolder } from '../testing/run-daybook.js';
+import { Daybook, plainEnvironment, runDaybook, temporaryFolder } from '../testing/run-daybook.ts';
 
 const daybook = fileURLToPath(new URL('../../bin/daybook.js', import.meta.url));
 const ready = /Daybook is ready: (http:\/\/[\d.]+:\d+)/;

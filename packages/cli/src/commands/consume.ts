@@ -1,10 +1,10 @@
 import { type Client, ClientError, type ConsumerOptions, type Message, topicPath } from '@daybook/client';
 import { printable } from '@daybook/runtime/text';
 import { Command, InvalidArgumentError, Option } from 'commander';
-import { type ConnectionOptions, clientOf, untilConnected, withConnection } from '../connection/connection.js';
-import { physicalTopics } from '../connection/partitions.js';
-import { messageLine } from '../terminal/message-output.js';
-import { wholeNumber } from '../terminal/option-values.js';
+import { type ConnectionOptions, clientOf, untilConnected, withConnection } from '../connection/connection.ts';
+import { physicalTopics } from '../connection/partitions.ts';
+import { messageLine } from '../terminal/message-output.ts';
+import { wholeNumber } from '../terminal/option-values.ts';
 
 interface ConsumeOptions extends ConnectionOptions {
   subscription: string;

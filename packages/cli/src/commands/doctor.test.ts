@@ -7,8 +7,8 @@ import { silentLogger } from '@daybook/runtime';
 import { RealClock } from '@daybook/runtime/real';
 import { freePort } from '@daybook/runtime/testing';
 import t from 'tap';
-import { WaitingRoom } from '../servers/waiting-room.js';
-import { Daybook, runDaybook, temporaryFolder } from '../testing/run-daybook.js';
+import { WaitingRoom } from '../servers/waiting-room.ts';
+import { Daybook, runDaybook, temporaryFolder } from '../testing/run-daybook.ts';
 
 const doctor = (url: string, ...words: string[]) => runDaybook(['doctor', '--url', url, ...words]);
 

@@ -2,11 +2,11 @@ import type { Problem, ProblemReport } from '@daybook/broker/internal';
 import { durationText, shellWord } from '@daybook/runtime/internal';
 import { printable } from '@daybook/runtime/text';
 import { Command } from 'commander';
-import { cliErrors } from '../common/errors.js';
-import { exitCodes } from '../common/exit.js';
-import { type ConnectionOptions, clientOf, withConnection } from '../connection/connection.js';
-import { type OutputOptions, printResult } from '../terminal/output.js';
-import { withJson } from '../terminal/shell-options.js';
+import { cliErrors } from '../common/errors.ts';
+import { exitCodes } from '../common/exit.ts';
+import { type ConnectionOptions, clientOf, withConnection } from '../connection/connection.ts';
+import { type OutputOptions, printResult } from '../terminal/output.ts';
+import { withJson } from '../terminal/shell-options.ts';
 
 interface DoctorOptions extends ConnectionOptions, OutputOptions {
   max: string;

@@ -1,6 +1,6 @@
 import { Command, Option } from 'commander';
-import { property, wholeNumber } from '../terminal/option-values.js';
-import type { AppendOptions, CreateOptions, InfoOptions, LedgerOptions, ReadOptions } from '../tools/shell/ledger-commands.js';
+import { property, wholeNumber } from '../terminal/option-values.ts';
+import type { AppendOptions, CreateOptions, InfoOptions, LedgerOptions, ReadOptions } from '../tools/shell/ledger-commands.ts';
 
 export function command(): Command {
   const ledger = new Command('ledger')
@@ -25,7 +25,7 @@ Examples (DAYBOOK_METADATA replaces --metadata):
   return ledger;
 }
 
-const commands = () => import('../tools/shell/ledger-commands.js');
+const commands = () => import('../tools/shell/ledger-commands.ts');
 
 function withCluster(command: Command): Command {
   return command.option('--metadata <url>', 'metadata store URL, zk://HOST:PORT[,HOST:PORT...]/PATH', process.env.DAYBOOK_METADATA);

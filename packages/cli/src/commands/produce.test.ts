@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import t from 'tap';
-import { runDaybook, temporaryFolder } from '../testing/run-daybook.js';
-import { site, take } from '../tools/backup/testing/site.js';
+import { runDaybook, temporaryFolder } from '../testing/run-daybook.ts';
+import { site, take } from '../tools/backup/testing/site.ts';
 
 const definition = {
   type: 'AVRO',

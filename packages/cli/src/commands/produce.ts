@@ -1,11 +1,11 @@
 import { statSync } from 'node:fs';
 import { readInputFile, typedPath } from '@daybook/runtime/text';
 import { Command, Option } from 'commander';
-import { type ConnectionOptions, clientOf, untilConnected, withConnection } from '../connection/connection.js';
-import { topicEncoding } from '../connection/topic-encoding.js';
-import { inputLines } from '../terminal/input-lines.js';
-import { property } from '../terminal/option-values.js';
-import { storeAll } from '../terminal/store-all.js';
+import { type ConnectionOptions, clientOf, untilConnected, withConnection } from '../connection/connection.ts';
+import { topicEncoding } from '../connection/topic-encoding.ts';
+import { inputLines } from '../terminal/input-lines.ts';
+import { property } from '../terminal/option-values.ts';
+import { storeAll } from '../terminal/store-all.ts';
 
 interface ProduceOptions extends ConnectionOptions {
   message?: string[];

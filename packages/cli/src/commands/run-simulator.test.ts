@@ -1,8 +1,8 @@
 // Level: slow
 
 import t from 'tap';
-import { runDaybook } from '../testing/run-daybook.js';
-import { simulatorArguments } from './run-simulator.js';
+import { runDaybook } from '../testing/run-daybook.ts';
+import { simulatorArguments } from './run-simulator.ts';
 
 t.test('daybook sim: one seed → the simulator runs it, exit code 0', async (t) => {
   for (const world of ['bookie', 'application']) {

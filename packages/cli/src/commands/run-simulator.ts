@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { cliErrors } from '../common/errors.js';
-import { simulatorPrograms } from '../package-files.js';
+import { cliErrors } from '../common/errors.ts';
+import { simulatorPrograms } from '../package-files.ts';
 
 export interface SimulatorOptions {
   world: string;

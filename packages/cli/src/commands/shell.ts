@@ -11,7 +11,7 @@ export function command(): Command {
     .passThroughOptions()
     .argument('[words...]', 'a shell command and its options')
     .action(async (words: string[], _options: object, outer: Command) => {
-      const { shellProgram, withLongOptions } = await import('../tools/shell/shell-program.js');
+      const { shellProgram, withLongOptions } = await import('../tools/shell/shell-program.ts');
       await shellProgram(outer).parseAsync(withLongOptions(words), { from: 'user' });
     });
 }

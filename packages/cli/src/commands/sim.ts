@@ -1,6 +1,6 @@
 import { Command, Option } from 'commander';
-import { wholeNumber } from '../terminal/option-values.js';
-import type { SimulatorOptions } from './run-simulator.js';
+import { wholeNumber } from '../terminal/option-values.ts';
+import type { SimulatorOptions } from './run-simulator.ts';
 
 export const simulatorWorlds = ['ledger', 'cluster', 'bookie', 'application', 'tiny'] as const;
 
@@ -38,7 +38,7 @@ Examples:
   daybook sim --world tiny --seconds 30`,
     )
     .action(async (options: SimulatorOptions) => {
-      const { runSimulator } = await import('./run-simulator.js');
+      const { runSimulator } = await import('./run-simulator.ts');
       await runSimulator(options);
     });
 }

@@ -2,7 +2,7 @@ import { cpSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { Client } from '@daybook/client';
 import t from 'tap';
-import { Daybook, runDaybook, temporaryFolder } from '../testing/run-daybook.js';
+import { Daybook, runDaybook, temporaryFolder } from '../testing/run-daybook.ts';
 
 const readyPattern = /Daybook is ready: (http:\/\/[\d.]+:\d+)/;
 

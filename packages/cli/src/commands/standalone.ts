@@ -1,6 +1,6 @@
 import { Command } from 'commander';
-import { type SettingOptions, withSettings } from '../members/settings.js';
-import { wholeNumber } from '../terminal/option-values.js';
+import { type SettingOptions, withSettings } from '../members/settings.ts';
+import { wholeNumber } from '../terminal/option-values.ts';
 
 interface StandaloneOptions extends SettingOptions {
   host?: string;
@@ -23,7 +23,7 @@ export function command(): Command {
       '\nExamples:\n  daybook standalone\n  daybook standalone --port 0 --data /tmp/try\n  daybook standalone --set maxMessageSize=1048576',
     )
     .action(async (options: StandaloneOptions) => {
-      const { runStandalone } = await import('../servers/standalone-process.js');
+      const { runStandalone } = await import('../servers/standalone-process.ts');
       await runStandalone(options);
     });
 }

@@ -2,12 +2,12 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { isIssuerName } from '@daybook/broker/internal';
 import { keyText } from '@daybook/runtime/text';
 import { Command } from 'commander';
-import { cliErrors } from '../common/errors.js';
-import { issuerPublicKey, newIssuerKey } from '../common/issuer-keys.js';
-import { readKeyFile } from '../common/key-files.js';
-import { type ConnectionOptions, clientOf, withConnection } from '../connection/connection.js';
-import { type OutputOptions, printLine, printResult, tableText } from '../terminal/output.js';
-import { withJson } from '../terminal/shell-options.js';
+import { cliErrors } from '../common/errors.ts';
+import { issuerPublicKey, newIssuerKey } from '../common/issuer-keys.ts';
+import { readKeyFile } from '../common/key-files.ts';
+import { type ConnectionOptions, clientOf, withConnection } from '../connection/connection.ts';
+import { type OutputOptions, printLine, printResult, tableText } from '../terminal/output.ts';
+import { withJson } from '../terminal/shell-options.ts';
 
 export function issuerCommand(): Command {
   const parent = new Command('issuer').description('Manage the keys with which an application signs user tokens for one tenant.');

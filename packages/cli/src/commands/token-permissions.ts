@@ -1,6 +1,6 @@
 import { type UserClaim, userOf } from '@daybook/broker/internal';
 import { type Command, InvalidArgumentError } from 'commander';
-import { cliErrors } from '../common/errors.js';
+import { cliErrors } from '../common/errors.ts';
 
 export interface PermissionOptions {
   produce?: string[];

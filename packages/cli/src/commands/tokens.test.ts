@@ -4,7 +4,7 @@ import { readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { Client } from '@daybook/client';
 import t from 'tap';
 import { WebSocket } from 'ws';
-import { Daybook, runDaybook, temporaryFolder } from '../testing/run-daybook.js';
+import { Daybook, runDaybook, temporaryFolder } from '../testing/run-daybook.ts';
 
 const readyPattern = /Daybook is ready: (http:\/\/[\d.]+:\d+)/;
 

@@ -5,14 +5,14 @@ import { issueUserToken, type UserTokenOptions } from '@daybook/client/tokens';
 import { parseDurationMs } from '@daybook/runtime/internal';
 import { keyText } from '@daybook/runtime/text';
 import { Command, InvalidArgumentError } from 'commander';
-import { cliErrors } from '../common/errors.js';
-import { readKeyFile, readToken } from '../common/key-files.js';
-import { KeyFolder, newToken } from '../common/key-folder.js';
-import { type ConnectionOptions, clientOf, withConnection } from '../connection/connection.js';
-import { factsText, type OutputOptions, printLine, printResult, printWarning, tableText } from '../terminal/output.js';
-import { withJson } from '../terminal/shell-options.js';
-import { issuerCommand, issuerKeyIn } from './token-issuers.js';
-import { claimOf, type PermissionOptions, withPermissionOptions } from './token-permissions.js';
+import { cliErrors } from '../common/errors.ts';
+import { readKeyFile, readToken } from '../common/key-files.ts';
+import { KeyFolder, newToken } from '../common/key-folder.ts';
+import { type ConnectionOptions, clientOf, withConnection } from '../connection/connection.ts';
+import { factsText, type OutputOptions, printLine, printResult, printWarning, tableText } from '../terminal/output.ts';
+import { withJson } from '../terminal/shell-options.ts';
+import { issuerCommand, issuerKeyIn } from './token-issuers.ts';
+import { claimOf, type PermissionOptions, withPermissionOptions } from './token-permissions.ts';
 
 const folderDefault = 'daybook-keys';
 

@@ -4,8 +4,8 @@ import { ledgerErrors } from '@daybook/ledger';
 import { clusterErrors, metadataErrors } from '@daybook/metadata';
 import { configErrors } from '@daybook/runtime';
 import t from 'tap';
-import { cliErrors } from './errors.js';
-import { errorText, exitCodeOf } from './exit.js';
+import { cliErrors } from './errors.ts';
+import { errorText, exitCodeOf } from './exit.ts';
 
 // The codes stand as texts in exit.ts: these are the tables that they come from.
 const wrongUsage = [

@@ -1,6 +1,6 @@
 import { createServer } from 'node:net';
 import t from 'tap';
-import { advertised, advertisedAddress, chosenPort, reachable, withPort } from './free-port.js';
+import { advertised, advertisedAddress, chosenPort, reachable, withPort } from './free-port.ts';
 
 t.test('chosenPort: 0 -> a free port; a free one -> that one', async (t) => {
   const port = await chosenPort('127.0.0.1', 0);

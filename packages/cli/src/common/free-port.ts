@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { freePort } from '@daybook/runtime/internal';
 import { z } from 'zod';
-import { cliErrors } from './errors.js';
+import { cliErrors } from './errors.ts';
 
 /** Returns the given port, or a free one for 0. A port in use is refused here, before anything is opened. */
 export async function chosenPort(host: string, port: number): Promise<number> {

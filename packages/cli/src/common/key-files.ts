@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { decodeText, keyText, parseToken, readInputFile } from '@daybook/runtime/text';
-import { cliErrors } from './errors.js';
+import { cliErrors } from './errors.ts';
 
 /** The largest of these files is the password file. */
 const keyFileBytesMax = 16 * 1024 * 1024;

@@ -4,8 +4,8 @@ import { resolve } from 'node:path';
 import type { UserClaim } from '@daybook/broker/internal';
 import { makeToken } from '@daybook/broker/tokens';
 import { privateFileMode, privateFolderMode } from '@daybook/runtime/internal';
-import { cliErrors } from './errors.js';
-import { readKeyFile } from './key-files.js';
+import { cliErrors } from './errors.ts';
+import { readKeyFile } from './key-files.ts';
 
 /** Generated keys and credentials. A file that exists is never replaced. */
 export class KeyFolder {

@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer';
 import { existsSync, readFileSync } from 'node:fs';
-import { cliErrors } from './errors.js';
+import { cliErrors } from './errors.ts';
 
 export function checkPlatform(platform: string = process.platform): void {
   if (platform === 'linux' || platform === 'darwin') return;

@@ -2,7 +2,7 @@ import { mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { lockFolder } from '@daybook/runtime/internal';
-import { readSignIns, type SignIn, signInsFile } from './stored-sign-ins.js';
+import { readSignIns, type SignIn, signInsFile } from './stored-sign-ins.ts';
 
 /** Longer than a renewal can take. */
 const lockWaitMs = 60_000;

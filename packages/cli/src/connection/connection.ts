@@ -1,11 +1,11 @@
 import { Client, ClientError, type ClientOptions } from '@daybook/client';
 import { type Command, Option } from 'commander';
-import { cliErrors } from '../common/errors.js';
-import { readToken } from '../common/key-files.js';
-import { plainFetch } from '../common/plain-fetch.js';
-import { contextNamed, readContexts } from './contexts.js';
-import { signedInToken } from './signed-in-token.js';
-import { signInFor } from './stored-sign-ins.js';
+import { cliErrors } from '../common/errors.ts';
+import { readToken } from '../common/key-files.ts';
+import { plainFetch } from '../common/plain-fetch.ts';
+import { contextNamed, readContexts } from './contexts.ts';
+import { signedInToken } from './signed-in-token.ts';
+import { signInFor } from './stored-sign-ins.ts';
 
 export interface ConnectionOptions {
   url: string;

@@ -2,7 +2,7 @@ import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { parseRelaxedJson, readInputFile, textErrors } from '@daybook/runtime/text';
-import { cliErrors } from '../common/errors.js';
+import { cliErrors } from '../common/errors.ts';
 
 /** How to reach a cluster, and as whom. */
 export interface Context {

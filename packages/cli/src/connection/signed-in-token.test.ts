@@ -3,10 +3,10 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { dirname, join } from 'node:path';
 import t from 'tap';
-import { temporaryFolder } from '../testing/run-daybook.js';
-import { BrokerCalls } from '../tools/backup/broker-calls.js';
-import { signedInToken } from './signed-in-token.js';
-import { signInsFile } from './stored-sign-ins.js';
+import { temporaryFolder } from '../testing/run-daybook.ts';
+import { BrokerCalls } from '../tools/backup/broker-calls.ts';
+import { signedInToken } from './signed-in-token.ts';
+import { signInsFile } from './stored-sign-ins.ts';
 
 t.test('an expired sign-in whose provider is unavailable → NO_TOKEN, and a request waits for the next token', async (t) => {
   const server = createServer(({ url, headers }, response) => {

@@ -1,5 +1,5 @@
 import { ClientError } from '@daybook/client';
-import { type SignIn, signInFor } from './stored-sign-ins.js';
+import { type SignIn, signInFor } from './stored-sign-ins.ts';
 
 /**
  * The token of the stored sign-in for these URLs, renewed if that is due. Rejects with the client library's `REFUSED` if the
@@ -10,7 +10,7 @@ export async function signedInToken(urls: readonly string[]): Promise<string> {
   let failure: string | undefined;
   if (isDue(signIn)) {
     // Most commands need neither, and start faster without them.
-    const [{ renew }, { changeSignIns }] = await Promise.all([import('@daybook/console/internal'), import('./change-sign-ins.js')]);
+    const [{ renew }, { changeSignIns }] = await Promise.all([import('@daybook/console/internal'), import('./change-sign-ins.ts')]);
     await changeSignIns(async (all) => {
       // Another command may have renewed it while this one waited for the lock.
       const stored = signInFor(urls, all);

@@ -1,8 +1,8 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Session } from '@daybook/console/internal';
-import { cliErrors } from '../common/errors.js';
-import { contextsFile } from './contexts.js';
+import { cliErrors } from '../common/errors.ts';
+import { contextsFile } from './contexts.ts';
 
 /** Persisted. */
 export interface SignIn {

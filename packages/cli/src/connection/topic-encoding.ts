@@ -1,8 +1,8 @@
 import { isUtf8 } from 'node:buffer';
 import type { Schema } from '@daybook/broker/internal';
 import { ClientError, topicPath } from '@daybook/client';
-import { cliErrors } from '../common/errors.js';
-import type { Admin } from './partitions.js';
+import { cliErrors } from '../common/errors.ts';
+import type { Admin } from './partitions.ts';
 
 export interface TopicEncoding {
   readonly schemaVersion: number;

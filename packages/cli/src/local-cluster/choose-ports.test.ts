@@ -2,10 +2,10 @@ import { execFile } from 'node:child_process';
 import { createServer, type Server } from 'node:net';
 import { promisify } from 'node:util';
 import t from 'tap';
-import { chosenPort } from '../common/free-port.js';
-import { temporaryFolder } from '../testing/run-daybook.js';
-import { choosePorts } from './choose-ports.js';
-import { ClusterFolder } from './cluster-folder.js';
+import { chosenPort } from '../common/free-port.ts';
+import { temporaryFolder } from '../testing/run-daybook.ts';
+import { choosePorts } from './choose-ports.ts';
+import { ClusterFolder } from './cluster-folder.ts';
 
 const request = { host: '127.0.0.1', bookiesCount: 2, brokersCount: 2, firstBrokerPort: 0 };
 
@@ -28,8 +28,8 @@ t.test(
   { skip: process.platform !== 'linux' && 'needs Linux' },
   async (t) => {
     const chooseInChild = async (folder) => {
-      const program = `import { choosePorts } from '${new URL('choose-ports.js', import.meta.url)}';
-      import { ClusterFolder } from '${new URL('cluster-folder.js', import.meta.url)}';
+      const program = `import { choosePorts } from '${new URL('choose-ports.ts', import.meta.url)}';
+      import { ClusterFolder } from '${new URL('cluster-folder.ts', import.meta.url)}';
       console.log((await choosePorts(new ClusterFolder(process.argv[1]), ${JSON.stringify(request)})).zookeeper);`;
       const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program, folder.path], { timeout: 60_000 });
       return JSON.parse(stdout);

@@ -1,8 +1,8 @@
 import { errorCode } from '@daybook/runtime';
 import { reservePort } from '@daybook/runtime/internal';
-import { chosenPort } from '../common/free-port.js';
-import type { ClusterFolder } from './cluster-folder.js';
-import type { ClusterPorts } from './cluster-plan.js';
+import { chosenPort } from '../common/free-port.ts';
+import type { ClusterFolder } from './cluster-folder.ts';
+import type { ClusterPorts } from './cluster-plan.ts';
 
 export interface PortRequest {
   host: string;

@@ -1,7 +1,7 @@
 import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { privateFileMode, privateFolderMode } from '@daybook/runtime/internal';
-import type { MemberRole } from './cluster-plan.js';
+import type { MemberRole } from './cluster-plan.ts';
 
 /** One row of `cluster.json`. */
 export interface ClusterMember {

@@ -1,6 +1,6 @@
 import t from 'tap';
-import { temporaryFolder } from '../testing/run-daybook.js';
-import { provideKeys } from './cluster-keys.js';
+import { temporaryFolder } from '../testing/run-daybook.ts';
+import { provideKeys } from './cluster-keys.ts';
 
 const internal = ['clusterSecret', 'metadataCredentials', 'metricsToken'];
 

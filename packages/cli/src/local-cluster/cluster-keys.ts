@@ -4,9 +4,9 @@ import { isLoopback } from '@daybook/broker';
 import { openZooKeeperStore } from '@daybook/metadata/zookeeper';
 import { configKeys } from '@daybook/runtime';
 import { RealClock } from '@daybook/runtime/real';
-import { readCredentials } from '../common/key-files.js';
-import { KeyFolder } from '../common/key-folder.js';
-import { brokerProcessConfigSchema } from '../members/broker-config.js';
+import { readCredentials } from '../common/key-files.ts';
+import { KeyFolder } from '../common/key-folder.ts';
+import { brokerProcessConfigSchema } from '../members/broker-config.ts';
 
 export interface KeysRequest {
   readonly host: string;

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { type ClusterRequest, planMembers, quorumsFor, settingsInFile } from './cluster-plan.js';
+import { type ClusterRequest, planMembers, quorumsFor, settingsInFile } from './cluster-plan.ts';
 
 const request: ClusterRequest = {
   bookiesCount: 3,

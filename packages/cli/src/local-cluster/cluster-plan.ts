@@ -2,11 +2,11 @@ import { dirname, resolve } from 'node:path';
 import { configKeys, readConfigFile, unknownKeyText } from '@daybook/runtime';
 import { settingValue } from '@daybook/runtime/internal';
 import type { ZodObject } from 'zod';
-import { cliErrors } from '../common/errors.js';
-import { reachable } from '../common/free-port.js';
-import { bookieProcessConfigSchema } from '../members/bookie-process-config.js';
-import { brokerProcessConfigSchema } from '../members/broker-config.js';
-import { otherVariables } from '../members/settings.js';
+import { cliErrors } from '../common/errors.ts';
+import { reachable } from '../common/free-port.ts';
+import { bookieProcessConfigSchema } from '../members/bookie-process-config.ts';
+import { brokerProcessConfigSchema } from '../members/broker-config.ts';
+import { otherVariables } from '../members/settings.ts';
 
 export type MemberRole = 'zookeeper' | 'bookie' | 'broker';
 

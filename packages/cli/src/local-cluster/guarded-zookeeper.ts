@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { findZooKeeper, ZooKeeperServer } from '@daybook/metadata/local-zookeeper';
-import { cliErrors } from '../common/errors.js';
+import { cliErrors } from '../common/errors.ts';
 
 /**
  * The cluster's ZooKeeper server, with a guard: Java cannot be told to end with us, so a small shell waits for its standard input, which closes when we are

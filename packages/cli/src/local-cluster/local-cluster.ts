@@ -1,13 +1,13 @@
 import type { Lifecycle } from '@daybook/runtime';
 import { makeFolderPrivate, shellWord } from '@daybook/runtime/internal';
-import { cliErrors } from '../common/errors.js';
-import { withoutSecret } from '../common/without-secret.js';
-import { choosePorts } from './choose-ports.js';
-import type { ClusterFolder, ClusterMember } from './cluster-folder.js';
-import { protectMetadata, provideKeys } from './cluster-keys.js';
-import { type MemberPlan, type MemberRole, planMembers } from './cluster-plan.js';
-import { GuardedZooKeeper } from './guarded-zookeeper.js';
-import { endText, MemberProcess } from './member-process.js';
+import { cliErrors } from '../common/errors.ts';
+import { withoutSecret } from '../common/without-secret.ts';
+import { choosePorts } from './choose-ports.ts';
+import type { ClusterFolder, ClusterMember } from './cluster-folder.ts';
+import { protectMetadata, provideKeys } from './cluster-keys.ts';
+import { type MemberPlan, type MemberRole, planMembers } from './cluster-plan.ts';
+import { GuardedZooKeeper } from './guarded-zookeeper.ts';
+import { endText, MemberProcess } from './member-process.ts';
 
 export interface LocalClusterOptions {
   bookiesCount: number;

@@ -2,10 +2,10 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, openSync, readFileSync } from 'node:fs';
 import type { ProcessEnd } from '@daybook/metadata/local-zookeeper';
 import { privateFileMode } from '@daybook/runtime/internal';
-import { cliErrors } from '../common/errors.js';
-import { isReadyMessage } from '../common/life.js';
-import { daybookCommand } from '../package-files.js';
-import type { MemberPlan } from './cluster-plan.js';
+import { cliErrors } from '../common/errors.ts';
+import { isReadyMessage } from '../common/life.ts';
+import { daybookCommand } from '../package-files.ts';
+import type { MemberPlan } from './cluster-plan.ts';
 
 /** After a polite request to end; then it is killed. */
 const endMsMax = 10_000;

@@ -4,9 +4,9 @@ import { existsSync, readFileSync } from 'node:fs';
 import { ZooKeeperServer } from '@daybook/metadata/local-zookeeper';
 import { until, withoutZooKeeper } from '@daybook/runtime/testing';
 import t from 'tap';
-import { Daybook, runDaybook, temporaryFolder } from '../testing/run-daybook.js';
-import type { ClusterMember } from './cluster-folder.js';
-import { runCluster } from './run-cluster.js';
+import { Daybook, runDaybook, temporaryFolder } from '../testing/run-daybook.ts';
+import type { ClusterMember } from './cluster-folder.ts';
+import { runCluster } from './run-cluster.ts';
 
 /** A process that has ended and that nobody reaps, as in many containers, is not alive. */
 function isAlive(pid: number): boolean {

@@ -1,10 +1,10 @@
 import { Lifecycle } from '@daybook/runtime';
 import { shellWord } from '@daybook/runtime/internal';
 import { RealDisk } from '@daybook/runtime/real';
-import { endWithParent, untilAskedToEnd } from '../common/life.js';
-import { ClusterFolder } from './cluster-folder.js';
-import { settingsInFile } from './cluster-plan.js';
-import { LocalCluster } from './local-cluster.js';
+import { endWithParent, untilAskedToEnd } from '../common/life.ts';
+import { ClusterFolder } from './cluster-folder.ts';
+import { settingsInFile } from './cluster-plan.ts';
+import { LocalCluster } from './local-cluster.ts';
 
 export interface ClusterOptions {
   config?: string;

@@ -1,8 +1,8 @@
 import { brokerConfigSchema } from '@daybook/broker';
 import { z } from 'zod';
-import { metadataSettings } from './broker-config.js';
-import { processSettings } from './node-parts.js';
-import { scalingSettings } from './scaling-config.js';
+import { metadataSettings } from './broker-config.ts';
+import { processSettings } from './node-parts.ts';
+import { scalingSettings } from './scaling-config.ts';
 
 /** Settings of repair, of `daybook autorecovery` and of a bookie that does the same work beside its own. */
 export const autoRecoverySettings = {

@@ -1,9 +1,9 @@
 import { bookieConfigSchema } from '@daybook/bookie';
 import { z } from 'zod';
-import { advertisedAddress } from '../common/free-port.js';
-import { accessSettings, autoRecoverySettings } from './autorecovery-config.js';
-import { metadataSettings } from './broker-config.js';
-import { processSettings } from './node-parts.js';
+import { advertisedAddress } from '../common/free-port.ts';
+import { accessSettings, autoRecoverySettings } from './autorecovery-config.ts';
+import { metadataSettings } from './broker-config.ts';
+import { processSettings } from './node-parts.ts';
 
 const { journalDirectories, ledgerDirectories, ...bookieSettings } = bookieConfigSchema.shape;
 

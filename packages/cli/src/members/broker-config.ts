@@ -1,7 +1,7 @@
 import { brokerConfigSchema } from '@daybook/broker';
 import { z } from 'zod';
-import { advertisedAddress } from '../common/free-port.js';
-import { processSettings } from './node-parts.js';
+import { advertisedAddress } from '../common/free-port.ts';
+import { processSettings } from './node-parts.ts';
 
 export const metadataSettings = {
   metadata: z

@@ -3,8 +3,8 @@ import { existsSync, readdirSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import type { BrokerConfig } from '@daybook/broker';
 import { keyText, readPemFile } from '@daybook/runtime/text';
-import { cliErrors } from '../common/errors.js';
-import { fileNamed, readKeyFile, readSecret } from '../common/key-files.js';
+import { cliErrors } from '../common/errors.ts';
+import { fileNamed, readKeyFile, readSecret } from '../common/key-files.ts';
 
 /** The same settings with keys and tokens themselves in place of the files that have them. */
 export function withKeysRead(config: BrokerConfig): BrokerConfig {

@@ -3,7 +3,7 @@ import { get } from 'node:https';
 import { brokerConfigSchema } from '@daybook/broker';
 import { Authority, frontEndUnderTest, tokenOf, withTokens } from '@daybook/broker/front-end/testing';
 import t from 'tap';
-import { tlsOptions } from './broker-tls.js';
+import { tlsOptions } from './broker-tls.ts';
 
 t.test('tlsTrustCertsFilePath and tlsRequireTrustedClientCertOnConnect → decide whose certificate counts, and who may connect', async (t) => {
   const authority = new Authority(t);

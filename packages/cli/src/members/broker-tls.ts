@@ -1,8 +1,8 @@
 import type { BrokerConfig, FrontEndOptions } from '@daybook/broker';
 import { CertificateFiles, tlsErrors } from '@daybook/runtime/real';
-import { cliErrors } from '../common/errors.js';
-import { chosenPort } from '../common/free-port.js';
-import type { NodeParts } from './node-parts.js';
+import { cliErrors } from '../common/errors.ts';
+import { chosenPort } from '../common/free-port.ts';
+import type { NodeParts } from './node-parts.ts';
 
 /** Throws if the TLS settings contradict each other or name unusable files. */
 export function checkBrokerTls(config: BrokerConfig, { clock, logger }: Pick<NodeParts, 'clock' | 'logger'>): void {

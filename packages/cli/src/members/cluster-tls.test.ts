@@ -13,7 +13,7 @@ import { streamOpening } from '@daybook/proto/internal';
 import { type Logger, Metrics, silentLogger } from '@daybook/runtime';
 import { CertificateFiles, RealClock, RealRandom } from '@daybook/runtime/real';
 import t, { type Test } from 'tap';
-import { nodeParts } from './node-parts.js';
+import { nodeParts } from './node-parts.ts';
 
 const clock = new RealClock();
 

@@ -15,7 +15,7 @@ import {
 } from '@daybook/metadata';
 import type { LedgerId } from '@daybook/proto';
 import type { Lifecycle } from '@daybook/runtime';
-import type { NodeParts } from './node-parts.js';
+import type { NodeParts } from './node-parts.ts';
 
 export type SessionParts = Pick<NodeParts, 'clock' | 'random' | 'logger' | 'clusterSecret' | 'certificates'> & Pick<GrpcBookieOptions, 'onRefused'>;
 

@@ -1,7 +1,7 @@
 import { createHash, timingSafeEqual } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import { isFromThisMachine } from '@daybook/runtime/internal';
-import { readCredentials, readSecret } from '../common/key-files.js';
+import { readCredentials, readSecret } from '../common/key-files.ts';
 
 // Who may use the HTTP port of a bookie or an autorecovery process.
 

@@ -1,8 +1,8 @@
 import { type Clock, createLogger, type Disk, type Logger, Metrics, type Random } from '@daybook/runtime';
 import { CertificateFiles, RealClock, RealDisk, RealRandom, tlsErrors } from '@daybook/runtime/real';
 import { z } from 'zod';
-import { readSecret } from '../common/key-files.js';
-import { version } from '../package-files.js';
+import { readSecret } from '../common/key-files.ts';
+import { version } from '../package-files.ts';
 
 /** Settings that every server process has. */
 export const processSettings = {

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { adaptToIpv6, podIpBehind } from './pod-network.js';
+import { adaptToIpv6, podIpBehind } from './pod-network.ts';
 
 const pod = (ip: string) => ({ POD_NAME: 'b-0', POD_IP: ip, DAYBOOK_HOST: '0.0.0.0', DAYBOOK_ADVERTISED_ADDRESS: `${ip}:8080` });
 

@@ -1,6 +1,6 @@
 import { type ConfigKey, configErrors, unknownKeyText } from '@daybook/runtime';
 import type { Property } from '@daybook/runtime/text';
-import { enablesProtection } from './protections.js';
+import { enablesProtection } from './protections.ts';
 
 /** A conversion returns undefined for a value that means "not set". */
 type Alias = readonly [from: string, to: string, convert?: (value: string) => string | undefined];

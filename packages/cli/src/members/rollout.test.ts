@@ -2,7 +2,7 @@ import type { LedgerRecords } from '@daybook/metadata';
 import { bookieId, type LedgerId } from '@daybook/proto';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
-import { type RolloutOptions, rolloutObstacle } from './rollout.js';
+import { type RolloutOptions, rolloutObstacle } from './rollout.ts';
 
 /** What the cluster says, as the test sets it: which ledgers are marked, and whom they name. */
 function asked(state: { isLimbo: boolean; isMisplaced?: boolean; marked: Record<number, readonly string[]> }) {

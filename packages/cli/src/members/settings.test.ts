@@ -1,10 +1,10 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
-import { readCredentials } from '../common/key-files.js';
-import { bookieProcessConfigSchema } from './bookie-process-config.js';
-import { loadSettings, otherVariables, withoutSecrets } from './settings.js';
-import { standaloneConfigSchema } from './standalone-config.js';
+import { readCredentials } from '../common/key-files.ts';
+import { bookieProcessConfigSchema } from './bookie-process-config.ts';
+import { loadSettings, otherVariables, withoutSecrets } from './settings.ts';
+import { standaloneConfigSchema } from './standalone-config.ts';
 
 function withEnvironment(t: { teardown(task: () => void): void }, environment: Readonly<Record<string, string>>): void {
   const before = { ...process.env };

@@ -1,10 +1,10 @@
 import { configKeys, type DeepReadonly, loadConfig } from '@daybook/runtime';
 import type { Command } from 'commander';
 import type { ZodObject, z } from 'zod';
-import { property } from '../terminal/option-values.js';
-import { printWarning } from '../terminal/output.js';
-import { adaptToIpv6 } from './pod-network.js';
-import { translateConf } from './pulsar-conf.js';
+import { property } from '../terminal/option-values.ts';
+import { printWarning } from '../terminal/output.ts';
+import { adaptToIpv6 } from './pod-network.ts';
+import { translateConf } from './pulsar-conf.ts';
 
 /** Variables with our prefix that are not settings of a server. */
 export const otherVariables: readonly string[] = [

@@ -1,7 +1,7 @@
 import { bookieConfigSchema } from '@daybook/bookie';
 import { brokerConfigSchema } from '@daybook/broker';
 import { z } from 'zod';
-import { processSettings } from './node-parts.js';
+import { processSettings } from './node-parts.ts';
 
 const {
   journalDirectories: _journal,

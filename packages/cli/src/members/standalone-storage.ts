@@ -2,8 +2,8 @@ import { type Bookie, bookieConfigSchema, bookieMetadata, openBookie } from '@da
 import type { ConnectBookie } from '@daybook/ledger';
 import { type BookieRegistry, createBookieRegistry, type MetadataStore, openEmbeddedStore } from '@daybook/metadata';
 import type { Lifecycle } from '@daybook/runtime';
-import { exitAtOnce, type NodeParts } from './node-parts.js';
-import { settingsOf } from './settings.js';
+import { exitAtOnce, type NodeParts } from './node-parts.ts';
+import { settingsOf } from './settings.ts';
 
 export interface StandaloneStorage {
   store: MetadataStore;

@@ -1,6 +1,6 @@
 import { isLoopback } from '@daybook/broker';
-import { cliErrors } from '../common/errors.js';
-import type { MemberCredentials } from './member-access.js';
+import { cliErrors } from '../common/errors.ts';
+import type { MemberCredentials } from './member-access.ts';
 
 /** Whoever reaches a broker where nobody has to say who they are may do everything: other machines only when somebody has said so. `CLI_OPEN_TO_ALL`. */
 export function refuseStrangers(config: { readonly host: string; readonly authenticationEnabled: boolean; readonly allowAnonymous: boolean }): void {

@@ -5,7 +5,7 @@ import { type MetadataStore, metadataErrors } from '@daybook/metadata';
 import type { Logger, Metrics } from '@daybook/runtime';
 import { closeHttpServer } from '@daybook/runtime/internal';
 import { type CertificateFiles, createHttpServer } from '@daybook/runtime/real';
-import type { RefusalOf } from '../members/member-access.js';
+import type { RefusalOf } from '../members/member-access.ts';
 
 export interface AutoRecoveryHttpOptions {
   host: string;

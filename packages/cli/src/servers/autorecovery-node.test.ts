@@ -5,8 +5,8 @@ import { registerBookie } from '@daybook/metadata';
 import type { LedgerId } from '@daybook/proto';
 import { loadConfig, Metrics } from '@daybook/runtime';
 import t, { type Test } from 'tap';
-import { autoRecoveryProcessConfigSchema } from '../members/autorecovery-config.js';
-import { startAutoRecoveryNode } from './autorecovery-node.js';
+import { autoRecoveryProcessConfigSchema } from '../members/autorecovery-config.ts';
+import { startAutoRecoveryNode } from './autorecovery-node.ts';
 
 const kibibyte = 1024;
 

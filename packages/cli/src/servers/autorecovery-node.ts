@@ -2,9 +2,9 @@ import type { ConnectBookie } from '@daybook/ledger';
 import { type AutoRecovery, type AutoRecoveryOptions, startAutoRecovery } from '@daybook/ledger/repair';
 import type { BookieTopology, MetadataStore } from '@daybook/metadata';
 import { Lifecycle } from '@daybook/runtime';
-import type { AutoRecoverySettings } from '../members/autorecovery-config.js';
-import { connectLedgers } from '../members/connect-ledgers.js';
-import type { NodeParts } from '../members/node-parts.js';
+import type { AutoRecoverySettings } from '../members/autorecovery-config.ts';
+import { connectLedgers } from '../members/connect-ledgers.ts';
+import type { NodeParts } from '../members/node-parts.ts';
 
 export interface AutoRecoveryNodeOptions {
   parts: NodeParts;

@@ -3,8 +3,8 @@ import { bookieId } from '@daybook/proto';
 import { type LogFields, silentLogger } from '@daybook/runtime';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
-import { leaveIfUnwanted } from './bookie-leaving.js';
-import type { PlaceAnswer } from './bookie-place.js';
+import { leaveIfUnwanted } from './bookie-leaving.ts';
+import type { PlaceAnswer } from './bookie-place.ts';
 
 const b3 = bookieId('bookie-3');
 

@@ -1,7 +1,7 @@
 import { type Departure, type Departures, departureObstacle } from '@daybook/metadata';
 import type { BookieId } from '@daybook/proto';
 import { type Clock, DaybookError, type Logger } from '@daybook/runtime';
-import type { BookiePlace } from './bookie-place.js';
+import type { BookiePlace } from './bookie-place.ts';
 
 export interface LeavingOptions {
   place: BookiePlace;

@@ -1,6 +1,6 @@
 import t, { type Test } from 'tap';
-import { mockApiServer, quickClock } from '../testing/api-server.js';
-import { kubernetesPlace } from './bookie-place.js';
+import { mockApiServer, quickClock } from '../testing/api-server.ts';
+import { kubernetesPlace } from './bookie-place.ts';
 
 /** An API server that knows one StatefulSet. */
 async function apiServer(t: Test, answers: (call: number) => { status: number; set?: object; retryAfter?: string } | undefined) {

@@ -1,4 +1,4 @@
-import { type ApiFailure, type KubernetesOptions, kubernetesApi, withRetries } from '../common/kubernetes-api.js';
+import { type ApiFailure, type KubernetesOptions, kubernetesApi, withRetries } from '../common/kubernetes-api.ts';
 
 /** Whether the StatefulSet still wants a bookie that was told to stop. */
 export type PlaceAnswer =

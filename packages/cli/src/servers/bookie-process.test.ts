@@ -6,7 +6,7 @@ import { pipeline } from 'node:stream';
 import { ZooKeeperServer } from '@daybook/metadata/local-zookeeper';
 import { until, withoutZooKeeper } from '@daybook/runtime/testing';
 import t from 'tap';
-import { Daybook, runDaybook, temporaryFolder } from '../testing/run-daybook.js';
+import { Daybook, runDaybook, temporaryFolder } from '../testing/run-daybook.ts';
 
 const readyPattern = /Daybook bookie (\S+) is ready/;
 

@@ -9,20 +9,20 @@ import { keepZoneRecorded, watchLedgerMoves } from '@daybook/metadata/internal';
 import { ledgerId } from '@daybook/proto';
 import type { DeepReadonly, Lifecycle, Logger } from '@daybook/runtime';
 import type { z } from 'zod';
-import { advertised, chosenPort, withPort } from '../common/free-port.js';
-import { announceReady, beginServing, closeWhenSilent } from '../common/life.js';
-import { bookieProcessConfigSchema } from '../members/bookie-process-config.js';
-import { memberAccess } from '../members/member-access.js';
-import { exitAtOnce, type NodeParts, nodeParts, withNewMetrics } from '../members/node-parts.js';
-import { podIpBehind } from '../members/pod-network.js';
-import { loadSettings, type SettingOptions, settingsOf, withoutSecrets } from '../members/settings.js';
-import { requireClusterCredentials } from '../members/strangers.js';
-import { bookieAdmin } from '../tools/shell/bookie-admin.js';
-import { leaveIfUnwanted } from './bookie-leaving.js';
-import { kubernetesPlace } from './bookie-place.js';
-import { openRepairMetadata, type Service, serveAcrossRollbacks } from './current-metadata.js';
-import { type PodZone, podZone } from './pod-zone.js';
-import { WaitingRoom } from './waiting-room.js';
+import { advertised, chosenPort, withPort } from '../common/free-port.ts';
+import { announceReady, beginServing, closeWhenSilent } from '../common/life.ts';
+import { bookieProcessConfigSchema } from '../members/bookie-process-config.ts';
+import { memberAccess } from '../members/member-access.ts';
+import { exitAtOnce, type NodeParts, nodeParts, withNewMetrics } from '../members/node-parts.ts';
+import { podIpBehind } from '../members/pod-network.ts';
+import { loadSettings, type SettingOptions, settingsOf, withoutSecrets } from '../members/settings.ts';
+import { requireClusterCredentials } from '../members/strangers.ts';
+import { bookieAdmin } from '../tools/shell/bookie-admin.ts';
+import { leaveIfUnwanted } from './bookie-leaving.ts';
+import { kubernetesPlace } from './bookie-place.ts';
+import { openRepairMetadata, type Service, serveAcrossRollbacks } from './current-metadata.ts';
+import { type PodZone, podZone } from './pod-zone.ts';
+import { WaitingRoom } from './waiting-room.ts';
 
 export interface BookieOptions extends SettingOptions {
   metadata?: string;
@@ -154,7 +154,7 @@ function startRepair(config: Config, { parts, room, bookie }: { parts: NodeParts
   const { bookieId, incarnation } = bookie.identity;
   const itself = { service: bookie.service, close: () => undefined };
   const start = async (repair: Lifecycle): Promise<Service> => {
-    const { startAutoRecoveryNode } = await import('./autorecovery-node.js');
+    const { startAutoRecoveryNode } = await import('./autorecovery-node.ts');
     const { connectGrpcBookie } = await import('@daybook/ledger/grpc');
     const connect: ConnectBookie = (other) =>
       other.bookieId === bookieId && other.incarnation === incarnation ? itself : connectGrpcBookie(other, parts);

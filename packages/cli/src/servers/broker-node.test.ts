@@ -12,7 +12,7 @@ import { RealClock, RealRandom } from '@daybook/runtime/real';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import { freePort } from '@daybook/runtime/testing';
 import t from 'tap';
-import { startBrokerNode } from './broker-node.js';
+import { startBrokerNode } from './broker-node.ts';
 
 const host = '127.0.0.1';
 const random = new RealRandom();

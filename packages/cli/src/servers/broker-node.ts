@@ -3,14 +3,14 @@ import type { ConnectBookie } from '@daybook/ledger';
 import type { BookieRegistry, MetadataStore } from '@daybook/metadata';
 import { Lifecycle } from '@daybook/runtime';
 import { usableMemoryBytes } from '@daybook/runtime/real';
-import { chosenPort } from '../common/free-port.js';
-import { withKeysRead } from '../members/broker-keys.js';
-import { brokerCertificates, checkBrokerTls, tlsOptions } from '../members/broker-tls.js';
-import { connectLedgers } from '../members/connect-ledgers.js';
-import type { NodeParts } from '../members/node-parts.js';
-import { version } from '../package-files.js';
-import { placementOptions } from './broker-placement.js';
-import { reloadTokenKeys } from './reload-token-keys.js';
+import { chosenPort } from '../common/free-port.ts';
+import { withKeysRead } from '../members/broker-keys.ts';
+import { brokerCertificates, checkBrokerTls, tlsOptions } from '../members/broker-tls.ts';
+import { connectLedgers } from '../members/connect-ledgers.ts';
+import type { NodeParts } from '../members/node-parts.ts';
+import { version } from '../package-files.ts';
+import { placementOptions } from './broker-placement.ts';
+import { reloadTokenKeys } from './reload-token-keys.ts';
 
 export interface BrokerNodeOptions {
   parts: NodeParts;

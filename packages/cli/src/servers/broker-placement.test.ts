@@ -1,7 +1,7 @@
 import { brokerConfigSchema } from '@daybook/broker';
 import { ledgerOptions, SimWorld, topologyOf } from '@daybook/ledger/testing';
 import t from 'tap';
-import { placementOptions } from './broker-placement.js';
+import { placementOptions } from './broker-placement.ts';
 
 t.test('the settings for racks → decide whether a ledger is created on bookies in two racks', async (t) => {
   const enforced = { bookkeeperClientEnforceMinNumRacksPerWriteQuorum: true };

@@ -6,8 +6,8 @@ import { ZooKeeperServer } from '@daybook/metadata/local-zookeeper';
 import { withoutZooKeeper } from '@daybook/runtime/testing';
 import t from 'tap';
 import { WebSocket } from 'ws';
-import { chosenPort } from '../common/free-port.js';
-import { Daybook, runDaybook, temporaryFolder } from '../testing/run-daybook.js';
+import { chosenPort } from '../common/free-port.ts';
+import { Daybook, runDaybook, temporaryFolder } from '../testing/run-daybook.ts';
 
 t.test(
   'daybook broker: told to end, once and again → not ready any more, still serving for a while, then ended with 0',

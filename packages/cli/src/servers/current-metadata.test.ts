@@ -2,7 +2,7 @@ import { metadataErrors } from '@daybook/metadata';
 import { silentLogger } from '@daybook/runtime';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
-import { serveAcrossRollbacks } from './current-metadata.js';
+import { serveAcrossRollbacks } from './current-metadata.ts';
 
 const fail = () => Promise.reject(metadataErrors.UNAVAILABLE('a test'));
 

@@ -1,9 +1,9 @@
 import { clusterErrors, type MetadataStore, metadataErrors, paths } from '@daybook/metadata';
 import { callRoll, RollbackGuard, readRollback } from '@daybook/metadata/internal';
 import { DaybookError, Lifecycle } from '@daybook/runtime';
-import { untilAskedToEnd } from '../common/life.js';
-import { type ConnectOptions, connectLedgers, type SessionParts } from '../members/connect-ledgers.js';
-import type { MetadataConfig, WaitingRoom } from './waiting-room.js';
+import { untilAskedToEnd } from '../common/life.ts';
+import { type ConnectOptions, connectLedgers, type SessionParts } from '../members/connect-ledgers.ts';
+import type { MetadataConfig, WaitingRoom } from './waiting-room.ts';
 
 export interface MetadataWait {
   parts: SessionParts;

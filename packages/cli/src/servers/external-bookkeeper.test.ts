@@ -2,9 +2,9 @@ import { inProcessBookie } from '@daybook/metadata';
 import { bookieId } from '@daybook/proto';
 import { silentLogger } from '@daybook/runtime';
 import t from 'tap';
-import { brokerProcessConfigSchema } from '../members/broker-config.js';
-import { ledgersParentUrl } from '../members/pulsar-conf.js';
-import { fittingMessageSize } from './external-bookkeeper.js';
+import { brokerProcessConfigSchema } from '../members/broker-config.ts';
+import { ledgersParentUrl } from '../members/pulsar-conf.ts';
+import { fittingMessageSize } from './external-bookkeeper.ts';
 
 const parse = (settings: object) => brokerProcessConfigSchema.parse({ metadata: 'zk://a/daybook', ...settings });
 

@@ -2,8 +2,8 @@ import { apacheFrameBytesDefault } from '@daybook/ledger/apache';
 import { type BookieRegistry, type MetadataStore, withLedgerStore } from '@daybook/metadata';
 import { messageMetadataBytesMax } from '@daybook/proto';
 import type { Logger, Random } from '@daybook/runtime';
-import { ledgersParentUrl } from '../members/pulsar-conf.js';
-import type { MetadataConfig, WaitingRoom } from './waiting-room.js';
+import { ledgersParentUrl } from '../members/pulsar-conf.ts';
+import type { MetadataConfig, WaitingRoom } from './waiting-room.ts';
 
 interface ExternalConfig {
   readonly bookkeeperMetadataServiceUri?: string | undefined;

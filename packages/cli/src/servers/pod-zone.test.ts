@@ -1,7 +1,7 @@
 import { silentLogger } from '@daybook/runtime';
 import t from 'tap';
-import { mockApiServer } from '../testing/api-server.js';
-import { podZone } from './pod-zone.js';
+import { mockApiServer } from '../testing/api-server.ts';
+import { podZone } from './pod-zone.ts';
 
 const endpoint = (name: string, address: string, zone?: string) => ({ targetRef: { name }, addresses: [address], zone });
 const listing = (...endpoints: object[]) => ({ status: 200, object: { items: [{ endpoints: null }, { endpoints }] } });

@@ -1,5 +1,5 @@
 import type { Logger } from '@daybook/runtime';
-import { type ApiFailure, type KubernetesOptions, kubernetesApi, withRetries } from '../common/kubernetes-api.js';
+import { type ApiFailure, type KubernetesOptions, kubernetesApi, withRetries } from '../common/kubernetes-api.ts';
 
 /** `zone` is undefined if the node has none. */
 export interface PodZone {

@@ -8,9 +8,9 @@ import { RealClock } from '@daybook/runtime/real';
 import { until } from '@daybook/runtime/testing';
 import { SignJWT } from 'jose';
 import t from 'tap';
-import { withKeysRead } from '../members/broker-keys.js';
-import { Daybook, runDaybook, temporaryFolder } from '../testing/run-daybook.js';
-import { reloadTokenKeys } from './reload-token-keys.js';
+import { withKeysRead } from '../members/broker-keys.ts';
+import { Daybook, runDaybook, temporaryFolder } from '../testing/run-daybook.ts';
+import { reloadTokenKeys } from './reload-token-keys.ts';
 
 type Files = Record<string, string | Buffer>;
 type Headers = Record<string, string>;

@@ -1,6 +1,6 @@
 import type { Broker, BrokerConfig } from '@daybook/broker';
-import { type MatchingKeys, readMatchingKeys } from '../members/broker-keys.js';
-import type { NodeParts } from '../members/node-parts.js';
+import { type MatchingKeys, readMatchingKeys } from '../members/broker-keys.ts';
+import type { NodeParts } from '../members/node-parts.ts';
 
 const readEveryMs = 1000;
 

@@ -1,16 +1,16 @@
 import { resolve } from 'node:path';
 import { brokerConfigSchema } from '@daybook/broker';
 import { Lifecycle } from '@daybook/runtime';
-import { chosenPort, reachable } from '../common/free-port.js';
-import { announceReady, askToEnd, beginServing, untilAskedToEnd } from '../common/life.js';
-import { nodeParts } from '../members/node-parts.js';
-import { loadSettings, type SettingOptions, settingsOf } from '../members/settings.js';
-import { standaloneConfigSchema } from '../members/standalone-config.js';
-import { openStandaloneStorage } from '../members/standalone-storage.js';
-import { refuseStrangers } from '../members/strangers.js';
-import { startBrokerNode } from './broker-node.js';
-import { awaitCurrentMetadata } from './current-metadata.js';
-import { surviveStrayRefusals } from './stray-refusals.js';
+import { chosenPort, reachable } from '../common/free-port.ts';
+import { announceReady, askToEnd, beginServing, untilAskedToEnd } from '../common/life.ts';
+import { nodeParts } from '../members/node-parts.ts';
+import { loadSettings, type SettingOptions, settingsOf } from '../members/settings.ts';
+import { standaloneConfigSchema } from '../members/standalone-config.ts';
+import { openStandaloneStorage } from '../members/standalone-storage.ts';
+import { refuseStrangers } from '../members/strangers.ts';
+import { startBrokerNode } from './broker-node.ts';
+import { awaitCurrentMetadata } from './current-metadata.ts';
+import { surviveStrayRefusals } from './stray-refusals.ts';
 
 export interface StandaloneRequest extends SettingOptions {
   host?: string;

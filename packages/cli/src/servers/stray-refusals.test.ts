@@ -3,7 +3,7 @@ import t from 'tap';
 
 function rejectWith(error: string) {
   const program = `import { parseTopicName } from '@daybook/proto';
-    import { surviveStrayRefusals } from './stray-refusals.js';
+    import { surviveStrayRefusals } from './stray-refusals.ts';
     surviveStrayRefusals({ error: (_, text) => console.log(text) });
     (async () => { ${error} })();`;
   return spawnSync(process.execPath, ['--input-type=module', '--eval', program], { cwd: import.meta.dirname, encoding: 'utf8', timeout: 60_000 });

@@ -1,8 +1,8 @@
 import { ZooKeeperServer } from '@daybook/metadata/local-zookeeper';
 import { withoutZooKeeper } from '@daybook/runtime/testing';
 import t from 'tap';
-import { chosenPort } from '../common/free-port.js';
-import { Daybook, temporaryFolder } from '../testing/run-daybook.js';
+import { chosenPort } from '../common/free-port.ts';
+import { Daybook, temporaryFolder } from '../testing/run-daybook.ts';
 
 const metadataOf = (port: number) => `zk://127.0.0.1:${port}/daybook`;
 

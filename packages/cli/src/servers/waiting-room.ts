@@ -4,8 +4,8 @@ import { outlastOldMembers } from '@daybook/metadata/internal';
 import { openZooKeeperStore, TreeAccess } from '@daybook/metadata/zookeeper';
 import { closeHttpServer } from '@daybook/runtime/internal';
 import { createHttpServer } from '@daybook/runtime/real';
-import { readCredentials } from '../common/key-files.js';
-import type { NodeParts } from '../members/node-parts.js';
+import { readCredentials } from '../common/key-files.ts';
+import type { NodeParts } from '../members/node-parts.ts';
 
 export interface WaitingRoomOptions extends Pick<NodeParts, 'clock' | 'logger' | 'httpCertificates' | 'metadataCertificates'> {
   host: string;

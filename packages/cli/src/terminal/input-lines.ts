@@ -1,6 +1,6 @@
 import { fstatSync } from 'node:fs';
 import { readLines, textErrors } from '@daybook/runtime/text';
-import { printWarning } from './output.js';
+import { printWarning } from './output.ts';
 
 /** Payloads from standard input, one per line. */
 export function inputLines(): AsyncIterable<Buffer> {

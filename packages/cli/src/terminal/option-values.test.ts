@@ -1,5 +1,5 @@
 import t from 'tap';
-import { property, wholeNumber } from './option-values.js';
+import { property, wholeNumber } from './option-values.ts';
 
 t.test('wholeNumber: digits within the range -> the number', async (t) => {
   t.equal(wholeNumber(0, 10)('10'), 10);

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { tableText } from './output.js';
+import { tableText } from './output.ts';
 
 t.test('table: more rows than a call can have arguments → all of them, aligned', async (t) => {
   const rows = Array.from({ length: 150_000 }, (_, id) => ({ id, state: 'open' }));

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { cliErrors } from '../common/errors.js';
+import { cliErrors } from '../common/errors.ts';
 
 export function withJson(command: Command): Command {
   return command.option('--json', 'print JSON; lists may be one object per line');

@@ -1,4 +1,4 @@
-import { cliErrors } from '../common/errors.js';
+import { cliErrors } from '../common/errors.ts';
 
 export interface StoreOptions {
   store(payload: Buffer): Promise<void>;

@@ -1,6 +1,6 @@
 import { parseDurationMs } from '@daybook/runtime/internal';
-import { cliErrors } from '../common/errors.js';
-import type { Duration } from './test-daybook.js';
+import { cliErrors } from '../common/errors.ts';
+import type { Duration } from './test-daybook.ts';
 
 export function durationMs(duration: Duration): number {
   const ms = typeof duration === 'number' ? duration : parseDurationMs(String(duration));

@@ -1,7 +1,7 @@
 import { type BrokerApi, type ConsumerSession, type Delivery, type ProducerSession, type Topic, topicErrors } from '@daybook/broker';
 import { parseTopicName, partitionedTopicOf } from '@daybook/proto';
-import { cliErrors } from '../common/errors.js';
-import type { Fault, FaultOptions } from './test-daybook.js';
+import { cliErrors } from '../common/errors.ts';
+import type { Fault, FaultOptions } from './test-daybook.ts';
 
 const faultKinds: readonly Fault[] = ['publish', 'broker', 'delivery'];
 

@@ -1,15 +1,15 @@
 import { randomBytes } from 'node:crypto';
 import { type BrokerConfig, brokerConfigSchema } from '@daybook/broker';
 import { loadConfig } from '@daybook/runtime';
-import { cliErrors } from '../common/errors.js';
-import { chosenPort } from '../common/free-port.js';
-import { issuerPublicKey, newIssuerKey } from '../common/issuer-keys.js';
-import { newToken } from '../common/key-folder.js';
-import { withKeysRead } from '../members/broker-keys.js';
-import { durationMs } from './duration.js';
-import { Faults } from './faults.js';
-import { type MemoryBroker, MemoryWorld, openMemoryBroker } from './memory-broker.js';
-import type { Duration, Fault, FaultOptions, StartOptions, TestDaybook } from './test-daybook.js';
+import { cliErrors } from '../common/errors.ts';
+import { chosenPort } from '../common/free-port.ts';
+import { issuerPublicKey, newIssuerKey } from '../common/issuer-keys.ts';
+import { newToken } from '../common/key-folder.ts';
+import { withKeysRead } from '../members/broker-keys.ts';
+import { durationMs } from './duration.ts';
+import { Faults } from './faults.ts';
+import { type MemoryBroker, MemoryWorld, openMemoryBroker } from './memory-broker.ts';
+import type { Duration, Fault, FaultOptions, StartOptions, TestDaybook } from './test-daybook.ts';
 
 export type { Duration, Fault, FaultOptions, StartOptions, TestDaybook };
 
@@ -27,7 +27,7 @@ export async function startDaybook(options: StartOptions = {}): Promise<TestDayb
   const daybook = await RunningDaybook.start(withKeysRead(checked), options.port ?? 0);
   if (options.apply === undefined) return daybook;
   try {
-    const { applyFile } = await import('../tools/apply/apply.js');
+    const { applyFile } = await import('../tools/apply/apply.ts');
     const { url, adminToken: token } = daybook;
     await applyFile(options.apply, { url, ...(token !== undefined && { token }), allowDataLoss: true }, () => {});
   } catch (error) {
@@ -109,7 +109,7 @@ class RunningDaybook implements TestDaybook {
     if (this.adminToken === undefined) throw cliErrors.USAGE('issuerKey needs startDaybook({ authentication: true })');
     const key = this.#issuerKeys.get(tenant) ?? newIssuerKey(tenant, 'embedded');
     this.#issuerKeys.set(tenant, key);
-    const { clientOf } = await import('../connection/connection.js');
+    const { clientOf } = await import('../connection/connection.ts');
     const { admin } = clientOf({ url: this.url, token: this.adminToken });
     await admin.call('PUT', `/admin/v2/tenants/${encodeURIComponent(tenant)}/issuers/embedded`, { publicKey: issuerPublicKey(key) });
     return key;

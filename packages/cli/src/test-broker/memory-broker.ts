@@ -4,10 +4,10 @@ import { MemoryCluster } from '@daybook/ledger/memory';
 import { MemoryTree } from '@daybook/metadata';
 import { type Clock, type Logger, silentLogger } from '@daybook/runtime';
 import { RealRandom } from '@daybook/runtime/real';
-import { version } from '../package-files.js';
-import { type Faults, withOwn } from './faults.js';
-import { MovableTime } from './movable-time.js';
-import { OpenTransactions } from './open-transactions.js';
+import { version } from '../package-files.ts';
+import { type Faults, withOwn } from './faults.ts';
+import { MovableTime } from './movable-time.ts';
+import { OpenTransactions } from './open-transactions.ts';
 
 const host = '127.0.0.1';
 const garbageMs = 60_000;

@@ -5,8 +5,8 @@ import { Client } from '@daybook/client';
 import { issueUserToken } from '@daybook/client/tokens';
 import t, { type Test } from 'tap';
 import { WebSocket } from 'ws';
-import { durationMs } from './duration.js';
-import { type StartOptions, startDaybook, type TestDaybook } from './index.js';
+import { durationMs } from './duration.ts';
+import { type StartOptions, startDaybook, type TestDaybook } from './index.ts';
 
 type Frame = Record<string, unknown> & { messageId: string; payload: string };
 

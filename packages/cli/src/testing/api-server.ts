@@ -4,8 +4,8 @@ import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import type { Clock } from '@daybook/runtime';
-import type { KubernetesOptions } from '../common/kubernetes-api.js';
-import { temporaryFolder } from './run-daybook.js';
+import type { KubernetesOptions } from '../common/kubernetes-api.ts';
+import { temporaryFolder } from './run-daybook.ts';
 
 export interface ApiRequest {
   readonly method: string;
@@ -16,7 +16,7 @@ export interface ApiRequest {
 /** Undefined breaks the connection. */
 type Respond = (request: ApiRequest) => { status: number; object?: object | undefined; retryAfter?: string | undefined } | undefined;
 
-const fixture = (name: string): Buffer => readFileSync(new URL(`../../src/fixtures/api-server.${name}`, import.meta.url));
+const fixture = (name: string): Buffer => readFileSync(new URL(`../fixtures/api-server.${name}`, import.meta.url));
 
 /** A clock that advances only during a sleep. */
 export function quickClock(): Clock {

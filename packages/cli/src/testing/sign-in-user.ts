@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { until } from '@daybook/runtime/testing';
-import type { SignIn } from '../connection/stored-sign-ins.js';
-import { Daybook, type Ended, runDaybook, temporaryFolder } from './run-daybook.js';
+import type { SignIn } from '../connection/stored-sign-ins.ts';
+import { Daybook, type Ended, runDaybook, temporaryFolder } from './run-daybook.ts';
 
 export interface SignInUser {
   /** Holds the sign-ins. */

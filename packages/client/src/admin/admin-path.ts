@@ -1,7 +1,7 @@
-import { badArgument } from '../base/errors.js';
-import type { CallOptions } from '../base/types.js';
-import { queryText, topicPath, urlPart } from '../base/url.js';
-import type { AdminCalls } from '../generated/admin-calls.js';
+import { badArgument } from '../base/errors.ts';
+import type { CallOptions } from '../base/types.ts';
+import { queryText, topicPath, urlPart } from '../base/url.ts';
+import type { AdminCalls } from '../generated/admin-calls.ts';
 
 type Scalar = string | number | boolean;
 type Method = keyof AdminCalls;

@@ -1,6 +1,6 @@
-import { ClientError } from '../base/errors.js';
-import { foreignResponse, reasonIn } from '../base/refusal.js';
-import type { ClientOptions, PlainRequest, PlainResponse } from '../base/types.js';
+import { ClientError } from '../base/errors.ts';
+import { foreignResponse, reasonIn } from '../base/refusal.ts';
+import type { ClientOptions, PlainRequest, PlainResponse } from '../base/types.ts';
 
 /** Exactly how brokers label text. */
 const brokerTextType = 'text/plain; charset=utf-8';

@@ -1,11 +1,11 @@
-import { badArgument, ClientError, unreachable, wellFormed } from '../base/errors.js';
-import { acceptProxies, markTarget } from '../base/proxies.js';
-import { timerMsMax, within } from '../base/time-limit.js';
-import type { CallOptions, PlainRequest } from '../base/types.js';
-import type { AdminCalls } from '../generated/admin-calls.js';
-import type { Brokers } from '../sockets/brokers.js';
-import { type AdminOptions, completePath, type PlainPath } from './admin-path.js';
-import { responseTo, resultOf } from './admin-response.js';
+import { badArgument, ClientError, unreachable, wellFormed } from '../base/errors.ts';
+import { acceptProxies, markTarget } from '../base/proxies.ts';
+import { timerMsMax, within } from '../base/time-limit.ts';
+import type { CallOptions, PlainRequest } from '../base/types.ts';
+import type { AdminCalls } from '../generated/admin-calls.ts';
+import type { Brokers } from '../sockets/brokers.ts';
+import { type AdminOptions, completePath, type PlainPath } from './admin-path.ts';
+import { responseTo, resultOf } from './admin-response.ts';
 
 /**
  * Client for the REST API. Paths are relative to `/admin/v2/`. Pass a documented path template with its parameters in

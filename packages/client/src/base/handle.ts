@@ -1,6 +1,6 @@
-import { badArgument, type ClientError } from './errors.js';
-import { acceptProxies, markTarget } from './proxies.js';
-import type { CallOptions } from './types.js';
+import { badArgument, type ClientError } from './errors.ts';
+import { acceptProxies, markTarget } from './proxies.ts';
+import type { CallOptions } from './types.ts';
 
 /**
  * - `connecting`: it has not been ready yet.

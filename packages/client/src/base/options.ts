@@ -1,4 +1,4 @@
-import { badArgument, wellFormed } from './errors.js';
+import { badArgument, wellFormed } from './errors.ts';
 import type {
   ClientOptions,
   ConsumerOptions,
@@ -8,7 +8,7 @@ import type {
   RunOptions,
   SendOptions,
   TableViewOptions,
-} from './types.js';
+} from './types.ts';
 
 /** One of these words, a whole number from this one on, or what `typeof` says; texts are not empty. */
 type Kind = readonly string[] | number | 'string' | 'boolean' | 'function' | 'object' | 'schema' | 'date' | 'text' | 'any';

@@ -1,4 +1,4 @@
-import { queryText } from './url.js';
+import { queryText } from './url.ts';
 
 /** The broker's notice of the origin of one partition's message ids: its cluster and the incarnation of its topic. */
 interface OriginNotice {

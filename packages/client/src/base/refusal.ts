@@ -1,4 +1,4 @@
-import { ClientError } from './errors.js';
+import { ClientError } from './errors.ts';
 
 const excerptLengthMax = 200;
 

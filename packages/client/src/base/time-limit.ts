@@ -1,5 +1,5 @@
-import { ClientError } from './errors.js';
-import type { CallOptions } from './types.js';
+import { ClientError } from './errors.ts';
+import type { CallOptions } from './types.ts';
 
 /** The longest that a timer can wait. */
 export const timerMsMax = 2 ** 31 - 1;

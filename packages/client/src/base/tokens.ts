@@ -1,6 +1,6 @@
-import { badArgument } from './errors.js';
-import { checkAgainst } from './options.js';
-import { encoder } from './text.js';
+import { badArgument } from './errors.ts';
+import { checkAgainst } from './options.ts';
+import { encoder } from './text.ts';
 
 /** What a user may do with some topics. `{role}` in a name, and `$role` in a filter, stand for the user. */
 export interface UserPermission {

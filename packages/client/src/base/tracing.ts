@@ -1,6 +1,6 @@
-import type { ClientError } from './errors.js';
-import type { Message, OpenTelemetryApi, OpenTelemetrySpan, SendOptions } from './types.js';
-import { fullTopicName } from './url.js';
+import type { ClientError } from './errors.ts';
+import type { Message, OpenTelemetryApi, OpenTelemetrySpan, SendOptions } from './types.ts';
+import { fullTopicName } from './url.ts';
 
 /** Numbers of the API: `SpanKind` and `SpanStatusCode`. */
 const kinds = { receive: 2, send: 3, process: 4 };

@@ -1,4 +1,4 @@
-import { badArgument, type ClientError, wellFormed } from './errors.js';
+import { badArgument, type ClientError, wellFormed } from './errors.ts';
 
 /** Returns `domain/tenant/namespace/topic` with each part percent-encoded, for WebSocket and REST paths. */
 export function topicPath(name: string): string {

@@ -1,5 +1,5 @@
-import { partitionIn } from '../messages/message-ids.js';
-import type { Socket } from '../sockets/channel.js';
+import { partitionIn } from '../messages/message-ids.ts';
+import type { Socket } from '../sockets/channel.ts';
 
 /** A command names no more. */
 const idsMax = 1_000;

@@ -1,9 +1,9 @@
-import { badArgument } from '../base/errors.js';
-import { checkOptions } from '../base/options.js';
-import type { ConsumerOptions, Topics } from '../base/types.js';
-import { fullTopicName, queryText, topicPath, urlPart } from '../base/url.js';
-import { randomName } from '../sockets/multiplexer.js';
-import { isPersistent } from './held-jobs.js';
+import { badArgument } from '../base/errors.ts';
+import { checkOptions } from '../base/options.ts';
+import type { ConsumerOptions, Topics } from '../base/types.ts';
+import { fullTopicName, queryText, topicPath, urlPart } from '../base/url.ts';
+import { randomName } from '../sockets/multiplexer.ts';
+import { isPersistent } from './held-jobs.ts';
 
 /** What a consumer asks the broker for. */
 export interface ConsumerTarget {

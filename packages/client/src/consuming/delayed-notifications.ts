@@ -1,6 +1,6 @@
-import type { ClientError } from '../base/errors.js';
-import { timerMsMax } from '../base/time-limit.js';
-import type { ReceivedMessage } from '../messages/message.js';
+import type { ClientError } from '../base/errors.ts';
+import { timerMsMax } from '../base/time-limit.ts';
+import type { ReceivedMessage } from '../messages/message.ts';
 
 const retryMs = 1000;
 

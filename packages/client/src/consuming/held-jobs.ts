@@ -1,13 +1,13 @@
-import { endOfTurn } from '../base/end-of-turn.js';
-import { ClientError } from '../base/errors.js';
-import type { ConsumerOptions, NackOptions } from '../base/types.js';
-import { Job, jobKeyOf } from '../messages/job.js';
-import type { ReceivedMessage } from '../messages/message.js';
-import type { Socket } from '../sockets/channel.js';
-import type { Inbox } from './inbox.js';
-import { type Attempt, RecentFailures, type Report, sendReport } from './reports.js';
-import type { ResetNotice, Resets } from './resets.js';
-import { type KeysNotice, SegmentKeys } from './segment-keys.js';
+import { endOfTurn } from '../base/end-of-turn.ts';
+import { ClientError } from '../base/errors.ts';
+import type { ConsumerOptions, NackOptions } from '../base/types.ts';
+import { Job, jobKeyOf } from '../messages/job.ts';
+import type { ReceivedMessage } from '../messages/message.ts';
+import type { Socket } from '../sockets/channel.ts';
+import type { Inbox } from './inbox.ts';
+import { type Attempt, RecentFailures, type Report, sendReport } from './reports.ts';
+import type { ResetNotice, Resets } from './resets.ts';
+import { type KeysNotice, SegmentKeys } from './segment-keys.ts';
 
 /** Beyond it, the oldest unsettled message is forgotten. */
 const openMax = 100_000;

@@ -1,10 +1,10 @@
-import { otherUser } from '../base/errors.js';
-import { checkOptions } from '../base/options.js';
-import type { CallOptions, Message, Schema } from '../base/types.js';
-import { fullTopicName, queryText, topicPath } from '../base/url.js';
-import { messagesIn, withoutSubscription } from '../messages/message.js';
-import type { Brokers } from '../sockets/brokers.js';
-import { Connection } from '../sockets/connection.js';
+import { otherUser } from '../base/errors.ts';
+import { checkOptions } from '../base/options.ts';
+import type { CallOptions, Message, Schema } from '../base/types.ts';
+import { fullTopicName, queryText, topicPath } from '../base/url.ts';
+import { messagesIn, withoutSubscription } from '../messages/message.ts';
+import type { Brokers } from '../sockets/brokers.ts';
+import { Connection } from '../sockets/connection.ts';
 
 export interface HistoryOptions<T = unknown> extends CallOptions {
   /** From 1 to 1,000. Default 50. */

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { Inbox } from './inbox.js';
+import { Inbox } from './inbox.ts';
 
 t.test('inbox: takes from the front and the middle, between arrivals → each message once, in order', async (t) => {
   const inbox = new Inbox();

@@ -1,7 +1,7 @@
-import type { ClientError } from '../base/errors.js';
-import { afterLimit } from '../base/time-limit.js';
-import type { CallOptions } from '../base/types.js';
-import type { ReceivedMessage } from '../messages/message.js';
+import type { ClientError } from '../base/errors.ts';
+import { afterLimit } from '../base/time-limit.ts';
+import type { CallOptions } from '../base/types.ts';
+import type { ReceivedMessage } from '../messages/message.ts';
 
 /** Decides whether a taker gets a message. When it returns true, the message is handed over in the same turn. */
 export type Claim = (message: ReceivedMessage) => boolean;

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { Permits } from './permits.js';
+import { Permits } from './permits.ts';
 
 const idle = { waitingCount: 0, takersCount: 0 };
 

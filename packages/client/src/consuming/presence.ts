@@ -1,13 +1,13 @@
-import { badArgument, type ClientError, otherUser } from '../base/errors.js';
-import { Handle, type HandleEvents, HandleStatus } from '../base/handle.js';
-import { checkAgainst } from '../base/options.js';
-import { acceptProxies } from '../base/proxies.js';
-import { encoder } from '../base/text.js';
-import { within } from '../base/time-limit.js';
-import type { CallOptions } from '../base/types.js';
-import { queryText, topicPath } from '../base/url.js';
-import type { Brokers } from '../sockets/brokers.js';
-import { Connection } from '../sockets/connection.js';
+import { badArgument, type ClientError, otherUser } from '../base/errors.ts';
+import { Handle, type HandleEvents, HandleStatus } from '../base/handle.ts';
+import { checkAgainst } from '../base/options.ts';
+import { acceptProxies } from '../base/proxies.ts';
+import { encoder } from '../base/text.ts';
+import { within } from '../base/time-limit.ts';
+import type { CallOptions } from '../base/types.ts';
+import { queryText, topicPath } from '../base/url.ts';
+import type { Brokers } from '../sockets/brokers.ts';
+import { Connection } from '../sockets/connection.ts';
 
 export interface PresenceOptions<T> {
   /** What the others see of this user: any JSON value of at most 1,024 bytes. */

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { ReadMarks } from './read-marks.js';
+import { ReadMarks } from './read-marks.ts';
 
 t.test('a received message that another device marks before the broker has listed it is a change', async (t) => {
   const [marks, id] = [new ReadMarks(), '1:0:-1:-1'];

@@ -1,4 +1,4 @@
-import { comparePlaces, type Place, placeOf } from '../messages/message-ids.js';
+import { comparePlaces, type Place, placeOf } from '../messages/message-ids.ts';
 
 /** A `marks` or `change` frame: docs/reference/websocket-extensions.md. A broker of release 0.6.0 sends only the first three members. */
 export interface MarksFrame {

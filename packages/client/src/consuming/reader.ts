@@ -1,16 +1,16 @@
-import { badArgument, noMoreMessages } from '../base/errors.js';
-import { Handle, HandleStatus, type ReceiverEvents } from '../base/handle.js';
-import { checkOptions } from '../base/options.js';
-import { Origins } from '../base/origins.js';
-import { acceptProxies } from '../base/proxies.js';
-import type { CallOptions, Message, ReaderOptions, ReceiveOptions } from '../base/types.js';
-import { fullTopicName, queryText, topicPath } from '../base/url.js';
-import { type MessageOwner, messagesIn, type ReceivedMessage, withoutSubscription } from '../messages/message.js';
-import { partitionIn } from '../messages/message-ids.js';
-import type { Brokers } from '../sockets/brokers.js';
-import { Connection } from '../sockets/connection.js';
-import { type Claim, Inbox } from './inbox.js';
-import { byOption, ReadingPlace } from './reading-place.js';
+import { badArgument, noMoreMessages } from '../base/errors.ts';
+import { Handle, HandleStatus, type ReceiverEvents } from '../base/handle.ts';
+import { checkOptions } from '../base/options.ts';
+import { Origins } from '../base/origins.ts';
+import { acceptProxies } from '../base/proxies.ts';
+import type { CallOptions, Message, ReaderOptions, ReceiveOptions } from '../base/types.ts';
+import { fullTopicName, queryText, topicPath } from '../base/url.ts';
+import { type MessageOwner, messagesIn, type ReceivedMessage, withoutSubscription } from '../messages/message.ts';
+import { partitionIn } from '../messages/message-ids.ts';
+import type { Brokers } from '../sockets/brokers.ts';
+import { Connection } from '../sockets/connection.ts';
+import { type Claim, Inbox } from './inbox.ts';
+import { byOption, ReadingPlace } from './reading-place.ts';
 
 /** How long the broker may count a message that the application has taken. */
 const ackDelayMs = 60_000;

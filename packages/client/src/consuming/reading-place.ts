@@ -1,4 +1,4 @@
-import { partitionIn } from '../messages/message-ids.js';
+import { partitionIn } from '../messages/message-ids.ts';
 
 const noPartition = -1;
 /** The start of a reader with `last` or `startTime`. A broker that would ignore those refuses it. */

@@ -1,7 +1,7 @@
-import type { NackOptions } from '../base/types.js';
-import type { Job } from '../messages/job.js';
-import type { Socket } from '../sockets/channel.js';
-import type { ResetNotice } from './resets.js';
+import type { NackOptions } from '../base/types.ts';
+import type { Job } from '../messages/job.ts';
+import type { Socket } from '../sockets/channel.ts';
+import type { ResetNotice } from './resets.ts';
 
 /** A frame has at most 64 KiB, and a character takes up to three bytes. */
 const frameLengthMax = 12_000;

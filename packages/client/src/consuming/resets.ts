@@ -1,4 +1,4 @@
-import { partitionIn } from '../messages/message-ids.js';
+import { partitionIn } from '../messages/message-ids.ts';
 
 /** The broker's notice of a seek or reset. `partition` is -1 for a plain topic. */
 export interface ResetNotice {

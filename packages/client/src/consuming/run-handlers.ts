@@ -1,4 +1,4 @@
-import type { ReceivedMessage } from '../messages/message.js';
+import type { ReceivedMessage } from '../messages/message.ts';
 
 export interface HandlerLoop {
   readonly concurrency: number;

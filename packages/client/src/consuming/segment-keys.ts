@@ -1,5 +1,5 @@
-import { partitionIn } from '../messages/message-ids.js';
-import type { ResetNotice } from './resets.js';
+import { partitionIn } from '../messages/message-ids.ts';
+import type { ResetNotice } from './resets.ts';
 
 /** The keys that wait for a retry in a sealed segment, as changes. With `isFirst`, no others do. */
 export interface KeysNotice extends ResetNotice {

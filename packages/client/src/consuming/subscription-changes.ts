@@ -1,9 +1,9 @@
-import { badArgument, ClientError } from '../base/errors.js';
-import { within } from '../base/time-limit.js';
-import type { CallOptions } from '../base/types.js';
-import { ReceivedMessage } from '../messages/message.js';
-import type { Commands } from '../sockets/commands.js';
-import type { Connection } from '../sockets/connection.js';
+import { badArgument, ClientError } from '../base/errors.ts';
+import { within } from '../base/time-limit.ts';
+import type { CallOptions } from '../base/types.ts';
+import { ReceivedMessage } from '../messages/message.ts';
+import type { Commands } from '../sockets/commands.ts';
+import type { Connection } from '../sockets/connection.ts';
 
 /** Close codes of the broker. */
 const commandRefused = 4008;

@@ -1,7 +1,7 @@
-import { ClientError } from '../base/errors.js';
-import { acceptProxies, markTarget } from '../base/proxies.js';
-import type { TableChange } from '../base/types.js';
-import type { ReceivedMessage } from '../messages/message.js';
+import { ClientError } from '../base/errors.ts';
+import { acceptProxies, markTarget } from '../base/proxies.ts';
+import type { TableChange } from '../base/types.ts';
+import type { ReceivedMessage } from '../messages/message.ts';
 
 /** The newest value of a key. One that cannot be read fails for whoever asks for it, and for nobody else. */
 export class Row<T> {

@@ -1,18 +1,18 @@
-import { oncePerTurn } from '../base/end-of-turn.js';
-import { badArgument, ClientError } from '../base/errors.js';
-import { Handle, type HandleEvents, HandleStatus } from '../base/handle.js';
-import { checkOptions } from '../base/options.js';
-import { acceptProxies } from '../base/proxies.js';
-import type { CallOptions, TableChange, TableViewOptions } from '../base/types.js';
-import { fullTopicName, queryText } from '../base/url.js';
-import { type MessageOwner, messagesIn, type ReceivedMessage, withoutSubscription } from '../messages/message.js';
-import { partitionIn } from '../messages/message-ids.js';
-import type { Brokers } from '../sockets/brokers.js';
-import { Connection } from '../sockets/connection.js';
-import { claimsOf } from '../sockets/token-source.js';
-import { Acknowledgements } from './acknowledgements.js';
-import { ReadingPlace } from './reading-place.js';
-import { changeOf, Row, TableChanges } from './table-rows.js';
+import { oncePerTurn } from '../base/end-of-turn.ts';
+import { badArgument, ClientError } from '../base/errors.ts';
+import { Handle, type HandleEvents, HandleStatus } from '../base/handle.ts';
+import { checkOptions } from '../base/options.ts';
+import { acceptProxies } from '../base/proxies.ts';
+import type { CallOptions, TableChange, TableViewOptions } from '../base/types.ts';
+import { fullTopicName, queryText } from '../base/url.ts';
+import { type MessageOwner, messagesIn, type ReceivedMessage, withoutSubscription } from '../messages/message.ts';
+import { partitionIn } from '../messages/message-ids.ts';
+import type { Brokers } from '../sockets/brokers.ts';
+import { Connection } from '../sockets/connection.ts';
+import { claimsOf } from '../sockets/token-source.ts';
+import { Acknowledgements } from './acknowledgements.ts';
+import { ReadingPlace } from './reading-place.ts';
+import { changeOf, Row, TableChanges } from './table-rows.ts';
 
 /** Whether this reader has all that was there when it began. */
 const question = '{"type":"isCaughtUp"}';

@@ -1,20 +1,20 @@
-import { oncePerTurn } from '../base/end-of-turn.js';
-import { badArgument, ClientError, noMoreMessages } from '../base/errors.js';
-import { Handle, HandleStatus, type ReceiverEvents, watchStatus } from '../base/handle.js';
-import { checkOptions } from '../base/options.js';
-import { acceptProxies } from '../base/proxies.js';
-import type { CallOptions, Message, ReaderOptions, ReceiveOptions } from '../base/types.js';
-import { queryText, topicPath } from '../base/url.js';
-import type { ReceivedMessage } from '../messages/message.js';
-import { placeOf } from '../messages/message-ids.js';
-import type { Brokers } from '../sockets/brokers.js';
-import { type Command, Commands } from '../sockets/commands.js';
-import { Connection } from '../sockets/connection.js';
-import { DelayedNotifications } from './delayed-notifications.js';
-import { readHistory } from './history.js';
-import { Inbox } from './inbox.js';
-import { type MarksFrame, ReadMarks } from './read-marks.js';
-import { Reader } from './reader.js';
+import { oncePerTurn } from '../base/end-of-turn.ts';
+import { badArgument, ClientError, noMoreMessages } from '../base/errors.ts';
+import { Handle, HandleStatus, type ReceiverEvents, watchStatus } from '../base/handle.ts';
+import { checkOptions } from '../base/options.ts';
+import { acceptProxies } from '../base/proxies.ts';
+import type { CallOptions, Message, ReaderOptions, ReceiveOptions } from '../base/types.ts';
+import { queryText, topicPath } from '../base/url.ts';
+import type { ReceivedMessage } from '../messages/message.ts';
+import { placeOf } from '../messages/message-ids.ts';
+import type { Brokers } from '../sockets/brokers.ts';
+import { type Command, Commands } from '../sockets/commands.ts';
+import { Connection } from '../sockets/connection.ts';
+import { DelayedNotifications } from './delayed-notifications.ts';
+import { readHistory } from './history.ts';
+import { Inbox } from './inbox.ts';
+import { type MarksFrame, ReadMarks } from './read-marks.ts';
+import { Reader } from './reader.ts';
 
 export type InboxOptions<T = unknown> = Pick<ReaderOptions<T>, 'last' | 'filter' | 'schema'>;
 

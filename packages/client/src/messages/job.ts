@@ -1,4 +1,4 @@
-import type { ClientError } from '../base/errors.js';
+import type { ClientError } from '../base/errors.ts';
 
 /** Brokers tell longer keys apart by their beginning. */
 const keyLengthMax = 256;

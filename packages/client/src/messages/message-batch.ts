@@ -1,7 +1,7 @@
-import { badArgument, ClientError, wellFormed } from '../base/errors.js';
-import { stringifyExact } from '../base/exact-json.js';
-import { encoder } from '../base/text.js';
-import type { Payload, SendOptions } from '../base/types.js';
+import { badArgument, ClientError, wellFormed } from '../base/errors.ts';
+import { stringifyExact } from '../base/exact-json.ts';
+import { encoder } from '../base/text.ts';
+import type { Payload, SendOptions } from '../base/types.ts';
 
 /** Frames get no larger, but for a single message that is. */
 const frameBytesMax = 256 * 1024;

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { compareIds, partitionIn } from './message-ids.js';
+import { compareIds, partitionIn } from './message-ids.ts';
 
 const base64 = (...bytes: number[]) => btoa(String.fromCharCode(...bytes));
 const single = base64(8, 7, 16, 5, 24, 2, 48, 0);

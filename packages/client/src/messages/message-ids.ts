@@ -1,4 +1,4 @@
-import { badArgument } from '../base/errors.js';
+import { badArgument } from '../base/errors.ts';
 
 /** A message's place. `partition` is -1 if there is none or it is unknown, and `index` is -1 outside a batch. */
 export interface Place {

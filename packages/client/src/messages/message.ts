@@ -1,10 +1,10 @@
-import { uint32At } from '../base/bytes.js';
-import { badArgument, ClientError, FinalError } from '../base/errors.js';
-import { parseExact } from '../base/exact-json.js';
-import { checkOptions } from '../base/options.js';
-import { decoder } from '../base/text.js';
-import type { ConsumerMessage, NackOptions, Schema } from '../base/types.js';
-import type { Job } from './job.js';
+import { uint32At } from '../base/bytes.ts';
+import { badArgument, ClientError, FinalError } from '../base/errors.ts';
+import { parseExact } from '../base/exact-json.ts';
+import { checkOptions } from '../base/options.ts';
+import { decoder } from '../base/text.ts';
+import type { ConsumerMessage, NackOptions, Schema } from '../base/types.ts';
+import type { Job } from './job.ts';
 
 /** Where a message is from, and goes back to. */
 export interface MessageOwner {

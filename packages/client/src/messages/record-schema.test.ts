@@ -1,6 +1,6 @@
 import t from 'tap';
-import { parseExact, stringifyExact } from '../base/exact-json.js';
-import { recordSchema } from './record-schema.js';
+import { parseExact, stringifyExact } from '../base/exact-json.ts';
+import { recordSchema } from './record-schema.ts';
 
 const node = {
   type: 'record',

@@ -1,5 +1,5 @@
-import { stringifyExact } from '../base/exact-json.js';
-import type { RecordDefinition, RecordField, Schema } from '../base/types.js';
+import { stringifyExact } from '../base/exact-json.ts';
+import type { RecordDefinition, RecordField, Schema } from '../base/types.ts';
 
 /** What JSON has for a type of Avro. Names of types defined elsewhere are anything. */
 type ValueOf<Type, Long> = Type extends 'null'

@@ -1,14 +1,14 @@
-import { AdminClient } from '../admin/admin.js';
-import { badArgument, ClientError } from '../base/errors.js';
-import { Handle, type HandleEvents, type HandleState, HandleStatus } from '../base/handle.js';
-import { checkOptions } from '../base/options.js';
-import { acceptProxies } from '../base/proxies.js';
-import { within } from '../base/time-limit.js';
-import type { CallOptions, Payload, Receipt, SendOptions, SendResult } from '../base/types.js';
-import { queryText, topicPath } from '../base/url.js';
-import type { TaggedSendOptions } from '../messages/message-batch.js';
-import type { Brokers } from '../sockets/brokers.js';
-import { isShareable, type QueueOptions, SharedQueue } from './shared-queues.js';
+import { AdminClient } from '../admin/admin.ts';
+import { badArgument, ClientError } from '../base/errors.ts';
+import { Handle, type HandleEvents, type HandleState, HandleStatus } from '../base/handle.ts';
+import { checkOptions } from '../base/options.ts';
+import { acceptProxies } from '../base/proxies.ts';
+import { within } from '../base/time-limit.ts';
+import type { CallOptions, Payload, Receipt, SendOptions, SendResult } from '../base/types.ts';
+import { queryText, topicPath } from '../base/url.ts';
+import type { TaggedSendOptions } from '../messages/message-batch.ts';
+import type { Brokers } from '../sockets/brokers.ts';
+import { isShareable, type QueueOptions, SharedQueue } from './shared-queues.ts';
 
 const topicDeleted = 4404;
 

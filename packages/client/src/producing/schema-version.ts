@@ -1,8 +1,8 @@
-import { AdminClient } from '../admin/admin.js';
-import { ClientError } from '../base/errors.js';
-import { stringifyExact } from '../base/exact-json.js';
-import type { RecordDefinition } from '../base/types.js';
-import type { Brokers } from '../sockets/brokers.js';
+import { AdminClient } from '../admin/admin.ts';
+import { ClientError } from '../base/errors.ts';
+import { stringifyExact } from '../base/exact-json.ts';
+import type { RecordDefinition } from '../base/types.ts';
+import type { Brokers } from '../sockets/brokers.ts';
 
 const answerMs = 5_000;
 

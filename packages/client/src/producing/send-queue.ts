@@ -1,12 +1,12 @@
-import { endOfTurn } from '../base/end-of-turn.js';
-import { badArgument, ClientError, otherUser } from '../base/errors.js';
-import { HandleStatus } from '../base/handle.js';
-import { checkSendOptions } from '../base/options.js';
-import { timerMsMax, within } from '../base/time-limit.js';
-import type { CallOptions, Payload, ProducerOptions, Schema, SendOptions, SendResult } from '../base/types.js';
-import { queryText, topicPath } from '../base/url.js';
-import { batchIds } from '../messages/batch-ids.js';
-import type { TaggedSendOptions } from '../messages/message-batch.js';
+import { endOfTurn } from '../base/end-of-turn.ts';
+import { badArgument, ClientError, otherUser } from '../base/errors.ts';
+import { HandleStatus } from '../base/handle.ts';
+import { checkSendOptions } from '../base/options.ts';
+import { timerMsMax, within } from '../base/time-limit.ts';
+import type { CallOptions, Payload, ProducerOptions, Schema, SendOptions, SendResult } from '../base/types.ts';
+import { queryText, topicPath } from '../base/url.ts';
+import { batchIds } from '../messages/batch-ids.ts';
+import type { TaggedSendOptions } from '../messages/message-batch.ts';
 import {
   type Answer,
   bytesOf,
@@ -17,12 +17,12 @@ import {
   membersOf,
   rejectSender,
   type Sender,
-} from '../messages/message-batch.js';
-import type { Brokers } from '../sockets/brokers.js';
-import { Connection } from '../sockets/connection.js';
-import { randomName } from '../sockets/multiplexer.js';
-import { schemaVersionOf } from './schema-version.js';
-import { SequenceIds } from './sequence-ids.js';
+} from '../messages/message-batch.ts';
+import type { Brokers } from '../sockets/brokers.ts';
+import { Connection } from '../sockets/connection.ts';
+import { randomName } from '../sockets/multiplexer.ts';
+import { schemaVersionOf } from './schema-version.ts';
+import { SequenceIds } from './sequence-ids.ts';
 
 /** Frames without an answer on one socket; what is sent meanwhile collects in larger ones. */
 const framesInFlightMax = 16;

@@ -1,4 +1,4 @@
-import { badArgument, ClientError } from '../base/errors.js';
+import { badArgument, ClientError } from '../base/errors.ts';
 
 const gapsMax = 1000;
 

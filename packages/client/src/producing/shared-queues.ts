@@ -1,6 +1,6 @@
-import type { CallOptions, ProducerOptions, Schema } from '../base/types.js';
-import type { Brokers } from '../sockets/brokers.js';
-import { SendQueue } from './send-queue.js';
+import type { CallOptions, ProducerOptions, Schema } from '../base/types.ts';
+import type { Brokers } from '../sockets/brokers.ts';
+import { SendQueue } from './send-queue.ts';
 
 export type QueueOptions = ProducerOptions & { schema?: Schema<unknown> };
 

@@ -1,6 +1,6 @@
-import type { Handle, ReceiverEvents } from '../base/handle.js';
-import { checkAgainst } from '../base/options.js';
-import type { Message } from '../base/types.js';
+import type { Handle, ReceiverEvents } from '../base/handle.ts';
+import { checkAgainst } from '../base/options.ts';
+import type { Message } from '../base/types.ts';
 
 export interface ListOptions {
   /** How many messages are kept. Beyond it, the oldest are dropped. Default 1,000. */

@@ -1,6 +1,6 @@
-import type { ClientError } from '../base/errors.js';
-import type { HistoryPage } from '../consuming/history.js';
-import type { MessageList } from './message-list.js';
+import type { ClientError } from '../base/errors.ts';
+import type { HistoryPage } from '../consuming/history.ts';
+import type { MessageList } from './message-list.ts';
 
 type ReadPage<T> = (before: string, count: number) => Promise<HistoryPage<T>>;
 

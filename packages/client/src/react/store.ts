@@ -1,9 +1,9 @@
 import { useMemo, useSyncExternalStore } from 'react';
-import { oncePerTurn } from '../base/end-of-turn.js';
-import { ClientError } from '../base/errors.js';
-import { type Handle, type HandleState, watchStatus } from '../base/handle.js';
-import type { Schema } from '../base/types.js';
-import type { Client } from '../client.js';
+import { oncePerTurn } from '../base/end-of-turn.ts';
+import { ClientError } from '../base/errors.ts';
+import { type Handle, type HandleState, watchStatus } from '../base/handle.ts';
+import type { Schema } from '../base/types.ts';
+import type { Client } from '../client.ts';
 
 /** What every hook says about its handle. */
 export interface Status {

@@ -1,8 +1,8 @@
-import type { Message } from '../base/types.js';
-import type { Client } from '../client.js';
-import type { InboxOptions, UserInbox } from '../consuming/user-inbox.js';
-import { type ListOptions, MessageList, reloader } from './message-list.js';
-import { type Session, type Status, Store, useStore } from './store.js';
+import type { Message } from '../base/types.ts';
+import type { Client } from '../client.ts';
+import type { InboxOptions, UserInbox } from '../consuming/user-inbox.ts';
+import { type ListOptions, MessageList, reloader } from './message-list.ts';
+import { type Session, type Status, Store, useStore } from './store.ts';
 
 export interface UseInboxOptions<T = unknown> extends InboxOptions<T>, ListOptions {}
 

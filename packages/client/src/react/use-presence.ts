@@ -1,8 +1,8 @@
 import { useEffect } from 'react';
-import type { ClientError } from '../base/errors.js';
-import type { Client } from '../client.js';
-import type { Presence, PresenceOptions } from '../consuming/presence.js';
-import { type Session, type Status, Store, useStore } from './store.js';
+import type { ClientError } from '../base/errors.ts';
+import type { Client } from '../client.ts';
+import type { Presence, PresenceOptions } from '../consuming/presence.ts';
+import { type Session, type Status, Store, useStore } from './store.ts';
 
 export interface UsePresenceResult<T = unknown> extends Status, Readonly<Pick<Presence<T>, 'members' | 'count' | 'user'>> {
   /** Replaces what the others see of this user. */

@@ -1,8 +1,8 @@
-import type { Message, ReaderOptions } from '../base/types.js';
-import type { Client } from '../client.js';
-import { type ListOptions, MessageList, reloader } from './message-list.js';
-import { OlderPages } from './older-pages.js';
-import { type Session, type Status, Store, useStore } from './store.js';
+import type { Message, ReaderOptions } from '../base/types.ts';
+import type { Client } from '../client.ts';
+import { type ListOptions, MessageList, reloader } from './message-list.ts';
+import { OlderPages } from './older-pages.ts';
+import { type Session, type Status, Store, useStore } from './store.ts';
 
 export interface UseReaderOptions<T = unknown> extends ReaderOptions<T>, ListOptions {}
 

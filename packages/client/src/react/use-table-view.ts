@@ -1,7 +1,7 @@
-import type { ClientError } from '../base/errors.js';
-import type { TableViewOptions } from '../base/types.js';
-import type { Client } from '../client.js';
-import { type Session, type Status, Store, useStore } from './store.js';
+import type { ClientError } from '../base/errors.ts';
+import type { TableViewOptions } from '../base/types.ts';
+import type { Client } from '../client.ts';
+import { type Session, type Status, Store, useStore } from './store.ts';
 
 export interface UseTableViewResult<T = unknown> extends Status {
   /** The latest value of each key. A value that is invalid is left out, and `error` says why. */

@@ -1,11 +1,11 @@
-import { badArgument } from '../base/errors.js';
-import { checkOptions } from '../base/options.js';
-import { Tracing } from '../base/tracing.js';
-import type { ClientOptions } from '../base/types.js';
-import { JointTimer } from './joint-timer.js';
-import { Multiplexer } from './multiplexer.js';
-import type { SharedSocket } from './shared-socket.js';
-import { TokenSource } from './token-source.js';
+import { badArgument } from '../base/errors.ts';
+import { checkOptions } from '../base/options.ts';
+import { Tracing } from '../base/tracing.ts';
+import type { ClientOptions } from '../base/types.ts';
+import { JointTimer } from './joint-timer.ts';
+import { Multiplexer } from './multiplexer.ts';
+import type { SharedSocket } from './shared-socket.ts';
+import { TokenSource } from './token-source.ts';
 
 /** After these a page's network may be another one, or back, or the browser has put the page aside. */
 const pageEvents = ['online', 'visibilitychange', 'resume', 'pagehide', 'pageshow'];

@@ -1,8 +1,8 @@
-import { ClientError } from '../base/errors.js';
-import { type Attachment, originNoticeIn } from '../base/origins.js';
-import type { Refusal } from '../base/refusal.js';
-import { encoder } from '../base/text.js';
-import { abnormal, type Ending } from './web-socket.js';
+import { ClientError } from '../base/errors.ts';
+import { type Attachment, originNoticeIn } from '../base/origins.ts';
+import type { Refusal } from '../base/refusal.ts';
+import { encoder } from '../base/text.ts';
+import { abnormal, type Ending } from './web-socket.ts';
 
 /** How much a channel, and all channels together, may have sent that the broker has not processed. It stops reading the socket at 32 MiB. */
 const windowBytes = 2 * 1024 * 1024;

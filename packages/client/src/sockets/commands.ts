@@ -1,6 +1,6 @@
-import { ClientError, isTransient, otherUser } from '../base/errors.js';
-import { pause, within } from '../base/time-limit.js';
-import type { Connection } from './connection.js';
+import { ClientError, isTransient, otherUser } from '../base/errors.ts';
+import { pause, within } from '../base/time-limit.ts';
+import type { Connection } from './connection.ts';
 
 const retryMs = 100;
 

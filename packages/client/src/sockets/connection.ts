@@ -1,15 +1,15 @@
-import { ClientError, isTransient } from '../base/errors.js';
-import type { HandleStatus } from '../base/handle.js';
-import { type Attachment, Origins, originNoticeIn } from '../base/origins.js';
-import { refusalOf } from '../base/refusal.js';
-import { within } from '../base/time-limit.js';
-import type { CallOptions, ConnectionEvent } from '../base/types.js';
-import { fullTopicName } from '../base/url.js';
-import type { Brokers } from './brokers.js';
-import type { Socket } from './channel.js';
-import { type Multiplexer, randomName } from './multiplexer.js';
-import { claimsOf } from './token-source.js';
-import type { Ending } from './web-socket.js';
+import { ClientError, isTransient } from '../base/errors.ts';
+import type { HandleStatus } from '../base/handle.ts';
+import { type Attachment, Origins, originNoticeIn } from '../base/origins.ts';
+import { refusalOf } from '../base/refusal.ts';
+import { within } from '../base/time-limit.ts';
+import type { CallOptions, ConnectionEvent } from '../base/types.ts';
+import { fullTopicName } from '../base/url.ts';
+import type { Brokers } from './brokers.ts';
+import type { Socket } from './channel.ts';
+import { type Multiplexer, randomName } from './multiplexer.ts';
+import { claimsOf } from './token-source.ts';
+import type { Ending } from './web-socket.ts';
 
 /** A consumer, reader or table view. Its message ids are valid only in their origin: one cluster, and one incarnation of a topic. */
 export interface Receiver {

@@ -1,4 +1,4 @@
-import type { PlainWebSocket } from './node-socket.js';
+import type { PlainWebSocket } from './node-socket.ts';
 
 /** A ping is sent after so long without a word from the broker. */
 const quietMs = 10_000;

@@ -1,8 +1,8 @@
-import type { ClientOptions } from '../base/types.js';
-import type { Channel, ChannelUser } from './channel.js';
-import type { JointTimer } from './joint-timer.js';
-import { SharedSocket } from './shared-socket.js';
-import type { TokenSource } from './token-source.js';
+import type { ClientOptions } from '../base/types.ts';
+import type { Channel, ChannelUser } from './channel.ts';
+import type { JointTimer } from './joint-timer.ts';
+import { SharedSocket } from './shared-socket.ts';
+import type { TokenSource } from './token-source.ts';
 
 /** How long a broker has to answer a ping. */
 const answerMsMin = 5_000;

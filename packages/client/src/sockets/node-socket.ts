@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
-import type { ClientError } from '../base/errors.js';
-import { foreignResponse, type Refusal, reasonIn } from '../base/refusal.js';
+import type { ClientError } from '../base/errors.ts';
+import { foreignResponse, type Refusal, reasonIn } from '../base/refusal.ts';
 
 /** What is used of a browser's `WebSocket`; the package `ws` has it too. */
 export interface PlainWebSocket {

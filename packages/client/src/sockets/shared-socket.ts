@@ -1,8 +1,8 @@
-import { uint32At } from '../base/bytes.js';
-import { timerMsMax } from '../base/time-limit.js';
-import { Channel, type ChannelHost, type ChannelNotice, type ChannelUser } from './channel.js';
-import { claimsOf, type TokenSource } from './token-source.js';
-import { type Ending, WatchedWebSocket, type WebSocketOptions } from './web-socket.js';
+import { uint32At } from '../base/bytes.ts';
+import { timerMsMax } from '../base/time-limit.ts';
+import { Channel, type ChannelHost, type ChannelNotice, type ChannelUser } from './channel.ts';
+import { claimsOf, type TokenSource } from './token-source.ts';
+import { type Ending, WatchedWebSocket, type WebSocketOptions } from './web-socket.ts';
 
 /** A token is renewed when this share of its remaining time is over. */
 const renewedAtShare = 0.8;

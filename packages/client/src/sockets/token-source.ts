@@ -1,6 +1,6 @@
-import { badArgument, ClientError, isTransient } from '../base/errors.js';
-import { within } from '../base/time-limit.js';
-import type { ClientOptions } from '../base/types.js';
+import { badArgument, ClientError, isTransient } from '../base/errors.ts';
+import { within } from '../base/time-limit.ts';
+import type { ClientOptions } from '../base/types.ts';
 
 /** How long the first call of a token function may take. It doubles with each call that takes longer. */
 const requestMsMax = 10_000;

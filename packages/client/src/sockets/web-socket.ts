@@ -1,8 +1,8 @@
-import { badArgument, type ClientError, unreachable } from '../base/errors.js';
-import type { Refusal } from '../base/refusal.js';
-import type { WebSocketClass } from '../base/types.js';
-import { Heartbeat, type HeartbeatOwner } from './heartbeat.js';
-import type { nodeOpener, PlainWebSocket } from './node-socket.js';
+import { badArgument, type ClientError, unreachable } from '../base/errors.ts';
+import type { Refusal } from '../base/refusal.ts';
+import type { WebSocketClass } from '../base/types.ts';
+import { Heartbeat, type HeartbeatOwner } from './heartbeat.ts';
+import type { nodeOpener, PlainWebSocket } from './node-socket.ts';
 
 /** How a socket or channel has ended: with a close code, or before it was open with a refusal or an error. */
 export type Ending = { readonly code: number; readonly reason: string; readonly isSilent?: boolean } | Refusal | ClientError;
@@ -36,7 +36,7 @@ let opener: Promise<Opener | undefined> | undefined;
 /** Undefined if the runtime's own class has to serve: `ws` does not load in an ES module bundle, or in Jest's jsdom. */
 async function loadOpener(hasOwnClass: boolean): Promise<Opener | undefined> {
   try {
-    return await (await import('./node-socket.js')).nodeOpener();
+    return await (await import('./node-socket.ts')).nodeOpener();
   } catch (cause) {
     if (hasOwnClass) return undefined;
     throw new Error(`the package ws does not load (${cause}): keep it out of the bundle, or pass the option WebSocket`, { cause });

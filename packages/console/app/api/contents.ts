@@ -1,8 +1,8 @@
 import { forEachOf } from '@daybook/runtime/portable';
-import type { TopicStats } from '../../src/answers.js';
-import type { Attempt } from '../../src/attempt.js';
-import { partitionsOf, statsOf } from './partitions.js';
-import { adminPath, call, namespacePath, unlessMissing } from './rest.js';
+import type { TopicStats } from '../../src/answers.ts';
+import type { Attempt } from '../../src/attempt.ts';
+import { partitionsOf, statsOf } from './partitions.ts';
+import { adminPath, call, namespacePath, unlessMissing } from './rest.ts';
 
 /* What a deletion would remove. */
 

@@ -1,6 +1,6 @@
-import type { Attempt, Provider, Session } from '../../src/open-id.js';
-import { brokerUrl, pathPrefix } from './broker-url.js';
-import { isDuplicatedTab } from './tab-identity.js';
+import type { Attempt, Provider, Session } from '../../src/open-id.ts';
+import { brokerUrl, pathPrefix } from './broker-url.ts';
+import { isDuplicatedTab } from './tab-identity.ts';
 
 /** Clusters behind one proxy share an origin, and must not be sent each other's tokens. */
 const keyOf = (name: string): string => `daybook.${name}${pathPrefix}`;
@@ -18,7 +18,7 @@ const pastedTokenKey = keyOf('token');
 const session = kept<Session>('session');
 const attempt = kept<Attempt & { readonly page: string }>('attempt');
 /** Loaded on demand: most consoles never need it. */
-const openId = (): Promise<typeof import('../../src/open-id.js')> => import('../../src/open-id.js');
+const openId = (): Promise<typeof import('../../src/open-id.ts')> => import('../../src/open-id.ts');
 
 export function hasCredentials(): boolean {
   return session.get() !== undefined || sessionStorage.getItem(pastedTokenKey) !== null;

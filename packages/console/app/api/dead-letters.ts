@@ -1,8 +1,8 @@
-import type { Attempt } from '../../src/attempt.js';
-import { plural } from '../ui/format.js';
-import { useLive } from './live.js';
-import type { Message } from './messages.js';
-import { adminPath, call } from './rest.js';
+import type { Attempt } from '../../src/attempt.ts';
+import { plural } from '../ui/format.ts';
+import { useLive } from './live.ts';
+import type { Message } from './messages.ts';
+import { adminPath, call } from './rest.ts';
 
 export interface RedriveStatus {
   readonly status: 'NOT_RUN' | 'RUNNING' | 'SUCCESS' | 'CANCELLED';

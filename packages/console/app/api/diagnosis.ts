@@ -1,6 +1,6 @@
-import type { History, ProblemReport, SubscriptionList } from '../../src/diagnosis.js';
-import { useLive } from './live.js';
-import { adminPath } from './rest.js';
+import type { History, ProblemReport, SubscriptionList } from '../../src/diagnosis.ts';
+import { useLive } from './live.ts';
+import { adminPath } from './rest.ts';
 
 const root = '/admin/v2/broker-stats/cluster';
 

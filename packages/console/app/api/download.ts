@@ -1,7 +1,7 @@
-import { pageLengthMax, type Scan, type ScanPage, scan } from './messages.js';
-import { partitionsOf } from './partitions.js';
-import { CallFailed } from './rest.js';
-import { type SchemaVersion, schemaOf } from './schemas.js';
+import { pageLengthMax, type Scan, type ScanPage, scan } from './messages.ts';
+import { partitionsOf } from './partitions.ts';
+import { CallFailed } from './rest.ts';
+import { type SchemaVersion, schemaOf } from './schemas.ts';
 
 /** The file is built in the browser's memory. */
 export const downloadLimits = { messages: 100_000, bytes: 128 * 1024 * 1024, scannedMessages: 1_000_000 };

@@ -1,6 +1,6 @@
 import { keepPreviousData, type Query, useQuery, useQueryClient } from '@tanstack/react-query';
 import { useEffect, useState } from 'react';
-import { CallFailed, call } from './rest.js';
+import { CallFailed, call } from './rest.ts';
 
 /* Data that is read again and again while somebody looks, and how old it is when that fails. */
 

@@ -1,5 +1,5 @@
-import type { Search } from '../../src/search.js';
-import { adminPath, call } from './rest.js';
+import type { Search } from '../../src/search.ts';
+import { adminPath, call } from './rest.ts';
 
 export interface Message {
   readonly messageId: string;

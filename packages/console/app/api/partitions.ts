@@ -5,9 +5,9 @@ import {
   replicatorStates,
   type TopicExplanation,
   type TopicStats,
-} from '../../src/answers.js';
-import type { Position } from '../../src/positions.js';
-import { adminPath, CallFailed, call } from './rest.js';
+} from '../../src/answers.ts';
+import type { Position } from '../../src/positions.ts';
+import { adminPath, CallFailed, call } from './rest.ts';
 
 /** The names of a topic's partitions; empty if it is not partitioned or does not exist. */
 export async function partitionsOf(topic: string): Promise<string[]> {

@@ -1,6 +1,6 @@
-import { type Attempt, OutcomeUnknown } from '../../src/attempt.js';
-import { adminPath, call, topicPath } from './rest.js';
-import { schemasOf } from './schemas.js';
+import { type Attempt, OutcomeUnknown } from '../../src/attempt.ts';
+import { adminPath, call, topicPath } from './rest.ts';
+import { schemasOf } from './schemas.ts';
 
 export interface NewMessage {
   /** Text. */

@@ -9,11 +9,11 @@ import type {
   TopicRights,
   TopicRows,
   TopicStats,
-} from '../../src/answers.js';
-import { useAccess } from '../ui/rights.js';
-import { everyMsMin, isForbidden, type Live, useLive, useLiveResult } from './live.js';
-import { mergeExplanations, partitionsOf } from './partitions.js';
-import { adminPath, CallFailed, call, namespacePath, tenantPath, timeoutCode, topicPath, unlessMissing } from './rest.js';
+} from '../../src/answers.ts';
+import { useAccess } from '../ui/rights.ts';
+import { everyMsMin, isForbidden, type Live, useLive, useLiveResult } from './live.ts';
+import { mergeExplanations, partitionsOf } from './partitions.ts';
+import { adminPath, CallFailed, call, namespacePath, tenantPath, timeoutCode, topicPath, unlessMissing } from './rest.ts';
 
 /** What the broker refuses, it refuses again, and a timeout has taken long enough. */
 const isFinal = (error: unknown): boolean =>

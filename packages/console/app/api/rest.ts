@@ -1,6 +1,6 @@
-import { CallFailed, type CallOptions } from '../../src/attempt.js';
-import { brokerUrl } from './broker-url.js';
-import { currentToken } from './credentials.js';
+import { CallFailed, type CallOptions } from '../../src/attempt.ts';
+import { brokerUrl } from './broker-url.ts';
+import { currentToken } from './credentials.ts';
 
 export { CallFailed };
 

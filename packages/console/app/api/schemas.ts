@@ -1,4 +1,4 @@
-import { call, topicPath } from './rest.js';
+import { call, topicPath } from './rest.ts';
 
 export interface SchemaVersion {
   readonly version: number;

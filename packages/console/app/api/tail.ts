@@ -1,6 +1,6 @@
 import { useEffect, useState } from 'react';
-import { type Message, pageLengthMax, type Scan, type ScanPage, scan } from './messages.js';
-import { CallFailed } from './rest.js';
+import { type Message, pageLengthMax, type Scan, type ScanPage, scan } from './messages.ts';
+import { CallFailed } from './rest.ts';
 
 export const tailLengthMax = 500;
 const pauseMsMin = 500;

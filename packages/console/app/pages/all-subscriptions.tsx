@@ -1,10 +1,10 @@
 import { Fragment, type ReactNode, useState } from 'react';
-import type { SubscriptionRow } from '../../src/diagnosis.js';
-import { useSubscriptions } from '../api/diagnosis.js';
-import { count, duration, plural, rate } from '../ui/format.js';
-import { Badge, Failure, FilterField, Scroll } from '../ui/parts.js';
-import { linkTo, linkToSubscription, replaceRoute, useRoute } from '../ui/route.js';
-import { Incomplete } from './problems.js';
+import type { SubscriptionRow } from '../../src/diagnosis.ts';
+import { useSubscriptions } from '../api/diagnosis.ts';
+import { count, duration, plural, rate } from '../ui/format.ts';
+import { Badge, Failure, FilterField, Scroll } from '../ui/parts.tsx';
+import { linkTo, linkToSubscription, replaceRoute, useRoute } from '../ui/route.ts';
+import { Incomplete } from './problems.tsx';
 import './all-subscriptions.css';
 
 const rowsAtFirst = 100;

@@ -1,5 +1,5 @@
-import { count, duration, time } from '../ui/format.js';
-import { type Column, Panel, Stat, sentence, Table } from '../ui/parts.js';
+import { count, duration, time } from '../ui/format.ts';
+import { type Column, Panel, Stat, sentence, Table } from '../ui/parts.tsx';
 
 interface Decision {
   atMs: number;

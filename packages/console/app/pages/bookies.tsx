@@ -1,14 +1,14 @@
-import type { Bookie } from '../../src/answers.js';
-import type { Attempt } from '../../src/attempt.js';
-import { brokerUrl } from '../api/broker-url.js';
-import { useLive } from '../api/live.js';
-import { call } from '../api/rest.js';
-import { Field, FormDialog } from '../ui/form-dialog.js';
-import { bytes, count, duration, plural, time } from '../ui/format.js';
-import { Badge, type Column, Failure, Panel, Stat, sentence, Table, type Tone } from '../ui/parts.js';
-import { useMayChange } from '../ui/rights.js';
-import { Share } from '../ui/share.js';
-import { Autoscaling, type Scaling } from './autoscaling.js';
+import type { Bookie } from '../../src/answers.ts';
+import type { Attempt } from '../../src/attempt.ts';
+import { brokerUrl } from '../api/broker-url.ts';
+import { useLive } from '../api/live.ts';
+import { call } from '../api/rest.ts';
+import { Field, FormDialog } from '../ui/form-dialog.tsx';
+import { bytes, count, duration, plural, time } from '../ui/format.ts';
+import { Badge, type Column, Failure, Panel, Stat, sentence, Table, type Tone } from '../ui/parts.tsx';
+import { useMayChange } from '../ui/rights.ts';
+import { Share } from '../ui/share.tsx';
+import { Autoscaling, type Scaling } from './autoscaling.tsx';
 
 interface BookieReport extends Bookie {
   zone?: string;

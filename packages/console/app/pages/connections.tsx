@@ -1,11 +1,11 @@
-import { useLive } from '../api/live.js';
-import { call } from '../api/rest.js';
-import { FormDialog } from '../ui/form-dialog.js';
-import { count, plural, time } from '../ui/format.js';
-import { type Column, Failure, FilterField, Panel, Table } from '../ui/parts.js';
-import { useMayChange } from '../ui/rights.js';
-import { linkTo, replaceRoute, useRoute } from '../ui/route.js';
-import { TopicLink } from '../ui/topic-link.js';
+import { useLive } from '../api/live.ts';
+import { call } from '../api/rest.ts';
+import { FormDialog } from '../ui/form-dialog.tsx';
+import { count, plural, time } from '../ui/format.ts';
+import { type Column, Failure, FilterField, Panel, Table } from '../ui/parts.tsx';
+import { useMayChange } from '../ui/rights.ts';
+import { linkTo, replaceRoute, useRoute } from '../ui/route.ts';
+import { TopicLink } from '../ui/topic-link.tsx';
 
 const protocols = { binary: 'Binary', websocket: 'WebSocket', rest: 'REST' } as const;
 

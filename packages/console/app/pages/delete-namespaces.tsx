@@ -1,11 +1,11 @@
 import type { ReactElement } from 'react';
-import type { Attempt } from '../../src/attempt.js';
-import { deleteTopic, type NamespaceContents, namespaceContents, type TopicContents } from '../api/contents.js';
-import { call, namespacePath, tenantPath } from '../api/rest.js';
-import { Field, FormDialog } from '../ui/form-dialog.js';
-import { bytes, plural } from '../ui/format.js';
-import { linkTo } from '../ui/route.js';
-import { confirmGrowth } from './discard.js';
+import type { Attempt } from '../../src/attempt.ts';
+import { deleteTopic, type NamespaceContents, namespaceContents, type TopicContents } from '../api/contents.ts';
+import { call, namespacePath, tenantPath } from '../api/rest.ts';
+import { Field, FormDialog } from '../ui/form-dialog.tsx';
+import { bytes, plural } from '../ui/format.ts';
+import { linkTo } from '../ui/route.ts';
+import { confirmGrowth } from './discard.tsx';
 
 /* These dialogs delete the topics that they have shown, one by one. A forced deletion of the namespace would also take those created since. */
 

@@ -1,14 +1,14 @@
 import type { ReactElement, ReactNode } from 'react';
-import type { Reason, TopicExplanation, TopicStats } from '../../src/answers.js';
-import type { Attempt } from '../../src/attempt.js';
-import { subscriptionsOverQuota } from '../../src/over-quota.js';
-import { deleteTopic, deletionQuery, exists, incarnationAt, orUnknown, topicContents, unconsumedOf } from '../api/contents.js';
-import { backlogIn, mergeExplanations, statsOf } from '../api/partitions.js';
-import { adminPath, call, partsOf } from '../api/rest.js';
-import { FormDialog } from '../ui/form-dialog.js';
-import { bytes, plural } from '../ui/format.js';
-import { sentence } from '../ui/parts.js';
-import { linkTo } from '../ui/route.js';
+import type { Reason, TopicExplanation, TopicStats } from '../../src/answers.ts';
+import type { Attempt } from '../../src/attempt.ts';
+import { subscriptionsOverQuota } from '../../src/over-quota.ts';
+import { deleteTopic, deletionQuery, exists, incarnationAt, orUnknown, topicContents, unconsumedOf } from '../api/contents.ts';
+import { backlogIn, mergeExplanations, statsOf } from '../api/partitions.ts';
+import { adminPath, call, partsOf } from '../api/rest.ts';
+import { FormDialog } from '../ui/form-dialog.tsx';
+import { bytes, plural } from '../ui/format.ts';
+import { sentence } from '../ui/parts.tsx';
+import { linkTo } from '../ui/route.ts';
 
 /* The dialogs that discard messages. Each shows their number first, and applies only to the topic or subscription that it has counted. */
 

@@ -1,8 +1,8 @@
-import { download, downloadLimits } from '../api/download.js';
-import type { Scan } from '../api/messages.js';
-import { partsOf } from '../api/rest.js';
-import { Field, FormDialog } from '../ui/form-dialog.js';
-import { plural } from '../ui/format.js';
+import { download, downloadLimits } from '../api/download.ts';
+import type { Scan } from '../api/messages.ts';
+import { partsOf } from '../api/rest.ts';
+import { Field, FormDialog } from '../ui/form-dialog.tsx';
+import { plural } from '../ui/format.ts';
 
 /** Downloads what the list shows. `isEdited`: the search form has changes that were not submitted. */
 export function DownloadDialog({ scan, isEdited }: { scan: Scan; isEdited: boolean }) {

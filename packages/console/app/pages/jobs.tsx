@@ -1,11 +1,11 @@
 import { type ReactElement, useState } from 'react';
-import type { Job, JobList, JobState } from '../../src/answers.js';
-import { useLive } from '../api/live.js';
-import { adminPath } from '../api/rest.js';
-import { FormDialog } from '../ui/form-dialog.js';
-import { count, time, withVisibleControls } from '../ui/format.js';
-import { Badge, type Column, Failure, Table, type Tone } from '../ui/parts.js';
-import { useMayChange } from '../ui/rights.js';
+import type { Job, JobList, JobState } from '../../src/answers.ts';
+import { useLive } from '../api/live.ts';
+import { adminPath } from '../api/rest.ts';
+import { FormDialog } from '../ui/form-dialog.tsx';
+import { count, time, withVisibleControls } from '../ui/format.ts';
+import { Badge, type Column, Failure, Table, type Tone } from '../ui/parts.tsx';
+import { useMayChange } from '../ui/rights.ts';
 import './jobs.css';
 
 const shownMax = 50;

@@ -1,17 +1,17 @@
 import { useQuery } from '@tanstack/react-query';
 import { useMemo } from 'react';
-import type { Reason } from '../../src/answers.js';
-import { isDeadLetter } from '../api/dead-letters.js';
-import { bytesOf, type Message, textOf } from '../api/messages.js';
-import { adminPath, call } from '../api/rest.js';
-import { Code } from '../ui/code.js';
-import { bytes, time } from '../ui/format.js';
-import { Failure, Reasons } from '../ui/parts.js';
-import { useMayChange } from '../ui/rights.js';
-import { linkToTopic } from '../ui/route.js';
-import { say } from '../ui/toasts.js';
-import { MoveBackDialog } from './move-back.js';
-import { ReplayDialog } from './replay.js';
+import type { Reason } from '../../src/answers.ts';
+import { isDeadLetter } from '../api/dead-letters.ts';
+import { bytesOf, type Message, textOf } from '../api/messages.ts';
+import { adminPath, call } from '../api/rest.ts';
+import { Code } from '../ui/code.tsx';
+import { bytes, time } from '../ui/format.ts';
+import { Failure, Reasons } from '../ui/parts.tsx';
+import { useMayChange } from '../ui/rights.ts';
+import { linkToTopic } from '../ui/route.ts';
+import { say } from '../ui/toasts.tsx';
+import { MoveBackDialog } from './move-back.tsx';
+import { ReplayDialog } from './replay.tsx';
 
 interface MessageDetailProps {
   topic: string;

@@ -1,8 +1,8 @@
 import { type KeyboardEvent, memo, type ReactElement } from 'react';
-import { isDeadLetter } from '../api/dead-letters.js';
-import { type Message, textOf } from '../api/messages.js';
-import { bytes, time } from '../ui/format.js';
-import { Badge } from '../ui/parts.js';
+import { isDeadLetter } from '../api/dead-letters.ts';
+import { type Message, textOf } from '../api/messages.ts';
+import { bytes, time } from '../ui/format.ts';
+import { Badge } from '../ui/parts.tsx';
 import './message-list.css';
 
 /** More than two lines hold on a wide screen. */

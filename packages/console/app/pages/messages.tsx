@@ -1,20 +1,20 @@
 import { useInfiniteQuery } from '@tanstack/react-query';
 import { type ReactNode, useMemo, useState } from 'react';
-import { searchIn } from '../../src/search.js';
-import { isDeadLetter } from '../api/dead-letters.js';
-import { type Message, type Scan, type ScanPage, scan } from '../api/messages.js';
-import { partsOf } from '../api/rest.js';
-import { tailLengthMax, useTail } from '../api/tail.js';
-import { count, plural } from '../ui/format.js';
-import { Failure } from '../ui/parts.js';
-import { useAccess } from '../ui/rights.js';
-import { linkTo, linkToTopic, useRoute } from '../ui/route.js';
-import { DownloadDialog } from './download.js';
-import { MessageDetail } from './message-detail.js';
-import { MessageList } from './message-list.js';
-import { DeadLetters } from './move-back.js';
-import { messageIdIn } from './replay.js';
-import { ScanForm } from './scan-form.js';
+import { searchIn } from '../../src/search.ts';
+import { isDeadLetter } from '../api/dead-letters.ts';
+import { type Message, type Scan, type ScanPage, scan } from '../api/messages.ts';
+import { partsOf } from '../api/rest.ts';
+import { tailLengthMax, useTail } from '../api/tail.ts';
+import { count, plural } from '../ui/format.ts';
+import { Failure } from '../ui/parts.tsx';
+import { useAccess } from '../ui/rights.ts';
+import { linkTo, linkToTopic, useRoute } from '../ui/route.ts';
+import { DownloadDialog } from './download.tsx';
+import { MessageDetail } from './message-detail.tsx';
+import { MessageList } from './message-list.tsx';
+import { DeadLetters } from './move-back.tsx';
+import { messageIdIn } from './replay.tsx';
+import { ScanForm } from './scan-form.tsx';
 
 const pageLength = 100;
 /** The list grows no further. */

@@ -1,11 +1,11 @@
 import type { ReactElement } from 'react';
-import { type RedriveStatus, redrive, redriveOutcome, useDeadLetters } from '../api/dead-letters.js';
-import type { Message } from '../api/messages.js';
-import { adminPath, call, partsOf } from '../api/rest.js';
-import { FormDialog } from '../ui/form-dialog.js';
-import { plural } from '../ui/format.js';
-import { useIsAdminOf, useMayChange } from '../ui/rights.js';
-import { confirmGrowth } from './discard.js';
+import { type RedriveStatus, redrive, redriveOutcome, useDeadLetters } from '../api/dead-letters.ts';
+import type { Message } from '../api/messages.ts';
+import { adminPath, call, partsOf } from '../api/rest.ts';
+import { FormDialog } from '../ui/form-dialog.tsx';
+import { plural } from '../ui/format.ts';
+import { useIsAdminOf, useMayChange } from '../ui/rights.ts';
+import { confirmGrowth } from './discard.tsx';
 
 interface MoveBackDialogProps {
   topic: string;

@@ -1,8 +1,8 @@
 import type { ReactNode } from 'react';
-import { useNamespaces } from '../api/queries.js';
-import { NameSelect } from '../ui/name-select.js';
-import { Failure } from '../ui/parts.js';
-import { linkTo } from '../ui/route.js';
+import { useNamespaces } from '../api/queries.ts';
+import { NameSelect } from '../ui/name-select.tsx';
+import { Failure } from '../ui/parts.tsx';
+import { linkTo } from '../ui/route.ts';
 
 interface NamespacePageProps {
   page: string;

@@ -1,12 +1,12 @@
-import type { Bookie, ClusterStats, NamespaceSums } from '../../src/answers.js';
-import { useHistory, useProblems } from '../api/diagnosis.js';
-import { useCluster } from '../api/queries.js';
-import { bytes, count, duration, plural, rate } from '../ui/format.js';
-import { HistoryCharts } from '../ui/history-charts.js';
-import { Badge, type Column, Failure, Meter, Panel, Stat, Table, type Tone } from '../ui/parts.js';
-import { useAccess } from '../ui/rights.js';
-import { linkTo } from '../ui/route.js';
-import { Problems, Verdict } from './problems.js';
+import type { Bookie, ClusterStats, NamespaceSums } from '../../src/answers.ts';
+import { useHistory, useProblems } from '../api/diagnosis.ts';
+import { useCluster } from '../api/queries.ts';
+import { bytes, count, duration, plural, rate } from '../ui/format.ts';
+import { HistoryCharts } from '../ui/history-charts.tsx';
+import { Badge, type Column, Failure, Meter, Panel, Stat, Table, type Tone } from '../ui/parts.tsx';
+import { useAccess } from '../ui/rights.ts';
+import { linkTo } from '../ui/route.ts';
+import { Problems, Verdict } from './problems.tsx';
 
 export function OverviewPage() {
   const { isSuperuser } = useAccess();

@@ -1,7 +1,7 @@
-import type { TopicStats } from '../../src/answers.js';
-import { bytes, count, rate } from '../ui/format.js';
-import { type Column, Panel, Table } from '../ui/parts.js';
-import { linkToTopic } from '../ui/route.js';
+import type { TopicStats } from '../../src/answers.ts';
+import { bytes, count, rate } from '../ui/format.ts';
+import { type Column, Panel, Table } from '../ui/parts.tsx';
+import { linkToTopic } from '../ui/route.ts';
 
 type Partition = TopicStats & { topic: string };
 

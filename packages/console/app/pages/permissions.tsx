@@ -1,13 +1,13 @@
 import { useQuery } from '@tanstack/react-query';
-import { type Attempt, covers, type Edit } from '../../src/attempt.js';
-import { rolesIn, topicIn } from '../../src/form-values.js';
-import { exists } from '../api/contents.js';
-import { adminPath, call, namespacePath, partsOf, versionAt } from '../api/rest.js';
-import { Field, FormDialog } from '../ui/form-dialog.js';
-import { Badge, type Column, Failure, Panel, Table } from '../ui/parts.js';
-import { useMayChange } from '../ui/rights.js';
-import { TopicLink } from '../ui/topic-link.js';
-import { NamespacePage } from './namespace-page.js';
+import { type Attempt, covers, type Edit } from '../../src/attempt.ts';
+import { rolesIn, topicIn } from '../../src/form-values.ts';
+import { exists } from '../api/contents.ts';
+import { adminPath, call, namespacePath, partsOf, versionAt } from '../api/rest.ts';
+import { Field, FormDialog } from '../ui/form-dialog.tsx';
+import { Badge, type Column, Failure, Panel, Table } from '../ui/parts.tsx';
+import { useMayChange } from '../ui/rights.ts';
+import { TopicLink } from '../ui/topic-link.tsx';
+import { NamespacePage } from './namespace-page.tsx';
 
 const allActions = ['produce', 'consume', 'functions', 'sources', 'sinks', 'packages'];
 

@@ -1,12 +1,12 @@
 import { Fragment, useState } from 'react';
-import type { ExplainedPolicy } from '../../src/answers.js';
-import { usePolicies } from '../api/queries.js';
-import { namespacePath } from '../api/rest.js';
-import { Badge, type Column, Failure, Panel, Table } from '../ui/parts.js';
-import { useAccess, useMayChange } from '../ui/rights.js';
-import { NamespacePage } from './namespace-page.js';
-import { PolicyDialog } from './policy-dialog.js';
-import { exceptionsOf, PolicyValue } from './policy-value.js';
+import type { ExplainedPolicy } from '../../src/answers.ts';
+import { usePolicies } from '../api/queries.ts';
+import { namespacePath } from '../api/rest.ts';
+import { Badge, type Column, Failure, Panel, Table } from '../ui/parts.tsx';
+import { useAccess, useMayChange } from '../ui/rights.ts';
+import { NamespacePage } from './namespace-page.tsx';
+import { PolicyDialog } from './policy-dialog.tsx';
+import { exceptionsOf, PolicyValue } from './policy-value.tsx';
 
 export function PoliciesPage({ namespace }: { namespace: string | undefined }) {
   return (

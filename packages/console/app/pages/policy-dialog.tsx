@@ -1,13 +1,13 @@
-import type { ExplainedPolicy } from '../../src/answers.js';
-import { type Attempt, covers } from '../../src/attempt.js';
-import { type Quotas, quotaKinds, quotasIn } from '../../src/form-values.js';
-import { lossWarning } from '../../src/policy-loss.js';
-import { policyIn } from '../../src/policy-values.js';
-import { policiesAt } from '../api/queries.js';
-import { unlessMissing, versionAt } from '../api/rest.js';
-import { FormDialog } from '../ui/form-dialog.js';
-import { PolicyFields } from './policy-fields.js';
-import { exceptionsOf, PolicyValue, quotaPolicy } from './policy-value.js';
+import type { ExplainedPolicy } from '../../src/answers.ts';
+import { type Attempt, covers } from '../../src/attempt.ts';
+import { type Quotas, quotaKinds, quotasIn } from '../../src/form-values.ts';
+import { lossWarning } from '../../src/policy-loss.ts';
+import { policyIn } from '../../src/policy-values.ts';
+import { policiesAt } from '../api/queries.ts';
+import { unlessMissing, versionAt } from '../api/rest.ts';
+import { FormDialog } from '../ui/form-dialog.tsx';
+import { PolicyFields } from './policy-fields.tsx';
+import { exceptionsOf, PolicyValue, quotaPolicy } from './policy-value.tsx';
 
 interface PolicyDialogProps {
   path: string;

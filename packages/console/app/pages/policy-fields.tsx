@@ -1,9 +1,9 @@
 import type { ReactNode } from 'react';
-import type { ExplainedPolicy } from '../../src/answers.js';
-import { type Quotas, quotaKinds } from '../../src/form-values.js';
-import { choicesOf, isList } from '../../src/policy-values.js';
-import { Field } from '../ui/form-dialog.js';
-import { quotaActions, quotaPolicy } from './policy-value.js';
+import type { ExplainedPolicy } from '../../src/answers.ts';
+import { type Quotas, quotaKinds } from '../../src/form-values.ts';
+import { choicesOf, isList } from '../../src/policy-values.ts';
+import { Field } from '../ui/form-dialog.tsx';
+import { quotaActions, quotaPolicy } from './policy-value.tsx';
 
 /** The fields of a policy's form, as the broker describes its value. `own` is what this level sets. */
 export function PolicyFields({ policy: { name, accepts = '', parts, value }, own }: { policy: ExplainedPolicy; own: unknown }): ReactNode {

@@ -1,7 +1,7 @@
 import type { ReactElement } from 'react';
-import type { ExplainedPolicy } from '../../src/answers.js';
-import { type Quotas, quotaKinds } from '../../src/form-values.js';
-import { bytes, duration } from '../ui/format.js';
+import type { ExplainedPolicy } from '../../src/answers.ts';
+import { type Quotas, quotaKinds } from '../../src/form-values.ts';
+import { bytes, duration } from '../ui/format.ts';
 
 export const quotaPolicy = 'backlogQuotaMap';
 

@@ -1,8 +1,8 @@
 import { type ReactElement, useState } from 'react';
-import { useLive } from '../api/live.js';
-import { adminPath } from '../api/rest.js';
-import { count, plural } from '../ui/format.js';
-import { type Column, Failure, Panel, Table } from '../ui/parts.js';
+import { useLive } from '../api/live.ts';
+import { adminPath } from '../api/rest.ts';
+import { count, plural } from '../ui/format.ts';
+import { type Column, Failure, Panel, Table } from '../ui/parts.tsx';
 
 interface Member {
   readonly user: string;

@@ -1,16 +1,16 @@
 import { useState } from 'react';
-import type { Action, Problem, ProblemReport } from '../../src/diagnosis.js';
-import { unconsumedOf } from '../api/contents.js';
-import { redrive, redriveOutcome } from '../api/dead-letters.js';
-import { problemsPath, useProblems } from '../api/diagnosis.js';
-import { useStaleAgeMs } from '../api/live.js';
-import { call } from '../api/rest.js';
-import { FormDialog } from '../ui/form-dialog.js';
-import { count, duration, plural } from '../ui/format.js';
-import { Badge, Failure, sentence, type Tone } from '../ui/parts.js';
-import { useAccess, useMayChange } from '../ui/rights.js';
-import { linkTo, linkToSubscription, linkToTopic } from '../ui/route.js';
-import { ClearBacklog, confirmGrowth, DeleteSubscription, Unconsumed } from './discard.js';
+import type { Action, Problem, ProblemReport } from '../../src/diagnosis.ts';
+import { unconsumedOf } from '../api/contents.ts';
+import { redrive, redriveOutcome } from '../api/dead-letters.ts';
+import { problemsPath, useProblems } from '../api/diagnosis.ts';
+import { useStaleAgeMs } from '../api/live.ts';
+import { call } from '../api/rest.ts';
+import { FormDialog } from '../ui/form-dialog.tsx';
+import { count, duration, plural } from '../ui/format.ts';
+import { Badge, Failure, sentence, type Tone } from '../ui/parts.tsx';
+import { useAccess, useMayChange } from '../ui/rights.ts';
+import { linkTo, linkToSubscription, linkToTopic } from '../ui/route.ts';
+import { ClearBacklog, confirmGrowth, DeleteSubscription, Unconsumed } from './discard.tsx';
 import './problems.css';
 
 const tones: Readonly<Record<Problem['severity'], Tone>> = { critical: 'bad', warning: 'warn', info: 'accent' };

@@ -1,10 +1,10 @@
 import { useQuery } from '@tanstack/react-query';
-import { propertiesIn } from '../../src/form-values.js';
-import { publish } from '../api/publish.js';
-import { partsOf } from '../api/rest.js';
-import { schemasOf } from '../api/schemas.js';
-import { Field, FormDialog } from '../ui/form-dialog.js';
-import { useMayChange } from '../ui/rights.js';
+import { propertiesIn } from '../../src/form-values.ts';
+import { publish } from '../api/publish.ts';
+import { partsOf } from '../api/rest.ts';
+import { schemasOf } from '../api/schemas.ts';
+import { Field, FormDialog } from '../ui/form-dialog.tsx';
+import { useMayChange } from '../ui/rights.ts';
 
 export function PublishDialog({ topic }: { topic: string }) {
   if (!useMayChange()) return null;

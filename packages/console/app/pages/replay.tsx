@@ -1,11 +1,11 @@
 import { type AnyMessageId, messageIdForms, parseAnyMessageId } from '@daybook/proto/browser';
 import { useState } from 'react';
-import { type Position, parsePosition } from '../../src/positions.js';
-import { type Scan, scan } from '../api/messages.js';
-import { backlogIn, physicalTopics, statsOf } from '../api/partitions.js';
-import { adminPath } from '../api/rest.js';
-import { Field, FormDialog } from '../ui/form-dialog.js';
-import { localTime, plural, time } from '../ui/format.js';
+import { type Position, parsePosition } from '../../src/positions.ts';
+import { type Scan, scan } from '../api/messages.ts';
+import { backlogIn, physicalTopics, statsOf } from '../api/partitions.ts';
+import { adminPath } from '../api/rest.ts';
+import { Field, FormDialog } from '../ui/form-dialog.tsx';
+import { localTime, plural, time } from '../ui/format.ts';
 
 interface ReplayDialogProps {
   topic: string;

@@ -1,7 +1,7 @@
-import type { ReplicationStats, ReplicatorExplanation, TopicStats } from '../../src/answers.js';
-import { useExplanation } from '../api/queries.js';
-import { count, duration, rate } from '../ui/format.js';
-import { Badge, type Column, Panel, Reasons, Table, type Tone } from '../ui/parts.js';
+import type { ReplicationStats, ReplicatorExplanation, TopicStats } from '../../src/answers.ts';
+import { useExplanation } from '../api/queries.ts';
+import { count, duration, rate } from '../ui/format.ts';
+import { Badge, type Column, Panel, Reasons, Table, type Tone } from '../ui/parts.tsx';
 
 interface Remote extends ReplicationStats {
   cluster: string;

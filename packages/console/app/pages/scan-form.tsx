@@ -1,7 +1,7 @@
 import { type FormEvent, useState } from 'react';
-import { filterNames } from '../../src/search.js';
-import { Field } from '../ui/form-dialog.js';
-import { localTime } from '../ui/format.js';
+import { filterNames } from '../../src/search.ts';
+import { Field } from '../ui/form-dialog.tsx';
+import { localTime } from '../ui/format.ts';
 
 interface ScanFormProps {
   query: URLSearchParams;

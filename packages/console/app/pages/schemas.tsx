@@ -1,9 +1,9 @@
 import { useQuery } from '@tanstack/react-query';
 import type { ReactNode } from 'react';
-import { schemasOf } from '../api/schemas.js';
-import { Code } from '../ui/code.js';
-import { time } from '../ui/format.js';
-import { Failure } from '../ui/parts.js';
+import { schemasOf } from '../api/schemas.ts';
+import { Code } from '../ui/code.tsx';
+import { time } from '../ui/format.ts';
+import { Failure } from '../ui/parts.tsx';
 
 export function SchemasTab({ topic }: { topic: string }): ReactNode {
   const { data, error } = useQuery({ queryKey: ['schemas', topic], queryFn: () => schemasOf(topic) });

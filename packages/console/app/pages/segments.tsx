@@ -1,9 +1,9 @@
-import type { TopicStats } from '../../src/answers.js';
-import { useLive } from '../api/live.js';
-import { adminPath } from '../api/rest.js';
-import { rate } from '../ui/format.js';
-import { Panel } from '../ui/parts.js';
-import { linkToTopic } from '../ui/route.js';
+import type { TopicStats } from '../../src/answers.ts';
+import { useLive } from '../api/live.ts';
+import { adminPath } from '../api/rest.ts';
+import { rate } from '../ui/format.ts';
+import { Panel } from '../ui/parts.tsx';
+import { linkToTopic } from '../ui/route.ts';
 
 interface Segment {
   readonly segmentId: number;

@@ -1,10 +1,10 @@
 import { useQuery } from '@tanstack/react-query';
 import { type FormEvent, type ReactElement, useState } from 'react';
-import type { Provider } from '../../src/open-id.js';
-import { brokerUrl } from '../api/broker-url.js';
-import { hasCredentials, keepToken, signIn } from '../api/credentials.js';
-import { call } from '../api/rest.js';
-import { Failure } from '../ui/parts.js';
+import type { Provider } from '../../src/open-id.ts';
+import { brokerUrl } from '../api/broker-url.ts';
+import { hasCredentials, keepToken, signIn } from '../api/credentials.ts';
+import { call } from '../api/rest.ts';
+import { Failure } from '../ui/parts.tsx';
 
 interface SignInProps {
   /** The broker's response to the current credentials, or to their absence. */

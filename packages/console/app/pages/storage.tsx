@@ -1,9 +1,9 @@
 import { useState } from 'react';
-import type { LedgerInfo } from '../../src/answers.js';
-import { ledgerRecord } from '../../src/positions.js';
-import { useCluster, useLedgers } from '../api/queries.js';
-import { bytes, count, plural } from '../ui/format.js';
-import { Badge, Failure, Panel, Scroll } from '../ui/parts.js';
+import type { LedgerInfo } from '../../src/answers.ts';
+import { ledgerRecord } from '../../src/positions.ts';
+import { useCluster, useLedgers } from '../api/queries.ts';
+import { bytes, count, plural } from '../ui/format.ts';
+import { Badge, Failure, Panel, Scroll } from '../ui/parts.tsx';
 
 const shownAtOnce = 100;
 

@@ -1,16 +1,16 @@
-import type { ConsumerStats, CursorInfo, InternalStats, Reason, SubscriptionStats, TopicStats } from '../../src/answers.js';
-import { stretchesOf } from '../../src/positions.js';
-import { useDeadLetters } from '../api/dead-letters.js';
-import { useExplanation, useInternalStats } from '../api/queries.js';
-import { adminPath, call } from '../api/rest.js';
-import { Field, FormDialog, requiredText } from '../ui/form-dialog.js';
-import { count, plural, rate, time } from '../ui/format.js';
-import { Badge, type Column, Reasons, Table } from '../ui/parts.js';
-import { useMayChange } from '../ui/rights.js';
-import { useRoute } from '../ui/route.js';
-import { ClearBacklog, DeleteSubscription } from './discard.js';
-import { Jobs } from './jobs.js';
-import { ReplayDialog } from './replay.js';
+import type { ConsumerStats, CursorInfo, InternalStats, Reason, SubscriptionStats, TopicStats } from '../../src/answers.ts';
+import { stretchesOf } from '../../src/positions.ts';
+import { useDeadLetters } from '../api/dead-letters.ts';
+import { useExplanation, useInternalStats } from '../api/queries.ts';
+import { adminPath, call } from '../api/rest.ts';
+import { Field, FormDialog, requiredText } from '../ui/form-dialog.tsx';
+import { count, plural, rate, time } from '../ui/format.ts';
+import { Badge, type Column, Reasons, Table } from '../ui/parts.tsx';
+import { useMayChange } from '../ui/rights.ts';
+import { useRoute } from '../ui/route.ts';
+import { ClearBacklog, DeleteSubscription } from './discard.tsx';
+import { Jobs } from './jobs.tsx';
+import { ReplayDialog } from './replay.tsx';
 
 const openMax = 3;
 

@@ -1,17 +1,17 @@
 import { useQuery } from '@tanstack/react-query';
-import { covers } from '../../src/attempt.js';
-import { rolesIn } from '../../src/form-values.js';
-import { useLive } from '../api/live.js';
-import { useSettings, useTenants } from '../api/queries.js';
-import { call, namespacePath, tenantPath, versionAt } from '../api/rest.js';
-import { Field, FormDialog, requiredText } from '../ui/form-dialog.js';
-import { bytes, count } from '../ui/format.js';
-import { NameSelect } from '../ui/name-select.js';
-import { Badge, type Column, Failure, Panel, Table } from '../ui/parts.js';
-import { useAccess, useMayChange } from '../ui/rights.js';
-import { linkTo } from '../ui/route.js';
-import { Share } from '../ui/share.js';
-import { DeleteNamespace, DeleteTenant } from './delete-namespaces.js';
+import { covers } from '../../src/attempt.ts';
+import { rolesIn } from '../../src/form-values.ts';
+import { useLive } from '../api/live.ts';
+import { useSettings, useTenants } from '../api/queries.ts';
+import { call, namespacePath, tenantPath, versionAt } from '../api/rest.ts';
+import { Field, FormDialog, requiredText } from '../ui/form-dialog.tsx';
+import { bytes, count } from '../ui/format.ts';
+import { NameSelect } from '../ui/name-select.tsx';
+import { Badge, type Column, Failure, Panel, Table } from '../ui/parts.tsx';
+import { useAccess, useMayChange } from '../ui/rights.ts';
+import { linkTo } from '../ui/route.ts';
+import { Share } from '../ui/share.tsx';
+import { DeleteNamespace, DeleteTenant } from './delete-namespaces.tsx';
 
 const quotas = [
   { name: 'maxNamespaces', title: 'Namespaces', show: count },

@@ -1,6 +1,6 @@
-import { useOffload } from '../api/queries.js';
-import { bytes } from '../ui/format.js';
-import { Stat } from '../ui/parts.js';
+import { useOffload } from '../api/queries.ts';
+import { bytes } from '../ui/format.ts';
+import { Stat } from '../ui/parts.tsx';
 
 const statusWords = { NOT_RUN: 'idle', RUNNING: 'running', SUCCESS: 'finished', ERROR: 'failing' } as const;
 

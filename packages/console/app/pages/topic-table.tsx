@@ -2,9 +2,9 @@
 // biome-ignore-all lint/a11y/useFocusableInteractive: links and buttons in the rows take the focus.
 import { useVirtualizer } from '@tanstack/react-virtual';
 import { type KeyboardEvent, useEffect, useRef } from 'react';
-import { partsOf } from '../api/rest.js';
-import { bytes, count, rate } from '../ui/format.js';
-import { linkToTopic } from '../ui/route.js';
+import { partsOf } from '../api/rest.ts';
+import { bytes, count, rate } from '../ui/format.ts';
+import { linkToTopic } from '../ui/route.ts';
 
 export interface Row {
   readonly topic: string;

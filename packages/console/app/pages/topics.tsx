@@ -1,14 +1,14 @@
 import { type FormEvent, useDeferredValue, useMemo, useState } from 'react';
-import type { TopicRows } from '../../src/answers.js';
-import { topicIn } from '../../src/form-values.js';
-import { topicsMax, useTopics } from '../api/queries.js';
-import { adminPath, call } from '../api/rest.js';
-import { Field, FormDialog } from '../ui/form-dialog.js';
-import { count, plural } from '../ui/format.js';
-import { Failure, FilterField } from '../ui/parts.js';
-import { belongsTo, useAccess, useMayChange } from '../ui/rights.js';
-import { linkTo, linkToTopic, replaceRoute, useRoute } from '../ui/route.js';
-import { type ColumnName, type Row, TopicTable } from './topic-table.js';
+import type { TopicRows } from '../../src/answers.ts';
+import { topicIn } from '../../src/form-values.ts';
+import { topicsMax, useTopics } from '../api/queries.ts';
+import { adminPath, call } from '../api/rest.ts';
+import { Field, FormDialog } from '../ui/form-dialog.tsx';
+import { count, plural } from '../ui/format.ts';
+import { Failure, FilterField } from '../ui/parts.tsx';
+import { belongsTo, useAccess, useMayChange } from '../ui/rights.ts';
+import { linkTo, linkToTopic, replaceRoute, useRoute } from '../ui/route.ts';
+import { type ColumnName, type Row, TopicTable } from './topic-table.tsx';
 
 export function TopicsPage() {
   return belongsTo(useAccess(), 'admin') ? <TopicList /> : <OpenByName />;

@@ -1,11 +1,11 @@
-import { useLive } from '../api/live.js';
-import { call } from '../api/rest.js';
-import { FormDialog } from '../ui/form-dialog.js';
-import { count, duration, plural } from '../ui/format.js';
-import { Badge, type Column, Failure, FilterField, Panel, Table } from '../ui/parts.js';
-import { useMayChange } from '../ui/rights.js';
-import { useRoute } from '../ui/route.js';
-import { TopicLink } from '../ui/topic-link.js';
+import { useLive } from '../api/live.ts';
+import { call } from '../api/rest.ts';
+import { FormDialog } from '../ui/form-dialog.tsx';
+import { count, duration, plural } from '../ui/format.ts';
+import { Badge, type Column, Failure, FilterField, Panel, Table } from '../ui/parts.tsx';
+import { useMayChange } from '../ui/rights.ts';
+import { useRoute } from '../ui/route.ts';
+import { TopicLink } from '../ui/topic-link.tsx';
 
 interface Transaction {
   id: string;

@@ -1,7 +1,7 @@
 import { useEffect, useRef } from 'react';
 import uPlot from 'uplot';
 import 'uplot/dist/uPlot.min.css';
-import { duration } from './format.js';
+import { duration } from './format.ts';
 
 export interface Series {
   readonly label: string;

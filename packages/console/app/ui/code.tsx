@@ -1,6 +1,6 @@
 import type { ReactNode } from 'react';
-import { prettyJson } from '../../src/pretty-json.js';
-import { Scroll } from './parts.js';
+import { prettyJson } from '../../src/pretty-json.ts';
+import { Scroll } from './parts.tsx';
 
 const colouredLengthMax = 200_000;
 

@@ -1,10 +1,10 @@
 import { Dialog } from '@base-ui/react/dialog';
 import { type FormEvent, type ReactNode, useEffect, useRef, useState } from 'react';
-import { Attempt, type Edit, OutcomeUnknown, Unconfirmed } from '../../src/attempt.js';
-import { refresh } from '../api/queries.js';
-import { call } from '../api/rest.js';
-import { Failure } from './parts.js';
-import { say, warn } from './toasts.js';
+import { Attempt, type Edit, OutcomeUnknown, Unconfirmed } from '../../src/attempt.ts';
+import { refresh } from '../api/queries.ts';
+import { call } from '../api/rest.ts';
+import { Failure } from './parts.tsx';
+import { say, warn } from './toasts.tsx';
 
 interface FormDialogProps<Facts> {
   /** On the button that opens it. */

@@ -1,9 +1,9 @@
 import { useMemo } from 'react';
-import type { History } from '../../src/diagnosis.js';
-import { useHistory } from '../api/diagnosis.js';
-import { Chart } from './chart.js';
-import { count, rate } from './format.js';
-import { Failure } from './parts.js';
+import type { History } from '../../src/diagnosis.ts';
+import { useHistory } from '../api/diagnosis.ts';
+import { Chart } from './chart.tsx';
+import { count, rate } from './format.ts';
+import { Failure } from './parts.tsx';
 import './history-charts.css';
 
 const rateSeries = [

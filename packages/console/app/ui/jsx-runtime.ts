@@ -2,7 +2,7 @@
 // displayed changes: links, fields and requests keep the exact name.
 import type { ElementType, Key, ReactElement } from 'react';
 import * as react from 'react/jsx-runtime';
-import { withVisibleControls } from './format.js';
+import { withVisibleControls } from './format.ts';
 
 type Props = Readonly<Record<string, unknown>>;
 

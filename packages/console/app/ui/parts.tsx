@@ -1,8 +1,8 @@
 import type { ReactNode } from 'react';
-import type { Reason } from '../../src/answers.js';
-import { CallFailed } from '../api/rest.js';
-import { MayChange, useMayChange } from './rights.js';
-import { linkTo, replaceRoute, useRoute } from './route.js';
+import type { Reason } from '../../src/answers.ts';
+import { CallFailed } from '../api/rest.ts';
+import { MayChange, useMayChange } from './rights.ts';
+import { linkTo, replaceRoute, useRoute } from './route.ts';
 
 export type Tone = 'good' | 'warn' | 'bad' | 'quiet' | 'accent';
 

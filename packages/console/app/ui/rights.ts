@@ -1,5 +1,5 @@
 import { createContext, useContext } from 'react';
-import type { Access } from '../../src/answers.js';
+import type { Access } from '../../src/answers.ts';
 
 /** False where the broker's setting `consoleReadOnly` is on, and around controls whose requests the broker would refuse. */
 export const MayChange = createContext(false);

@@ -1,4 +1,4 @@
-import { Meter } from './parts.js';
+import { Meter } from './parts.tsx';
 
 interface ShareProps {
   label: string;

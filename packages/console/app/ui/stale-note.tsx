@@ -1,6 +1,6 @@
 import type { ReactElement } from 'react';
-import { useStaleAgeMs } from '../api/live.js';
-import { duration } from './format.js';
+import { useStaleAgeMs } from '../api/live.ts';
+import { duration } from './format.ts';
 
 /** Says how old the page's data is while it cannot be refreshed. */
 export function StaleNote(): ReactElement | null {

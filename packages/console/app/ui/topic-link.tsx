@@ -1,5 +1,5 @@
-import { partsOf } from '../api/rest.js';
-import { linkToTopic } from './route.js';
+import { partsOf } from '../api/rest.ts';
+import { linkToTopic } from './route.ts';
 
 /** A narrow column breaks it before the topic's own name. */
 export function TopicLink({ topic }: { topic: string }) {

@@ -3,7 +3,7 @@ import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { bookieId, bookkeeper, encodeAppendBatchOfEntries, entryId, ledgerId } from '@daybook/proto';
 import { RealClock } from '@daybook/runtime/real';
 import t, { type Test } from 'tap';
-import { type ApacheBookieOptions, connectApacheBookie } from './apache-bookie.js';
+import { type ApacheBookieOptions, connectApacheBookie } from './apache-bookie.ts';
 
 const { status, operation } = bookkeeper;
 const ledger = { ledgerId: ledgerId(7), masterKey: Buffer.alloc(20) };

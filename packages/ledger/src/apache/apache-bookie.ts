@@ -23,11 +23,11 @@ import {
 } from '@daybook/proto';
 import { type Clock, type Logger, silentLogger } from '@daybook/runtime';
 import { rareWarnings } from '@daybook/runtime/real';
-import type { BookieConnection } from '../bookies/bookie-pool.js';
-import { Appends } from './appends.js';
-import { type Call, Channel, type ChannelOptions, type Reply } from './channel.js';
+import type { BookieConnection } from '../bookies/bookie-pool.ts';
+import { Appends } from './appends.ts';
+import { type Call, Channel, type ChannelOptions, type Reply } from './channel.ts';
 
-export { apacheFrameBytesDefault } from './channel.js';
+export { apacheFrameBytesDefault } from './channel.ts';
 
 export interface ApacheBookieOptions {
   clock: Clock;

@@ -1,7 +1,7 @@
 import { type AppendBatch, type BookieCode, bookkeeper, type LedgerId } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
 import { Queue } from '@daybook/runtime/internal';
-import type { Channel, Reply } from './channel.js';
+import type { Channel, Reply } from './channel.ts';
 
 interface Append {
   readonly batch: AppendBatch;

@@ -5,8 +5,8 @@ import { type BookieCode, bookkeeper, protoErrors } from '@daybook/proto';
 import type { Clock, DaybookError } from '@daybook/runtime';
 import { flushAtEndOfTurn } from '@daybook/runtime/internal';
 import type { CertificateFiles } from '@daybook/runtime/real';
-import { PatienceTimer } from '../base/patience-timer.js';
-import { bookieAccessErrors } from '../bookies/bookie-access-errors.js';
+import { PatienceTimer } from '../base/patience-timer.ts';
+import { bookieAccessErrors } from '../bookies/bookie-access-errors.ts';
 
 export interface ChannelOptions {
   clock: Clock;

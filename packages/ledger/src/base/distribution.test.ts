@@ -1,8 +1,8 @@
 import type { BookieId, EntryId } from '@daybook/proto';
 import fc from 'fast-check';
 import t from 'tap';
-import { allQuorumSizes } from '../testing/quorum-sizes.js';
-import { storesAnyOf, storesEntry, withEnsembleFrom } from './distribution.js';
+import { allQuorumSizes } from '../testing/quorum-sizes.ts';
+import { storesAnyOf, storesEntry, withEnsembleFrom } from './distribution.ts';
 
 t.test('distribution: withEnsembleFrom replaces the last segment when it begins there, else appends; never goes back', async (t) => {
   const names = (...list: string[]) => list as BookieId[];

@@ -1,6 +1,6 @@
 import { type BookieId, type EntryId, type LedgerMetadata, type LedgerSegment, storesAnyOf, storesEntry } from '@daybook/proto';
 import { invariant } from '@daybook/runtime';
-import type { QuorumSizes } from './quorum.js';
+import type { QuorumSizes } from './quorum.ts';
 
 /** The indexes of the ensemble that store `entryId`, in the order in which they are asked. */
 export function writeSet(sizes: QuorumSizes, entryId: EntryId): number[] {

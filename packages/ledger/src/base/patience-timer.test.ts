@@ -1,6 +1,6 @@
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
-import { PatienceTimer } from './patience-timer.js';
+import { PatienceTimer } from './patience-timer.ts';
 
 t.test('patience timer: runs while needed; after a pause of the process nobody is judged at once', async (t) => {
   const queue = new EventQueue({ seed: 1 });

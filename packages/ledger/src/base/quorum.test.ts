@@ -1,9 +1,9 @@
 import type { EntryId } from '@daybook/proto';
 import fc from 'fast-check';
 import t from 'tap';
-import { allQuorumSizes } from '../testing/quorum-sizes.js';
-import { storesEntry, writeSet } from './distribution.js';
-import { canReachAckQuorum, isCovered, negativesNeeded } from './quorum.js';
+import { allQuorumSizes } from '../testing/quorum-sizes.ts';
+import { storesEntry, writeSet } from './distribution.ts';
+import { canReachAckQuorum, isCovered, negativesNeeded } from './quorum.ts';
 
 const e4 = { ensembleSize: 4, writeQuorumSize: 3, ackQuorumSize: 2 };
 

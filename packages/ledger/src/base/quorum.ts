@@ -1,4 +1,4 @@
-import { ledgerErrors } from './errors.js';
+import { ledgerErrors } from './errors.ts';
 
 /**
  * The arithmetic of replication (reference: BookKeeper 1.1). An ensemble is a list of `ensembleSize` bookies; entry `e` goes to the

@@ -1,4 +1,4 @@
-import type { BlobLabels, UploadState } from './blob-format.js';
+import type { BlobLabels, UploadState } from './blob-format.ts';
 
 export type ByteSource = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 

@@ -1,7 +1,7 @@
-import type { LedgerClient } from '../base/ledger-api.js';
-import type { BlobPart, BlobRecord, UploadRecord } from './blob-format.js';
-import type { BlobRecords, Stored } from './blob-records.js';
-import { blobErrors } from './errors.js';
+import type { LedgerClient } from '../base/ledger-api.ts';
+import type { BlobPart, BlobRecord, UploadRecord } from './blob-format.ts';
+import type { BlobRecords, Stored } from './blob-records.ts';
+import { blobErrors } from './errors.ts';
 
 export interface CommitDependencies {
   records: BlobRecords;

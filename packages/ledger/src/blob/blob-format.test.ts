@@ -1,7 +1,7 @@
 import type { LedgerId } from '@daybook/proto';
 import fc from 'fast-check';
 import t from 'tap';
-import { type BlobRecord, decodeBlob, decodeUpload, encodeBlob, encodeUpload, type UploadRecord } from './blob-format.js';
+import { type BlobRecord, decodeBlob, decodeUpload, encodeBlob, encodeUpload, type UploadRecord } from './blob-format.ts';
 
 const natural = fc.nat({ max: Number.MAX_SAFE_INTEGER });
 const positive = fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER });

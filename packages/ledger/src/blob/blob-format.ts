@@ -1,5 +1,5 @@
 import { type LedgerId, ledgerId } from '@daybook/proto';
-import { blobErrors } from './errors.js';
+import { blobErrors } from './errors.ts';
 
 /** A ledger with a run of a blob's chunks: its first `chunks` entries. What a dead uploader may have left behind them does not count. */
 export interface BlobPart {

@@ -1,6 +1,6 @@
 import type { DigestType } from '@daybook/proto';
-import type { BlobLabels } from './blob-format.js';
-import { blobErrors } from './errors.js';
+import type { BlobLabels } from './blob-format.ts';
+import { blobErrors } from './errors.ts';
 
 export interface BlobStoreOptions {
   /** Chunks go round all of them: E above Qw stripes a blob. Default 3. */

@@ -1,9 +1,9 @@
 import type { EntryId } from '@daybook/proto';
 import { crc32c } from '@daybook/runtime';
-import { ledgerErrors } from '../base/errors.js';
-import type { LedgerClient, LedgerEntry, LedgerReader } from '../base/ledger-api.js';
-import type { BlobRecord } from './blob-format.js';
-import { blobErrors } from './errors.js';
+import { ledgerErrors } from '../base/errors.ts';
+import type { LedgerClient, LedgerEntry, LedgerReader } from '../base/ledger-api.ts';
+import type { BlobRecord } from './blob-format.ts';
+import { blobErrors } from './errors.ts';
 
 export interface ReadBlobDependencies {
   ledgers: LedgerClient;

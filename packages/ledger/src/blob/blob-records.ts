@@ -1,6 +1,6 @@
 import { type MetadataStore, metadataErrors, nameOfPart, paths } from '@daybook/metadata';
 import { untilAnswered } from '@daybook/metadata/internal';
-import { type BlobRecord, decodeBlob, decodeUpload, encodeBlob, encodeTombstone, encodeUpload, type UploadRecord } from './blob-format.js';
+import { type BlobRecord, decodeBlob, decodeUpload, encodeBlob, encodeTombstone, encodeUpload, type UploadRecord } from './blob-format.ts';
 
 /** What is at a name: a blob, a tombstone, or nothing. */
 export interface BlobPlace {

@@ -3,11 +3,11 @@ import type { EntryId, LedgerId } from '@daybook/proto';
 import { crc32c } from '@daybook/runtime';
 import fc from 'fast-check';
 import t from 'tap';
-import type { CrashPoint } from '../log/testing/crashing-store.js';
-import { type LogNode, LogWorld } from '../log/testing/log-world.js';
-import type { BlobRange, BlobStore } from './blob-api.js';
-import type { BlobStoreOptions } from './blob-options.js';
-import { createBlobStore } from './blob-store.js';
+import type { CrashPoint } from '../log/testing/crashing-store.ts';
+import { type LogNode, LogWorld } from '../log/testing/log-world.ts';
+import type { BlobRange, BlobStore } from './blob-api.ts';
+import type { BlobStoreOptions } from './blob-options.ts';
+import { createBlobStore } from './blob-store.ts';
 
 function blobsOf({ store, ledgers, clock, random }: LogNode, options: Partial<BlobStoreOptions> = {}): BlobStore {
   return createBlobStore({ store, ledgers, clock, random, options: { chunkBytes: 100, windowBytes: 400, ...options } });

@@ -1,6 +1,6 @@
 import type { MetadataStore } from '@daybook/metadata';
 import { type Clock, type Logger, type Random, silentLogger } from '@daybook/runtime';
-import type { LedgerClient } from '../base/ledger-api.js';
+import type { LedgerClient } from '../base/ledger-api.ts';
 import type {
   BlobContent,
   BlobInfo,
@@ -11,15 +11,15 @@ import type {
   ListBlobsOptions,
   PutBlobOptions,
   UploadInfo,
-} from './blob-api.js';
-import { deleteBlob, settleUpload } from './blob-commit.js';
-import type { BlobLabels, BlobRecord, UploadRecord } from './blob-format.js';
-import { type BlobStoreOptions, blobStoreOptions, checkedLabels } from './blob-options.js';
-import { readBlob } from './blob-reader.js';
-import { BlobRecords } from './blob-records.js';
-import { LedgerBlobUpload, type UploadDependencies } from './blob-upload.js';
-import { blobErrors } from './errors.js';
-import { takeOverUpload } from './resume-upload.js';
+} from './blob-api.ts';
+import { deleteBlob, settleUpload } from './blob-commit.ts';
+import type { BlobLabels, BlobRecord, UploadRecord } from './blob-format.ts';
+import { type BlobStoreOptions, blobStoreOptions, checkedLabels } from './blob-options.ts';
+import { readBlob } from './blob-reader.ts';
+import { BlobRecords } from './blob-records.ts';
+import { LedgerBlobUpload, type UploadDependencies } from './blob-upload.ts';
+import { blobErrors } from './errors.ts';
+import { takeOverUpload } from './resume-upload.ts';
 
 export interface BlobStoreDependencies {
   store: MetadataStore;

@@ -1,11 +1,11 @@
 import { type Clock, crc32c } from '@daybook/runtime';
-import type { LedgerClient, LedgerWriter } from '../base/ledger-api.js';
-import type { BlobInfo, BlobUpload, ByteSource } from './blob-api.js';
-import { abortUpload, type CommitDependencies, commitUpload } from './blob-commit.js';
-import type { UploadRecord } from './blob-format.js';
-import type { BlobStoreOptions } from './blob-options.js';
-import type { Stored } from './blob-records.js';
-import { blobErrors } from './errors.js';
+import type { LedgerClient, LedgerWriter } from '../base/ledger-api.ts';
+import type { BlobInfo, BlobUpload, ByteSource } from './blob-api.ts';
+import { abortUpload, type CommitDependencies, commitUpload } from './blob-commit.ts';
+import type { UploadRecord } from './blob-format.ts';
+import type { BlobStoreOptions } from './blob-options.ts';
+import type { Stored } from './blob-records.ts';
+import { blobErrors } from './errors.ts';
 
 export interface UploadDependencies extends CommitDependencies {
   ledgers: LedgerClient;

@@ -1,3 +1,3 @@
-export type * from './blob-api.js';
-export type { BlobLabels } from './blob-format.js';
-export { type BlobStoreDependencies, createBlobStore } from './blob-store.js';
+export type * from './blob-api.ts';
+export type { BlobLabels } from './blob-format.ts';
+export { type BlobStoreDependencies, createBlobStore } from './blob-store.ts';

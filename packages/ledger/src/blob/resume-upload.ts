@@ -1,10 +1,10 @@
 import type { EntryId } from '@daybook/proto';
 import { crc32c } from '@daybook/runtime';
-import type { LedgerReader } from '../base/ledger-api.js';
-import type { BlobPart, UploadRecord } from './blob-format.js';
-import type { Stored } from './blob-records.js';
-import type { UploadDependencies } from './blob-upload.js';
-import { blobErrors } from './errors.js';
+import type { LedgerReader } from '../base/ledger-api.ts';
+import type { BlobPart, UploadRecord } from './blob-format.ts';
+import type { Stored } from './blob-records.ts';
+import type { UploadDependencies } from './blob-upload.ts';
+import { blobErrors } from './errors.ts';
 
 const readBytes = 1024 * 1024;
 

@@ -11,7 +11,7 @@ import {
 } from '@daybook/proto';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
-import { AppendStream, type AppendTransportEvents } from './append-stream.js';
+import { AppendStream, type AppendTransportEvents } from './append-stream.ts';
 
 const expected = { bookieId: bookieId('b1'), incarnation: 'disks-1' };
 const hello: AppendReply = { kind: 'hello', version: 1, identity: expected, code: 'OK' };

@@ -11,7 +11,7 @@ import {
 } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
 import { flushAtEndOfTurn, recentMonoMs } from '@daybook/runtime/internal';
-import { PatienceTimer } from '../base/patience-timer.js';
+import { PatienceTimer } from '../base/patience-timer.ts';
 
 /** One opened stream of messages to a bookie. */
 export interface AppendTransport {

@@ -1,7 +1,7 @@
 import type { RegisteredBookie } from '@daybook/metadata';
 import type { BookieId } from '@daybook/proto';
 import t from 'tap';
-import { SimWorld } from '../testing/sim-world.js';
+import { SimWorld } from '../testing/sim-world.ts';
 
 const b1 = 'b1' as BookieId;
 

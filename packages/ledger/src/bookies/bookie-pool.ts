@@ -3,7 +3,7 @@ import type { BookieCode, BookieId, BookieService } from '@daybook/proto';
 import { type Clock, type Logger, silentLogger } from '@daybook/runtime';
 import { backoffMs } from '@daybook/runtime/internal';
 
-import type { BookieHealth } from '../placement/placement.js';
+import type { BookieHealth } from '../placement/placement.ts';
 
 /** A way to one incarnation of one bookie. It reconnects by itself; once closed it answers `UNAVAILABLE`. */
 export interface BookieConnection {

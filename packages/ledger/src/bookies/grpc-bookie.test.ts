@@ -28,12 +28,12 @@ import {
 import { RealClock, RealRandom } from '@daybook/runtime/real';
 import { Server, ServerCredentials, type ServerDuplexStream, type ServiceDefinition, type sendUnaryData, status } from '@grpc/grpc-js';
 import t from 'tap';
-import { createLedgerClient } from '../ledger-client.js';
-import { MemoryBookie } from '../testing/memory-bookie.js';
-import { MemoryRecordStore, MemoryRecords } from '../testing/memory-records.js';
-import { MemoryRegistry } from '../testing/memory-registry.js';
-import { BookiePool } from './bookie-pool.js';
-import { connectGrpcBookie } from './grpc-bookie.js';
+import { createLedgerClient } from '../ledger-client.ts';
+import { MemoryBookie } from '../testing/memory-bookie.ts';
+import { MemoryRecordStore, MemoryRecords } from '../testing/memory-records.ts';
+import { MemoryRegistry } from '../testing/memory-registry.ts';
+import { BookiePool } from './bookie-pool.ts';
+import { connectGrpcBookie } from './grpc-bookie.ts';
 
 const clock = new RealClock();
 const ledgerId = 7 as LedgerId;

@@ -43,11 +43,11 @@ import {
   type ServiceError,
   status,
 } from '@grpc/grpc-js';
-import { AppendStream, type AppendTransport, type AppendTransportEvents } from './append-stream.js';
-import { bookieAccessErrors } from './bookie-access-errors.js';
-import type { BookieConnection } from './bookie-pool.js';
-import { ReadStream, type ReadTransport, type ReadTransportEvents } from './read-stream.js';
-import { StreamSocket, type StreamSocketOptions } from './stream-socket.js';
+import { AppendStream, type AppendTransport, type AppendTransportEvents } from './append-stream.ts';
+import { bookieAccessErrors } from './bookie-access-errors.ts';
+import type { BookieConnection } from './bookie-pool.ts';
+import { ReadStream, type ReadTransport, type ReadTransportEvents } from './read-stream.ts';
+import { StreamSocket, type StreamSocketOptions } from './stream-socket.ts';
 
 export { bookieAccessErrors };
 

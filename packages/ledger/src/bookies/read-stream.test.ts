@@ -1,7 +1,7 @@
 import { bookieId, type EntryId, type LedgerId, type NumberedRead, type ReadPart, type ReadReply } from '@daybook/proto';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
-import { ReadStream, type ReadTransportEvents } from './read-stream.js';
+import { ReadStream, type ReadTransportEvents } from './read-stream.ts';
 
 const expected = { bookieId: bookieId('b1'), incarnation: 'disks-1' };
 

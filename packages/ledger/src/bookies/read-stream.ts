@@ -1,6 +1,6 @@
 import type { Addressed, BookieCode, BookieIdentity, NumberedRead, ReadPart, ReadReply, ReadRequest } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
-import { PatienceTimer } from '../base/patience-timer.js';
+import { PatienceTimer } from '../base/patience-timer.ts';
 
 /** One opened stream of reads to a bookie. */
 export interface ReadTransport {

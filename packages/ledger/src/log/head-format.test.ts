@@ -1,8 +1,8 @@
 import type { LedgerId } from '@daybook/proto';
 import fc from 'fast-check';
 import t from 'tap';
-import { decodeHead, encodeHead, type LogHead, newHead } from './head-format.js';
-import { endOfStreamTxId, noTxId } from './transaction-id.js';
+import { decodeHead, encodeHead, type LogHead, newHead } from './head-format.ts';
+import { endOfStreamTxId, noTxId } from './transaction-id.ts';
 
 const natural = fc.nat({ max: Number.MAX_SAFE_INTEGER });
 const heads = fc.record<LogHead>({

@@ -1,7 +1,7 @@
 import { formDecode, formEncode, type LedgerId, ledgerId } from '@daybook/proto';
-import { logErrors } from './errors.js';
-import { decodeSegment, encodeSegment, type InProgressSegment } from './segment-format.js';
-import { noTxId, type TransactionId, txIdFromBigInt, txIdToBigInt } from './transaction-id.js';
+import { logErrors } from './errors.ts';
+import { decodeSegment, encodeSegment, type InProgressSegment } from './segment-format.ts';
+import { noTxId, type TransactionId, txIdFromBigInt, txIdToBigInt } from './transaction-id.ts';
 
 /**
  * What a log is right now, apart from its completed segments. One value, changed by compare-and-set: where DistributedLog changes several keys in one

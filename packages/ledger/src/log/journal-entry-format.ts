@@ -1,5 +1,5 @@
 import { ByteReader, ByteWriter, bytesErrors, crc32c } from '@daybook/runtime';
-import { journalErrors } from './errors.js';
+import { journalErrors } from './errors.ts';
 
 /** One edit of the name space. What is in it is the name node's own. */
 export interface JournalOperation {

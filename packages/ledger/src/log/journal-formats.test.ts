@@ -1,7 +1,7 @@
 import type { LedgerId } from '@daybook/proto';
 import fc from 'fast-check';
 import t from 'tap';
-import { decodeOperations, encodeOperations } from './journal-entry-format.js';
+import { decodeOperations, encodeOperations } from './journal-entry-format.ts';
 import {
   decodeCurrentInProgress,
   decodeJournalSegment,
@@ -11,7 +11,7 @@ import {
   encodeJournalSegment,
   encodeVersion,
   type NamespaceInfo,
-} from './journal-records.js';
+} from './journal-records.ts';
 
 const natural = fc.nat({ max: Number.MAX_SAFE_INTEGER });
 const operations = fc

@@ -1,9 +1,9 @@
 import type { EntryId } from '@daybook/proto';
 import { Queue } from '@daybook/runtime/internal';
-import type { LedgerReader } from '../base/ledger-api.js';
-import { journalErrors } from './errors.js';
-import { decodeOperations, type JournalOperation } from './journal-entry-format.js';
-import type { JournalSegment } from './journal-records.js';
+import type { LedgerReader } from '../base/ledger-api.ts';
+import { journalErrors } from './errors.ts';
+import { decodeOperations, type JournalOperation } from './journal-entry-format.ts';
+import type { JournalSegment } from './journal-records.ts';
 
 /** The edits of one segment; what the name node calls an edit log input stream. */
 export interface JournalInput extends AsyncIterable<JournalOperation> {

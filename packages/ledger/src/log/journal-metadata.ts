@@ -1,6 +1,6 @@
 import { type MetadataStore, metadataErrors, paths } from '@daybook/metadata';
 import { untilAnswered } from '@daybook/metadata/internal';
-import { journalErrors } from './errors.js';
+import { journalErrors } from './errors.ts';
 import {
   decodeCurrentInProgress,
   decodeJournalSegment,
@@ -8,7 +8,7 @@ import {
   encodeCurrentInProgress,
   encodeJournalSegment,
   type JournalSegment,
-} from './journal-records.js';
+} from './journal-records.ts';
 
 /** A segment as it lies in the store. */
 export interface StoredSegment {

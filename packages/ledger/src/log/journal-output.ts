@@ -1,13 +1,13 @@
 import type { Clock } from '@daybook/runtime';
-import type { LedgerWriter } from '../base/ledger-api.js';
-import { journalErrors } from './errors.js';
+import type { LedgerWriter } from '../base/ledger-api.ts';
+import { journalErrors } from './errors.ts';
 import {
   encodeOperations,
   type JournalOperation,
   journalEntryHeaderBytes,
   operationBytesMax,
   operationOverheadBytes,
-} from './journal-entry-format.js';
+} from './journal-entry-format.ts';
 
 /** Where the name node writes the edits of one segment; what it calls an edit log output stream. */
 export interface JournalOutput {

@@ -1,5 +1,5 @@
 import { type LedgerId, ledgerId, MessageFormat } from '@daybook/proto';
-import { journalErrors } from './errors.js';
+import { journalErrors } from './errors.ts';
 
 /** Which name node's journal it is; all of it is stored, ids are compared. */
 export interface NamespaceInfo {

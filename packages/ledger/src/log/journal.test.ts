@@ -1,11 +1,11 @@
 import { ledgerIdOfPath } from '@daybook/metadata';
 import t from 'tap';
-import { Journal, type JournalOptions } from './journal.js';
-import type { JournalOperation } from './journal-entry-format.js';
-import type { JournalInput } from './journal-input.js';
-import type { NamespaceInfo } from './journal-records.js';
-import type { CrashPoint } from './testing/crashing-store.js';
-import { type LogNode, LogWorld } from './testing/log-world.js';
+import { Journal, type JournalOptions } from './journal.ts';
+import type { JournalOperation } from './journal-entry-format.ts';
+import type { JournalInput } from './journal-input.ts';
+import type { NamespaceInfo } from './journal-records.ts';
+import type { CrashPoint } from './testing/crashing-store.ts';
+import { type LogNode, LogWorld } from './testing/log-world.ts';
 
 const namespace: NamespaceInfo = { namespaceId: 17, clusterId: 'CID-1', blockPoolId: 'BP-1', layoutVersion: -60 };
 const root = '/daybook/journals/simplewrite';

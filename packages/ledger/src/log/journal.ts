@@ -1,14 +1,14 @@
 import type { MetadataStore } from '@daybook/metadata';
 import type { DigestType } from '@daybook/proto';
 import { type Clock, type Logger, silentLogger } from '@daybook/runtime';
-import { ledgerErrors } from '../base/errors.js';
-import type { LedgerClient, LedgerReader, LedgerWriter } from '../base/ledger-api.js';
-import { journalErrors } from './errors.js';
-import { decodeOperations } from './journal-entry-format.js';
-import { type JournalInput, LedgerJournalInput } from './journal-input.js';
-import { JournalMetadata, type StoredSegment } from './journal-metadata.js';
-import { type JournalOutput, LedgerJournalOutput } from './journal-output.js';
-import { decodeVersion, encodeVersion, type JournalSegment, type NamespaceInfo } from './journal-records.js';
+import { ledgerErrors } from '../base/errors.ts';
+import type { LedgerClient, LedgerReader, LedgerWriter } from '../base/ledger-api.ts';
+import { journalErrors } from './errors.ts';
+import { decodeOperations } from './journal-entry-format.ts';
+import { type JournalInput, LedgerJournalInput } from './journal-input.ts';
+import { JournalMetadata, type StoredSegment } from './journal-metadata.ts';
+import { type JournalOutput, LedgerJournalOutput } from './journal-output.ts';
+import { decodeVersion, encodeVersion, type JournalSegment, type NamespaceInfo } from './journal-records.ts';
 
 export interface JournalOptions {
   /** Default 3. */

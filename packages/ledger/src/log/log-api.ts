@@ -1,7 +1,7 @@
-import type { LogPosition } from './log-position.js';
-import type { LogSegment } from './segment-format.js';
-import type { TransactionId } from './transaction-id.js';
-import type { NewRecord } from './write-operation.js';
+import type { LogPosition } from './log-position.ts';
+import type { LogSegment } from './segment-format.ts';
+import type { TransactionId } from './transaction-id.ts';
+import type { NewRecord } from './write-operation.ts';
 
 /** A record as readers get it. */
 export interface LogRecord {

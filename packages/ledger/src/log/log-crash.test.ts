@@ -1,9 +1,9 @@
 import { ledgerIdOfPath } from '@daybook/metadata';
 import t, { type Test } from 'tap';
-import { decodeHead } from './head-format.js';
-import type { Log, LogRecord } from './log-api.js';
-import type { CrashPoint } from './testing/crashing-store.js';
-import { type LogNode, LogWorld } from './testing/log-world.js';
+import { decodeHead } from './head-format.ts';
+import type { Log, LogRecord } from './log-api.ts';
+import type { CrashPoint } from './testing/crashing-store.ts';
+import { type LogNode, LogWorld } from './testing/log-world.ts';
 
 const options = { outputBufferBytes: 1, segmentMsMax: 60_000 };
 const head = '/daybook/logs/a/<default>/ledgers';

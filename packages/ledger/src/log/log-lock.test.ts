@@ -1,6 +1,6 @@
 import t from 'tap';
-import { acquireLock } from './log-lock.js';
-import { type LogNode, LogWorld } from './testing/log-world.js';
+import { acquireLock } from './log-lock.ts';
+import { type LogNode, LogWorld } from './testing/log-world.ts';
 
 const lock = '/daybook/logs/a/<default>/lock';
 

@@ -1,7 +1,7 @@
 import { type MetadataStore, metadataErrors, paths, sequenceOfPath, type Watch } from '@daybook/metadata';
 import type { Clock, Random } from '@daybook/runtime';
 import { backoffMs } from '@daybook/runtime/internal';
-import { logErrors } from './errors.js';
+import { logErrors } from './errors.ts';
 
 export interface AcquireLock {
   store: MetadataStore;

@@ -1,8 +1,8 @@
 import type { LedgerId } from '@daybook/proto';
 import t from 'tap';
-import { LogMetadata } from './log-metadata.js';
-import type { CompletedSegment } from './segment-format.js';
-import { LogWorld } from './testing/log-world.js';
+import { LogMetadata } from './log-metadata.ts';
+import type { CompletedSegment } from './segment-format.ts';
+import { LogWorld } from './testing/log-world.ts';
 
 function completed(sequence: number, lastTxId = sequence): CompletedSegment {
   const place = { status: 'active', firstActiveEntryId: 0, firstActiveSlot: 0, startSequenceId: 0 } as const;

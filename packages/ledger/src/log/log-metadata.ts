@@ -1,9 +1,9 @@
 import { deleteKey, type MetadataStore, metadataErrors, paths, segmentSequenceOfPart, type Watch } from '@daybook/metadata';
 import { untilAnswered } from '@daybook/metadata/internal';
 import { Backoff, type Clock, type Random } from '@daybook/runtime';
-import { logErrors } from './errors.js';
-import { decodeHead, encodeHead, type LogHead, newHead } from './head-format.js';
-import { type CompletedSegment, decodeSegment, encodeSegment, type LogSegment } from './segment-format.js';
+import { logErrors } from './errors.ts';
+import { decodeHead, encodeHead, type LogHead, newHead } from './head-format.ts';
+import { type CompletedSegment, decodeSegment, encodeSegment, type LogSegment } from './segment-format.ts';
 
 export interface LogMetadataDependencies {
   store: MetadataStore;

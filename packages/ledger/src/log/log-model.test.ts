@@ -1,9 +1,9 @@
 import { below } from '@daybook/runtime';
 import type { SimRandom } from '@daybook/runtime/sim';
 import t from 'tap';
-import type { LogReader, LogRecord, LogWriter } from './log-api.js';
-import { compareLogPositions } from './log-position.js';
-import { type LogNode, LogWorld } from './testing/log-world.js';
+import type { LogReader, LogRecord, LogWriter } from './log-api.ts';
+import { compareLogPositions } from './log-position.ts';
+import { type LogNode, LogWorld } from './testing/log-world.ts';
 
 const lock = '/daybook/logs/a/<default>/lock';
 

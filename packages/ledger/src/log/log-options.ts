@@ -1,6 +1,6 @@
 import type { DigestType } from '@daybook/proto';
-import { logErrors } from './errors.js';
-import { entryBytesMax, envelopeBytes, recordHeaderBytes } from './record-format.js';
+import { logErrors } from './errors.ts';
+import { entryBytesMax, envelopeBytes, recordHeaderBytes } from './record-format.ts';
 
 /** How logs are stored and written. Names and values are DistributedLog's where the meaning is the same. */
 export interface LogOptions {

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { compareLogPositions, decodePosition, encodePosition, firstPosition, formatPosition, nextPosition, noPosition } from './log-position.js';
+import { compareLogPositions, decodePosition, encodePosition, firstPosition, formatPosition, nextPosition, noPosition } from './log-position.ts';
 
 const positions = fc.record({
   sequence: fc.nat({ max: Number.MAX_SAFE_INTEGER }),

@@ -1,5 +1,5 @@
 import { ByteReader, ByteWriter, bytesErrors } from '@daybook/runtime';
-import { logErrors } from './errors.js';
+import { logErrors } from './errors.ts';
 
 /**
  * Where a record is: the sequence number of its segment (from 1), its entry, and its slot in that entry. DistributedLog's DLSN. A place need not have a record:

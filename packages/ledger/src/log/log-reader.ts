@@ -1,15 +1,15 @@
 import type { Watch } from '@daybook/metadata';
 import { Backoff, type Clock, type Logger, type Random } from '@daybook/runtime';
 import { Queue } from '@daybook/runtime/internal';
-import { ledgerErrors } from '../base/errors.js';
-import type { LedgerClient } from '../base/ledger-api.js';
-import { logErrors } from './errors.js';
-import type { LogReader, LogRecord, ReadOptions } from './log-api.js';
-import type { LogMetadata } from './log-metadata.js';
-import { compareLogPositions, formatPosition, type LogPosition, nextPosition } from './log-position.js';
-import type { LogSegment } from './segment-format.js';
-import { type SegmentEntry, SegmentReader } from './segment-reader.js';
-import type { TransactionId } from './transaction-id.js';
+import { ledgerErrors } from '../base/errors.ts';
+import type { LedgerClient } from '../base/ledger-api.ts';
+import { logErrors } from './errors.ts';
+import type { LogReader, LogRecord, ReadOptions } from './log-api.ts';
+import type { LogMetadata } from './log-metadata.ts';
+import { compareLogPositions, formatPosition, type LogPosition, nextPosition } from './log-position.ts';
+import type { LogSegment } from './segment-format.ts';
+import { type SegmentEntry, SegmentReader } from './segment-reader.ts';
+import type { TransactionId } from './transaction-id.ts';
 
 export interface LogReaderDependencies {
   metadata: LogMetadata;

@@ -1,12 +1,12 @@
 import { partitionPointAsync } from '@daybook/runtime/internal';
-import type { LedgerClient } from '../base/ledger-api.js';
-import { logErrors } from './errors.js';
-import type { LogRecord } from './log-api.js';
-import type { LogMetadata } from './log-metadata.js';
-import type { LogPosition } from './log-position.js';
-import type { LogSegment } from './segment-format.js';
-import { type SegmentEntry, SegmentReader } from './segment-reader.js';
-import type { TransactionId } from './transaction-id.js';
+import type { LedgerClient } from '../base/ledger-api.ts';
+import { logErrors } from './errors.ts';
+import type { LogRecord } from './log-api.ts';
+import type { LogMetadata } from './log-metadata.ts';
+import type { LogPosition } from './log-position.ts';
+import type { LogSegment } from './segment-format.ts';
+import { type SegmentEntry, SegmentReader } from './segment-reader.ts';
+import type { TransactionId } from './transaction-id.ts';
 
 export interface LogSearchDependencies {
   metadata: LogMetadata;

@@ -1,7 +1,7 @@
 import t from 'tap';
-import type { LogRecord } from './log-api.js';
-import { compareLogPositions } from './log-position.js';
-import { LogWorld } from './testing/log-world.js';
+import type { LogRecord } from './log-api.ts';
+import { compareLogPositions } from './log-position.ts';
+import { LogWorld } from './testing/log-world.ts';
 
 const texts = (records: readonly LogRecord[]) => records.map((record) => record.payload.toString());
 

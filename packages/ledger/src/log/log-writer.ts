@@ -1,12 +1,12 @@
 import { type BudgetWaiter, ByteBudget, type Clock, isWorthRetrying, type Random, retry, TaskSet, type Timer } from '@daybook/runtime';
-import { ledgerErrors } from '../base/errors.js';
-import type { LedgerWriter } from '../base/ledger-api.js';
-import { logErrors } from './errors.js';
-import type { LogHead } from './head-format.js';
-import type { LogWriter } from './log-api.js';
-import type { LogLock } from './log-lock.js';
-import type { LogPosition } from './log-position.js';
-import { recordBytesMax } from './record-format.js';
+import { ledgerErrors } from '../base/errors.ts';
+import type { LedgerWriter } from '../base/ledger-api.ts';
+import { logErrors } from './errors.ts';
+import type { LogHead } from './head-format.ts';
+import type { LogWriter } from './log-api.ts';
+import type { LogLock } from './log-lock.ts';
+import type { LogPosition } from './log-position.ts';
+import { recordBytesMax } from './record-format.ts';
 import {
   allocateLedger,
   checkClaim,
@@ -15,11 +15,11 @@ import {
   releaseAllocated,
   type SegmentDependencies,
   startSegment,
-} from './segment-changes.js';
-import { SegmentWriter } from './segment-writer.js';
-import { checkTxId, endOfStreamTxId, type TransactionId } from './transaction-id.js';
-import { purgeByAge, truncateLog } from './truncation.js';
-import { bytesOf, type NewRecord, WriteOperation } from './write-operation.js';
+} from './segment-changes.ts';
+import { SegmentWriter } from './segment-writer.ts';
+import { checkTxId, endOfStreamTxId, type TransactionId } from './transaction-id.ts';
+import { purgeByAge, truncateLog } from './truncation.ts';
+import { bytesOf, type NewRecord, WriteOperation } from './write-operation.ts';
 
 export interface LogWriterDependencies extends SegmentDependencies {
   clock: Clock;

@@ -1,7 +1,7 @@
 import t from 'tap';
-import type { LogRecord } from './log-api.js';
-import { LogWorld } from './testing/log-world.js';
-import { endOfStreamTxId } from './transaction-id.js';
+import type { LogRecord } from './log-api.ts';
+import { LogWorld } from './testing/log-world.ts';
+import { endOfStreamTxId } from './transaction-id.ts';
 
 const texts = (records: readonly LogRecord[]) => records.map((record) => record.payload.toString());
 

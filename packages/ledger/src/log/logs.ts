@@ -1,19 +1,19 @@
 import { type MetadataStore, nameOfPart, paths } from '@daybook/metadata';
 import { type Clock, type Logger, type Random, silentLogger } from '@daybook/runtime';
-import type { LedgerClient } from '../base/ledger-api.js';
-import { logErrors } from './errors.js';
-import type { Log, LogReader, LogRecord, Logs, LogWriter, OpenReaderOptions, OpenWriterOptions, ReadFrom } from './log-api.js';
-import { LogMetadata } from './log-metadata.js';
-import { type LogOptions, logOptions } from './log-options.js';
-import { firstPosition, type LogPosition } from './log-position.js';
-import { TailingLogReader } from './log-reader.js';
-import { countRecords, isEndMarked, type LogSearchDependencies, lastRecordOf, searchTxId } from './log-search.js';
-import { type LogWriterDependencies, SegmentedLogWriter } from './log-writer.js';
-import { ownLog } from './open-writer.js';
-import type { LogSegment } from './segment-format.js';
-import { SegmentReader } from './segment-reader.js';
-import { checkTxId, noTxId, type TransactionId } from './transaction-id.js';
-import { purgeBelowTxId, truncateLog } from './truncation.js';
+import type { LedgerClient } from '../base/ledger-api.ts';
+import { logErrors } from './errors.ts';
+import type { Log, LogReader, LogRecord, Logs, LogWriter, OpenReaderOptions, OpenWriterOptions, ReadFrom } from './log-api.ts';
+import { LogMetadata } from './log-metadata.ts';
+import { type LogOptions, logOptions } from './log-options.ts';
+import { firstPosition, type LogPosition } from './log-position.ts';
+import { TailingLogReader } from './log-reader.ts';
+import { countRecords, isEndMarked, type LogSearchDependencies, lastRecordOf, searchTxId } from './log-search.ts';
+import { type LogWriterDependencies, SegmentedLogWriter } from './log-writer.ts';
+import { ownLog } from './open-writer.ts';
+import type { LogSegment } from './segment-format.ts';
+import { SegmentReader } from './segment-reader.ts';
+import { checkTxId, noTxId, type TransactionId } from './transaction-id.ts';
+import { purgeBelowTxId, truncateLog } from './truncation.ts';
 
 export interface LogsDependencies {
   store: MetadataStore;

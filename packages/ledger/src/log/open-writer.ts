@@ -1,10 +1,10 @@
 import type { MetadataStore } from '@daybook/metadata';
-import { logErrors } from './errors.js';
-import type { LogHead } from './head-format.js';
-import type { OpenWriterOptions } from './log-api.js';
-import { acquireLock, type LogLock } from './log-lock.js';
-import type { LogWriterDependencies } from './log-writer.js';
-import { checkClaim, claimLog, recoverSegments } from './segment-changes.js';
+import { logErrors } from './errors.ts';
+import type { LogHead } from './head-format.ts';
+import type { OpenWriterOptions } from './log-api.ts';
+import { acquireLock, type LogLock } from './log-lock.ts';
+import type { LogWriterDependencies } from './log-writer.ts';
+import { checkClaim, claimLog, recoverSegments } from './segment-changes.ts';
 
 /** What makes somebody a log's one owner, in this order: lock, claim, recovery. Whatever fails gives the lock back. */
 export async function ownLog(

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { decodeRecords, EntryBuilder, entryBytesMax, envelopeBytes, recordBytesMax, recordHeaderBytes, type StoredRecord } from './record-format.js';
-import { endOfStreamTxId } from './transaction-id.js';
+import { decodeRecords, EntryBuilder, entryBytesMax, envelopeBytes, recordBytesMax, recordHeaderBytes, type StoredRecord } from './record-format.ts';
+import { endOfStreamTxId } from './transaction-id.ts';
 
 const records = fc.array(
   fc.record({

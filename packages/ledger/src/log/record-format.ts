@@ -1,6 +1,6 @@
 import { ByteReader, ByteWriter, bytesErrors } from '@daybook/runtime';
-import { logErrors } from './errors.js';
-import { type TransactionId, txIdFromBigInt, txIdToBigInt } from './transaction-id.js';
+import { logErrors } from './errors.ts';
+import { type TransactionId, txIdFromBigInt, txIdToBigInt } from './transaction-id.ts';
 
 /**
  * What a ledger entry of a log holds (persisted; DistributedLog's enveloped entry, version 1, not compressed). Big endian.

@@ -1,14 +1,14 @@
 import type { EntryId, LedgerId } from '@daybook/proto';
 import { invariant, type Logger } from '@daybook/runtime';
-import { ledgerErrors } from '../base/errors.js';
-import type { LedgerClient, LedgerWriter } from '../base/ledger-api.js';
-import { logErrors } from './errors.js';
-import type { LogHead } from './head-format.js';
-import type { LogMetadata } from './log-metadata.js';
-import type { LogOptions } from './log-options.js';
-import { decodeRecords } from './record-format.js';
-import type { CompletedSegment, InProgressSegment } from './segment-format.js';
-import { endOfStreamTxId, type TransactionId } from './transaction-id.js';
+import { ledgerErrors } from '../base/errors.ts';
+import type { LedgerClient, LedgerWriter } from '../base/ledger-api.ts';
+import { logErrors } from './errors.ts';
+import type { LogHead } from './head-format.ts';
+import type { LogMetadata } from './log-metadata.ts';
+import type { LogOptions } from './log-options.ts';
+import { decodeRecords } from './record-format.ts';
+import type { CompletedSegment, InProgressSegment } from './segment-format.ts';
+import { endOfStreamTxId, type TransactionId } from './transaction-id.ts';
 
 export interface SegmentDependencies {
   metadata: LogMetadata;

@@ -1,8 +1,8 @@
 import type { LedgerId } from '@daybook/proto';
 import fc from 'fast-check';
 import t from 'tap';
-import { type CompletedSegment, decodeSegment, encodeSegment, type InProgressSegment, type TruncationStatus } from './segment-format.js';
-import { endOfStreamTxId } from './transaction-id.js';
+import { type CompletedSegment, decodeSegment, encodeSegment, type InProgressSegment, type TruncationStatus } from './segment-format.ts';
+import { endOfStreamTxId } from './transaction-id.ts';
 
 const natural = fc.nat({ max: Number.MAX_SAFE_INTEGER });
 const txId = fc.oneof(natural, fc.constant(endOfStreamTxId));

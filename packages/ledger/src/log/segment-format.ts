@@ -1,6 +1,6 @@
 import { type LedgerId, ledgerId } from '@daybook/proto';
-import { logErrors } from './errors.js';
-import { type TransactionId, txIdFromBigInt, txIdToBigInt } from './transaction-id.js';
+import { logErrors } from './errors.ts';
+import { type TransactionId, txIdFromBigInt, txIdToBigInt } from './transaction-id.ts';
 
 /** `truncated`: no record of it is needed any more; `partially truncated`: those before the first active place are not. */
 export type TruncationStatus = 'active' | 'partially truncated' | 'truncated';

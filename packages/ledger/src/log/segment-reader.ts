@@ -1,9 +1,9 @@
 import type { EntryId } from '@daybook/proto';
-import { ledgerErrors } from '../base/errors.js';
-import type { LedgerClient, LedgerReader } from '../base/ledger-api.js';
-import { logErrors } from './errors.js';
-import { decodeRecords, type StoredRecord } from './record-format.js';
-import type { LogSegment } from './segment-format.js';
+import { ledgerErrors } from '../base/errors.ts';
+import type { LedgerClient, LedgerReader } from '../base/ledger-api.ts';
+import { logErrors } from './errors.ts';
+import { decodeRecords, type StoredRecord } from './record-format.ts';
+import type { LogSegment } from './segment-format.ts';
 
 /** An entry's records. Control records are in it, so that a record's index is its slot. */
 export interface SegmentEntry {

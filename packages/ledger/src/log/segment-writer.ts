@@ -1,11 +1,11 @@
 import type { EntryId } from '@daybook/proto';
 import { type Clock, invariant, type Timer } from '@daybook/runtime';
 import { Queue } from '@daybook/runtime/internal';
-import type { LedgerWriter } from '../base/ledger-api.js';
-import { EntryBuilder, entryBytesMax, recordHeaderBytes } from './record-format.js';
-import type { CompletedSegment, InProgressSegment } from './segment-format.js';
-import { endOfStreamTxId, type TransactionId } from './transaction-id.js';
-import type { WriteOperation } from './write-operation.js';
+import type { LedgerWriter } from '../base/ledger-api.ts';
+import { EntryBuilder, entryBytesMax, recordHeaderBytes } from './record-format.ts';
+import type { CompletedSegment, InProgressSegment } from './segment-format.ts';
+import { endOfStreamTxId, type TransactionId } from './transaction-id.ts';
+import type { WriteOperation } from './write-operation.ts';
 
 export interface SegmentWriterOptions {
   clock: Clock;

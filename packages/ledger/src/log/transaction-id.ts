@@ -1,4 +1,4 @@
-import { logErrors } from './errors.js';
+import { logErrors } from './errors.ts';
 
 /** The application's number for a record: never goes back within a log, need not be unique. */
 export type TransactionId = number;

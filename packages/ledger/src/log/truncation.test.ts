@@ -1,6 +1,6 @@
 import t from 'tap';
-import type { Log, LogRecord } from './log-api.js';
-import { LogWorld } from './testing/log-world.js';
+import type { Log, LogRecord } from './log-api.ts';
+import { LogWorld } from './testing/log-world.ts';
 
 /** A log with `segments` segments of ten records each, transaction ids 10, 20, 30, ...: one per entry. */
 async function filled(world: LogWorld, segments: number, isOpen = false): Promise<{ log: Log; close(): Promise<void> }> {

@@ -1,8 +1,8 @@
 import type { Clock } from '@daybook/runtime';
-import { compareLogPositions, type LogPosition } from './log-position.js';
-import { purgeBelow, type SegmentDependencies } from './segment-changes.js';
-import type { CompletedSegment } from './segment-format.js';
-import type { TransactionId } from './transaction-id.js';
+import { compareLogPositions, type LogPosition } from './log-position.ts';
+import { purgeBelow, type SegmentDependencies } from './segment-changes.ts';
+import type { CompletedSegment } from './segment-format.ts';
+import type { TransactionId } from './transaction-id.ts';
 
 /**
  * Marks everything before `position` as not needed any more: completed segments wholly below it, and the beginning of the one it is in. Segments in progress are

@@ -1,6 +1,6 @@
-import type { LogPosition } from './log-position.js';
-import { recordHeaderBytes } from './record-format.js';
-import type { TransactionId } from './transaction-id.js';
+import type { LogPosition } from './log-position.ts';
+import { recordHeaderBytes } from './record-format.ts';
+import type { TransactionId } from './transaction-id.ts';
 
 export interface NewRecord {
   readonly txId: TransactionId;

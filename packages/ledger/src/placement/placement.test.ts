@@ -1,10 +1,10 @@
 import type { BookieId } from '@daybook/proto';
 import t from 'tap';
-import type { LedgerWriter } from '../base/ledger-api.js';
-import { topologyOf } from '../testing/racks.js';
-import { ledgerOptions, pushAll, SimWorld } from '../testing/sim-world.js';
-import { bookieGroupsEntry } from './bookie-groups.js';
-import { Placement } from './placement.js';
+import type { LedgerWriter } from '../base/ledger-api.ts';
+import { topologyOf } from '../testing/racks.ts';
+import { ledgerOptions, pushAll, SimWorld } from '../testing/sim-world.ts';
+import { bookieGroupsEntry } from './bookie-groups.ts';
+import { Placement } from './placement.ts';
 
 const b1 = 'b1' as BookieId;
 const e3 = ledgerOptions(3, 3, 2);

@@ -1,8 +1,8 @@
 import type { BookieRegistry, BookieTopology, RegisteredBookie } from '@daybook/metadata';
 import type { BookieId } from '@daybook/proto';
 import { type Random, shuffled } from '@daybook/runtime';
-import type { QuorumSizes } from '../base/quorum.js';
-import { bookieGroupsOf } from './bookie-groups.js';
+import type { QuorumSizes } from '../base/quorum.ts';
+import { bookieGroupsOf } from './bookie-groups.ts';
 import {
   type Candidate,
   type ChosenEnsemble,
@@ -14,7 +14,7 @@ import {
   type Move,
   type PlacementRule,
   parseLocation,
-} from './rack-placement.js';
+} from './rack-placement.ts';
 
 /** What placement must know of a bookie beyond its registration. */
 export interface BookieHealth {

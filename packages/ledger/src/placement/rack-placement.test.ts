@@ -3,7 +3,7 @@ import { shuffled } from '@daybook/runtime';
 import { SimRandom } from '@daybook/runtime/sim';
 import fc from 'fast-check';
 import t from 'tap';
-import { allQuorumSizes } from '../testing/quorum-sizes.js';
+import { allQuorumSizes } from '../testing/quorum-sizes.ts';
 import {
   type Adherence,
   type Candidate,
@@ -14,7 +14,7 @@ import {
   type PlacementRule,
   parseLocation,
   regionRuleProblem,
-} from './rack-placement.js';
+} from './rack-placement.ts';
 
 const twoRacks: PlacementRule = { minNumRacksPerWriteQuorum: 2, enforceMinNumRacksPerWriteQuorum: false, minRegionsForDurability: 0 };
 const enforced = { ...twoRacks, enforceMinNumRacksPerWriteQuorum: true };

@@ -1,5 +1,5 @@
 import type { BookieId } from '@daybook/proto';
-import type { QuorumSizes } from '../base/quorum.js';
+import type { QuorumSizes } from '../base/quorum.ts';
 
 /** Where a bookie stands. A rack is named with its region, so that two regions never share one. */
 export interface Location {

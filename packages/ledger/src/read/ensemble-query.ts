@@ -1,6 +1,6 @@
 import { type BookieId, isNegative, type LacReply } from '@daybook/proto';
-import { isCovered, type QuorumSizes } from '../base/quorum.js';
-import type { BookiePool, PooledBookie } from '../bookies/bookie-pool.js';
+import { isCovered, type QuorumSizes } from '../base/quorum.ts';
+import type { BookiePool, PooledBookie } from '../bookies/bookie-pool.ts';
 
 export interface EnsembleReplies {
   /** By index; undefined where nothing was heard (yet). */

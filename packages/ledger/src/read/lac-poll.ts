@@ -9,9 +9,9 @@ import {
   type LedgerMetadata,
 } from '@daybook/proto';
 import { DaybookError } from '@daybook/runtime';
-import { lastSegment } from '../base/distribution.js';
-import type { BookiePool } from '../bookies/bookie-pool.js';
-import { lacFromReply } from './lac.js';
+import { lastSegment } from '../base/distribution.ts';
+import type { BookiePool } from '../bookies/bookie-pool.ts';
+import { lacFromReply } from './lac.ts';
 
 export interface LacPoll {
   ledgerId: LedgerId;

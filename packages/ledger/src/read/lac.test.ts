@@ -1,6 +1,6 @@
 import { createDigest, type EntryId, encodeEntry, entryBytes, type LacReply, type LedgerId } from '@daybook/proto';
 import t from 'tap';
-import { endFromReplies } from './lac.js';
+import { endFromReplies } from './lac.ts';
 
 const ledgerId = 7 as LedgerId;
 const digest = createDigest('CRC32C', Buffer.alloc(0));

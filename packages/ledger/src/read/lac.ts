@@ -9,10 +9,10 @@ import {
   type LedgerMetadata,
 } from '@daybook/proto';
 import { DaybookError } from '@daybook/runtime';
-import { lastSegment } from '../base/distribution.js';
-import { ledgerErrors } from '../base/errors.js';
-import type { BookiePool } from '../bookies/bookie-pool.js';
-import { describeReplies, isDefinite, queryEnsemble } from './ensemble-query.js';
+import { lastSegment } from '../base/distribution.ts';
+import { ledgerErrors } from '../base/errors.ts';
+import type { BookiePool } from '../bookies/bookie-pool.ts';
+import { describeReplies, isDefinite, queryEnsemble } from './ensemble-query.ts';
 
 export interface KnownEnd {
   /** Everything up to here was confirmed. */

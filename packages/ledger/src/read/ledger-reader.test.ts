@@ -1,7 +1,7 @@
 import type { EntryId } from '@daybook/proto';
 import t from 'tap';
-import type { LedgerReader } from '../base/ledger-api.js';
-import { ledgerOptions, numbered, password, pushAll, readTexts, SimWorld, Told } from '../testing/sim-world.js';
+import type { LedgerReader } from '../base/ledger-api.ts';
+import { ledgerOptions, numbered, password, pushAll, readTexts, SimWorld, Told } from '../testing/sim-world.ts';
 
 const id = (value: number) => value as EntryId;
 

@@ -1,13 +1,13 @@
 import { type LedgerRecords, metadataErrors, type VersionedLedger } from '@daybook/metadata';
 import { createDigest, type Digest, type Entry, type EntryId, entryHeaderBytes, type LedgerId, type LedgerMetadata } from '@daybook/proto';
 import { DaybookError } from '@daybook/runtime';
-import { ledgerErrors } from '../base/errors.js';
-import type { LedgerEntry, LedgerReader, TailRead } from '../base/ledger-api.js';
-import { readLastAddConfirmed, tryReadLastAddConfirmed } from './lac.js';
-import { pollLac } from './lac-poll.js';
-import { readRange } from './range-read.js';
-import { type ReadDependencies, readEntries } from './read-op.js';
-import { withoutRest } from './without-rest.js';
+import { ledgerErrors } from '../base/errors.ts';
+import type { LedgerEntry, LedgerReader, TailRead } from '../base/ledger-api.ts';
+import { readLastAddConfirmed, tryReadLastAddConfirmed } from './lac.ts';
+import { pollLac } from './lac-poll.ts';
+import { readRange } from './range-read.ts';
+import { type ReadDependencies, readEntries } from './read-op.ts';
+import { withoutRest } from './without-rest.ts';
 
 export interface ReaderDependencies extends ReadDependencies {
   records: LedgerRecords;

@@ -1,7 +1,7 @@
 import type { EntryId } from '@daybook/proto';
 import t from 'tap';
-import { ledgerOptions, numbered, password, pushAll, readTexts, SimWorld } from '../testing/sim-world.js';
-import { readRange } from './range-read.js';
+import { ledgerOptions, numbered, password, pushAll, readTexts, SimWorld } from '../testing/sim-world.ts';
+import { readRange } from './range-read.ts';
 
 const e3 = ledgerOptions(3, 3, 2);
 const id = (n: number) => n as EntryId;

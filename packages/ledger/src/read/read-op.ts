@@ -11,10 +11,10 @@ import {
 } from '@daybook/proto';
 import { type Clock, DaybookError, type Timer } from '@daybook/runtime';
 import { within } from '@daybook/runtime/internal';
-import { idsByIndex, segmentEnd, segmentOf, storesEntry, writeSet } from '../base/distribution.js';
-import { ledgerErrors } from '../base/errors.js';
-import type { BookiePool } from '../bookies/bookie-pool.js';
-import { distanceElsewhere } from '../placement/rack-placement.js';
+import { idsByIndex, segmentEnd, segmentOf, storesEntry, writeSet } from '../base/distribution.ts';
+import { ledgerErrors } from '../base/errors.ts';
+import type { BookiePool } from '../bookies/bookie-pool.ts';
+import { distanceElsewhere } from '../placement/rack-placement.ts';
 
 export interface ReadDependencies {
   clock: Clock;

@@ -1,6 +1,6 @@
 import { readPartBytesMax } from '@daybook/proto';
 import t from 'tap';
-import { withoutRest } from './without-rest.js';
+import { withoutRest } from './without-rest.ts';
 
 /** A small copy lies in a pool that many share: 8 KiB or, from Node 26 on, 64 KiB and a little. */
 const poolBytes = Buffer.allocUnsafe(1).buffer.byteLength;

@@ -1,8 +1,8 @@
 import { metadataErrors } from '@daybook/metadata';
 import { AppendBatchBuilder, type BookieCode, type BookieId, createDigest, type EntryId, type LedgerId, masterKey } from '@daybook/proto';
 import t from 'tap';
-import type { LedgerWriter } from '../base/ledger-api.js';
-import { ledgerOptions, numbered, password, pushAll, readTexts, SimWorld, Told } from '../testing/sim-world.js';
+import type { LedgerWriter } from '../base/ledger-api.ts';
+import { ledgerOptions, numbered, password, pushAll, readTexts, SimWorld, Told } from '../testing/sim-world.ts';
 
 const e3 = ledgerOptions(3, 3, 2);
 

@@ -13,14 +13,14 @@ import {
 } from '@daybook/proto';
 import { invariant } from '@daybook/runtime';
 import { within } from '@daybook/runtime/internal';
-import { lastSegment } from '../base/distribution.js';
-import { ledgerErrors } from '../base/errors.js';
-import { describeReplies, queryEnsemble } from '../read/ensemble-query.js';
-import { endFromReplies, type KnownEnd } from '../read/lac.js';
-import { readEntries } from '../read/read-op.js';
-import { bytesPerRecoveryRead, RecoveryReader } from './recovery-reader.js';
-import { closedRecord, isProvenEnd } from './recovery-state.js';
-import { RecoveryWriter, type RecoveryWriterDependencies } from './recovery-writer.js';
+import { lastSegment } from '../base/distribution.ts';
+import { ledgerErrors } from '../base/errors.ts';
+import { describeReplies, queryEnsemble } from '../read/ensemble-query.ts';
+import { endFromReplies, type KnownEnd } from '../read/lac.ts';
+import { readEntries } from '../read/read-op.ts';
+import { bytesPerRecoveryRead, RecoveryReader } from './recovery-reader.ts';
+import { closedRecord, isProvenEnd } from './recovery-state.ts';
+import { RecoveryWriter, type RecoveryWriterDependencies } from './recovery-writer.ts';
 
 export interface RecoveryDependencies extends RecoveryWriterDependencies {
   records: LedgerRecords;

@@ -1,11 +1,11 @@
 import type { BookieId, Digest, EntryId, LedgerId, LedgerMetadata, ReadReply } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
 import { within } from '@daybook/runtime/internal';
-import { idsByIndex, lastSegment, storesEntry, writeSet } from '../base/distribution.js';
-import { ledgerErrors } from '../base/errors.js';
-import type { BookiePool } from '../bookies/bookie-pool.js';
-import { verifiedEntries } from '../read/read-op.js';
-import { judgeEntry, type ReplicaAnswer } from './recovery-state.js';
+import { idsByIndex, lastSegment, storesEntry, writeSet } from '../base/distribution.ts';
+import { ledgerErrors } from '../base/errors.ts';
+import type { BookiePool } from '../bookies/bookie-pool.ts';
+import { verifiedEntries } from '../read/read-op.ts';
+import { judgeEntry, type ReplicaAnswer } from './recovery-state.ts';
 
 export interface RecoveryReaderDependencies {
   clock: Clock;

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { judgeEntry, type ReplicaAnswer } from './recovery-state.js';
+import { judgeEntry, type ReplicaAnswer } from './recovery-state.ts';
 
 t.test('recovery state: verdict about an entry (E3 Qw3 Qa2)', async (t) => {
   const cases: [ReplicaAnswer[], string][] = [

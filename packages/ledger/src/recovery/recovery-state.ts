@@ -1,6 +1,6 @@
 import { type BookieCode, type EntryId, isNegative, type LedgerMetadata } from '@daybook/proto';
-import { writeSet } from '../base/distribution.js';
-import { negativesNeeded, type QuorumSizes } from '../base/quorum.js';
+import { writeSet } from '../base/distribution.ts';
+import { negativesNeeded, type QuorumSizes } from '../base/quorum.ts';
 
 /** What one replica said about one entry: `damaged` is an answer whose digest or ids are wrong, `pending` no answer yet. */
 export type ReplicaAnswer = BookieCode | 'DAMAGED' | 'PENDING';

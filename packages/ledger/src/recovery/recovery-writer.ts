@@ -10,14 +10,14 @@ import {
   masterKey,
 } from '@daybook/proto';
 import { type Clock, type DaybookError, invariant, type Logger } from '@daybook/runtime';
-import { lastSegment, storesEntry, withEnsembleFrom } from '../base/distribution.js';
-import { ledgerErrors } from '../base/errors.js';
-import { lagMsMax } from '../base/ledger-client-options.js';
-import { PatienceTimer } from '../base/patience-timer.js';
-import type { BookiePool } from '../bookies/bookie-pool.js';
-import type { Placement } from '../placement/placement.js';
-import { MemberConnections } from '../write/member-connections.js';
-import type { TurnBatch } from '../write/turn-batch.js';
+import { lastSegment, storesEntry, withEnsembleFrom } from '../base/distribution.ts';
+import { ledgerErrors } from '../base/errors.ts';
+import { lagMsMax } from '../base/ledger-client-options.ts';
+import { PatienceTimer } from '../base/patience-timer.ts';
+import type { BookiePool } from '../bookies/bookie-pool.ts';
+import type { Placement } from '../placement/placement.ts';
+import { MemberConnections } from '../write/member-connections.ts';
+import type { TurnBatch } from '../write/turn-batch.ts';
 import {
   failedIndexes,
   hasAckQuorum,
@@ -27,7 +27,7 @@ import {
   type WriterEffect,
   type WriterEvent,
   type WriterState,
-} from '../write/writer-state.js';
+} from '../write/writer-state.ts';
 
 export interface RecoveryWriterDependencies {
   clock: Clock;

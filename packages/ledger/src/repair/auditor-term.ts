@@ -2,13 +2,13 @@ import type { CookieRecords, Rebalancing, RebalancingRecord } from '@daybook/met
 import { asBookieId, type BookieId, type LedgerId } from '@daybook/proto';
 import { DaybookError, type Histogram, TaskSet } from '@daybook/runtime';
 import { WakeUp } from '@daybook/runtime/internal';
-import { abortAny } from './abort-any.js';
-import { type AuditDependencies, auditBookies, auditPlacement, auditReplicas, type PlacementAudit, type PlacementProblem } from './audits.js';
-import { DepartureAudit, type DepartureAuditDependencies } from './departure-audit.js';
-import { repairErrors } from './errors.js';
-import { LostBookies } from './lost-bookies.js';
-import { type RebalanceDependencies, type RebalanceProgress, rebalance } from './rebalance.js';
-import { type PeriodicCheck, periodicChecks, type RecoveryDelay, type RepairSettings } from './repair-settings.js';
+import { abortAny } from './abort-any.ts';
+import { type AuditDependencies, auditBookies, auditPlacement, auditReplicas, type PlacementAudit, type PlacementProblem } from './audits.ts';
+import { DepartureAudit, type DepartureAuditDependencies } from './departure-audit.ts';
+import { repairErrors } from './errors.ts';
+import { LostBookies } from './lost-bookies.ts';
+import { type RebalanceDependencies, type RebalanceProgress, rebalance } from './rebalance.ts';
+import { type PeriodicCheck, periodicChecks, type RecoveryDelay, type RepairSettings } from './repair-settings.ts';
 
 /** Intervals in milliseconds; 0 switches a check off. */
 export interface AuditorOptions {

@@ -1,11 +1,11 @@
 import type { BookieId, LedgerId } from '@daybook/proto';
 import { Metrics } from '@daybook/runtime';
 import t from 'tap';
-import { Auditor, readAuditor } from './auditor.js';
-import type { AuditorOptions } from './auditor-term.js';
-import type { RepairTools } from './auto-recovery.js';
-import { RepairMetrics } from './repair-metrics.js';
-import { type RepairNode, RepairWorld } from './testing/repair-world.js';
+import { Auditor, readAuditor } from './auditor.ts';
+import type { AuditorOptions } from './auditor-term.ts';
+import type { RepairTools } from './auto-recovery.ts';
+import { RepairMetrics } from './repair-metrics.ts';
+import { type RepairNode, RepairWorld } from './testing/repair-world.ts';
 
 /** Checks that run by themselves are off, unless a test is about them. */
 const quiet: Partial<AuditorOptions> = { auditorPeriodicCheckIntervalMs: 0, auditorReplicasCheckIntervalMs: 0 };

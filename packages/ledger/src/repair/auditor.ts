@@ -1,6 +1,6 @@
 import { decodeHolder, encodeHolder, LeaderElection, type MetadataStore, paths } from '@daybook/metadata';
-import type { AuditorDependencies, AuditorOptions } from './auditor-term.js';
-import { AuditorTerm, defaultAuditorOptions } from './auditor-term.js';
+import type { AuditorDependencies, AuditorOptions } from './auditor-term.ts';
+import { AuditorTerm, defaultAuditorOptions } from './auditor-term.ts';
 
 export interface AuditorElectionDependencies extends AuditorDependencies {
   store: MetadataStore;

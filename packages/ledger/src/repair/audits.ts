@@ -2,14 +2,14 @@ import type { BookieRegistry, LedgerRecords } from '@daybook/metadata';
 import type { PlacementFacts } from '@daybook/metadata/internal';
 import type { BookieId, LedgerId } from '@daybook/proto';
 import type { Clock, Logger, Random } from '@daybook/runtime';
-import type { BookiePool } from '../bookies/bookie-pool.js';
-import type { Placed } from '../placement/placement.js';
-import { repairErrors } from './errors.js';
-import { bookiesOf, forEachLedger } from './for-each-ledger.js';
-import { badMembers, checkLedger, fragmentsOf, type Presence } from './ledger-check.js';
-import type { RepairMetrics } from './repair-metrics.js';
-import { mayCloseForPlacement } from './repair-placement.js';
-import type { UnderReplication } from './under-replication.js';
+import type { BookiePool } from '../bookies/bookie-pool.ts';
+import type { Placed } from '../placement/placement.ts';
+import { repairErrors } from './errors.ts';
+import { bookiesOf, forEachLedger } from './for-each-ledger.ts';
+import { badMembers, checkLedger, fragmentsOf, type Presence } from './ledger-check.ts';
+import type { RepairMetrics } from './repair-metrics.ts';
+import { mayCloseForPlacement } from './repair-placement.ts';
+import type { UnderReplication } from './under-replication.ts';
 
 export interface AuditDependencies {
   clock: Clock;

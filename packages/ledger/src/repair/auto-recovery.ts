@@ -11,17 +11,17 @@ import {
 } from '@daybook/metadata';
 import { type Clock, type Logger, type Metrics, type Random, silentLogger } from '@daybook/runtime';
 import { RateLimit } from '@daybook/runtime/internal';
-import type { LedgerClient } from '../base/ledger-api.js';
-import type { BookiePool } from '../bookies/bookie-pool.js';
-import type { PlacementRule } from '../placement/rack-placement.js';
-import { Auditor } from './auditor.js';
-import type { AuditorOptions } from './auditor-term.js';
-import type { RecoverDependencies } from './recover-bookies.js';
-import { RepairMetrics } from './repair-metrics.js';
-import { createRepairPlacement } from './repair-placement.js';
-import { RepairSettings } from './repair-settings.js';
-import { ReplicationWorker, type ReplicationWorkerOptions } from './replication-worker.js';
-import { UnderReplication } from './under-replication.js';
+import type { LedgerClient } from '../base/ledger-api.ts';
+import type { BookiePool } from '../bookies/bookie-pool.ts';
+import type { PlacementRule } from '../placement/rack-placement.ts';
+import { Auditor } from './auditor.ts';
+import type { AuditorOptions } from './auditor-term.ts';
+import type { RecoverDependencies } from './recover-bookies.ts';
+import { RepairMetrics } from './repair-metrics.ts';
+import { createRepairPlacement } from './repair-placement.ts';
+import { RepairSettings } from './repair-settings.ts';
+import { ReplicationWorker, type ReplicationWorkerOptions } from './replication-worker.ts';
+import { UnderReplication } from './under-replication.ts';
 
 /** What repair needs of a process: a session with the metadata, and ways to bookies. Whoever made them closes them, after what was made with them here. */
 export interface RepairParts {

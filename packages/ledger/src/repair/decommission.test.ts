@@ -1,9 +1,9 @@
 import { type BookieRegistry, createCookieRecords } from '@daybook/metadata';
 import type { BookieId, LedgerId } from '@daybook/proto';
 import t from 'tap';
-import { type DecommissionProgress, decommissionBookie } from './decommission.js';
-import { deleteCookieOf } from './recover-bookies.js';
-import { RepairWorld } from './testing/repair-world.js';
+import { type DecommissionProgress, decommissionBookie } from './decommission.ts';
+import { deleteCookieOf } from './recover-bookies.ts';
+import { RepairWorld } from './testing/repair-world.ts';
 
 const b1 = 'b1' as BookieId;
 

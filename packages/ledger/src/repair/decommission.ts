@@ -1,9 +1,9 @@
 import { type BookieRegistry, type CookieRecords, type Departures, departureObstacle, type LedgerRecords } from '@daybook/metadata';
 import type { BookieId } from '@daybook/proto';
 import type { Clock, Logger } from '@daybook/runtime';
-import { repairErrors } from './errors.js';
-import { deleteCookieOf } from './recover-bookies.js';
-import type { RepairSettings } from './repair-settings.js';
+import { repairErrors } from './errors.ts';
+import { deleteCookieOf } from './recover-bookies.ts';
+import type { RepairSettings } from './repair-settings.ts';
 
 export interface DecommissionRequest {
   bookieId: BookieId;

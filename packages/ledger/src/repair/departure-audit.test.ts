@@ -1,6 +1,6 @@
 import type { BookieId, LedgerId } from '@daybook/proto';
 import t from 'tap';
-import { RepairWorld } from './testing/repair-world.js';
+import { RepairWorld } from './testing/repair-world.ts';
 
 const b1 = 'b1' as BookieId;
 const b2 = 'b2' as BookieId;

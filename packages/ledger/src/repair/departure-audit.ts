@@ -1,12 +1,12 @@
 import type { BookieRegistry, Departure, DepartureProgress, Departures, LedgerRecords, VersionedLedger } from '@daybook/metadata';
 import { type BookieId, type LedgerId, ledgerId as toLedgerId } from '@daybook/proto';
 import type { Clock, Logger } from '@daybook/runtime';
-import { repairErrors } from './errors.js';
-import { bookiesOf, type EachLedgerOptions, forEachLedger } from './for-each-ledger.js';
-import { fragmentsOf } from './ledger-check.js';
-import type { RepairPlacement } from './repair-placement.js';
-import { fenceSwaps } from './swap-member.js';
-import type { UnderReplication } from './under-replication.js';
+import { repairErrors } from './errors.ts';
+import { bookiesOf, type EachLedgerOptions, forEachLedger } from './for-each-ledger.ts';
+import { fragmentsOf } from './ledger-check.ts';
+import type { RepairPlacement } from './repair-placement.ts';
+import { fenceSwaps } from './swap-member.ts';
+import type { UnderReplication } from './under-replication.ts';
 
 export interface DepartureAuditDependencies {
   clock: Clock;

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { storesEntry } from '../base/distribution.js';
-import { type EntryRun, OwnEntries, ownCount, ownCountOf, runsHave, runsWith, runsWithout } from './entry-runs.js';
+import { storesEntry } from '../base/distribution.ts';
+import { type EntryRun, OwnEntries, ownCount, ownCountOf, runsHave, runsWith, runsWithout } from './entry-runs.ts';
 
 const sizes = fc
   .tuple(fc.integer({ min: 1, max: 7 }), fc.integer({ min: 1, max: 7 }))

@@ -1,8 +1,8 @@
 import type { EntryId } from '@daybook/proto';
 import { invariant } from '@daybook/runtime';
 import { mergeRuns, partitionPoint, subtractRuns } from '@daybook/runtime/internal';
-import { storesEntry } from '../base/distribution.js';
-import type { QuorumSizes } from '../base/quorum.js';
+import { storesEntry } from '../base/distribution.ts';
+import type { QuorumSizes } from '../base/quorum.ts';
 
 /** Entries first..last, both included. */
 export interface EntryRun {

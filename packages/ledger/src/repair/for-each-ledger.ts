@@ -1,7 +1,7 @@
 import { type LedgerRecords, metadataErrors, type VersionedLedger } from '@daybook/metadata';
 import type { BookieId, LedgerId } from '@daybook/proto';
 import { errorCode, type Logger } from '@daybook/runtime';
-import { repairErrors } from './errors.js';
+import { repairErrors } from './errors.ts';
 
 export interface EachLedgerOptions {
   records: LedgerRecords;

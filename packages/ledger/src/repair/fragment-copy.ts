@@ -9,10 +9,10 @@ import {
 } from '@daybook/proto';
 import { ByteBudget, type Clock } from '@daybook/runtime';
 import type { RateLimit } from '@daybook/runtime/internal';
-import type { BookiePool, PooledBookie } from '../bookies/bookie-pool.js';
-import type { OwnEntries } from './entry-runs.js';
-import { repairErrors } from './errors.js';
-import type { ReplicaReader } from './replica-reader.js';
+import type { BookiePool, PooledBookie } from '../bookies/bookie-pool.ts';
+import type { OwnEntries } from './entry-runs.ts';
+import { repairErrors } from './errors.ts';
+import type { ReplicaReader } from './replica-reader.ts';
 
 export interface CopyDependencies {
   clock: Clock;

@@ -1,4 +1,4 @@
-export { readAuditor } from './auditor.js';
+export { readAuditor } from './auditor.ts';
 export {
   type AutoRecovery,
   type AutoRecoveryOptions,
@@ -7,11 +7,11 @@ export {
   type RepairParts,
   type RepairTools,
   startAutoRecovery,
-} from './auto-recovery.js';
-export { type DecommissionProgress, decommissionBookie } from './decommission.js';
-export { repairErrors } from './errors.js';
-export { deleteCookieOf, type LedgerReport, ledgersNaming, type RecoverProgress, recoverBookies } from './recover-bookies.js';
-export { createRepairPlacement } from './repair-placement.js';
-export { RepairRequests } from './repair-requests.js';
-export { type PeriodicCheck, periodicChecks, RepairSettings } from './repair-settings.js';
-export { countMarkedLedgers, UnderReplication } from './under-replication.js';
+} from './auto-recovery.ts';
+export { type DecommissionProgress, decommissionBookie } from './decommission.ts';
+export { repairErrors } from './errors.ts';
+export { deleteCookieOf, type LedgerReport, ledgersNaming, type RecoverProgress, recoverBookies } from './recover-bookies.ts';
+export { createRepairPlacement } from './repair-placement.ts';
+export { RepairRequests } from './repair-requests.ts';
+export { type PeriodicCheck, periodicChecks, RepairSettings } from './repair-settings.ts';
+export { countMarkedLedgers, UnderReplication } from './under-replication.ts';

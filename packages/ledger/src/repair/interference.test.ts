@@ -1,8 +1,8 @@
 import { paths } from '@daybook/metadata';
 import { bookieId } from '@daybook/proto';
 import t from 'tap';
-import { deleteCookieOf, recoverBookies } from './recover-bookies.js';
-import { RepairWorld } from './testing/repair-world.js';
+import { deleteCookieOf, recoverBookies } from './recover-bookies.ts';
+import { RepairWorld } from './testing/repair-world.ts';
 
 const [b1, b2, b3] = ['b1', 'b2', 'b3'].map((name) => bookieId(name));
 

@@ -1,7 +1,7 @@
 import type { BookieId, EntryId, LedgerId } from '@daybook/proto';
 import t from 'tap';
-import { badMembers, type CheckOptions, checkLedger, type LedgerHealth, missingCount } from './ledger-check.js';
-import { RepairWorld } from './testing/repair-world.js';
+import { badMembers, type CheckOptions, checkLedger, type LedgerHealth, missingCount } from './ledger-check.ts';
+import { RepairWorld } from './testing/repair-world.ts';
 
 async function check(world: RepairWorld, ledgerId: LedgerId, options: Partial<CheckOptions> = {}): Promise<LedgerHealth> {
   const { parts, records } = world.admin;

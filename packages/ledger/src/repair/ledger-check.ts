@@ -10,9 +10,9 @@ import {
   type ReadReply,
 } from '@daybook/proto';
 import { below, type Random } from '@daybook/runtime';
-import type { BookiePool } from '../bookies/bookie-pool.js';
-import { verifiedEntries } from '../read/read-op.js';
-import { type EntryRun, OwnEntries, ownCount, ownCountOf, runsHave, runsWith, runsWithout } from './entry-runs.js';
+import type { BookiePool } from '../bookies/bookie-pool.ts';
+import { verifiedEntries } from '../read/read-op.ts';
+import { type EntryRun, OwnEntries, ownCount, ownCountOf, runsHave, runsWith, runsWithout } from './entry-runs.ts';
 
 /**
  * What is wrong with one place in an ensemble.

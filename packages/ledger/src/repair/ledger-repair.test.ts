@@ -1,9 +1,9 @@
 import type { BookieId, LedgerId } from '@daybook/proto';
 import t from 'tap';
-import type { RepairTools } from './auto-recovery.js';
-import type { Presence } from './ledger-check.js';
-import { type RepairOutcome, type RepairRequest, repairLedger } from './ledger-repair.js';
-import { RepairWorld } from './testing/repair-world.js';
+import type { RepairTools } from './auto-recovery.ts';
+import type { Presence } from './ledger-check.ts';
+import { type RepairOutcome, type RepairRequest, repairLedger } from './ledger-repair.ts';
+import { RepairWorld } from './testing/repair-world.ts';
 
 interface Copied {
   entries: number;

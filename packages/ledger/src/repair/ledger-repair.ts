@@ -2,15 +2,15 @@ import { type BookieRegistry, type LedgerRecords, metadataErrors, type Versioned
 import { type BookieId, type LedgerId, masterKey } from '@daybook/proto';
 import { type Clock, DaybookError, type Logger, type Random } from '@daybook/runtime';
 import type { RateLimit } from '@daybook/runtime/internal';
-import type { LedgerClient } from '../base/ledger-api.js';
-import type { BookiePool } from '../bookies/bookie-pool.js';
-import { type EntryRun, OwnEntries } from './entry-runs.js';
-import { repairErrors } from './errors.js';
-import { copyEntries } from './fragment-copy.js';
-import { badMembers, checkLedger, type FragmentHealth, type LedgerHealth, type MemberHealth, missingOnSpare, type Presence } from './ledger-check.js';
-import { mayCloseForPlacement, type RepairPlacement } from './repair-placement.js';
-import { ReplicaReader } from './replica-reader.js';
-import { storeMemberSwap } from './swap-member.js';
+import type { LedgerClient } from '../base/ledger-api.ts';
+import type { BookiePool } from '../bookies/bookie-pool.ts';
+import { type EntryRun, OwnEntries } from './entry-runs.ts';
+import { repairErrors } from './errors.ts';
+import { copyEntries } from './fragment-copy.ts';
+import { badMembers, checkLedger, type FragmentHealth, type LedgerHealth, type MemberHealth, missingOnSpare, type Presence } from './ledger-check.ts';
+import { mayCloseForPlacement, type RepairPlacement } from './repair-placement.ts';
+import { ReplicaReader } from './replica-reader.ts';
+import { storeMemberSwap } from './swap-member.ts';
 
 export interface LedgerRepairDependencies {
   clock: Clock;

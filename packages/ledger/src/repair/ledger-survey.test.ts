@@ -1,7 +1,7 @@
 import type { BookieId, EntryId, LedgerId, LedgerMetadata } from '@daybook/proto';
 import t from 'tap';
-import { surveyLedger } from './ledger-survey.js';
-import { RepairWorld } from './testing/repair-world.js';
+import { surveyLedger } from './ledger-survey.ts';
+import { RepairWorld } from './testing/repair-world.ts';
 
 function survey(world: RepairWorld, ledgerId: LedgerId, record: LedgerMetadata) {
   const services = [...world.cluster.bookies.values()].map((bookie) => bookie.connect().service);

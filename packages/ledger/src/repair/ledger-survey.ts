@@ -10,9 +10,9 @@ import {
   masterKey,
 } from '@daybook/proto';
 import { DaybookError } from '@daybook/runtime';
-import { lastSegment, segmentEnd } from '../base/distribution.js';
-import { type EntryRun, ownCountOf, runsHave, runsWith, runsWithout } from './entry-runs.js';
-import { repairErrors } from './errors.js';
+import { lastSegment, segmentEnd } from '../base/distribution.ts';
+import { type EntryRun, ownCountOf, runsHave, runsWith, runsWithout } from './entry-runs.ts';
+import { repairErrors } from './errors.ts';
 
 /** What the bookies hold of a ledger whose record may be outdated. */
 export interface LedgerSurvey {

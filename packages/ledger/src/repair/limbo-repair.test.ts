@@ -1,7 +1,7 @@
 import type { BookieId, LedgerId } from '@daybook/proto';
 import t from 'tap';
-import { repairLedger } from './ledger-repair.js';
-import { RepairWorld } from './testing/repair-world.js';
+import { repairLedger } from './ledger-repair.ts';
+import { RepairWorld } from './testing/repair-world.ts';
 
 /** It has forgotten everything, knows that it may have, and takes nothing but copies. */
 function forget(world: RepairWorld, name: string): void {

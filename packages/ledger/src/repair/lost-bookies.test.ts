@@ -1,6 +1,6 @@
 import type { BookieId } from '@daybook/proto';
 import t from 'tap';
-import { LostBookies, type LostVerdict } from './lost-bookies.js';
+import { LostBookies, type LostVerdict } from './lost-bookies.ts';
 
 /** Bookies by name, with the number of their disks: `b1` or `b1/2`. */
 function observing(known: readonly string[] = []) {

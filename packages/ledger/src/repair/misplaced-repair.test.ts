@@ -2,9 +2,9 @@ import type { BookieTopology } from '@daybook/metadata';
 import { readPlacementFacts } from '@daybook/metadata/internal';
 import type { BookieId, LedgerId } from '@daybook/proto';
 import t from 'tap';
-import { topologyOf } from '../testing/racks.js';
-import type { AutoRecoveryOptions } from './auto-recovery.js';
-import { payloadOf, RepairWorld } from './testing/repair-world.js';
+import { topologyOf } from '../testing/racks.ts';
+import type { AutoRecoveryOptions } from './auto-recovery.ts';
+import { payloadOf, RepairWorld } from './testing/repair-world.ts';
 
 /** Bookies b1, b2, ... in these racks, one after the other; a test may move them. */
 function racks(...locations: string[]): BookieTopology & { move(name: string, rack: string): void } {

@@ -1,6 +1,6 @@
 import type { BookieId, LedgerId } from '@daybook/proto';
 import t from 'tap';
-import { RepairWorld } from './testing/repair-world.js';
+import { RepairWorld } from './testing/repair-world.ts';
 
 async function copiesOn(world: RepairWorld, ids: readonly LedgerId[]): Promise<Record<string, number>> {
   const counts: Record<string, number> = {};

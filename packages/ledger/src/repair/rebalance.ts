@@ -2,12 +2,12 @@ import type { VersionedLedger } from '@daybook/metadata';
 import type { BookieId, LedgerId } from '@daybook/proto';
 import { DaybookError } from '@daybook/runtime';
 import { RateLimit } from '@daybook/runtime/internal';
-import { abortAny } from './abort-any.js';
-import { ownCount } from './entry-runs.js';
-import { forEachLedger } from './for-each-ledger.js';
-import { fragmentsOf } from './ledger-check.js';
-import { type LedgerRepairDependencies, repairLedger } from './ledger-repair.js';
-import type { UnderReplication } from './under-replication.js';
+import { abortAny } from './abort-any.ts';
+import { ownCount } from './entry-runs.ts';
+import { forEachLedger } from './for-each-ledger.ts';
+import { fragmentsOf } from './ledger-check.ts';
+import { type LedgerRepairDependencies, repairLedger } from './ledger-repair.ts';
+import type { UnderReplication } from './under-replication.ts';
 
 export interface RebalanceDependencies extends LedgerRepairDependencies {
   underReplication: UnderReplication;

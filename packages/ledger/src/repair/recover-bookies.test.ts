@@ -1,8 +1,8 @@
 import { createCookieRecords } from '@daybook/metadata';
 import type { BookieId, LedgerId } from '@daybook/proto';
 import t from 'tap';
-import { type LedgerReport, type RecoverProgress, recoverBookies } from './recover-bookies.js';
-import { RepairWorld } from './testing/repair-world.js';
+import { type LedgerReport, type RecoverProgress, recoverBookies } from './recover-bookies.ts';
+import { RepairWorld } from './testing/repair-world.ts';
 
 const b1 = 'b1' as BookieId;
 

@@ -2,13 +2,13 @@ import type { CookieRecords, RepairLocks, VersionedLedger } from '@daybook/metad
 import { metadataErrors } from '@daybook/metadata';
 import type { BookieId, LedgerId } from '@daybook/proto';
 import { DaybookError } from '@daybook/runtime';
-import { abortAny } from './abort-any.js';
-import { ownCount } from './entry-runs.js';
-import { repairErrors } from './errors.js';
-import { bookiesOf, type EachLedgerOptions, forEachLedger } from './for-each-ledger.js';
-import { fragmentsOf, type Presence } from './ledger-check.js';
-import { type LedgerRepairDependencies, repairLedger } from './ledger-repair.js';
-import { waitForLock } from './wait-for-lock.js';
+import { abortAny } from './abort-any.ts';
+import { ownCount } from './entry-runs.ts';
+import { repairErrors } from './errors.ts';
+import { bookiesOf, type EachLedgerOptions, forEachLedger } from './for-each-ledger.ts';
+import { fragmentsOf, type Presence } from './ledger-check.ts';
+import { type LedgerRepairDependencies, repairLedger } from './ledger-repair.ts';
+import { waitForLock } from './wait-for-lock.ts';
 
 export interface RecoverBookiesRequest {
   /** Whose copies are moved to others; they may be up or down, and give what they still have. */

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { decodeCheckTime, decodeDelaySeconds, decodeMark, encodeCheckTime, encodeMark, repairLayout } from './repair-format.js';
+import { decodeCheckTime, decodeDelaySeconds, decodeMark, encodeCheckTime, encodeMark, repairLayout } from './repair-format.ts';
 
 // As Apache BookKeeper 4.17 wrote them.
 const bookkeeper = {

@@ -3,16 +3,16 @@ import type { EntryId, LedgerId } from '@daybook/proto';
 import { below } from '@daybook/runtime';
 import type { SimRandom } from '@daybook/runtime/sim';
 import t from 'tap';
-import type { LedgerWriter } from '../base/ledger-api.js';
-import type { AutoRecovery } from './auto-recovery.js';
-import { payloadOf, type RepairNode, RepairWorld } from './testing/repair-world.js';
+import type { LedgerWriter } from '../base/ledger-api.ts';
+import type { AutoRecovery } from './auto-recovery.ts';
+import { payloadOf, type RepairNode, RepairWorld } from './testing/repair-world.ts';
 
 /**
  * Random schedules of writers, auditors and workers over failing bookies and a failing metadata store; then everything that can be mended is mended. One bookie
  * per run, the victim, may lose copies, all of its disks, or go for good: what the quorums promise to survive. Afterwards every ledger must be closed, complete
  * and readable, with all its copies on bookies that are up; and repair must never have touched a segment that was being written.
  *
- * A seed that fails: DAYBOOK_REPAIR_FIRST_SEED=N DAYBOOK_REPAIR_SEEDS=1 node packages/ledger/dist/repair/repair-model.test.js
+ * A seed that fails: DAYBOOK_REPAIR_FIRST_SEED=N DAYBOOK_REPAIR_SEEDS=1 node packages/ledger/src/repair/repair-model.test.ts
  */
 const firstSeed = Number(process.env.DAYBOOK_REPAIR_FIRST_SEED ?? 1);
 const seedsCount = Number(process.env.DAYBOOK_REPAIR_SEEDS ?? 20);

@@ -1,11 +1,11 @@
 import type { BookieId } from '@daybook/proto';
 import { SimRandom } from '@daybook/runtime/sim';
 import t from 'tap';
-import { bookieGroupsEntry } from '../placement/bookie-groups.js';
-import type { PlacementRule } from '../placement/rack-placement.js';
-import { MemoryRegistry } from '../testing/memory-registry.js';
-import { topologyOf } from '../testing/racks.js';
-import { createRepairPlacement, type RepairPlacement } from './repair-placement.js';
+import { bookieGroupsEntry } from '../placement/bookie-groups.ts';
+import type { PlacementRule } from '../placement/rack-placement.ts';
+import { MemoryRegistry } from '../testing/memory-registry.ts';
+import { topologyOf } from '../testing/racks.ts';
+import { createRepairPlacement, type RepairPlacement } from './repair-placement.ts';
 
 const sizes = { ensembleSize: 3, writeQuorumSize: 3, ackQuorumSize: 2 };
 

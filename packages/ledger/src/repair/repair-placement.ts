@@ -1,9 +1,9 @@
 import type { BookieRegistry, BookieTopology } from '@daybook/metadata';
 import type { BookieId } from '@daybook/proto';
 import type { Random } from '@daybook/runtime';
-import { defaultLedgerClientOptions } from '../base/ledger-client-options.js';
-import { type BookieHealth, type Placed, Placement } from '../placement/placement.js';
-import { gradeEnsemble, type Location, type Move, type PlacementRule, shortfall } from '../placement/rack-placement.js';
+import { defaultLedgerClientOptions } from '../base/ledger-client-options.ts';
+import { type BookieHealth, type Placed, Placement } from '../placement/placement.ts';
+import { gradeEnsemble, type Location, type Move, type PlacementRule, shortfall } from '../placement/rack-placement.ts';
 
 /** A place in an ensemble that needs another bookie. */
 export interface VacantPlace {

@@ -1,9 +1,9 @@
 import { paths } from '@daybook/metadata';
 import type { BookieId, LedgerId } from '@daybook/proto';
 import t from 'tap';
-import { largeWeight, RepairQueue } from './repair-queue.js';
-import { ReplicationWorker } from './replication-worker.js';
-import { RepairWorld } from './testing/repair-world.js';
+import { largeWeight, RepairQueue } from './repair-queue.ts';
+import { ReplicationWorker } from './replication-worker.ts';
+import { RepairWorld } from './testing/repair-world.ts';
 
 const b1 = 'b1' as BookieId;
 

@@ -1,7 +1,7 @@
 import { type LedgerRecords, metadataErrors } from '@daybook/metadata';
 import type { LedgerId, LedgerMetadata } from '@daybook/proto';
-import { lastSegment } from '../base/distribution.js';
-import type { RepairWork, UnderReplication } from './under-replication.js';
+import { lastSegment } from '../base/distribution.ts';
+import type { RepairWork, UnderReplication } from './under-replication.ts';
 
 /** A small ledger weighs 1. Its repair is mostly metadata calls, which share requests when they are concurrent. */
 export const largeWeight = 16;

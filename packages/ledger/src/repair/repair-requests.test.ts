@@ -1,7 +1,7 @@
 import type { BookieId, LedgerId } from '@daybook/proto';
 import t from 'tap';
-import type { LedgerWriter } from '../base/ledger-api.js';
-import { payloadOf, RepairWorld } from './testing/repair-world.js';
+import type { LedgerWriter } from '../base/ledger-api.ts';
+import { payloadOf, RepairWorld } from './testing/repair-world.ts';
 
 /** The audits that would find it in the end are off. */
 const quiet = { auditorPeriodicCheckIntervalMs: 0, auditorReplicasCheckIntervalMs: 0 };

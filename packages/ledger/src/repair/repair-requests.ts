@@ -1,7 +1,7 @@
 import { type MetadataStore, RepairLocks } from '@daybook/metadata';
 import type { BookieId, LedgerId } from '@daybook/proto';
 import { type Clock, forEachOf, type Logger, type Random } from '@daybook/runtime';
-import { UnderReplication } from './under-replication.js';
+import { UnderReplication } from './under-replication.ts';
 
 /** Trouble comes in numbers: what is found within this time is told once for each ledger. */
 const tellAfterMs = 1_000;

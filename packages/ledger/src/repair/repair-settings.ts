@@ -1,6 +1,6 @@
 import { deleteKey, type MetadataStore, metadataErrors, paths, type Watch } from '@daybook/metadata';
 import { type PlacementFacts, updatePlacementFacts } from '@daybook/metadata/internal';
-import { decodeCheckTime, decodeDelaySeconds, encodeCheckTime } from './repair-format.js';
+import { decodeCheckTime, decodeDelaySeconds, encodeCheckTime } from './repair-format.ts';
 
 /** Checks that the auditor runs now and then; when they ran last is written down, so that a new auditor does not begin again. */
 export type PeriodicCheck = 'all-ledgers' | 'placement' | 'replicas';

@@ -1,13 +1,13 @@
 import { type Departures, metadataErrors } from '@daybook/metadata';
 import type { BookieId } from '@daybook/proto';
 import { DaybookError } from '@daybook/runtime';
-import { abortAny } from './abort-any.js';
-import type { Presence } from './ledger-check.js';
-import { type LedgerRepairDependencies, type RepairOutcome, repairLedger } from './ledger-repair.js';
-import type { RepairMetrics } from './repair-metrics.js';
-import type { RepairSettings } from './repair-settings.js';
-import type { TroubledLedger, TroubledLedgers } from './troubled-ledgers.js';
-import type { MarkedLedger, RepairWork, UnderReplication } from './under-replication.js';
+import { abortAny } from './abort-any.ts';
+import type { Presence } from './ledger-check.ts';
+import { type LedgerRepairDependencies, type RepairOutcome, repairLedger } from './ledger-repair.ts';
+import type { RepairMetrics } from './repair-metrics.ts';
+import type { RepairSettings } from './repair-settings.ts';
+import type { TroubledLedger, TroubledLedgers } from './troubled-ledgers.ts';
+import type { MarkedLedger, RepairWork, UnderReplication } from './under-replication.ts';
 
 export interface RepairTaskDependencies extends LedgerRepairDependencies {
   underReplication: UnderReplication;

@@ -8,11 +8,11 @@ import {
   type LedgerId,
   type LedgerMetadata,
 } from '@daybook/proto';
-import { storesEntry } from '../base/distribution.js';
-import type { BookiePool } from '../bookies/bookie-pool.js';
-import { verifiedEntries } from '../read/read-op.js';
-import { type EntryRun, runsHave } from './entry-runs.js';
-import { repairErrors } from './errors.js';
+import { storesEntry } from '../base/distribution.ts';
+import type { BookiePool } from '../bookies/bookie-pool.ts';
+import { verifiedEntries } from '../read/read-op.ts';
+import { type EntryRun, runsHave } from './entry-runs.ts';
+import { repairErrors } from './errors.ts';
 
 export interface ReplicaSource {
   ledgerId: LedgerId;

@@ -1,8 +1,8 @@
 import type { BookieId, LedgerId } from '@daybook/proto';
 import t from 'tap';
-import type { RepairTools } from './auto-recovery.js';
-import { ReplicationWorker, type ReplicationWorkerOptions } from './replication-worker.js';
-import { type RepairNode, RepairWorld } from './testing/repair-world.js';
+import type { RepairTools } from './auto-recovery.ts';
+import { ReplicationWorker, type ReplicationWorkerOptions } from './replication-worker.ts';
+import { type RepairNode, RepairWorld } from './testing/repair-world.ts';
 
 interface Working {
   worker: ReplicationWorker;

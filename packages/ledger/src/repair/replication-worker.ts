@@ -1,9 +1,9 @@
 import type { LedgerId } from '@daybook/proto';
 import { DaybookError, TaskSet } from '@daybook/runtime';
 import { WakeUp } from '@daybook/runtime/internal';
-import { largeWeight, RepairQueue, type WeighedWork } from './repair-queue.js';
-import { RepairTask, type RepairTaskDependencies, toldOneByOneMax } from './repair-task.js';
-import { type TroubledLedger, TroubledLedgers } from './troubled-ledgers.js';
+import { largeWeight, RepairQueue, type WeighedWork } from './repair-queue.ts';
+import { RepairTask, type RepairTaskDependencies, toldOneByOneMax } from './repair-task.ts';
+import { type TroubledLedger, TroubledLedgers } from './troubled-ledgers.ts';
 
 export interface ReplicationWorkerOptions {
   /** How long an open ledger with a lost bookie is left to its writer before it is fenced and closed. Default 30,000. */

@@ -1,8 +1,8 @@
 import type { BookieId, EntryId, LedgerId, LedgerMetadata } from '@daybook/proto';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
-import { MemoryRecordStore, MemoryRecords } from '../testing/memory-records.js';
-import { storeMemberSwap } from './swap-member.js';
+import { MemoryRecordStore, MemoryRecords } from '../testing/memory-records.ts';
+import { storeMemberSwap } from './swap-member.ts';
 
 const ledgerId = 7 as LedgerId;
 const b = (...names: string[]) => names as BookieId[];

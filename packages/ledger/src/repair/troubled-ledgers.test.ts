@@ -1,6 +1,6 @@
 import type { LedgerId } from '@daybook/proto';
 import t from 'tap';
-import { TroubledLedgers } from './troubled-ledgers.js';
+import { TroubledLedgers } from './troubled-ledgers.ts';
 
 const id = 7 as LedgerId;
 

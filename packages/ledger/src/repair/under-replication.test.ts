@@ -1,9 +1,9 @@
 import { metadataErrors, paths } from '@daybook/metadata';
 import type { BookieId, LedgerId } from '@daybook/proto';
 import t from 'tap';
-import { RepairQueue } from './repair-queue.js';
-import { RepairWorld } from './testing/repair-world.js';
-import { firstMarkedLedger, type RepairWork } from './under-replication.js';
+import { RepairQueue } from './repair-queue.ts';
+import { RepairWorld } from './testing/repair-world.ts';
+import { firstMarkedLedger, type RepairWork } from './under-replication.ts';
 
 const b1 = 'b1' as BookieId;
 const b2 = 'b2' as BookieId;

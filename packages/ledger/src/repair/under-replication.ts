@@ -13,8 +13,8 @@ import { updateKey } from '@daybook/metadata/internal';
 import { type BookieId, type LedgerId, ledgerId } from '@daybook/proto';
 import { type Clock, type Random, shuffled } from '@daybook/runtime';
 import { inGroupsOf } from '@daybook/runtime/internal';
-import { repairErrors } from './errors.js';
-import { decodeMark, encodeMark, repairLayout, type UnderReplicatedMark } from './repair-format.js';
+import { repairErrors } from './errors.ts';
+import { decodeMark, encodeMark, repairLayout, type UnderReplicatedMark } from './repair-format.ts';
 
 export interface MarkedLedger {
   ledgerId: LedgerId;

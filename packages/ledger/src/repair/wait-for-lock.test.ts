@@ -1,7 +1,7 @@
 import type { LedgerId } from '@daybook/proto';
 import t from 'tap';
-import { RepairWorld } from './testing/repair-world.js';
-import { waitForLock } from './wait-for-lock.js';
+import { RepairWorld } from './testing/repair-world.ts';
+import { waitForLock } from './wait-for-lock.ts';
 
 const ledger = 123 as LedgerId;
 

@@ -1,7 +1,7 @@
 import type { RepairLock, RepairLocks } from '@daybook/metadata';
 import type { LedgerId } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
-import { repairErrors } from './errors.js';
+import { repairErrors } from './errors.ts';
 
 export interface WaitForLock {
   locks: RepairLocks;

@@ -20,8 +20,8 @@ import {
   type WriteLacRequest,
 } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
-import type { BookieConnection } from '../bookies/bookie-pool.js';
-import { MemoryConnection } from './memory-connection.js';
+import type { BookieConnection } from '../bookies/bookie-pool.ts';
+import { MemoryConnection } from './memory-connection.ts';
 
 interface StoredLedger {
   masterKey: Buffer;

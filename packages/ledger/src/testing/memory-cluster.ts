@@ -1,13 +1,13 @@
 import type { BookieRegistry, BookieTopology } from '@daybook/metadata';
 import type { BookieId } from '@daybook/proto';
 import { type Clock, invariant, type Logger, type Random } from '@daybook/runtime';
-import type { LedgerClient } from '../base/ledger-api.js';
-import type { LedgerClientOptions } from '../base/ledger-client-options.js';
-import { BookiePool } from '../bookies/bookie-pool.js';
-import { createLedgerClient } from '../ledger-client.js';
-import { MemoryBookie } from './memory-bookie.js';
-import { MemoryRecordStore, MemoryRecords } from './memory-records.js';
-import { MemoryRegistry } from './memory-registry.js';
+import type { LedgerClient } from '../base/ledger-api.ts';
+import type { LedgerClientOptions } from '../base/ledger-client-options.ts';
+import { BookiePool } from '../bookies/bookie-pool.ts';
+import { createLedgerClient } from '../ledger-client.ts';
+import { MemoryBookie } from './memory-bookie.ts';
+import { MemoryRecordStore, MemoryRecords } from './memory-records.ts';
+import { MemoryRegistry } from './memory-registry.ts';
 
 export interface MemoryClusterOptions {
   clock: Clock;

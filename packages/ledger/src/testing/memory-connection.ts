@@ -17,7 +17,7 @@ import type {
   WriteLacRequest,
 } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
-import type { MemoryBookie } from './memory-bookie.js';
+import type { MemoryBookie } from './memory-bookie.ts';
 
 /** One client's way to a bookie in memory, and to the disks it had when it was made. */
 export class MemoryConnection implements BookieService {

@@ -1,4 +1,4 @@
-import type { QuorumSizes } from '../base/quorum.js';
+import type { QuorumSizes } from '../base/quorum.ts';
 
 const upTo6 = [1, 2, 3, 4, 5, 6];
 

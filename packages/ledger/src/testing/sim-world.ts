@@ -1,7 +1,7 @@
 import type { EntryId } from '@daybook/proto';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
-import type { CreateLedgerOptions, LedgerReader, LedgerWriter } from '../base/ledger-api.js';
-import { MemoryCluster, type MemoryClusterOptions } from './memory-cluster.js';
+import type { CreateLedgerOptions, LedgerReader, LedgerWriter } from '../base/ledger-api.ts';
+import { MemoryCluster, type MemoryClusterOptions } from './memory-cluster.ts';
 
 /** A cluster in memory on simulated time. */
 export class SimWorld {

@@ -1,6 +1,6 @@
 import type { EntryId } from '@daybook/proto';
 import t from 'tap';
-import { ledgerOptions, password, readTexts, SimWorld } from '../testing/sim-world.js';
+import { ledgerOptions, password, readTexts, SimWorld } from '../testing/sim-world.ts';
 
 const e3 = ledgerOptions(3, 3, 2);
 const id = (n: number) => n as EntryId;

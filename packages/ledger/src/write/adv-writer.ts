@@ -1,8 +1,8 @@
 import { type BookieId, type EntryId, entryPayloadBytesMax, type LedgerId, type LedgerMetadata } from '@daybook/proto';
-import { ledgerErrors } from '../base/errors.js';
-import type { AdvLedgerWriter, LedgerWriter } from '../base/ledger-api.js';
-import { AppendWaiters } from './append-waiters.js';
-import type { LedgerEnd } from './close-ledger.js';
+import { ledgerErrors } from '../base/errors.ts';
+import type { AdvLedgerWriter, LedgerWriter } from '../base/ledger-api.ts';
+import { AppendWaiters } from './append-waiters.ts';
+import type { LedgerEnd } from './close-ledger.ts';
 
 interface Held {
   readonly payload: Buffer;

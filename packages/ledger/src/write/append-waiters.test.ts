@@ -1,6 +1,6 @@
 import type { EntryId } from '@daybook/proto';
 import t from 'tap';
-import { AppendWaiters } from './append-waiters.js';
+import { AppendWaiters } from './append-waiters.ts';
 
 t.test('append waiters: confirmed up to an id → those and no others, in order; failed → the rest', async (t) => {
   const waiters = new AppendWaiters();

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { BatchQueue, type PendingBatch } from './batch-queue.js';
+import { BatchQueue, type PendingBatch } from './batch-queue.ts';
 
 const batch = (number: number): PendingBatch => ({ number, firstEntryId: number, lastEntryId: number, bytes: 1, lengthUpTo: 1, builtAtMs: 0 });
 

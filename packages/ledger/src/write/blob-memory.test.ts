@@ -1,7 +1,7 @@
 import { decodeAppendBatch } from '@daybook/proto';
 import t from 'tap';
-import { ledgerOptions, password, readTexts, SimWorld, Told } from '../testing/sim-world.js';
-import { allocateBlob, releaseBlob } from './blob-memory.js';
+import { ledgerOptions, password, readTexts, SimWorld, Told } from '../testing/sim-world.ts';
+import { allocateBlob, releaseBlob } from './blob-memory.ts';
 
 /** Records what the bookies are sent. They store copies, and `isChanged` tells whether the writer has reused the original. */
 function observe(world, copiesBatches) {

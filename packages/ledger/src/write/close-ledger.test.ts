@@ -1,7 +1,7 @@
 import type { EntryId, LedgerMetadata } from '@daybook/proto';
 import t from 'tap';
-import { ledgerOptions, SimWorld } from '../testing/sim-world.js';
-import { closeLedger } from './close-ledger.js';
+import { ledgerOptions, SimWorld } from '../testing/sim-world.ts';
+import { closeLedger } from './close-ledger.ts';
 
 t.test('close ledger: open → closed; closed at the same end → success; at another end or in recovery → LEDGER_FENCED', async (t) => {
   const end = { lastEntryId: 4 as EntryId, length: 50 };

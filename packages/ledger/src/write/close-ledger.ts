@@ -1,6 +1,6 @@
 import { type LedgerRecords, metadataErrors, type VersionedLedger } from '@daybook/metadata';
 import type { EntryId, LedgerId } from '@daybook/proto';
-import { ledgerErrors } from '../base/errors.js';
+import { ledgerErrors } from '../base/errors.ts';
 
 export interface LedgerEnd {
   lastEntryId: EntryId;

@@ -1,7 +1,7 @@
 import type { BookieId, EntryId, LedgerMetadata } from '@daybook/proto';
 import t from 'tap';
-import { ledgerOptions, SimWorld } from '../testing/sim-world.js';
-import { type Replacement, storeEnsembleChange } from './ensemble-change.js';
+import { ledgerOptions, SimWorld } from '../testing/sim-world.ts';
+import { type Replacement, storeEnsembleChange } from './ensemble-change.ts';
 
 const b = (name: string) => name as BookieId;
 const replacement = (index: number, from: string, to: string): Replacement => ({ index, from: b(from), to: b(to), incarnation: '1' });

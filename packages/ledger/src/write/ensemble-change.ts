@@ -1,7 +1,7 @@
 import { type LedgerRecords, metadataErrors, type VersionedLedger } from '@daybook/metadata';
 import type { BookieId, EntryId, LedgerId } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
-import { lastSegment, withEnsembleFrom } from '../base/distribution.js';
+import { lastSegment, withEnsembleFrom } from '../base/distribution.ts';
 
 /** Index `index` goes from one bookie to another; to itself when the bookie came back with other disks (rule "a request names the disks it means": the store must agree first). */
 export interface Replacement {

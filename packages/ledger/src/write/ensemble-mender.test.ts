@@ -1,7 +1,7 @@
 import type { EntryId } from '@daybook/proto';
 import t from 'tap';
-import type { LedgerClientOptions } from '../base/ledger-client-options.js';
-import { ledgerOptions, pushAll, SimWorld, Told } from '../testing/sim-world.js';
+import type { LedgerClientOptions } from '../base/ledger-client-options.ts';
+import { ledgerOptions, pushAll, SimWorld, Told } from '../testing/sim-world.ts';
 
 const e3 = ledgerOptions(3, 3, 2);
 

@@ -1,15 +1,15 @@
 import { type BookieRegistry, type LedgerRecords, metadataErrors, type VersionedLedger } from '@daybook/metadata';
 import { type BookieService, type EntryId, isNegative, type LedgerId } from '@daybook/proto';
 import { type Clock, DaybookError, type Logger } from '@daybook/runtime';
-import { lastSegment } from '../base/distribution.js';
-import { ledgerErrors } from '../base/errors.js';
-import { isEnsembleChangeDisabled, type LedgerClientOptions } from '../base/ledger-client-options.js';
-import type { BookiePool } from '../bookies/bookie-pool.js';
-import type { Placement } from '../placement/placement.js';
-import { type EnsembleChangeResult, type Replacement, storeEnsembleChange } from './ensemble-change.js';
-import { type MendPlan, planMending } from './mend-plan.js';
-import type { TurnBatch } from './turn-batch.js';
-import { hasAckQuorum, lacksConfirmed, type MemberIdentity, type MemberState, type WriterEvent, type WriterState } from './writer-state.js';
+import { lastSegment } from '../base/distribution.ts';
+import { ledgerErrors } from '../base/errors.ts';
+import { isEnsembleChangeDisabled, type LedgerClientOptions } from '../base/ledger-client-options.ts';
+import type { BookiePool } from '../bookies/bookie-pool.ts';
+import type { Placement } from '../placement/placement.ts';
+import { type EnsembleChangeResult, type Replacement, storeEnsembleChange } from './ensemble-change.ts';
+import { type MendPlan, planMending } from './mend-plan.ts';
+import type { TurnBatch } from './turn-batch.ts';
+import { hasAckQuorum, lacksConfirmed, type MemberIdentity, type MemberState, type WriterEvent, type WriterState } from './writer-state.ts';
 
 /** The writer as its mender sees it; the writer alone owns the state. */
 export interface Mendable {

@@ -1,7 +1,7 @@
 import { createDigest, type EntryId, encodeExplicitLac, type LedgerId, type LedgerMetadata, masterKey } from '@daybook/proto';
 import type { Clock, Timer } from '@daybook/runtime';
-import { writeSet } from '../base/distribution.js';
-import type { MemberConnections } from './member-connections.js';
+import { writeSet } from '../base/distribution.ts';
+import type { MemberConnections } from './member-connections.ts';
 
 /** The writer whose last-add-confirmed is told. */
 export interface LacSource {

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { ledgerOptions, SimWorld, Told } from '../testing/sim-world.js';
+import { ledgerOptions, SimWorld, Told } from '../testing/sim-world.ts';
 
 /** Counts the batches that one bookie gets of each ledger. */
 async function started(isPaced: boolean) {

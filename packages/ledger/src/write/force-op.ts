@@ -1,9 +1,9 @@
 import type { BookieCode, EntryId, LedgerId } from '@daybook/proto';
-import { storesEntry } from '../base/distribution.js';
-import { ledgerErrors } from '../base/errors.js';
-import type { PendingBatch } from './batch-queue.js';
-import type { MemberConnections } from './member-connections.js';
-import type { WriterState } from './writer-state.js';
+import { storesEntry } from '../base/distribution.ts';
+import { ledgerErrors } from '../base/errors.ts';
+import type { PendingBatch } from './batch-queue.ts';
+import type { MemberConnections } from './member-connections.ts';
+import type { WriterState } from './writer-state.ts';
 
 /** The newest entry up to `upTo` that the member at `index` stores, or -1. */
 function lastStored<B extends PendingBatch>({ sizes }: WriterState<B>, index: number, upTo: number): number {

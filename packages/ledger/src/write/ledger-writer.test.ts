@@ -1,6 +1,6 @@
 import { type EntryId, entryPayloadBytesMax } from '@daybook/proto';
 import t from 'tap';
-import { ledgerOptions, numbered, password, pushAll, readTexts, SimWorld, Told } from '../testing/sim-world.js';
+import { ledgerOptions, numbered, password, pushAll, readTexts, SimWorld, Told } from '../testing/sim-world.ts';
 
 const e3 = ledgerOptions(3, 3, 2);
 

@@ -2,24 +2,24 @@ import type { BookieRegistry, LedgerRecords, VersionedLedger } from '@daybook/me
 import { type BookieId, createDigest, type EntryId, type LedgerId, type LedgerMetadata, masterKey } from '@daybook/proto';
 import { type Clock, invariant, type Logger } from '@daybook/runtime';
 import { flushAtEndOfTurn, Queue, recentMonoMs } from '@daybook/runtime/internal';
-import { ledgerErrors } from '../base/errors.js';
-import type { AppendListener, LedgerWriter } from '../base/ledger-api.js';
-import { type LedgerClientOptions, lagMsMax } from '../base/ledger-client-options.js';
-import { PatienceTimer } from '../base/patience-timer.js';
-import { sharedSizes } from '../base/quorum.js';
-import type { BookiePool } from '../bookies/bookie-pool.js';
-import type { Placement } from '../placement/placement.js';
-import { AppendQueue } from './append-queue.js';
-import { AppendWaiters } from './append-waiters.js';
-import { releaseBlob } from './blob-memory.js';
-import { closeLedger, type LedgerEnd } from './close-ledger.js';
-import { EnsembleMender, type Mendable } from './ensemble-mender.js';
-import { ExplicitLac, type LacSource } from './explicit-lac.js';
-import type { FlushPacer } from './flush-pacer.js';
-import { forceMembers, haveAllAnswered } from './force-op.js';
-import { MemberConnections } from './member-connections.js';
-import { detachIfStalled, type TurnBatch, TurnBatcher } from './turn-batch.js';
-import { writerError } from './writer-error.js';
+import { ledgerErrors } from '../base/errors.ts';
+import type { AppendListener, LedgerWriter } from '../base/ledger-api.ts';
+import { type LedgerClientOptions, lagMsMax } from '../base/ledger-client-options.ts';
+import { PatienceTimer } from '../base/patience-timer.ts';
+import { sharedSizes } from '../base/quorum.ts';
+import type { BookiePool } from '../bookies/bookie-pool.ts';
+import type { Placement } from '../placement/placement.ts';
+import { AppendQueue } from './append-queue.ts';
+import { AppendWaiters } from './append-waiters.ts';
+import { releaseBlob } from './blob-memory.ts';
+import { closeLedger, type LedgerEnd } from './close-ledger.ts';
+import { EnsembleMender, type Mendable } from './ensemble-mender.ts';
+import { ExplicitLac, type LacSource } from './explicit-lac.ts';
+import type { FlushPacer } from './flush-pacer.ts';
+import { forceMembers, haveAllAnswered } from './force-op.ts';
+import { MemberConnections } from './member-connections.ts';
+import { detachIfStalled, type TurnBatch, TurnBatcher } from './turn-batch.ts';
+import { writerError } from './writer-error.ts';
 import {
   failedIndexes,
   type MemberIdentity,
@@ -29,7 +29,7 @@ import {
   type WriterEvent,
   type WriterLimits,
   type WriterState,
-} from './writer-state.js';
+} from './writer-state.ts';
 
 export interface WriterDependencies {
   clock: Clock;

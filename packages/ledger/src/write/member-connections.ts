@@ -1,9 +1,9 @@
 import type { BookieCode } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
 import { recentMonoMs } from '@daybook/runtime/internal';
-import type { BookiePool, PooledBookie } from '../bookies/bookie-pool.js';
-import { blobFor, type TurnBatch } from './turn-batch.js';
-import type { MemberIdentity, WriterEffect, WriterEvent } from './writer-state.js';
+import type { BookiePool, PooledBookie } from '../bookies/bookie-pool.ts';
+import { blobFor, type TurnBatch } from './turn-batch.ts';
+import type { MemberIdentity, WriterEffect, WriterEvent } from './writer-state.ts';
 
 export type SendEffect = Extract<WriterEffect<TurnBatch>, { kind: 'send' }>;
 

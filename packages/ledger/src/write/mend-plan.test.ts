@@ -1,7 +1,7 @@
 import type { BookieId } from '@daybook/proto';
 import t from 'tap';
-import { planMending } from './mend-plan.js';
-import type { MemberState } from './writer-state.js';
+import { planMending } from './mend-plan.ts';
+import type { MemberState } from './writer-state.ts';
 
 function member(name: string, failedWith?: MemberState['failedWith']): MemberState {
   const identity = { bookieId: name as BookieId, incarnation: '1' };

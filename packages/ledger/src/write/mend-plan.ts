@@ -1,7 +1,7 @@
 import type { RegisteredBookie } from '@daybook/metadata';
 import type { BookieId } from '@daybook/proto';
-import type { Replacement } from './ensemble-change.js';
-import type { MemberState } from './writer-state.js';
+import type { Replacement } from './ensemble-change.ts';
+import type { MemberState } from './writer-state.ts';
 
 export interface MendInput {
   readonly members: readonly MemberState[];

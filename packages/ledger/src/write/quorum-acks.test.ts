@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { storesEntry } from '../base/distribution.js';
-import { allQuorumSizes } from '../testing/quorum-sizes.js';
-import { confirmedUpTo } from './quorum-acks.js';
+import { storesEntry } from '../base/distribution.ts';
+import { allQuorumSizes } from '../testing/quorum-sizes.ts';
+import { confirmedUpTo } from './quorum-acks.ts';
 
 t.test('quorum acks: confirmedUpTo agrees with counting entry by entry', async () => {
   fc.assert(

@@ -1,4 +1,4 @@
-import type { QuorumSizes } from '../base/quorum.js';
+import type { QuorumSizes } from '../base/quorum.ts';
 
 /** The watermarks of one write set while it is looked at: one for all ledgers, as nothing stays in it. */
 const highestFirst: number[] = [];

@@ -1,7 +1,7 @@
 import { batchBytesDefault, createDigest, decodeAppendBatch, type EntryId, type LedgerId } from '@daybook/proto';
 import t from 'tap';
-import { storesEntry } from '../base/distribution.js';
-import { blobFor, TurnBatcher } from './turn-batch.js';
+import { storesEntry } from '../base/distribution.ts';
+import { blobFor, TurnBatcher } from './turn-batch.ts';
 
 function batcher(ensembleSize: number, writeQuorumSize: number): TurnBatcher {
   return new TurnBatcher({

@@ -1,11 +1,11 @@
 import { type AppendBatch, AppendBatchBuilder, type Digest, type EntryId, entryPayloadBytesMax, type LedgerId } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
 import { Queue, recentMonoMs } from '@daybook/runtime/internal';
-import { storesEntry } from '../base/distribution.js';
-import { ledgerErrors } from '../base/errors.js';
-import type { QuorumSizes } from '../base/quorum.js';
-import type { BatchQueue, PendingBatch } from './batch-queue.js';
-import { allocateBlob, detachBlob, releaseBlob } from './blob-memory.js';
+import { storesEntry } from '../base/distribution.ts';
+import { ledgerErrors } from '../base/errors.ts';
+import type { QuorumSizes } from '../base/quorum.ts';
+import type { BatchQueue, PendingBatch } from './batch-queue.ts';
+import { allocateBlob, detachBlob, releaseBlob } from './blob-memory.ts';
 
 /** A batch with its bytes: one blob for all members (E = Qw), or one per index with only its entries (E > Qw). */
 export interface TurnBatch extends PendingBatch {

@@ -1,8 +1,8 @@
 import type { BookieId, LedgerId } from '@daybook/proto';
-import { ledgerErrors } from '../base/errors.js';
-import type { Placed, Placement } from '../placement/placement.js';
-import type { PendingBatch } from './batch-queue.js';
-import { failedIndexes, type WriterFailure, type WriterState } from './writer-state.js';
+import { ledgerErrors } from '../base/errors.ts';
+import type { Placed, Placement } from '../placement/placement.ts';
+import type { PendingBatch } from './batch-queue.ts';
+import { failedIndexes, type WriterFailure, type WriterState } from './writer-state.ts';
 
 /** What a failed writer tells its owner: why, and what to do. */
 export function writerError<B extends PendingBatch>(

@@ -1,11 +1,11 @@
 import type { BookieCode, BookieId } from '@daybook/proto';
 import fc from 'fast-check';
 import t from 'tap';
-import { storesEntry } from '../base/distribution.js';
-import type { QuorumSizes } from '../base/quorum.js';
-import { allQuorumSizes } from '../testing/quorum-sizes.js';
-import type { PendingBatch } from './batch-queue.js';
-import { failedIndexes, type MemberIdentity, newWriterState, step, type WriterEffect, type WriterEvent, type WriterState } from './writer-state.js';
+import { storesEntry } from '../base/distribution.ts';
+import type { QuorumSizes } from '../base/quorum.ts';
+import { allQuorumSizes } from '../testing/quorum-sizes.ts';
+import type { PendingBatch } from './batch-queue.ts';
+import { failedIndexes, type MemberIdentity, newWriterState, step, type WriterEffect, type WriterEvent, type WriterState } from './writer-state.ts';
 
 const limits = { appendTimeoutMs: 5_000, quorumTimeoutMs: 30_000, lagBytesMax: 1_000, lagMsMax: 1_000 };
 const identity = (bookieId: string, incarnation = '1'): MemberIdentity => ({ bookieId: bookieId as BookieId, incarnation });

@@ -1,9 +1,9 @@
 import type { BookieCode, BookieId } from '@daybook/proto';
 import { invariant } from '@daybook/runtime';
-import { storesAnyOf } from '../base/distribution.js';
-import { canReachAckQuorum, type QuorumSizes } from '../base/quorum.js';
-import { BatchQueue, type PendingBatch } from './batch-queue.js';
-import { confirmedUpTo, type DomainRule } from './quorum-acks.js';
+import { storesAnyOf } from '../base/distribution.ts';
+import { canReachAckQuorum, type QuorumSizes } from '../base/quorum.ts';
+import { BatchQueue, type PendingBatch } from './batch-queue.ts';
+import { confirmedUpTo, type DomainRule } from './quorum-acks.ts';
 
 /**
  * The deciding half of a ledger writer: what is sent to whom, what is confirmed, who has failed. No await, no I/O, no clock.

@@ -1,7 +1,7 @@
 import { type BookieId, decodeBookieServiceInfo } from '@daybook/proto';
-import type { MetadataStore } from '../store/metadata-store.js';
-import { paths } from '../store/paths.js';
-import type { RegisteredBookie } from './bookie-record.js';
+import type { MetadataStore } from '../store/metadata-store.ts';
+import { paths } from '../store/paths.ts';
+import type { RegisteredBookie } from './bookie-record.ts';
 
 /**
  * Interprets the registration of an Apache bookie. Its incarnation identifies the last write of its cookie, which

@@ -1,10 +1,10 @@
 import type { BookieId } from '@daybook/proto';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
-import { MemoryTree } from '../memory/memory-store.js';
-import { paths } from '../store/paths.js';
-import { bookieRackOf, readBookieRacks, updateBookieRacks, withBookieRack, withoutBookieRack } from './bookie-racks.js';
-import { createBookieTopology } from './bookie-topology.js';
+import { MemoryTree } from '../memory/memory-store.ts';
+import { paths } from '../store/paths.ts';
+import { bookieRackOf, readBookieRacks, updateBookieRacks, withBookieRack, withoutBookieRack } from './bookie-racks.ts';
+import { createBookieTopology } from './bookie-topology.ts';
 
 const b1 = 'b1:3181' as BookieId;
 const b2 = 'b2:3181' as BookieId;

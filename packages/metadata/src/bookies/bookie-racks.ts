@@ -1,9 +1,9 @@
 import { type BookieId, parseJson, stringifyJson } from '@daybook/proto';
 import { DaybookError } from '@daybook/runtime';
-import { metadataErrors } from '../store/errors.js';
-import type { MetadataStore, Versioned } from '../store/metadata-store.js';
-import { paths } from '../store/paths.js';
-import { updateKey } from '../store/update-key.js';
+import { metadataErrors } from '../store/errors.ts';
+import type { MetadataStore, Versioned } from '../store/metadata-store.ts';
+import { paths } from '../store/paths.ts';
+import { updateKey } from '../store/update-key.ts';
 
 /** Where a bookie stands: Pulsar's BookieInfo. */
 export interface BookieRack {

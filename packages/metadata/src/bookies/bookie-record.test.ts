@@ -1,6 +1,6 @@
 import { bookieId, encodeBookieServiceInfo } from '@daybook/proto';
 import t from 'tap';
-import { decodeBookieRecord, encodeBookieRecord, inProcessBookie } from './bookie-record.js';
+import { decodeBookieRecord, encodeBookieRecord, inProcessBookie } from './bookie-record.ts';
 
 const id = bookieId('b1');
 const hex = (text: string) => Buffer.from(text).toString('hex');

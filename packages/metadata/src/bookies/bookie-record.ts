@@ -1,5 +1,5 @@
 import { type BookieEndpoint, type BookieId, decodeBookieServiceInfo, encodeBookieServiceInfo } from '@daybook/proto';
-import { ownFeatureLevel } from '../store/feature-levels.js';
+import { ownFeatureLevel } from '../store/feature-levels.ts';
 
 /** A bookie that is up, as it registered itself. */
 export interface RegisteredBookie {

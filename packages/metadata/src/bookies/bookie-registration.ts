@@ -1,10 +1,10 @@
 import { type Clock, isWorthRetrying, type Logger } from '@daybook/runtime';
-import { outlastEarlierSession } from '../store/earlier-session.js';
-import { clusterErrors, metadataErrors } from '../store/errors.js';
-import type { MetadataStore, Watch } from '../store/metadata-store.js';
-import { deleteOwnKey, watchOwnKey } from '../store/own-key.js';
-import { paths } from '../store/paths.js';
-import { encodeBookieRecord, type RegisteredBookie } from './bookie-record.js';
+import { outlastEarlierSession } from '../store/earlier-session.ts';
+import { clusterErrors, metadataErrors } from '../store/errors.ts';
+import type { MetadataStore, Watch } from '../store/metadata-store.ts';
+import { deleteOwnKey, watchOwnKey } from '../store/own-key.ts';
+import { paths } from '../store/paths.ts';
+import { encodeBookieRecord, type RegisteredBookie } from './bookie-record.ts';
 
 export interface RegistrationOptions {
   clock: Clock;

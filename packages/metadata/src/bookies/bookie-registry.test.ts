@@ -2,13 +2,13 @@ import { bookieId } from '@daybook/proto';
 import { errorCode } from '@daybook/runtime';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
-import { createCookieRecords } from '../ledgers/cluster.js';
-import { MemoryTree } from '../memory/memory-store.js';
-import { paths } from '../store/paths.js';
-import type { RegisteredBookie } from './bookie-record.js';
-import { encodeBookieRecord, inProcessBookie } from './bookie-record.js';
-import { registerBookie } from './bookie-registration.js';
-import { createBookieRegistry } from './bookie-registry.js';
+import { createCookieRecords } from '../ledgers/cluster.ts';
+import { MemoryTree } from '../memory/memory-store.ts';
+import { paths } from '../store/paths.ts';
+import type { RegisteredBookie } from './bookie-record.ts';
+import { encodeBookieRecord, inProcessBookie } from './bookie-record.ts';
+import { registerBookie } from './bookie-registration.ts';
+import { createBookieRegistry } from './bookie-registry.ts';
 
 const b = (n: number): RegisteredBookie => ({
   bookieId: bookieId(`b${n}`),

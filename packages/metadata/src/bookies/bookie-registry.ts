@@ -1,9 +1,9 @@
 import { asBookieId, type BookieId, bookieId, protoErrors } from '@daybook/proto';
 import type { Clock, Logger, Timer } from '@daybook/runtime';
-import type { MetadataStore, Watch } from '../store/metadata-store.js';
-import { paths } from '../store/paths.js';
-import { readApacheBookie } from './apache-bookies.js';
-import { decodeBookieRecord, type RegisteredBookie } from './bookie-record.js';
+import type { MetadataStore, Watch } from '../store/metadata-store.ts';
+import { paths } from '../store/paths.ts';
+import { readApacheBookie } from './apache-bookies.ts';
+import { decodeBookieRecord, type RegisteredBookie } from './bookie-record.ts';
 
 /** Who is up. Kept current by watches; `list` answers from memory. */
 export interface BookieRegistry {

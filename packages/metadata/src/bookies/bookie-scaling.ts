@@ -1,5 +1,5 @@
-import type { MetadataStore } from '../store/metadata-store.js';
-import { paths } from '../store/paths.js';
+import type { MetadataStore } from '../store/metadata-store.ts';
+import { paths } from '../store/paths.ts';
 
 export interface ScalingDecision {
   readonly atMs: number;

@@ -1,10 +1,10 @@
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
-import { MemoryTree } from '../memory/memory-store.js';
-import { paths } from '../store/paths.js';
-import { updateBookieRacks, withBookieRack } from './bookie-racks.js';
-import { createBookieTopology } from './bookie-topology.js';
-import { keepZoneRecorded, readPlacementFacts, recordZone, updatePlacementFacts } from './placement-facts.js';
+import { MemoryTree } from '../memory/memory-store.ts';
+import { paths } from '../store/paths.ts';
+import { updateBookieRacks, withBookieRack } from './bookie-racks.ts';
+import { createBookieTopology } from './bookie-topology.ts';
+import { keepZoneRecorded, readPlacementFacts, recordZone, updatePlacementFacts } from './placement-facts.ts';
 
 t.test('topology: zones and explicit racks → the rack wins, an empty one does not, and a damaged record heals', async (t) => {
   const queue = new EventQueue({ seed: 1 });

@@ -1,10 +1,10 @@
 import type { BookieId } from '@daybook/proto';
 import { DaybookError, type Logger } from '@daybook/runtime';
-import { metadataErrors } from '../store/errors.js';
-import type { MetadataStore, Watch } from '../store/metadata-store.js';
-import { paths } from '../store/paths.js';
-import { readBookieRacks } from './bookie-racks.js';
-import { locationOfZone, readPlacementFacts } from './placement-facts.js';
+import { metadataErrors } from '../store/errors.ts';
+import type { MetadataStore, Watch } from '../store/metadata-store.ts';
+import { paths } from '../store/paths.ts';
+import { readBookieRacks } from './bookie-racks.ts';
+import { locationOfZone, readPlacementFacts } from './placement-facts.ts';
 
 /** The locations of bookies, cached and kept current by watches. */
 export interface BookieTopology {

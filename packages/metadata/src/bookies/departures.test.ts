@@ -1,9 +1,9 @@
 import { bookieId } from '@daybook/proto';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
-import { MemoryTree } from '../memory/memory-store.js';
-import { paths } from '../store/paths.js';
-import { Departures } from './departures.js';
+import { MemoryTree } from '../memory/memory-store.ts';
+import { paths } from '../store/paths.ts';
+import { Departures } from './departures.ts';
 
 const b1 = bookieId('b1');
 

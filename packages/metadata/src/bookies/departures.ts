@@ -1,11 +1,11 @@
 import { asBookieId, type BookieId } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
-import { deleteKey } from '../store/delete-key.js';
-import { metadataErrors } from '../store/errors.js';
-import type { MetadataStore, Watch } from '../store/metadata-store.js';
-import { paths } from '../store/paths.js';
-import { updateKey } from '../store/update-key.js';
-import type { BookieRegistry } from './bookie-registry.js';
+import { deleteKey } from '../store/delete-key.ts';
+import { metadataErrors } from '../store/errors.ts';
+import type { MetadataStore, Watch } from '../store/metadata-store.ts';
+import { paths } from '../store/paths.ts';
+import { updateKey } from '../store/update-key.ts';
+import type { BookieRegistry } from './bookie-registry.ts';
 
 /**
  * Who wants a bookie to leave. A bookie that was scaled away is wanted again as soon as somebody starts it, so its start takes the wish back; an operator's wish

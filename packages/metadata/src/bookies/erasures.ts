@@ -1,8 +1,8 @@
 import type { BookieId } from '@daybook/proto';
-import { metadataErrors } from '../store/errors.js';
-import type { MetadataStore, Watch } from '../store/metadata-store.js';
-import { paths } from '../store/paths.js';
-import { updateKey } from '../store/update-key.js';
+import { metadataErrors } from '../store/errors.ts';
+import type { MetadataStore, Watch } from '../store/metadata-store.ts';
+import { paths } from '../store/paths.ts';
+import { updateKey } from '../store/update-key.ts';
 
 /** How far one broker, bookie or store is with an erasure. */
 export interface ErasurePart {

@@ -1,9 +1,9 @@
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
-import { MemoryTree } from '../memory/memory-store.js';
-import { watchLedgerMoves } from './ledger-moves.js';
-import { recordZone, updatePlacementFacts } from './placement-facts.js';
-import { RebalancingRecord } from './rebalancing.js';
+import { MemoryTree } from '../memory/memory-store.ts';
+import { watchLedgerMoves } from './ledger-moves.ts';
+import { recordZone, updatePlacementFacts } from './placement-facts.ts';
+import { RebalancingRecord } from './rebalancing.ts';
 
 t.test('a rebalance or a placement repair, and its end → reported; other notifications → not', async (t) => {
   const queue = new EventQueue({ seed: 1 });

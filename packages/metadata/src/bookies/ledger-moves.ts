@@ -1,6 +1,6 @@
-import type { MetadataStore, Watch } from '../store/metadata-store.js';
-import { paths } from '../store/paths.js';
-import { readPlacementFacts } from './placement-facts.js';
+import type { MetadataStore, Watch } from '../store/metadata-store.ts';
+import { paths } from '../store/paths.ts';
+import { readPlacementFacts } from './placement-facts.ts';
 
 /**
  * Calls `listener` on news of a rebalance or a placement repair, including its end. The store's watches alone do not tell,

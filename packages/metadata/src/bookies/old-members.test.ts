@@ -1,9 +1,9 @@
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
-import { MemoryTree } from '../memory/memory-store.js';
-import { paths } from '../store/paths.js';
-import { encodeBookieRecord } from './bookie-record.js';
-import { outlastOldMembers } from './old-members.js';
+import { MemoryTree } from '../memory/memory-store.ts';
+import { paths } from '../store/paths.ts';
+import { encodeBookieRecord } from './bookie-record.ts';
+import { outlastOldMembers } from './old-members.ts';
 
 const bookie = (featureLevel) => encodeBookieRecord({ bookieId: 'b', address: 'b:1', httpAddress: 'b:2', incarnation: 'i', featureLevel });
 const broker = (featureLevel) => Buffer.from(JSON.stringify({ featureLevel }));

@@ -1,10 +1,10 @@
 import { bookieId } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
-import { clusterErrors } from '../store/errors.js';
-import { previousRelease } from '../store/feature-levels.js';
-import type { MetadataStore } from '../store/metadata-store.js';
-import { paths } from '../store/paths.js';
-import { decodeBookieRecord } from './bookie-record.js';
+import { clusterErrors } from '../store/errors.ts';
+import { previousRelease } from '../store/feature-levels.ts';
+import type { MetadataStore } from '../store/metadata-store.ts';
+import { paths } from '../store/paths.ts';
+import { decodeBookieRecord } from './bookie-record.ts';
 
 interface Member {
   /** Such as `bookie b1`. */

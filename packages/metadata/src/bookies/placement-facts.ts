@@ -1,6 +1,6 @@
-import type { MetadataStore, Versioned, Watch } from '../store/metadata-store.js';
-import { paths } from '../store/paths.js';
-import { updateKey } from '../store/update-key.js';
+import type { MetadataStore, Versioned, Watch } from '../store/metadata-store.ts';
+import { paths } from '../store/paths.ts';
+import { updateKey } from '../store/update-key.ts';
 
 /** What the cluster has found out about placement. What operators set is in `BookieRacks`. */
 export interface PlacementFacts {

@@ -1,7 +1,7 @@
-import { deleteKey } from '../store/delete-key.js';
-import { metadataErrors } from '../store/errors.js';
-import type { MetadataStore, Watch } from '../store/metadata-store.js';
-import { paths } from '../store/paths.js';
+import { deleteKey } from '../store/delete-key.ts';
+import { metadataErrors } from '../store/errors.ts';
+import type { MetadataStore, Watch } from '../store/metadata-store.ts';
+import { paths } from '../store/paths.ts';
 
 /** In bytes per second. */
 export const rebalanceRateDefault = 20_000_000;

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { MetadataTree } from '../memory/metadata-tree.js';
+import { MetadataTree } from '../memory/metadata-tree.ts';
 import {
   decodeRecord,
   encodeHeader,
@@ -11,7 +11,7 @@ import {
   headerFault,
   headerGeneration,
   type StoredChange,
-} from './embedded-log-format.js';
+} from './embedded-log-format.ts';
 
 const change: fc.Arbitrary<StoredChange> = fc.oneof(
   fc.record({

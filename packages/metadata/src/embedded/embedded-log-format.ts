@@ -1,6 +1,6 @@
 import { crc32c } from '@daybook/runtime';
-import type { MetadataTree, TreeChange } from '../memory/metadata-tree.js';
-import { noOwner } from '../memory/metadata-tree.js';
+import type { MetadataTree, TreeChange } from '../memory/metadata-tree.ts';
+import { noOwner } from '../memory/metadata-tree.ts';
 
 /**
  * Bytes of the embedded store's two kinds of file, both a header and then records. Numbers are big-endian.

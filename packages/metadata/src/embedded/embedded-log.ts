@@ -1,6 +1,6 @@
 import { type Disk, type DiskFile, diskErrors } from '@daybook/runtime';
-import { MetadataTree } from '../memory/metadata-tree.js';
-import { metadataErrors } from '../store/errors.js';
+import { MetadataTree } from '../memory/metadata-tree.ts';
+import { metadataErrors } from '../store/errors.ts';
 import {
   decodeRecord,
   encodeHeader,
@@ -11,7 +11,7 @@ import {
   headerFault,
   headerGeneration,
   type StoredChange,
-} from './embedded-log-format.js';
+} from './embedded-log-format.ts';
 
 const snapshotName = 'snapshot';
 const temporaryName = 'snapshot.tmp';

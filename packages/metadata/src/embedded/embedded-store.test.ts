@@ -1,9 +1,9 @@
 import { diskErrors } from '@daybook/runtime';
 import { EventQueue, SimClock, SimDisk } from '@daybook/runtime/sim';
 import t from 'tap';
-import { readRollback } from '../rollback/rollback.js';
-import { testMetadataStore } from '../testing/conformance.js';
-import { type EmbeddedStore, openEmbeddedStore } from './embedded-store.js';
+import { readRollback } from '../rollback/rollback.ts';
+import { testMetadataStore } from '../testing/conformance.ts';
+import { type EmbeddedStore, openEmbeddedStore } from './embedded-store.ts';
 
 const bytes = (text: string) => Buffer.from(text);
 const directory = '/data/metadata';

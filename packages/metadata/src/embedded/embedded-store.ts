@@ -1,16 +1,16 @@
 import type { Disk, DiskLock } from '@daybook/runtime';
 import { diskErrors } from '@daybook/runtime';
-import { type MetadataTree, noOwner, type TreeChange } from '../memory/metadata-tree.js';
-import { WatchTable } from '../memory/watch-table.js';
-import { declareRollback } from '../rollback/rollback.js';
-import { metadataErrors } from '../store/errors.js';
-import { checkPath, checkWritablePath } from '../store/metadata-path.js';
-import type { Expected, MetadataStore, PutOptions, PutResult, SessionState, Versioned, Watch, WriteOptions } from '../store/metadata-store.js';
-import { checkPut } from '../store/put-checks.js';
-import { SessionListeners } from '../store/session-listeners.js';
-import { EmbeddedLog } from './embedded-log.js';
-import { type StoredChange, storedChanges } from './embedded-log-format.js';
-import { PositionFile } from './embedded-position.js';
+import { type MetadataTree, noOwner, type TreeChange } from '../memory/metadata-tree.ts';
+import { WatchTable } from '../memory/watch-table.ts';
+import { declareRollback } from '../rollback/rollback.ts';
+import { metadataErrors } from '../store/errors.ts';
+import { checkPath, checkWritablePath } from '../store/metadata-path.ts';
+import type { Expected, MetadataStore, PutOptions, PutResult, SessionState, Versioned, Watch, WriteOptions } from '../store/metadata-store.ts';
+import { checkPut } from '../store/put-checks.ts';
+import { SessionListeners } from '../store/session-listeners.ts';
+import { EmbeddedLog } from './embedded-log.ts';
+import { type StoredChange, storedChanges } from './embedded-log-format.ts';
+import { PositionFile } from './embedded-position.ts';
 
 export interface EmbeddedOptions {
   disk: Disk;

@@ -1,9 +1,9 @@
 import { bookieId } from '@daybook/proto';
 import { EventQueue, SimClock, SimRandom } from '@daybook/runtime/sim';
 import t from 'tap';
-import { MemoryTree } from '../memory/memory-store.js';
-import { paths } from '../store/paths.js';
-import { createCookieRecords, initialiseCluster, readInstanceId } from './cluster.js';
+import { MemoryTree } from '../memory/memory-store.ts';
+import { paths } from '../store/paths.ts';
+import { createCookieRecords, initialiseCluster, readInstanceId } from './cluster.ts';
 
 function setup() {
   const clock = new SimClock(new EventQueue({ seed: 1 }));

@@ -1,8 +1,8 @@
 import type { BookieId } from '@daybook/proto';
 import { type Random, uuid } from '@daybook/runtime';
-import { clusterErrors, metadataErrors } from '../store/errors.js';
-import type { MetadataStore } from '../store/metadata-store.js';
-import { paths } from '../store/paths.js';
+import { clusterErrors, metadataErrors } from '../store/errors.ts';
+import type { MetadataStore } from '../store/metadata-store.ts';
+import { paths } from '../store/paths.ts';
 
 /** BookKeeper's record of how ledgers are laid out: version of this record, factory and its version. */
 const layout = '2\norg.apache.bookkeeper.meta.HierarchicalLedgerManagerFactory:1';

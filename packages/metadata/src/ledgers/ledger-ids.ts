@@ -1,10 +1,10 @@
 import { type LedgerId, ledgerId } from '@daybook/proto';
-import { metadataErrors } from '../store/errors.js';
-import { parentOf } from '../store/metadata-path.js';
-import type { MetadataStore } from '../store/metadata-store.js';
-import { paths, sequenceOfPath } from '../store/paths.js';
-import { untilAnswered } from '../store/until-answered.js';
-import { ensure } from './cluster.js';
+import { metadataErrors } from '../store/errors.ts';
+import { parentOf } from '../store/metadata-path.ts';
+import type { MetadataStore } from '../store/metadata-store.ts';
+import { paths, sequenceOfPath } from '../store/paths.ts';
+import { untilAnswered } from '../store/until-answered.ts';
+import { ensure } from './cluster.ts';
 
 /** Ids of the 2-4-4 tree end here. */
 const shortIdMax = 2_147_483_646;

@@ -2,10 +2,10 @@ import { bookieId, type EntryId, type LedgerId, type LedgerMetadata, ledgerId } 
 import { EventQueue, SimClock, SimRandom } from '@daybook/runtime/sim';
 import fc from 'fast-check';
 import t from 'tap';
-import { MemoryTree } from '../memory/memory-store.js';
-import { paths } from '../store/paths.js';
-import { advanceLedgerIds, LedgerIds } from './ledger-ids.js';
-import { createLedgerRecords, type LedgerRecords } from './ledger-records.js';
+import { MemoryTree } from '../memory/memory-store.ts';
+import { paths } from '../store/paths.ts';
+import { advanceLedgerIds, LedgerIds } from './ledger-ids.ts';
+import { createLedgerRecords, type LedgerRecords } from './ledger-records.ts';
 
 function metadata(creationToken = 7n): LedgerMetadata {
   return {

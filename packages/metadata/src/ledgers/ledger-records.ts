@@ -1,10 +1,10 @@
 import { decodeLedgerMetadata, encodeLedgerMetadata, type LedgerId, type LedgerMetadata, ledgerId, protoErrors } from '@daybook/proto';
-import { deleteKey } from '../store/delete-key.js';
-import { metadataErrors } from '../store/errors.js';
-import type { MetadataStore, PutOptions } from '../store/metadata-store.js';
-import { ledgerIdOfPath, paths } from '../store/paths.js';
-import { untilAnswered } from '../store/until-answered.js';
-import { LedgerIds } from './ledger-ids.js';
+import { deleteKey } from '../store/delete-key.ts';
+import { metadataErrors } from '../store/errors.ts';
+import type { MetadataStore, PutOptions } from '../store/metadata-store.ts';
+import { ledgerIdOfPath, paths } from '../store/paths.ts';
+import { untilAnswered } from '../store/until-answered.ts';
+import { LedgerIds } from './ledger-ids.ts';
 
 export interface VersionedLedger {
   metadata: LedgerMetadata;

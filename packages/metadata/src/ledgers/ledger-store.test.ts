@@ -1,10 +1,10 @@
 import { RealClock, RealRandom } from '@daybook/runtime/real';
 import t from 'tap';
-import { MemoryTree } from '../memory/memory-store.js';
-import type { MetadataStore } from '../store/metadata-store.js';
-import { paths } from '../store/paths.js';
-import { checkLedgerLayout, initialiseCluster } from './cluster.js';
-import { withLedgerStore } from './ledger-store.js';
+import { MemoryTree } from '../memory/memory-store.ts';
+import type { MetadataStore } from '../store/metadata-store.ts';
+import { paths } from '../store/paths.ts';
+import { checkLedgerLayout, initialiseCluster } from './cluster.ts';
+import { withLedgerStore } from './ledger-store.ts';
 
 const combine = (own: MetadataStore, theirs: MetadataStore | undefined) => withLedgerStore(own, theirs, new RealRandom());
 const empty = () => new MemoryTree().openSession({ clock: new RealClock() });

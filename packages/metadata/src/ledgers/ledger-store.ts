@@ -1,8 +1,8 @@
 import { type Random, uuid } from '@daybook/runtime';
-import { clusterErrors } from '../store/errors.js';
-import type { MetadataStore } from '../store/metadata-store.js';
-import { paths } from '../store/paths.js';
-import { ensure } from './cluster.js';
+import { clusterErrors } from '../store/errors.ts';
+import type { MetadataStore } from '../store/metadata-store.ts';
+import { paths } from '../store/paths.ts';
+import { ensure } from './cluster.ts';
 
 const storageRoots = [
   paths.ledgers,

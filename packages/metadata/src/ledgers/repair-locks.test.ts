@@ -1,9 +1,9 @@
 import { ledgerId } from '@daybook/proto';
 import { EventQueue, SimClock, SimRandom } from '@daybook/runtime/sim';
 import t from 'tap';
-import { MemoryTree } from '../memory/memory-store.js';
-import { paths } from '../store/paths.js';
-import { RepairLocks } from './repair-locks.js';
+import { MemoryTree } from '../memory/memory-store.ts';
+import { paths } from '../store/paths.ts';
+import { RepairLocks } from './repair-locks.ts';
 
 const ledger = ledgerId(123);
 const allLost = { lostReplies: 1_000 };

@@ -1,10 +1,10 @@
 import type { LedgerId } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
-import { metadataErrors } from '../store/errors.js';
-import { decodeHolder, encodeHolder } from '../store/lock-holder.js';
-import type { MetadataStore } from '../store/metadata-store.js';
-import { deleteOwnKey } from '../store/own-key.js';
-import { ledgerIdOfRepairPart, paths } from '../store/paths.js';
+import { metadataErrors } from '../store/errors.ts';
+import { decodeHolder, encodeHolder } from '../store/lock-holder.ts';
+import type { MetadataStore } from '../store/metadata-store.ts';
+import { deleteOwnKey } from '../store/own-key.ts';
+import { ledgerIdOfRepairPart, paths } from '../store/paths.ts';
 
 /** The right to repair one ledger, for as long as the metadata session lasts. */
 export interface RepairLock {

@@ -1,8 +1,8 @@
 import { RealClock } from '@daybook/runtime/real';
 import { EventQueue, SimClock, SimRandom } from '@daybook/runtime/sim';
 import t from 'tap';
-import { testMetadataStore } from '../testing/conformance.js';
-import { type MemoryStore, MemoryTree } from './memory-store.js';
+import { testMetadataStore } from '../testing/conformance.ts';
+import { type MemoryStore, MemoryTree } from './memory-store.ts';
 
 await testMetadataStore(
   t,

@@ -1,12 +1,12 @@
 import type { Clock, Random } from '@daybook/runtime';
 import { invariant } from '@daybook/runtime';
-import { metadataErrors } from '../store/errors.js';
-import { checkPath, checkWritablePath } from '../store/metadata-path.js';
-import type { Expected, MetadataStore, PutOptions, PutResult, SessionState, Versioned, Watch, WriteOptions } from '../store/metadata-store.js';
-import { checkPut } from '../store/put-checks.js';
-import { SessionListeners } from '../store/session-listeners.js';
-import { MetadataTree, type TreeChange } from './metadata-tree.js';
-import { WatchTable } from './watch-table.js';
+import { metadataErrors } from '../store/errors.ts';
+import { checkPath, checkWritablePath } from '../store/metadata-path.ts';
+import type { Expected, MetadataStore, PutOptions, PutResult, SessionState, Versioned, Watch, WriteOptions } from '../store/metadata-store.ts';
+import { checkPut } from '../store/put-checks.ts';
+import { SessionListeners } from '../store/session-listeners.ts';
+import { MetadataTree, type TreeChange } from './metadata-tree.ts';
+import { WatchTable } from './watch-table.ts';
 
 /** What may go wrong between a session and the tree. Chances are in 1/1000 per operation; all 0 by default, then nothing waits for the clock. */
 export interface MemoryFaults {

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { MetadataTree, type TreeChange } from './metadata-tree.js';
+import { MetadataTree, type TreeChange } from './metadata-tree.ts';
 
 const name = fc.constantFrom('a', 'b', 'c');
 const path = fc.array(name, { minLength: 1, maxLength: 3 }).map((parts) => `/${parts.join('/')}`);

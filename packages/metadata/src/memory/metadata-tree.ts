@@ -1,7 +1,7 @@
 import { invariant } from '@daybook/runtime';
-import { metadataErrors } from '../store/errors.js';
-import { lastPart, parentOf, sequenceDigits, underEphemeral } from '../store/metadata-path.js';
-import type { Expected, PutOptions, PutResult, WriteOptions } from '../store/metadata-store.js';
+import { metadataErrors } from '../store/errors.ts';
+import { lastPart, parentOf, sequenceDigits, underEphemeral } from '../store/metadata-path.ts';
+import type { Expected, PutOptions, PutResult, WriteOptions } from '../store/metadata-store.ts';
 
 /** Owner of values that stay until they are deleted. */
 export const noOwner = 0;

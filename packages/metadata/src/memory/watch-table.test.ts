@@ -1,5 +1,5 @@
 import t from 'tap';
-import { WatchTable } from './watch-table.js';
+import { WatchTable } from './watch-table.ts';
 
 t.test('watch table: several changes before the delivery -> one call, later than the change', async (tt) => {
   const tasks: (() => void)[] = [];

@@ -1,7 +1,7 @@
 import type { Clock, Timer } from '@daybook/runtime';
-import { parentOf } from '../store/metadata-path.js';
-import type { Watch } from '../store/metadata-store.js';
-import type { TreeChange } from './metadata-tree.js';
+import { parentOf } from '../store/metadata-path.ts';
+import type { Watch } from '../store/metadata-store.ts';
+import type { TreeChange } from './metadata-tree.ts';
 
 type Listener = () => void;
 

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { decodeClaim, encodeClaim, firstPendingIdOf, isInShare } from './id-shares.js';
+import { decodeClaim, encodeClaim, firstPendingIdOf, isInShare } from './id-shares.ts';
 
 const sharesOf = (count) => Array.from({ length: count }, (_, position) => ({ position, count }));
 

@@ -1,9 +1,9 @@
 import type { BookieId } from '@daybook/proto';
 import { type Clock, DaybookError } from '@daybook/runtime';
-import { advertisesRollCall } from '../bookies/bookie-record.js';
-import type { MetadataStore } from '../store/metadata-store.js';
-import { paths } from '../store/paths.js';
-import { readReportVersion, readRollback } from './rollback.js';
+import { advertisesRollCall } from '../bookies/bookie-record.ts';
+import type { MetadataStore } from '../store/metadata-store.ts';
+import { paths } from '../store/paths.ts';
+import { readReportVersion, readRollback } from './rollback.ts';
 
 const pollMsMin = 25;
 const pollMsMax = 500;

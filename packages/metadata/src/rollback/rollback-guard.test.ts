@@ -1,14 +1,14 @@
 import { bookieId, ledgerId } from '@daybook/proto';
 import { EventQueue, SimClock, SimRandom } from '@daybook/runtime/sim';
 import t from 'tap';
-import { encodeBookieRecord, inProcessBookie } from '../bookies/bookie-record.js';
-import { advanceLedgerIds, LedgerIds, wasAcceptedBetween } from '../ledgers/ledger-ids.js';
-import { withLedgerStore } from '../ledgers/ledger-store.js';
-import { MemoryTree } from '../memory/memory-store.js';
-import { paths } from '../store/paths.js';
-import { callRoll } from './roll-call.js';
-import { acceptRollback, declareRollback, leaveBlockOf, publishReport, readReport, readRollback, resolveRollback } from './rollback.js';
-import { RollbackGuard } from './rollback-guard.js';
+import { encodeBookieRecord, inProcessBookie } from '../bookies/bookie-record.ts';
+import { advanceLedgerIds, LedgerIds, wasAcceptedBetween } from '../ledgers/ledger-ids.ts';
+import { withLedgerStore } from '../ledgers/ledger-store.ts';
+import { MemoryTree } from '../memory/memory-store.ts';
+import { paths } from '../store/paths.ts';
+import { callRoll } from './roll-call.ts';
+import { acceptRollback, declareRollback, leaveBlockOf, publishReport, readReport, readRollback, resolveRollback } from './rollback.ts';
+import { RollbackGuard } from './rollback-guard.ts';
 
 const noBytes = Buffer.alloc(0);
 const registration = encodeBookieRecord({ ...inProcessBookie('b1', 'i1'), supportsRollCall: true });

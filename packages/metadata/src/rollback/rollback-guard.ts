@@ -1,11 +1,11 @@
 import { type Clock, DaybookError, type Timer } from '@daybook/runtime';
-import { blockOfLedgerId, LedgerIds, ledgerIdOfDraw, wasAcceptedBetween, whyIdsAreOlder } from '../ledgers/ledger-ids.js';
-import { clusterErrors, metadataErrors } from '../store/errors.js';
-import type { Expected, MetadataStore, PutOptions, PutResult, SessionState, Versioned, Watch, WriteOptions } from '../store/metadata-store.js';
-import { ledgerIdOfPath, paths } from '../store/paths.js';
-import { SessionListeners } from '../store/session-listeners.js';
-import { callRoll } from './roll-call.js';
-import { declareRollback, readRollback } from './rollback.js';
+import { blockOfLedgerId, LedgerIds, ledgerIdOfDraw, wasAcceptedBetween, whyIdsAreOlder } from '../ledgers/ledger-ids.ts';
+import { clusterErrors, metadataErrors } from '../store/errors.ts';
+import type { Expected, MetadataStore, PutOptions, PutResult, SessionState, Versioned, Watch, WriteOptions } from '../store/metadata-store.ts';
+import { ledgerIdOfPath, paths } from '../store/paths.ts';
+import { SessionListeners } from '../store/session-listeners.ts';
+import { callRoll } from './roll-call.ts';
+import { declareRollback, readRollback } from './rollback.ts';
 
 /** How stale the remembered id counter may be. */
 const pollMs = 2_000;

@@ -1,12 +1,12 @@
 import type { BookieId, LedgerId } from '@daybook/proto';
-import { blockStartOf, LedgerIds } from '../ledgers/ledger-ids.js';
-import { deleteKey } from '../store/delete-key.js';
-import { metadataErrors } from '../store/errors.js';
-import type { MetadataStore } from '../store/metadata-store.js';
-import { onOneConnection } from '../store/one-connection.js';
-import { paths } from '../store/paths.js';
-import { updateKey } from '../store/update-key.js';
-import { type Claim, decodeClaim, firstPendingIdOf } from './id-shares.js';
+import { blockStartOf, LedgerIds } from '../ledgers/ledger-ids.ts';
+import { deleteKey } from '../store/delete-key.ts';
+import { metadataErrors } from '../store/errors.ts';
+import type { MetadataStore } from '../store/metadata-store.ts';
+import { onOneConnection } from '../store/one-connection.ts';
+import { paths } from '../store/paths.ts';
+import { updateKey } from '../store/update-key.ts';
+import { type Claim, decodeClaim, firstPendingIdOf } from './id-shares.ts';
 
 /** The marker of unreconciled older metadata. While it exists, nothing is deleted and no topic is served. Persisted as JSON. */
 export interface Rollback {

@@ -1,5 +1,5 @@
-import type { MetadataStore } from './metadata-store.js';
-import { paths } from './paths.js';
+import type { MetadataStore } from './metadata-store.ts';
+import { paths } from './paths.ts';
 
 /** What is known of the access to ZooKeeper's tree. At most one field is set. Persisted as JSON. */
 export interface AccessState {

@@ -1,5 +1,5 @@
-import { metadataErrors } from './errors.js';
-import type { MetadataStore } from './metadata-store.js';
+import { metadataErrors } from './errors.ts';
+import type { MetadataStore } from './metadata-store.ts';
 
 /** Deletes a key, unless it is missing or no longer has the expected version. */
 export async function deleteKey(store: MetadataStore, path: string, expected: number | 'any' = 'any'): Promise<void> {

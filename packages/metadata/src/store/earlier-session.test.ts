@@ -1,7 +1,7 @@
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
-import { MemoryTree } from '../memory/memory-store.js';
-import { outlastEarlierSession } from './earlier-session.js';
+import { MemoryTree } from '../memory/memory-store.ts';
+import { outlastEarlierSession } from './earlier-session.ts';
 
 const sessionTimeoutMs = 4_000;
 const path = '/live';

@@ -1,5 +1,5 @@
 import type { Clock } from '@daybook/runtime';
-import type { MetadataStore } from './metadata-store.js';
+import type { MetadataStore } from './metadata-store.ts';
 
 /** The servers end a session a little late. */
 const expiryGraceMs = 2_000;

@@ -1,8 +1,8 @@
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
-import { type MemoryStore, MemoryTree } from '../memory/memory-store.js';
-import { type ElectionState, LeaderElection } from './leader-election.js';
-import { paths } from './paths.js';
+import { type MemoryStore, MemoryTree } from '../memory/memory-store.ts';
+import { type ElectionState, LeaderElection } from './leader-election.ts';
+import { paths } from './paths.ts';
 
 const path = paths.brokerElection;
 

@@ -1,7 +1,7 @@
 import { type Clock, isWorthRetrying, type Timer } from '@daybook/runtime';
-import { metadataErrors } from './errors.js';
-import type { MetadataStore, Watch } from './metadata-store.js';
-import { deleteOwnKey } from './own-key.js';
+import { metadataErrors } from './errors.ts';
+import type { MetadataStore, Watch } from './metadata-store.ts';
+import { deleteOwnKey } from './own-key.ts';
 
 /**
  * - `following`: somebody else leads (`leader` is what they wrote), or nobody yet.

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { decodeHolder, encodeHolder } from './lock-holder.js';
+import { decodeHolder, encodeHolder } from './lock-holder.ts';
 
 t.test('holder of a lock: the same names → the bytes that Apache BookKeeper 4.17 writes, and back', async (t) => {
   for (const [name, hex] of [

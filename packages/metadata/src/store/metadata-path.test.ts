@@ -1,5 +1,5 @@
 import t from 'tap';
-import { checkPath, checkWritablePath, lastPart, parentOf, sequenceDigits } from './metadata-path.js';
+import { checkPath, checkWritablePath, lastPart, parentOf, sequenceDigits } from './metadata-path.ts';
 
 t.test('metadata path: parts -> parent and last part', async (tt) => {
   for (const [path, parent, last] of [

@@ -1,4 +1,4 @@
-import { metadataErrors } from './errors.js';
+import { metadataErrors } from './errors.ts';
 
 /** Longest path, in UTF-8 bytes. */
 export const pathBytesMax = 16_384;

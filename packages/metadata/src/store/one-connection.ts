@@ -1,5 +1,5 @@
-import { metadataErrors } from './errors.js';
-import type { MetadataStore } from './metadata-store.js';
+import { metadataErrors } from './errors.ts';
+import type { MetadataStore } from './metadata-store.ts';
 
 /** Not a metadata error, so that no retry loop inside `work` repeats the write. */
 class Disconnected extends Error {}

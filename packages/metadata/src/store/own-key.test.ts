@@ -1,7 +1,7 @@
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
-import { MemoryTree } from '../memory/memory-store.js';
-import { deleteOwnKey, watchOwnKey } from './own-key.js';
+import { MemoryTree } from '../memory/memory-store.ts';
+import { deleteOwnKey, watchOwnKey } from './own-key.ts';
 
 t.test('deleteOwnKey: its own → gone; that of another session, another value, none → left alone', async (t) => {
   const queue = new EventQueue({ seed: 1 });

@@ -1,5 +1,5 @@
-import { metadataErrors } from './errors.js';
-import type { MetadataStore, Watch } from './metadata-store.js';
+import { metadataErrors } from './errors.ts';
+import type { MetadataStore, Watch } from './metadata-store.ts';
 
 /**
  * Deletes an ephemeral key if this session holds it and, when `value` is given, it has that value. After

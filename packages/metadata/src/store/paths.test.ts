@@ -1,8 +1,8 @@
 import { bookieId, topicNameOf } from '@daybook/proto';
 import fc from 'fast-check';
 import t from 'tap';
-import { checkPath } from './metadata-path.js';
-import { ledgerIdOfPath, ledgerIdOfRepairPart, nameOfPart, paths, segmentSequenceOfPart, sequenceOfPath } from './paths.js';
+import { checkPath } from './metadata-path.ts';
+import { ledgerIdOfPath, ledgerIdOfRepairPart, nameOfPart, paths, segmentSequenceOfPart, sequenceOfPath } from './paths.ts';
 
 // As Apache BookKeeper 4.17 made them.
 const ledgers: [bigint, string][] = [

@@ -1,5 +1,5 @@
 import { type BookieId, formDecode, formEncode, type TopicName } from '@daybook/proto';
-import { metadataErrors } from './errors.js';
+import { metadataErrors } from './errors.ts';
 
 /**
  * The only file that spells a key. Ledgers, bookies and repair lie where BookKeeper has them, topics, policies and brokers where Pulsar has them; what is

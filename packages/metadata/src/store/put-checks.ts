@@ -1,7 +1,7 @@
 import { invariant } from '@daybook/runtime';
-import { metadataErrors } from './errors.js';
-import { checkWritablePath } from './metadata-path.js';
-import type { Expected, PutOptions } from './metadata-store.js';
+import { metadataErrors } from './errors.ts';
+import { checkWritablePath } from './metadata-path.ts';
+import type { Expected, PutOptions } from './metadata-store.ts';
 
 /** Largest value: what a ZooKeeper with default settings takes in one packet (1 MiB), less room for path and header. */
 export const valueBytesMax = 1_000_000;

@@ -1,4 +1,4 @@
-import type { SessionState, Watch } from './metadata-store.js';
+import type { SessionState, Watch } from './metadata-store.ts';
 
 /** The state of a session and who wants to hear of its changes. */
 export class SessionListeners {

@@ -1,4 +1,4 @@
-import { metadataErrors } from './errors.js';
+import { metadataErrors } from './errors.ts';
 
 /** Repeats a write at once while its outcome is unknown, at most `attemptsMax` times. The write must be safe to repeat. */
 export async function untilAnswered<T>(attemptsMax: number, write: () => Promise<T>): Promise<T> {

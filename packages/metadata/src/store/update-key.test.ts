@@ -1,9 +1,9 @@
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
-import { MemoryTree } from '../memory/memory-store.js';
-import { metadataErrors } from './errors.js';
-import type { Versioned } from './metadata-store.js';
-import { updateKey } from './update-key.js';
+import { MemoryTree } from '../memory/memory-store.ts';
+import { metadataErrors } from './errors.ts';
+import type { Versioned } from './metadata-store.ts';
+import { updateKey } from './update-key.ts';
 
 function newStore() {
   const queue = new EventQueue({ seed: 1 });

@@ -1,6 +1,6 @@
 import { casLoop } from '@daybook/runtime';
-import { metadataErrors } from './errors.js';
-import type { MetadataStore, Versioned } from './metadata-store.js';
+import { metadataErrors } from './errors.ts';
+import type { MetadataStore, Versioned } from './metadata-store.ts';
 
 /**
  * Updates or creates a key by compare-and-set. Resolves to whether it wrote, and rejects with `CAS_CONTENDED` when conflicts do not end.

@@ -1,7 +1,7 @@
 import type { Test } from 'tap';
-import { pathBytesMax } from '../store/metadata-path.js';
-import type { MetadataStore } from '../store/metadata-store.js';
-import { valueBytesMax } from '../store/put-checks.js';
+import { pathBytesMax } from '../store/metadata-path.ts';
+import type { MetadataStore } from '../store/metadata-store.ts';
+import { valueBytesMax } from '../store/put-checks.ts';
 
 /** What the suite needs to know of a store under test; `open` gives a fresh, empty one for each test. */
 export interface StoreHarness {

@@ -3,10 +3,10 @@
 import { RealClock } from '@daybook/runtime/real';
 import { until, withoutZooKeeper } from '@daybook/runtime/testing';
 import t, { type Test } from 'tap';
-import { readAccessState } from '../store/access-state.js';
-import { paths } from '../store/paths.js';
-import { ZooKeeperServer } from './zookeeper-server.js';
-import { openZooKeeperStore, setTreeOpen, TreeAccess, type ZooKeeperStore } from './zookeeper-store.js';
+import { readAccessState } from '../store/access-state.ts';
+import { paths } from '../store/paths.ts';
+import { ZooKeeperServer } from './zookeeper-server.ts';
+import { openZooKeeperStore, setTreeOpen, TreeAccess, type ZooKeeperStore } from './zookeeper-store.ts';
 
 const clock = new RealClock();
 const logger = { info: () => {}, warn: () => {} };

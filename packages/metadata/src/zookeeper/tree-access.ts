@@ -1,11 +1,11 @@
 import { scrypt } from 'node:crypto';
 import { promisify } from 'node:util';
 import { type Clock, DaybookError, type Logger } from '@daybook/runtime';
-import { readAccessState, writeAccessState } from '../store/access-state.js';
-import { deleteKey } from '../store/delete-key.js';
-import { metadataErrors } from '../store/errors.js';
-import type { MetadataStore } from '../store/metadata-store.js';
-import { paths } from '../store/paths.js';
+import { readAccessState, writeAccessState } from '../store/access-state.ts';
+import { deleteKey } from '../store/delete-key.ts';
+import { metadataErrors } from '../store/errors.ts';
+import type { MetadataStore } from '../store/metadata-store.ts';
+import { paths } from '../store/paths.ts';
 
 /** ZooKeeper's store. */
 interface StoreWithAcls extends MetadataStore {

@@ -1,6 +1,6 @@
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
-import { ZooKeeperBatches, ZooKeeperFailure } from './zookeeper-batches.js';
+import { ZooKeeperBatches, ZooKeeperFailure } from './zookeeper-batches.ts';
 
 const noNode = -101;
 const remove = (path) => [{ kind: 'delete', path, version: -1 }];

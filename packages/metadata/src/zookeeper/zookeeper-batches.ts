@@ -1,5 +1,5 @@
 import type { Clock } from '@daybook/runtime';
-import { errorNameOf, type Operation, type Result } from './zookeeper-format.js';
+import { errorNameOf, type Operation, type Result } from './zookeeper-format.ts';
 
 /** An answer of ZooKeeper other than success, by its name in the protocol (`NO_NODE`), or the loss of the connection before the answer. */
 export class ZooKeeperFailure extends Error {

@@ -3,7 +3,7 @@ import { createServer } from 'node:net';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { ZooKeeperClient } from './zookeeper-client.js';
+import { ZooKeeperClient } from './zookeeper-client.ts';
 
 const frame = (body: Uint8Array) => {
   const out = Buffer.alloc(4 + body.length);

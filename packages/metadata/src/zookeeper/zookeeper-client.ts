@@ -5,8 +5,8 @@ import type { Clock, Timer } from '@daybook/runtime';
 import type { CertificateFiles } from '@daybook/runtime/real';
 // @ts-expect-error: the library has no type declarations; what we use of it is described below.
 import library from 'node-zookeeper-client';
-import { checked, ZooKeeperBatches, ZooKeeperFailure } from './zookeeper-batches.js';
-import { decodeResponse, encodeRequest, errorNameOf, type NodeData, type Operation, opCodes, type Result } from './zookeeper-format.js';
+import { checked, ZooKeeperBatches, ZooKeeperFailure } from './zookeeper-batches.ts';
+import { decodeResponse, encodeRequest, errorNameOf, type NodeData, type Operation, opCodes, type Result } from './zookeeper-format.ts';
 
 /**
  * One ZooKeeper session through node-zookeeper-client, the only file that knows the library. It adds what the library lacks (version 1.2.1):

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { freePort, privateFileMode, privateFolderMode } from '@daybook/runtime/internal';
-import { isZooKeeperServing } from './zookeeper-probe.js';
+import { isZooKeeperServing } from './zookeeper-probe.ts';
 
 export interface ZooKeeperServerOptions {
   /** Where its data and log go; a temporary folder, removed by `stop`, when left out. */

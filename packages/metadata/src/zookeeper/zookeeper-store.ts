@@ -1,19 +1,19 @@
 import { type Clock, forEachOf } from '@daybook/runtime';
 import { within } from '@daybook/runtime/internal';
 import type { CertificateFiles } from '@daybook/runtime/real';
-import { clusterErrors, metadataErrors } from '../store/errors.js';
-import { checkPath, checkWritablePath, underEphemeral } from '../store/metadata-path.js';
-import type { Expected, MetadataStore, PutOptions, PutResult, SessionState, Versioned, Watch, WriteOptions } from '../store/metadata-store.js';
-import { paths, topLevelNames } from '../store/paths.js';
-import { checkPut } from '../store/put-checks.js';
-import { SessionListeners } from '../store/session-listeners.js';
-import { ZooKeeperFailure } from './zookeeper-batches.js';
-import { type ClientState, ownRoot, ZooKeeperClient } from './zookeeper-client.js';
-import { parseZooKeeperUrl } from './zookeeper-url.js';
-import { ZooKeeperWatches } from './zookeeper-watches.js';
-import { createNode, createPath, deleteNode, replaceAny, replaceVersion, unknownOutcome } from './zookeeper-writes.js';
+import { clusterErrors, metadataErrors } from '../store/errors.ts';
+import { checkPath, checkWritablePath, underEphemeral } from '../store/metadata-path.ts';
+import type { Expected, MetadataStore, PutOptions, PutResult, SessionState, Versioned, Watch, WriteOptions } from '../store/metadata-store.ts';
+import { paths, topLevelNames } from '../store/paths.ts';
+import { checkPut } from '../store/put-checks.ts';
+import { SessionListeners } from '../store/session-listeners.ts';
+import { ZooKeeperFailure } from './zookeeper-batches.ts';
+import { type ClientState, ownRoot, ZooKeeperClient } from './zookeeper-client.ts';
+import { parseZooKeeperUrl } from './zookeeper-url.ts';
+import { ZooKeeperWatches } from './zookeeper-watches.ts';
+import { createNode, createPath, deleteNode, replaceAny, replaceVersion, unknownOutcome } from './zookeeper-writes.ts';
 
-export { setTreeOpen, TreeAccess } from './tree-access.js';
+export { setTreeOpen, TreeAccess } from './tree-access.ts';
 
 export interface ZooKeeperOptions {
   /** `zk://host:port[,host:port]/path`; the path is made when it is missing. */

@@ -1,5 +1,5 @@
-import { clusterErrors } from '../store/errors.js';
-import { checkPath } from '../store/metadata-path.js';
+import { clusterErrors } from '../store/errors.ts';
+import { checkPath } from '../store/metadata-path.ts';
 
 export interface ZooKeeperAddress {
   /** `host:port[,host:port]`, ports filled in. */

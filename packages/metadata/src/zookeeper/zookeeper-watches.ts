@@ -1,7 +1,7 @@
 import type { Clock } from '@daybook/runtime';
-import { WatchTable } from '../memory/watch-table.js';
-import type { Watch } from '../store/metadata-store.js';
-import type { ZooKeeperClient } from './zookeeper-client.js';
+import { WatchTable } from '../memory/watch-table.ts';
+import type { Watch } from '../store/metadata-store.ts';
+import type { ZooKeeperClient } from './zookeeper-client.ts';
 
 /**
  * Lasting watches out of ZooKeeper's one-shot ones. A path is armed when the server holds a watch for its value and one for its children. After each

@@ -1,7 +1,7 @@
-import { parentOf } from '../store/metadata-path.js';
-import { ZooKeeperFailure } from './zookeeper-batches.js';
-import type { NodeKind, ZooKeeperClient } from './zookeeper-client.js';
-import type { NodeData } from './zookeeper-format.js';
+import { parentOf } from '../store/metadata-path.ts';
+import { ZooKeeperFailure } from './zookeeper-batches.ts';
+import type { NodeKind, ZooKeeperClient } from './zookeeper-client.ts';
+import type { NodeData } from './zookeeper-format.ts';
 
 /**
  * Writes that know what to do when the answer to an earlier attempt was lost (`isAfterLoss`). They read first:

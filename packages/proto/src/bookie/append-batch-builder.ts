@@ -1,7 +1,7 @@
 import { invariant } from '@daybook/runtime';
-import type { Digest } from '../digest.js';
-import { encodeEntry, entryEntryId, entryHeaderBytes } from '../entry.js';
-import type { EntryId } from '../ids.js';
+import type { Digest } from '../digest.ts';
+import { encodeEntry, entryEntryId, entryHeaderBytes } from '../entry.ts';
+import type { EntryId } from '../ids.ts';
 import {
   type AppendBatch,
   type BatchHead,
@@ -13,7 +13,7 @@ import {
   viewAppendBatch,
   writeBatchHead,
   writeTableEntry,
-} from './append-batch.js';
+} from './append-batch.ts';
 
 /** The small remainder of a turn is usually followed by a full batch, which would have to grow. */
 const hintDecay = 0.75;

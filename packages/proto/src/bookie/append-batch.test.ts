@@ -1,14 +1,14 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { createDigest } from '../digest.js';
-import { decodeEntry, entryPayloadBytesMax } from '../entry.js';
-import { protoErrors } from '../errors.js';
-import type { EntryId, LedgerId } from '../ids.js';
-import type { DigestType } from '../ledger-metadata.js';
-import { masterKey } from '../master-key.js';
-import { checkTruncations, codeOf } from '../testing/fixtures.js';
-import { batchBytesMax, batchHeaderBytes, decodeAppendBatch, encodeAppendBatchOfEntries, entriesCountMax } from './append-batch.js';
-import { AppendBatchBuilder } from './append-batch-builder.js';
+import { createDigest } from '../digest.ts';
+import { decodeEntry, entryPayloadBytesMax } from '../entry.ts';
+import { protoErrors } from '../errors.ts';
+import type { EntryId, LedgerId } from '../ids.ts';
+import type { DigestType } from '../ledger-metadata.ts';
+import { masterKey } from '../master-key.ts';
+import { checkTruncations, codeOf } from '../testing/fixtures.ts';
+import { batchBytesMax, batchHeaderBytes, decodeAppendBatch, encodeAppendBatchOfEntries, entriesCountMax } from './append-batch.ts';
+import { AppendBatchBuilder } from './append-batch-builder.ts';
 
 const digest = createDigest('CRC32C', Buffer.from('pw'));
 const key = masterKey(Buffer.from('pw'));

@@ -1,10 +1,10 @@
 import { invariant } from '@daybook/runtime';
-import { crc32cDigestBytes, type Digest } from '../digest.js';
-import { entryEntryId, entryHeaderBytes, entryLedgerId, entryOverheadBytesMax, entryPayloadBytesMax } from '../entry.js';
-import { protoErrors } from '../errors.js';
-import type { EntryId, LedgerId } from '../ids.js';
-import { masterKeyBytes } from '../master-key.js';
-import { readInt64, readUint32, writeInt64, writeUint32 } from '../wire/int64.js';
+import { crc32cDigestBytes, type Digest } from '../digest.ts';
+import { entryEntryId, entryHeaderBytes, entryLedgerId, entryOverheadBytesMax, entryPayloadBytesMax } from '../entry.ts';
+import { protoErrors } from '../errors.ts';
+import type { EntryId, LedgerId } from '../ids.ts';
+import { masterKeyBytes } from '../master-key.ts';
+import { readInt64, readUint32, writeInt64, writeUint32 } from '../wire/int64.ts';
 
 /**
  * Entries of one ledger on their way to bookies, encoded once as one blob that is sent to every replica, journaled as one record and cached as it is.

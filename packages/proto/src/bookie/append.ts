@@ -1,11 +1,11 @@
 import { invariant } from '@daybook/runtime';
-import { Malformed } from '../errors.js';
-import { bytesFieldsBytes, writeBytesFields } from '../wire/bytes-fields.js';
-import { WireReader } from '../wire/reader.js';
-import { varintBytes, writeVarint } from '../wire/varint.js';
-import type { BookieIdentity } from './identity.js';
-import type { BookieCode } from './service.js';
-import { bookieCodeNumbers, decodeFrame, legalIdentity, type WireCodec, wireCodec } from './wire-codec.js';
+import { Malformed } from '../errors.ts';
+import { bytesFieldsBytes, writeBytesFields } from '../wire/bytes-fields.ts';
+import { WireReader } from '../wire/reader.ts';
+import { varintBytes, writeVarint } from '../wire/varint.ts';
+import type { BookieIdentity } from './identity.ts';
+import type { BookieCode } from './service.ts';
+import { bookieCodeNumbers, decodeFrame, legalIdentity, type WireCodec, wireCodec } from './wire-codec.ts';
 
 /**
  * The append stream (messages AppendRequest and AppendReply of bookie.proto). The client says hello and sends batches, numbered from 0 on each stream without a

@@ -2,16 +2,16 @@ import { fileURLToPath } from 'node:url';
 import fc from 'fast-check';
 import protobuf from 'protobufjs';
 import t from 'tap';
-import { protoErrors } from '../errors.js';
-import type { BookieId, EntryId, LedgerId } from '../ids.js';
-import { checkTruncations, codeOf } from '../testing/fixtures.js';
-import { isSameIdentity } from './identity.js';
-import type { BookieCode } from './service.js';
-import { type BookieMethod, bookieServiceDefinition } from './service-definition.js';
-import { bookieCodeNumbers } from './wire-codec.js';
+import { protoErrors } from '../errors.ts';
+import type { BookieId, EntryId, LedgerId } from '../ids.ts';
+import { checkTruncations, codeOf } from '../testing/fixtures.ts';
+import { isSameIdentity } from './identity.ts';
+import type { BookieCode } from './service.ts';
+import { type BookieMethod, bookieServiceDefinition } from './service-definition.ts';
+import { bookieCodeNumbers } from './wire-codec.ts';
 
 /** A second implementation of the same messages, made by a library from the file that is their source of truth. */
-const root = protobuf.loadSync(fileURLToPath(new URL('../../src/bookie/bookie.proto', import.meta.url)));
+const root = protobuf.loadSync(fileURLToPath(new URL('./bookie.proto', import.meta.url)));
 const typeNamed = (name: string): protobuf.Type => root.lookupType(`daybook.bookie.v1.${name}`);
 const codeNumber = (code: BookieCode): number => bookieCodeNumbers[code];
 

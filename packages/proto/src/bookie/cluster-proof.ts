@@ -1,5 +1,5 @@
 import { createHmac, timingSafeEqual } from 'node:crypto';
-import type { BookieIdentity } from './identity.js';
+import type { BookieIdentity } from './identity.ts';
 
 /** The gRPC header that has it. */
 export const clusterProofHeader = 'daybook-proof';

@@ -1,4 +1,4 @@
-import type { BookieId } from '../ids.js';
+import type { BookieId } from '../ids.ts';
 
 /** Which disks are meant or answer: a bookie's id, and what changes whenever its disks are formatted. Message Identity of bookie.proto. */
 export interface BookieIdentity {

@@ -1,6 +1,6 @@
-import { Malformed } from '../errors.js';
-import { type EntryId, entryId, type LedgerId } from '../ids.js';
-import type { Addressed, BookieIdentity } from './identity.js';
+import { Malformed } from '../errors.ts';
+import { type EntryId, entryId, type LedgerId } from '../ids.ts';
+import type { Addressed, BookieIdentity } from './identity.ts';
 import type {
   AwaitLacReply,
   AwaitLacRequest,
@@ -11,8 +11,8 @@ import type {
   ForceRequest,
   ListEntriesReply,
   WriteLacRequest,
-} from './service.js';
-import { addressed, checkMasterKey, legalIdentity, type WireCodec, wireCodec } from './wire-codec.js';
+} from './service.ts';
+import { addressed, checkMasterKey, legalIdentity, type WireCodec, wireCodec } from './wire-codec.ts';
 
 /* Requests and replies of all calls but appending (append.ts) and reading (read.ts): messages of bookie.proto. */
 

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { decodeReadPart, encodeReadPart, partsOfReply, readPartBytesMax } from './read.js';
-import type { ReadReply } from './service.js';
+import { decodeReadPart, encodeReadPart, partsOfReply, readPartBytesMax } from './read.ts';
+import type { ReadReply } from './service.ts';
 
 /** Of a gRPC message: a flag and its length. */
 const frameBytes = 5;

@@ -1,11 +1,11 @@
 import { invariant } from '@daybook/runtime';
-import { Malformed } from '../errors.js';
-import { type EntryId, entryId } from '../ids.js';
-import { bytesFieldBytes, bytesFieldsBytes, writeBytesFields } from '../wire/bytes-fields.js';
-import { varintBytes, writeVarint } from '../wire/varint.js';
-import type { Addressed, BookieIdentity } from './identity.js';
-import type { ReadReply, ReadRequest } from './service.js';
-import { bookieCodeNumbers, checkMasterKey, legalIdentity, wireCodec } from './wire-codec.js';
+import { Malformed } from '../errors.ts';
+import { type EntryId, entryId } from '../ids.ts';
+import { bytesFieldBytes, bytesFieldsBytes, writeBytesFields } from '../wire/bytes-fields.ts';
+import { varintBytes, writeVarint } from '../wire/varint.ts';
+import type { Addressed, BookieIdentity } from './identity.ts';
+import type { ReadReply, ReadRequest } from './service.ts';
+import { bookieCodeNumbers, checkMasterKey, legalIdentity, wireCodec } from './wire-codec.ts';
 
 /** Ids one request may name. */
 export const readEntriesCountMax = 16_384;

@@ -1,4 +1,4 @@
-import { appendReply, appendRequest } from './append.js';
+import { appendReply, appendRequest } from './append.ts';
 import {
   awaitLacRequest,
   codeReply,
@@ -10,9 +10,9 @@ import {
   ledgerRequest,
   listEntriesReply,
   writeLacRequest,
-} from './queries.js';
-import { decodeReadPart, encodeReadPart, numberedRead, readReply, readRequest } from './read.js';
-import type { WireCodec } from './wire-codec.js';
+} from './queries.ts';
+import { decodeReadPart, encodeReadPart, numberedRead, readReply, readRequest } from './read.ts';
+import type { WireCodec } from './wire-codec.ts';
 
 /** Both sides must allow messages of this size (`grpc.max_receive_message_length`): the largest batch or read reply with room to spare. */
 export const bookieMessageBytesMax = 16 * 1024 * 1024;

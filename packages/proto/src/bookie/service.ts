@@ -1,5 +1,5 @@
-import type { BookieId, EntryId, LedgerId } from '../ids.js';
-import type { AppendBatch } from './append-batch.js';
+import type { BookieId, EntryId, LedgerId } from '../ids.ts';
+import type { AppendBatch } from './append-batch.ts';
 
 /**
  * A bookie as the ledger client sees it: the one seam between `ledger` and `bookie`. Implemented by the bookie itself (in-process calls of

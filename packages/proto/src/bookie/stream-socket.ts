@@ -1,7 +1,7 @@
-import { bytesFieldsBytes } from '../wire/bytes-fields.js';
-import { writeVarint } from '../wire/varint.js';
-import { type AppendRequest, appendRequest, batchesTag, writeBatchesHead } from './append.js';
-import { entriesTag, type ReadPart, writeReadPartHead } from './read.js';
+import { bytesFieldsBytes } from '../wire/bytes-fields.ts';
+import { writeVarint } from '../wire/varint.ts';
+import { type AppendRequest, appendRequest, batchesTag, writeBatchesHead } from './append.ts';
+import { entriesTag, type ReadPart, writeReadPartHead } from './read.ts';
 
 /**
  * The append and read streams on plain sockets. The client sends a preface and a frame with its cluster proof, and the bookie

@@ -1,10 +1,10 @@
-import { decoding, Malformed, protoErrors } from '../errors.js';
-import { schema } from '../generated/schema.js';
-import { asBookieId } from '../ids.js';
-import { masterKeyBytes } from '../master-key.js';
-import { MessageFormat } from '../message-format.js';
-import type { Addressed, BookieIdentity } from './identity.js';
-import type { BookieCode } from './service.js';
+import { decoding, Malformed, protoErrors } from '../errors.ts';
+import { schema } from '../generated/schema.ts';
+import { asBookieId } from '../ids.ts';
+import { masterKeyBytes } from '../master-key.ts';
+import { MessageFormat } from '../message-format.ts';
+import type { Addressed, BookieIdentity } from './identity.ts';
+import type { BookieCode } from './service.ts';
 
 /** How a request or reply of the bookie protocol is written and read. `decode` throws `PROTO_FRAME_MALFORMED`. */
 export interface WireCodec<T> {

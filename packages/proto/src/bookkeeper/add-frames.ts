@@ -1,8 +1,8 @@
-import { masterKeyBytes } from '../master-key.js';
-import { writeUint32 } from '../wire/int64.js';
-import { writeVarint64 } from '../wire/varint.js';
-import { sizeBytes } from './frames.js';
-import { writeV2AddResponse } from './v2.js';
+import { masterKeyBytes } from '../master-key.ts';
+import { writeUint32 } from '../wire/int64.ts';
+import { writeVarint64 } from '../wire/varint.ts';
+import { sizeBytes } from './frames.ts';
+import { writeV2AddResponse } from './v2.ts';
 
 /** What the response to an add repeats. */
 export interface AddIds {

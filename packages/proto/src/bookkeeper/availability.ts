@@ -1,7 +1,7 @@
-import type { ListEntriesReply } from '../bookie/service.js';
-import { protoErrors } from '../errors.js';
-import type { EntryId } from '../ids.js';
-import { readInt64, writeInt64 } from '../wire/int64.js';
+import type { ListEntriesReply } from '../bookie/service.ts';
+import { protoErrors } from '../errors.ts';
+import type { EntryId } from '../ids.ts';
+import { readInt64, writeInt64 } from '../wire/int64.ts';
 
 type Runs = ListEntriesReply['runs'];
 

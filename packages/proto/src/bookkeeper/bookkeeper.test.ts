@@ -1,9 +1,9 @@
 import { deepStrictEqual } from 'node:assert';
 import fc from 'fast-check';
 import t from 'tap';
-import { protoErrors } from '../errors.js';
-import type { EntryId } from '../ids.js';
-import { bookkeeper } from '../index.js';
+import { protoErrors } from '../errors.ts';
+import type { EntryId } from '../ids.ts';
+import { bookkeeper } from '../index.ts';
 
 const hex = (text: string) => Buffer.from(text.replaceAll(' ', ''), 'hex');
 const long = (value: number) => BigInt.asUintN(64, BigInt(value)).toString(16).padStart(16, '0');

@@ -1,6 +1,6 @@
-import { entryOverheadBytesMax, entryPayloadBytesMax } from '../entry.js';
-import { protoErrors } from '../errors.js';
-import { readUint32 } from '../wire/int64.js';
+import { entryOverheadBytesMax, entryPayloadBytesMax } from '../entry.ts';
+import { protoErrors } from '../errors.ts';
+import { readUint32 } from '../wire/int64.ts';
 
 /** Every frame of Apache BookKeeper's protocol starts with the big-endian size of the rest. */
 export const sizeBytes = 4;

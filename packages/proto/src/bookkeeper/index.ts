@@ -1,9 +1,9 @@
-export { type Add, type AddIds, encodeAddResponses, PlainAddDecoder } from './add-frames.js';
-export { decodeAvailability, encodeAvailability } from './availability.js';
-export { FrameSplitter, frameBytesMax, isV2Frame } from './frames.js';
-export { isSecretProof, secretPluginName, secretProof } from './secret-proof.js';
-export { codeOfStatus, status, statusOfCode } from './status.js';
-export { decodeV2Request, decodeV2Response, encodeV2Request, encodeV2Response, type V2Request, type V2Response, v2Flag } from './v2.js';
+export { type Add, type AddIds, encodeAddResponses, PlainAddDecoder } from './add-frames.ts';
+export { decodeAvailability, encodeAvailability } from './availability.ts';
+export { FrameSplitter, frameBytesMax, isV2Frame } from './frames.ts';
+export { isSecretProof, secretPluginName, secretProof } from './secret-proof.ts';
+export { codeOfStatus, status, statusOfCode } from './status.ts';
+export { decodeV2Request, decodeV2Response, encodeV2Request, encodeV2Response, type V2Request, type V2Response, v2Flag } from './v2.ts';
 export {
   type AuthMessage,
   addFlag,
@@ -18,4 +18,4 @@ export {
   type Request,
   type Response,
   readFlag,
-} from './v3.js';
+} from './v3.ts';

@@ -1,4 +1,4 @@
-import type { BookieCode } from '../bookie/service.js';
+import type { BookieCode } from '../bookie/service.ts';
 
 /** Status codes of protocol v3. Those of v2 are mapped to these when a frame is decoded. */
 export const status = {

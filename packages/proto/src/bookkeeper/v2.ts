@@ -1,11 +1,11 @@
-import { decoding, Malformed, protoErrors } from '../errors.js';
-import { masterKeyBytes } from '../master-key.js';
-import { FieldCodec } from '../wire/fields.js';
-import { readInt64, writeInt64, writeUint32 } from '../wire/int64.js';
-import { WireReader } from '../wire/reader.js';
-import { sizeBytes } from './frames.js';
-import { status } from './status.js';
-import { type AuthMessage, authFields, encode } from './v3.js';
+import { decoding, Malformed, protoErrors } from '../errors.ts';
+import { masterKeyBytes } from '../master-key.ts';
+import { FieldCodec } from '../wire/fields.ts';
+import { readInt64, writeInt64, writeUint32 } from '../wire/int64.ts';
+import { WireReader } from '../wire/reader.ts';
+import { sizeBytes } from './frames.ts';
+import { status } from './status.ts';
+import { type AuthMessage, authFields, encode } from './v3.ts';
 
 /**
  * Protocol v2. After its size, a frame has the version (1 byte), the opcode (1) and flags (2). Ids take 8 bytes.

@@ -1,8 +1,8 @@
-import { decoding, protoErrors } from '../errors.js';
-import { FieldCodec, type Fields, type Shape, WireWriter } from '../wire/fields.js';
-import { writeUint32 } from '../wire/int64.js';
-import { WireReader } from '../wire/reader.js';
-import { sizeBytes } from './frames.js';
+import { decoding, protoErrors } from '../errors.ts';
+import { FieldCodec, type Fields, type Shape, WireWriter } from '../wire/fields.ts';
+import { writeUint32 } from '../wire/int64.ts';
+import { WireReader } from '../wire/reader.ts';
+import { sizeBytes } from './frames.ts';
 
 export const operation = {
   READ_ENTRY: 1,

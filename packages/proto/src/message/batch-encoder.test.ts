@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { fixture, hex } from '../testing/fixtures.js';
-import { splitBatch } from './batch.js';
-import { batchedBytesMax, encodeSharedBatch } from './batch-encoder.js';
-import type { OutgoingMessage } from './encoder.js';
-import { decodeMessage, verifyMessageChecksum } from './payload.js';
+import { fixture, hex } from '../testing/fixtures.ts';
+import { splitBatch } from './batch.ts';
+import { batchedBytesMax, encodeSharedBatch } from './batch-encoder.ts';
+import type { OutgoingMessage } from './encoder.ts';
+import { decodeMessage, verifyMessageChecksum } from './payload.ts';
 
 /** What the encoder was given, as it comes out of the entry. */
 function messagesOf(entry: Buffer): OutgoingMessage[] {

@@ -1,8 +1,8 @@
-import { writeUint32 } from '../wire/int64.js';
-import { writeVarint, writeVarint64 } from '../wire/varint.js';
-import type { OutgoingMessage } from './encoder.js';
-import { finishMessage } from './payload.js';
-import { propertiesBytesMax, textBytesMax, writeProperty, writeSchemaVersion, writeText } from './text-fields.js';
+import { writeUint32 } from '../wire/int64.ts';
+import { writeVarint, writeVarint64 } from '../wire/varint.ts';
+import type { OutgoingMessage } from './encoder.ts';
+import { finishMessage } from './payload.ts';
+import { propertiesBytesMax, textBytesMax, writeProperty, writeSchemaVersion, writeText } from './text-fields.ts';
 
 /** Magic, checksum and size of the metadata. */
 const headBytes = 10;

@@ -1,10 +1,10 @@
-import { entryPayloadBytesMax } from '../entry.js';
-import { decoding, Malformed, protoErrors } from '../errors.js';
-import { MessageFormat } from '../message-format.js';
-import { readUint32, writeUint32 } from '../wire/int64.js';
-import { WireReader } from '../wire/reader.js';
-import { type KeyValue, readKeyValue } from './metadata.js';
-import type { StoredMessage } from './payload.js';
+import { entryPayloadBytesMax } from '../entry.ts';
+import { decoding, Malformed, protoErrors } from '../errors.ts';
+import { MessageFormat } from '../message-format.ts';
+import { readUint32, writeUint32 } from '../wire/int64.ts';
+import { WireReader } from '../wire/reader.ts';
+import { type KeyValue, readKeyValue } from './metadata.ts';
+import type { StoredMessage } from './payload.ts';
 
 /** What one message of a batch has of its own; see message.proto. */
 export interface SingleMessageMetadata {

@@ -1,7 +1,7 @@
-import { writeVarint, writeVarint64 } from '../wire/varint.js';
-import { type Compression, compressionNumbers } from './metadata.js';
-import { finishMessage } from './payload.js';
-import { propertiesBytesMax, textBytesMax, writeProperty, writeSchemaVersion, writeText } from './text-fields.js';
+import { writeVarint, writeVarint64 } from '../wire/varint.ts';
+import { type Compression, compressionNumbers } from './metadata.ts';
+import { finishMessage } from './payload.ts';
+import { propertiesBytesMax, textBytesMax, writeProperty, writeSchemaVersion, writeText } from './text-fields.ts';
 
 /** What a producer says about one message. Everything but the first three may be left out. */
 export interface OutgoingMessage {

@@ -1,11 +1,11 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { protoErrors } from '../errors.js';
-import { checkTruncations, codeOf, fixture, hex } from '../testing/fixtures.js';
-import { joinBatch, splitBatch } from './batch.js';
-import { MessageEncoder, type OutgoingMessage } from './encoder.js';
-import { type Compression, compressionNumbers, type MessageMetadata } from './metadata.js';
-import { decodeMessage, encodeMessage, verifyMessageChecksum, withoutBrokerEntry } from './payload.js';
+import { protoErrors } from '../errors.ts';
+import { checkTruncations, codeOf, fixture, hex } from '../testing/fixtures.ts';
+import { joinBatch, splitBatch } from './batch.ts';
+import { MessageEncoder, type OutgoingMessage } from './encoder.ts';
+import { type Compression, compressionNumbers, type MessageMetadata } from './metadata.ts';
+import { decodeMessage, encodeMessage, verifyMessageChecksum, withoutBrokerEntry } from './payload.ts';
 
 interface Sample {
   name: string;

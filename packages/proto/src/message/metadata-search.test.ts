@@ -1,6 +1,6 @@
 import t from 'tap';
-import { joinBatch } from './batch.js';
-import { batchMentionsAny } from './metadata-search.js';
+import { joinBatch } from './batch.ts';
+import { batchMentionsAny } from './metadata-search.ts';
 
 const keys = [Buffer.from('sender')];
 const messageOf = (key: string, payload: string) => ({ metadata: { properties: [{ key, value: '' }] }, payload: Buffer.from(payload) });

@@ -1,6 +1,6 @@
-import { Malformed } from '../errors.js';
-import { readUint32 } from '../wire/int64.js';
-import { WireReader } from '../wire/reader.js';
+import { Malformed } from '../errors.ts';
+import { readUint32 } from '../wire/int64.ts';
+import { WireReader } from '../wire/reader.ts';
 
 // Finds text in metadata without decoding it, and without reading the payloads.
 

@@ -1,7 +1,7 @@
-import { decoding, protoErrors } from '../errors.js';
-import { readUint32 } from '../wire/int64.js';
-import { WireReader } from '../wire/reader.js';
-import { brokerEntryMagic, checksumMagic } from './payload.js';
+import { decoding, protoErrors } from '../errors.ts';
+import { readUint32 } from '../wire/int64.ts';
+import { WireReader } from '../wire/reader.ts';
+import { brokerEntryMagic, checksumMagic } from './payload.ts';
 
 // Measures a message (payload.ts) without decoding it.
 

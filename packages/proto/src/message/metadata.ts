@@ -1,6 +1,6 @@
-import { Malformed } from '../errors.js';
-import { schema } from '../generated/schema.js';
-import { WireReader } from '../wire/reader.js';
+import { Malformed } from '../errors.ts';
+import { schema } from '../generated/schema.ts';
+import { WireReader } from '../wire/reader.ts';
 
 export type Compression = 'NONE' | 'LZ4' | 'ZLIB' | 'ZSTD' | 'SNAPPY';
 

@@ -1,11 +1,11 @@
 import { crc32c } from '@daybook/runtime';
 import { crc32cFrom } from '@daybook/runtime/internal';
-import { decoding, Malformed, protoErrors } from '../errors.js';
-import { MessageFormat } from '../message-format.js';
-import { readUint32, writeUint32 } from '../wire/int64.js';
-import { WireReader } from '../wire/reader.js';
-import { writeVarint64 } from '../wire/varint.js';
-import { type MessageMetadata, readMessageMetadata } from './metadata.js';
+import { decoding, Malformed, protoErrors } from '../errors.ts';
+import { MessageFormat } from '../message-format.ts';
+import { readUint32, writeUint32 } from '../wire/int64.ts';
+import { WireReader } from '../wire/reader.ts';
+import { writeVarint64 } from '../wire/varint.ts';
+import { type MessageMetadata, readMessageMetadata } from './metadata.ts';
 
 /**
  * A message as it is stored: the payload of an entry. The bytes are Pulsar's, from the magic of its SEND frame to the end, and pass through unchanged.

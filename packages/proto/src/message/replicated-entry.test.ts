@@ -1,6 +1,6 @@
 import t from 'tap';
-import { decodeMessage, encodeMessage, finishMessage, verifyMessageChecksum } from './payload.js';
-import { replicatedEntry, sourcePositionKey } from './replicated-entry.js';
+import { decodeMessage, encodeMessage, finishMessage, verifyMessageChecksum } from './payload.ts';
+import { replicatedEntry, sourcePositionKey } from './replicated-entry.ts';
 
 const plain = { producerName: 'p', sequenceId: 3n, publishTimeMs: 9, properties: [], replicateTo: [], encryptionKeys: [], compactedBatchIndexes: [] };
 const payload = Buffer.from('body');

@@ -1,10 +1,10 @@
 import { crc32cParts } from '@daybook/runtime';
-import type { Position } from '../ids.js';
-import { writeUint32 } from '../wire/int64.js';
-import { WireReader } from '../wire/reader.js';
-import { writeVarint } from '../wire/varint.js';
-import { readKeyValue } from './metadata.js';
-import { checksumMagic, type StoredMessage, withoutBrokerEntry } from './payload.js';
+import type { Position } from '../ids.ts';
+import { writeUint32 } from '../wire/int64.ts';
+import { WireReader } from '../wire/reader.ts';
+import { writeVarint } from '../wire/varint.ts';
+import { readKeyValue } from './metadata.ts';
+import { checksumMagic, type StoredMessage, withoutBrokerEntry } from './payload.ts';
 
 /** The property in which a replicated message names its position in the source topic, as `LEDGER:ENTRY`. */
 export const sourcePositionKey = '__MSG_PROP_REPL_SOURCE_POSITION';

@@ -1,4 +1,4 @@
-import { varintBytes, writeVarint } from '../wire/varint.js';
+import { varintBytes, writeVarint } from '../wire/varint.ts';
 
 /*
  * Texts of messages, written into a buffer with room for them. `tag` is that of the field, `offset` where it begins; each function returns where it ends.

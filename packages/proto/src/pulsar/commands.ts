@@ -1,4 +1,4 @@
-import type { Fields, Shape } from '../wire/fields.js';
+import type { Fields, Shape } from '../wire/fields.ts';
 
 const serverErrors = [
   'UnknownError',

@@ -1,9 +1,9 @@
 import { below } from '@daybook/runtime';
 import { EventQueue } from '@daybook/runtime/sim';
 import t from 'tap';
-import { protoErrors } from '../errors.js';
-import { commandTable } from './commands.js';
-import { decodePulsarFrame, encodePulsarFrame } from './frame.js';
+import { protoErrors } from '../errors.ts';
+import { commandTable } from './commands.ts';
+import { decodePulsarFrame, encodePulsarFrame } from './frame.ts';
 
 const samples = { long: -(2n ** 63n), number: -1, int: -5, bool: true, string: 'ü'.repeat(70), bytes: Buffer.of(0, 255), double: 0.5 };
 const sampleOf = (kind) => {

@@ -1,8 +1,8 @@
-import { decoding, Malformed, protoErrors } from '../errors.js';
-import { FieldCodec, WireWriter } from '../wire/fields.js';
-import { readUint32, writeUint32 } from '../wire/int64.js';
-import { WireReader } from '../wire/reader.js';
-import { type Command, type CommandType, commandTable } from './commands.js';
+import { decoding, Malformed, protoErrors } from '../errors.ts';
+import { FieldCodec, WireWriter } from '../wire/fields.ts';
+import { readUint32, writeUint32 } from '../wire/int64.ts';
+import { WireReader } from '../wire/reader.ts';
+import { type Command, type CommandType, commandTable } from './commands.ts';
 
 /**
  * A frame of Pulsar's binary protocol. Integers are big-endian.

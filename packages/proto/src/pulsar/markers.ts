@@ -1,6 +1,6 @@
-import { decoding, protoErrors } from '../errors.js';
-import { FieldCodec, type Shape, WireWriter } from '../wire/fields.js';
-import { WireReader } from '../wire/reader.js';
+import { decoding, protoErrors } from '../errors.ts';
+import { FieldCodec, type Shape, WireWriter } from '../wire/fields.ts';
+import { WireReader } from '../wire/reader.ts';
 
 const messageId = { ledgerId: [1, 'number', '!'], entryId: [2, 'number', '!'] } as const;
 /** `incarnation` is Daybook's own field: it names the history of the topic that the position belongs to. Pulsar drops it. */

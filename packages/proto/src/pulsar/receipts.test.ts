@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import t from 'tap';
-import { decodePulsarFrame, encodePulsarFrame } from './frame.js';
-import { ReceiptEncoder } from './receipts.js';
+import { decodePulsarFrame, encodePulsarFrame } from './frame.ts';
+import { ReceiptEncoder } from './receipts.ts';
 
 const long = fc.oneof(fc.bigInt(0n, 300n), fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n));
 const id = fc.oneof(fc.integer({ min: -1, max: 300 }), fc.maxSafeNat());

@@ -1,7 +1,7 @@
-import { WireWriter } from '../wire/fields.js';
-import { writeUint32 } from '../wire/int64.js';
-import { writeVarint64 } from '../wire/varint.js';
-import type { Command } from './commands.js';
+import { WireWriter } from '../wire/fields.ts';
+import { writeUint32 } from '../wire/int64.ts';
+import { writeVarint64 } from '../wire/varint.ts';
+import type { Command } from './commands.ts';
 
 /** Five numbers of ten bytes, with their tags and all headers. Every nested length fits one byte. */
 const frameBytesMax = 72;

@@ -3,9 +3,9 @@ import type { ErrorFactory } from '@daybook/runtime';
 
 const require = createRequire(import.meta.url);
 
-/** Golden bytes kept in `src/fixtures`, found from `dist`. */
+/** Golden bytes kept in `src/fixtures`. */
 export function fixture<T>(name: string): T {
-  return require(`../../src/fixtures/${name}`) as T;
+  return require(`../fixtures/${name}`) as T;
 }
 
 export function hex(text: string): Buffer {

@@ -1,4 +1,4 @@
-import { varintBytes, writeVarint } from './varint.js';
+import { varintBytes, writeVarint } from './varint.ts';
 
 /** Fields of bytes, written straight into a buffer of just the size: each value is copied once. Their tags take one byte. */
 

@@ -1,6 +1,6 @@
 import t from 'tap';
-import { FieldCodec, WireWriter } from './fields.js';
-import { WireReader } from './reader.js';
+import { FieldCodec, WireWriter } from './fields.ts';
+import { WireReader } from './reader.ts';
 
 const codec = new FieldCodec({ id: [1, 'long', '!'], names: [2, 'string', '*'], inner: [3, { mode: [1, ['OFF', 'ON']] }] });
 const read = (hex: string) => codec.read(new WireReader(Buffer.from(hex, 'hex')));

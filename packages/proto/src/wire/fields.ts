@@ -1,6 +1,6 @@
-import { Malformed } from '../errors.js';
-import type { WireReader } from './reader.js';
-import { varintBytes, writeVarint, writeVarint64 } from './varint.js';
+import { Malformed } from '../errors.ts';
+import type { WireReader } from './reader.ts';
+import { varintBytes, writeVarint, writeVarint64 } from './varint.ts';
 
 interface Scalars {
   /** All 64 bits, read as signed: the protocol's "u64 max" is -1. */

@@ -1,4 +1,4 @@
-import { Malformed } from '../errors.js';
+import { Malformed } from '../errors.ts';
 
 /** Protobuf wire types (persisted). */
 export const wireType = { varint: 0, fixed64: 1, bytes: 2, fixed32: 5 } as const;

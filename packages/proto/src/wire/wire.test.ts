@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import protobuf from 'protobufjs';
 import t from 'tap';
-import { Malformed } from '../errors.js';
-import { readInt64, writeInt64 } from './int64.js';
-import { textOf, WireReader } from './reader.js';
-import { varintBytes, writeVarint, writeVarint64 } from './varint.js';
+import { Malformed } from '../errors.ts';
+import { readInt64, writeInt64 } from './int64.ts';
+import { textOf, WireReader } from './reader.ts';
+import { varintBytes, writeVarint, writeVarint64 } from './varint.ts';
 
 const uint64 = fc.bigInt({ min: 0n, max: 2n ** 64n - 1n });
 const int64 = fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n });

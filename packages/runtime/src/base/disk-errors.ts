@@ -1,4 +1,4 @@
-import { defineErrors } from './errors.js';
+import { defineErrors } from './errors.ts';
 
 export const diskErrors = defineErrors('DISK', {
   NOT_FOUND: { retry: 'never', text: (path: string) => `there is no file ${path}` },

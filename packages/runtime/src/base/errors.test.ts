@@ -1,6 +1,6 @@
 import t from 'tap';
-import { DaybookError, definedErrors, defineErrors, errorCode } from './errors.js';
-import { BrokenInvariant, invariant } from './invariant.js';
+import { DaybookError, definedErrors, defineErrors, errorCode } from './errors.ts';
+import { BrokenInvariant, invariant } from './invariant.ts';
 
 const errors = defineErrors('TEST_ERRORS', {
   PLAIN: { retry: 'never', text: () => 'plain' },

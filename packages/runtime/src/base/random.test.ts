@@ -1,6 +1,6 @@
 import t from 'tap';
-import { SimRandom } from '../sim/random.js';
-import { below, shuffled, uuid } from './random.js';
+import { SimRandom } from '../sim/random.ts';
+import { below, shuffled, uuid } from './random.ts';
 
 t.test('below: many draws → each value about equally often, never the limit', async (t) => {
   const random = new SimRandom(1);

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import t from 'tap';
-import { BufferViews } from './buffer-views.js';
+import { BufferViews } from './buffer-views.ts';
 
 t.test('a view equals that of subarray, for changing sources and any bounds', async () => {
   const memory = Buffer.alloc(100);

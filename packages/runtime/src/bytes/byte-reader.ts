@@ -1,4 +1,4 @@
-import { bytesErrors } from './bytes-errors.js';
+import { bytesErrors } from './bytes-errors.ts';
 
 /** Reads fields one after the other; throws BYTES_TRUNCATED instead of reading past the end. Integers are big-endian. */
 export class ByteReader {

@@ -1,4 +1,4 @@
-import { bytesErrors } from './bytes-errors.js';
+import { bytesErrors } from './bytes-errors.ts';
 
 /** Writes fields one after the other into a buffer that grows. Integers are big-endian; a value that does not fit throws BYTES_OUT_OF_RANGE. */
 export class ByteWriter {

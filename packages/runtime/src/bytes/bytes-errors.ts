@@ -1,4 +1,4 @@
-import { defineErrors } from '../base/errors.js';
+import { defineErrors } from '../base/errors.ts';
 
 export const bytesErrors = defineErrors('BYTES', {
   TRUNCATED: {

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { ByteReader } from './byte-reader.js';
-import { ByteWriter } from './byte-writer.js';
+import { ByteReader } from './byte-reader.ts';
+import { ByteWriter } from './byte-writer.ts';
 
 const safeInteger = fc.maxSafeInteger();
 const field = fc.oneof(

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { crc32c } from './crc32c.js';
-import { crc32cCombine } from './crc32c-combine.js';
+import { crc32c } from './crc32c.ts';
+import { crc32cCombine } from './crc32c-combine.ts';
 
 const combined = (first, second) => crc32cCombine(crc32c(first), crc32c(second), second.length);
 

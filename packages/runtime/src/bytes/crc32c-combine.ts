@@ -1,4 +1,4 @@
-import { polynomial } from './crc32c.js';
+import { polynomial } from './crc32c.ts';
 
 // Polynomials are bit-reflected, as in the CRC's register: bit 31 is the coefficient of x^0.
 const one = 1 << 31;

@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import fc from 'fast-check';
 import t from 'tap';
-import { crc32c, crc32cFrom, crc32cParts } from './crc32c.js';
+import { crc32c, crc32cFrom, crc32cParts } from './crc32c.ts';
 
 function bitwise(bytes: Uint8Array, polynomial: number, seed = 0): number {
   let crc = ~seed;
@@ -57,7 +57,7 @@ t.test('crc32c: every length around the limits of its ways, unaligned views → 
 
 t.test('crc32c: without SIMD → the same', async (t) => {
   const program = `WebAssembly.validate = () => false;
-    const { crc32c } = await import('${new URL('./crc32c.js', import.meta.url)}');
+    const { crc32c } = await import('${new URL('./crc32c.ts', import.meta.url)}');
     console.log(String(crc32c(Buffer.alloc(100_000, 'abc'), 7)));`;
   const printed = execFileSync(process.execPath, ['--input-type=module', '-e', program], { encoding: 'utf8' });
   t.equal(Number(printed), bitwise(Buffer.alloc(100_000, 'abc'), 0x82f63b78, 7));
@@ -68,8 +68,8 @@ for (const [situation, prefix] of [
   ['without address space for WebAssembly', 'ulimit -v 4000000; exec "$0"'],
 ]) {
   t.test(`crc32c: ${situation} → the same`, async (t) => {
-    const program = `const { crc32c, crc32cFrom } = await import('${new URL('./crc32c.js', import.meta.url)}');
-      const { alignedMemory } = await import('${new URL('../real/aligned-memory.js', import.meta.url)}');
+    const program = `const { crc32c, crc32cFrom } = await import('${new URL('./crc32c.ts', import.meta.url)}');
+      const { alignedMemory } = await import('${new URL('../real/aligned-memory.ts', import.meta.url)}');
       alignedMemory.take();
       console.log(crc32c(Buffer.alloc(100_000, 'abc'), 7) + ' ' + crc32cFrom(Buffer.alloc(1000, 'abc'), 3));`;
     const words = ['-c', `${prefix} --input-type=module -e "$1"`, process.execPath, program];
@@ -86,6 +86,6 @@ t.test('crc32c: bytes in parts → as in one piece', async () => {
 
 t.test('crc32c: the module in the source → what the script assembles', async (t) => {
   const script = new URL('../../scripts/build-crc32c.mjs', import.meta.url).pathname;
-  const source = new URL('../../src/bytes/crc32c-module.ts', import.meta.url).pathname;
+  const source = new URL('./crc32c-module.ts', import.meta.url).pathname;
   t.equal(readFileSync(source, 'utf8'), execFileSync(process.execPath, [script, '--print'], { encoding: 'utf8' }));
 });

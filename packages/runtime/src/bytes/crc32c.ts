@@ -1,4 +1,4 @@
-import { crc32cModule, crc32cVectorModule } from './crc32c-module.js';
+import { crc32cModule, crc32cVectorModule } from './crc32c-module.ts';
 
 /** The part of WebAssembly used here; TypeScript has it only in its browser library. */
 declare const WebAssembly: {

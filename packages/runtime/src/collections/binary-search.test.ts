@@ -1,5 +1,5 @@
 import t from 'tap';
-import { partitionPoint, partitionPointAsync } from './binary-search.js';
+import { partitionPoint, partitionPointAsync } from './binary-search.ts';
 
 t.test('partition point: every range and boundary up to 6 → the boundary, clamped to the range', async (t) => {
   for (let low = 0; low <= 6; low++) {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import t from 'tap';
-import { Queue } from './queue.js';
+import { Queue } from './queue.ts';
 
 t.test('queue: any bursts of operations → the same as an array', async () => {
   const burst = fc.tuple(fc.constantFrom('push', 'push', 'shift', 'shift', 'takeAll'), fc.nat(200));

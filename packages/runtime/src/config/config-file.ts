@@ -1,8 +1,8 @@
-import { readInputFile } from '../real/input-file.js';
-import { decodeText, normalizeLines } from '../text/decode.js';
-import { textErrors } from '../text/errors.js';
-import { jsonMemberLines, strictJson } from '../text/json.js';
-import { type Property, parseProperties } from '../text/properties.js';
+import { readInputFile } from '../real/input-file.ts';
+import { decodeText, normalizeLines } from '../text/decode.ts';
+import { textErrors } from '../text/errors.ts';
+import { jsonMemberLines, strictJson } from '../text/json.ts';
+import { type Property, parseProperties } from '../text/properties.ts';
 
 export type ConfigFile = { values: Record<string, unknown>; lines: ReadonlyMap<string, number> } | { properties: readonly Property[] };
 

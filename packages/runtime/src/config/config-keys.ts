@@ -1,5 +1,5 @@
 import type { ZodObject } from 'zod';
-import { invariant } from '../base/invariant.js';
+import { invariant } from '../base/invariant.ts';
 
 /** The part of JSON Schema that settings use. */
 interface ValueSchema {

@@ -1,6 +1,6 @@
 import type { ZodError } from 'zod';
-import { similarNames } from '../text/spelling.js';
-import type { ConfigKey } from './config-keys.js';
+import { similarNames } from '../text/spelling.ts';
+import type { ConfigKey } from './config-keys.ts';
 
 export interface ConfigProblem {
   key: string;

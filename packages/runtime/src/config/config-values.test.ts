@@ -1,7 +1,7 @@
 import { homedir } from 'node:os';
 import t from 'tap';
-import type { ConfigKey } from './config-keys.js';
-import { settingValue } from './config-values.js';
+import type { ConfigKey } from './config-keys.ts';
+import { settingValue } from './config-values.ts';
 
 const read = (name: string, given: unknown, folder?: string) =>
   settingValue({ name, parse: name.endsWith('s') ? 'list' : 'text' } as ConfigKey, given, folder);

@@ -1,8 +1,8 @@
 import { resolve } from 'node:path';
-import { withHome } from '../real/input-file.js';
-import { unquotedScalar } from '../text/decode.js';
-import { parseRelaxedJson } from '../text/json.js';
-import type { ConfigKey } from './config-keys.js';
+import { withHome } from '../real/input-file.ts';
+import { unquotedScalar } from '../text/decode.ts';
+import { parseRelaxedJson } from '../text/json.ts';
+import type { ConfigKey } from './config-keys.ts';
 
 /** A value that the schema would accept, but that cannot be what was meant. */
 export class ValueFault extends Error {}

@@ -2,8 +2,8 @@ import { writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import t, { type Test } from 'tap';
 import { z } from 'zod';
-import { strictJson } from '../text/json.js';
-import { loadConfig } from './load-config.js';
+import { strictJson } from '../text/json.ts';
+import { loadConfig } from './load-config.ts';
 
 const schema = z
   .strictObject({

@@ -1,11 +1,11 @@
 import { dirname } from 'node:path';
 import type { ZodObject, z } from 'zod';
-import { defineErrors } from '../base/errors.js';
-import type { Property } from '../text/properties.js';
-import { type ConfigFile, readConfigFile } from './config-file.js';
-import { type ConfigKey, configKeys, environmentPrefix } from './config-keys.js';
-import { type ConfigProblem, issueProblems, problemsText, unknownKeyText } from './config-problems.js';
-import { settingValue, ValueFault } from './config-values.js';
+import { defineErrors } from '../base/errors.ts';
+import type { Property } from '../text/properties.ts';
+import { type ConfigFile, readConfigFile } from './config-file.ts';
+import { type ConfigKey, configKeys, environmentPrefix } from './config-keys.ts';
+import { type ConfigProblem, issueProblems, problemsText, unknownKeyText } from './config-problems.ts';
+import { settingValue, ValueFault } from './config-values.ts';
 
 export const configErrors = defineErrors('CONFIG', {
   INVALID: { retry: 'never', text: (problems: string) => `the configuration is not valid:\n${problems}` },

@@ -4,10 +4,10 @@ import { execFileSync } from 'node:child_process';
 import { copyFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
-import { SimClock } from '../sim/clock.js';
-import { EventQueue } from '../sim/event-queue.js';
-import { silentLogger } from '../telemetry/log.js';
-import { CertificateFiles } from './certificate-files.js';
+import { SimClock } from '../sim/clock.ts';
+import { EventQueue } from '../sim/event-queue.ts';
+import { silentLogger } from '../telemetry/log.ts';
+import { CertificateFiles } from './certificate-files.ts';
 
 t.test('certificate files: replaced → whoever listens is told once; half of a pair → nothing changes until the other half is there', async (t) => {
   const folder = t.testdir();

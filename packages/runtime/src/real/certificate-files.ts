@@ -1,8 +1,8 @@
 import { createSecureContext } from 'node:tls';
-import type { Clock } from '../base/clock.js';
-import { defineErrors } from '../base/errors.js';
-import type { Logger } from '../telemetry/log.js';
-import { readPemFile } from './input-file.js';
+import type { Clock } from '../base/clock.ts';
+import { defineErrors } from '../base/errors.ts';
+import type { Logger } from '../telemetry/log.ts';
+import { readPemFile } from './input-file.ts';
 
 export const tlsErrors = defineErrors('TLS', {
   BAD_FILES: {

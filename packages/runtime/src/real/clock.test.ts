@@ -3,10 +3,10 @@
 import { execFileSync } from 'node:child_process';
 import { getEventListeners } from 'node:events';
 import t from 'tap';
-import { RealClock } from './clock.js';
-import { RealRandom } from './random.js';
+import { RealClock } from './clock.ts';
+import { RealRandom } from './random.ts';
 
-const index = JSON.stringify(new URL('./index.js', import.meta.url).href);
+const index = JSON.stringify(new URL('./index.ts', import.meta.url).href);
 
 t.test('RealClock: wall and monotonic time → those of the process', async (t) => {
   const clock = new RealClock();

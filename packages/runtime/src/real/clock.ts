@@ -1,6 +1,6 @@
 import { setMaxListeners } from 'node:events';
 import { performance } from 'node:perf_hooks';
-import type { Clock, Timer } from '../base/clock.js';
+import type { Clock, Timer } from '../base/clock.ts';
 
 /** Node's timers take a signed 32-bit delay and fire at once beyond it. */
 const timerMsMax = 2_147_483_647;

@@ -5,7 +5,7 @@ import t from 'tap';
 
 t.test('a disk operation without a free descriptor waits for one', async (t) => {
   const program = `import { closeSync, openSync } from 'node:fs';
-    const { RealDisk } = await import('${new URL('./disk.js', import.meta.url)}');
+    const { RealDisk } = await import('${new URL('./disk.ts', import.meta.url)}');
     const [disk, folder, held] = [new RealDisk(), process.argv[1], []];
     try {
       for (;;) held.push(openSync('/dev/null', 'r'));

@@ -2,9 +2,9 @@
 
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import t from 'tap';
-import { SimRandom } from '../sim/random.js';
-import { alignedMemory } from './aligned-memory.js';
-import { RealDisk } from './disk.js';
+import { SimRandom } from '../sim/random.ts';
+import { alignedMemory } from './aligned-memory.ts';
+import { RealDisk } from './disk.ts';
 
 function descriptorsOf(path: string): string[] {
   return readdirSync('/proc/self/fd').filter((name) => {

@@ -1,6 +1,6 @@
 import { close, constants, open, read, write } from 'node:fs';
 import { promisify } from 'node:util';
-import { alignedBufferBytes, alignedMemory, directBlockBytes } from './aligned-memory.js';
+import { alignedBufferBytes, alignedMemory, directBlockBytes } from './aligned-memory.ts';
 
 const readAt = promisify(read);
 const writeAt = promisify(write);

@@ -1,5 +1,5 @@
-import { diskErrors } from '../base/disk-errors.js';
-import type { DaybookError } from '../base/errors.js';
+import { diskErrors } from '../base/disk-errors.ts';
+import type { DaybookError } from '../base/errors.ts';
 
 /** What node:fs reports, as an error of the `Disk` contract. */
 export function diskFailure(path: string, cause: NodeJS.ErrnoException): DaybookError {

@@ -1,12 +1,12 @@
 import { close, constants, fdatasync, fstat, ftruncate, open, read, write } from 'node:fs';
-import type { DiskFile, OpenOptions, TransferHints } from '../base/disk.js';
-import { diskErrors } from '../base/disk-errors.js';
-import { invariant } from '../base/invariant.js';
-import { ByteBudget } from '../tasks/byte-budget.js';
-import { directBlockBytes } from './aligned-memory.js';
-import { DirectFile } from './direct-io.js';
-import { diskFailure } from './disk-failure.js';
-import { privateFileMode } from './file-modes.js';
+import type { DiskFile, OpenOptions, TransferHints } from '../base/disk.ts';
+import { diskErrors } from '../base/disk-errors.ts';
+import { invariant } from '../base/invariant.ts';
+import { ByteBudget } from '../tasks/byte-budget.ts';
+import { directBlockBytes } from './aligned-memory.ts';
+import { DirectFile } from './direct-io.ts';
+import { diskFailure } from './disk-failure.ts';
+import { privateFileMode } from './file-modes.ts';
 
 /** macOS has the flag but keeps the data in the drive's cache, Windows has no such flag: there a write is followed by a sync. */
 const syncFlagWorks = process.platform === 'linux' || process.platform === 'freebsd';

@@ -2,12 +2,12 @@ import { chmodSync, closeSync, constants, openSync, readdirSync, renameSync, sym
 import { connect, createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { resolve as absolutePath, join } from 'node:path';
-import type { DiskLock } from '../base/disk.js';
-import { diskErrors } from '../base/disk-errors.js';
-import { uuid } from '../base/random.js';
-import { RealClock } from './clock.js';
-import { diskFailure } from './disk-failure.js';
-import { RealRandom } from './random.js';
+import type { DiskLock } from '../base/disk.ts';
+import { diskErrors } from '../base/disk-errors.ts';
+import { uuid } from '../base/random.ts';
+import { RealClock } from './clock.ts';
+import { diskFailure } from './disk-failure.ts';
+import { RealRandom } from './random.ts';
 
 /**
  * A lock without native code that the kernel ends together with the process, kill -9 included: a listening Unix socket *in the folder*.

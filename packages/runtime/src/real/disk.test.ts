@@ -4,9 +4,9 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import t, { type Test } from 'tap';
-import { diskCases } from '../testing/disk-conformance.js';
-import { RealDisk } from './disk.js';
-import { diskFailure } from './disk-failure.js';
+import { diskCases } from '../testing/disk-conformance.ts';
+import { RealDisk } from './disk.ts';
+import { diskFailure } from './disk-failure.ts';
 
 for (const { name, run } of diskCases) {
   t.test(`RealDisk: ${name}`, async (t) => {
@@ -47,7 +47,7 @@ t.test('RealDisk: closed with a write under way → the write ends first', async
 });
 
 const lockerScript = `
-import { RealDisk } from ${JSON.stringify(new URL('./index.js', import.meta.url).href)};
+import { RealDisk } from ${JSON.stringify(new URL('./index.ts', import.meta.url).href)};
 try {
   await new RealDisk().lock(process.argv[1]);
   console.log('locked');

@@ -1,12 +1,12 @@
 import { close, constants, fsync, mkdir, open, readdir, rename, stat, statfs, unlink } from 'node:fs';
 import { dirname, join, resolve as resolvePath } from 'node:path';
-import type { Disk, DiskFile, DiskLock, DiskUsage, OpenOptions, RemoveOptions } from '../base/disk.js';
-import { whenDescriptorIsFree } from './descriptors.js';
-import { diskFailure, isMissing } from './disk-failure.js';
-import { openRealFile } from './disk-file.js';
-import { isLockName, lockFolder } from './disk-lock.js';
-import { makeFolderPrivate, privateFolderMode } from './file-modes.js';
-import { PacedRemoval } from './paced-removal.js';
+import type { Disk, DiskFile, DiskLock, DiskUsage, OpenOptions, RemoveOptions } from '../base/disk.ts';
+import { whenDescriptorIsFree } from './descriptors.ts';
+import { diskFailure, isMissing } from './disk-failure.ts';
+import { openRealFile } from './disk-file.ts';
+import { isLockName, lockFolder } from './disk-lock.ts';
+import { makeFolderPrivate, privateFolderMode } from './file-modes.ts';
+import { PacedRemoval } from './paced-removal.ts';
 
 type Settle<T> = (error: NodeJS.ErrnoException | null, value: T) => void;
 

@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import t from 'tap';
-import { bufferAccountingFlags, growingPercent, keepHeapHeadroom } from './heap-headroom.js';
+import { bufferAccountingFlags, growingPercent, keepHeapHeadroom } from './heap-headroom.ts';
 
 const mib = 1024 * 1024;
 
@@ -55,7 +55,7 @@ t.test('heap headroom: idle after large buffers came and went → their memory i
     while (process.memoryUsage().arrayBuffers > 60e6) await new Promise((resolve) => setTimeout(resolve, 20));
     console.log(used.length, process.memoryUsage().arrayBuffers >= 40e6);
   `;
-  const module = fileURLToPath(new URL('./heap-headroom.js', import.meta.url));
+  const module = fileURLToPath(new URL('./heap-headroom.ts', import.meta.url));
   // Without V8's own idea of it, which comes after seconds, minutes or never.
   const words = ['--no-memory-reducer', '--input-type=module', '-e', program, module];
   const { stdout, stderr } = spawnSync(process.execPath, words, { encoding: 'utf8', timeout: 20_000 });
@@ -84,7 +84,7 @@ t.test('heap headroom: the collection after a burst → optimized code stays, al
     while (process.memoryUsage().arrayBuffers > 30e6) await setTimeout(20);
     console.log(wasOptimized, %ActiveTierIsTurbofan(create));
   `;
-  const module = fileURLToPath(new URL('./heap-headroom.js', import.meta.url));
+  const module = fileURLToPath(new URL('./heap-headroom.ts', import.meta.url));
   // V8 retains a hidden class only if its constructor is marked by the final pause, which a preempted background thread can miss.
   const flags = ['--no-concurrent-marking', '--no-memory-reducer', '--expose-gc', '--allow-natives-syntax'];
   const words = [...flags, '--input-type=module', '-e', program, module];
@@ -107,7 +107,7 @@ t.test('heap headroom: a load that keeps buffer memory constant → no forced co
     while (forcedCount === 0) await new Promise((resolve) => setTimeout(resolve, 20));
     console.log(underLoad);
   `;
-  const module = fileURLToPath(new URL('./heap-headroom.js', import.meta.url));
+  const module = fileURLToPath(new URL('./heap-headroom.ts', import.meta.url));
   const { stdout, stderr } = spawnSync(process.execPath, ['--input-type=module', '-e', program, module], { encoding: 'utf8', timeout: 20_000 });
   t.same([stdout, stderr], ['0\n', '']);
 });
@@ -131,7 +131,7 @@ const markingsProgram = `
 `;
 
 t.test('heap headroom: buffers pass through a small heap → it is marked less often, and V8 knows every flag', (t) => {
-  const module = fileURLToPath(new URL('./heap-headroom.js', import.meta.url));
+  const module = fileURLToPath(new URL('./heap-headroom.ts', import.meta.url));
   const markings = (isKept: boolean): number => {
     const words = ['--max-semi-space-size=8', '--input-type=module', '-e', markingsProgram, module, String(isKept)];
     const { stdout, stderr } = spawnSync(process.execPath, words, { encoding: 'utf8', env: { ...process.env, NODE_OPTIONS: '' } });

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { text } from 'node:stream/consumers';
 import t from 'tap';
-import { httpRequest } from './http-request.js';
+import { httpRequest } from './http-request.ts';
 
 t.test('a request ends with its response, its limit or its signal', async (t) => {
   const server = createServer(async (request, response) => {

@@ -1,7 +1,7 @@
 import { createServer, type IncomingMessage, type RequestListener, type Server } from 'node:http';
 import { createServer as createEncryptedServer } from 'node:https';
-import type { CertificateFiles } from './certificate-files.js';
-import { keepDescriptorReserve } from './descriptors.js';
+import type { CertificateFiles } from './certificate-files.ts';
+import { keepDescriptorReserve } from './descriptors.ts';
 
 /** Answers HTTP. With a certificate it takes only encrypted connections, from anybody, and shows the renewed one to new ones. */
 export function createHttpServer(certificates: Pick<CertificateFiles, 'current' | 'onChange'> | undefined, answer: RequestListener): Server {

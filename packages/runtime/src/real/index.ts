@@ -1,8 +1,8 @@
-export { CertificateFiles, tlsErrors } from './certificate-files.js';
-export { RealClock } from './clock.js';
-export { RealDisk } from './disk.js';
-export { bufferAccountingFlags, keepHeapHeadroom, releaseBuffersWhenIdle } from './heap-headroom.js';
-export { createHttpServer } from './http-server.js';
-export { RealRandom } from './random.js';
-export { rareWarnings, tellRefused } from './refused-connections.js';
-export { usableMemoryBytes } from './usable-memory.js';
+export { CertificateFiles, tlsErrors } from './certificate-files.ts';
+export { RealClock } from './clock.ts';
+export { RealDisk } from './disk.ts';
+export { bufferAccountingFlags, keepHeapHeadroom, releaseBuffersWhenIdle } from './heap-headroom.ts';
+export { createHttpServer } from './http-server.ts';
+export { RealRandom } from './random.ts';
+export { rareWarnings, tellRefused } from './refused-connections.ts';
+export { usableMemoryBytes } from './usable-memory.ts';

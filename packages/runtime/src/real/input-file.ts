@@ -3,9 +3,9 @@ import { homedir } from 'node:os';
 import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { legacyHookDecode } from '@exodus/bytes/encoding-lite.js';
-import { normalizePem } from '../text/credentials.js';
-import { decodeText } from '../text/decode.js';
-import { textErrors } from '../text/errors.js';
+import { normalizePem } from '../text/credentials.ts';
+import { decodeText } from '../text/decode.ts';
+import { textErrors } from '../text/errors.ts';
 
 const causes: Readonly<Record<string, string>> = { ENOENT: 'no such file', EISDIR: 'it is a directory', EACCES: 'permission denied' };
 

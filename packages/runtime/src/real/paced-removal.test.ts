@@ -3,7 +3,7 @@
 import { linkSync, readdirSync, statSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
-import { RealDisk } from './disk.js';
+import { RealDisk } from './disk.ts';
 
 t.test('a paced removal drops the name at once, ignores missing files, and spares hard links', async (t) => {
   const contents = Buffer.alloc(6_000_000, 1);

@@ -1,6 +1,6 @@
 import { type FileHandle, open, statfs } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { reservedDescriptors } from './descriptors.js';
+import { reservedDescriptors } from './descriptors.ts';
 
 const stepBytesMin = 1024 * 1024;
 const pauseMs = 10;

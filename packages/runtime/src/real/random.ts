@@ -1,5 +1,5 @@
 import { randomFillSync } from 'node:crypto';
-import type { Random } from '../base/random.js';
+import type { Random } from '../base/random.ts';
 
 const pooledWords = 256;
 

@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
-import type { Clock } from '../base/clock.js';
-import type { Logger } from '../telemetry/log.js';
+import type { Clock } from '../base/clock.ts';
+import type { Logger } from '../telemetry/log.ts';
 
 interface Told {
   readonly clock: Clock;

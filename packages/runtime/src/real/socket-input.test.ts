@@ -5,7 +5,7 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect as connectTls, createServer as createTlsServer } from 'node:tls';
 import t, { type Test } from 'tap';
-import { onInput } from './socket-input.js';
+import { onInput } from './socket-input.ts';
 
 const event = (socket: Socket, name: string) => once(socket, name, { signal: AbortSignal.timeout(20_000) });
 

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
 import t, { type Test } from 'tap';
-import { TextOutput } from './socket-output.js';
+import { TextOutput } from './socket-output.ts';
 
 async function pair(t: Test) {
   const server = createServer().listen(0, '127.0.0.1');

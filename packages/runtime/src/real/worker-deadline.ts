@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import { callWithin } from '../tasks/call-within.js';
+import { callWithin } from '../tasks/call-within.ts';
 
 const extensionMax = 10;
 

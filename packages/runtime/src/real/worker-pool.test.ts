@@ -2,13 +2,13 @@
 
 import { getPriority } from 'node:os';
 import t from 'tap';
-import { callWithinCpu } from './worker-deadline.js';
-import { WorkerPool } from './worker-pool.js';
+import { callWithinCpu } from './worker-deadline.ts';
+import { WorkerPool } from './worker-pool.ts';
 
 const script = `
-import { serveTasks } from '${new URL('./worker-pool.js', import.meta.url)}';
-import { DaybookError } from '${new URL('../base/errors.js', import.meta.url)}';
-import { callWithinCpu } from '${new URL('./worker-deadline.js', import.meta.url)}';
+import { serveTasks } from '${new URL('./worker-pool.ts', import.meta.url)}';
+import { DaybookError } from '${new URL('../base/errors.ts', import.meta.url)}';
+import { callWithinCpu } from '${new URL('./worker-deadline.ts', import.meta.url)}';
 import { getPriority } from 'node:os';
 serveTasks({
   priority: () => getPriority(),

@@ -1,6 +1,6 @@
 import { getPriority, setPriority } from 'node:os';
 import { parentPort, Worker } from 'node:worker_threads';
-import { DaybookError, type Retry } from '../base/errors.js';
+import { DaybookError, type Retry } from '../base/errors.ts';
 
 /** Functions whose arguments and results can be cloned. Each must end by itself. */
 export type WorkerTasks = Readonly<Record<string, (...args: never[]) => unknown>>;

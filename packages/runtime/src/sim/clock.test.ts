@@ -1,6 +1,6 @@
 import t from 'tap';
-import { SimClock } from './clock.js';
-import { EventQueue } from './event-queue.js';
+import { SimClock } from './clock.ts';
+import { EventQueue } from './event-queue.ts';
 
 function node() {
   const queue = new EventQueue({ seed: 1 });

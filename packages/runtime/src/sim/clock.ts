@@ -1,5 +1,5 @@
-import type { Clock, Timer } from '../base/clock.js';
-import type { EventQueue } from './event-queue.js';
+import type { Clock, Timer } from '../base/clock.ts';
+import type { EventQueue } from './event-queue.ts';
 
 export interface SimClockOptions {
   /** The node's name in the trace. */

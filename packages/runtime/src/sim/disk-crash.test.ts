@@ -1,10 +1,10 @@
 import { deepEqual } from 'node:assert/strict';
 import fc from 'fast-check';
 import t from 'tap';
-import type { Disk, DiskFile } from '../base/disk.js';
-import { SimClock } from './clock.js';
-import { SimDisk, type SimDiskOptions } from './disk.js';
-import { EventQueue } from './event-queue.js';
+import type { Disk, DiskFile } from '../base/disk.ts';
+import { SimClock } from './clock.ts';
+import { SimDisk, type SimDiskOptions } from './disk.ts';
+import { EventQueue } from './event-queue.ts';
 
 function newDisk(seed: number, options: Partial<SimDiskOptions> = {}) {
   const queue = new EventQueue({ seed });

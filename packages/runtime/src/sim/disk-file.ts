@@ -1,9 +1,9 @@
-import type { DiskFile, TransferHints } from '../base/disk.js';
-import { diskErrors } from '../base/disk-errors.js';
-import { invariant } from '../base/invariant.js';
-import type { PendingOperation } from './disk-faults.js';
-import type { Platter } from './platter.js';
-import type { StoredFile } from './stored-file.js';
+import type { DiskFile, TransferHints } from '../base/disk.ts';
+import { diskErrors } from '../base/disk-errors.ts';
+import { invariant } from '../base/invariant.ts';
+import type { PendingOperation } from './disk-faults.ts';
+import type { Platter } from './platter.ts';
+import type { StoredFile } from './stored-file.ts';
 
 /** What a file needs of its `SimDisk`. */
 interface Performer {

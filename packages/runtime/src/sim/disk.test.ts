@@ -1,8 +1,8 @@
 import t from 'tap';
-import { diskCases } from '../testing/disk-conformance.js';
-import { SimClock } from './clock.js';
-import { SimDisk, type SimDiskOptions } from './disk.js';
-import { EventQueue } from './event-queue.js';
+import { diskCases } from '../testing/disk-conformance.ts';
+import { SimClock } from './clock.ts';
+import { SimDisk, type SimDiskOptions } from './disk.ts';
+import { EventQueue } from './event-queue.ts';
 
 for (const { name, run } of diskCases) {
   t.test(`SimDisk: ${name}`, async () => {

@@ -1,12 +1,12 @@
 import { posix } from 'node:path';
-import type { Disk, DiskFile, DiskLock, DiskUsage, OpenOptions } from '../base/disk.js';
-import { diskErrors } from '../base/disk-errors.js';
-import type { SimClock } from './clock.js';
-import type { CrashOptions, DiskOperation, PendingOperation, SimDiskFaults } from './disk-faults.js';
-import { SimDiskFile } from './disk-file.js';
-import { Platter } from './platter.js';
-import type { SimRandom } from './random.js';
-import { StoredFile } from './stored-file.js';
+import type { Disk, DiskFile, DiskLock, DiskUsage, OpenOptions } from '../base/disk.ts';
+import { diskErrors } from '../base/disk-errors.ts';
+import type { SimClock } from './clock.ts';
+import type { CrashOptions, DiskOperation, PendingOperation, SimDiskFaults } from './disk-faults.ts';
+import { SimDiskFile } from './disk-file.ts';
+import { Platter } from './platter.ts';
+import type { SimRandom } from './random.ts';
+import { StoredFile } from './stored-file.ts';
 
 export interface SimDiskOptions {
   /** The clock of the process that uses the disk: its operations end when that clock lets them. */

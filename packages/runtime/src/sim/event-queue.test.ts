@@ -3,9 +3,9 @@
 import { execFileSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import t from 'tap';
-import { SimClock } from './clock.js';
-import { SimDisk } from './disk.js';
-import { EventQueue } from './event-queue.js';
+import { SimClock } from './clock.ts';
+import { SimDisk } from './disk.ts';
+import { EventQueue } from './event-queue.ts';
 
 /** Three nodes that write, sleep, pause and crash by chance; gives the trace. */
 async function world(seed: number | string): Promise<{ hash: string; events: number; lines: string[] }> {

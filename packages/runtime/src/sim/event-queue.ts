@@ -1,6 +1,6 @@
-import { EventHeap, type SimEvent } from './event-heap.js';
-import { SimRandom } from './random.js';
-import { Trace } from './trace.js';
+import { EventHeap, type SimEvent } from './event-heap.ts';
+import { SimRandom } from './random.ts';
+import { Trace } from './trace.ts';
 
 export interface RunOptions {
   /** Runs what is due up to this moment (inclusive), then stands at it, idle or not. */

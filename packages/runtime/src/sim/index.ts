@@ -1,5 +1,5 @@
-export { SimClock } from './clock.js';
-export { SimDisk } from './disk.js';
-export { type DiskOperation, noDiskFaults } from './disk-faults.js';
-export { EventQueue, SimulationFailure } from './event-queue.js';
-export { SimRandom } from './random.js';
+export { SimClock } from './clock.ts';
+export { SimDisk } from './disk.ts';
+export { type DiskOperation, noDiskFaults } from './disk-faults.ts';
+export { EventQueue, SimulationFailure } from './event-queue.ts';
+export { SimRandom } from './random.ts';

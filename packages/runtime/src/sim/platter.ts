@@ -1,10 +1,10 @@
 import { posix } from 'node:path';
-import { diskErrors } from '../base/disk-errors.js';
-import { below } from '../base/random.js';
-import { type CrashOptions, type DiskOperationKind, noDiskFaults, type SimDiskFaults } from './disk-faults.js';
-import type { SimRandom } from './random.js';
-import type { StoredFile, Survival } from './stored-file.js';
-import { StoredNames } from './stored-names.js';
+import { diskErrors } from '../base/disk-errors.ts';
+import { below } from '../base/random.ts';
+import { type CrashOptions, type DiskOperationKind, noDiskFaults, type SimDiskFaults } from './disk-faults.ts';
+import type { SimRandom } from './random.ts';
+import type { StoredFile, Survival } from './stored-file.ts';
+import { StoredNames } from './stored-names.ts';
 
 const sectorBytes = 512;
 

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { SimRandom } from './random.js';
+import { SimRandom } from './random.ts';
 
 function drawn(random: SimRandom, count = 20): number[] {
   return Array.from({ length: count }, () => random.u32());

@@ -1,4 +1,4 @@
-import type { Random } from '../base/random.js';
+import type { Random } from '../base/random.ts';
 
 /** A seeded sfc32 generator. */
 export class SimRandom implements Random {

@@ -1,4 +1,4 @@
-import { SparseBytes } from './sparse-bytes.js';
+import { SparseBytes } from './sparse-bytes.ts';
 
 /** A change of a file that a crash may undo. */
 interface PendingChange {

@@ -1,7 +1,7 @@
 import t from 'tap';
-import { SimRandom } from './random.js';
-import { StoredFile } from './stored-file.js';
-import { StoredNames } from './stored-names.js';
+import { SimRandom } from './random.ts';
+import { StoredFile } from './stored-file.ts';
+import { StoredNames } from './stored-names.ts';
 
 /** Paths after a crash, each with the letter of its file. */
 function after(names: StoredNames, keep: () => boolean, letters: Map<StoredFile, string>): string {

@@ -1,5 +1,5 @@
 import { posix } from 'node:path';
-import type { StoredFile } from './stored-file.js';
+import type { StoredFile } from './stored-file.ts';
 
 /** Creating, renaming or removing a name, until the directories it touches are synced. */
 interface NameChange {

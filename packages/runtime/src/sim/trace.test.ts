@@ -1,5 +1,5 @@
 import t from 'tap';
-import { Trace, type TraceField } from './trace.js';
+import { Trace, type TraceField } from './trace.ts';
 
 function hashOf(...lines: TraceField[][]): string {
   const trace = new Trace();

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { ByteBudget } from './byte-budget.js';
+import { ByteBudget } from './byte-budget.ts';
 
 t.test('ByteBudget: free bytes → taken at once; none → waits in order, a large one is not overtaken', async (t) => {
   const budget = new ByteBudget(100);

@@ -1,5 +1,5 @@
-import { defineErrors } from '../base/errors.js';
-import { invariant } from '../base/invariant.js';
+import { defineErrors } from '../base/errors.ts';
+import { invariant } from '../base/invariant.ts';
 
 export const byteBudgetErrors = defineErrors('BYTE_BUDGET', {
   TOO_LARGE: { retry: 'never', text: (bytes: number, bytesMax: number) => `${bytes} bytes are more than the whole budget of ${bytesMax} bytes` },

@@ -1,7 +1,7 @@
 import t from 'tap';
-import { SimClock } from '../sim/clock.js';
-import { EventQueue } from '../sim/event-queue.js';
-import { casLoop } from './cas-loop.js';
+import { SimClock } from '../sim/clock.ts';
+import { EventQueue } from '../sim/event-queue.ts';
+import { casLoop } from './cas-loop.ts';
 
 /** A versioned value that takes simulated time to read and write. */
 function world() {

@@ -1,7 +1,7 @@
-import type { Clock } from '../base/clock.js';
-import { defineErrors } from '../base/errors.js';
-import type { Random } from '../base/random.js';
-import { Backoff } from './retry.js';
+import type { Clock } from '../base/clock.ts';
+import { defineErrors } from '../base/errors.ts';
+import type { Random } from '../base/random.ts';
+import { Backoff } from './retry.ts';
 
 export const casErrors = defineErrors('CAS', {
   CONTENDED: {

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { forEachOf } from './each.js';
+import { forEachOf } from './each.ts';
 
 t.test('for each of: many items → each once, never more at a time than allowed', async (t) => {
   const done: number[] = [];

@@ -1,7 +1,7 @@
 import t from 'tap';
-import { SimClock } from '../sim/clock.js';
-import { EventQueue } from '../sim/event-queue.js';
-import { KeyedSlots } from './keyed-slots.js';
+import { SimClock } from '../sim/clock.ts';
+import { EventQueue } from '../sim/event-queue.ts';
+import { KeyedSlots } from './keyed-slots.ts';
 
 t.test('a key waits only for its own work, and not for good behind work that is stuck', async (t) => {
   const queue = new EventQueue({ seed: 1 });

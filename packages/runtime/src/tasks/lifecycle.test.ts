@@ -1,5 +1,5 @@
 import t from 'tap';
-import { Lifecycle } from './lifecycle.js';
+import { Lifecycle } from './lifecycle.ts';
 
 function recorder() {
   const log: string[] = [];

@@ -1,4 +1,4 @@
-import { defineErrors } from '../base/errors.js';
+import { defineErrors } from '../base/errors.ts';
 
 export const lifecycleErrors = defineErrors('LIFECYCLE', {
   CLOSED: { retry: 'never', text: (name: string) => `${name} was not started: shutdown is in progress` },

@@ -1,6 +1,6 @@
 import t from 'tap';
-import { EventQueue, SimClock } from '../sim/index.js';
-import { RateLimit } from './rate-limit.js';
+import { EventQueue, SimClock } from '../sim/index.ts';
+import { RateLimit } from './rate-limit.ts';
 
 async function msFor(limit: { bytesPerSecond?: number; entriesPerSecond?: number }, batches: number): Promise<number> {
   const queue = new EventQueue({ seed: 1 });

@@ -1,5 +1,5 @@
-import type { Clock } from '../base/clock.js';
-import { Pacer } from './pacer.js';
+import type { Clock } from '../base/clock.ts';
+import { Pacer } from './pacer.ts';
 
 export interface RateLimitOptions {
   clock: Clock;

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { recentMonoMs, recentWallMs } from './recent-time.js';
+import { recentMonoMs, recentWallMs } from './recent-time.ts';
 
 const ticking = (nowMs) => ({ monoMs: () => ++nowMs, wallMs: () => 1000 + ++nowMs });
 

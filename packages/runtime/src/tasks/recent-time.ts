@@ -1,4 +1,4 @@
-import type { Clock } from '../base/clock.js';
+import type { Clock } from '../base/clock.ts';
 
 // Like the clock's own methods, except that the calls of one event-loop callback share a reading. They serve statistics, timestamps
 // and coarse timeouts on the path of each message, and cannot measure synchronous work.

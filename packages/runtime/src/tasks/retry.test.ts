@@ -1,9 +1,9 @@
 import t from 'tap';
-import { defineErrors } from '../base/errors.js';
-import { SimClock } from '../sim/clock.js';
-import { EventQueue } from '../sim/event-queue.js';
-import { SimRandom } from '../sim/random.js';
-import { Backoff, retry } from './retry.js';
+import { defineErrors } from '../base/errors.ts';
+import { SimClock } from '../sim/clock.ts';
+import { EventQueue } from '../sim/event-queue.ts';
+import { SimRandom } from '../sim/random.ts';
+import { Backoff, retry } from './retry.ts';
 
 const errors = defineErrors('TEST_RETRY', {
   BUSY: { retry: 'later', text: () => 'busy' },

@@ -1,6 +1,6 @@
-import type { Clock } from '../base/clock.js';
-import { DaybookError } from '../base/errors.js';
-import type { Random } from '../base/random.js';
+import type { Clock } from '../base/clock.ts';
+import { DaybookError } from '../base/errors.ts';
+import type { Random } from '../base/random.ts';
 
 export interface BackoffOptions {
   random: Random;

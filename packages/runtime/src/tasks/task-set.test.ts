@@ -1,7 +1,7 @@
 import t from 'tap';
-import { SimClock } from '../sim/clock.js';
-import { EventQueue } from '../sim/event-queue.js';
-import { TaskSet } from './task-set.js';
+import { SimClock } from '../sim/clock.ts';
+import { EventQueue } from '../sim/event-queue.ts';
+import { TaskSet } from './task-set.ts';
 
 t.test('TaskSet.close: tasks running → told to stop and joined; later ones are not run', async (t) => {
   const queue = new EventQueue({ seed: 1 });

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { inOneSlice, inSlices, noteTraffic, takeTurn } from './time-slices.js';
+import { inOneSlice, inSlices, noteTraffic, takeTurn } from './time-slices.ts';
 
 /** Each step takes one millisecond, and the test ends the turns of the event loop. */
 function loop() {

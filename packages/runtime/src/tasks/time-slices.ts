@@ -1,5 +1,5 @@
-import type { Clock } from '../base/clock.js';
-import { recentMonoMs } from './recent-time.js';
+import type { Clock } from '../base/clock.ts';
+import { recentMonoMs } from './recent-time.ts';
 
 /** How long all sliced work together runs before the event loop polls for I/O again. One step may overrun it. */
 const sliceMs = 2;

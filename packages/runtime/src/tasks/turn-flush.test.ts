@@ -1,5 +1,5 @@
 import t from 'tap';
-import { flushAtEndOfTurn } from './turn-flush.js';
+import { flushAtEndOfTurn } from './turn-flush.ts';
 
 function loop() {
   const tasks = [];

@@ -1,4 +1,4 @@
-import type { Clock } from '../base/clock.js';
+import type { Clock } from '../base/clock.ts';
 
 /** Tasks that keep adding tasks continue in the next turn after so many passes. */
 const passesMax = 4;

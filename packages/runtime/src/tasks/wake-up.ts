@@ -1,4 +1,4 @@
-import type { Clock } from '../base/clock.js';
+import type { Clock } from '../base/clock.ts';
 
 /** A loop's sleep that others can end. A call that comes before the sleep is not lost. */
 export class WakeUp {

@@ -1,6 +1,6 @@
 import t from 'tap';
-import { EventQueue, SimClock } from '../sim/index.js';
-import { within } from './within.js';
+import { EventQueue, SimClock } from '../sim/index.ts';
+import { within } from './within.ts';
 
 t.test('within: the outcome comes in time → the outcome, and no timer is left', async (t) => {
   const queue = new EventQueue({ seed: 1 });

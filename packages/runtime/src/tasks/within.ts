@@ -1,4 +1,4 @@
-import type { Clock } from '../base/clock.js';
+import type { Clock } from '../base/clock.ts';
 
 /** Settles like `work`, unless that takes longer than `waitMaxMs`: then it rejects with `late()`, or resolves to undefined. The work is not cancelled. */
 export function within<T>(clock: Clock, waitMaxMs: number, work: Promise<T>): Promise<T | undefined>;

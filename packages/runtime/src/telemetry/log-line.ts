@@ -1,4 +1,4 @@
-import { printable, printableLines } from '../text/printable.js';
+import { printable, printableLines } from '../text/printable.ts';
 
 interface LoggedError {
   text: string;

@@ -1,8 +1,8 @@
 import t from 'tap';
-import { diskErrors } from '../base/disk-errors.js';
-import { SimClock } from '../sim/clock.js';
-import { EventQueue } from '../sim/event-queue.js';
-import { createLogger, type LoggerOptions, silentLogger } from './log.js';
+import { diskErrors } from '../base/disk-errors.ts';
+import { SimClock } from '../sim/clock.ts';
+import { EventQueue } from '../sim/event-queue.ts';
+import { createLogger, type LoggerOptions, silentLogger } from './log.ts';
 
 function logged(options: Partial<LoggerOptions> = {}) {
   const lines: string[] = [];

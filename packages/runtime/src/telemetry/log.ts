@@ -1,9 +1,9 @@
 import { createRequire } from 'node:module';
 import type { Logger as PinoLogger } from 'pino';
-import type { Clock } from '../base/clock.js';
-import { DaybookError } from '../base/errors.js';
-import { isoTime } from '../base/format-time.js';
-import { logLine } from './log-line.js';
+import type { Clock } from '../base/clock.ts';
+import { DaybookError } from '../base/errors.ts';
+import { isoTime } from '../base/format-time.ts';
+import { logLine } from './log-line.ts';
 
 /** Ids and numbers that belong to a line. An Error under `error` is written with its code and causes. */
 export type LogFields = Readonly<Record<string, unknown>>;

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { Metrics } from './metrics.js';
+import { Metrics } from './metrics.ts';
 
 t.test('Metrics: counter, gauge, histogram → on the scrape page', async (t) => {
   const metrics = new Metrics();

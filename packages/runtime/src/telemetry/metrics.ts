@@ -1,9 +1,9 @@
 import { createRequire } from 'node:module';
 import type * as PromClient from 'prom-client';
-import type { Clock } from '../base/clock.js';
-import { invariant } from '../base/invariant.js';
-import { atOnce, eachInSteps, inOneSlice, inSlices } from '../tasks/time-slices.js';
-import { UnlabelledHistogram } from './unlabelled-histogram.js';
+import type { Clock } from '../base/clock.ts';
+import { invariant } from '../base/invariant.ts';
+import { atOnce, eachInSteps, inOneSlice, inSlices } from '../tasks/time-slices.ts';
+import { UnlabelledHistogram } from './unlabelled-histogram.ts';
 
 /** Values of a metric's labels, by label name. */
 export type Labels<Name extends string> = Readonly<Record<Name, string>>;

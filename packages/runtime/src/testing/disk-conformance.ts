@@ -1,5 +1,5 @@
 import { deepEqual, equal, rejects } from 'node:assert/strict';
-import type { Disk, DiskFile } from '../base/disk.js';
+import type { Disk, DiskFile } from '../base/disk.ts';
 
 /** One promise of the `Disk` contract. `folder` is empty and the case's own. */
 export interface DiskCase {

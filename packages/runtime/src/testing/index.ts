@@ -2,8 +2,8 @@
 import { existsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-export { freePort, reservePort } from '../real/free-port.js';
-export { TcpProxy } from './tcp-proxy.js';
+export { freePort, reservePort } from '../real/free-port.ts';
+export { TcpProxy } from './tcp-proxy.ts';
 
 /** The `skip` option of a test that needs ZooKeeper. */
 export const withoutZooKeeper: string | false = process.env.DAYBOOK_WITHOUT_ZOOKEEPER === '1' && 'needs ZooKeeper';

@@ -1,5 +1,5 @@
-import { normalizeLines, unquoted } from './decode.js';
-import { lineAt, textErrors } from './errors.js';
+import { normalizeLines, unquoted } from './decode.ts';
+import { lineAt, textErrors } from './errors.ts';
 
 /**
  * The text of a key or secret file, or undefined for binary data. Persisted: every release must derive the same secret from

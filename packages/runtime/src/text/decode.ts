@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer';
 import { legacyHookDecode } from '@exodus/bytes/encoding-lite.js';
-import { lineAt, textErrors } from './errors.js';
+import { lineAt, textErrors } from './errors.ts';
 
 /** Decodes UTF-8, or UTF-16 with a byte order mark. Invalid bytes and zero bytes throw `TEXT_MALFORMED`; they are never replaced. */
 export function decodeText(bytes: Buffer, source: string): string {

@@ -1,4 +1,4 @@
-import { defineErrors } from '../base/errors.js';
+import { defineErrors } from '../base/errors.ts';
 
 export const textErrors = defineErrors('TEXT', {
   UNREADABLE: { retry: 'never', text: (source: string, cause: string) => `cannot read ${source}: ${cause}` },

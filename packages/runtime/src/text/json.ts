@@ -1,7 +1,7 @@
 import { type ParseError, printParseErrorCode, visit } from 'jsonc-parser';
-import { jsonShapeFault } from '../collections/json-shape.js';
-import { decodeText, normalizeLines } from './decode.js';
-import { lineAt, textErrors } from './errors.js';
+import { jsonShapeFault } from '../collections/json-shape.ts';
+import { decodeText, normalizeLines } from './decode.ts';
+import { lineAt, textErrors } from './errors.ts';
 
 // Unterminated strings and comments match too. Otherwise each later start would be tried, in quadratic time.
 const stringOrComment = /"[^"\\\n]*(?:\\.[^"\\\n]*)*"?|(?:\/\/|#)[^\n]*|\/\*[\s\S]*?(?:\*\/|$)/g;

@@ -1,5 +1,5 @@
 import { getBOMEncoding } from '@exodus/bytes/encoding-lite.js';
-import { textErrors } from './errors.js';
+import { textErrors } from './errors.ts';
 
 const lineBytesMax = 64 * 1024 * 1024;
 const [lf, cr] = [0x0a, 0x0d];

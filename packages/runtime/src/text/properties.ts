@@ -1,5 +1,5 @@
-import { normalizeLines, unquoted } from './decode.js';
-import { textErrors } from './errors.js';
+import { normalizeLines, unquoted } from './decode.ts';
+import { textErrors } from './errors.ts';
 
 export interface Property {
   readonly name: string;

@@ -13,7 +13,7 @@ import {
   readInputFile,
   readLines,
   strictJson,
-} from './index.js';
+} from './index.ts';
 
 function saved(text: string): Buffer[] {
   return ['\n', '\r\n', '\r']

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { bytesText, durationText, parseDurationMs } from './units.js';
+import { bytesText, durationText, parseDurationMs } from './units.ts';
 
 t.test('sizes and durations are printed in their largest unit', async (t) => {
   t.same([0, 1023.2, 1024, 1.5 * 2 ** 20, 2 ** 60].map(bytesText), ['0 B', '1023 B', '1.0 KiB', '1.5 MiB', '1024.0 PiB']);

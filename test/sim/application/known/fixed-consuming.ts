@@ -1,5 +1,5 @@
-import type { Program } from '../program.js';
-import { program, step } from './fixed.js';
+import type { Program } from '../program.ts';
+import { program, step } from './fixed.ts';
 
 /** Programs that showed a fault of retries, timeouts or handovers. */
 export const fixedConsumerFaults: Readonly<Record<string, Program>> = {

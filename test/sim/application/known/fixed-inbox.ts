@@ -1,5 +1,5 @@
-import type { Program } from '../program.js';
-import { program, step } from './fixed.js';
+import type { Program } from '../program.ts';
+import { program, step } from './fixed.ts';
 
 const inbox = { name: 'inbox1', device: 'tabAnn1', way: 'loop' };
 const message = { device: 'acmeServer2', keys: ['ann', 'cy'], color: 'red' };

@@ -1,5 +1,5 @@
-import type { Program, Step } from '../program.js';
-import { program, step } from './fixed.js';
+import type { Program, Step } from '../program.ts';
+import { program, step } from './fixed.ts';
 
 const job = step('send-jobs', { variant: 'now', keys: ['ann'] });
 const deploy = step('deploy', { worker: 'worker', number: 1 });

@@ -1,5 +1,5 @@
-import type { Program } from '../program.js';
-import { program, step } from './fixed.js';
+import type { Program } from '../program.ts';
+import { program, step } from './fixed.ts';
 
 const reader = { name: 'reader1', device: 'web1', variant: 'earliest', number: 0, way: 'loop', restMs: 0 };
 const message = { device: 'acmeServer2', keys: ['ann', 'cy'], color: 'red' };

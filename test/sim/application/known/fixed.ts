@@ -1,4 +1,4 @@
-import type { Program, Shape, Step } from '../program.js';
+import type { Program, Shape, Step } from '../program.ts';
 
 /** A step on the topic of `acme`. */
 export function step(kind: string, args: object = {}, afterMs: number = 100): Step {

@@ -1,6 +1,6 @@
-import type { Failure } from '../checks.js';
-import type { Program } from '../program.js';
-import type { KnownFailure } from './known-failure.js';
+import type { Failure } from '../checks.ts';
+import type { Program } from '../program.ts';
+import type { KnownFailure } from './known-failure.ts';
 
 export const knownFailures: readonly KnownFailure[] = [];
 

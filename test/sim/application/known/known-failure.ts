@@ -1,4 +1,4 @@
-import type { Program } from '../program.js';
+import type { Program } from '../program.ts';
 
 /** A fault that is still in the product. A test fails once its program no longer shows it. */
 export interface KnownFailure {

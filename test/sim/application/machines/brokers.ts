@@ -1,8 +1,8 @@
 import { type BrokerConfig, type FrontEnd, startFrontEnd } from '@daybook/broker';
 import type { ClusterWorld, TestBroker } from '@daybook/broker/testing';
 import { type Logger, silentLogger } from '@daybook/runtime';
-import type { Host, Network } from './network.js';
-import { tokenSettings } from './tokens.js';
+import type { Host, Network } from './network.ts';
+import { tokenSettings } from './tokens.ts';
 
 export const httpPort: number = 8080;
 export const binaryPort: number = 6650;

@@ -6,9 +6,9 @@ import type { Client, ClientOptions } from '@daybook/client';
 import type { Timer } from '@daybook/runtime';
 import { SimClock, type SimRandom } from '@daybook/runtime/sim';
 import { WebSocket } from 'ws';
-import { loadClient } from '#load-client';
-import type { Host, Network, SimSocket } from './network.js';
-import { withTopicDomain } from './topic-domain.js';
+import { loadClient } from './load-client.ts';
+import type { Host, Network, SimSocket } from './network.ts';
+import { withTopicDomain } from './topic-domain.ts';
 
 /** The library `ws` would otherwise end a socket by a real timer. */
 const neverMs = 2 ** 31 - 1;

@@ -1,7 +1,7 @@
 import { type Command, type CommandType, decodePulsarFrame, encodePulsarFrame, type PulsarFrame } from '@daybook/proto';
-import { binaryPort } from './brokers.js';
-import type { Device } from './device.js';
-import type { SimSocket } from './network.js';
+import { binaryPort } from './brokers.ts';
+import type { Device } from './device.ts';
+import type { SimSocket } from './network.ts';
 
 const notices: readonly CommandType[] = ['ACTIVE_CONSUMER_CHANGE', 'REACHED_END_OF_TOPIC'];
 

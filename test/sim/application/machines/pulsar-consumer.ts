@@ -1,8 +1,8 @@
 import { inflateSync } from 'node:zlib';
 import type { ConsumerMessage, ConsumerOptions } from '@daybook/client';
 import { batchIn, type Command, decodeMessage, type StoredMessage, type WireMessageId } from '@daybook/proto';
-import type { Device } from './device.js';
-import { PulsarConnection } from './pulsar-connection.js';
+import type { Device } from './device.ts';
+import { PulsarConnection } from './pulsar-connection.ts';
 
 export interface PulsarTarget extends Pick<ConsumerOptions, 'type' | 'prefetchCount'> {
   readonly addresses: readonly string[];

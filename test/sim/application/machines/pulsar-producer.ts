@@ -1,7 +1,7 @@
 import { deflateSync } from 'node:zlib';
 import { type Command, decodeMessageIdText, encodeMessage, encodeMessageIdText, joinBatch, type MessageMetadata, messageIdOf } from '@daybook/proto';
-import type { Device } from './device.js';
-import { PulsarConnection } from './pulsar-connection.js';
+import type { Device } from './device.ts';
+import { PulsarConnection } from './pulsar-connection.ts';
 
 export interface PulsarMessage {
   readonly text: string;

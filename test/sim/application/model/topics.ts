@@ -1,5 +1,5 @@
-import { type Shape, type Tenant, tenants } from '../program.js';
-import type { World } from '../world.js';
+import { type Shape, type Tenant, tenants } from '../program.ts';
+import type { World } from '../world.ts';
 
 /** What the application knows of a message that it has sent. */
 export interface Sent {

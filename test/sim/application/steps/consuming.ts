@@ -1,18 +1,18 @@
-import type { StepKind } from '../program.js';
-import { bigBacklog } from './consuming/backlogs.js';
-import { cancelKinds } from './consuming/cancel.js';
-import { binaryConsumer, consume, workQueue } from './consuming/consume.js';
-import { controlKinds } from './consuming/controls.js';
-import { fairQueues } from './consuming/fair-queues.js';
-import { lateAnswers } from './consuming/late-answers.js';
-import { operatorKinds } from './consuming/operator.js';
-import { streamAnswer } from './consuming/recipes/stream-answer.js';
-import { transform } from './consuming/recipes/transform.js';
-import { consumerRules } from './consuming/rules.js';
-import { seekGaps } from './consuming/seek-gaps.js';
-import { sendJobs } from './consuming/send-jobs.js';
-import { typeChange } from './consuming/type-changes.js';
-import { wrongClockSeek } from './consuming/wrong-clocks.js';
+import type { StepKind } from '../program.ts';
+import { bigBacklog } from './consuming/backlogs.ts';
+import { cancelKinds } from './consuming/cancel.ts';
+import { binaryConsumer, consume, workQueue } from './consuming/consume.ts';
+import { controlKinds } from './consuming/controls.ts';
+import { fairQueues } from './consuming/fair-queues.ts';
+import { lateAnswers } from './consuming/late-answers.ts';
+import { operatorKinds } from './consuming/operator.ts';
+import { streamAnswer } from './consuming/recipes/stream-answer.ts';
+import { transform } from './consuming/recipes/transform.ts';
+import { consumerRules } from './consuming/rules.ts';
+import { seekGaps } from './consuming/seek-gaps.ts';
+import { sendJobs } from './consuming/send-jobs.ts';
+import { typeChange } from './consuming/type-changes.ts';
+import { wrongClockSeek } from './consuming/wrong-clocks.ts';
 
 export const consumingKinds: readonly StepKind[] = [
   consume,

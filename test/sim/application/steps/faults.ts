@@ -1,8 +1,8 @@
-import type { BrokerMachine } from '../machines/brokers.js';
-import type { Device } from '../machines/device.js';
-import { Topics } from '../model/topics.js';
-import type { Arguments, StepKind } from '../program.js';
-import type { World } from '../world.js';
+import type { BrokerMachine } from '../machines/brokers.ts';
+import type { Device } from '../machines/device.ts';
+import { Topics } from '../model/topics.ts';
+import type { Arguments, StepKind } from '../program.ts';
+import type { World } from '../world.ts';
 
 /* What happens to brokers, devices and the connections between them. Every fault heals by itself. */
 

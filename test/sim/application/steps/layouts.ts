@@ -1,6 +1,6 @@
-import { type Topic, Topics } from '../model/topics.js';
-import type { StepKind, Tenant } from '../program.js';
-import type { World } from '../world.js';
+import { type Topic, Topics } from '../model/topics.ts';
+import type { StepKind, Tenant } from '../program.ts';
+import type { World } from '../world.ts';
 
 /* An operator changes where a topic's messages go. Any of these requests may be refused, or lose its response. */
 

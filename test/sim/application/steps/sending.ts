@@ -1,17 +1,17 @@
-import type { StepKind } from '../program.js';
-import { keep } from './sending/archive.js';
-import { changeIfMatch } from './sending/conditions.js';
-import { profile } from './sending/erasure.js';
-import { messageKinds } from './sending/messages.js';
-import { pipelineKinds } from './sending/pipelines.js';
-import { policyKinds } from './sending/policies.js';
-import { producerKinds } from './sending/producers.js';
-import { scaleUnderTraffic } from './sending/scaling.js';
-import { transact } from './sending/transactions.js';
-import { userKinds } from './sending/users.js';
-import { measureSend } from './sending/work.js';
+import type { StepKind } from '../program.ts';
+import { keep } from './sending/archive.ts';
+import { changeIfMatch } from './sending/conditions.ts';
+import { profile } from './sending/erasure.ts';
+import { messageKinds } from './sending/messages.ts';
+import { pipelineKinds } from './sending/pipelines.ts';
+import { policyKinds } from './sending/policies.ts';
+import { producerKinds } from './sending/producers.ts';
+import { scaleUnderTraffic } from './sending/scaling.ts';
+import { transact } from './sending/transactions.ts';
+import { userKinds } from './sending/users.ts';
+import { measureSend } from './sending/work.ts';
 
-export { keys } from './sending/senders.js';
+export { keys } from './sending/senders.ts';
 
 export const sendingKinds: readonly StepKind[] = [
   ...messageKinds,

@@ -1,8 +1,8 @@
 import { diskErrors } from '@daybook/runtime';
 import { EventQueue, SimClock, SimDisk } from '@daybook/runtime/sim';
 import t from 'tap';
-import { LedgerDirectories } from '../files/ledger-directories.js';
-import { CheckpointDirectories, isNewestKnown } from './checkpoint-directories.js';
+import { LedgerDirectories } from '../files/ledger-directories.ts';
+import { CheckpointDirectories, isNewestKnown } from './checkpoint-directories.ts';
 
 const ledgerDirectories = ['/a', '/b'];
 const journalDirectories = ['/j', '/k'];

@@ -1,6 +1,6 @@
 import { DaybookError, diskErrors } from '@daybook/runtime';
-import { bookieErrors } from '../../errors.js';
-import type { LedgerDirectories } from '../files/ledger-directories.js';
+import { bookieErrors } from '../../errors.ts';
+import type { LedgerDirectories } from '../files/ledger-directories.ts';
 
 /**
  * Where checkpoints are published: in every ledger directory and in every journal directory. A start goes without a ledger directory that fails, but never

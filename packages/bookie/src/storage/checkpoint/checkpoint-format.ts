@@ -1,7 +1,7 @@
 import { crc32c } from '@daybook/runtime';
-import { bookieErrors } from '../../errors.js';
-import type { JournalMark, JournalMarks } from '../../journal/journal-mark.js';
-import { readId, writeId } from '../files/batch-bytes.js';
+import { bookieErrors } from '../../errors.ts';
+import type { JournalMark, JournalMarks } from '../../journal/journal-mark.ts';
+import { readId, writeId } from '../files/batch-bytes.ts';
 
 /**
  * Bytes of `lastMark`, in every ledger directory: what the ledger directories hold, and from where on the journals are still needed. All integers big endian.

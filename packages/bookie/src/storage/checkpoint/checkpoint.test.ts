@@ -1,8 +1,8 @@
 import { diskErrors } from '@daybook/runtime';
 import t from 'tap';
-import type { Bookie } from '../../bookie-api.js';
-import { SimBookie, smallBypass } from '../../testing/sim-bookie.js';
-import { replaceFile } from '../files/replace-file.js';
+import type { Bookie } from '../../bookie-api.ts';
+import { SimBookie, smallBypass } from '../../testing/sim-bookie.ts';
+import { replaceFile } from '../files/replace-file.ts';
 
 /** A second call repairs it. */
 const flipCopy = (sim: SimBookie, directory: string) => sim.disk.flipBit(`${directory}/lastMark`, 9, 0);

@@ -1,9 +1,9 @@
 import { type Disk, type DiskFile, diskErrors, invariant } from '@daybook/runtime';
-import { bookieErrors } from '../../errors.js';
-import { covers } from '../../journal/journal-mark.js';
-import { readWholeFile, removeFile, replaceFile } from '../files/replace-file.js';
-import { type CheckpointDirectories, fatally, isNewestKnown } from './checkpoint-directories.js';
-import { type Checkpoint, checkpointFileName, decodeCheckpoint, encodeCheckpoint } from './checkpoint-format.js';
+import { bookieErrors } from '../../errors.ts';
+import { covers } from '../../journal/journal-mark.ts';
+import { readWholeFile, removeFile, replaceFile } from '../files/replace-file.ts';
+import { type CheckpointDirectories, fatally, isNewestKnown } from './checkpoint-directories.ts';
+import { type Checkpoint, checkpointFileName, decodeCheckpoint, encodeCheckpoint } from './checkpoint-format.ts';
 
 /** How far numbers jump past an unreadable copy, which may hold an uncommitted checkpoint. Far more than the attempts between two commits. */
 const unseenNumbers = 1 << 20;

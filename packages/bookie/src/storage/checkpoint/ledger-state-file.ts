@@ -1,10 +1,10 @@
 import type { Disk } from '@daybook/runtime';
-import { bookieErrors } from '../../errors.js';
-import { readWholeFile, replaceFile } from '../files/replace-file.js';
-import type { CheckpointDirectories, UnreadCopies } from './checkpoint-directories.js';
-import { ExplicitLacs } from './explicit-lacs.js';
-import type { LedgerStates } from './ledger-state.js';
-import { decodeLedgerStates, encodeLedgerStates, type LedgerStateSnapshot, ledgerStatesFileName } from './ledger-state-format.js';
+import { bookieErrors } from '../../errors.ts';
+import { readWholeFile, replaceFile } from '../files/replace-file.ts';
+import type { CheckpointDirectories, UnreadCopies } from './checkpoint-directories.ts';
+import { ExplicitLacs } from './explicit-lacs.ts';
+import type { LedgerStates } from './ledger-state.ts';
+import { decodeLedgerStates, encodeLedgerStates, type LedgerStateSnapshot, ledgerStatesFileName } from './ledger-state-format.ts';
 
 /**
  * Keeps the snapshot of the ledgers' states on disk; written before the checkpoint that needs it, and only when something changed. It is in every ledger

@@ -1,7 +1,7 @@
 import { explicitLacBytesMax } from '@daybook/proto';
 import { crc32c } from '@daybook/runtime';
-import { bookieErrors } from '../../errors.js';
-import { readId, writeId } from '../files/batch-bytes.js';
+import { bookieErrors } from '../../errors.ts';
+import { readId, writeId } from '../files/batch-bytes.ts';
 
 /**
  * Bytes of `ledgers`, in every ledger directory: which ledgers exist, their master keys and fences, as of some moment at or after the checkpoint's mark.

@@ -1,7 +1,7 @@
 import { masterKeyBytes } from '@daybook/proto';
 import { type Clock, invariant } from '@daybook/runtime';
-import { grown } from '../files/range-chains.js';
-import type { DeletedLedger, LedgerState, LedgerStateSource } from './ledger-state-format.js';
+import { grown } from '../files/range-chains.ts';
+import type { DeletedLedger, LedgerState, LedgerStateSource } from './ledger-state-format.ts';
 
 /** How many deleted ledgers are remembered as fenced; beyond it the oldest ones are forgotten. */
 const deletedCountMax = 250_000;

@@ -1,6 +1,6 @@
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
-import { BadEntries, type BadEntry } from './bad-entries.js';
+import { BadEntries, type BadEntry } from './bad-entries.ts';
 
 function make() {
   const told: BadEntry[] = [];

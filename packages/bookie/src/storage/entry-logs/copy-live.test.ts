@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import t from 'tap';
-import type { Run } from '../log-index/index-format.js';
-import { chunksOf } from './copy-live.js';
+import type { Run } from '../log-index/index-format.ts';
+import { chunksOf } from './copy-live.ts';
 
 const anyRuns = fc.array(
   fc.record({

@@ -1,11 +1,11 @@
-import { bookieErrors } from '../../errors.js';
-import type { LogExtent } from '../checkpoint/checkpoint-format.js';
-import { isLogRecord } from '../log-index/entry-log-format.js';
-import type { Run } from '../log-index/index-format.js';
-import { forEachRun } from '../log-index/index-table.js';
-import type { LedgerCache } from '../log-index/ledger-cache.js';
-import type { LogFiles } from '../log-index/log-files.js';
-import { RunBuilder } from '../log-index/run-builder.js';
+import { bookieErrors } from '../../errors.ts';
+import type { LogExtent } from '../checkpoint/checkpoint-format.ts';
+import { isLogRecord } from '../log-index/entry-log-format.ts';
+import type { Run } from '../log-index/index-format.ts';
+import { forEachRun } from '../log-index/index-table.ts';
+import type { LedgerCache } from '../log-index/ledger-cache.ts';
+import type { LogFiles } from '../log-index/log-files.ts';
+import { RunBuilder } from '../log-index/run-builder.ts';
 
 export interface CopyOptions {
   source: LogExtent;

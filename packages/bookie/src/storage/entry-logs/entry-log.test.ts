@@ -1,8 +1,8 @@
 import { RealDisk } from '@daybook/runtime/real';
 import { EventQueue, SimClock, SimDisk, SimRandom } from '@daybook/runtime/sim';
 import t from 'tap';
-import { logFileName, logHeaderBytes } from '../log-index/entry-log-format.js';
-import { OpenLog } from './entry-log.js';
+import { logFileName, logHeaderBytes } from '../log-index/entry-log-format.ts';
+import { OpenLog } from './entry-log.ts';
 
 const records = { buffer: Buffer.alloc(1000, 1), start: 0, end: 1000, mode: 'cached' };
 

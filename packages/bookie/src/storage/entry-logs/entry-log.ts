@@ -1,13 +1,13 @@
 import { type Disk, type DiskFile, diskErrors, invariant } from '@daybook/runtime';
 import { directBlockBytes } from '@daybook/runtime/internal';
-import { bookieErrors } from '../../errors.js';
-import { readWholeFile } from '../files/replace-file.js';
-import { syncOrFail } from '../files/sync-or-fail.js';
-import { decodeLogHeader, encodeLogHeader, logFileName, logHeaderBytes } from '../log-index/entry-log-format.js';
-import { checkIndex } from '../log-index/index-check.js';
-import { encodeFrame, encodeIndexHeader, indexFileName, indexHeaderBytes, type LedgerRow, type Run } from '../log-index/index-format.js';
-import { buildIndexTable } from '../log-index/index-table.js';
-import { OpenIndex } from '../log-index/open-index.js';
+import { bookieErrors } from '../../errors.ts';
+import { readWholeFile } from '../files/replace-file.ts';
+import { syncOrFail } from '../files/sync-or-fail.ts';
+import { decodeLogHeader, encodeLogHeader, logFileName, logHeaderBytes } from '../log-index/entry-log-format.ts';
+import { checkIndex } from '../log-index/index-check.ts';
+import { encodeFrame, encodeIndexHeader, indexFileName, indexHeaderBytes, type LedgerRow, type Run } from '../log-index/index-format.ts';
+import { buildIndexTable } from '../log-index/index-table.ts';
+import { OpenIndex } from '../log-index/open-index.ts';
 
 export const gentleStepBytes: number = 256 * 1024;
 

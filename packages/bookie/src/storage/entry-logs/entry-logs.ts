@@ -1,19 +1,19 @@
 import { DaybookError, type Disk, diskErrors } from '@daybook/runtime';
-import { bookieErrors } from '../../errors.js';
-import type { Checkpoint, LogExtent } from '../checkpoint/checkpoint-format.js';
-import type { LedgerDirectories } from '../files/ledger-directories.js';
-import { LeftoverFiles } from '../files/leftover-files.js';
-import { logHeaderBytes, logIdIn } from '../log-index/entry-log-format.js';
-import type { LedgerRow, Run } from '../log-index/index-format.js';
-import type { RebuiltIndex } from '../log-index/index-rebuild.js';
-import { decodeLedgerTable } from '../log-index/index-table.js';
-import type { LedgerCache } from '../log-index/ledger-cache.js';
-import type { LogFiles } from '../log-index/log-files.js';
-import { OpenLog } from './entry-log.js';
-import { checkLogFiles, eachToRead, endOfIndex } from './load-log.js';
-import { extentOf, type LogStatus, statusOf } from './log-status.js';
-import { RetiredLogs } from './retired-logs.js';
-import { UnsealedLogs } from './unsealed-logs.js';
+import { bookieErrors } from '../../errors.ts';
+import type { Checkpoint, LogExtent } from '../checkpoint/checkpoint-format.ts';
+import type { LedgerDirectories } from '../files/ledger-directories.ts';
+import { LeftoverFiles } from '../files/leftover-files.ts';
+import { logHeaderBytes, logIdIn } from '../log-index/entry-log-format.ts';
+import type { LedgerRow, Run } from '../log-index/index-format.ts';
+import type { RebuiltIndex } from '../log-index/index-rebuild.ts';
+import { decodeLedgerTable } from '../log-index/index-table.ts';
+import type { LedgerCache } from '../log-index/ledger-cache.ts';
+import type { LogFiles } from '../log-index/log-files.ts';
+import { OpenLog } from './entry-log.ts';
+import { checkLogFiles, eachToRead, endOfIndex } from './load-log.ts';
+import { extentOf, type LogStatus, statusOf } from './log-status.ts';
+import { RetiredLogs } from './retired-logs.ts';
+import { UnsealedLogs } from './unsealed-logs.ts';
 
 export interface EntryLogsOptions {
   disk: Disk;

@@ -1,9 +1,9 @@
 import { DaybookError, type Disk } from '@daybook/runtime';
-import { bookieErrors } from '../../errors.js';
-import type { LogExtent } from '../checkpoint/checkpoint-format.js';
-import type { LedgerDirectories } from '../files/ledger-directories.js';
-import type { LedgerCache } from '../log-index/ledger-cache.js';
-import type { LogFiles } from '../log-index/log-files.js';
+import { bookieErrors } from '../../errors.ts';
+import type { LogExtent } from '../checkpoint/checkpoint-format.ts';
+import type { LedgerDirectories } from '../files/ledger-directories.ts';
+import type { LedgerCache } from '../log-index/ledger-cache.ts';
+import type { LogFiles } from '../log-index/log-files.ts';
 
 /** Does the same in every directory, those that were taken out included, as far as they can be read. */
 export async function eachToRead(directories: LedgerDirectories, task: (path: string) => Promise<void>): Promise<void> {

@@ -1,6 +1,6 @@
-import type { LogExtent } from '../checkpoint/checkpoint-format.js';
-import type { LogFiles } from '../log-index/log-files.js';
-import type { OpenLog } from './entry-log.js';
+import type { LogExtent } from '../checkpoint/checkpoint-format.ts';
+import type { LogFiles } from '../log-index/log-files.ts';
+import type { OpenLog } from './entry-log.ts';
 
 export interface LogStatus extends LogExtent {
   /** `abandoned`: not written any more, and not sealed before the next start. `damaged`: named by the checkpoint, and not usable. */

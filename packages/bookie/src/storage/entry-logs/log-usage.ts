@@ -1,10 +1,10 @@
 import { DaybookError } from '@daybook/runtime';
-import { logHeaderBytes } from '../log-index/entry-log-format.js';
-import { forEachLedgerRow } from '../log-index/index-table.js';
-import type { LedgerCache } from '../log-index/ledger-cache.js';
-import { ledgerRowOf } from '../log-index/open-index.js';
-import type { OpenLog } from './entry-log.js';
-import type { EntryLogs } from './entry-logs.js';
+import { logHeaderBytes } from '../log-index/entry-log-format.ts';
+import { forEachLedgerRow } from '../log-index/index-table.ts';
+import type { LedgerCache } from '../log-index/ledger-cache.ts';
+import { ledgerRowOf } from '../log-index/open-index.ts';
+import type { OpenLog } from './entry-log.ts';
+import type { EntryLogs } from './entry-logs.ts';
 
 /** How much of an entry log is of ledgers that exist. */
 export interface LogUse {

@@ -1,7 +1,7 @@
 import { DaybookError, type Disk } from '@daybook/runtime';
-import type { LogExtent } from '../checkpoint/checkpoint-format.js';
-import type { LedgerCache } from '../log-index/ledger-cache.js';
-import type { LogFiles } from '../log-index/log-files.js';
+import type { LogExtent } from '../checkpoint/checkpoint-format.ts';
+import type { LedgerCache } from '../log-index/ledger-cache.ts';
+import type { LogFiles } from '../log-index/log-files.ts';
 
 /** Logs that are gone for everybody in this process: once a checkpoint without them counts, their files go. */
 export class RetiredLogs {

@@ -1,11 +1,11 @@
 import { below } from '@daybook/runtime';
 import { SimRandom } from '@daybook/runtime/sim';
 import t from 'tap';
-import type { Bookie } from '../../bookie-api.js';
-import { entryOf } from '../../testing/batches.js';
-import { crashPoints } from '../../testing/crash-points.js';
-import { SimBookie, type SimBookieOptions } from '../../testing/sim-bookie.js';
-import type { ScrubReport } from './scrubber.js';
+import type { Bookie } from '../../bookie-api.ts';
+import { entryOf } from '../../testing/batches.ts';
+import { crashPoints } from '../../testing/crash-points.ts';
+import { SimBookie, type SimBookieOptions } from '../../testing/sim-bookie.ts';
+import type { ScrubReport } from './scrubber.ts';
 
 const directory = '/data/ledgers';
 const logPath = (logId: number): string => `${directory}/${String(logId).padStart(16, '0')}.log`;

@@ -1,13 +1,13 @@
 import { type Clock, DaybookError, type Disk, type Logger, TaskSet, type Timer } from '@daybook/runtime';
 import { backoffMs, RateLimit } from '@daybook/runtime/internal';
-import { bookieErrors } from '../../errors.js';
-import { syncOrFail } from '../files/sync-or-fail.js';
-import { Turns } from '../files/turns.js';
-import { encodeLogHeader } from '../log-index/entry-log-format.js';
-import { type RebuildOptions, type RebuiltIndex, rebuildIndex, scanLog } from '../log-index/index-rebuild.js';
-import { checkLog, type LogFindings } from '../log-index/log-check.js';
-import type { BadEntries, BadEntry } from './bad-entries.js';
-import type { LogStatus } from './log-status.js';
+import { bookieErrors } from '../../errors.ts';
+import { syncOrFail } from '../files/sync-or-fail.ts';
+import { Turns } from '../files/turns.ts';
+import { encodeLogHeader } from '../log-index/entry-log-format.ts';
+import { type RebuildOptions, type RebuiltIndex, rebuildIndex, scanLog } from '../log-index/index-rebuild.ts';
+import { checkLog, type LogFindings } from '../log-index/log-check.ts';
+import type { BadEntries, BadEntry } from './bad-entries.ts';
+import type { LogStatus } from './log-status.ts';
 
 /** What the scrubber needs of the storage. */
 export interface ScrubbedStorage {

@@ -1,5 +1,5 @@
-import type { Run } from '../log-index/index-format.js';
-import type { OpenLog } from './entry-log.js';
+import type { Run } from '../log-index/index-format.ts';
+import type { OpenLog } from './entry-log.ts';
 
 /**
  * The logs that are not sealed: at most one that flushes write to and one that compaction writes to, and those that are abandoned: not written any more (their

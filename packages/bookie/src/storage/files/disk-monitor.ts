@@ -1,8 +1,8 @@
 import { type Clock, DaybookError, type Disk, type DiskUsage, type Logger, type Timer } from '@daybook/runtime';
-import { bookieErrors } from '../../errors.js';
-import { type DiskLevel, type DiskObservation, type DiskThresholds, levelOf, reserveBytesFor, usedShare } from './disk-usage.js';
-import type { LedgerDirectories } from './ledger-directories.js';
-import { ReserveFile } from './reserve-file.js';
+import { bookieErrors } from '../../errors.ts';
+import { type DiskLevel, type DiskObservation, type DiskThresholds, levelOf, reserveBytesFor, usedShare } from './disk-usage.ts';
+import type { LedgerDirectories } from './ledger-directories.ts';
+import { ReserveFile } from './reserve-file.ts';
 
 export interface DiskMonitorOptions {
   disk: Disk;

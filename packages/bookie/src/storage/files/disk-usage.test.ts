@@ -1,5 +1,5 @@
 import t from 'tap';
-import { type DiskLevel, type DiskObservation, levelOf, reserveBytesFor, roomBytes } from './disk-usage.js';
+import { type DiskLevel, type DiskObservation, levelOf, reserveBytesFor, roomBytes } from './disk-usage.ts';
 
 const thresholds = { warn: 0.9, full: 0.95, lowWater: 0.92 };
 

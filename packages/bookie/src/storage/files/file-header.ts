@@ -1,6 +1,6 @@
 import { crc32c } from '@daybook/runtime';
-import { bookieErrors } from '../../errors.js';
-import { readId, writeId } from './batch-bytes.js';
+import { bookieErrors } from '../../errors.ts';
+import { readId, writeId } from './batch-bytes.ts';
 
 /** Entry logs, indexes and ledger maps start alike: magic u32, version u32, file id i64, zeros, and a CRC32C of the bytes before it. */
 export const headerBytes = 64;

@@ -1,8 +1,8 @@
 import { diskErrors, invariant } from '@daybook/runtime';
 import { EventQueue, SimClock, SimDisk } from '@daybook/runtime/sim';
 import t from 'tap';
-import { bookieErrors } from '../../errors.js';
-import { LedgerDirectories } from './ledger-directories.js';
+import { bookieErrors } from '../../errors.ts';
+import { LedgerDirectories } from './ledger-directories.ts';
 
 const broken = diskErrors.IO('/a/x', 'broken');
 const paths = ['/a', '/b', '/c'];

@@ -1,6 +1,6 @@
 import { DaybookError, type Disk, diskErrors } from '@daybook/runtime';
-import { bookieErrors } from '../../errors.js';
-import { reserveBytesFor, roomBytes } from './disk-usage.js';
+import { bookieErrors } from '../../errors.ts';
+import { reserveBytesFor, roomBytes } from './disk-usage.ts';
 
 export interface FailedDirectory {
   path: string;

@@ -1,5 +1,5 @@
 import { DaybookError, type Disk } from '@daybook/runtime';
-import type { LedgerDirectories } from './ledger-directories.js';
+import type { LedgerDirectories } from './ledger-directories.ts';
 
 /** Files that no checkpoint names: the rest of what did not become part of one. */
 export class LeftoverFiles {

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { RangeChains } from './range-chains.js';
+import { RangeChains } from './range-chains.ts';
 
 interface Range {
   first: number;

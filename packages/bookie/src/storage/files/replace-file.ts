@@ -1,5 +1,5 @@
 import { type Disk, diskErrors } from '@daybook/runtime';
-import { syncOrFail } from './sync-or-fail.js';
+import { syncOrFail } from './sync-or-fail.ts';
 
 /** Replaces a small file so that a crash leaves the old or the new content, whole; durable when it resolves. */
 export async function replaceFile(disk: Disk, directory: string, name: string, bytes: Uint8Array): Promise<void> {

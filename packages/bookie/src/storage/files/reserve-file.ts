@@ -1,5 +1,5 @@
 import { type Disk, diskErrors } from '@daybook/runtime';
-import { syncOrFail } from './sync-or-fail.js';
+import { syncOrFail } from './sync-or-fail.ts';
 
 export const reserveFileName = 'reserve';
 const chunkBytes = 1 << 20;

@@ -1,5 +1,5 @@
 import { diskErrors } from '@daybook/runtime';
-import { bookieErrors } from '../../errors.js';
+import { bookieErrors } from '../../errors.ts';
 
 /**
  * Runs a sync. After a failed one the page cache cannot be trusted: the error says that the bookie must stop (rule "a failed sync ends the process"), so that nobody takes it for one

@@ -1,7 +1,7 @@
 import t, { type Test } from 'tap';
-import { entryOf } from '../../testing/batches.js';
-import { SimBookie } from '../../testing/sim-bookie.js';
-import { SimLedgers } from '../../testing/sim-ledgers.js';
+import { entryOf } from '../../testing/batches.ts';
+import { SimBookie } from '../../testing/sim-bookie.ts';
+import { SimLedgers } from '../../testing/sim-ledgers.ts';
 
 interface Scene {
   sim: SimBookie;

@@ -1,11 +1,11 @@
 import { type Clock, DaybookError, type Disk, diskErrors, type Logger } from '@daybook/runtime';
 import { RateLimit } from '@daybook/runtime/internal';
-import { bookieErrors } from '../../errors.js';
-import { copyLive } from '../entry-logs/copy-live.js';
-import type { OpenLog } from '../entry-logs/entry-log.js';
-import { type LogUse, liveShare } from '../entry-logs/log-usage.js';
-import { roomBytes } from '../files/disk-usage.js';
-import type { LedgerStorage } from '../ledger-storage.js';
+import { bookieErrors } from '../../errors.ts';
+import { copyLive } from '../entry-logs/copy-live.ts';
+import type { OpenLog } from '../entry-logs/entry-log.ts';
+import { type LogUse, liveShare } from '../entry-logs/log-usage.ts';
+import { roomBytes } from '../files/disk-usage.ts';
+import type { LedgerStorage } from '../ledger-storage.ts';
 
 export interface CompactorOptions {
   storage: LedgerStorage;

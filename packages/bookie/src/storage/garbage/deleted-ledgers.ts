@@ -2,9 +2,9 @@ import type { LedgerRecords, VersionedLedger } from '@daybook/metadata';
 import type { BookieId, LedgerId } from '@daybook/proto';
 import { type Clock, errorCode, forEachOf } from '@daybook/runtime';
 import { RateLimit } from '@daybook/runtime/internal';
-import { bookieErrors } from '../../errors.js';
-import type { MetadataAge } from '../../metadata-age.js';
-import type { LedgerStorage } from '../ledger-storage.js';
+import { bookieErrors } from '../../errors.ts';
+import type { MetadataAge } from '../../metadata-age.ts';
+import type { LedgerStorage } from '../ledger-storage.ts';
 
 /** What garbage collection asks the cluster's metadata. */
 export type LedgerListing = Pick<LedgerRecords, 'list' | 'read'>;

@@ -1,7 +1,7 @@
 import type { Clock } from '@daybook/runtime';
-import { liveShare } from '../entry-logs/log-usage.js';
-import type { LedgerStorage } from '../ledger-storage.js';
-import type { CompactionFailure, CompactionOutcome } from './compaction.js';
+import { liveShare } from '../entry-logs/log-usage.ts';
+import type { LedgerStorage } from '../ledger-storage.ts';
+import type { CompactionFailure, CompactionOutcome } from './compaction.ts';
 
 export type CompactionKind = 'minor' | 'major';
 

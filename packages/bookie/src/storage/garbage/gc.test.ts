@@ -1,9 +1,9 @@
 import type { BookieId } from '@daybook/proto';
 import t, { type Test } from 'tap';
-import { entryOf, testKey } from '../../testing/batches.js';
-import { SimBookie } from '../../testing/sim-bookie.js';
-import { metadataOf, SimLedgers, unavailable } from '../../testing/sim-ledgers.js';
-import { LedgerStates } from '../checkpoint/ledger-state.js';
+import { entryOf, testKey } from '../../testing/batches.ts';
+import { SimBookie } from '../../testing/sim-bookie.ts';
+import { metadataOf, SimLedgers, unavailable } from '../../testing/sim-ledgers.ts';
+import { LedgerStates } from '../checkpoint/ledger-state.ts';
 
 interface Made {
   sim: SimBookie;

@@ -1,11 +1,11 @@
 import { type Clock, DaybookError, type Logger, TaskSet, type Timer } from '@daybook/runtime';
-import { bookieErrors } from '../../errors.js';
-import type { LogExtent } from '../checkpoint/checkpoint-format.js';
-import type { OpenLog } from '../entry-logs/entry-log.js';
-import type { LedgerStorage } from '../ledger-storage.js';
-import type { CompactionOutcome, Compactor } from './compaction.js';
-import type { DeletedLedgers } from './deleted-ledgers.js';
-import { type CompactionKind, type GarbageLog, type GarbageStatus, GarbageTally, garbageLogs } from './garbage-status.js';
+import { bookieErrors } from '../../errors.ts';
+import type { LogExtent } from '../checkpoint/checkpoint-format.ts';
+import type { OpenLog } from '../entry-logs/entry-log.ts';
+import type { LedgerStorage } from '../ledger-storage.ts';
+import type { CompactionOutcome, Compactor } from './compaction.ts';
+import type { DeletedLedgers } from './deleted-ledgers.ts';
+import { type CompactionKind, type GarbageLog, type GarbageStatus, GarbageTally, garbageLogs } from './garbage-status.ts';
 
 export interface GarbageSettings {
   waitMs: number;

@@ -1,9 +1,9 @@
 import { crc32c } from '@daybook/runtime';
 import { partitionPoint } from '@daybook/runtime/internal';
-import { bookieErrors } from '../../errors.js';
-import { readId } from '../files/batch-bytes.js';
-import type { LedgerCache } from '../log-index/ledger-cache.js';
-import type { LogFiles } from '../log-index/log-files.js';
+import { bookieErrors } from '../../errors.ts';
+import { readId } from '../files/batch-bytes.ts';
+import type { LedgerCache } from '../log-index/ledger-cache.ts';
+import type { LogFiles } from '../log-index/log-files.ts';
 import {
   decodeMapHeader,
   decodeMapTrailer,
@@ -16,8 +16,8 @@ import {
   mapRowBytes,
   mapTrailerBytes,
   rangeOfMapRow,
-} from './ledger-map-format.js';
-import type { LogRange } from './log-ranges.js';
+} from './ledger-map-format.ts';
+import type { LogRange } from './log-ranges.ts';
 
 interface Parts {
   files: LogFiles;

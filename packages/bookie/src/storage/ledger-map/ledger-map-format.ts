@@ -1,7 +1,7 @@
 import { crc32c } from '@daybook/runtime';
-import { readId, writeId } from '../files/batch-bytes.js';
-import { headerBytes, headerCodec } from '../files/file-header.js';
-import type { LogRange } from './log-ranges.js';
+import { readId, writeId } from '../files/batch-bytes.ts';
+import { headerBytes, headerCodec } from '../files/file-header.ts';
+import type { LogRange } from './log-ranges.ts';
 
 /**
  * Bytes of a ledger map, `<16 hex digits of the map id>.map`: which of some sealed logs hold what of which ledger. It repeats what the ledger tables of

@@ -1,7 +1,7 @@
-import type { LedgerMapFile } from './ledger-map-file.js';
-import { ledgerIdOfMapRow, mapRowBytes, rangeOfMapRow } from './ledger-map-format.js';
-import type { LedgerMapWriter } from './ledger-map-writer.js';
-import type { LogRange, LogRanges } from './log-ranges.js';
+import type { LedgerMapFile } from './ledger-map-file.ts';
+import { ledgerIdOfMapRow, mapRowBytes, rangeOfMapRow } from './ledger-map-format.ts';
+import type { LedgerMapWriter } from './ledger-map-writer.ts';
+import type { LogRange, LogRanges } from './log-ranges.ts';
 
 /** Maps of one size class are joined when there are so many. */
 const fanIn = 4;

@@ -1,6 +1,6 @@
 import { crc32c, type Disk, type DiskFile } from '@daybook/runtime';
-import { writeId } from '../files/batch-bytes.js';
-import { syncOrFail } from '../files/sync-or-fail.js';
+import { writeId } from '../files/batch-bytes.ts';
+import { syncOrFail } from '../files/sync-or-fail.ts';
 import {
   encodeMapHeader,
   encodeMapRow,
@@ -11,8 +11,8 @@ import {
   mapHeaderBytes,
   mapLogRowBytes,
   mapRowBytes,
-} from './ledger-map-format.js';
-import type { LogRange } from './log-ranges.js';
+} from './ledger-map-format.ts';
+import type { LogRange } from './log-ranges.ts';
 
 const bufferBytes = 128 * mapBlockBytes;
 

@@ -1,18 +1,18 @@
 import { below, silentLogger } from '@daybook/runtime';
 import { EventQueue, SimClock, SimDisk, SimRandom } from '@daybook/runtime/sim';
 import t, { type Test } from 'tap';
-import { crashPoints } from '../../testing/crash-points.js';
-import type { LogExtent } from '../checkpoint/checkpoint-format.js';
-import { LedgerDirectories } from '../files/ledger-directories.js';
-import { encodeIndexHeader, indexFileName, indexHeaderBytes, type LedgerRow } from '../log-index/index-format.js';
-import { buildIndexTable } from '../log-index/index-table.js';
-import { LedgerCache } from '../log-index/ledger-cache.js';
-import { LogFiles } from '../log-index/log-files.js';
-import { OpenIndex } from '../log-index/open-index.js';
-import { LedgerMap } from './ledger-map.js';
-import { LedgerMapFile } from './ledger-map-file.js';
-import { LedgerMapWriter } from './ledger-map-writer.js';
-import type { LogRange } from './log-ranges.js';
+import { crashPoints } from '../../testing/crash-points.ts';
+import type { LogExtent } from '../checkpoint/checkpoint-format.ts';
+import { LedgerDirectories } from '../files/ledger-directories.ts';
+import { encodeIndexHeader, indexFileName, indexHeaderBytes, type LedgerRow } from '../log-index/index-format.ts';
+import { buildIndexTable } from '../log-index/index-table.ts';
+import { LedgerCache } from '../log-index/ledger-cache.ts';
+import { LogFiles } from '../log-index/log-files.ts';
+import { OpenIndex } from '../log-index/open-index.ts';
+import { LedgerMap } from './ledger-map.ts';
+import { LedgerMapFile } from './ledger-map-file.ts';
+import { LedgerMapWriter } from './ledger-map-writer.ts';
+import type { LogRange } from './log-ranges.ts';
 
 const directory = '/data';
 /** Two rows, the block table, two logs. */

@@ -1,15 +1,15 @@
 import { DaybookError, type Disk, diskErrors, type Logger } from '@daybook/runtime';
-import { bookieErrors } from '../../errors.js';
-import type { LogExtent } from '../checkpoint/checkpoint-format.js';
-import type { LedgerDirectories } from '../files/ledger-directories.js';
-import { forEachLedgerRow } from '../log-index/index-table.js';
-import type { LedgerCache } from '../log-index/ledger-cache.js';
-import type { LogFiles } from '../log-index/log-files.js';
-import { LedgerMapFile } from './ledger-map-file.js';
-import { mapIdIn } from './ledger-map-format.js';
-import { mergeMaps, mergeWorthwhile, writeRanges } from './ledger-map-merge.js';
-import { LedgerMapWriter } from './ledger-map-writer.js';
-import { type LogRange, LogRanges } from './log-ranges.js';
+import { bookieErrors } from '../../errors.ts';
+import type { LogExtent } from '../checkpoint/checkpoint-format.ts';
+import type { LedgerDirectories } from '../files/ledger-directories.ts';
+import { forEachLedgerRow } from '../log-index/index-table.ts';
+import type { LedgerCache } from '../log-index/ledger-cache.ts';
+import type { LogFiles } from '../log-index/log-files.ts';
+import { LedgerMapFile } from './ledger-map-file.ts';
+import { mapIdIn } from './ledger-map-format.ts';
+import { mergeMaps, mergeWorthwhile, writeRanges } from './ledger-map-merge.ts';
+import { LedgerMapWriter } from './ledger-map-writer.ts';
+import { type LogRange, LogRanges } from './log-ranges.ts';
 
 export interface LedgerMapOptions {
   disk: Disk;

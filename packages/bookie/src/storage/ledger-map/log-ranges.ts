@@ -1,4 +1,4 @@
-import { grown, RangeChains } from '../files/range-chains.js';
+import { grown, RangeChains } from '../files/range-chains.ts';
 
 /** What a sealed log holds of a ledger: entries between these two, perhaps with gaps. */
 export interface LogRange {

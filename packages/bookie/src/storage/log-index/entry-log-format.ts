@@ -2,8 +2,8 @@ import { entryHeaderBytes } from '@daybook/proto';
 import { crc32cFromDigest, writeUint32 } from '@daybook/proto/internal';
 import { crc32c } from '@daybook/runtime';
 import { BufferViews } from '@daybook/runtime/internal';
-import { readId } from '../files/batch-bytes.js';
-import { headerBytes, headerCodec } from '../files/file-header.js';
+import { readId } from '../files/batch-bytes.ts';
+import { headerBytes, headerCodec } from '../files/file-header.ts';
 
 /**
  * Bytes of an entry log, `<16 hex digits of the log id>.log`. All integers big endian. Never changed once written.

@@ -1,7 +1,7 @@
 import { crc32c } from '@daybook/runtime';
-import { logHeaderBytes } from './entry-log-format.js';
-import { decodeFrame, decodeIndexHeader, decodeRuns, decodeTrailer, indexHeaderBytes, type Run, type Trailer, trailerBytes } from './index-format.js';
-import { type BlockPlace, blockAt } from './index-table.js';
+import { logHeaderBytes } from './entry-log-format.ts';
+import { decodeFrame, decodeIndexHeader, decodeRuns, decodeTrailer, indexHeaderBytes, type Run, type Trailer, trailerBytes } from './index-format.ts';
+import { type BlockPlace, blockAt } from './index-table.ts';
 
 /** What the bytes of an index say about its log, and what is wrong with them. */
 export interface CheckedIndex {

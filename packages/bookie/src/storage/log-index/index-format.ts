@@ -1,6 +1,6 @@
 import { crc32c } from '@daybook/runtime';
-import { readId, writeId } from '../files/batch-bytes.js';
-import { headerBytes, headerCodec } from '../files/file-header.js';
+import { readId, writeId } from '../files/batch-bytes.ts';
+import { headerBytes, headerCodec } from '../files/file-header.ts';
 
 /**
  * Bytes of an entry log's index, `<16 hex digits of the log id>.idx`. All integers big endian. Never changed once written.

@@ -1,12 +1,12 @@
 import type { EntryId, LedgerId } from '@daybook/proto';
 import { type DiskFile, diskErrors } from '@daybook/runtime';
 import t from 'tap';
-import type { Bookie } from '../../bookie-api.js';
-import { endLimbo } from '../../repair-journals.js';
-import { giveUpLogs } from '../../shell/damaged-logs.js';
-import { entryOf } from '../../testing/batches.js';
-import { SimBookie } from '../../testing/sim-bookie.js';
-import { logHeaderBytes, logRecordHeaderBytes } from './entry-log-format.js';
+import type { Bookie } from '../../bookie-api.ts';
+import { endLimbo } from '../../repair-journals.ts';
+import { giveUpLogs } from '../../shell/damaged-logs.ts';
+import { entryOf } from '../../testing/batches.ts';
+import { SimBookie } from '../../testing/sim-bookie.ts';
+import { logHeaderBytes, logRecordHeaderBytes } from './entry-log-format.ts';
 
 const logPath = '/data/ledgers/0000000000000001.log';
 const indexPath = logPath.replace('.log', '.idx');

@@ -1,12 +1,12 @@
 import { entryHeaderBytes } from '@daybook/proto';
 import { crc32c, type Disk, type DiskFile } from '@daybook/runtime';
-import { bookieErrors } from '../../errors.js';
-import { readId } from '../files/batch-bytes.js';
-import { syncOrFail } from '../files/sync-or-fail.js';
-import { logFileName, logHeaderBytes, logRecordHeaderBytes } from './entry-log-format.js';
-import { encodeFrame, encodeIndexHeader, indexFileName, indexHeaderBytes, type LedgerRow, type Run } from './index-format.js';
-import { buildIndexTable } from './index-table.js';
-import { OpenIndex } from './open-index.js';
+import { bookieErrors } from '../../errors.ts';
+import { readId } from '../files/batch-bytes.ts';
+import { syncOrFail } from '../files/sync-or-fail.ts';
+import { logFileName, logHeaderBytes, logRecordHeaderBytes } from './entry-log-format.ts';
+import { encodeFrame, encodeIndexHeader, indexFileName, indexHeaderBytes, type LedgerRow, type Run } from './index-format.ts';
+import { buildIndexTable } from './index-table.ts';
+import { OpenIndex } from './open-index.ts';
 
 export interface RebuildOptions {
   disk: Disk;

@@ -1,6 +1,6 @@
 import { crc32c } from '@daybook/runtime';
 import { partitionPoint } from '@daybook/runtime/internal';
-import { readId, writeId } from '../files/batch-bytes.js';
+import { readId, writeId } from '../files/batch-bytes.ts';
 import {
   blockBytesAim,
   blockRowBytes,
@@ -13,8 +13,8 @@ import {
   type Run,
   runBytes,
   runHeaderBytes,
-} from './index-format.js';
-import { ledgerRowOf, type OpenIndex } from './open-index.js';
+} from './index-format.ts';
+import { ledgerRowOf, type OpenIndex } from './open-index.ts';
 
 /** Entries that fill one block on their own; a longer run goes into several blocks. */
 const entriesPerBlock = (blockBytesAim - runHeaderBytes) / 4 - 1;

@@ -1,9 +1,9 @@
 import { crc32c } from '@daybook/runtime';
 import { LRUCache } from 'lru-cache';
-import { bookieErrors } from '../../errors.js';
-import { decodeTrailer, type Run, type Trailer, trailerBytes } from './index-format.js';
-import { type BlockPlace, blockAt, decodeBlock, findBlock, findRun, visitRuns } from './index-table.js';
-import type { LogFiles } from './log-files.js';
+import { bookieErrors } from '../../errors.ts';
+import { decodeTrailer, type Run, type Trailer, trailerBytes } from './index-format.ts';
+import { type BlockPlace, blockAt, decodeBlock, findBlock, findRun, visitRuns } from './index-table.ts';
+import type { LogFiles } from './log-files.ts';
 
 /** A sealed log's index: where it ends in its file, and how much of the log it must cover. */
 export interface SealedIndex {

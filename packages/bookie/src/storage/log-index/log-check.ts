@@ -1,7 +1,7 @@
 import type { Disk } from '@daybook/runtime';
-import { decodeLogHeader, decodeLogRecord, logHeaderBytes } from './entry-log-format.js';
-import { checkIndex } from './index-check.js';
-import type { Run } from './index-format.js';
+import { decodeLogHeader, decodeLogRecord, logHeaderBytes } from './entry-log-format.ts';
+import { checkIndex } from './index-check.ts';
+import type { Run } from './index-format.ts';
 
 /** Where a log is and how much of it counts. */
 export interface LogPlace {

@@ -1,7 +1,7 @@
 import type { Disk, DiskFile, TransferHints } from '@daybook/runtime';
 import { LRUCache } from 'lru-cache';
-import { logFileName } from './entry-log-format.js';
-import { indexFileName } from './index-format.js';
+import { logFileName } from './entry-log-format.ts';
+import { indexFileName } from './index-format.ts';
 
 interface OpenFile {
   file: Promise<DiskFile>;

@@ -1,5 +1,5 @@
-import { grown, RangeChains } from '../files/range-chains.js';
-import type { LedgerRow, Run } from './index-format.js';
+import { grown, RangeChains } from '../files/range-chains.ts';
+import type { LedgerRow, Run } from './index-format.ts';
 
 /** Bookkeeping of a run in memory: its node in the chains and where its positions are. */
 const runOverheadBytes = 36;

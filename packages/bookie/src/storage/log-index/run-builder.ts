@@ -1,5 +1,5 @@
-import { grown } from '../files/range-chains.js';
-import { type Run, runBytes } from './index-format.js';
+import { grown } from '../files/range-chains.ts';
+import { type Run, runBytes } from './index-format.ts';
 
 /** Gathers consecutive entries of a ledger into runs. */
 export class RunBuilder {

@@ -1,8 +1,8 @@
 import { type MetadataStore, paths } from '@daybook/metadata';
 import { type Clock, type Metrics, type Random, uuid } from '@daybook/runtime';
 import { within } from '@daybook/runtime/internal';
-import { changeRecord, createRecord, readRecord } from '../../cluster/policies/records.js';
-import type { CompletedBackup } from '../../common/contract/backups.js';
+import { changeRecord, createRecord, readRecord } from '../../cluster/policies/records.ts';
+import type { CompletedBackup } from '../../common/contract/backups.ts';
 
 /** The value of `paths.backups`. Persisted. */
 interface HistoryRecord {

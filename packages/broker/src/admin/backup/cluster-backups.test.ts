@@ -1,8 +1,8 @@
 import { parseTopicName } from '@daybook/proto';
 import t from 'tap';
-import { frontEndUnderTest, rest } from '../../front-ends/shared/testing/front-end-under-test.js';
-import { unstamped } from '../../storage/entry-stamp.js';
-import { decodePage, encodePage, encodePayloads } from './page-format.js';
+import { frontEndUnderTest, rest } from '../../front-ends/shared/testing/front-end-under-test.ts';
+import { unstamped } from '../../storage/entry-stamp.ts';
+import { decodePage, encodePage, encodePayloads } from './page-format.ts';
 
 const name = parseTopicName('a');
 const payloads = (letters) => [...letters].map((letter) => Buffer.from(letter));

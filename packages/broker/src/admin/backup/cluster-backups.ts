@@ -1,7 +1,7 @@
 import { deleteKey, LedgerIds, paths } from '@daybook/metadata';
 import { managedLedgerName, type Position, type TopicName } from '@daybook/proto';
-import { readRecord } from '../../cluster/policies/records.js';
-import type { BrokerContext } from '../../common/broker-context.js';
+import { readRecord } from '../../cluster/policies/records.ts';
+import type { BrokerContext } from '../../common/broker-context.ts';
 import type {
   Definitions,
   EntryPage,
@@ -14,27 +14,27 @@ import type {
   TextPairs,
   TopicEnd,
   TopicStart,
-} from '../../common/contract/backups.js';
-import { backupErrors, holdLeaseMs, origin } from '../../common/contract/backups.js';
-import type { BrokerCore } from '../../common/contract/broker.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import { isCoordinatorTopic } from '../../common/contract/transactions.js';
-import { isReplicatorCursor } from '../../storage/cursor-kinds.js';
-import type { ManagedLedgers } from '../../storage/managed-ledgers.js';
-import { createdKey, loadedKey, loadingKey } from '../../topics/base/log-properties.js';
-import type { TopicHost } from '../../topics/base/topic-host.js';
-import { withIdentity } from '../../topics/registry/topic-identities.js';
-import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
-import { graceMs, setHold } from '../../topics/upkeep/backup-holds.js';
-import type { ReplicationService } from '../replication/replication-service.js';
-import { BackupHistory } from './backup-history.js';
-import { listTopics, readDefinitions } from './definitions.js';
-import { readPage } from './entry-pages.js';
-import { MigrationRecords } from './migration-records.js';
-import { withAllowedClusters } from './portable-policies.js';
-import type { TargetParts } from './restore-target.js';
-import { prepareTarget, skipSourceIds } from './restore-target.js';
-import { restoreEntries } from './restored-entries.js';
+} from '../../common/contract/backups.ts';
+import { backupErrors, holdLeaseMs, origin } from '../../common/contract/backups.ts';
+import type { BrokerCore } from '../../common/contract/broker.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import { isCoordinatorTopic } from '../../common/contract/transactions.ts';
+import { isReplicatorCursor } from '../../storage/cursor-kinds.ts';
+import type { ManagedLedgers } from '../../storage/managed-ledgers.ts';
+import { createdKey, loadedKey, loadingKey } from '../../topics/base/log-properties.ts';
+import type { TopicHost } from '../../topics/base/topic-host.ts';
+import { withIdentity } from '../../topics/registry/topic-identities.ts';
+import type { PersistentTopic } from '../../topics/topic/persistent-topic.ts';
+import { graceMs, setHold } from '../../topics/upkeep/backup-holds.ts';
+import type { ReplicationService } from '../replication/replication-service.ts';
+import { BackupHistory } from './backup-history.ts';
+import { listTopics, readDefinitions } from './definitions.ts';
+import { readPage } from './entry-pages.ts';
+import { MigrationRecords } from './migration-records.ts';
+import { withAllowedClusters } from './portable-policies.ts';
+import type { TargetParts } from './restore-target.ts';
+import { prepareTarget, skipSourceIds } from './restore-target.ts';
+import { restoreEntries } from './restored-entries.ts';
 import {
   appendAt,
   earlierCountOf,
@@ -44,8 +44,8 @@ import {
   restoreState,
   statusOf,
   unfinishedRestoreText,
-} from './topic-load.js';
-import { endOfTopic, startOfTopic } from './topic-snapshot.js';
+} from './topic-load.ts';
+import { endOfTopic, startOfTopic } from './topic-snapshot.ts';
 
 export interface BackupParts extends BrokerContext {
   readonly broker: TargetParts['broker'] & Pick<BrokerCore, 'transactions'> & { readonly replication: ReplicationService };

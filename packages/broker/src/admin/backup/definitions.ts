@@ -1,18 +1,18 @@
 import { type MetadataStore, paths } from '@daybook/metadata';
 import { parseTopicName, stringifyJson } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
-import { heartbeatBroker } from '../../cluster/ownership/lookup.js';
-import { withoutClusterSecrets } from '../../cluster/policies/cluster-secrets.js';
-import type { StoredDirectory } from '../../cluster/policies/directory.js';
-import { directoryErrors } from '../../cluster/policies/errors.js';
-import type { Policies } from '../../cluster/policies/namespace-policies.js';
-import { readRecord } from '../../cluster/policies/records.js';
-import type { Definitions } from '../../common/contract/backups.js';
-import type { BrokerCore } from '../../common/contract/broker.js';
-import { clusterMigrationKey } from '../../common/contract/cluster-migration.js';
-import { coordinatorsTopic, isCoordinatorTopic } from '../../common/contract/transactions.js';
-import type { ServedTopics } from '../../topics/registry/topics.js';
-import { portablePolicies } from './portable-policies.js';
+import { heartbeatBroker } from '../../cluster/ownership/lookup.ts';
+import { withoutClusterSecrets } from '../../cluster/policies/cluster-secrets.ts';
+import type { StoredDirectory } from '../../cluster/policies/directory.ts';
+import { directoryErrors } from '../../cluster/policies/errors.ts';
+import type { Policies } from '../../cluster/policies/namespace-policies.ts';
+import { readRecord } from '../../cluster/policies/records.ts';
+import type { Definitions } from '../../common/contract/backups.ts';
+import type { BrokerCore } from '../../common/contract/broker.ts';
+import { clusterMigrationKey } from '../../common/contract/cluster-migration.ts';
+import { coordinatorsTopic, isCoordinatorTopic } from '../../common/contract/transactions.ts';
+import type { ServedTopics } from '../../topics/registry/topics.ts';
+import { portablePolicies } from './portable-policies.ts';
 
 export interface DefinitionParts {
   readonly store: MetadataStore;

@@ -1,15 +1,15 @@
 import { comparePositions } from '@daybook/proto';
-import { backupErrors, type EntryPage, type EntryRange } from '../../common/contract/backups.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { Work } from '../../common/contract/work.js';
-import { inWorker } from '../../common/workers/in-worker.js';
-import type { CompactedEntry } from '../../features/subscriptions/reading/compacted-entry.js';
-import { storedAtMs } from '../../features/subscriptions/reading/entry-times.js';
-import { stampOfTime } from '../../storage/entry-stamp.js';
-import type { StoredEntry } from '../../storage/managed-ledger-api.js';
-import { isAborted } from '../../storage/visibility.js';
-import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
-import { createdOf } from './topic-snapshot.js';
+import { backupErrors, type EntryPage, type EntryRange } from '../../common/contract/backups.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { Work } from '../../common/contract/work.ts';
+import { inWorker } from '../../common/workers/in-worker.ts';
+import type { CompactedEntry } from '../../features/subscriptions/reading/compacted-entry.ts';
+import { storedAtMs } from '../../features/subscriptions/reading/entry-times.ts';
+import { stampOfTime } from '../../storage/entry-stamp.ts';
+import type { StoredEntry } from '../../storage/managed-ledger-api.ts';
+import { isAborted } from '../../storage/visibility.ts';
+import type { PersistentTopic } from '../../topics/topic/persistent-topic.ts';
+import { createdOf } from './topic-snapshot.ts';
 
 const pageLimits = { entriesMax: 10_000, bytesMax: 2 * 1024 * 1024 };
 

@@ -1,8 +1,8 @@
 import { type MetadataStore, paths } from '@daybook/metadata';
 import { updateKey } from '@daybook/metadata/internal';
 import { forEachOf } from '@daybook/runtime';
-import { cuttingOverKey } from '../../cluster/policies/auto-creation.js';
-import type { StoredDirectory } from '../../cluster/policies/directory.js';
+import { cuttingOverKey } from '../../cluster/policies/auto-creation.ts';
+import type { StoredDirectory } from '../../cluster/policies/directory.ts';
 
 const readsAtOnceMax = 32;
 

@@ -5,7 +5,7 @@
  *   page       payloads, of which the first holds positions (i64 ledger id, i64 entry id): `reached`, then one per entry
  */
 import type { Position } from '@daybook/proto';
-import { backupErrors, type EntryPage } from '../../common/contract/backups.js';
+import { backupErrors, type EntryPage } from '../../common/contract/backups.ts';
 
 const positionBytes = 16;
 

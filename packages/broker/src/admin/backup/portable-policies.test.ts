@@ -1,5 +1,5 @@
 import t from 'tap';
-import { withAllowedClusters, withClusterRenamed, withOnlyClusters } from './portable-policies.js';
+import { withAllowedClusters, withClusterRenamed, withOnlyClusters } from './portable-policies.ts';
 
 t.test('restored cluster lists → kept under the same name, local under another, and within the allowed clusters', async (t) => {
   const namespace = { replication_clusters: ['a', 'b', 'c'], allowed_clusters: [] };

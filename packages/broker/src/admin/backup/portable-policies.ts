@@ -1,10 +1,10 @@
-import { cuttingOverKey } from '../../cluster/policies/auto-creation.js';
-import type { Policies } from '../../cluster/policies/namespace-policies.js';
-import { withoutSecrets } from '../../cluster/policies/offload.js';
-import { policyTable } from '../../cluster/policies/policy-table.js';
-import { globalKey } from '../../cluster/policies/topic-policies.js';
-import type { TextPairs } from '../../common/contract/backups.js';
-import { policiesKey } from '../../topics/base/log-properties.js';
+import { cuttingOverKey } from '../../cluster/policies/auto-creation.ts';
+import type { Policies } from '../../cluster/policies/namespace-policies.ts';
+import { withoutSecrets } from '../../cluster/policies/offload.ts';
+import { policyTable } from '../../cluster/policies/policy-table.ts';
+import { globalKey } from '../../cluster/policies/topic-policies.ts';
+import type { TextPairs } from '../../common/contract/backups.ts';
+import { policiesKey } from '../../topics/base/log-properties.ts';
 
 const listFields = ['allowedClusters', 'allowed_clusters', 'replication_clusters'];
 

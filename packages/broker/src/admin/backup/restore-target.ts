@@ -2,25 +2,25 @@ import { blockOfLedgerId, deleteKey, LedgerIds, paths } from '@daybook/metadata'
 import { advanceLedgerIds } from '@daybook/metadata/internal';
 import { managedLedgerName, parseJson, parseTopicName, partitionedTopicOf, type TopicName } from '@daybook/proto';
 import { below, forEachOf, type Random } from '@daybook/runtime';
-import { usersIn } from '../../cluster/auth/revoked-users.js';
-import { withKeptFields } from '../../cluster/policies/cluster-secrets.js';
-import type { StoredDirectory } from '../../cluster/policies/directory.js';
-import { Grants } from '../../cluster/policies/grants.js';
-import { newIncarnation } from '../../cluster/policies/incarnation.js';
-import { splitNamespaceName } from '../../cluster/policies/names.js';
-import type { Policies } from '../../cluster/policies/namespace-policies.js';
-import { changeRecord, createRecord, readRecord } from '../../cluster/policies/records.js';
-import { backupErrors, type RestorePlan, type RestoreRequest } from '../../common/contract/backups.js';
-import type { BrokerCore } from '../../common/contract/broker.js';
-import { revocationScopesOf } from '../../common/contract/users.js';
-import { compactedLogNames } from '../../storage/managed-ledger-api.js';
-import type { ManagedLedgers } from '../../storage/managed-ledgers.js';
-import { loadedKey, loadingKey } from '../../topics/base/log-properties.js';
-import type { StoredPartitions } from '../../topics/partitions/partitioned-topics.js';
-import type { ServedTopics } from '../../topics/registry/topics.js';
-import { type DefinitionParts, isBackedUp, isBelow, listTopics, namespaceAt, recordsAtOnceMax, withoutIdentity } from './definitions.js';
-import { withClusterRenamed, withOnlyClusters } from './portable-policies.js';
-import { type LoadMark, unfinishedRestoreText } from './topic-load.js';
+import { usersIn } from '../../cluster/auth/revoked-users.ts';
+import { withKeptFields } from '../../cluster/policies/cluster-secrets.ts';
+import type { StoredDirectory } from '../../cluster/policies/directory.ts';
+import { Grants } from '../../cluster/policies/grants.ts';
+import { newIncarnation } from '../../cluster/policies/incarnation.ts';
+import { splitNamespaceName } from '../../cluster/policies/names.ts';
+import type { Policies } from '../../cluster/policies/namespace-policies.ts';
+import { changeRecord, createRecord, readRecord } from '../../cluster/policies/records.ts';
+import { backupErrors, type RestorePlan, type RestoreRequest } from '../../common/contract/backups.ts';
+import type { BrokerCore } from '../../common/contract/broker.ts';
+import { revocationScopesOf } from '../../common/contract/users.ts';
+import { compactedLogNames } from '../../storage/managed-ledger-api.ts';
+import type { ManagedLedgers } from '../../storage/managed-ledgers.ts';
+import { loadedKey, loadingKey } from '../../topics/base/log-properties.ts';
+import type { StoredPartitions } from '../../topics/partitions/partitioned-topics.ts';
+import type { ServedTopics } from '../../topics/registry/topics.ts';
+import { type DefinitionParts, isBackedUp, isBelow, listTopics, namespaceAt, recordsAtOnceMax, withoutIdentity } from './definitions.ts';
+import { withClusterRenamed, withOnlyClusters } from './portable-policies.ts';
+import { type LoadMark, unfinishedRestoreText } from './topic-load.ts';
 
 export interface TargetParts extends DefinitionParts {
   readonly broker: Pick<BrokerCore, 'clusterName'> & {

@@ -1,9 +1,9 @@
 import { encodeMessage } from '@daybook/proto';
 import t from 'tap';
-import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster-world.js';
-import { origin } from '../../common/contract/backups.js';
-import { MemoryObjectStore } from '../../storage/offload/objects/testing/memory-store.js';
-import { bucketViolations } from '../../testing/tiered-world.js';
+import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster-world.ts';
+import { origin } from '../../common/contract/backups.ts';
+import { MemoryObjectStore } from '../../storage/offload/objects/testing/memory-store.ts';
+import { bucketViolations } from '../../testing/tiered-world.ts';
 
 const name = topicName('orders');
 const at = (text) => Object.fromEntries(['ledgerId', 'entryId'].map((key, index) => [key, Number(text.split(':')[index])]));

@@ -1,16 +1,16 @@
 import { comparePositions, type EntryId, type LedgerId, type Position } from '@daybook/proto';
-import { isPlainBatch } from '../../common/codecs/decompress.js';
-import { backupErrors, type EntryPage, origin } from '../../common/contract/backups.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { Work } from '../../common/contract/work.js';
-import { isLeadingChunk } from '../../common/payloads/chunks.js';
-import { eachMessage, readUnpacked } from '../../common/payloads/unpack.js';
-import { groupedBy } from '../../common/rules/grouped-by.js';
-import { EntryDelivery } from '../../features/subscriptions/base/consumer.js';
-import type { AbortedWord } from '../../features/transactions/aborted-entries.js';
-import { justBefore, precedesTrimmed, type RestoredEntry } from '../../storage/managed-ledger-api.js';
-import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
-import { loadable } from './topic-load.js';
+import { isPlainBatch } from '../../common/codecs/decompress.ts';
+import { backupErrors, type EntryPage, origin } from '../../common/contract/backups.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { Work } from '../../common/contract/work.ts';
+import { isLeadingChunk } from '../../common/payloads/chunks.ts';
+import { eachMessage, readUnpacked } from '../../common/payloads/unpack.ts';
+import { groupedBy } from '../../common/rules/grouped-by.ts';
+import { EntryDelivery } from '../../features/subscriptions/base/consumer.ts';
+import type { AbortedWord } from '../../features/transactions/aborted-entries.ts';
+import { justBefore, precedesTrimmed, type RestoredEntry } from '../../storage/managed-ledger-api.ts';
+import type { PersistentTopic } from '../../topics/topic/persistent-topic.ts';
+import { loadable } from './topic-load.ts';
 
 /* Writes the entries of a backup at their original positions: docs/adr/0009-restored-message-ids.md. */
 

@@ -1,19 +1,19 @@
 import { comparePositions, type EntryId, encodeMessage, entryPayloadBytesMax, type Position } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
 import { inSlices, mapInSteps } from '@daybook/runtime/internal';
-import { backupErrors, type CursorState, type LoadStatus, origin, type RestoredState, type TextPairs } from '../../common/contract/backups.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import { quotaErrors } from '../../common/contract/quotas.js';
-import type { MessageFacts } from '../../common/contract/topic.js';
-import { propertiesCountFault } from '../../common/rules/message-limits.js';
-import { allAccepted, type EncodedMessage, publishAll } from '../../common/rules/publish-all.js';
-import { isReplicated, vouched } from '../../features/replication/inbound/source-position.js';
-import { EntryDelivery } from '../../features/subscriptions/base/consumer.js';
-import { indexesExcept } from '../../features/subscriptions/books/split-batches.js';
-import { startingAt, withBaseline } from '../../features/subscriptions/reading/view-position.js';
-import { isReplicatorCursor } from '../../storage/cursor-kinds.js';
-import { acknowledgeRange } from '../../storage/cursors/acknowledge-range.js';
-import { unstamped } from '../../storage/entry-stamp.js';
+import { backupErrors, type CursorState, type LoadStatus, origin, type RestoredState, type TextPairs } from '../../common/contract/backups.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import { quotaErrors } from '../../common/contract/quotas.ts';
+import type { MessageFacts } from '../../common/contract/topic.ts';
+import { propertiesCountFault } from '../../common/rules/message-limits.ts';
+import { allAccepted, type EncodedMessage, publishAll } from '../../common/rules/publish-all.ts';
+import { isReplicated, vouched } from '../../features/replication/inbound/source-position.ts';
+import { EntryDelivery } from '../../features/subscriptions/base/consumer.ts';
+import { indexesExcept } from '../../features/subscriptions/books/split-batches.ts';
+import { startingAt, withBaseline } from '../../features/subscriptions/reading/view-position.ts';
+import { isReplicatorCursor } from '../../storage/cursor-kinds.ts';
+import { acknowledgeRange } from '../../storage/cursors/acknowledge-range.ts';
+import { unstamped } from '../../storage/entry-stamp.ts';
 import {
   beforeAll,
   compactionCursor,
@@ -23,12 +23,12 @@ import {
   precedesTrimmed,
   snapshotCursors,
   storesAllBatchesKey,
-} from '../../storage/managed-ledger-api.js';
-import { entriesOf } from '../../storage/read/entries-of.js';
-import { positionFinder } from '../../storage/read/entry-numbers.js';
-import { skipAborted } from '../../storage/visibility.js';
-import { loadedKey, loadingKey } from '../../topics/base/log-properties.js';
-import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
+} from '../../storage/managed-ledger-api.ts';
+import { entriesOf } from '../../storage/read/entries-of.ts';
+import { positionFinder } from '../../storage/read/entry-numbers.ts';
+import { skipAborted } from '../../storage/visibility.ts';
+import { loadedKey, loadingKey } from '../../topics/base/log-properties.ts';
+import type { PersistentTopic } from '../../topics/topic/persistent-topic.ts';
 
 /** The value of {@link loadingKey}. Persisted. */
 export interface LoadMark {

@@ -1,17 +1,17 @@
 import { parseTopicName } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
-import type { CursorState, TextPairs, TopicEnd, TopicStart } from '../../common/contract/backups.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import { coordinatorOf, type Transactions } from '../../common/contract/transactions.js';
-import { compactionWantedKey } from '../../features/compaction/compaction.js';
-import { deletedSubscriptionsKey } from '../../features/replication/deleted-subscriptions.js';
-import { userMark } from '../../features/subscriptions/base/subscription-id.js';
-import { failuresIn } from '../../features/subscriptions/books/stored-attempts.js';
-import { baselineOf } from '../../features/subscriptions/reading/view-position.js';
-import { generationKey, replicatedMark } from '../../features/subscriptions/replication-role.js';
-import { incarnationKey, isReplicatorCursor } from '../../storage/cursor-kinds.js';
-import { pendingIndexes } from '../../storage/cursors/batch-acks.js';
-import type { LogCursor } from '../../storage/cursors/cursors.js';
+import type { CursorState, TextPairs, TopicEnd, TopicStart } from '../../common/contract/backups.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import { coordinatorOf, type Transactions } from '../../common/contract/transactions.ts';
+import { compactionWantedKey } from '../../features/compaction/compaction.ts';
+import { deletedSubscriptionsKey } from '../../features/replication/deleted-subscriptions.ts';
+import { userMark } from '../../features/subscriptions/base/subscription-id.ts';
+import { failuresIn } from '../../features/subscriptions/books/stored-attempts.ts';
+import { baselineOf } from '../../features/subscriptions/reading/view-position.ts';
+import { generationKey, replicatedMark } from '../../features/subscriptions/replication-role.ts';
+import { incarnationKey, isReplicatorCursor } from '../../storage/cursor-kinds.ts';
+import { pendingIndexes } from '../../storage/cursors/batch-acks.ts';
+import type { LogCursor } from '../../storage/cursors/cursors.ts';
 import {
   deadLetterCursor,
   deduplicationCursor,
@@ -19,12 +19,12 @@ import {
   isRetentionCursor,
   keepsTrimmedKey,
   type ManagedLedger,
-} from '../../storage/managed-ledger-api.js';
-import { lastStable } from '../../storage/visibility.js';
-import { createdKey, epochKey, namedKey, policiesKey } from '../../topics/base/log-properties.js';
-import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
-import { portablePolicies } from './portable-policies.js';
-import { markOf } from './topic-load.js';
+} from '../../storage/managed-ledger-api.ts';
+import { lastStable } from '../../storage/visibility.ts';
+import { createdKey, epochKey, namedKey, policiesKey } from '../../topics/base/log-properties.ts';
+import type { PersistentTopic } from '../../topics/topic/persistent-topic.ts';
+import { portablePolicies } from './portable-policies.ts';
+import { markOf } from './topic-load.ts';
 
 const commitWaitMaxMs = 5000;
 

@@ -3,8 +3,8 @@ import { Departures } from '@daybook/metadata';
 import { RealClock, RealRandom } from '@daybook/runtime/real';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { twoBrokers } from '../../front-ends/http/testing/two-brokers.js';
-import { ClusterBookies } from './bookie-operations.js';
+import { twoBrokers } from '../../front-ends/http/testing/two-brokers.ts';
+import { ClusterBookies } from './bookie-operations.ts';
 
 const clock = new RealClock();
 

@@ -16,10 +16,10 @@ import { readBookieScaling } from '@daybook/metadata/internal';
 import { bookieId as asBookieId, type BookieId } from '@daybook/proto';
 import { DaybookError, silentLogger } from '@daybook/runtime';
 import { within } from '@daybook/runtime/internal';
-import type { BrokerContext } from '../../common/broker-context.js';
-import { type BookieReport, bookieOperationErrors, type StorageReport } from '../../common/contract/bookie-operations.js';
-import type { StorageState } from '../../common/contract/broker.js';
-import { type BookieSurvey, surveyBookies } from './bookie-survey.js';
+import type { BrokerContext } from '../../common/broker-context.ts';
+import { type BookieReport, bookieOperationErrors, type StorageReport } from '../../common/contract/bookie-operations.ts';
+import type { StorageState } from '../../common/contract/broker.ts';
+import { type BookieSurvey, surveyBookies } from './bookie-survey.ts';
 
 export interface BookieOperationsParts extends BrokerContext {
   readonly registry: BookieRegistry;

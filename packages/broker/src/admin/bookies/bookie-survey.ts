@@ -2,7 +2,7 @@ import { type LedgerClient, ledgerErrors } from '@daybook/ledger';
 import type { BookieId, LedgerId, LedgerMetadata } from '@daybook/proto';
 import { type Clock, DaybookError, forEachOf } from '@daybook/runtime';
 import { takeTurn } from '@daybook/runtime/internal';
-import { noPassword } from '../../storage/chain/next-ledger.js';
+import { noPassword } from '../../storage/chain/next-ledger.ts';
 
 const recordsAtOnceMax = 32;
 const pageLength = 1000;

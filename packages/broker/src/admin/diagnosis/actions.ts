@@ -1,12 +1,12 @@
 import { parseTopicName, topicUrlPath } from '@daybook/proto';
 import { bytesText } from '@daybook/runtime/internal';
-import type { Action } from '../../common/contract/diagnosis.js';
-import type { Excess, Reason } from '../../common/contract/explanation.js';
-import type { Rule } from '../../common/contract/gate.js';
-import { type QuotaName, type QuotaValues, quotaUnits } from '../../common/contract/quotas.js';
-import type { Obstacle } from '../../features/subscriptions/base/explain.js';
-import { counted } from './findings.js';
-import type { Viewer } from './viewer.js';
+import type { Action } from '../../common/contract/diagnosis.ts';
+import type { Excess, Reason } from '../../common/contract/explanation.ts';
+import type { Rule } from '../../common/contract/gate.ts';
+import { type QuotaName, type QuotaValues, quotaUnits } from '../../common/contract/quotas.ts';
+import type { Obstacle } from '../../features/subscriptions/base/explain.ts';
+import { counted } from './findings.ts';
+import type { Viewer } from './viewer.ts';
 
 /* The REST calls that remedies offer. Each function returns none if the viewer may not make the call. */
 

@@ -1,13 +1,13 @@
 import { atOnce } from '@daybook/runtime/internal';
 import t from 'tap';
-import type { Broker } from '../../broker.js';
-import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster-world.js';
-import { names } from '../../features/subscriptions/testing/topic-world.js';
-import { MemoryObjectStore } from '../../storage/offload/objects/testing/memory-store.js';
-import { createSubscriptionIn } from '../../testing/create-subscription.js';
-import { rowOf, wholeSubscriptions } from './subscription-list.js';
-import { lasting } from './thresholds.js';
-import { surveyFindings } from './topic-findings.js';
+import type { Broker } from '../../broker.ts';
+import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster-world.ts';
+import { names } from '../../features/subscriptions/testing/topic-world.ts';
+import { MemoryObjectStore } from '../../storage/offload/objects/testing/memory-store.ts';
+import { createSubscriptionIn } from '../../testing/create-subscription.ts';
+import { rowOf, wholeSubscriptions } from './subscription-list.ts';
+import { lasting } from './thresholds.ts';
+import { surveyFindings } from './topic-findings.ts';
 
 const orders = topicName('orders');
 const judging = { viewer: { isSuperuser: true, administers: () => true, may: () => true }, hasLasted: lasting(undefined) };

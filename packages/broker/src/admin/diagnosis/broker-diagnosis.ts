@@ -2,22 +2,22 @@ import { type BookieRegistry, bookieRackOf, createLedgerRecords, metadataErrors,
 import { readAccessState, readBookieScaling, readPlacementFacts, readRollback } from '@daybook/metadata/internal';
 import type { TopicName } from '@daybook/proto';
 import { eachInSteps, inSlices } from '@daybook/runtime/internal';
-import type { ClockSkew } from '../../cluster/ownership/clock-skew.js';
-import { isUsersTopic } from '../../cluster/ownership/lookup.js';
-import { readHold } from '../../cluster/policies/deletion-hold.js';
-import { readRecord } from '../../cluster/policies/records.js';
-import type { TenantAccount } from '../../cluster/quotas/tenant-account.js';
-import type { TenantQuotas } from '../../cluster/quotas/tenant-quotas.js';
-import type { ClusterFacts, History, Survey, SurveyRequest } from '../../common/contract/diagnosis.js';
-import type { Reason } from '../../common/contract/explanation.js';
-import { PersistentTopic } from '../../topics/topic/persistent-topic.js';
-import type { Topic } from '../../topics/topic/topic.js';
-import { totalBacklog } from '../../topics/upkeep/idle-backlogs.js';
-import type { BackupHistory } from '../backup/backup-history.js';
-import { Refreshed } from './refreshed.js';
-import { sliceOwner, TopicSurvey, type TopicSurveyParts } from './topic-survey.js';
-import { TopicWatch } from './topic-watch.js';
-import { TrafficHistory } from './traffic-history.js';
+import type { ClockSkew } from '../../cluster/ownership/clock-skew.ts';
+import { isUsersTopic } from '../../cluster/ownership/lookup.ts';
+import { readHold } from '../../cluster/policies/deletion-hold.ts';
+import { readRecord } from '../../cluster/policies/records.ts';
+import type { TenantAccount } from '../../cluster/quotas/tenant-account.ts';
+import type { TenantQuotas } from '../../cluster/quotas/tenant-quotas.ts';
+import type { ClusterFacts, History, Survey, SurveyRequest } from '../../common/contract/diagnosis.ts';
+import type { Reason } from '../../common/contract/explanation.ts';
+import { PersistentTopic } from '../../topics/topic/persistent-topic.ts';
+import type { Topic } from '../../topics/topic/topic.ts';
+import { totalBacklog } from '../../topics/upkeep/idle-backlogs.ts';
+import type { BackupHistory } from '../backup/backup-history.ts';
+import { Refreshed } from './refreshed.ts';
+import { sliceOwner, TopicSurvey, type TopicSurveyParts } from './topic-survey.ts';
+import { TopicWatch } from './topic-watch.ts';
+import { TrafficHistory } from './traffic-history.ts';
 
 export interface BrokerDiagnosisParts extends TopicSurveyParts {
   readonly registry: BookieRegistry;

@@ -1,8 +1,8 @@
 import t from 'tap';
-import type { StorageState } from '../../common/contract/broker.js';
-import type { ClusterFacts } from '../../common/contract/diagnosis.js';
-import { memberFindings, storageFindings } from './cluster-findings.js';
-import { commandLine, type Finding } from './findings.js';
+import type { StorageState } from '../../common/contract/broker.ts';
+import type { ClusterFacts } from '../../common/contract/diagnosis.ts';
+import { memberFindings, storageFindings } from './cluster-findings.ts';
+import { commandLine, type Finding } from './findings.ts';
 
 const nowMs = 100 * 3_600_000;
 const quiet: ClusterFacts = {

@@ -1,10 +1,10 @@
 import { clusterErrors } from '@daybook/metadata';
-import { skewText } from '../../cluster/ownership/clock-skew.js';
-import type { StorageState } from '../../common/contract/broker.js';
-import type { Action, ClusterFacts, Problem, ProblemKind, ProblemReport, Severity } from '../../common/contract/diagnosis.js';
-import { deletionHoldPath, holdReasons, holdStateOf, releaseCommand } from '../../common/rules/deletion-hold.js';
-import { commandLine, counted, type Finding, problemOf } from './findings.js';
-import { thresholds } from './thresholds.js';
+import { skewText } from '../../cluster/ownership/clock-skew.ts';
+import type { StorageState } from '../../common/contract/broker.ts';
+import type { Action, ClusterFacts, Problem, ProblemKind, ProblemReport, Severity } from '../../common/contract/diagnosis.ts';
+import { deletionHoldPath, holdReasons, holdStateOf, releaseCommand } from '../../common/rules/deletion-hold.ts';
+import { commandLine, counted, type Finding, problemOf } from './findings.ts';
+import { thresholds } from './thresholds.ts';
 
 /* Problems of the cluster's members, which only superusers see. Their remedies lie outside the REST API. */
 

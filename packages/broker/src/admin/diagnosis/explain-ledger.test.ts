@@ -1,7 +1,7 @@
 import type { RegisteredBookie } from '@daybook/metadata';
 import type { BookieId, EntryId, LedgerId, LedgerMetadata } from '@daybook/proto';
 import t from 'tap';
-import { explainLedger } from './explain-ledger.js';
+import { explainLedger } from './explain-ledger.ts';
 
 const ids = (...names: string[]) => names as BookieId[];
 const closed = {

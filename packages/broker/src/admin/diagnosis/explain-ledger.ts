@@ -1,6 +1,6 @@
 import type { BookieRegistry } from '@daybook/metadata';
 import type { BookieId, LedgerId, LedgerMetadata, LedgerSegment } from '@daybook/proto';
-import type { Reason } from '../../common/contract/explanation.js';
+import type { Reason } from '../../common/contract/explanation.ts';
 
 type Bookies = Pick<BookieRegistry, 'get' | 'list'>;
 

@@ -1,13 +1,13 @@
 import { comparePositions, type Position } from '@daybook/proto';
 import { bytesText, durationText } from '@daybook/runtime/internal';
-import type { AgeLimits } from '../../cluster/policies/ageing.js';
-import type { MessageRef } from '../../common/contract/dead-letters.js';
-import type { Reason } from '../../common/contract/explanation.js';
-import { withheldAfter } from '../../features/subscriptions/withheld-messages.js';
-import { isReplicatorCursor, isSubscriptionCursor } from '../../storage/cursor-kinds.js';
-import { type Cursor, compactionCursor, deadLetterCursor, type ManagedLedger, withheldPrefix } from '../../storage/managed-ledger-api.js';
-import { stateOf, waitingAfter } from '../../topics/base/retention-rule.js';
-import { counted } from './findings.js';
+import type { AgeLimits } from '../../cluster/policies/ageing.ts';
+import type { MessageRef } from '../../common/contract/dead-letters.ts';
+import type { Reason } from '../../common/contract/explanation.ts';
+import { withheldAfter } from '../../features/subscriptions/withheld-messages.ts';
+import { isReplicatorCursor, isSubscriptionCursor } from '../../storage/cursor-kinds.ts';
+import { type Cursor, compactionCursor, deadLetterCursor, type ManagedLedger, withheldPrefix } from '../../storage/managed-ledger-api.ts';
+import { stateOf, waitingAfter } from '../../topics/base/retention-rule.ts';
+import { counted } from './findings.ts';
 
 const namedMax = 10;
 

@@ -1,6 +1,6 @@
 import { shellWord } from '@daybook/runtime/internal';
-import { type Action, type Problem, type ProblemKind, problemKinds, type Severity, severities } from '../../common/contract/diagnosis.js';
-import type { Reason } from '../../common/contract/explanation.js';
+import { type Action, type Problem, type ProblemKind, problemKinds, type Severity, severities } from '../../common/contract/diagnosis.ts';
+import type { Reason } from '../../common/contract/explanation.ts';
 
 /** A problem that can be ranked. Its texts are only built if it is among the worst. */
 export interface Finding {

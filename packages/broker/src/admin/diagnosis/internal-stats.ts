@@ -1,13 +1,13 @@
 import { ledgerErrors } from '@daybook/ledger';
 import { formEncode, type LedgerId, type LedgerMetadata } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
-import { isoTime } from '../../common/codecs/iso-time.js';
-import type { BrokerCore } from '../../common/contract/broker.js';
-import type { SubscriptionReading, TopicInternalStats } from '../../common/contract/topic.js';
-import { creationKeys } from '../../features/subscriptions/base/creation-time.js';
-import { subscriptionIdKey } from '../../features/subscriptions/base/subscription-id.js';
-import { type CursorStats, positionText } from '../../storage/managed-ledger-api.js';
-import { dueAfterKey } from '../../topics/base/waiting-messages.js';
+import { isoTime } from '../../common/codecs/iso-time.ts';
+import type { BrokerCore } from '../../common/contract/broker.ts';
+import type { SubscriptionReading, TopicInternalStats } from '../../common/contract/topic.ts';
+import { creationKeys } from '../../features/subscriptions/base/creation-time.ts';
+import { subscriptionIdKey } from '../../features/subscriptions/base/subscription-id.ts';
+import { type CursorStats, positionText } from '../../storage/managed-ledger-api.ts';
+import { dueAfterKey } from '../../topics/base/waiting-messages.ts';
 
 /** The managed ledger's state as Pulsar's PersistentTopicInternalStats: names are Pulsar's, `ensemble` is ours. */
 export function internalStatsJson(

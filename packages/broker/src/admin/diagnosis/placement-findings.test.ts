@@ -1,5 +1,5 @@
 import t from 'tap';
-import { scalingFindings, zoneFindings } from './placement-findings.js';
+import { scalingFindings, zoneFindings } from './placement-findings.ts';
 
 const texts = (findings) =>
   findings.map(({ kind, describe }) => `${kind}: ${describe().summary}; ${describe().cause}; ${describe().remedy.text}`).join('\n');

@@ -1,7 +1,7 @@
 import { type BookieScaling, isScalingStale } from '@daybook/metadata/internal';
-import type { ClusterFacts } from '../../common/contract/diagnosis.js';
-import { finding } from './cluster-findings.js';
-import { counted, type Finding } from './findings.js';
+import type { ClusterFacts } from '../../common/contract/diagnosis.ts';
+import { finding } from './cluster-findings.ts';
+import { counted, type Finding } from './findings.ts';
 
 /* Problems with zones and with bookie autoscaling, which only superusers see. */
 

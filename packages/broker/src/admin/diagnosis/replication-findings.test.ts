@@ -2,12 +2,12 @@
 
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { type ProblemReport, problemsPath } from '../../common/contract/diagnosis.js';
-import { type GeoCluster, testClusters } from '../../features/replication/testing/test-clusters.js';
-import { rest } from '../../front-ends/shared/testing/front-end-under-test.js';
-import { as, tokenOf, withTokens } from '../../front-ends/shared/testing/tokens.js';
-import { ReplicationFindings } from './replication-findings.js';
-import { lasting } from './thresholds.js';
+import { type ProblemReport, problemsPath } from '../../common/contract/diagnosis.ts';
+import { type GeoCluster, testClusters } from '../../features/replication/testing/test-clusters.ts';
+import { rest } from '../../front-ends/shared/testing/front-end-under-test.ts';
+import { as, tokenOf, withTokens } from '../../front-ends/shared/testing/tokens.ts';
+import { ReplicationFindings } from './replication-findings.ts';
+import { lasting } from './thresholds.ts';
 
 const problemsOf = async (cluster: GeoCluster, query = '?minAgeSeconds=0') =>
   (await cluster.admin<ProblemReport>('GET', `broker-stats/cluster/problems${query}`)).problems;

@@ -1,9 +1,9 @@
-import type { TopicCondition } from '../../common/contract/diagnosis.js';
-import { skipReplicating } from './actions.js';
-import { commandLine, counted, explained, type Finding, short, topicsText } from './findings.js';
-import { wholeTopic } from './subscription-list.js';
-import type { HasLasted } from './thresholds.js';
-import type { Viewer } from './viewer.js';
+import type { TopicCondition } from '../../common/contract/diagnosis.ts';
+import { skipReplicating } from './actions.ts';
+import { commandLine, counted, explained, type Finding, short, topicsText } from './findings.ts';
+import { wholeTopic } from './subscription-list.ts';
+import type { HasLasted } from './thresholds.ts';
+import type { Viewer } from './viewer.ts';
 
 export type ReplicationCondition = Extract<TopicCondition, { kind: 'replication' | 'stuck-migration' | 'unanswered-snapshots' }>;
 

@@ -1,6 +1,6 @@
 import { eachInSteps } from '@daybook/runtime/internal';
-import type { Survey, SurveyedSubscription } from '../../common/contract/diagnosis.js';
-import type { HasLasted } from './thresholds.js';
+import type { Survey, SurveyedSubscription } from '../../common/contract/diagnosis.ts';
+import type { HasLasted } from './thresholds.ts';
 
 /** A subscription over all partitions of its topic. */
 export interface WholeSubscription {

@@ -1,19 +1,19 @@
 import { parseTopicName } from '@daybook/proto';
 import { bytesText, eachInSteps } from '@daybook/runtime/internal';
-import { quotaCeilings } from '../../cluster/policies/backlog-quota.js';
-import type { Survey, SurveyedSubscription, TopicCondition } from '../../common/contract/diagnosis.js';
-import type { Reason } from '../../common/contract/explanation.js';
-import type { QuotaName, QuotaValues } from '../../common/contract/quotas.js';
-import type { TransactionReport } from '../../common/contract/transactions.js';
-import { reasonsOf } from '../../features/subscriptions/reasons.js';
-import { backlogQuotaReason } from '../../topics/publish/explain-publishing.js';
-import * as actions from './actions.js';
-import { commandLine, counted, explained, type Finding, short, topicsText } from './findings.js';
-import { isOfReplication, type ReplicationCondition, ReplicationFindings } from './replication-findings.js';
-import { rowOf, troubleOf, type WholeSubscription, wholeSubscriptions, wholeTopic } from './subscription-list.js';
-import type { HasLasted } from './thresholds.js';
-import { lastingObstacles } from './topic-watch.js';
-import type { Viewer } from './viewer.js';
+import { quotaCeilings } from '../../cluster/policies/backlog-quota.ts';
+import type { Survey, SurveyedSubscription, TopicCondition } from '../../common/contract/diagnosis.ts';
+import type { Reason } from '../../common/contract/explanation.ts';
+import type { QuotaName, QuotaValues } from '../../common/contract/quotas.ts';
+import type { TransactionReport } from '../../common/contract/transactions.ts';
+import { reasonsOf } from '../../features/subscriptions/reasons.ts';
+import { backlogQuotaReason } from '../../topics/publish/explain-publishing.ts';
+import * as actions from './actions.ts';
+import { commandLine, counted, explained, type Finding, short, topicsText } from './findings.ts';
+import { isOfReplication, type ReplicationCondition, ReplicationFindings } from './replication-findings.ts';
+import { rowOf, troubleOf, type WholeSubscription, wholeSubscriptions, wholeTopic } from './subscription-list.ts';
+import type { HasLasted } from './thresholds.ts';
+import { lastingObstacles } from './topic-watch.ts';
+import type { Viewer } from './viewer.ts';
 
 type OwnCondition = Exclude<TopicCondition, ReplicationCondition>;
 

@@ -1,13 +1,13 @@
 import type { Clock } from '@daybook/runtime';
 import { eachInSteps, inSlices } from '@daybook/runtime/internal';
-import type { ReportCalls } from '../../common/contract/admin-calls.js';
-import type { BrokerCore } from '../../common/contract/broker.js';
-import type { BodyOf } from '../../common/contract/calls.js';
-import type { NamespaceMetrics, TopicRow } from '../../common/contract/diagnosis.js';
-import type { ServedTopics } from '../../topics/registry/topics.js';
-import type { Topic } from '../../topics/topic/topic.js';
-import { totalBacklog } from '../../topics/upkeep/idle-backlogs.js';
-import { sliceOwner } from './topic-survey.js';
+import type { ReportCalls } from '../../common/contract/admin-calls.ts';
+import type { BrokerCore } from '../../common/contract/broker.ts';
+import type { BodyOf } from '../../common/contract/calls.ts';
+import type { NamespaceMetrics, TopicRow } from '../../common/contract/diagnosis.ts';
+import type { ServedTopics } from '../../topics/registry/topics.ts';
+import type { Topic } from '../../topics/topic/topic.ts';
+import { totalBacklog } from '../../topics/upkeep/idle-backlogs.ts';
+import { sliceOwner } from './topic-survey.ts';
 
 /** What a row says of a topic. `msgBacklog` is the sum over its subscriptions. */
 export const columns = [

@@ -1,21 +1,21 @@
 import type { TopicName } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
 import { eachInSteps, inSlices, takeTurn, within } from '@daybook/runtime/internal';
-import { isUsersTopic } from '../../cluster/ownership/lookup.js';
-import { defaultRetention } from '../../cluster/policies/ageing.js';
-import { backlogLimits } from '../../cluster/policies/backlog-quota.js';
-import type { BrokerContext } from '../../common/broker-context.js';
-import type { Survey, SurveyRequest, TopicCondition } from '../../common/contract/diagnosis.js';
-import { type Cursor, deadLetterCursor, isBrokersCursor } from '../../storage/managed-ledger-api.js';
-import type { PolicySources } from '../../topics/registry/overdue-topics.js';
-import { topicsWhose } from '../../topics/registry/overdue-topics.js';
-import type { ServedTopics } from '../../topics/registry/topics.js';
-import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
-import { ageExcess, sizeExcess } from '../../topics/upkeep/backlog-quota.js';
-import { type IdleTopic, totalBacklog } from '../../topics/upkeep/idle-backlogs.js';
-import { firstOf } from './findings.js';
-import { Refreshed } from './refreshed.js';
-import { hasPrivateSubscriptions, slowestOf, type TopicWatch } from './topic-watch.js';
+import { isUsersTopic } from '../../cluster/ownership/lookup.ts';
+import { defaultRetention } from '../../cluster/policies/ageing.ts';
+import { backlogLimits } from '../../cluster/policies/backlog-quota.ts';
+import type { BrokerContext } from '../../common/broker-context.ts';
+import type { Survey, SurveyRequest, TopicCondition } from '../../common/contract/diagnosis.ts';
+import { type Cursor, deadLetterCursor, isBrokersCursor } from '../../storage/managed-ledger-api.ts';
+import type { PolicySources } from '../../topics/registry/overdue-topics.ts';
+import { topicsWhose } from '../../topics/registry/overdue-topics.ts';
+import type { ServedTopics } from '../../topics/registry/topics.ts';
+import type { PersistentTopic } from '../../topics/topic/persistent-topic.ts';
+import { ageExcess, sizeExcess } from '../../topics/upkeep/backlog-quota.ts';
+import { type IdleTopic, totalBacklog } from '../../topics/upkeep/idle-backlogs.ts';
+import { firstOf } from './findings.ts';
+import { Refreshed } from './refreshed.ts';
+import { hasPrivateSubscriptions, slowestOf, type TopicWatch } from './topic-watch.ts';
 
 export interface TopicSurveyParts extends BrokerContext {
   readonly topics: ServedTopics;

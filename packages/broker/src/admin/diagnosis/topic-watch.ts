@@ -1,17 +1,17 @@
 import type { Clock } from '@daybook/runtime';
-import type { SurveyedSubscription, TopicCondition } from '../../common/contract/diagnosis.js';
-import { causeForTenants } from '../../features/replication/replicator-status.js';
-import type { Obstacle } from '../../features/subscriptions/base/explain.js';
-import { userMark } from '../../features/subscriptions/base/subscription-id.js';
-import { backlogBytesOf } from '../../features/subscriptions/reading/backlog-size.js';
-import { reasonsOf } from '../../features/subscriptions/reasons.js';
-import type { Subscription } from '../../features/subscriptions/subscription.js';
-import type { Cursor } from '../../storage/managed-ledger-api.js';
-import { deadLetterCursor, isBrokersCursor } from '../../storage/managed-ledger-api.js';
-import { explainOffload } from '../../topics/parts/topic-offload.js';
-import { explainPublishing } from '../../topics/publish/explain-publishing.js';
-import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
-import { thresholds } from './thresholds.js';
+import type { SurveyedSubscription, TopicCondition } from '../../common/contract/diagnosis.ts';
+import { causeForTenants } from '../../features/replication/replicator-status.ts';
+import type { Obstacle } from '../../features/subscriptions/base/explain.ts';
+import { userMark } from '../../features/subscriptions/base/subscription-id.ts';
+import { backlogBytesOf } from '../../features/subscriptions/reading/backlog-size.ts';
+import { reasonsOf } from '../../features/subscriptions/reasons.ts';
+import type { Subscription } from '../../features/subscriptions/subscription.ts';
+import type { Cursor } from '../../storage/managed-ledger-api.ts';
+import { deadLetterCursor, isBrokersCursor } from '../../storage/managed-ledger-api.ts';
+import { explainOffload } from '../../topics/parts/topic-offload.ts';
+import { explainPublishing } from '../../topics/publish/explain-publishing.ts';
+import type { PersistentTopic } from '../../topics/topic/persistent-topic.ts';
+import { thresholds } from './thresholds.ts';
 
 /** Since when each condition has held at every observation, on the monotonic clock. */
 type Onsets = Record<string, number | undefined>;

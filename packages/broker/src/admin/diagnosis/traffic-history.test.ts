@@ -1,6 +1,6 @@
 import { atOnce } from '@daybook/runtime/internal';
 import t from 'tap';
-import { sumOfHistories, TrafficHistory } from './traffic-history.js';
+import { sumOfHistories, TrafficHistory } from './traffic-history.ts';
 
 const stepMs = 900_000;
 const samplesOf = (backlogs: Record<string, number>) => new Map(Object.entries(backlogs));

@@ -1,5 +1,5 @@
 import { eachInSteps } from '@daybook/runtime/internal';
-import type { History } from '../../common/contract/diagnosis.js';
+import type { History } from '../../common/contract/diagnosis.ts';
 
 type Sample = readonly [rateIn: number, rateOut: number, backlog: number];
 

@@ -1,9 +1,9 @@
 import { bytesText } from '@daybook/runtime/internal';
-import type { Survey } from '../../common/contract/diagnosis.js';
-import { finding } from './cluster-findings.js';
-import { commandLine, type Finding, short } from './findings.js';
-import { wholeTopic } from './subscription-list.js';
-import { thresholds } from './thresholds.js';
+import type { Survey } from '../../common/contract/diagnosis.ts';
+import { finding } from './cluster-findings.ts';
+import { commandLine, type Finding, short } from './findings.ts';
+import { wholeTopic } from './subscription-list.ts';
+import { thresholds } from './thresholds.ts';
 
 const findingsMax = 10;
 

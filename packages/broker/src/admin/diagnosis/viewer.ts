@@ -1,14 +1,14 @@
 import type { TopicName } from '@daybook/proto';
 import { type Clock, forEachOf } from '@daybook/runtime';
 import { takeTurn } from '@daybook/runtime/internal';
-import type { BrokerGate } from '../../cluster/auth/gate.js';
-import { passes } from '../../cluster/auth/passes.js';
-import { isAllowed } from '../../cluster/auth/rules.js';
-import type { StoredDirectory } from '../../cluster/policies/directory.js';
-import { directoryErrors } from '../../cluster/policies/errors.js';
-import type { Identity, Rule } from '../../common/contract/gate.js';
-import { rolesOf } from '../../common/contract/gate.js';
-import { sliceOwner } from './topic-survey.js';
+import type { BrokerGate } from '../../cluster/auth/gate.ts';
+import { passes } from '../../cluster/auth/passes.ts';
+import { isAllowed } from '../../cluster/auth/rules.ts';
+import type { StoredDirectory } from '../../cluster/policies/directory.ts';
+import { directoryErrors } from '../../cluster/policies/errors.ts';
+import type { Identity, Rule } from '../../common/contract/gate.ts';
+import { rolesOf } from '../../common/contract/gate.ts';
+import { sliceOwner } from './topic-survey.ts';
 
 /** A caller's rights, read once, so that thousands of topics can be checked without I/O. */
 export interface Viewer {

@@ -1,20 +1,20 @@
 import { comparePositions, type Position, partitionedTopicOf } from '@daybook/proto';
 import type { Random } from '@daybook/runtime';
-import type { Action, ExclusiveProducer, Mark } from '../../common/contract/admin-calls.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import { scalableErrors } from '../../common/contract/scalable-topics.js';
-import type { Caller } from '../../common/contract/topic.js';
-import { subscriptionIdOf, withNewSubscriptionId } from '../../features/subscriptions/base/subscription-id.js';
-import type { ListedSubscription } from '../../features/subscriptions/reading/listed-subscription.js';
-import type { Cursor } from '../../storage/managed-ledger-api.js';
-import { admitSubscription } from '../../topics/base/admission.js';
-import { startInView } from '../../topics/base/start-position.js';
-import { hasExpired } from '../../topics/parts/unused-subscriptions.js';
-import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
-import type { Topic } from '../../topics/topic/topic.js';
-import { persistent } from '../../topics/topic/topic.js';
-import { checkLoss } from './loss-checks.js';
-import { checkEpoch, checkProducer, producerOf } from './producer-termination.js';
+import type { Action, ExclusiveProducer, Mark } from '../../common/contract/admin-calls.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import { scalableErrors } from '../../common/contract/scalable-topics.ts';
+import type { Caller } from '../../common/contract/topic.ts';
+import { subscriptionIdOf, withNewSubscriptionId } from '../../features/subscriptions/base/subscription-id.ts';
+import type { ListedSubscription } from '../../features/subscriptions/reading/listed-subscription.ts';
+import type { Cursor } from '../../storage/managed-ledger-api.ts';
+import { admitSubscription } from '../../topics/base/admission.ts';
+import { startInView } from '../../topics/base/start-position.ts';
+import { hasExpired } from '../../topics/parts/unused-subscriptions.ts';
+import type { PersistentTopic } from '../../topics/topic/persistent-topic.ts';
+import type { Topic } from '../../topics/topic/topic.ts';
+import { persistent } from '../../topics/topic/topic.ts';
+import { checkLoss } from './loss-checks.ts';
+import { checkEpoch, checkProducer, producerOf } from './producer-termination.ts';
 
 /* What an action does to one topic or partition that this broker serves. */
 

@@ -1,21 +1,21 @@
-import type { BrokerGate } from '../../cluster/auth/gate.js';
-import type { RevocationCopies } from '../../cluster/auth/revocation-copies.js';
-import type { ClusterCalls } from '../../cluster/calls/cluster-calls.js';
-import type { LiveBrokers } from '../../cluster/ownership/live-brokers.js';
-import type { StoredDirectory } from '../../cluster/policies/directory.js';
-import type { StoredSettings } from '../../cluster/policies/shared-settings.js';
-import type { TenantQuotas } from '../../cluster/quotas/tenant-quotas.js';
-import type { StoredSchemas } from '../../cluster/schemas/stored-schemas.js';
-import type { BrokerContext } from '../../common/broker-context.js';
-import type { BrokerCore } from '../../common/contract/broker.js';
-import type { Requester } from '../../common/contract/calls.js';
-import type { Caller } from '../../common/contract/topic.js';
-import type { ManagedLedgers } from '../../storage/managed-ledgers.js';
-import type { StoredPartitions } from '../../topics/partitions/partitioned-topics.js';
-import type { ServedTopics } from '../../topics/registry/topics.js';
-import type { BrokerDiagnosis } from '../diagnosis/broker-diagnosis.js';
-import type { ReplicationService } from '../replication/replication-service.js';
-import type { ClusterScalableTopics } from '../scalable/cluster-scalable-topics.js';
+import type { BrokerGate } from '../../cluster/auth/gate.ts';
+import type { RevocationCopies } from '../../cluster/auth/revocation-copies.ts';
+import type { ClusterCalls } from '../../cluster/calls/cluster-calls.ts';
+import type { LiveBrokers } from '../../cluster/ownership/live-brokers.ts';
+import type { StoredDirectory } from '../../cluster/policies/directory.ts';
+import type { StoredSettings } from '../../cluster/policies/shared-settings.ts';
+import type { TenantQuotas } from '../../cluster/quotas/tenant-quotas.ts';
+import type { StoredSchemas } from '../../cluster/schemas/stored-schemas.ts';
+import type { BrokerContext } from '../../common/broker-context.ts';
+import type { BrokerCore } from '../../common/contract/broker.ts';
+import type { Requester } from '../../common/contract/calls.ts';
+import type { Caller } from '../../common/contract/topic.ts';
+import type { ManagedLedgers } from '../../storage/managed-ledgers.ts';
+import type { StoredPartitions } from '../../topics/partitions/partitioned-topics.ts';
+import type { ServedTopics } from '../../topics/registry/topics.ts';
+import type { BrokerDiagnosis } from '../diagnosis/broker-diagnosis.ts';
+import type { ReplicationService } from '../replication/replication-service.ts';
+import type { ClusterScalableTopics } from '../scalable/cluster-scalable-topics.ts';
 
 /** A broker with the services that administration builds on. */
 export interface BrokerServices extends BrokerCore {

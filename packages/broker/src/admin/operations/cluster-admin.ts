@@ -1,17 +1,17 @@
 import { type Position, partitionedTopicOf, type TopicName } from '@daybook/proto';
-import { directoryErrors } from '../../cluster/policies/errors.js';
-import type { Action } from '../../common/contract/admin-calls.js';
-import type { PartitionedTopic } from '../../common/contract/broker.js';
-import { type Requester, resultsOf } from '../../common/contract/calls.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { LayoutChange } from '../../common/contract/scalable-topics.js';
-import { partitionRefs } from '../../common/contract/topic-groups.js';
-import type { AdminParts } from './admin-parts.js';
-import { liveTopics, partitionDeleter } from './deletions.js';
-import { checkTag, requireTags } from './incarnation-tags.js';
-import { checkRequest } from './loss-checks.js';
-import { Operations } from './operations.js';
-import { isAlreadyDone } from './outcomes.js';
+import { directoryErrors } from '../../cluster/policies/errors.ts';
+import type { Action } from '../../common/contract/admin-calls.ts';
+import type { PartitionedTopic } from '../../common/contract/broker.ts';
+import { type Requester, resultsOf } from '../../common/contract/calls.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { LayoutChange } from '../../common/contract/scalable-topics.ts';
+import { partitionRefs } from '../../common/contract/topic-groups.ts';
+import type { AdminParts } from './admin-parts.ts';
+import { liveTopics, partitionDeleter } from './deletions.ts';
+import { checkTag, requireTags } from './incarnation-tags.ts';
+import { checkRequest } from './loss-checks.ts';
+import { Operations } from './operations.ts';
+import { isAlreadyDone } from './outcomes.ts';
 
 export interface NewPartitionedTopic {
   readonly partitions: number;

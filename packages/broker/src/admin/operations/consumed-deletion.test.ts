@@ -1,6 +1,6 @@
 import { partitionOf } from '@daybook/proto';
 import t from 'tap';
-import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster-world.js';
+import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster-world.ts';
 
 const name = topicName('orders');
 const partition = partitionOf(name, 0);

@@ -1,13 +1,13 @@
 import { uuid } from '@daybook/runtime';
-import { type Requester, resultsOf, type TopicRef } from '../../common/contract/calls.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import { partitionRefs } from '../../common/contract/topic-groups.js';
-import { deletionPrefix } from '../../topics/partitions/partition-record.js';
-import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
-import { type AdminParts, callerOf } from './admin-parts.js';
-import { partitionDeleter } from './deletions.js';
-import { checkConsumed } from './loss-checks.js';
-import { Operations } from './operations.js';
+import { type Requester, resultsOf, type TopicRef } from '../../common/contract/calls.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import { partitionRefs } from '../../common/contract/topic-groups.ts';
+import { deletionPrefix } from '../../topics/partitions/partition-record.ts';
+import type { PersistentTopic } from '../../topics/topic/persistent-topic.ts';
+import { type AdminParts, callerOf } from './admin-parts.ts';
+import { partitionDeleter } from './deletions.ts';
+import { checkConsumed } from './loss-checks.ts';
+import { Operations } from './operations.ts';
 
 /**
  * Deletes a partitioned or scalable topic unless it has unconsumed messages. Its partitions admit no producer while the record names

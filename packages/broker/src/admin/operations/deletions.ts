@@ -1,10 +1,10 @@
 import { parseTopicName } from '@daybook/proto';
 import { errorCode, forEachOf } from '@daybook/runtime';
-import { directoryErrors } from '../../cluster/policies/errors.js';
-import type { DeletePartition } from '../../common/contract/broker.js';
-import { type Requester, resultsOf, type TopicRef } from '../../common/contract/calls.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { AdminParts } from './admin-parts.js';
+import { directoryErrors } from '../../cluster/policies/errors.ts';
+import type { DeletePartition } from '../../common/contract/broker.ts';
+import { type Requester, resultsOf, type TopicRef } from '../../common/contract/calls.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { AdminParts } from './admin-parts.ts';
 
 /* Each deletion reads the incarnation of its target once, so that no later step reaches a target that has been recreated. */
 

@@ -1,9 +1,9 @@
 import type { Position } from '@daybook/proto';
-import type { Work } from '../../common/contract/work.js';
-import { entriesOfLog, entriesOfView, hasTombstone, liveKeys, type StoredValue, StoredValues } from '../../features/compaction/stored-keys.js';
-import { positionText } from '../../storage/managed-ledger-api.js';
-import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
-import type { LaterKeys } from '../scalable/later-keys.js';
+import type { Work } from '../../common/contract/work.ts';
+import { entriesOfLog, entriesOfView, hasTombstone, liveKeys, type StoredValue, StoredValues } from '../../features/compaction/stored-keys.ts';
+import { positionText } from '../../storage/managed-ledger-api.ts';
+import type { PersistentTopic } from '../../topics/topic/persistent-topic.ts';
+import type { LaterKeys } from '../scalable/later-keys.ts';
 
 /** The erasure of a compacted log. It covers the tombstones up to a position in that log, and up to a time in the others. */
 export interface KeyErasure {

@@ -1,15 +1,15 @@
 import type { TopicName } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
 import { takeTurn } from '@daybook/runtime/internal';
-import { isUsersTopic } from '../../cluster/ownership/lookup.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import { indexKey } from '../../features/subscriptions/reading/index-store.js';
-import { overdueTopics, topicsWhose } from '../../topics/registry/overdue-topics.js';
-import { applyLimitsNow } from '../../topics/topic/free-space.js';
-import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
-import { LaterKeySearch } from '../scalable/later-keys.js';
-import type { AdminParts } from './admin-parts.js';
-import { checkNoDeletedValue, dropReplacedValues, type KeyErasure } from './erasure-of-keys.js';
+import { isUsersTopic } from '../../cluster/ownership/lookup.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import { indexKey } from '../../features/subscriptions/reading/index-store.ts';
+import { overdueTopics, topicsWhose } from '../../topics/registry/overdue-topics.ts';
+import { applyLimitsNow } from '../../topics/topic/free-space.ts';
+import type { PersistentTopic } from '../../topics/topic/persistent-topic.ts';
+import { LaterKeySearch } from '../scalable/later-keys.ts';
+import type { AdminParts } from './admin-parts.ts';
+import { checkNoDeletedValue, dropReplacedValues, type KeyErasure } from './erasure-of-keys.ts';
 
 const topicsAtOnceMax = 4;
 const topicCpuMs = 0.5;

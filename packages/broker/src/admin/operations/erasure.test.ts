@@ -2,11 +2,11 @@ import { createLedgerRecords, paths } from '@daybook/metadata';
 import { ErasureRecords } from '@daybook/metadata/internal';
 import type { BookieId } from '@daybook/proto';
 import t from 'tap';
-import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster-world.js';
-import { keyed, single } from '../../features/subscriptions/testing/keyed-entries.js';
-import { MemoryObjectStore } from '../../storage/offload/objects/testing/memory-store.js';
-import { ledgerKeys } from '../../testing/tiered-world.js';
-import { setHold } from '../../topics/upkeep/backup-holds.js';
+import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster-world.ts';
+import { keyed, single } from '../../features/subscriptions/testing/keyed-entries.ts';
+import { MemoryObjectStore } from '../../storage/offload/objects/testing/memory-store.ts';
+import { ledgerKeys } from '../../testing/tiered-world.ts';
+import { setHold } from '../../topics/upkeep/backup-holds.ts';
 
 const name = topicName('t');
 

@@ -3,13 +3,13 @@ import { type ErasurePart, ErasureRecords, type ErasureRequest } from '@daybook/
 import { type BookieId, bookieId } from '@daybook/proto';
 import { uuid } from '@daybook/runtime';
 import { OneAtATime, within } from '@daybook/runtime/internal';
-import type { ErasureStatus, SweepRequest } from '../../common/contract/bookie-operations.js';
-import { holdIn, holdReasons, releaseCommand } from '../../common/rules/deletion-hold.js';
-import type { ManagedLedgers } from '../../storage/managed-ledgers.js';
-import type { ClusterBookies } from '../bookies/bookie-operations.js';
-import type { AdminParts } from './admin-parts.js';
-import type { ClusterAdmin } from './cluster-admin.js';
-import { sweepOwnTopics } from './erasure-sweep.js';
+import type { ErasureStatus, SweepRequest } from '../../common/contract/bookie-operations.ts';
+import { holdIn, holdReasons, releaseCommand } from '../../common/rules/deletion-hold.ts';
+import type { ManagedLedgers } from '../../storage/managed-ledgers.ts';
+import type { ClusterBookies } from '../bookies/bookie-operations.ts';
+import type { AdminParts } from './admin-parts.ts';
+import type { ClusterAdmin } from './cluster-admin.ts';
+import { sweepOwnTopics } from './erasure-sweep.ts';
 
 export interface ErasureParts extends AdminParts {
   readonly bookies: ClusterBookies;

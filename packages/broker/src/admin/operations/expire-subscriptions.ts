@@ -1,9 +1,9 @@
 import { partitionedTopicOf, type TopicName } from '@daybook/proto';
-import { topicErrors } from '../../common/contract/errors.js';
-import { attemptEach } from '../../common/rules/attempt-each.js';
-import { hasExpired, removeUnused, storeUnusedTimes } from '../../topics/parts/unused-subscriptions.js';
-import type { AdminParts } from './admin-parts.js';
-import type { ClusterAdmin } from './cluster-admin.js';
+import { topicErrors } from '../../common/contract/errors.ts';
+import { attemptEach } from '../../common/rules/attempt-each.ts';
+import { hasExpired, removeUnused, storeUnusedTimes } from '../../topics/parts/unused-subscriptions.ts';
+import type { AdminParts } from './admin-parts.ts';
+import type { ClusterAdmin } from './cluster-admin.ts';
 
 /** A crash forgets at most this share of the expiry time. */
 const crashLossShare = 1 / 16;

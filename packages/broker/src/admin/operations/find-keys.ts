@@ -1,9 +1,9 @@
 import { partitionedTopicOf } from '@daybook/proto';
-import type { TopicCalls } from '../../common/contract/admin-calls.js';
-import type { BodyOf, TopicRef } from '../../common/contract/calls.js';
-import type { FoundKeys } from '../../common/contract/idempotency.js';
-import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
-import type { AdminParts } from './admin-parts.js';
+import type { TopicCalls } from '../../common/contract/admin-calls.ts';
+import type { BodyOf, TopicRef } from '../../common/contract/calls.ts';
+import type { FoundKeys } from '../../common/contract/idempotency.ts';
+import type { PersistentTopic } from '../../topics/topic/persistent-topic.ts';
+import type { AdminParts } from './admin-parts.ts';
 
 /** Answers another partition's lookup. A partition that is being unloaded answers too, or two of them could wait for each other. */
 export async function findKeys(

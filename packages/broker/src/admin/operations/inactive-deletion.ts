@@ -1,12 +1,12 @@
 import { partitionedTopicOf, type TopicName } from '@daybook/proto';
-import { heartbeatBroker } from '../../cluster/ownership/lookup.js';
-import { deletesCaughtUp } from '../../cluster/policies/deletion-rules.js';
-import { resultsOf } from '../../common/contract/calls.js';
-import { partitionRefs } from '../../common/contract/topic-groups.js';
-import { lifeWithoutUseMs } from '../../topics/base/inactive-topics.js';
-import { PersistentTopic } from '../../topics/topic/persistent-topic.js';
-import type { Topic } from '../../topics/topic/topic.js';
-import type { AdminParts } from './admin-parts.js';
+import { heartbeatBroker } from '../../cluster/ownership/lookup.ts';
+import { deletesCaughtUp } from '../../cluster/policies/deletion-rules.ts';
+import { resultsOf } from '../../common/contract/calls.ts';
+import { partitionRefs } from '../../common/contract/topic-groups.ts';
+import { lifeWithoutUseMs } from '../../topics/base/inactive-topics.ts';
+import { PersistentTopic } from '../../topics/topic/persistent-topic.ts';
+import type { Topic } from '../../topics/topic/topic.ts';
+import type { AdminParts } from './admin-parts.ts';
 
 /** Deletes this broker's inactive topics, and the terminated ones that retain nothing, until the broker stops. */
 export async function deleteInactiveTopics(parts: AdminParts): Promise<void> {

@@ -1,12 +1,12 @@
 import { createHash } from 'node:crypto';
 import type { TopicName } from '@daybook/proto';
-import { directoryErrors } from '../../cluster/policies/errors.js';
-import type { Mark } from '../../common/contract/admin-calls.js';
-import type { Requester, TopicRef } from '../../common/contract/calls.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import { partitionRefs } from '../../common/contract/topic-groups.js';
-import type { BrokerServices } from './admin-parts.js';
-import { settled } from './outcomes.js';
+import { directoryErrors } from '../../cluster/policies/errors.ts';
+import type { Mark } from '../../common/contract/admin-calls.ts';
+import type { Requester, TopicRef } from '../../common/contract/calls.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import { partitionRefs } from '../../common/contract/topic-groups.ts';
+import type { BrokerServices } from './admin-parts.ts';
+import { settled } from './outcomes.ts';
 
 /*
  * A tag is the opaque form of an incarnation id that REST clients see. A subscription has one id on each partition, so its tag

@@ -3,9 +3,9 @@
 import { paths } from '@daybook/metadata';
 import { partitionOf } from '@daybook/proto';
 import t from 'tap';
-import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster-world.js';
-import { changeRecord } from '../../cluster/policies/records.js';
-import { topicTag } from './incarnation-tags.js';
+import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster-world.ts';
+import { changeRecord } from '../../cluster/policies/records.ts';
+import { topicTag } from './incarnation-tags.ts';
 
 const name = topicName('orders');
 const force = { force: true };

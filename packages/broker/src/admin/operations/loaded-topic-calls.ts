@@ -1,20 +1,20 @@
 import { within } from '@daybook/runtime/internal';
-import type { LoadedTopicCalls, StatsOptions } from '../../common/contract/admin-calls.js';
-import type { Reason, TopicExplanation } from '../../common/contract/explanation.js';
-import type { Caller } from '../../common/contract/topic.js';
-import type { TopicStats } from '../../common/contract/topic-stats.js';
-import { withReadMemory } from '../../common/memory/message-memory.js';
-import { causeForTenants } from '../../features/replication/replicator-status.js';
-import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
-import type { Topic } from '../../topics/topic/topic.js';
-import { persistent } from '../../topics/topic/topic.js';
-import { explainLedger } from '../diagnosis/explain-ledger.js';
-import { internalInfoJson, internalStatsJson, ledgerRecords } from '../diagnosis/internal-stats.js';
-import { historyCalls } from '../scan/history-calls.js';
-import type { InboxService } from '../scan/inbox-service.js';
-import { jobCalls } from '../scan/job-calls.js';
-import { LogScan } from '../scan/log-scan.js';
-import type { AdminParts } from './admin-parts.js';
+import type { LoadedTopicCalls, StatsOptions } from '../../common/contract/admin-calls.ts';
+import type { Reason, TopicExplanation } from '../../common/contract/explanation.ts';
+import type { Caller } from '../../common/contract/topic.ts';
+import type { TopicStats } from '../../common/contract/topic-stats.ts';
+import { withReadMemory } from '../../common/memory/message-memory.ts';
+import { causeForTenants } from '../../features/replication/replicator-status.ts';
+import type { PersistentTopic } from '../../topics/topic/persistent-topic.ts';
+import type { Topic } from '../../topics/topic/topic.ts';
+import { persistent } from '../../topics/topic/topic.ts';
+import { explainLedger } from '../diagnosis/explain-ledger.ts';
+import { internalInfoJson, internalStatsJson, ledgerRecords } from '../diagnosis/internal-stats.ts';
+import { historyCalls } from '../scan/history-calls.ts';
+import type { InboxService } from '../scan/inbox-service.ts';
+import { jobCalls } from '../scan/job-calls.ts';
+import { LogScan } from '../scan/log-scan.ts';
+import type { AdminParts } from './admin-parts.ts';
 
 /** After this time, a message that has not been read has no age, and a backlog of batches is estimated. */
 const agesMaxMs = 500;

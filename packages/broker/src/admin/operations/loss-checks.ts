@@ -1,10 +1,10 @@
-import type { Action } from '../../common/contract/admin-calls.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import { filterIn, filterOf } from '../../features/subscriptions/subscription-filter.js';
-import { checkProperties } from '../../storage/chain/ledger-list.js';
-import { checkOwnId } from '../../topics/base/foreign-ids.js';
-import { PersistentTopic } from '../../topics/topic/persistent-topic.js';
-import type { Topic } from '../../topics/topic/topic.js';
+import type { Action } from '../../common/contract/admin-calls.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import { filterIn, filterOf } from '../../features/subscriptions/subscription-filter.ts';
+import { checkProperties } from '../../storage/chain/ledger-list.ts';
+import { checkOwnId } from '../../topics/base/foreign-ids.ts';
+import { PersistentTopic } from '../../topics/topic/persistent-topic.ts';
+import type { Topic } from '../../topics/topic/topic.ts';
 
 /** Refuses an action before it creates or changes anything. */
 export function checkRequest(action: Action): void {

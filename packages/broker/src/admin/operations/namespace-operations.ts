@@ -1,17 +1,17 @@
 import { deleteKey, paths } from '@daybook/metadata';
 import { parseTopicName } from '@daybook/proto';
 import { forEachOf, uuid } from '@daybook/runtime';
-import { directoryErrors } from '../../cluster/policies/errors.js';
-import { createRecord } from '../../cluster/policies/records.js';
-import type { Action, NamespaceChange, NamespaceStep } from '../../common/contract/admin-calls.js';
-import { type Requester, resultsOf } from '../../common/contract/calls.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import { replicatorPrefix } from '../../common/contract/replication.js';
-import type { Caller } from '../../common/contract/topic.js';
-import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
-import { checkAction } from './actions.js';
-import type { AdminParts } from './admin-parts.js';
-import { emptyAndDeleteNamespace, emptyAndDeleteTenant, unlessMissing } from './deletions.js';
+import { directoryErrors } from '../../cluster/policies/errors.ts';
+import { createRecord } from '../../cluster/policies/records.ts';
+import type { Action, NamespaceChange, NamespaceStep } from '../../common/contract/admin-calls.ts';
+import { type Requester, resultsOf } from '../../common/contract/calls.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import { replicatorPrefix } from '../../common/contract/replication.ts';
+import type { Caller } from '../../common/contract/topic.ts';
+import type { PersistentTopic } from '../../topics/topic/persistent-topic.ts';
+import { checkAction } from './actions.ts';
+import type { AdminParts } from './admin-parts.ts';
+import { emptyAndDeleteNamespace, emptyAndDeleteTenant, unlessMissing } from './deletions.ts';
 
 /** Work on a whole namespace or tenant. Repeating it reaches no later message, and no successor of its target. */
 type Work =

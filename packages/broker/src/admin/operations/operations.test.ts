@@ -3,8 +3,8 @@
 import { paths } from '@daybook/metadata';
 import { partitionOf } from '@daybook/proto';
 import t from 'tap';
-import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster-world.js';
-import { topicErrors } from '../../common/contract/errors.js';
+import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster-world.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
 
 const name = topicName('orders');
 const partitions = [0, 1, 2].map((index) => partitionOf(name, index));

@@ -2,20 +2,20 @@ import { deleteKey, paths } from '@daybook/metadata';
 import { type Position, parseTopicName, partitionOf, type TopicName } from '@daybook/proto';
 import { uuid } from '@daybook/runtime';
 import { OneAtATime } from '@daybook/runtime/internal';
-import { isTransient } from '../../cluster/calls/cluster-calls.js';
-import { createRecord, readRecord } from '../../cluster/policies/records.js';
-import type { Action, Mark } from '../../common/contract/admin-calls.js';
-import type { PartitionedTopic } from '../../common/contract/broker.js';
-import { type Outcome, type Requester, resultsOf, type TopicRef } from '../../common/contract/calls.js';
-import { isLimitReached, topicErrors } from '../../common/contract/errors.js';
-import { partitionRefs } from '../../common/contract/topic-groups.js';
-import { attemptEach } from '../../common/rules/attempt-each.js';
-import { isGrowth } from '../../topics/partitions/partition-growth.js';
-import type { AdminParts } from './admin-parts.js';
-import { checkTag, requireTags } from './incarnation-tags.js';
-import { NamespaceOperations, type NamespacePlan } from './namespace-operations.js';
-import { isAlreadyDone, settled } from './outcomes.js';
-import { producerOf, replaced, withLock } from './producer-termination.js';
+import { isTransient } from '../../cluster/calls/cluster-calls.ts';
+import { createRecord, readRecord } from '../../cluster/policies/records.ts';
+import type { Action, Mark } from '../../common/contract/admin-calls.ts';
+import type { PartitionedTopic } from '../../common/contract/broker.ts';
+import { type Outcome, type Requester, resultsOf, type TopicRef } from '../../common/contract/calls.ts';
+import { isLimitReached, topicErrors } from '../../common/contract/errors.ts';
+import { partitionRefs } from '../../common/contract/topic-groups.ts';
+import { attemptEach } from '../../common/rules/attempt-each.ts';
+import { isGrowth } from '../../topics/partitions/partition-growth.ts';
+import type { AdminParts } from './admin-parts.ts';
+import { checkTag, requireTags } from './incarnation-tags.ts';
+import { NamespaceOperations, type NamespacePlan } from './namespace-operations.ts';
+import { isAlreadyDone, settled } from './outcomes.ts';
+import { producerOf, replaced, withLock } from './producer-termination.ts';
 
 /** An operation that has passed its check. Persisted, under its id. */
 interface Plan {

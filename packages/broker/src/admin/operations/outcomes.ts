@@ -1,5 +1,5 @@
-import { type Outcome, resultsOf } from '../../common/contract/calls.js';
-import { topicErrors } from '../../common/contract/errors.js';
+import { type Outcome, resultsOf } from '../../common/contract/calls.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
 
 export function isAlreadyDone(error: unknown): boolean {
   const { NOT_FOUND, NOTHING_TO_EXPIRE, SUBSCRIPTION_EXISTS, SUBSCRIPTION_NOT_FOUND } = topicErrors;

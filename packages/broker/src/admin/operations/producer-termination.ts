@@ -1,13 +1,13 @@
 import { partitionedTopicOf } from '@daybook/proto';
-import type { Action, ExclusiveProducer } from '../../common/contract/admin-calls.js';
-import { authErrors } from '../../common/contract/auth-errors.js';
-import type { PartitionedTopic } from '../../common/contract/broker.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import { hasDeadLetterName } from '../../common/payloads/letter-format.js';
-import { activeSegments } from '../../common/rules/segment-layout.js';
-import { epochKey } from '../../topics/base/log-properties.js';
-import { isOnlyOf } from '../../topics/publish/sole-role.js';
-import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
+import type { Action, ExclusiveProducer } from '../../common/contract/admin-calls.ts';
+import { authErrors } from '../../common/contract/auth-errors.ts';
+import type { PartitionedTopic } from '../../common/contract/broker.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import { hasDeadLetterName } from '../../common/payloads/letter-format.ts';
+import { activeSegments } from '../../common/rules/segment-layout.ts';
+import { epochKey } from '../../topics/base/log-properties.ts';
+import { isOnlyOf } from '../../topics/publish/sole-role.ts';
+import type { PersistentTopic } from '../../topics/topic/persistent-topic.ts';
 
 /* The conditions under which an exclusive producer terminates its topic: docs/internals/administration.md. */
 

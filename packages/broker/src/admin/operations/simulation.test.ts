@@ -1,8 +1,8 @@
 // Level: long
 
 import t from 'tap';
-import { runAdminLife } from '../../testing/admin-life.js';
-import { adminDefects } from '../../testing/defects.js';
+import { runAdminLife } from '../../testing/admin-life.ts';
+import { adminDefects } from '../../testing/defects.ts';
 
 t.setTimeout(300_000);
 

@@ -1,8 +1,8 @@
 import type { LedgerSurvey } from '@daybook/ledger/internal';
 import type { LedgerId, LedgerMetadata } from '@daybook/proto';
-import type { BrokerContext } from '../../common/broker-context.js';
-import type { Decisions } from './decisions.js';
-import type { Reconciliation } from './reconciliation.js';
+import type { BrokerContext } from '../../common/broker-context.ts';
+import type { Decisions } from './decisions.ts';
+import type { Reconciliation } from './reconciliation.ts';
 
 export interface FoundLedger {
   readonly ledgerId: LedgerId;

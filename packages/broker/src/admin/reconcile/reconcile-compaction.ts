@@ -1,13 +1,13 @@
 import { paths } from '@daybook/metadata';
 import { comparePositions, noEntry, type Position } from '@daybook/proto';
-import { compactionKey } from '../../features/compaction/compaction.js';
-import { decodeCompactedEntry } from '../../features/subscriptions/reading/compacted-entry.js';
-import type { ViewRecord } from '../../features/subscriptions/reading/compacted-view.js';
-import { type LedgerList, propertiesOf, withProperties } from '../../storage/chain/ledger-list.js';
-import { unstamped } from '../../storage/entry-stamp.js';
-import { beforeAll, compactedLogNames } from '../../storage/managed-ledger-api.js';
-import type { FoundLedger, LedgerActions, SurveyedLedger } from './ledger-actions.js';
-import { entriesCountOf, readList, replaceLedgers, surveyAll, updateList } from './reconcile-log.js';
+import { compactionKey } from '../../features/compaction/compaction.ts';
+import { decodeCompactedEntry } from '../../features/subscriptions/reading/compacted-entry.ts';
+import type { ViewRecord } from '../../features/subscriptions/reading/compacted-view.ts';
+import { type LedgerList, propertiesOf, withProperties } from '../../storage/chain/ledger-list.ts';
+import { unstamped } from '../../storage/entry-stamp.ts';
+import { beforeAll, compactedLogNames } from '../../storage/managed-ledger-api.ts';
+import type { FoundLedger, LedgerActions, SurveyedLedger } from './ledger-actions.ts';
+import { entriesCountOf, readList, replaceLedgers, surveyAll, updateList } from './reconcile-log.ts';
 
 /** The output of one compaction, complete or not. */
 interface View {

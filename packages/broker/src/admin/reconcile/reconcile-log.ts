@@ -7,18 +7,18 @@ import {
   newLedgerInfo,
   topicNameOfManagedLedger,
 } from '@daybook/proto';
-import { replicatorPrefix } from '../../common/contract/replication.js';
-import { registerReplicatedTopic } from '../../features/replication/replicated-topics.js';
-import { isUnfinished, LedgerList } from '../../storage/chain/ledger-list.js';
-import { ownerOfLedger } from '../../storage/chain/next-ledger.js';
-import { incarnationKey } from '../../storage/cursor-kinds.js';
-import { cursorsOf, newCursorInfo } from '../../storage/cursors/cursor-record.js';
-import { stampIn } from '../../storage/entry-stamp.js';
-import { beforeAll, compactionCursor, logOfCompacted, snapshotCursors } from '../../storage/managed-ledger-api.js';
-import { ledgerOf } from '../../storage/offload/offload-records.js';
-import { defaultSettings } from '../../storage/settings.js';
-import type { FoundLedger, LedgerActions, SurveyedLedger } from './ledger-actions.js';
-import { reconcileOffloaded } from './reconcile-offload.js';
+import { replicatorPrefix } from '../../common/contract/replication.ts';
+import { registerReplicatedTopic } from '../../features/replication/replicated-topics.ts';
+import { isUnfinished, LedgerList } from '../../storage/chain/ledger-list.ts';
+import { ownerOfLedger } from '../../storage/chain/next-ledger.ts';
+import { incarnationKey } from '../../storage/cursor-kinds.ts';
+import { cursorsOf, newCursorInfo } from '../../storage/cursors/cursor-record.ts';
+import { stampIn } from '../../storage/entry-stamp.ts';
+import { beforeAll, compactionCursor, logOfCompacted, snapshotCursors } from '../../storage/managed-ledger-api.ts';
+import { ledgerOf } from '../../storage/offload/offload-records.ts';
+import { defaultSettings } from '../../storage/settings.ts';
+import type { FoundLedger, LedgerActions, SurveyedLedger } from './ledger-actions.ts';
+import { reconcileOffloaded } from './reconcile-offload.ts';
 
 /** Keeps the messages of a recreated topic whose subscriptions are unknown. */
 const holdingSubscription = 'recovered';

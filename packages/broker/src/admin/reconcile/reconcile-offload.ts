@@ -1,7 +1,7 @@
 import { paths } from '@daybook/metadata';
 import type { LedgerId } from '@daybook/proto';
-import { ledgerOf, OffloadRecords } from '../../storage/offload/offload-records.js';
-import type { FoundLedger, LedgerActions } from './ledger-actions.js';
+import { ledgerOf, OffloadRecords } from '../../storage/offload/offload-records.ts';
+import type { FoundLedger, LedgerActions } from './ledger-actions.ts';
 
 /**
  * Keeps a log's owner from deleting objects that have become the only copy since their records were written. Returns the

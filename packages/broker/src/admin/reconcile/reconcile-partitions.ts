@@ -9,20 +9,20 @@ import {
   type TopicName,
   topicNameOfManagedLedger,
 } from '@daybook/proto';
-import { changeRecord, readRecord } from '../../cluster/policies/records.js';
-import type { PartitionedTopic } from '../../common/contract/broker.js';
-import { replicatorPrefix } from '../../common/contract/replication.js';
-import type { Layout } from '../../common/contract/scalable-topics.js';
-import { activeSegments, completed, legacyLayout, type RecoveredSegment, withRecovered } from '../../common/rules/segment-layout.js';
-import { compactionKey, compactionWantedKey } from '../../features/compaction/compaction.js';
-import { userMark } from '../../features/subscriptions/base/subscription-id.js';
-import { propertiesOf, withProperties } from '../../storage/chain/ledger-list.js';
-import { hashRangeOfLedger } from '../../storage/chain/next-ledger.js';
-import { cursorsOf, newCursorInfo } from '../../storage/cursors/cursor-record.js';
-import { beforeAll, compactedLogNames, isBrokersCursor } from '../../storage/managed-ledger-api.js';
-import { topicOfRecord } from '../../topics/partitions/partition-record.js';
-import type { FoundLedger, LedgerActions } from './ledger-actions.js';
-import { readList, replaceLedgers, updateList } from './reconcile-log.js';
+import { changeRecord, readRecord } from '../../cluster/policies/records.ts';
+import type { PartitionedTopic } from '../../common/contract/broker.ts';
+import { replicatorPrefix } from '../../common/contract/replication.ts';
+import type { Layout } from '../../common/contract/scalable-topics.ts';
+import { activeSegments, completed, legacyLayout, type RecoveredSegment, withRecovered } from '../../common/rules/segment-layout.ts';
+import { compactionKey, compactionWantedKey } from '../../features/compaction/compaction.ts';
+import { userMark } from '../../features/subscriptions/base/subscription-id.ts';
+import { propertiesOf, withProperties } from '../../storage/chain/ledger-list.ts';
+import { hashRangeOfLedger } from '../../storage/chain/next-ledger.ts';
+import { cursorsOf, newCursorInfo } from '../../storage/cursors/cursor-record.ts';
+import { beforeAll, compactedLogNames, isBrokersCursor } from '../../storage/managed-ledger-api.ts';
+import { topicOfRecord } from '../../topics/partitions/partition-record.ts';
+import type { FoundLedger, LedgerActions } from './ledger-actions.ts';
+import { readList, replaceLedgers, updateList } from './reconcile-log.ts';
 
 /** A partition or segment that has ledgers on the bookies. */
 interface FoundPartition extends RecoveredSegment {

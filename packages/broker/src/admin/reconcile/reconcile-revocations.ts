@@ -1,11 +1,11 @@
 import { paths } from '@daybook/metadata';
 import type { LedgerId } from '@daybook/proto';
-import { copyLabel, copyRecordPath, decodeCopy, type RevocationCopy, tokensScope } from '../../cluster/auth/revocation-copies.js';
-import { usersIn } from '../../cluster/auth/revoked-users.js';
-import { changeRecord, encodeRecord, readRecord } from '../../cluster/policies/records.js';
-import type { Issuers } from '../../common/contract/broker.js';
-import type { FoundLedger, LedgerActions, SurveyedLedger } from './ledger-actions.js';
-import { entriesCountOf, surveyAll } from './reconcile-log.js';
+import { copyLabel, copyRecordPath, decodeCopy, type RevocationCopy, tokensScope } from '../../cluster/auth/revocation-copies.ts';
+import { usersIn } from '../../cluster/auth/revoked-users.ts';
+import { changeRecord, encodeRecord, readRecord } from '../../cluster/policies/records.ts';
+import type { Issuers } from '../../common/contract/broker.ts';
+import type { FoundLedger, LedgerActions, SurveyedLedger } from './ledger-actions.ts';
+import { entriesCountOf, surveyAll } from './reconcile-log.ts';
 
 /** Undefined unless the ledger is a copy of revocations. */
 export function scopeOfCopy({ record }: FoundLedger): string | undefined {

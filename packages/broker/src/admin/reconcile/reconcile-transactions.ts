@@ -1,15 +1,15 @@
 import { type LedgerId, topicNameOfManagedLedger } from '@daybook/proto';
-import { coordinatorsTopic, isCoordinatorTopic } from '../../common/contract/transactions.js';
-import { transactionsKey } from '../../features/transactions/participant-recovery.js';
-import type { LedgerRange, ParticipantRecord } from '../../features/transactions/participant-state.js';
-import { decodeStateEntry } from '../../features/transactions/state-log.js';
-import { propertiesOf, withProperties } from '../../storage/chain/ledger-list.js';
-import { ownerOfLedger } from '../../storage/chain/next-ledger.js';
-import { unstamped } from '../../storage/entry-stamp.js';
-import { beforeAll, sideLogName } from '../../storage/managed-ledger-api.js';
-import type { FoundLedger, LedgerActions } from './ledger-actions.js';
-import { entriesCountOf, readList, surveyAll, updateList } from './reconcile-log.js';
-import { coverPartition } from './reconcile-partitions.js';
+import { coordinatorsTopic, isCoordinatorTopic } from '../../common/contract/transactions.ts';
+import { transactionsKey } from '../../features/transactions/participant-recovery.ts';
+import type { LedgerRange, ParticipantRecord } from '../../features/transactions/participant-state.ts';
+import { decodeStateEntry } from '../../features/transactions/state-log.ts';
+import { propertiesOf, withProperties } from '../../storage/chain/ledger-list.ts';
+import { ownerOfLedger } from '../../storage/chain/next-ledger.ts';
+import { unstamped } from '../../storage/entry-stamp.ts';
+import { beforeAll, sideLogName } from '../../storage/managed-ledger-api.ts';
+import type { FoundLedger, LedgerActions } from './ledger-actions.ts';
+import { entriesCountOf, readList, surveyAll, updateList } from './reconcile-log.ts';
+import { coverPartition } from './reconcile-partitions.ts';
 
 /** A topic's transaction log forgets which entries of trimmed ledgers were aborted. Returns the ledgers that may have such entries. */
 export async function ledgersWithLostAborts(

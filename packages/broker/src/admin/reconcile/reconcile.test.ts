@@ -6,14 +6,14 @@ import { type BookieId, type LedgerId, ledgerId, parseTopicName } from '@daybook
 import { silentLogger } from '@daybook/runtime';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
-import { readRecord } from '../../cluster/policies/records.js';
-import type { Layout } from '../../common/contract/scalable-topics.js';
-import { activeSegments, ancestorsOf, begun, newLayout } from '../../common/rules/segment-layout.js';
-import { createManagedLedgers } from '../../storage/managed-ledgers.js';
-import { OffloadRecords } from '../../storage/offload/offload-records.js';
-import { entriesOf } from '../../storage/read/entries-of.js';
-import { smallOptions } from '../../storage/testing/log-world.js';
-import { type ReconcileRequest, reconcile } from './reconcile.js';
+import { readRecord } from '../../cluster/policies/records.ts';
+import type { Layout } from '../../common/contract/scalable-topics.ts';
+import { activeSegments, ancestorsOf, begun, newLayout } from '../../common/rules/segment-layout.ts';
+import { createManagedLedgers } from '../../storage/managed-ledgers.ts';
+import { OffloadRecords } from '../../storage/offload/offload-records.ts';
+import { entriesOf } from '../../storage/read/entries-of.ts';
+import { smallOptions } from '../../storage/testing/log-world.ts';
+import { type ReconcileRequest, reconcile } from './reconcile.ts';
 
 const orders = 'public/default/persistent/orders';
 

@@ -34,18 +34,18 @@ import {
   protoErrors,
 } from '@daybook/proto';
 import { type Clock, forEachOf, type Random } from '@daybook/runtime';
-import { holdDeletion } from '../../cluster/policies/deletion-hold.js';
-import { isOwnLedger, noPassword, ownerOfLedger } from '../../storage/chain/next-ledger.js';
-import { logOfCompacted } from '../../storage/managed-ledger-api.js';
-import { Decisions } from './decisions.js';
-import { reconcileErrors } from './errors.js';
-import type { FoundLedger, LedgerActions } from './ledger-actions.js';
-import { reconcileCompaction } from './reconcile-compaction.js';
-import { reconcileLog } from './reconcile-log.js';
-import { partitionedTopicsIn, reconcilePartitions } from './reconcile-partitions.js';
-import { reconcileRevocations, scopeOfCopy } from './reconcile-revocations.js';
-import { ledgersWithLostAborts, reconcileTransactions } from './reconcile-transactions.js';
-import type { Reconciliation } from './reconciliation.js';
+import { holdDeletion } from '../../cluster/policies/deletion-hold.ts';
+import { isOwnLedger, noPassword, ownerOfLedger } from '../../storage/chain/next-ledger.ts';
+import { logOfCompacted } from '../../storage/managed-ledger-api.ts';
+import { Decisions } from './decisions.ts';
+import { reconcileErrors } from './errors.ts';
+import type { FoundLedger, LedgerActions } from './ledger-actions.ts';
+import { reconcileCompaction } from './reconcile-compaction.ts';
+import { reconcileLog } from './reconcile-log.ts';
+import { partitionedTopicsIn, reconcilePartitions } from './reconcile-partitions.ts';
+import { reconcileRevocations, scopeOfCopy } from './reconcile-revocations.ts';
+import { ledgersWithLostAborts, reconcileTransactions } from './reconcile-transactions.ts';
+import type { Reconciliation } from './reconciliation.ts';
 
 export interface ReconcileParts {
   readonly store: MetadataStore;

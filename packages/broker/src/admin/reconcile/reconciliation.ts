@@ -1,4 +1,4 @@
-import { releaseCommand } from '../../common/rules/deletion-hold.js';
+import { releaseCommand } from '../../common/rules/deletion-hold.ts';
 
 /** What a reconciliation did, or would do. Logs are named as in the metadata: `TENANT/NAMESPACE/persistent/TOPIC`. */
 export interface Reconciliation {

@@ -1,14 +1,14 @@
 import { paths } from '@daybook/metadata';
 import { managedLedgerName, partitionOf } from '@daybook/proto';
 import t from 'tap';
-import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster-world.js';
-import { type BrokerConfig, brokerConfigSchema } from '../../common/config/config.js';
-import { checkedOverrides, contradictionIn, scalingPolicy } from '../../common/config/scaling-policy.js';
-import type { SegmentReport } from '../../common/contract/scalable-topics.js';
-import { activeSegments, newLayout } from '../../common/rules/segment-layout.js';
-import { names, testCaller } from '../../features/subscriptions/testing/topic-world.js';
-import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
-import { decideScaling } from './scaling-decision.js';
+import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster-world.ts';
+import { type BrokerConfig, brokerConfigSchema } from '../../common/config/config.ts';
+import { checkedOverrides, contradictionIn, scalingPolicy } from '../../common/config/scaling-policy.ts';
+import type { SegmentReport } from '../../common/contract/scalable-topics.ts';
+import { activeSegments, newLayout } from '../../common/rules/segment-layout.ts';
+import { names, testCaller } from '../../features/subscriptions/testing/topic-world.ts';
+import type { PersistentTopic } from '../../topics/topic/persistent-topic.ts';
+import { decideScaling } from './scaling-decision.ts';
 
 const name = topicName('public/default/orders');
 const quick = {

@@ -1,16 +1,16 @@
 import { partitionOf, type TopicName } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
-import type { ClusterCalls } from '../../cluster/calls/cluster-calls.js';
-import type { StoredDirectory } from '../../cluster/policies/directory.js';
-import type { BrokerContext } from '../../common/broker-context.js';
-import { contradictionIn, rateKinds, type ScalingPolicy, scalingPolicy, scalingPolicyField } from '../../common/config/scaling-policy.js';
-import type { BrokerCore } from '../../common/contract/broker.js';
-import type { TopicRef } from '../../common/contract/calls.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { Layout, LayoutChange, SegmentReport } from '../../common/contract/scalable-topics.js';
-import { pruned, segmentOf } from '../../common/rules/segment-layout.js';
-import type { StoredPartitions } from '../../topics/partitions/partitioned-topics.js';
-import { decideScaling, isCold, type Rates, type SegmentLoad } from './scaling-decision.js';
+import type { ClusterCalls } from '../../cluster/calls/cluster-calls.ts';
+import type { StoredDirectory } from '../../cluster/policies/directory.ts';
+import type { BrokerContext } from '../../common/broker-context.ts';
+import { contradictionIn, rateKinds, type ScalingPolicy, scalingPolicy, scalingPolicyField } from '../../common/config/scaling-policy.ts';
+import type { BrokerCore } from '../../common/contract/broker.ts';
+import type { TopicRef } from '../../common/contract/calls.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { Layout, LayoutChange, SegmentReport } from '../../common/contract/scalable-topics.ts';
+import { pruned, segmentOf } from '../../common/rules/segment-layout.ts';
+import type { StoredPartitions } from '../../topics/partitions/partitioned-topics.ts';
+import { decideScaling, isCold, type Rates, type SegmentLoad } from './scaling-decision.ts';
 
 export interface AutoScalerParts extends BrokerContext {
   readonly broker: Pick<BrokerCore, 'owner'> & { readonly directory: StoredDirectory; readonly partitionedTopics: StoredPartitions };

@@ -1,9 +1,9 @@
 import { parseTopicName, type TopicName } from '@daybook/proto';
-import type { ClusterCalls } from '../../cluster/calls/cluster-calls.js';
-import { type CallRequest, dispatch } from '../../common/contract/calls.js';
-import type { GroupCalls } from '../../common/contract/consumer-groups.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import { GroupController, type GroupControllerParts } from './group-controller.js';
+import type { ClusterCalls } from '../../cluster/calls/cluster-calls.ts';
+import { type CallRequest, dispatch } from '../../common/contract/calls.ts';
+import type { GroupCalls } from '../../common/contract/consumer-groups.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import { GroupController, type GroupControllerParts } from './group-controller.ts';
 
 export interface ConsumerGroupsParts extends GroupControllerParts {
   readonly cluster: ClusterCalls;

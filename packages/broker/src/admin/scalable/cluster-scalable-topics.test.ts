@@ -1,7 +1,7 @@
 import { partitionOf } from '@daybook/proto';
 import t from 'tap';
-import { ClusterWorld, type TestBroker, topicName } from '../../cluster/ownership/testing/cluster-world.js';
-import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
+import { ClusterWorld, type TestBroker, topicName } from '../../cluster/ownership/testing/cluster-world.ts';
+import type { PersistentTopic } from '../../topics/topic/persistent-topic.ts';
 
 const name = topicName('public/default/orders');
 const load = ({ broker }: TestBroker, segmentId: number) =>

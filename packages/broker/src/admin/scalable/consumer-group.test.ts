@@ -1,7 +1,7 @@
 import t from 'tap';
-import type { Layout, LayoutChange } from '../../common/contract/scalable-topics.js';
-import { begun, completed, newLayout } from '../../common/rules/segment-layout.js';
-import { ConsumerGroup, leaseMs, stallMaxMs } from './consumer-group.js';
+import type { Layout, LayoutChange } from '../../common/contract/scalable-topics.ts';
+import { begun, completed, newLayout } from '../../common/rules/segment-layout.ts';
+import { ConsumerGroup, leaseMs, stallMaxMs } from './consumer-group.ts';
 
 const changed = (layout: Layout, ...changes: LayoutChange[]): Layout => changes.reduce((one, change) => completed(begun(one, change, 0), 0), layout);
 const split = (segmentId: number): LayoutChange => ({ kind: 'split', segmentId });

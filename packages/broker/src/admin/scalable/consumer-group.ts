@@ -1,6 +1,6 @@
-import type { AssignedSegment, Assignment, GroupKind } from '../../common/contract/consumer-groups.js';
-import type { Layout, Segment, SubscriptionProgress } from '../../common/contract/scalable-topics.js';
-import { byRange, readableSegments } from '../../common/rules/segment-layout.js';
+import type { AssignedSegment, Assignment, GroupKind } from '../../common/contract/consumer-groups.ts';
+import type { Layout, Segment, SubscriptionProgress } from '../../common/contract/scalable-topics.ts';
+import { byRange, readableSegments } from '../../common/rules/segment-layout.ts';
 
 /** A consumer whose broker has not polled for this long counts as disconnected. */
 export const leaseMs = 15_000;

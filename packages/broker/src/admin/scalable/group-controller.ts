@@ -2,15 +2,15 @@ import { paths, type Watch } from '@daybook/metadata';
 import { partitionOf, type TopicName } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
 import { WakeUp, within } from '@daybook/runtime/internal';
-import { encodeRecord, readRecord } from '../../cluster/policies/records.js';
-import type { BrokerContext } from '../../common/broker-context.js';
-import type { BrokerCore, PartitionedTopic } from '../../common/contract/broker.js';
-import type { Assignment, GroupCalls, GroupKind, MemberState, Registration } from '../../common/contract/consumer-groups.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import { type Layout, type Segment, type SegmentReport, scalableErrors } from '../../common/contract/scalable-topics.js';
-import { clientLayout } from '../../common/rules/segment-layout.js';
-import type { StoredPartitions } from '../../topics/partitions/partitioned-topics.js';
-import { ConsumerGroup } from './consumer-group.js';
+import { encodeRecord, readRecord } from '../../cluster/policies/records.ts';
+import type { BrokerContext } from '../../common/broker-context.ts';
+import type { BrokerCore, PartitionedTopic } from '../../common/contract/broker.ts';
+import type { Assignment, GroupCalls, GroupKind, MemberState, Registration } from '../../common/contract/consumer-groups.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import { type Layout, type Segment, type SegmentReport, scalableErrors } from '../../common/contract/scalable-topics.ts';
+import { clientLayout } from '../../common/rules/segment-layout.ts';
+import type { StoredPartitions } from '../../topics/partitions/partitioned-topics.ts';
+import { ConsumerGroup } from './consumer-group.ts';
 
 export interface GroupControllerParts extends BrokerContext {
   readonly broker: Pick<BrokerCore, 'owner'> & { readonly partitionedTopics: StoredPartitions };

@@ -1,10 +1,10 @@
 import { partitionedTopicOf, partitionOf, type TopicName } from '@daybook/proto';
-import type { BrokerCore } from '../../common/contract/broker.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { KeyCursor, KeyPage } from '../../common/contract/scalable-topics.js';
-import type { StoredPartitions } from '../../topics/partitions/partitioned-topics.js';
-import type { ClusterScalableTopics } from './cluster-scalable-topics.js';
-import { olderLogs } from './older-values.js';
+import type { BrokerCore } from '../../common/contract/broker.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { KeyCursor, KeyPage } from '../../common/contract/scalable-topics.ts';
+import type { StoredPartitions } from '../../topics/partitions/partitioned-topics.ts';
+import type { ClusterScalableTopics } from './cluster-scalable-topics.ts';
+import { olderLogs } from './older-values.ts';
 
 /** A message in another log of the topic. */
 export interface LaterKey {

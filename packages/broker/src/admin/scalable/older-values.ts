@@ -1,9 +1,9 @@
 import { partitionedTopicOf, partitionOf, type TopicName } from '@daybook/proto';
-import type { PartitionedTopic } from '../../common/contract/broker.js';
-import type { DeletedKeys } from '../../common/contract/scalable-topics.js';
-import { ancestorsOf } from '../../common/rules/segment-layout.js';
-import type { StoredPartitions } from '../../topics/partitions/partitioned-topics.js';
-import type { ClusterScalableTopics } from './cluster-scalable-topics.js';
+import type { PartitionedTopic } from '../../common/contract/broker.ts';
+import type { DeletedKeys } from '../../common/contract/scalable-topics.ts';
+import { ancestorsOf } from '../../common/rules/segment-layout.ts';
+import type { StoredPartitions } from '../../topics/partitions/partitioned-topics.ts';
+import type { ClusterScalableTopics } from './cluster-scalable-topics.ts';
 
 /** Each question reads the whole log of the other partition. Beyond this many, tombstones simply stay. */
 const questionsMax = 64;

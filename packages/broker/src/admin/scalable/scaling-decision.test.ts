@@ -1,9 +1,9 @@
 import t from 'tap';
-import { type BrokerConfig, brokerConfigSchema } from '../../common/config/config.js';
-import { scalingPolicy } from '../../common/config/scaling-policy.js';
-import type { Layout, LayoutChange } from '../../common/contract/scalable-topics.js';
-import { activeSegments, begun, completed, newLayout } from '../../common/rules/segment-layout.js';
-import { decideScaling, type Rates } from './scaling-decision.js';
+import { type BrokerConfig, brokerConfigSchema } from '../../common/config/config.ts';
+import { scalingPolicy } from '../../common/config/scaling-policy.ts';
+import type { Layout, LayoutChange } from '../../common/contract/scalable-topics.ts';
+import { activeSegments, begun, completed, newLayout } from '../../common/rules/segment-layout.ts';
+import { decideScaling, type Rates } from './scaling-decision.ts';
 
 const hourMs = 3_600_000;
 const changed = (layout: Layout, change: LayoutChange, atMs: number): Layout => completed(begun(layout, change, atMs), atMs);

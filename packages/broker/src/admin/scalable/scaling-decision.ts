@@ -1,6 +1,6 @@
-import { rateKinds, type ScalingPolicy } from '../../common/config/scaling-policy.js';
-import type { Layout, LayoutChange, Segment } from '../../common/contract/scalable-topics.js';
-import { activeSegments, bucketsMax } from '../../common/rules/segment-layout.js';
+import { rateKinds, type ScalingPolicy } from '../../common/config/scaling-policy.ts';
+import type { Layout, LayoutChange, Segment } from '../../common/contract/scalable-topics.ts';
+import { activeSegments, bucketsMax } from '../../common/rules/segment-layout.ts';
 
 export type Rates = Readonly<Record<(typeof rateKinds)[number], number>>;
 

@@ -1,13 +1,13 @@
 import { comparePositions } from '@daybook/proto';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { SegmentCalls, SegmentReport } from '../../common/contract/scalable-topics.js';
-import { clusterOfCursor } from '../../features/replication/replicator-cursor.js';
-import { userMark } from '../../features/subscriptions/base/subscription-id.js';
-import { publishTimeOf } from '../../features/subscriptions/reading/entry-times.js';
-import { awaitsView, baselineOf, withBaseline } from '../../features/subscriptions/reading/view-position.js';
-import type { Subscription } from '../../features/subscriptions/subscription.js';
-import { epochKey, loadedKey, loadingKey } from '../../topics/base/log-properties.js';
-import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { SegmentCalls, SegmentReport } from '../../common/contract/scalable-topics.ts';
+import { clusterOfCursor } from '../../features/replication/replicator-cursor.ts';
+import { userMark } from '../../features/subscriptions/base/subscription-id.ts';
+import { publishTimeOf } from '../../features/subscriptions/reading/entry-times.ts';
+import { awaitsView, baselineOf, withBaseline } from '../../features/subscriptions/reading/view-position.ts';
+import type { Subscription } from '../../features/subscriptions/subscription.ts';
+import { epochKey, loadedKey, loadingKey } from '../../topics/base/log-properties.ts';
+import type { PersistentTopic } from '../../topics/topic/persistent-topic.ts';
 
 /** The calls on a segment that this broker serves. */
 export function segmentService(topic: PersistentTopic): Omit<SegmentCalls, 'remove' | 'evaluate'> {

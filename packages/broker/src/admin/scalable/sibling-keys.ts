@@ -2,14 +2,14 @@ import type { EntryId, LedgerId } from '@daybook/proto';
 import { partitionedTopicOf, partitionOf, type TopicName } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
 import { recentValues } from '@daybook/runtime/internal';
-import type { ClusterCalls } from '../../cluster/calls/cluster-calls.js';
-import type { BrokerCore, PartitionedTopic } from '../../common/contract/broker.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { FoundKeys, KeySiblings, SiblingAnswer, StoredId } from '../../common/contract/idempotency.js';
-import { partitionIndexes } from '../../common/contract/topic-groups.js';
-import { ancestorsOf } from '../../common/rules/segment-layout.js';
-import type { StoredPartitions } from '../../topics/partitions/partitioned-topics.js';
-import type { ClusterScalableTopics } from './cluster-scalable-topics.js';
+import type { ClusterCalls } from '../../cluster/calls/cluster-calls.ts';
+import type { BrokerCore, PartitionedTopic } from '../../common/contract/broker.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { FoundKeys, KeySiblings, SiblingAnswer, StoredId } from '../../common/contract/idempotency.ts';
+import { partitionIndexes } from '../../common/contract/topic-groups.ts';
+import { ancestorsOf } from '../../common/rules/segment-layout.ts';
+import type { StoredPartitions } from '../../topics/partitions/partitioned-topics.ts';
+import type { ClusterScalableTopics } from './cluster-scalable-topics.ts';
 
 type Source = Pick<BrokerCore, 'features'> & {
   readonly partitionedTopics: StoredPartitions;

@@ -1,16 +1,16 @@
 import type { TopicName } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
 import { within } from '@daybook/runtime/internal';
-import type { Accounts } from '../../common/contract/accounts.js';
-import type { HistoryCalls } from '../../common/contract/history.js';
-import type { Caller, MessageIds } from '../../common/contract/topic.js';
-import { type MessageMemory, withReadMemory } from '../../common/memory/message-memory.js';
-import { lastStoredBefore, storedAtMs } from '../../features/subscriptions/reading/entry-times.js';
-import { cursorAfter } from '../../features/subscriptions/reading/scanned-messages.js';
-import type { ManagedLedger } from '../../storage/managed-ledger-api.js';
-import { partitionStart, withBatchSize } from '../../topics/base/start-position.js';
-import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
-import { finite, PartitionHistory, type ReadWork } from './partition-history.js';
+import type { Accounts } from '../../common/contract/accounts.ts';
+import type { HistoryCalls } from '../../common/contract/history.ts';
+import type { Caller, MessageIds } from '../../common/contract/topic.ts';
+import { type MessageMemory, withReadMemory } from '../../common/memory/message-memory.ts';
+import { lastStoredBefore, storedAtMs } from '../../features/subscriptions/reading/entry-times.ts';
+import { cursorAfter } from '../../features/subscriptions/reading/scanned-messages.ts';
+import type { ManagedLedger } from '../../storage/managed-ledger-api.ts';
+import { partitionStart, withBatchSize } from '../../topics/base/start-position.ts';
+import type { PersistentTopic } from '../../topics/topic/persistent-topic.ts';
+import { finite, PartitionHistory, type ReadWork } from './partition-history.ts';
 
 const cpuMs = { call: 0.05, id: 0.01 };
 /** How long a call waits for entries that are being written. */

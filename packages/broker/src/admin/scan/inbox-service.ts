@@ -1,16 +1,16 @@
 import { comparePositions } from '@daybook/proto';
 import type { Timer } from '@daybook/runtime';
 import { inOneSlice } from '@daybook/runtime/internal';
-import type { BodyOf } from '../../common/contract/calls.js';
-import { type InboxCalls, type InboxSelection, inboxLimits, type UnreadChanges } from '../../common/contract/history.js';
-import type { Caller, MessageIds } from '../../common/contract/topic.js';
-import { cursorAfter } from '../../features/subscriptions/reading/scanned-messages.js';
-import { readingFilter } from '../../features/subscriptions/subscription-filter.js';
-import { lastStable } from '../../storage/visibility.js';
-import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
-import { inReadSlot, type ReadParts } from './history-calls.js';
-import { PartitionHistory, type UnreadMessage } from './partition-history.js';
-import { UnreadList, type UnreadListParts } from './unread-list.js';
+import type { BodyOf } from '../../common/contract/calls.ts';
+import { type InboxCalls, type InboxSelection, inboxLimits, type UnreadChanges } from '../../common/contract/history.ts';
+import type { Caller, MessageIds } from '../../common/contract/topic.ts';
+import { cursorAfter } from '../../features/subscriptions/reading/scanned-messages.ts';
+import { readingFilter } from '../../features/subscriptions/subscription-filter.ts';
+import { lastStable } from '../../storage/visibility.ts';
+import type { PersistentTopic } from '../../topics/topic/persistent-topic.ts';
+import { inReadSlot, type ReadParts } from './history-calls.ts';
+import { PartitionHistory, type UnreadMessage } from './partition-history.ts';
+import { UnreadList, type UnreadListParts } from './unread-list.ts';
 
 /** Well below the time limit of a call between brokers. */
 const waitMaxMs = 40_000;

@@ -2,11 +2,11 @@ import { encodeMessage, joinBatch, messageIdText, parseTopicName } from '@dayboo
 import { parseAnyMessageId } from '@daybook/proto/browser';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { topicErrors } from '../../common/contract/errors.js';
-import { pruned } from '../../common/rules/segment-layout.js';
-import { twoBrokers } from '../../front-ends/http/testing/two-brokers.js';
-import { rest } from '../../front-ends/shared/testing/front-end-under-test.js';
-import { tokenOf } from '../../front-ends/shared/testing/tokens.js';
+import { topicErrors } from '../../common/contract/errors.ts';
+import { pruned } from '../../common/rules/segment-layout.ts';
+import { twoBrokers } from '../../front-ends/http/testing/two-brokers.ts';
+import { rest } from '../../front-ends/shared/testing/front-end-under-test.ts';
+import { tokenOf } from '../../front-ends/shared/testing/tokens.ts';
 
 const shop = 'persistent/acme/shop';
 const lists = { properties: [], replicateTo: [], encryptionKeys: [], compactedBatchIndexes: [] };

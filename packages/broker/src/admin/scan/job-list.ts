@@ -1,14 +1,14 @@
 import { comparePositions, messageIdText, type Position } from '@daybook/proto';
-import { isoTime } from '../../common/codecs/iso-time.js';
-import { type JobList, type JobState, type JobsRequest, jobStates, type KnownJob, type ListedJob } from '../../common/contract/jobs.js';
-import type { UnpackWork } from '../../common/payloads/unpack.js';
-import { MessageReader, type ScannedMessage } from '../../features/subscriptions/reading/scanned-messages.js';
-import type { Subscription } from '../../features/subscriptions/subscription.js';
-import { positionText } from '../../storage/managed-ledger-api.js';
-import { lastStable } from '../../storage/visibility.js';
-import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
-import { isAcknowledged } from './partition-history.js';
-import { idOf } from './scan-formats.js';
+import { isoTime } from '../../common/codecs/iso-time.ts';
+import { type JobList, type JobState, type JobsRequest, jobStates, type KnownJob, type ListedJob } from '../../common/contract/jobs.ts';
+import type { UnpackWork } from '../../common/payloads/unpack.ts';
+import { MessageReader, type ScannedMessage } from '../../features/subscriptions/reading/scanned-messages.ts';
+import type { Subscription } from '../../features/subscriptions/subscription.ts';
+import { positionText } from '../../storage/managed-ledger-api.ts';
+import { lastStable } from '../../storage/visibility.ts';
+import type { PersistentTopic } from '../../topics/topic/persistent-topic.ts';
+import { isAcknowledged } from './partition-history.ts';
+import { idOf } from './scan-formats.ts';
 
 /** What one request reads of each group of entries, for all partitions together. docs/reference/rest-api.md states them. */
 const groupMax = { messages: 10_000, bytes: 16 * 1024 * 1024 };

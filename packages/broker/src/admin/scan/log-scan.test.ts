@@ -2,9 +2,9 @@ import { deflateSync } from 'node:zlib';
 import { encodeMessage, parseTopicName } from '@daybook/proto';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { coordinatorOf } from '../../common/contract/transactions.js';
-import { filterValues } from '../../common/workers/value-filter.js';
-import { twoBrokers } from '../../front-ends/http/testing/two-brokers.js';
+import { coordinatorOf } from '../../common/contract/transactions.ts';
+import { filterValues } from '../../common/workers/value-filter.ts';
+import { twoBrokers } from '../../front-ends/http/testing/two-brokers.ts';
 
 const shop = 'persistent/acme/shop';
 const lists = { properties: [], replicateTo: [], encryptionKeys: [], compactedBatchIndexes: [] };

@@ -1,28 +1,28 @@
 import type { Position } from '@daybook/proto';
-import type { Account } from '../../common/contract/accounts.js';
-import type { HistoryMatch, HistoryRequest, HistoryStep, InboxSelection, Selection } from '../../common/contract/history.js';
-import { gapBefore, idBefore } from '../../common/contract/history.js';
-import { type ScanCursor, type ScanDirection, scanLimits } from '../../common/contract/scan.js';
-import type { Caller, MessageIds } from '../../common/contract/topic.js';
-import type { UnpackWork } from '../../common/payloads/unpack.js';
-import { checkLetterAccess } from '../../features/dead-letters/letter-access.js';
-import { EntryDelivery } from '../../features/subscriptions/base/consumer.js';
-import { storedAtMs } from '../../features/subscriptions/reading/entry-times.js';
-import { anyEntry, walkLog, windowLimits } from '../../features/subscriptions/reading/log-walk.js';
+import type { Account } from '../../common/contract/accounts.ts';
+import type { HistoryMatch, HistoryRequest, HistoryStep, InboxSelection, Selection } from '../../common/contract/history.ts';
+import { gapBefore, idBefore } from '../../common/contract/history.ts';
+import { type ScanCursor, type ScanDirection, scanLimits } from '../../common/contract/scan.ts';
+import type { Caller, MessageIds } from '../../common/contract/topic.ts';
+import type { UnpackWork } from '../../common/payloads/unpack.ts';
+import { checkLetterAccess } from '../../features/dead-letters/letter-access.ts';
+import { EntryDelivery } from '../../features/subscriptions/base/consumer.ts';
+import { storedAtMs } from '../../features/subscriptions/reading/entry-times.ts';
+import { anyEntry, walkLog, windowLimits } from '../../features/subscriptions/reading/log-walk.ts';
 import {
   cursorAfter,
   MessageReader,
   type ScannedMessage,
   type ScanRange,
   type ScanStep,
-} from '../../features/subscriptions/reading/scanned-messages.js';
-import { readingFilter } from '../../features/subscriptions/subscription-filter.js';
-import type { Cursor } from '../../storage/managed-ledger-api.js';
-import { lastStable } from '../../storage/visibility.js';
-import { checkOwnId } from '../../topics/base/foreign-ids.js';
-import { withBatchSize } from '../../topics/base/start-position.js';
-import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
-import { idOf, matchOf } from './scan-formats.js';
+} from '../../features/subscriptions/reading/scanned-messages.ts';
+import { readingFilter } from '../../features/subscriptions/subscription-filter.ts';
+import type { Cursor } from '../../storage/managed-ledger-api.ts';
+import { lastStable } from '../../storage/visibility.ts';
+import { checkOwnId } from '../../topics/base/foreign-ids.ts';
+import { withBatchSize } from '../../topics/base/start-position.ts';
+import type { PersistentTopic } from '../../topics/topic/persistent-topic.ts';
+import { idOf, matchOf } from './scan-formats.ts';
 
 /** A step for an inbox examines so many messages, so that it soon gives up its slot. */
 const unreadStepMessages = 400;

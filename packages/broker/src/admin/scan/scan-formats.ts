@@ -1,12 +1,12 @@
 import { messageIdText, messagePayloadBytesMax } from '@daybook/proto';
 import { mapInSteps } from '@daybook/runtime/internal';
-import { isoTime } from '../../common/codecs/iso-time.js';
-import type { HistoryMatch } from '../../common/contract/history.js';
-import type { MessageIds } from '../../common/contract/topic.js';
-import { encodeMessageLine, versionNumber } from '../../common/payloads/message-line-format.js';
-import type { DecodedValue } from '../../common/schemas/value-decoder.js';
-import { bytesOf, type ScannedMessage } from '../../features/subscriptions/reading/scanned-messages.js';
-import { positionText } from '../../storage/managed-ledger-api.js';
+import { isoTime } from '../../common/codecs/iso-time.ts';
+import type { HistoryMatch } from '../../common/contract/history.ts';
+import type { MessageIds } from '../../common/contract/topic.ts';
+import { encodeMessageLine, versionNumber } from '../../common/payloads/message-line-format.ts';
+import type { DecodedValue } from '../../common/schemas/value-decoder.ts';
+import { bytesOf, type ScannedMessage } from '../../features/subscriptions/reading/scanned-messages.ts';
+import { positionText } from '../../storage/managed-ledger-api.ts';
 
 /** A longer value is cut in the format `view`. */
 const shownBytesMax = 256 * 1024;

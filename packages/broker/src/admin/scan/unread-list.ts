@@ -1,20 +1,20 @@
 import { comparePositions, messageIdText, type Position } from '@daybook/proto';
 import type { Clock, Timer } from '@daybook/runtime';
 import { partitionPoint, within } from '@daybook/runtime/internal';
-import { topicErrors } from '../../common/contract/errors.js';
-import { gapAfter, gapBefore, inboxLimits, type UnreadChanges } from '../../common/contract/history.js';
-import type { ScanCursor } from '../../common/contract/scan.js';
-import type { Caller } from '../../common/contract/topic.js';
-import type { MessageFilter } from '../../common/filters/message-filter.js';
-import type { DecodedEntry } from '../../features/subscriptions/base/decoded-entry.js';
-import { verdictOn } from '../../features/subscriptions/dispatch/screening.js';
-import { cursorAfter } from '../../features/subscriptions/reading/scanned-messages.js';
-import type { Follower } from '../../features/subscriptions/reading/tail-feed.js';
-import { imposedFilter } from '../../features/subscriptions/subscription-filter.js';
-import type { Cursor } from '../../storage/managed-ledger-api.js';
-import { lastStable } from '../../storage/visibility.js';
-import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
-import { isAcknowledged, type UnreadMessage, type UnreadStep } from './partition-history.js';
+import { topicErrors } from '../../common/contract/errors.ts';
+import { gapAfter, gapBefore, inboxLimits, type UnreadChanges } from '../../common/contract/history.ts';
+import type { ScanCursor } from '../../common/contract/scan.ts';
+import type { Caller } from '../../common/contract/topic.ts';
+import type { MessageFilter } from '../../common/filters/message-filter.ts';
+import type { DecodedEntry } from '../../features/subscriptions/base/decoded-entry.ts';
+import { verdictOn } from '../../features/subscriptions/dispatch/screening.ts';
+import { cursorAfter } from '../../features/subscriptions/reading/scanned-messages.ts';
+import type { Follower } from '../../features/subscriptions/reading/tail-feed.ts';
+import { imposedFilter } from '../../features/subscriptions/subscription-filter.ts';
+import type { Cursor } from '../../storage/managed-ledger-api.ts';
+import { lastStable } from '../../storage/visibility.ts';
+import type { PersistentTopic } from '../../topics/topic/persistent-topic.ts';
+import { isAcknowledged, type UnreadMessage, type UnreadStep } from './partition-history.ts';
 
 /** While nothing can announce a change, it looks again after this time. */
 const pollMs = 1000;

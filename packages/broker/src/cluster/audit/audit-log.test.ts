@@ -1,10 +1,10 @@
 import { createLogger } from '@daybook/runtime';
 import { RealClock } from '@daybook/runtime/real';
 import t from 'tap';
-import { authErrors } from '../../common/contract/auth-errors.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import { tokenOf } from '../../front-ends/shared/testing/tokens.js';
-import { AuditLog } from './audit-log.js';
+import { authErrors } from '../../common/contract/auth-errors.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import { tokenOf } from '../../front-ends/shared/testing/tokens.ts';
+import { AuditLog } from './audit-log.ts';
 
 function logged(format: 'text' | 'json') {
   const lines: string[] = [];

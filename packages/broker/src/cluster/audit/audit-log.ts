@@ -1,8 +1,8 @@
 import type { Clock, Logger } from '@daybook/runtime';
 import { printable } from '@daybook/runtime/text';
-import { type Attempt, type AuditTarget, refusedRoleOf } from '../../common/contract/audit.js';
-import { quotaNamedBy } from '../../common/contract/quotas.js';
-import { FloodLimit } from './flood-limit.js';
+import { type Attempt, type AuditTarget, refusedRoleOf } from '../../common/contract/audit.ts';
+import { quotaNamedBy } from '../../common/contract/quotas.ts';
+import { FloodLimit } from './flood-limit.ts';
 
 const protocolNames = { rest: 'REST', websocket: 'WebSocket', binary: 'the binary protocol' } as const;
 const valueLengthMax = 2048;

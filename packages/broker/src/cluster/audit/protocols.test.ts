@@ -6,9 +6,9 @@ import { createLogger } from '@daybook/runtime';
 import { RealClock } from '@daybook/runtime/real';
 import { until } from '@daybook/runtime/testing';
 import t, { type Test } from 'tap';
-import { RawClient } from '../../front-ends/binary/testing/raw-client.js';
-import { frontEndUnderTest, rest, TestClient } from '../../front-ends/shared/testing/front-end-under-test.js';
-import { as, tokenOf, withTokens } from '../../front-ends/shared/testing/tokens.js';
+import { RawClient } from '../../front-ends/binary/testing/raw-client.ts';
+import { frontEndUnderTest, rest, TestClient } from '../../front-ends/shared/testing/front-end-under-test.ts';
+import { as, tokenOf, withTokens } from '../../front-ends/shared/testing/tokens.ts';
 
 const topics = 'persistent/public/default';
 const client = '127.0.0.9';

@@ -1,8 +1,8 @@
 import { forEachOf } from '@daybook/runtime';
-import type { Identity } from '../../common/contract/gate.js';
-import type { StoredDirectory } from '../policies/directory.js';
-import type { BrokerGate } from './gate.js';
-import { passes } from './passes.js';
+import type { Identity } from '../../common/contract/gate.ts';
+import type { StoredDirectory } from '../policies/directory.ts';
+import type { BrokerGate } from './gate.ts';
+import { passes } from './passes.ts';
 
 const tenantsAtOnceMax = 16;
 

@@ -1,8 +1,8 @@
 import type { JWTPayload } from 'jose';
 import t from 'tap';
-import type { BrokerConfig } from '../../common/config/config.js';
-import { frontEndUnderTest, rest } from '../../front-ends/shared/testing/front-end-under-test.js';
-import { tokenOf, withTokens } from '../../front-ends/shared/testing/tokens.js';
+import type { BrokerConfig } from '../../common/config/config.ts';
+import { frontEndUnderTest, rest } from '../../front-ends/shared/testing/front-end-under-test.ts';
+import { tokenOf, withTokens } from '../../front-ends/shared/testing/tokens.ts';
 
 /** The claims of a token of `root`, or no token. */
 type Client = [claims: JWTPayload | undefined, getsInWithout: boolean, getsInWith: boolean];

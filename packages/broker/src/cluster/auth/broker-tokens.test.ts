@@ -2,7 +2,7 @@ import { MemoryTree } from '@daybook/metadata';
 import { silentLogger } from '@daybook/runtime';
 import { RealClock, RealRandom } from '@daybook/runtime/real';
 import t from 'tap';
-import { BrokerTokens } from './broker-tokens.js';
+import { BrokerTokens } from './broker-tokens.ts';
 
 t.test("a broker's token → accepted for two minutes; then the refusal and the log name the clocks", async (t) => {
   let nowMs = 1_800_000_000_000;

@@ -1,10 +1,10 @@
 import { metadataErrors, paths } from '@daybook/metadata';
 import { rareWarnings } from '@daybook/runtime/real';
-import type { BrokerContext } from '../../common/broker-context.js';
-import { authErrors } from '../../common/contract/auth-errors.js';
-import type { Identity } from '../../common/contract/gate.js';
-import { createRecord, readRecord } from '../policies/records.js';
-import { readClaims } from './tokens.js';
+import type { BrokerContext } from '../../common/broker-context.ts';
+import { authErrors } from '../../common/contract/auth-errors.ts';
+import type { Identity } from '../../common/contract/gate.ts';
+import { createRecord, readRecord } from '../policies/records.ts';
+import { readClaims } from './tokens.ts';
 
 const claim = 'daybook-broker';
 /** Long enough for clocks that differ; connections outlive it. */

@@ -1,9 +1,9 @@
 import { parseTopicName } from '@daybook/proto';
 import { RealClock } from '@daybook/runtime/real';
 import t from 'tap';
-import { frontEndUnderTest, rest, TestClient } from '../../front-ends/shared/testing/front-end-under-test.js';
-import { as, tokenOf, withTokens } from '../../front-ends/shared/testing/tokens.js';
-import { FailedAttempts } from './failed-attempts.js';
+import { frontEndUnderTest, rest, TestClient } from '../../front-ends/shared/testing/front-end-under-test.ts';
+import { as, tokenOf, withTokens } from '../../front-ends/shared/testing/tokens.ts';
+import { FailedAttempts } from './failed-attempts.ts';
 
 const topics = '/admin/v2/persistent/public/default';
 

@@ -2,8 +2,8 @@ import { parseTopicName } from '@daybook/proto';
 import { RealClock } from '@daybook/runtime/real';
 import t from 'tap';
 import { WebSocket } from 'ws';
-import { frontEndUnderTest, rest, TestClient, type UnderTest } from '../../front-ends/shared/testing/front-end-under-test.js';
-import { as, tokenOf, withTokens } from '../../front-ends/shared/testing/tokens.js';
+import { frontEndUnderTest, rest, TestClient, type UnderTest } from '../../front-ends/shared/testing/front-end-under-test.ts';
+import { as, tokenOf, withTokens } from '../../front-ends/shared/testing/tokens.ts';
 
 const topics = '/admin/v2/persistent/public/default';
 const producer = 'producer/persistent/public/default/t';

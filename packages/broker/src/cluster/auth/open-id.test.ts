@@ -5,8 +5,8 @@ import type { AddressInfo } from 'node:net';
 import { RealClock } from '@daybook/runtime/real';
 import { SignJWT } from 'jose';
 import t from 'tap';
-import { OpenIdIssuers } from './open-id.js';
-import { readClaims } from './tokens.js';
+import { OpenIdIssuers } from './open-id.ts';
+import { readClaims } from './tokens.ts';
 
 const newPair = (): KeyPairKeyObjectResult => generateKeyPairSync('ec', { namedCurve: 'P-256' });
 const pairs = { old: newPair(), next: newPair() };

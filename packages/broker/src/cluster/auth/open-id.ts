@@ -1,8 +1,8 @@
 import { invariant } from '@daybook/runtime';
 import { within } from '@daybook/runtime/internal';
 import type { JSONWebKeySet, JWTVerifyGetKey } from 'jose';
-import type { BrokerContext } from '../../common/broker-context.js';
-import { authErrors } from '../../common/contract/auth-errors.js';
+import type { BrokerContext } from '../../common/broker-context.ts';
+import { authErrors } from '../../common/contract/auth-errors.ts';
 
 const answerMs = 5000;
 const refreshAfterMs = 10 * 60_000;

@@ -2,7 +2,7 @@ import { createHmac, generateKeyPairSync, sign } from 'node:crypto';
 import { recentValues } from '@daybook/runtime/internal';
 import { jwtVerify } from 'jose';
 import t from 'tap';
-import { readOrdinaryToken, type VerifiedSignatures } from './ordinary-tokens.js';
+import { readOrdinaryToken, type VerifiedSignatures } from './ordinary-tokens.ts';
 
 const [secret, other] = [Buffer.alloc(64, 'secret'), Buffer.alloc(64, 'other')];
 const algorithms = ['HS256', 'HS384', 'HS512'];

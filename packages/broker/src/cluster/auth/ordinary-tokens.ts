@@ -1,7 +1,7 @@
 import { createHash, createHmac, type KeyObject, timingSafeEqual, verify } from 'node:crypto';
 import type { RecentValues } from '@daybook/runtime/internal';
 import type { JWTPayload } from 'jose';
-import type { TokenKey } from './token-keys.js';
+import type { TokenKey } from './token-keys.ts';
 
 const ecdsaBytes: Readonly<Record<string, number>> = { ES256: 64, ES384: 96, ES512: 132 };
 const compactForm = /^([\w-]+)\.([\w-]+)\.([\w-]+)$/;

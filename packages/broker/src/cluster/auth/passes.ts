@@ -1,5 +1,5 @@
-import { authErrors } from '../../common/contract/auth-errors.js';
-import type { Identity, Rule, Target } from '../../common/contract/gate.js';
+import { authErrors } from '../../common/contract/auth-errors.ts';
+import type { Identity, Rule, Target } from '../../common/contract/gate.ts';
 
 type Gate = { check(rule: Rule, identity: Identity, target: () => Target): Promise<void> };
 

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { Passwords } from './passwords.js';
+import { Passwords } from './passwords.ts';
 
 const md5 = 'a:$apr1$abcdefgh$K9RJ38eueoE3qcz3ofxtv1';
 const crypt = 'b:abJnggxhB/yWI';

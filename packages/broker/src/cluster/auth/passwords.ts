@@ -1,9 +1,9 @@
 import { createHash, timingSafeEqual } from 'node:crypto';
 import { decodeText } from '@daybook/runtime/text';
-import { authConfigErrors, authErrors } from '../../common/contract/auth-errors.js';
-import type { Identity } from '../../common/contract/gate.js';
-import type { Work } from '../../common/contract/work.js';
-import { inWorker } from '../../common/workers/in-worker.js';
+import { authConfigErrors, authErrors } from '../../common/contract/auth-errors.ts';
+import type { Identity } from '../../common/contract/gate.ts';
+import type { Work } from '../../common/contract/work.ts';
+import { inWorker } from '../../common/workers/in-worker.ts';
 
 /** The cost of an MD5 hash grows with the length of the password. */
 const passwordLengthMax = 255;

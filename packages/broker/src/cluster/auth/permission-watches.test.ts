@@ -1,6 +1,6 @@
 import t, { type Test } from 'tap';
-import { frontEndUnderTest, rest, TestClient } from '../../front-ends/shared/testing/front-end-under-test.js';
-import { as, withTokens } from '../../front-ends/shared/testing/tokens.js';
+import { frontEndUnderTest, rest, TestClient } from '../../front-ends/shared/testing/front-end-under-test.ts';
+import { as, withTokens } from '../../front-ends/shared/testing/tokens.ts';
 
 const topics = 'persistent/public/default';
 const namespace = 'namespaces/public/default';

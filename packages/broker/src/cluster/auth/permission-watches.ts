@@ -1,14 +1,14 @@
 import { paths, type Watch } from '@daybook/metadata';
-import type { BrokerContext } from '../../common/broker-context.js';
-import type { Target } from '../../common/contract/gate.js';
-import { allOf } from '../../common/contract/watches.js';
-import type { StoredDirectory } from '../policies/directory.js';
-import { Grants } from '../policies/grants.js';
-import { LiveRecords } from '../policies/live-records.js';
-import { readRecord } from '../policies/records.js';
-import { grantShardPath } from '../policies/topic-grants.js';
-import type { Facts } from './rules.js';
-import { issuerKeyIn, type TenantIssuer } from './tenant-issuers.js';
+import type { BrokerContext } from '../../common/broker-context.ts';
+import type { Target } from '../../common/contract/gate.ts';
+import { allOf } from '../../common/contract/watches.ts';
+import type { StoredDirectory } from '../policies/directory.ts';
+import { Grants } from '../policies/grants.ts';
+import { LiveRecords } from '../policies/live-records.ts';
+import { readRecord } from '../policies/records.ts';
+import { grantShardPath } from '../policies/topic-grants.ts';
+import type { Facts } from './rules.ts';
+import { issuerKeyIn, type TenantIssuer } from './tenant-issuers.ts';
 
 export interface PermissionWatchesParts extends BrokerContext {
   readonly directory: Pick<StoredDirectory, 'tenant' | 'namespace'>;

@@ -3,13 +3,13 @@ import type { LedgerClient } from '@daybook/ledger';
 import { nameOfPart, paths } from '@daybook/metadata';
 import type { LedgerId } from '@daybook/proto';
 import { OneAtATime, within } from '@daybook/runtime/internal';
-import type { BrokerContext } from '../../common/broker-context.js';
-import type { Issuers } from '../../common/contract/broker.js';
-import { attemptEach } from '../../common/rules/attempt-each.js';
-import { createLabelledLedger } from '../../storage/chain/next-ledger.js';
-import type { LedgerPlace } from '../../storage/managed-ledger-api.js';
-import { changeRecord, createRecord, encodeRecord, readRecord } from '../policies/records.js';
-import { usersIn } from './revoked-users.js';
+import type { BrokerContext } from '../../common/broker-context.ts';
+import type { Issuers } from '../../common/contract/broker.ts';
+import { attemptEach } from '../../common/rules/attempt-each.ts';
+import { createLabelledLedger } from '../../storage/chain/next-ledger.ts';
+import type { LedgerPlace } from '../../storage/managed-ledger-api.ts';
+import { changeRecord, createRecord, encodeRecord, readRecord } from '../policies/records.ts';
+import { usersIn } from './revoked-users.ts';
 
 /** The label of a copy's ledger. Its value is the scope: a tenant, one of its shards, or {@link tokensScope}. Persisted. */
 export const copyLabel = 'daybook/revocations';

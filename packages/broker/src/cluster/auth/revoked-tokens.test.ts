@@ -2,9 +2,9 @@ import { MemoryTree, paths } from '@daybook/metadata';
 import { silentLogger } from '@daybook/runtime';
 import { RealClock } from '@daybook/runtime/real';
 import t, { type Test } from 'tap';
-import { tokenOf } from '../../front-ends/shared/testing/tokens.js';
-import { RevokedTokens } from './revoked-tokens.js';
-import { factsOfToken, idOfToken } from './tokens.js';
+import { tokenOf } from '../../front-ends/shared/testing/tokens.ts';
+import { RevokedTokens } from './revoked-tokens.ts';
+import { factsOfToken, idOfToken } from './tokens.ts';
 
 /** Each call of `start` is a broker that has just started. */
 function cluster(t: Test, nowS: number) {

@@ -1,7 +1,7 @@
 import { paths, type Watch } from '@daybook/metadata';
-import type { BrokerContext } from '../../common/broker-context.js';
-import { authErrors } from '../../common/contract/auth-errors.js';
-import { changeRecord, readRecord } from '../policies/records.js';
+import type { BrokerContext } from '../../common/broker-context.ts';
+import { authErrors } from '../../common/contract/auth-errors.ts';
+import { changeRecord, readRecord } from '../policies/records.ts';
 
 /** They are one record, which every broker holds in memory. */
 const countMax = 10_000;

@@ -1,13 +1,13 @@
 import { type MetadataStore, paths, type Watch } from '@daybook/metadata';
 import { partitionedTopicOf, type TopicName } from '@daybook/proto';
-import type { BrokerContext } from '../../common/broker-context.js';
-import { refusalOfRole } from '../../common/contract/audit.js';
-import { authErrors } from '../../common/contract/auth-errors.js';
-import type { Identity } from '../../common/contract/gate.js';
-import { revocationShardOf, tenantOfPermission, tenantsOf, type User } from '../../common/contract/users.js';
-import { allOf } from '../../common/contract/watches.js';
-import { LiveRecords } from '../policies/live-records.js';
-import { changeRecord, encodeRecord, readRecord } from '../policies/records.js';
+import type { BrokerContext } from '../../common/broker-context.ts';
+import { refusalOfRole } from '../../common/contract/audit.ts';
+import { authErrors } from '../../common/contract/auth-errors.ts';
+import type { Identity } from '../../common/contract/gate.ts';
+import { revocationShardOf, tenantOfPermission, tenantsOf, type User } from '../../common/contract/users.ts';
+import { allOf } from '../../common/contract/watches.ts';
+import { LiveRecords } from '../policies/live-records.ts';
+import { changeRecord, encodeRecord, readRecord } from '../policies/records.ts';
 
 /** A tenant's names are one record. Its shards for single topics have the same form, with {@link entryOf} in place of a name. */
 const recordBytesMax = 512 * 1024;

@@ -1,8 +1,8 @@
 import { partitionedTopicOf } from '@daybook/proto';
-import type { Rule, Target } from '../../common/contract/gate.js';
-import { matchesName, permissionOf, type User } from '../../common/contract/users.js';
-import { type Action, Grants } from '../policies/grants.js';
-import { isSystemTopic } from '../policies/names.js';
+import type { Rule, Target } from '../../common/contract/gate.ts';
+import { matchesName, permissionOf, type User } from '../../common/contract/users.ts';
+import { type Action, Grants } from '../policies/grants.ts';
+import { isSystemTopic } from '../policies/names.ts';
 
 export interface Facts extends Pick<Target, 'topic' | 'subscription' | 'isClientUse' | 'isReader'> {
   readonly tenantAdmins: readonly string[];

@@ -1,10 +1,10 @@
 import { isAddressableName } from '@daybook/proto';
 import { recentValues } from '@daybook/runtime/internal';
-import { authConfigErrors, authErrors } from '../../common/contract/auth-errors.js';
-import type { Issuers } from '../../common/contract/broker.js';
-import type { Identity } from '../../common/contract/gate.js';
-import { objectIn } from './ordinary-tokens.js';
-import { publicKey, type TokenKey } from './token-keys.js';
+import { authConfigErrors, authErrors } from '../../common/contract/auth-errors.ts';
+import type { Issuers } from '../../common/contract/broker.ts';
+import type { Identity } from '../../common/contract/gate.ts';
+import { objectIn } from './ordinary-tokens.ts';
+import { publicKey, type TokenKey } from './token-keys.ts';
 
 const keyIdPattern = /^daybook:([^/]+)\/(.+)$/;
 const keysMax = 1000;

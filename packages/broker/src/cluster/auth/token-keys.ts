@@ -1,7 +1,7 @@
 import { createHash, createPublicKey, type KeyObject } from 'node:crypto';
 import { keyText, normalizePem } from '@daybook/runtime/text';
-import { authConfigErrors } from '../../common/contract/auth-errors.js';
-import type { TokenKeySettings } from '../../common/contract/gate.js';
+import { authConfigErrors } from '../../common/contract/auth-errors.ts';
+import type { TokenKeySettings } from '../../common/contract/gate.ts';
 
 /** A key with the algorithms that are taken with it: no token chooses how it is checked. */
 export interface TokenKey {

@@ -5,9 +5,9 @@ import type { AddressInfo } from 'node:net';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import { type JWTPayload, SignJWT } from 'jose';
 import t from 'tap';
-import { frontEndUnderTest, rest } from '../../front-ends/shared/testing/front-end-under-test.js';
-import { tokenKeys } from './token-keys.js';
-import { idOfToken, readToken } from './tokens.js';
+import { frontEndUnderTest, rest } from '../../front-ends/shared/testing/front-end-under-test.ts';
+import { tokenKeys } from './token-keys.ts';
+import { idOfToken, readToken } from './tokens.ts';
 
 const secret = Buffer.alloc(64, 'secret');
 const rsa = generateKeyPairSync('rsa', { modulusLength: 2048 });

@@ -1,13 +1,13 @@
 import { createHash } from 'node:crypto';
 import { type Clock, DaybookError } from '@daybook/runtime';
 import type { JWTPayload, JWTVerifyGetKey, JWTVerifyOptions } from 'jose';
-import { authErrors } from '../../common/contract/auth-errors.js';
-import type { Identity } from '../../common/contract/gate.js';
-import type { User } from '../../common/contract/users.js';
-import { readOrdinaryToken, type Signed, type VerifiedSignatures } from './ordinary-tokens.js';
-import type { TenantIssuer } from './tenant-issuers.js';
-import { checkSecret, type TokenKey } from './token-keys.js';
-import { type UserClaim, userClaim, userOf } from './user-claim.js';
+import { authErrors } from '../../common/contract/auth-errors.ts';
+import type { Identity } from '../../common/contract/gate.ts';
+import type { User } from '../../common/contract/users.ts';
+import { readOrdinaryToken, type Signed, type VerifiedSignatures } from './ordinary-tokens.ts';
+import type { TenantIssuer } from './tenant-issuers.ts';
+import { checkSecret, type TokenKey } from './token-keys.ts';
+import { type UserClaim, userClaim, userOf } from './user-claim.ts';
 
 export interface TokenOptions {
   readonly clock: Clock;

@@ -1,9 +1,9 @@
 import { parseTopicName, protoErrors } from '@daybook/proto';
 import { z } from 'zod';
-import { authErrors } from '../../common/contract/auth-errors.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import { hasLetterSuffix, type NamePattern, type Permission, type User, type UserLimits } from '../../common/contract/users.js';
-import { parseFilter, permissionFilters } from '../../common/filters/parse-filter.js';
+import { authErrors } from '../../common/contract/auth-errors.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import { hasLetterSuffix, type NamePattern, type Permission, type User, type UserLimits } from '../../common/contract/users.ts';
+import { parseFilter, permissionFilters } from '../../common/filters/parse-filter.ts';
 
 export const userClaim = 'daybook';
 

@@ -1,9 +1,9 @@
 import type { TopicName } from '@daybook/proto';
 import { DaybookError, forEachOf } from '@daybook/runtime';
 import { backoffMs, recentValues, takeTurn, within } from '@daybook/runtime/internal';
-import type { BrokerContext } from '../../common/broker-context.js';
-import type { BrokerCalls, TopicCalls } from '../../common/contract/admin-calls.js';
-import type { BrokerCore, Owner } from '../../common/contract/broker.js';
+import type { BrokerContext } from '../../common/broker-context.ts';
+import type { BrokerCalls, TopicCalls } from '../../common/contract/admin-calls.ts';
+import type { BrokerCore, Owner } from '../../common/contract/broker.ts';
 import type {
   BodyOf,
   Broadcast,
@@ -15,9 +15,9 @@ import type {
   Requester,
   ResultOf,
   TopicRef,
-} from '../../common/contract/calls.js';
-import { isChangingHands, topicErrors } from '../../common/contract/errors.js';
-import { isTransactionRefusal } from '../../common/contract/transactions.js';
+} from '../../common/contract/calls.ts';
+import { isChangingHands, topicErrors } from '../../common/contract/errors.ts';
+import { isTransactionRefusal } from '../../common/contract/transactions.ts';
 
 export interface ClusterCallsParts extends BrokerContext {
   readonly broker: Pick<BrokerCore, 'brokerId' | 'liveBrokers' | 'owner'>;

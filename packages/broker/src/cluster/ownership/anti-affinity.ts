@@ -1,4 +1,4 @@
-import { chooseBroker } from './lookup.js';
+import { chooseBroker } from './lookup.ts';
 
 export interface Group {
   /** Its namespaces, sorted, each with the brokers that may serve it. */

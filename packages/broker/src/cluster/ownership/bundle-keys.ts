@@ -1,10 +1,10 @@
 import { deleteOwnKey, type MetadataStore, type Watch, watchOwnKey } from '@daybook/metadata';
 import { withWrites } from '@daybook/metadata/internal';
 import { KeyedSlots } from '@daybook/runtime/internal';
-import type { BrokerContext } from '../../common/broker-context.js';
-import { encodeRecord } from '../policies/records.js';
-import { claimEphemeral } from './claim-ephemeral.js';
-import { EphemeralBudget } from './ephemeral-budget.js';
+import type { BrokerContext } from '../../common/broker-context.ts';
+import { encodeRecord } from '../policies/records.ts';
+import { claimEphemeral } from './claim-ephemeral.ts';
+import { EphemeralBudget } from './ephemeral-budget.ts';
 
 export interface BundleKeysParts extends Pick<BrokerContext, 'brokerId' | 'clock' | 'store' | 'liveBrokers'> {
   /** Of the paths of ephemeral ownership keys. Their leases take about twice as much again. */

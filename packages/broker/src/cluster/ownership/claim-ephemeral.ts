@@ -1,6 +1,6 @@
 import { deleteKey, deleteOwnKey, type MetadataStore, metadataErrors, paths, type Versioned } from '@daybook/metadata';
 import type { Clock } from '@daybook/runtime';
-import { encodeRecord } from '../policies/records.js';
+import { encodeRecord } from '../policies/records.ts';
 
 const noBytes = Buffer.alloc(0);
 const unlockRetryMs = 500;

@@ -1,5 +1,5 @@
 import type { Clock, Logger, Metrics } from '@daybook/runtime';
-import type { BrokerProbes } from '../../common/contract/broker.js';
+import type { BrokerProbes } from '../../common/contract/broker.ts';
 
 export interface ClockSkewParts {
   readonly clock: Clock;

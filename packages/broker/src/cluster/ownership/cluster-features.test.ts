@@ -1,8 +1,8 @@
 import { MemoryTree, ownFeatureLevel, paths } from '@daybook/metadata';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
-import { encodeRecord } from '../policies/records.js';
-import { ClusterFeatures } from './cluster-features.js';
+import { encodeRecord } from '../policies/records.ts';
+import { ClusterFeatures } from './cluster-features.ts';
 
 t.test('cluster features: members join and leave → the lowest level among them', async (t) => {
   const queue = new EventQueue({ seed: 1 });

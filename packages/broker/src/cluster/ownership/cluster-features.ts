@@ -1,8 +1,8 @@
 import { type BookieRegistry, type Feature, type MetadataStore, ownFeatureLevel, paths, type Watch } from '@daybook/metadata';
 import type { Features } from '@daybook/metadata/internal';
 import type { Clock, Logger, Metrics, Timer } from '@daybook/runtime';
-import { topicErrors } from '../../common/contract/errors.js';
-import { readRecord } from '../policies/records.js';
+import { topicErrors } from '../../common/contract/errors.ts';
+import { readRecord } from '../policies/records.ts';
 
 export interface ClusterFeaturesParts {
   readonly store: MetadataStore;

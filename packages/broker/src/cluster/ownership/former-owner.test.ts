@@ -1,6 +1,6 @@
 import t from 'tap';
-import { defaultSettings } from '../../storage/settings.js';
-import { ClusterWorld, topicName } from './testing/cluster-world.js';
+import { defaultSettings } from '../../storage/settings.ts';
+import { ClusterWorld, topicName } from './testing/cluster-world.ts';
 
 const name = topicName('orders');
 

@@ -1,6 +1,6 @@
 import t from 'tap';
-import { keepApart } from './anti-affinity.js';
-import { brokersAllowed, isolationRule } from './isolation.js';
+import { keepApart } from './anti-affinity.ts';
+import { brokersAllowed, isolationRule } from './isolation.ts';
 
 const live = ['big-1:8080', 'big-2:8080', 'spare-1:8080', 'small-1:8080'];
 

@@ -1,6 +1,6 @@
 import type { Clock } from '@daybook/runtime';
-import { directoryErrors } from '../policies/errors.js';
-import type { StoredRecords } from '../policies/named-records.js';
+import { directoryErrors } from '../policies/errors.ts';
+import type { StoredRecords } from '../policies/named-records.ts';
 
 /** A namespace isolation policy, as Pulsar has them. */
 export interface IsolationRule {

@@ -2,8 +2,8 @@
 
 import { paths } from '@daybook/metadata';
 import t from 'tap';
-import { defaultSettings } from '../../storage/settings.js';
-import { ClusterWorld, topicName } from './testing/cluster-world.js';
+import { defaultSettings } from '../../storage/settings.ts';
+import { ClusterWorld, topicName } from './testing/cluster-world.ts';
 
 const name = topicName('orders');
 const force = { force: true };

@@ -1,7 +1,7 @@
 import { deleteKey, type MetadataStore, metadataErrors, paths } from '@daybook/metadata';
 import { sessionView, withWrites } from '@daybook/metadata/internal';
 import { DaybookError, type Random, uuid } from '@daybook/runtime';
-import { managedLedgerErrors } from '../../storage/errors.js';
+import { managedLedgerErrors } from '../../storage/errors.ts';
 
 export interface BundleName {
   readonly namespaceName: string;

@@ -1,8 +1,8 @@
 import { deleteKey, deleteOwnKey, type MetadataStore, paths, type Watch, watchOwnKey } from '@daybook/metadata';
 import type { Clock } from '@daybook/runtime';
-import type { BinaryAddresses } from '../../common/contract/broker.js';
-import { changeRecord, readRecord } from '../policies/records.js';
-import { claimEphemeral } from './claim-ephemeral.js';
+import type { BinaryAddresses } from '../../common/contract/broker.ts';
+import { changeRecord, readRecord } from '../policies/records.ts';
+import { claimEphemeral } from './claim-ephemeral.ts';
 
 /** One that lives all the same puts its key again at once, and is believed for so long. */
 const believedMs = 30_000;

@@ -2,10 +2,10 @@ import { MemoryTree } from '@daybook/metadata';
 import { silentLogger } from '@daybook/runtime';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
-import { StoredRecords } from '../policies/named-records.js';
-import { splitPoints } from './bundle-splits.js';
-import { Isolation } from './isolation.js';
-import { type BundleLoads, balanceTickMs, chooseMove, LoadBalance } from './load-balance.js';
+import { StoredRecords } from '../policies/named-records.ts';
+import { splitPoints } from './bundle-splits.ts';
+import { Isolation } from './isolation.ts';
+import { type BundleLoads, balanceTickMs, chooseMove, LoadBalance } from './load-balance.ts';
 
 const of = (loads: Record<string, BundleLoads>) => new Map(Object.entries(loads));
 

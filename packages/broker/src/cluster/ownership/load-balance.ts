@@ -1,9 +1,9 @@
 import type { Clock } from '@daybook/runtime';
-import type { BrokerContext } from '../../common/broker-context.js';
-import type { StoredRecords } from '../policies/named-records.js';
-import { keepApart } from './anti-affinity.js';
-import { splitPoints, type TopicLoad } from './bundle-splits.js';
-import { chooseBroker } from './lookup.js';
+import type { BrokerContext } from '../../common/broker-context.ts';
+import type { StoredRecords } from '../policies/named-records.ts';
+import { keepApart } from './anti-affinity.ts';
+import { splitPoints, type TopicLoad } from './bundle-splits.ts';
+import { chooseBroker } from './lookup.ts';
 
 /** What each bundle costs its broker: the sum of its topics' loads. */
 export type BundleLoads = Readonly<Record<string, number>>;

@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib';
 import { mixed, type TopicName, topicNameOf } from '@daybook/proto';
-import { isCoordinatorTopic } from '../../common/contract/transactions.js';
+import { isCoordinatorTopic } from '../../common/contract/transactions.ts';
 
 const encoder = new TextEncoder();
 

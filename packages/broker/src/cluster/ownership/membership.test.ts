@@ -1,6 +1,6 @@
 import { paths } from '@daybook/metadata';
 import t from 'tap';
-import { ClusterWorld } from './testing/cluster-world.js';
+import { ClusterWorld } from './testing/cluster-world.ts';
 
 /** Starts `b:1` beside `a:1`, and calls `disturb` before each read of `b:1` that follows its registration. */
 async function startDisturbed(disturb) {

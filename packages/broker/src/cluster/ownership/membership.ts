@@ -1,9 +1,9 @@
 import type { SessionState, Watch } from '@daybook/metadata';
 import { Backoff, type DaybookError } from '@daybook/runtime';
-import type { BrokerContext } from '../../common/broker-context.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { LiveBrokers } from './live-brokers.js';
-import type { Partition } from './partition-monitor.js';
+import type { BrokerContext } from '../../common/broker-context.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { LiveBrokers } from './live-brokers.ts';
+import type { Partition } from './partition-monitor.ts';
 
 export interface MembershipParts extends BrokerContext {
   readonly brokers: Pick<LiveBrokers, 'register' | 'deregister'>;

@@ -1,7 +1,7 @@
 import { ownFeatureLevel, paths } from '@daybook/metadata';
 import t from 'tap';
-import { encodeRecord } from '../policies/records.js';
-import { ClusterWorld } from './testing/cluster-world.js';
+import { encodeRecord } from '../policies/records.ts';
+import { ClusterWorld } from './testing/cluster-world.ts';
 
 t.test('the metadata records a minimum level → only brokers that have it start', async (t) => {
   const world = new ClusterWorld();

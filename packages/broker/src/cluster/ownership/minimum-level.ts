@@ -1,5 +1,5 @@
 import { clusterErrors, type MetadataStore, ownFeatureLevel, paths } from '@daybook/metadata';
-import { readRecord } from '../policies/records.js';
+import { readRecord } from '../policies/records.ts';
 
 /** A later release records a minimum level before it stores data that this one would damage. Throws `CLUSTER_RELEASE_TOO_OLD`. */
 export async function checkMinimumLevel(store: MetadataStore): Promise<void> {

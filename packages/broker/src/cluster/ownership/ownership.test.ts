@@ -4,10 +4,10 @@ import { silentLogger } from '@daybook/runtime';
 import { RealRandom } from '@daybook/runtime/real';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
-import { bundleOf, bundlesOf, checkBundle, evenBundles, splitBundle } from '../policies/bundles.js';
-import { LiveBrokers } from './live-brokers.js';
-import { chooseBroker, heartbeatBroker } from './lookup.js';
-import { Ownership, type OwnershipParts } from './ownership.js';
+import { bundleOf, bundlesOf, checkBundle, evenBundles, splitBundle } from '../policies/bundles.ts';
+import { LiveBrokers } from './live-brokers.ts';
+import { chooseBroker, heartbeatBroker } from './lookup.ts';
+import { Ownership, type OwnershipParts } from './ownership.ts';
 
 const name = parseTopicName('orders');
 

@@ -2,15 +2,15 @@ import { metadataErrors, paths, type Watch } from '@daybook/metadata';
 import type { TopicName } from '@daybook/proto';
 import type { Logger, Random } from '@daybook/runtime';
 import { recentValues } from '@daybook/runtime/internal';
-import type { Owner } from '../../common/contract/broker.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import { groupedBy } from '../../common/rules/grouped-by.js';
-import { managedLedgerErrors } from '../../storage/errors.js';
-import { type Bundles, bundleOf, bundleRanges, bundlesOf, evenBundles } from '../policies/bundles.js';
-import type { Policies } from '../policies/namespace-policies.js';
-import { BundleKeys, type BundleKeysParts, holderOf } from './bundle-keys.js';
-import { type BundleName, Lease } from './lease.js';
-import { chooseBroker, heartbeatBroker } from './lookup.js';
+import type { Owner } from '../../common/contract/broker.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import { groupedBy } from '../../common/rules/grouped-by.ts';
+import { managedLedgerErrors } from '../../storage/errors.ts';
+import { type Bundles, bundleOf, bundleRanges, bundlesOf, evenBundles } from '../policies/bundles.ts';
+import type { Policies } from '../policies/namespace-policies.ts';
+import { BundleKeys, type BundleKeysParts, holderOf } from './bundle-keys.ts';
+import { type BundleName, Lease } from './lease.ts';
+import { chooseBroker, heartbeatBroker } from './lookup.ts';
 
 export interface OwnershipParts extends BundleKeysParts {
   random: Random;

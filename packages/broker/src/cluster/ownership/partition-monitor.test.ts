@@ -1,6 +1,6 @@
 import { Metrics } from '@daybook/runtime';
 import t from 'tap';
-import { ClusterWorld, topicName } from './testing/cluster-world.js';
+import { ClusterWorld, topicName } from './testing/cluster-world.ts';
 
 const name = topicName('orders');
 const allBookies = ['b1', 'b2', 'b3'];

@@ -1,8 +1,8 @@
 import type { BookieRegistry, MetadataStore } from '@daybook/metadata';
 import type { BookieId } from '@daybook/proto';
 import { within } from '@daybook/runtime/internal';
-import type { BrokerContext } from '../../common/broker-context.js';
-import type { BrokerProbes } from '../../common/contract/broker.js';
+import type { BrokerContext } from '../../common/broker-context.ts';
+import type { BrokerProbes } from '../../common/contract/broker.ts';
 
 /** The service that a withdrawn broker cannot reach. */
 export type Partition = 'metadata' | 'bookies';

@@ -1,7 +1,7 @@
 // Level: slow
 
 import t from 'tap';
-import { ClusterWorld, topicName } from './testing/cluster-world.js';
+import { ClusterWorld, topicName } from './testing/cluster-world.ts';
 
 const namespace = 'public/shop';
 const name = topicName(`${namespace}/orders`);

@@ -1,6 +1,6 @@
 import { unquotedScalar } from '@daybook/runtime/text';
-import { backlogLimits } from './backlog-quota.js';
-import { directoryErrors } from './errors.js';
+import { backlogLimits } from './backlog-quota.ts';
+import { directoryErrors } from './errors.ts';
 
 /** How long messages are kept: what a namespace says, in the units of the broker. */
 export interface AgeLimits {

@@ -1,4 +1,4 @@
-import type { Policies } from './namespace-policies.js';
+import type { Policies } from './namespace-policies.ts';
 
 /** What becomes of a topic that is not there when a client connects to it: refused, plain, or with so many partitions. */
 export type TopicCreation = 'refused' | 'plain' | { readonly partitions: number };

@@ -1,5 +1,5 @@
 import { unquotedScalar } from '@daybook/runtime/text';
-import { directoryErrors } from './errors.js';
+import { directoryErrors } from './errors.ts';
 
 export const quotaTypes = ['destination_storage', 'message_age'] as const;
 export type QuotaType = (typeof quotaTypes)[number];

@@ -1,6 +1,6 @@
 import { parseTopicName } from '@daybook/proto';
 import t from 'tap';
-import { frontEndUnderTest, rest } from '../../front-ends/shared/testing/front-end-under-test.js';
+import { frontEndUnderTest, rest } from '../../front-ends/shared/testing/front-end-under-test.ts';
 
 t.test('a restart under another clusterName → it has a record, and the documented steps move a tenant to it', async (t) => {
   const first = await frontEndUnderTest(t);

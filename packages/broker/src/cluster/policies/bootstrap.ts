@@ -1,9 +1,9 @@
 import { type MetadataStore, paths } from '@daybook/metadata';
 import type { Random } from '@daybook/runtime';
-import { clusterDefaults } from './directory.js';
-import { newIncarnation } from './incarnation.js';
-import { defaultPolicies } from './namespace-policies.js';
-import { createRecord, readRecord } from './records.js';
+import { clusterDefaults } from './directory.ts';
+import { newIncarnation } from './incarnation.ts';
+import { defaultPolicies } from './namespace-policies.ts';
+import { createRecord, readRecord } from './records.ts';
 
 export interface BootstrapOptions {
   clusterName: string;

@@ -1,5 +1,5 @@
 import { type TopicName, topicHash } from '@daybook/proto';
-import { directoryErrors } from './errors.js';
+import { directoryErrors } from './errors.ts';
 
 const hashesMax = 0xffff_ffff;
 export const bundlesMax = 4096;

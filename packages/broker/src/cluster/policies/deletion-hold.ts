@@ -1,7 +1,7 @@
 import { type MetadataStore, paths } from '@daybook/metadata';
 import { deleteEmptyKey, type HoldRecord } from '@daybook/metadata/internal';
 import type { Clock } from '@daybook/runtime';
-import { changeRecord, encodeRecord, readRecord } from './records.js';
+import { changeRecord, encodeRecord, readRecord } from './records.ts';
 
 /** Replaces the hold of an earlier reconciliation, released or not. */
 export async function holdDeletion({ store, clock }: { store: MetadataStore; clock: Clock }): Promise<void> {

@@ -1,11 +1,11 @@
-import { holdIn } from '../../common/rules/deletion-hold.js';
-import type { AgeLimits } from './ageing.js';
-import { ageLimits } from './ageing.js';
-import type { BacklogLimits, StoredQuota } from './backlog-quota.js';
-import { backlogLimits } from './backlog-quota.js';
-import type { Policies } from './namespace-policies.js';
-import { effectivePolicies, type PolicyLevels } from './policy-table.js';
-import { resolvedPolicies } from './topic-policies.js';
+import { holdIn } from '../../common/rules/deletion-hold.ts';
+import type { AgeLimits } from './ageing.ts';
+import { ageLimits } from './ageing.ts';
+import type { BacklogLimits, StoredQuota } from './backlog-quota.ts';
+import { backlogLimits } from './backlog-quota.ts';
+import type { Policies } from './namespace-policies.ts';
+import { effectivePolicies, type PolicyLevels } from './policy-table.ts';
+import { resolvedPolicies } from './topic-policies.ts';
 
 /** The facts about a topic that decide what may be deleted automatically. */
 export interface DeletionFacts {

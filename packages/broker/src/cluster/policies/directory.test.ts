@@ -1,8 +1,8 @@
 import { type MemoryStore, MemoryTree, paths } from '@daybook/metadata';
 import { EventQueue, SimClock, SimRandom } from '@daybook/runtime/sim';
 import t from 'tap';
-import { bootstrap } from './bootstrap.js';
-import { StoredDirectory } from './directory.js';
+import { bootstrap } from './bootstrap.ts';
+import { StoredDirectory } from './directory.ts';
 
 const options = { clusterName: 'standalone', bundlesCount: 4, random: new SimRandom(1) };
 /** Whatever lies where topics are is one. */

@@ -1,4 +1,4 @@
-import { defineRequestErrors } from '../../common/contract/request-errors.js';
+import { defineRequestErrors } from '../../common/contract/request-errors.ts';
 
 export const directoryErrors = defineRequestErrors('DIRECTORY', {
   CLUSTER_EXISTS: { status: 409, retry: 'never', text: () => 'Cluster already exists' },

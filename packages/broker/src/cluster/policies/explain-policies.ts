@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
-import { defaultRetention } from './ageing.js';
-import { deadLetterPolicies } from './deletion-rules.js';
-import { effectivePolicies, type PolicyLevels, policyTable, settingNamesOf, wordOfNamespace } from './policy-table.js';
-import { schemaStrategy } from './schema-strategy.js';
-import { policyScopes, resolvedPolicies } from './topic-policies.js';
+import { defaultRetention } from './ageing.ts';
+import { deadLetterPolicies } from './deletion-rules.ts';
+import { effectivePolicies, type PolicyLevels, policyTable, settingNamesOf, wordOfNamespace } from './policy-table.ts';
+import { schemaStrategy } from './schema-strategy.ts';
+import { policyScopes, resolvedPolicies } from './topic-policies.ts';
 
 /** What holds for a topic or namespace, and who says so. */
 export interface ExplainedPolicy {

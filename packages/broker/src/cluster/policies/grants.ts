@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { directoryErrors } from './errors.js';
+import { directoryErrors } from './errors.ts';
 
 /** What a role can be allowed to do in a namespace or with a topic. */
 export const actions = ['produce', 'consume', 'functions', 'sources', 'sinks', 'packages'] as const;

@@ -6,4 +6,4 @@ export {
   policyTable,
   settingNamesOf,
   wordOfNamespace,
-} from './policy-table.js';
+} from './policy-table.ts';

@@ -1,6 +1,6 @@
 import { parseBookieGroups } from '@daybook/ledger';
-import type { LedgerPlace, ManagedLedgerOptions } from '../../storage/managed-ledger-api.js';
-import type { Policies } from './namespace-policies.js';
+import type { LedgerPlace, ManagedLedgerOptions } from '../../storage/managed-ledger-api.ts';
+import type { Policies } from './namespace-policies.ts';
 
 /** How messages are stored where certain policies hold: one answer for all topics with the same ones, as an object of its own costs each topic 400 bytes. */
 export function ledgerOptionsBy(defaults: ManagedLedgerOptions): (policies: Readonly<Policies>) => ManagedLedgerOptions {

@@ -2,9 +2,9 @@ import { MemoryTree, paths } from '@daybook/metadata';
 import { silentLogger } from '@daybook/runtime';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
-import { LiveRecords } from './live-records.js';
-import type { Policies } from './namespace-policies.js';
-import { encodeRecord, readRecord } from './records.js';
+import { LiveRecords } from './live-records.ts';
+import type { Policies } from './namespace-policies.ts';
+import { encodeRecord, readRecord } from './records.ts';
 
 t.test('live policies: everybody hears what holds and each change; a failed read is tried again; nobody listening → nothing is read', async (t) => {
   const queue = new EventQueue({ seed: 1 });

@@ -1,6 +1,6 @@
 import type { MetadataStore, Watch } from '@daybook/metadata';
 import type { Clock, Logger } from '@daybook/runtime';
-import { asOutdated, isOutdated } from './outdated.js';
+import { asOutdated, isOutdated } from './outdated.ts';
 
 const retryMs = 1000;
 

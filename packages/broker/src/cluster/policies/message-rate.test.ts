@@ -1,7 +1,7 @@
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
-import { names, TopicWorld } from '../../features/subscriptions/testing/topic-world.js';
-import { MessageRate } from './message-rate.js';
+import { names, TopicWorld } from '../../features/subscriptions/testing/topic-world.ts';
+import { MessageRate } from './message-rate.ts';
 
 const unlimited = Number.POSITIVE_INFINITY;
 

@@ -1,7 +1,7 @@
 import { type MetadataStore, metadataErrors, paths } from '@daybook/metadata';
 import { formDecode, isAddressableFreeName, isValidFreeName, nameBytesMax } from '@daybook/proto';
-import { directoryErrors } from './errors.js';
-import { changeRecord, readRecord } from './records.js';
+import { directoryErrors } from './errors.ts';
+import { changeRecord, readRecord } from './records.ts';
 
 /** These records are named after existing topics and namespaces, so the limit for new names does not apply. */
 const keyedByExistingNames: ReadonlySet<string> = new Set([paths.bundlePlaces, paths.redrives, paths.antiAffinity]);

@@ -1,5 +1,5 @@
 import { isAddressableFreeName, isAddressableName, isValidFreeName, isValidName, nameBytesMax, type TopicName } from '@daybook/proto';
-import { directoryErrors } from './errors.js';
+import { directoryErrors } from './errors.ts';
 
 /** `DIRECTORY_INVALID`, which begins with Pulsar's words. */
 export function checkEntityName(kind: 'Cluster' | 'Tenant' | 'Namespace', name: string): void {

@@ -1,8 +1,8 @@
-import { type Bundles, bundlesMax, evenBundles } from './bundles.js';
-import { directoryErrors } from './errors.js';
-import { checkedGrants } from './grants.js';
-import { withoutSecrets } from './offload.js';
-import { policyTable } from './policy-table.js';
+import { type Bundles, bundlesMax, evenBundles } from './bundles.ts';
+import { directoryErrors } from './errors.ts';
+import { checkedGrants } from './grants.ts';
+import { withoutSecrets } from './offload.ts';
+import { policyTable } from './policy-table.ts';
 
 export type Policies = Record<string, unknown>;
 

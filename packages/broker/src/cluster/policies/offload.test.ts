@@ -1,9 +1,9 @@
 import t from 'tap';
-import { checkBrokerConfig } from '../../check-config.js';
-import { brokerConfigSchema } from '../../common/config/config.js';
-import { policiesIn, policiesKey } from '../../topics/base/log-properties.js';
-import { shownPolicies } from './namespace-policies.js';
-import { offloadRules } from './offload.js';
+import { checkBrokerConfig } from '../../check-config.ts';
+import { brokerConfigSchema } from '../../common/config/config.ts';
+import { policiesIn, policiesKey } from '../../topics/base/log-properties.ts';
+import { shownPolicies } from './namespace-policies.ts';
+import { offloadRules } from './offload.ts';
 
 t.test('offload rules: the most specific level wins, and only a namespace threshold of -1 means unset', async (t) => {
   const policy = (value) => ({ offload_policies: { managedLedgerOffloadThresholdInBytes: value } });

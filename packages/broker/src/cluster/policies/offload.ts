@@ -1,5 +1,5 @@
-import type { OffloadRules } from '../../storage/offload/offload-api.js';
-import { resolvedPolicies } from './topic-policies.js';
+import type { OffloadRules } from '../../storage/offload/offload-api.ts';
+import { resolvedPolicies } from './topic-policies.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 

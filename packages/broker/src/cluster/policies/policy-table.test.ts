@@ -1,6 +1,6 @@
 import t from 'tap';
-import { brokerConfigSchema } from '../../common/config/config.js';
-import { brokerPolicies, effectivePolicies, policyTable } from './policy-table.js';
+import { brokerConfigSchema } from '../../common/config/config.ts';
+import { brokerPolicies, effectivePolicies, policyTable } from './policy-table.ts';
 
 t.test('policies: each path and field stands once, and what holds unset may be set', async (t) => {
   for (const key of ['field', 'namespace', 'topic'] as const) {

@@ -1,12 +1,12 @@
 import { unquotedScalar } from '@daybook/runtime/text';
-import type { BrokerConfig } from '../../common/config/config.js';
-import { holdKey } from '../../common/rules/deletion-hold.js';
-import { brokerRetention, checkedRetention, checkedTtl, type RetentionPolicies } from './ageing.js';
-import { checkedQuotas } from './backlog-quota.js';
-import { directoryErrors } from './errors.js';
-import { offloadPolicyFields, withoutSecrets } from './offload.js';
-import { ownRatesField } from './rates.js';
-import { resolvedPolicies } from './topic-policies.js';
+import type { BrokerConfig } from '../../common/config/config.ts';
+import { holdKey } from '../../common/rules/deletion-hold.ts';
+import { brokerRetention, checkedRetention, checkedTtl, type RetentionPolicies } from './ageing.ts';
+import { checkedQuotas } from './backlog-quota.ts';
+import { directoryErrors } from './errors.ts';
+import { offloadPolicyFields, withoutSecrets } from './offload.ts';
+import { ownRatesField } from './rates.ts';
+import { resolvedPolicies } from './topic-policies.ts';
 
 /** What a policy may say. */
 interface Kind {

@@ -1,4 +1,4 @@
-import type { RateLimit } from './message-rate.js';
+import type { RateLimit } from './message-rate.ts';
 
 /** Of a topic: by subscription. */
 export const ownRatesField = 'subscriptionDispatchRates';

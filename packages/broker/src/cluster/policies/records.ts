@@ -1,7 +1,7 @@
 import { deleteKey, type MetadataStore, metadataErrors, paths, type Versioned } from '@daybook/metadata';
 import { updateKey } from '@daybook/metadata/internal';
 import { parseJson, stringifyJson } from '@daybook/proto';
-import { incarnationOf, incarnationStore } from './incarnation.js';
+import { incarnationOf, incarnationStore } from './incarnation.ts';
 
 /** Stored JSON objects; integers beyond 2^53 are bigints. A record that is none was not written by a broker: `METADATA_CORRUPT`. */
 export function decodeRecord(path: string, { value }: Versioned): Record<string, unknown> {

@@ -1,6 +1,6 @@
-import type { SchemaStrategy } from '../../common/contract/schemas.js';
-import type { Policies } from './namespace-policies.js';
-import { resolvedPolicies } from './topic-policies.js';
+import type { SchemaStrategy } from '../../common/contract/schemas.ts';
+import type { Policies } from './namespace-policies.ts';
+import { resolvedPolicies } from './topic-policies.ts';
 
 /** How schemas may change where nobody says it. */
 const unsaid: SchemaStrategy = 'FULL';

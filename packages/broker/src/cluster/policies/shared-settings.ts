@@ -1,18 +1,18 @@
 import { metadataErrors, paths, type Watch } from '@daybook/metadata';
 import type { HoldRecord } from '@daybook/metadata/internal';
 import type { Timer } from '@daybook/runtime';
-import type { BrokerContext } from '../../common/broker-context.js';
-import { type BrokerConfig, brokerConfigSchema } from '../../common/config/config.js';
-import { type ClusterMigration, clusterMigrationKey } from '../../common/contract/cluster-migration.js';
-import { allOf } from '../../common/contract/watches.js';
-import { type HoldState, holdKey, holdStateOf, returnPeriodMs } from '../../common/rules/deletion-hold.js';
-import type { DeletionHold } from './deletion-hold.js';
-import { readHold, storedHold } from './deletion-hold.js';
-import { directoryErrors } from './errors.js';
-import type { Policies } from './namespace-policies.js';
-import { asOutdated, isOutdated } from './outdated.js';
-import { brokerPolicies, brokerSettingNames } from './policy-table.js';
-import { changeRecord, readRecord } from './records.js';
+import type { BrokerContext } from '../../common/broker-context.ts';
+import { type BrokerConfig, brokerConfigSchema } from '../../common/config/config.ts';
+import { type ClusterMigration, clusterMigrationKey } from '../../common/contract/cluster-migration.ts';
+import { allOf } from '../../common/contract/watches.ts';
+import { type HoldState, holdKey, holdStateOf, returnPeriodMs } from '../../common/rules/deletion-hold.ts';
+import type { DeletionHold } from './deletion-hold.ts';
+import { readHold, storedHold } from './deletion-hold.ts';
+import { directoryErrors } from './errors.ts';
+import type { Policies } from './namespace-policies.ts';
+import { asOutdated, isOutdated } from './outdated.ts';
+import { brokerPolicies, brokerSettingNames } from './policy-table.ts';
+import { changeRecord, readRecord } from './records.ts';
 
 const retryMs = 1_000;
 

@@ -2,10 +2,10 @@ import { createHash } from 'node:crypto';
 import { deleteKey, type MetadataStore, paths } from '@daybook/metadata';
 import { deleteEmptyKey } from '@daybook/metadata/internal';
 import { forEachOf } from '@daybook/runtime';
-import { groupedBy } from '../../common/rules/grouped-by.js';
-import { directoryErrors } from './errors.js';
-import { Grants } from './grants.js';
-import { changeRecord, encodeRecord, readRecord } from './records.js';
+import { groupedBy } from '../../common/rules/grouped-by.ts';
+import { directoryErrors } from './errors.ts';
+import { Grants } from './grants.ts';
+import { changeRecord, encodeRecord, readRecord } from './records.ts';
 
 type Policies = Readonly<Record<string, unknown>>;
 type ByTopic = Readonly<Record<string, unknown>>;

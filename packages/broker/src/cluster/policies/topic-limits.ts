@@ -1,5 +1,5 @@
-import type { SubscriptionType } from '../../common/contract/topic.js';
-import type { Policies } from './namespace-policies.js';
+import type { SubscriptionType } from '../../common/contract/topic.ts';
+import type { Policies } from './namespace-policies.ts';
 
 /** How much of everything a topic allows. Where a policy sets no limit, it is infinite. */
 export interface TopicLimits {

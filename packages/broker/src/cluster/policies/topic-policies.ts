@@ -1,4 +1,4 @@
-import { ownRatesField } from './rates.js';
+import { ownRatesField } from './rates.ts';
 
 type Policies = Record<string, unknown>;
 

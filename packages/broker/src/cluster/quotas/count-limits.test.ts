@@ -2,7 +2,7 @@ import { MemoryTree } from '@daybook/metadata';
 import { silentLogger } from '@daybook/runtime';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
-import { CountLimits } from './count-limits.js';
+import { CountLimits } from './count-limits.ts';
 
 function setUp({ max, revision }: { max: number; revision?: number }) {
   const queue = new EventQueue({ seed: 1 });

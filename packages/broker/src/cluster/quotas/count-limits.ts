@@ -1,11 +1,11 @@
 import { deleteOwnKey, metadataErrors, paths } from '@daybook/metadata';
 import { takeTurn } from '@daybook/runtime/internal';
-import type { BrokerContext } from '../../common/broker-context.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { Demand } from '../../common/contract/quotas.js';
-import { claimEphemeral } from '../ownership/claim-ephemeral.js';
-import { EphemeralBudget } from '../ownership/ephemeral-budget.js';
-import { encodeRecord, readRecord } from '../policies/records.js';
+import type { BrokerContext } from '../../common/broker-context.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { Demand } from '../../common/contract/quotas.ts';
+import { claimEphemeral } from '../ownership/claim-ephemeral.ts';
+import { EphemeralBudget } from '../ownership/ephemeral-budget.ts';
+import { encodeRecord, readRecord } from '../policies/records.ts';
 
 /** Of the paths of the counts that one broker has stored. */
 const rememberedBytesMax = 64 * 1024;

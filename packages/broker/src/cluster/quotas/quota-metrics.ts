@@ -1,7 +1,7 @@
 import type { Clock, Metrics } from '@daybook/runtime';
-import { type QuotaValues, quotaNames, sumOfUsage } from '../../common/contract/quotas.js';
-import type { TenantAccount } from './tenant-account.js';
-import type { TenantQuotas } from './tenant-quotas.js';
+import { type QuotaValues, quotaNames, sumOfUsage } from '../../common/contract/quotas.ts';
+import type { TenantAccount } from './tenant-account.ts';
+import type { TenantQuotas } from './tenant-quotas.ts';
 
 const tenantsMax = 1000;
 const recountMs = 10_000;

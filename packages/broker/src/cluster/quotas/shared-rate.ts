@@ -1,5 +1,5 @@
 import type { Clock } from '@daybook/runtime';
-import { MessageRate, type RateLimit, unlimited } from '../policies/message-rate.js';
+import { MessageRate, type RateLimit, unlimited } from '../policies/message-rate.ts';
 
 /** A broker keeps its share for so long after its last message. */
 const activeMs = 5000;

@@ -1,8 +1,8 @@
 import type { TopicName } from '@daybook/proto';
 import { WakeUp, within } from '@daybook/runtime/internal';
-import { blankStamp } from '../../storage/entry-stamp.js';
-import { StoredBytes, type StoredBytesParts } from './stored-bytes.js';
-import type { MeteredTopic } from './topic-usage.js';
+import { blankStamp } from '../../storage/entry-stamp.ts';
+import { StoredBytes, type StoredBytesParts } from './stored-bytes.ts';
+import type { MeteredTopic } from './topic-usage.ts';
 
 export interface StorageLimit {
   quotaBytes(): number;

@@ -1,12 +1,12 @@
 import { managedLedgerName, type TopicName } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
 import { inOneSlice } from '@daybook/runtime/internal';
-import type { BrokerContext } from '../../common/broker-context.js';
-import { compactedLogNames } from '../../storage/managed-ledger-api.js';
-import type { ManagedLedgers } from '../../storage/managed-ledgers.js';
-import type { Ownership } from '../ownership/ownership.js';
-import type { StoredCounts } from './stored-counts.js';
-import type { MeteredTopic, MeteredTopics } from './topic-usage.js';
+import type { BrokerContext } from '../../common/broker-context.ts';
+import { compactedLogNames } from '../../storage/managed-ledger-api.ts';
+import type { ManagedLedgers } from '../../storage/managed-ledgers.ts';
+import type { Ownership } from '../ownership/ownership.ts';
+import type { StoredCounts } from './stored-counts.ts';
+import type { MeteredTopic, MeteredTopics } from './topic-usage.ts';
 
 export interface StoredBytesParts extends BrokerContext {
   readonly counts: StoredCounts;

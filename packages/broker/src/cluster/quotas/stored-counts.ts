@@ -2,11 +2,11 @@ import { isOlderLedgersPart, type MetadataStore, nameOfPart, paths } from '@dayb
 import { type TopicName, topicNameOfManagedLedger } from '@daybook/proto';
 import { type Clock, forEachOf } from '@daybook/runtime';
 import { eachInSteps, inOneSlice, inSlices } from '@daybook/runtime/internal';
-import { replicatorPrefix } from '../../common/contract/replication.js';
-import type { Layout } from '../../common/contract/scalable-topics.js';
-import { isBrokersCursor } from '../../storage/managed-ledger-api.js';
-import type { ManagedLedgers } from '../../storage/managed-ledgers.js';
-import { readRecord } from '../policies/records.js';
+import { replicatorPrefix } from '../../common/contract/replication.ts';
+import type { Layout } from '../../common/contract/scalable-topics.ts';
+import { isBrokersCursor } from '../../storage/managed-ledger-api.ts';
+import type { ManagedLedgers } from '../../storage/managed-ledgers.ts';
+import { readRecord } from '../policies/records.ts';
 
 export interface StoredCountsParts {
   readonly store: MetadataStore;

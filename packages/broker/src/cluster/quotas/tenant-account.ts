@@ -6,14 +6,14 @@ import {
   quotaExceededText,
   quotaReachedText,
   sumOfUsage,
-} from '../../common/contract/quotas.js';
-import type { SessionOrigin } from '../../common/contract/topic.js';
-import type { CountLimit, CountLimits } from './count-limits.js';
-import { SharedRate } from './shared-rate.js';
-import { StorageQuota } from './storage-quota.js';
-import type { StoredBytesParts } from './stored-bytes.js';
-import { bytesHeldByRemoteQuotas, liveCounts, liveRates } from './topic-usage.js';
-import type { UsageReport, UsageReports } from './usage-reports.js';
+} from '../../common/contract/quotas.ts';
+import type { SessionOrigin } from '../../common/contract/topic.ts';
+import type { CountLimit, CountLimits } from './count-limits.ts';
+import { SharedRate } from './shared-rate.ts';
+import { StorageQuota } from './storage-quota.ts';
+import type { StoredBytesParts } from './stored-bytes.ts';
+import { bytesHeldByRemoteQuotas, liveCounts, liveRates } from './topic-usage.ts';
+import type { UsageReport, UsageReports } from './usage-reports.ts';
 
 export interface TenantAccountParts extends StoredBytesParts {
   readonly limits: CountLimits;

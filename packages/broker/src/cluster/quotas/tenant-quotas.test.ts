@@ -1,10 +1,10 @@
 import { MessageEncoder, partitionOf } from '@daybook/proto';
 import { Metrics } from '@daybook/runtime';
 import t from 'tap';
-import { sumOfUsage } from '../../common/contract/quotas.js';
-import { coordinatorsTopic } from '../../common/contract/transactions.js';
-import { TestProducer, testCaller } from '../../features/subscriptions/testing/topic-world.js';
-import { ClusterWorld, topicName } from '../ownership/testing/cluster-world.js';
+import { sumOfUsage } from '../../common/contract/quotas.ts';
+import { coordinatorsTopic } from '../../common/contract/transactions.ts';
+import { TestProducer, testCaller } from '../../features/subscriptions/testing/topic-world.ts';
+import { ClusterWorld, topicName } from '../ownership/testing/cluster-world.ts';
 
 const reached = 'TENANT_QUOTA_REACHED';
 const full = 'TENANT_STORAGE_QUOTA_REACHED';

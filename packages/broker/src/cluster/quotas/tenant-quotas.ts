@@ -2,8 +2,8 @@ import { metadataErrors, nameOfPart, paths, type Watch } from '@daybook/metadata
 import { partitionOf, type TopicName } from '@daybook/proto';
 import { casLoop } from '@daybook/runtime';
 import { inOneSlice, OneAtATime } from '@daybook/runtime/internal';
-import type { BrokerCore } from '../../common/contract/broker.js';
-import type { Reason } from '../../common/contract/explanation.js';
+import type { BrokerCore } from '../../common/contract/broker.ts';
+import type { Reason } from '../../common/contract/explanation.ts';
 import {
   type QuotaName,
   type QuotaValues,
@@ -12,18 +12,18 @@ import {
   quotaReachedText,
   storageWayOut,
   sumOfUsage,
-} from '../../common/contract/quotas.js';
-import { coordinatorsTopic } from '../../common/contract/transactions.js';
-import type { StoredDirectory } from '../policies/directory.js';
-import { directoryErrors } from '../policies/errors.js';
-import { LiveRecords } from '../policies/live-records.js';
-import { encodeRecord, readRecord } from '../policies/records.js';
-import type { StoredSettings } from '../policies/shared-settings.js';
-import type { CountLimit } from './count-limits.js';
-import { StoredBytes } from './stored-bytes.js';
-import { type QuotaRecord, TenantAccount, type TenantAccountParts } from './tenant-account.js';
-import { liveCounts, liveRates } from './topic-usage.js';
-import { UsageReports } from './usage-reports.js';
+} from '../../common/contract/quotas.ts';
+import { coordinatorsTopic } from '../../common/contract/transactions.ts';
+import type { StoredDirectory } from '../policies/directory.ts';
+import { directoryErrors } from '../policies/errors.ts';
+import { LiveRecords } from '../policies/live-records.ts';
+import { encodeRecord, readRecord } from '../policies/records.ts';
+import type { StoredSettings } from '../policies/shared-settings.ts';
+import type { CountLimit } from './count-limits.ts';
+import { StoredBytes } from './stored-bytes.ts';
+import { type QuotaRecord, TenantAccount, type TenantAccountParts } from './tenant-account.ts';
+import { liveCounts, liveRates } from './topic-usage.ts';
+import { UsageReports } from './usage-reports.ts';
 
 export interface TenantQuotasParts extends Omit<TenantAccountParts, 'reports'> {
   readonly broker: Pick<BrokerCore, 'partitionedTopics' | 'transactions'> & {

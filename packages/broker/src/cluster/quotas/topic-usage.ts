@@ -1,6 +1,6 @@
 import type { TopicName } from '@daybook/proto';
-import type { QuotaValues } from '../../common/contract/quotas.js';
-import type { Inflow, Traffic } from '../../common/contract/traffic.js';
+import type { QuotaValues } from '../../common/contract/quotas.ts';
+import type { Inflow, Traffic } from '../../common/contract/traffic.ts';
 
 /** A loaded topic of either kind, as quotas see it. */
 export interface MeteredTopic {

@@ -1,8 +1,8 @@
 import { paths } from '@daybook/metadata';
-import type { BrokerContext } from '../../common/broker-context.js';
-import type { QuotaValues } from '../../common/contract/quotas.js';
-import { claimEphemeral } from '../ownership/claim-ephemeral.js';
-import { encodeRecord, readRecord } from '../policies/records.js';
+import type { BrokerContext } from '../../common/broker-context.ts';
+import type { QuotaValues } from '../../common/contract/quotas.ts';
+import { claimEphemeral } from '../ownership/claim-ephemeral.ts';
+import { encodeRecord, readRecord } from '../policies/records.ts';
 
 /** The part of a tenant's usage that only one broker knows of. */
 export interface UsageReport {

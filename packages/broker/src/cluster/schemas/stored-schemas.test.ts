@@ -2,7 +2,7 @@ import { MemoryTree } from '@daybook/metadata';
 import { parseTopicName } from '@daybook/proto';
 import { RealClock } from '@daybook/runtime/real';
 import t from 'tap';
-import { StoredSchemas } from './stored-schemas.js';
+import { StoredSchemas } from './stored-schemas.ts';
 
 const topic = parseTopicName('rows');
 const column = (index) => ({ name: `column_${index}`, type: ['null', 'string'], default: null });

@@ -4,12 +4,12 @@ import { deleteEmptyKey } from '@daybook/metadata/internal';
 import { formDecode, partitionedTopicOf, type TopicName, topicNameOf } from '@daybook/proto';
 import { type Clock, forEachOf } from '@daybook/runtime';
 import { inOneSlice, OneAtATime, recentValues } from '@daybook/runtime/internal';
-import { quotaErrors } from '../../common/contract/quotas.js';
-import type { Schema, SchemaDeletion, SchemaStrategy, StoredSchema } from '../../common/contract/schemas.js';
-import type { Work } from '../../common/contract/work.js';
-import { schemaErrors } from '../../common/schemas/errors.js';
-import { inWorker, inWorkerIfLarge } from '../../common/workers/in-worker.js';
-import { createRecord, decodeRecord } from '../policies/records.js';
+import { quotaErrors } from '../../common/contract/quotas.ts';
+import type { Schema, SchemaDeletion, SchemaStrategy, StoredSchema } from '../../common/contract/schemas.ts';
+import type { Work } from '../../common/contract/work.ts';
+import { schemaErrors } from '../../common/schemas/errors.ts';
+import { inWorker, inWorkerIfLarge } from '../../common/workers/in-worker.ts';
+import { createRecord, decodeRecord } from '../policies/records.ts';
 
 const versionsMax = 1000;
 const readAtOnceMax = 32;

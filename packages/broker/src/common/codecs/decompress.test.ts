@@ -1,6 +1,6 @@
 import { deflateSync } from 'node:zlib';
 import t from 'tap';
-import { decompressed, plainBytesMax } from './decompress.js';
+import { decompressed, plainBytesMax } from './decompress.ts';
 
 const plain = 'a'.repeat(20);
 const payloads = {

@@ -3,7 +3,7 @@ import type { Compression, MessageMetadata, StoredMessage } from '@daybook/proto
 import { type IndexedBatch, indexBatch } from '@daybook/proto/internal';
 import { atOnce } from '@daybook/runtime/internal';
 import type { ZSTDDecoder } from 'zstddec';
-import { decodeLz4, decodeSnappy } from './block-codecs.js';
+import { decodeLz4, decodeSnappy } from './block-codecs.ts';
 
 /** The broker decompresses or reassembles no payload beyond this size. */
 export const plainBytesMax = 64 * 1024 * 1024;

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { isoTime, parseOffsetTime } from './iso-time.js';
+import { isoTime, parseOffsetTime } from './iso-time.ts';
 
 t.test('iso time: fractions → trailing zeros dropped', async (t) => {
   t.equal(isoTime(1_795_973_744_885), '2026-11-29T17:35:44.885Z');

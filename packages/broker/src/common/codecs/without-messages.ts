@@ -1,6 +1,6 @@
 import { deflateSync } from 'node:zlib';
 import { decodeMessage, encodeMessage, joinBatch } from '@daybook/proto';
-import { readableBatch } from './decompress.js';
+import { readableBatch } from './decompress.ts';
 
 export const emptiedMessage = joinBatch([{ metadata: { properties: [], isCompactedOut: true }, payload: new Uint8Array(0) }]);
 

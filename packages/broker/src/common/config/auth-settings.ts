@@ -1,7 +1,7 @@
 import type { DeepReadonly } from '@daybook/runtime';
 import { z } from 'zod';
-import { authConfigErrors } from '../contract/auth-errors.js';
-import type { SignInSettings } from '../contract/gate.js';
+import { authConfigErrors } from '../contract/auth-errors.ts';
+import type { SignInSettings } from '../contract/gate.ts';
 
 const roles = () => z.array(z.string().min(1));
 const staticToken = () =>

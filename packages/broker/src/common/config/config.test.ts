@@ -1,7 +1,7 @@
 import { configKeys, loadConfig } from '@daybook/runtime';
 import t from 'tap';
-import { brokerLimits } from '../../limits.js';
-import { brokerConfigSchema } from './config.js';
+import { brokerLimits } from '../../limits.ts';
+import { brokerConfigSchema } from './config.ts';
 
 t.test("broker config: nothing given → Pulsar's defaults, but smaller reads", async (t) => {
   const config = brokerConfigSchema.parse({});

@@ -1,8 +1,8 @@
 import { messagePayloadBytesMax } from '@daybook/proto';
 import { z } from 'zod';
-import { offloadSettings } from '../../storage/offload/offload-config.js';
-import { authSettings } from './auth-settings.js';
-import { scalingSettings } from './scaling-policy.js';
+import { offloadSettings } from '../../storage/offload/offload-config.ts';
+import { authSettings } from './auth-settings.ts';
+import { scalingSettings } from './scaling-policy.ts';
 
 const count = (max = Number.MAX_SAFE_INTEGER) => z.int().min(1).max(max);
 /** 0: none. */

@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { scalableErrors } from '../contract/scalable-topics.js';
-import { activeSegmentsMax } from '../rules/segment-layout.js';
+import { scalableErrors } from '../contract/scalable-topics.ts';
+import { activeSegmentsMax } from '../rules/segment-layout.ts';
 
 const amount = (value: number, text: string) => z.number().min(0).default(value).describe(text);
 const segments = (value: number, text: string) => z.int().min(1).max(activeSegmentsMax).default(value).describe(text);

@@ -1,7 +1,7 @@
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
-import { userOf } from '../../cluster/auth/user-claim.js';
-import { Accounts } from './accounts.js';
+import { userOf } from '../../cluster/auth/user-claim.ts';
+import { Accounts } from './accounts.ts';
 
 const identityOf = (role: string, limits = {}) => ({ role, user: userOf({ permissions: [], limits }, role) });
 

@@ -1,10 +1,10 @@
 import type { Watch } from '@daybook/metadata';
 import type { Clock } from '@daybook/runtime';
 import { KeyedSlots, Pacer, recentValues, takeTurn } from '@daybook/runtime/internal';
-import { authErrors } from './auth-errors.js';
-import type { Client, UserLimits } from './users.js';
-import { allOf } from './watches.js';
-import type { Work } from './work.js';
+import { authErrors } from './auth-errors.ts';
+import type { Client, UserLimits } from './users.ts';
+import { allOf } from './watches.ts';
+import type { Work } from './work.ts';
 
 /** A user's connection, which may be dead without the broker knowing. */
 export interface UserConnection {

@@ -1,17 +1,17 @@
 import type { EntryId, LedgerId, Position } from '@daybook/proto';
-import type { OffloadRequest, OffloadStatus } from '../../storage/offload/offload-api.js';
-import type { SweepRequest } from './bookie-operations.js';
-import type { ConnectionList } from './connections.js';
-import type { MessageRef, RedriveRequest, RedriveStatus, Sender } from './dead-letters.js';
-import type { History, NamespaceMetrics, Survey, SurveyRequest, TopicRow } from './diagnosis.js';
-import type { Identity } from './gate.js';
-import type { HistoryCalls, InboxCalls } from './history.js';
-import type { FoundKeys, Resends, StoredSends } from './idempotency.js';
-import type { JobCalls } from './jobs.js';
-import type { QuotaValues } from './quotas.js';
-import type { ScanRequest, ScanResult } from './scan.js';
-import type { InitialPosition } from './topic.js';
-import type { TopicStats } from './topic-stats.js';
+import type { OffloadRequest, OffloadStatus } from '../../storage/offload/offload-api.ts';
+import type { SweepRequest } from './bookie-operations.ts';
+import type { ConnectionList } from './connections.ts';
+import type { MessageRef, RedriveRequest, RedriveStatus, Sender } from './dead-letters.ts';
+import type { History, NamespaceMetrics, Survey, SurveyRequest, TopicRow } from './diagnosis.ts';
+import type { Identity } from './gate.ts';
+import type { HistoryCalls, InboxCalls } from './history.ts';
+import type { FoundKeys, Resends, StoredSends } from './idempotency.ts';
+import type { JobCalls } from './jobs.ts';
+import type { QuotaValues } from './quotas.ts';
+import type { ScanRequest, ScanResult } from './scan.ts';
+import type { InitialPosition } from './topic.ts';
+import type { TopicStats } from './topic-stats.ts';
 
 type Properties = readonly (readonly [string, string])[];
 

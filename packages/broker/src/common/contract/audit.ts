@@ -1,4 +1,4 @@
-import type { Caller } from './topic.js';
+import type { Caller } from './topic.ts';
 
 /** What an action concerns, such as a topic and a subscription. The values may come from the caller. */
 export type AuditTarget = Readonly<Record<string, string | number | undefined>>;

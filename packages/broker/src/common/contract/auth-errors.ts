@@ -1,5 +1,5 @@
 import { defineErrors } from '@daybook/runtime';
-import { defineRequestErrors } from './request-errors.js';
+import { defineRequestErrors } from './request-errors.ts';
 
 export const authErrors = defineRequestErrors('AUTH', {
   MISSING: {

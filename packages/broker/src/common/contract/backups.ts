@@ -1,7 +1,7 @@
 import type { Position } from '@daybook/proto';
-import type { StoredEntry } from '../../storage/managed-ledger-api.js';
-import type { AttemptsRecord } from './jobs.js';
-import { defineRequestErrors } from './request-errors.js';
+import type { StoredEntry } from '../../storage/managed-ledger-api.ts';
+import type { AttemptsRecord } from './jobs.ts';
+import { defineRequestErrors } from './request-errors.ts';
 
 export const backupErrors = defineRequestErrors('BACKUP', {
   NOT_FOUND: { status: 'internal', retry: 'never', text: (location: string, what: string) => `${location} has no ${what}` },

@@ -1,7 +1,7 @@
 import type { DiskSpace } from '@daybook/ledger';
 import type { BookieMember, Rebalancing } from '@daybook/metadata';
 import type { BookieScaling, ErasurePart } from '@daybook/metadata/internal';
-import { defineRequestErrors } from './request-errors.js';
+import { defineRequestErrors } from './request-errors.ts';
 
 export const bookieOperationErrors = defineRequestErrors('STORAGE', {
   STANDALONE: { status: 412, retry: 'never', text: () => 'A standalone has one built-in bookie: decommissioning and rebalancing need a cluster' },

@@ -4,13 +4,13 @@ import type { BookieMember, BookieRegistry } from '@daybook/metadata';
 import type { Features } from '@daybook/metadata/internal';
 import type { LedgerId, LedgerMetadata, TopicName } from '@daybook/proto';
 import type { DaybookError } from '@daybook/runtime';
-import type { MessageMemory } from '../memory/message-memory.js';
-import type { Accounts } from './accounts.js';
-import type { ClientCalls } from './admin-calls.js';
-import type { CallRequest } from './calls.js';
-import type { Layout } from './scalable-topics.js';
-import type { Caller, LoadedTopic } from './topic.js';
-import type { Transactions } from './transactions.js';
+import type { MessageMemory } from '../memory/message-memory.ts';
+import type { Accounts } from './accounts.ts';
+import type { ClientCalls } from './admin-calls.ts';
+import type { CallRequest } from './calls.ts';
+import type { Layout } from './scalable-topics.ts';
+import type { Caller, LoadedTopic } from './topic.ts';
+import type { Transactions } from './transactions.ts';
 
 /** What every layer may ask of its broker. `BrokerServices` and `BrokerApi` add the services of the higher layers. */
 export interface BrokerCore {

@@ -1,10 +1,10 @@
 import type { TopicName } from '@daybook/proto';
-import type { BrokerCalls, TopicCalls } from './admin-calls.js';
-import type { GroupCalls } from './consumer-groups.js';
-import { topicErrors } from './errors.js';
-import type { SegmentCalls } from './scalable-topics.js';
-import type { Caller } from './topic.js';
-import type { TransactionCalls } from './transactions.js';
+import type { BrokerCalls, TopicCalls } from './admin-calls.ts';
+import type { GroupCalls } from './consumer-groups.ts';
+import { topicErrors } from './errors.ts';
+import type { SegmentCalls } from './scalable-topics.ts';
+import type { Caller } from './topic.ts';
+import type { TransactionCalls } from './transactions.ts';
 
 /** The calls that run at a topic's owner, by service. Bodies and results travel as JSON. Only add calls and optional fields. */
 export interface OwnerServices {

@@ -1,6 +1,6 @@
 import type { AccessState, BookieScaling, HoldRecord, PlacementFacts } from '@daybook/metadata/internal';
 import type { TopicName } from '@daybook/proto';
-import type { Excess, Reason } from './explanation.js';
+import type { Excess, Reason } from './explanation.ts';
 
 export const problemsPath = '/admin/v2/broker-stats/cluster/problems';
 

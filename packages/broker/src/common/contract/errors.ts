@@ -1,5 +1,5 @@
-import { quotaErrors } from './quotas.js';
-import { defineRequestErrors } from './request-errors.js';
+import { quotaErrors } from './quotas.ts';
+import { defineRequestErrors } from './request-errors.ts';
 
 export const topicErrors = defineRequestErrors('TOPIC', {
   NOT_FOUND: { status: 404, retry: 'never', text: (topic: string) => `Topic ${topic} not found` },

@@ -1,5 +1,5 @@
 import type { TopicName } from '@daybook/proto';
-import type { User } from './users.js';
+import type { User } from './users.ts';
 
 /** What a client shows to say who it is. */
 export interface Credentials {

@@ -1,6 +1,6 @@
 import type { Position } from '@daybook/proto';
-import type { ScanCursor } from './scan.js';
-import type { MessageIds, SeekTarget } from './topic.js';
+import type { ScanCursor } from './scan.ts';
+import type { MessageIds, SeekTarget } from './topic.ts';
 
 /* History and inboxes: docs/internals/history.md. */
 

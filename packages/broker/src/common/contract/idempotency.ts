@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { EntryId, LedgerId } from '@daybook/proto';
-import { topicErrors } from './errors.js';
+import { topicErrors } from './errors.ts';
 
 const keyLengthMax = 256;
 const ownerLength = 11;

@@ -1,5 +1,5 @@
 import type { Position } from '@daybook/proto';
-import type { MessageRef } from './dead-letters.js';
+import type { MessageRef } from './dead-letters.ts';
 
 /** A message that a consumer holds, or that has failed before. Every other unacknowledged message is waiting or delayed. */
 export interface KnownJob {

@@ -1,6 +1,6 @@
 import type { Position } from '@daybook/proto';
-import type { StoredEntry } from '../../storage/managed-ledger-api.js';
-import type { Account } from './accounts.js';
+import type { StoredEntry } from '../../storage/managed-ledger-api.ts';
+import type { Account } from './accounts.ts';
 
 export interface Search {
   /** Every matching message has a value from each list. A field is `key`, or a dot and the name of a property. */

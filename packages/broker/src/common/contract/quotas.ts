@@ -1,4 +1,4 @@
-import { defineRequestErrors } from './request-errors.js';
+import { defineRequestErrors } from './request-errors.ts';
 
 /** What each quota limits. The rates have the names of Pulsar's resource groups. Persisted. */
 export const quotaUnits = {

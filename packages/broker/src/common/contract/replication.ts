@@ -1,5 +1,5 @@
 import type { Position } from '@daybook/proto';
-import type { Reason } from './explanation.js';
+import type { Reason } from './explanation.ts';
 
 /*
  * Geo-replication: docs/internals/geo-replication.md. Markers, the control messages of replicated subscriptions, exist only on

@@ -1,7 +1,7 @@
 import type { Position } from '@daybook/proto';
-import type { StoredKey } from './idempotency.js';
-import { defineRequestErrors } from './request-errors.js';
-import type { NewSubscription } from './topic.js';
+import type { StoredKey } from './idempotency.ts';
+import { defineRequestErrors } from './request-errors.ts';
+import type { NewSubscription } from './topic.ts';
 
 /*
  * Scalable topics: docs/internals/scalable-topics.md. A scalable topic is a partitioned topic with a layout, and segment N is

@@ -1,5 +1,5 @@
 import type { Position } from '@daybook/proto';
-import type { Cursor } from '../../storage/managed-ledger-api.js';
+import type { Cursor } from '../../storage/managed-ledger-api.ts';
 
 /** How replication, compaction, transactions, deduplication and dead letters follow the life of a persistent topic. */
 export interface TopicFeature {

@@ -1,7 +1,7 @@
 import { parseTopicName, partitionOf } from '@daybook/proto';
 import { atOnce } from '@daybook/runtime/internal';
 import t from 'tap';
-import { sortedNames } from './topic-groups.js';
+import { sortedNames } from './topic-groups.ts';
 
 const groupsOf = (counts) => Object.entries(counts).map(([local, partitions]) => ({ name: parseTopicName(local), partitions }));
 

@@ -1,8 +1,8 @@
 import { partitionOf, type TopicName } from '@daybook/proto';
 import { eachInSteps } from '@daybook/runtime/internal';
-import type { TopicRef } from './calls.js';
-import { topicErrors } from './errors.js';
-import type { Layout } from './scalable-topics.js';
+import type { TopicRef } from './calls.ts';
+import { topicErrors } from './errors.ts';
+import type { Layout } from './scalable-topics.ts';
 
 /** Each partition has its own log and sessions, and appears in every listing. */
 export const partitionsMax = 10_000;

@@ -1,10 +1,10 @@
 import type { Position, StoredMessage, TopicName } from '@daybook/proto';
-import type { ManagedLedger, ManagedLedgerStats, StoredEntry } from '../../storage/managed-ledger-api.js';
-import type { MigrationTarget } from './cluster-migration.js';
-import type { Failure } from './dead-letters.js';
-import type { StoredId } from './idempotency.js';
-import type { Attempt, WorkerNotice, WorkerReport } from './jobs.js';
-import type { User } from './users.js';
+import type { ManagedLedger, ManagedLedgerStats, StoredEntry } from '../../storage/managed-ledger-api.ts';
+import type { MigrationTarget } from './cluster-migration.ts';
+import type { Failure } from './dead-letters.ts';
+import type { StoredId } from './idempotency.ts';
+import type { Attempt, WorkerNotice, WorkerReport } from './jobs.ts';
+import type { User } from './users.ts';
 
 /** Who asks: part of every call that a client causes. */
 export interface Caller {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import t from 'tap';
-import { Inflow, RateWindow } from './traffic.js';
+import { Inflow, RateWindow } from './traffic.ts';
 
 t.test('rates: steady traffic → its rate; after a minute of silence → 0', async (t) => {
   const rate = new RateWindow();

@@ -1,5 +1,5 @@
 import type { Clock } from '@daybook/runtime';
-import type { Delivery } from './topic.js';
+import type { Delivery } from './topic.ts';
 
 const bucketMs = 10_000;
 const bucketsCount = 7;

@@ -1,8 +1,8 @@
 import { type Position, parseTopicName, partitionedTopicOf, partitionOf, type TopicName } from '@daybook/proto';
 import { DaybookError } from '@daybook/runtime';
-import { topicErrors } from './errors.js';
-import { defineRequestErrors } from './request-errors.js';
-import type { MessageFacts, MessageIds } from './topic.js';
+import { topicErrors } from './errors.ts';
+import { defineRequestErrors } from './request-errors.ts';
+import type { MessageFacts, MessageIds } from './topic.ts';
 
 /** `coordinator:number`. Pulsar calls the two parts the most and least significant bits. */
 export type TransactionId = string;

@@ -1,5 +1,5 @@
 import { javaStringHash, partitionedTopicOf, type TopicName } from '@daybook/proto';
-import { authErrors } from './auth-errors.js';
+import { authErrors } from './auth-errors.ts';
 
 /** A name, or every name that starts with `text`. */
 export interface NamePattern {

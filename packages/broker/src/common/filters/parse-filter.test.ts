@@ -1,7 +1,7 @@
 import { SimRandom } from '@daybook/runtime/sim';
 import t from 'tap';
-import { Subject } from './message-filter.js';
-import { parseFilter, storedFilterLimits } from './parse-filter.js';
+import { Subject } from './message-filter.ts';
+import { parseFilter, storedFilterLimits } from './parse-filter.ts';
 
 const subject = (partitionKey?: string, properties: object = {}) =>
   new Subject({ partitionKey, properties: Object.entries(properties).map(([key, value]) => ({ key, value })) });

@@ -1,6 +1,6 @@
-import { topicErrors } from '../contract/errors.js';
-import type { Permission } from '../contract/users.js';
-import { type Condition, type Field, MessageFilter } from './message-filter.js';
+import { topicErrors } from '../contract/errors.ts';
+import type { Permission } from '../contract/users.ts';
+import { type Condition, type Field, MessageFilter } from './message-filter.ts';
 
 export interface FilterLimits {
   readonly lengthMax: number;

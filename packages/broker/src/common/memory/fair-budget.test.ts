@@ -1,7 +1,7 @@
 import { below } from '@daybook/runtime';
 import { EventQueue, SimClock, SimRandom } from '@daybook/runtime/sim';
 import t from 'tap';
-import { FairBudget } from './fair-budget.js';
+import { FairBudget } from './fair-budget.ts';
 
 const mebibyte = 1024 * 1024;
 

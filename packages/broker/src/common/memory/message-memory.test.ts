@@ -3,8 +3,8 @@ import { connect } from 'node:net';
 import { encodeMessage, encodePulsarFrame } from '@daybook/proto';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { RawClient } from '../../front-ends/binary/testing/raw-client.js';
-import { fastClock, frontEndUnderTest, TestClient } from '../../front-ends/shared/testing/front-end-under-test.js';
+import { RawClient } from '../../front-ends/binary/testing/raw-client.ts';
+import { fastClock, frontEndUnderTest, TestClient } from '../../front-ends/shared/testing/front-end-under-test.ts';
 
 const large = `{"payload":"${'A'.repeat(4_000_000)}","context":"large"}`;
 const [acme, other] = ['persistent/acme/shop/t', 'persistent/public/default/t'];

@@ -1,6 +1,6 @@
 import { entryPayloadBytesMax } from '@daybook/proto';
 import type { Clock, Logger, Metrics } from '@daybook/runtime';
-import { FairBudget } from './fair-budget.js';
+import { FairBudget } from './fair-budget.ts';
 
 /** Messages up to this size never wait for memory, so they pass large ones that are stuck. */
 export const smallMessageBytes = 64 * 1024;

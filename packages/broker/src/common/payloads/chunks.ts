@@ -2,9 +2,9 @@ import type { Position, StoredMessage } from '@daybook/proto';
 import { comparePositions, murmur3 } from '@daybook/proto';
 import { crc32c } from '@daybook/runtime';
 import { LazyMap } from '@daybook/runtime/internal';
-import { positionText } from '../../storage/managed-ledger-api.js';
-import { plainBytesMax } from '../codecs/decompress.js';
-import type { Delivery, MessageFacts, MessageIds } from '../contract/topic.js';
+import { positionText } from '../../storage/managed-ledger-api.ts';
+import { plainBytesMax } from '../codecs/decompress.ts';
+import type { Delivery, MessageFacts, MessageIds } from '../contract/topic.ts';
 
 /** True for every chunk of a message but its last. */
 export function isLeadingChunk({ chunkId, chunksCount = 1 }: Pick<MessageFacts, 'chunkId' | 'chunksCount'>): boolean {

@@ -2,8 +2,8 @@ import type { StoredMessage } from '@daybook/proto';
 import type { IndexedBatch } from '@daybook/proto/internal';
 import type { Clock } from '@daybook/runtime';
 import { OneAtATime } from '@daybook/runtime/internal';
-import { plainBytesMax } from '../codecs/decompress.js';
-import type { FairBudget, MemoryAccount } from '../memory/fair-budget.js';
+import { plainBytesMax } from '../codecs/decompress.ts';
+import type { FairBudget, MemoryAccount } from '../memory/fair-budget.ts';
 
 /** An owner keeps its newest payload, and this much of older ones. */
 const olderBytesMax = 8 * 1024 * 1024;

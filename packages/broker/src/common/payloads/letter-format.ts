@@ -1,13 +1,13 @@
 import { createHash } from 'node:crypto';
 import type { BatchedMessage, KeyValue, Position, StoredMessage, TopicName } from '@daybook/proto';
 import { messageIdText, parseTopicName, partitionedTopicOf, protoErrors } from '@daybook/proto';
-import { positionText } from '../../storage/managed-ledger-api.js';
-import { isPlainBatch } from '../codecs/decompress.js';
-import type { Letter, MessageRef, Sender } from '../contract/dead-letters.js';
-import type { MessageFacts, MessageIds } from '../contract/topic.js';
-import type { Work } from '../contract/work.js';
-import { batchedMetadata } from './message-line-format.js';
-import { type Batch, readUnpacked } from './unpack.js';
+import { positionText } from '../../storage/managed-ledger-api.ts';
+import { isPlainBatch } from '../codecs/decompress.ts';
+import type { Letter, MessageRef, Sender } from '../contract/dead-letters.ts';
+import type { MessageFacts, MessageIds } from '../contract/topic.ts';
+import type { Work } from '../contract/work.ts';
+import { batchedMetadata } from './message-line-format.ts';
+import { type Batch, readUnpacked } from './unpack.ts';
 
 /** The properties that Pulsar's clients give a dead letter, including their misspelt one, and ours for a redriven message. */
 const property = {

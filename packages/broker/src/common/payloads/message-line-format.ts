@@ -9,7 +9,7 @@ import {
   type SingleMessageMetadata,
 } from '@daybook/proto';
 import { unquotedScalar } from '@daybook/runtime/text';
-import { messagePropertiesMax } from '../rules/message-limits.js';
+import { messagePropertiesMax } from '../rules/message-limits.ts';
 
 export type Json = Readonly<Record<string, unknown>>;
 

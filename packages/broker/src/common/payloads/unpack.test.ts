@@ -1,9 +1,9 @@
 import { deflateSync } from 'node:zlib';
 import { encodeMessage, joinBatch } from '@daybook/proto';
 import t from 'tap';
-import { TopicWorld, testTopicName } from '../../features/subscriptions/testing/topic-world.js';
-import { FairBudget } from '../memory/fair-budget.js';
-import { unpack } from './unpack.js';
+import { TopicWorld, testTopicName } from '../../features/subscriptions/testing/topic-world.ts';
+import { FairBudget } from '../memory/fair-budget.ts';
+import { unpack } from './unpack.ts';
 
 function batchOf(count, { fill = 'a', bytes = 10, declared = count } = {}) {
   const one = joinBatch([{ metadata: { properties: [] }, payload: Buffer.alloc(bytes, fill) }]);

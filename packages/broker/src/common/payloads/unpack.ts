@@ -3,11 +3,11 @@ import { batchIn } from '@daybook/proto';
 import { indexBatch } from '@daybook/proto/internal';
 import type { Clock } from '@daybook/runtime';
 import { inSlices } from '@daybook/runtime/internal';
-import { codecOf, decompress, isLoaded, isPlainBatch, loadCodec, plainBytesMax, withPlainPayload } from '../codecs/decompress.js';
-import type { Work } from '../contract/work.js';
-import type { FairBudget } from '../memory/fair-budget.js';
-import { inWorker } from '../workers/in-worker.js';
-import { type LargePayload, LargePayloads } from './large-payloads.js';
+import { codecOf, decompress, isLoaded, isPlainBatch, loadCodec, plainBytesMax, withPlainPayload } from '../codecs/decompress.ts';
+import type { Work } from '../contract/work.ts';
+import type { FairBudget } from '../memory/fair-budget.ts';
+import { inWorker } from '../workers/in-worker.ts';
+import { type LargePayload, LargePayloads } from './large-payloads.ts';
 
 /** An entry within these limits is unpacked in place, in a few milliseconds. */
 const small = { decompressedBytes: 256 * 1024, plainBytes: 1024 * 1024, messagesCount: 5000 };

@@ -1,6 +1,6 @@
 import { metadataErrors } from '@daybook/metadata';
 import t from 'tap';
-import { attemptEach } from './attempt-each.js';
+import { attemptEach } from './attempt-each.ts';
 
 async function attempt(errors) {
   let count = 0;

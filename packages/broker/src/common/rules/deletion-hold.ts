@@ -1,5 +1,5 @@
 import type { HoldRecord } from '@daybook/metadata/internal';
-import type { Reason } from '../contract/explanation.js';
+import type { Reason } from '../contract/explanation.ts';
 
 export const deletionHoldPath = '/admin/v2/brokers/deletionHold';
 export const releaseCommand = 'daybook admin resume-deletion';

@@ -1,6 +1,6 @@
 import { messageMetadataBytesMax } from '@daybook/proto';
 import { bytesBeforePayload, exceedsPropertiesCount } from '@daybook/proto/internal';
-import { topicErrors } from '../contract/errors.js';
+import { topicErrors } from '../contract/errors.ts';
 
 /**
  * Properties may fill the message size, but each one costs time and memory wherever the message is decoded. No more than

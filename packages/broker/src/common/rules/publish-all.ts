@@ -1,9 +1,9 @@
 import type { EntryId, Position } from '@daybook/proto';
 import { type Clock, DaybookError } from '@daybook/runtime';
 import { takeTurn } from '@daybook/runtime/internal';
-import { topicErrors } from '../contract/errors.js';
-import type { StoredId } from '../contract/idempotency.js';
-import type { LoadedTopic, MessageFacts, ProducerOptions, ProducerSession, TopicProducer } from '../contract/topic.js';
+import { topicErrors } from '../contract/errors.ts';
+import type { StoredId } from '../contract/idempotency.ts';
+import type { LoadedTopic, MessageFacts, ProducerOptions, ProducerSession, TopicProducer } from '../contract/topic.ts';
 
 /** Where a message is stored, or why it is not known to be. */
 export type Published = (Position & { readonly original?: StoredId }) | Error;

@@ -1,8 +1,8 @@
 import { parseTopicName } from '@daybook/proto';
 import { segmentText, wholeMurmur3 } from '@daybook/proto/internal';
 import t from 'tap';
-import type { Layout, LayoutChange } from '../contract/scalable-topics.js';
-import { activeSegments, begun, bucketSplits, completed, migratingLayout, newLayout, pruned, readableSegments } from './segment-layout.js';
+import type { Layout, LayoutChange } from '../contract/scalable-topics.ts';
+import { activeSegments, begun, bucketSplits, completed, migratingLayout, newLayout, pruned, readableSegments } from './segment-layout.ts';
 
 const after = (layout: Layout, ...changes: LayoutChange[]) => changes.reduce((before, change) => completed(begun(before, change, 1), 2), layout);
 const split = (segmentId: number): LayoutChange => ({ kind: 'split', segmentId });

@@ -1,4 +1,4 @@
-import { type HashRange, type Layout, type LayoutChange, type Segment, scalableErrors, type Trimmed } from '../contract/scalable-topics.js';
+import { type HashRange, type Layout, type LayoutChange, type Segment, scalableErrors, type Trimmed } from '../contract/scalable-topics.ts';
 
 /* The layout of a scalable topic, and its changes. Pure. Each function throws `SCALABLE_...` for what is invalid. */
 

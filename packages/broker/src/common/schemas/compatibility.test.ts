@@ -1,7 +1,7 @@
 import t from 'tap';
-import type { Schema, SchemaStrategy } from '../contract/schemas.js';
-import { checkSchema, identityDigest, objectionTo } from './compatibility.js';
-import { schemaErrors } from './errors.js';
+import type { Schema, SchemaStrategy } from '../contract/schemas.ts';
+import { checkSchema, identityDigest, objectionTo } from './compatibility.ts';
+import { schemaErrors } from './errors.ts';
 
 function record(fields: string, { type = 'AVRO', name = 'R' } = {}): Schema {
   return { type, data: `{"type":"record","name":"${name}","fields":[${fields}]}`, properties: {} };

@@ -1,12 +1,12 @@
 import { createHash } from 'node:crypto';
 import { parseJson, parseLiteralJson, stringifyJson } from '@daybook/proto';
 import { definesMessage } from '@daybook/proto/internal';
-import type { Schema, SchemaStrategy } from '../contract/schemas.js';
-import { canonicalForm } from './avro/canonical-form.js';
-import { parseAvro } from './avro/definition.js';
-import { readingProblem } from './avro/resolution.js';
-import { schemaErrors } from './errors.js';
-import { canonicalJson, schemaJsonLimits, withoutComments } from './schema-json.js';
+import type { Schema, SchemaStrategy } from '../contract/schemas.ts';
+import { canonicalForm } from './avro/canonical-form.ts';
+import { parseAvro } from './avro/definition.ts';
+import { readingProblem } from './avro/resolution.ts';
+import { schemaErrors } from './errors.ts';
+import { canonicalJson, schemaJsonLimits, withoutComments } from './schema-json.ts';
 
 /** Described in Avro's language, also where messages are JSON or protobuf. */
 const withAvro: ReadonlySet<string> = new Set(['AVRO', 'JSON', 'PROTOBUF']);

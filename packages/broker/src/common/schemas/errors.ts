@@ -1,4 +1,4 @@
-import { defineRequestErrors } from '../contract/request-errors.js';
+import { defineRequestErrors } from '../contract/request-errors.ts';
 
 export const schemaErrors = defineRequestErrors('SCHEMA', {
   INVALID: { status: 422, retry: 'never', text: (detail: string) => `Invalid schema definition: ${detail}` },

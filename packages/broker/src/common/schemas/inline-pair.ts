@@ -1,4 +1,4 @@
-import type { Schema } from '../contract/schemas.js';
+import type { Schema } from '../contract/schemas.ts';
 
 /** Whether a payload contains both the key and the value. That is the default of Pulsar's key-value schemas. */
 export function isInline({ type, properties }: Schema): boolean {

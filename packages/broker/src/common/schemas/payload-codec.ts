@@ -1,8 +1,8 @@
-import type { Schema } from '../contract/schemas.js';
-import { TextTooLong } from './avro/decoding.js';
-import { inlineValueOf, isInline } from './inline-pair.js';
-import { decoderOf } from './value-decoder.js';
-import { type MessageEncoder, messageEncoderOf } from './value-encoder.js';
+import type { Schema } from '../contract/schemas.ts';
+import { TextTooLong } from './avro/decoding.ts';
+import { inlineValueOf, isInline } from './inline-pair.ts';
+import { decoderOf } from './value-decoder.ts';
+import { type MessageEncoder, messageEncoderOf } from './value-encoder.ts';
 
 /** Tells binary values from their text form, and converts the latter. */
 export interface PayloadCodec {

@@ -1,7 +1,7 @@
 import avro from 'avsc';
 import t from 'tap';
-import { decodeValues } from './value-decoder.js';
-import { messageEncoderOf } from './value-encoder.js';
+import { decodeValues } from './value-decoder.ts';
+import { messageEncoderOf } from './value-encoder.ts';
 
 const schemaOf = (type, definition = undefined) => ({ type, data: JSON.stringify(definition) ?? '', properties: {} });
 

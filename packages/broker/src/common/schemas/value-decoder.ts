@@ -1,10 +1,10 @@
-import type { Schema } from '../contract/schemas.js';
-import { decodeAvro, shortestFloat, type TextBudget } from './avro/decoding.js';
-import { parseAvro } from './avro/definition.js';
-import { partsOf } from './compatibility.js';
-import { inlineValueOf, isInline } from './inline-pair.js';
-import { decodeProtobuf } from './protobuf/decoding.js';
-import { protobufTypeOf } from './protobuf/definition.js';
+import type { Schema } from '../contract/schemas.ts';
+import { decodeAvro, shortestFloat, type TextBudget } from './avro/decoding.ts';
+import { parseAvro } from './avro/definition.ts';
+import { partsOf } from './compatibility.ts';
+import { inlineValueOf, isInline } from './inline-pair.ts';
+import { decodeProtobuf } from './protobuf/decoding.ts';
+import { protobufTypeOf } from './protobuf/definition.ts';
 
 export type DecodedValue = { readonly text: string } | { readonly error: string };
 

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { encodeMessages } from './value-encoder.js';
+import { encodeMessages } from './value-encoder.ts';
 
 const line = { type: 'record', name: 'Line', fields: [{ name: 'count', type: 'int' }] };
 const fields = [

@@ -1,13 +1,13 @@
 import { hasLoneSurrogate } from '@daybook/proto';
 import { DaybookError } from '@daybook/runtime';
-import type { Schema } from '../contract/schemas.js';
-import { parseAvro } from './avro/definition.js';
-import { encodeAvro } from './avro/encoding.js';
-import { checkPlainJson } from './avro/plain-json.js';
-import { jsonSchemaIn, partsOf } from './compatibility.js';
-import { schemaErrors } from './errors.js';
-import { encodeInlinePair, isInline } from './inline-pair.js';
-import { fitsFloat } from './schema-json.js';
+import type { Schema } from '../contract/schemas.ts';
+import { parseAvro } from './avro/definition.ts';
+import { encodeAvro } from './avro/encoding.ts';
+import { checkPlainJson } from './avro/plain-json.ts';
+import { jsonSchemaIn, partsOf } from './compatibility.ts';
+import { schemaErrors } from './errors.ts';
+import { encodeInlinePair, isInline } from './inline-pair.ts';
+import { fitsFloat } from './schema-json.ts';
 
 /** Makes the bytes of a value that somebody wrote as text. `SCHEMA_VALUE_INVALID`. */
 export type ValueEncoder = (text: string) => Buffer;

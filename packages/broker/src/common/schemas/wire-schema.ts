@@ -1,8 +1,8 @@
 import { partitionedTopicOf, type TopicName, type WireSchema } from '@daybook/proto';
-import type { Schema } from '../contract/schemas.js';
-import { partsOf } from './compatibility.js';
-import { schemaErrors } from './errors.js';
-import { encodeInlinePair } from './inline-pair.js';
+import type { Schema } from '../contract/schemas.ts';
+import { partsOf } from './compatibility.ts';
+import { schemaErrors } from './errors.ts';
+import { encodeInlinePair } from './inline-pair.ts';
 
 const withDefinition: ReadonlySet<string> = new Set(['AVRO', 'JSON', 'PROTOBUF', 'PROTOBUF_NATIVE']);
 

@@ -5,8 +5,8 @@ import { readFileSync } from 'node:fs';
 import * as net from 'node:net';
 import * as tls from 'node:tls';
 import t from 'tap';
-import { Authority } from '../../front-ends/shared/testing/authority.js';
-import { connectionMemory } from './connection-memory.js';
+import { Authority } from '../../front-ends/shared/testing/authority.ts';
+import { connectionMemory } from './connection-memory.ts';
 
 const mib = 1024 * 1024;
 

@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 import { sentBytesOf } from '@daybook/runtime/internal';
-import type { MemoryAccount } from '../memory/fair-budget.js';
-import type { Direction, MessageMemory } from '../memory/message-memory.js';
+import type { MemoryAccount } from '../memory/fair-budget.ts';
+import type { Direction, MessageMemory } from '../memory/message-memory.ts';
 
 /** One connection's accounts. Its owner closes them. */
 export type ConnectionMemory = Readonly<Record<Direction, MemoryAccount>>;

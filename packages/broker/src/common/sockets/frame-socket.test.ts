@@ -3,7 +3,7 @@ import { connect, createServer } from 'node:net';
 import { RealClock } from '@daybook/runtime/real';
 import fc from 'fast-check';
 import t from 'tap';
-import { FrameSocket } from './frame-socket.js';
+import { FrameSocket } from './frame-socket.ts';
 
 /** Each frame takes a tenth of a millisecond on the clock. Resolves to the frames of each turn once the client has gone. */
 async function received(t, bytes, { isEndedAtOnce }) {

@@ -1,9 +1,9 @@
 import type { Socket } from 'node:net';
 import type { Clock } from '@daybook/runtime';
 import { BufferPool, BufferViews, flushAtEndOfTurn, onInput, takeTurn } from '@daybook/runtime/internal';
-import { smallMessageBytes } from '../memory/message-memory.js';
-import type { ConnectionMemory } from './connection-memory.js';
-import { hangUp } from './hang-up.js';
+import { smallMessageBytes } from '../memory/message-memory.ts';
+import type { ConnectionMemory } from './connection-memory.ts';
+import { hangUp } from './hang-up.ts';
 
 export interface FrameHandler {
   /** The largest frame that the peer may send now, including its size field. */

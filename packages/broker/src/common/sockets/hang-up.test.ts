@@ -1,6 +1,6 @@
 import { connect } from 'node:net';
 import t from 'tap';
-import { fastClock, frontEndUnderTest } from '../../front-ends/shared/testing/front-end-under-test.js';
+import { fastClock, frontEndUnderTest } from '../../front-ends/shared/testing/front-end-under-test.ts';
 
 const upgrade = (path: string) =>
   `GET ${path} HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n`;

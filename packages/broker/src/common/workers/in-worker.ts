@@ -1,13 +1,13 @@
 import { inOneSlice, WorkerPool } from '@daybook/runtime/internal';
 import { RealClock } from '@daybook/runtime/real';
-import type { Work } from '../contract/work.js';
-import { tasks } from './tasks.js';
+import type { Work } from '../contract/work.ts';
+import { tasks } from './tasks.ts';
 
 type Tasks = typeof tasks;
 
 const smallInputBytes = 8 * 1024;
 
-const pool = new WorkerPool<Tasks>(new URL('./worker-thread.js', import.meta.url));
+const pool = new WorkerPool<Tasks>(new URL('./worker-thread.ts', import.meta.url));
 
 /** Runs a task off the event loop. Under a simulated clock it runs in place, which keeps the simulation deterministic. */
 export async function inWorker<Name extends keyof Tasks>(

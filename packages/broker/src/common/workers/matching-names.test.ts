@@ -1,5 +1,5 @@
 import t from 'tap';
-import { matchingNames } from './matching-names.js';
+import { matchingNames } from './matching-names.ts';
 
 const long = 'customer_order_events_europe_west_production';
 

@@ -1,11 +1,11 @@
-import { decompress, loadCodec } from '../codecs/decompress.js';
-import { withoutMessages } from '../codecs/without-messages.js';
-import { checkSchema, identityDigest, objectionTo } from '../schemas/compatibility.js';
-import { decodeBase64Values } from '../schemas/value-decoder.js';
-import { encodeMessages } from '../schemas/value-encoder.js';
-import { matchingNames } from './matching-names.js';
-import { passwordHash } from './password-hash.js';
-import { filterValues } from './value-filter.js';
+import { decompress, loadCodec } from '../codecs/decompress.ts';
+import { withoutMessages } from '../codecs/without-messages.ts';
+import { checkSchema, identityDigest, objectionTo } from '../schemas/compatibility.ts';
+import { decodeBase64Values } from '../schemas/value-decoder.ts';
+import { encodeMessages } from '../schemas/value-encoder.ts';
+import { matchingNames } from './matching-names.ts';
+import { passwordHash } from './password-hash.ts';
+import { filterValues } from './value-filter.ts';
 
 /** What `inWorker` can run. The modules behind it must not use a broker's state. */
 export const tasks = {

@@ -1,9 +1,9 @@
 import { isUtf8 } from 'node:buffer';
 import { type LiteralJson, NumberText, parseLiteralJson } from '@daybook/proto';
-import type { ScanConditions } from '../contract/scan.js';
-import type { Schema } from '../contract/schemas.js';
-import { withoutComments } from '../schemas/schema-json.js';
-import { type DecodedValue, decodeValues } from '../schemas/value-decoder.js';
+import type { ScanConditions } from '../contract/scan.ts';
+import type { Schema } from '../contract/schemas.ts';
+import { withoutComments } from '../schemas/schema-json.ts';
+import { type DecodedValue, decodeValues } from '../schemas/value-decoder.ts';
 
 export interface ValueQuery {
   readonly schema: Schema | undefined;

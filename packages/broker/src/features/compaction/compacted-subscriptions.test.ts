@@ -2,8 +2,8 @@
 
 import { decodeMessage, encodeMessage, joinBatch } from '@daybook/proto';
 import t from 'tap';
-import { unpack } from '../../common/payloads/unpack.js';
-import { TopicWorld } from '../subscriptions/testing/topic-world.js';
+import { unpack } from '../../common/payloads/unpack.ts';
+import { TopicWorld } from '../subscriptions/testing/topic-world.ts';
 
 const readableBatch = (message) => unpack({}, message).batch;
 const day = 24 * 60 * 60 * 1000;

@@ -1,8 +1,8 @@
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import type { SubscribeOptions } from '../../common/contract/topic.js';
-import { frontEndUnderTest, rest, TestClient } from '../../front-ends/shared/testing/front-end-under-test.js';
-import { type TestConsumer, TopicWorld } from '../subscriptions/testing/topic-world.js';
+import type { SubscribeOptions } from '../../common/contract/topic.ts';
+import { frontEndUnderTest, rest, TestClient } from '../../front-ends/shared/testing/front-end-under-test.ts';
+import { type TestConsumer, TopicWorld } from '../subscriptions/testing/topic-world.ts';
 
 type Words = readonly [key: string | undefined, text: string];
 

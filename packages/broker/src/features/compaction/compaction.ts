@@ -1,16 +1,16 @@
 import { comparePositions, type Position, type TopicName } from '@daybook/proto';
 import type { Clock, Logger } from '@daybook/runtime';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { DeletedKeys, KeyCursor, KeyPage } from '../../common/contract/scalable-topics.js';
-import type { CompactionStatus } from '../../common/contract/topic.js';
-import type { TopicFeature } from '../../common/contract/topic-feature.js';
-import { beforeAll, type Cursor, compactedLogNames, compactionCursor, type ManagedLedger } from '../../storage/managed-ledger-api.js';
-import { lastStable } from '../../storage/visibility.js';
-import type { CompactedEntry } from '../subscriptions/reading/compacted-entry.js';
-import { CompactedView, type ViewRecord } from '../subscriptions/reading/compacted-view.js';
-import { keysWithValues, LastOfKeys, type ReplacedKeys } from './last-of-keys.js';
-import { entriesOfLog, entriesOfView, keyBytesMax, keyPage } from './stored-keys.js';
-import { ViewWriter } from './view-writer.js';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { DeletedKeys, KeyCursor, KeyPage } from '../../common/contract/scalable-topics.ts';
+import type { CompactionStatus } from '../../common/contract/topic.ts';
+import type { TopicFeature } from '../../common/contract/topic-feature.ts';
+import { beforeAll, type Cursor, compactedLogNames, compactionCursor, type ManagedLedger } from '../../storage/managed-ledger-api.ts';
+import { lastStable } from '../../storage/visibility.ts';
+import type { CompactedEntry } from '../subscriptions/reading/compacted-entry.ts';
+import { CompactedView, type ViewRecord } from '../subscriptions/reading/compacted-view.ts';
+import { keysWithValues, LastOfKeys, type ReplacedKeys } from './last-of-keys.ts';
+import { entriesOfLog, entriesOfView, keyBytesMax, keyPage } from './stored-keys.ts';
+import { ViewWriter } from './view-writer.ts';
 
 /** A reader that reconnects within this time learns of the keys that were deleted meanwhile. */
 const tombstoneGraceMs = 24 * 60 * 60 * 1000;

@@ -1,13 +1,13 @@
 import { type BatchedMessage, comparePositions, type Position, type StoredMessage } from '@daybook/proto';
-import { isPlainBatch } from '../../common/codecs/decompress.js';
-import type { DeletedKeys } from '../../common/contract/scalable-topics.js';
-import type { Work } from '../../common/contract/work.js';
-import { chunkedMessageKey, isLeadingChunk } from '../../common/payloads/chunks.js';
-import { eachMessage, readUnpacked } from '../../common/payloads/unpack.js';
-import { inWorker } from '../../common/workers/in-worker.js';
-import { EntryDelivery } from '../subscriptions/base/consumer.js';
-import { indexesExcept } from '../subscriptions/books/split-batches.js';
-import type { CompactedEntry } from '../subscriptions/reading/compacted-entry.js';
+import { isPlainBatch } from '../../common/codecs/decompress.ts';
+import type { DeletedKeys } from '../../common/contract/scalable-topics.ts';
+import type { Work } from '../../common/contract/work.ts';
+import { chunkedMessageKey, isLeadingChunk } from '../../common/payloads/chunks.ts';
+import { eachMessage, readUnpacked } from '../../common/payloads/unpack.ts';
+import { inWorker } from '../../common/workers/in-worker.ts';
+import { EntryDelivery } from '../subscriptions/base/consumer.ts';
+import { indexesExcept } from '../subscriptions/books/split-batches.ts';
+import type { CompactedEntry } from '../subscriptions/reading/compacted-entry.ts';
 
 /** A larger batch stays as it is, because it might outgrow an entry with the broker's codec. */
 const rewrittenBytesMax = 1024 * 1024;

@@ -1,13 +1,13 @@
 import type { Position } from '@daybook/proto';
-import type { KeyCursor, KeyPage, StoredMessageKey } from '../../common/contract/scalable-topics.js';
-import type { Work } from '../../common/contract/work.js';
-import { isLeadingChunk } from '../../common/payloads/chunks.js';
-import { beforeAll, type ManagedLedger } from '../../storage/managed-ledger-api.js';
-import { entriesOf } from '../../storage/read/entries-of.js';
-import { isAbortedOrTrimmed, lastStable } from '../../storage/visibility.js';
-import { type CompactedEntry, decodeCompactedEntry } from '../subscriptions/reading/compacted-entry.js';
-import type { CompactedView } from '../subscriptions/reading/compacted-view.js';
-import { Numbering } from './last-of-keys.js';
+import type { KeyCursor, KeyPage, StoredMessageKey } from '../../common/contract/scalable-topics.ts';
+import type { Work } from '../../common/contract/work.ts';
+import { isLeadingChunk } from '../../common/payloads/chunks.ts';
+import { beforeAll, type ManagedLedger } from '../../storage/managed-ledger-api.ts';
+import { entriesOf } from '../../storage/read/entries-of.ts';
+import { isAbortedOrTrimmed, lastStable } from '../../storage/visibility.ts';
+import { type CompactedEntry, decodeCompactedEntry } from '../subscriptions/reading/compacted-entry.ts';
+import type { CompactedView } from '../subscriptions/reading/compacted-view.ts';
+import { Numbering } from './last-of-keys.ts';
 
 /** A topic with more has to be divided. */
 export const keyBytesMax = 128 * 1024 * 1024;

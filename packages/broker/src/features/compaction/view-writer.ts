@@ -1,6 +1,6 @@
 import type { Position } from '@daybook/proto';
-import type { ManagedAppendListener, ManagedLedger } from '../../storage/managed-ledger-api.js';
-import { type CompactedEntry, encodeCompactedEntry } from '../subscriptions/reading/compacted-entry.js';
+import type { ManagedAppendListener, ManagedLedger } from '../../storage/managed-ledger-api.ts';
+import { type CompactedEntry, encodeCompactedEntry } from '../subscriptions/reading/compacted-entry.ts';
 
 /** Appends entries to the log of a new view. After one failure, every call rejects. */
 export class ViewWriter implements ManagedAppendListener {

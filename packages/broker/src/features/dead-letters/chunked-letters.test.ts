@@ -1,10 +1,10 @@
 import { encodeMessage } from '@daybook/proto';
 import t from 'tap';
-import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster-world.js';
-import { ChunkJoiner } from '../../common/payloads/chunks.js';
-import { positionText } from '../../storage/managed-ledger-api.js';
-import { entriesOf } from '../../storage/read/entries-of.js';
-import { EntryDelivery } from '../subscriptions/base/consumer.js';
+import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster-world.ts';
+import { ChunkJoiner } from '../../common/payloads/chunks.ts';
+import { positionText } from '../../storage/managed-ledger-api.ts';
+import { entriesOf } from '../../storage/read/entries-of.ts';
+import { EntryDelivery } from '../subscriptions/base/consumer.ts';
 
 const metadata = { producerName: 'p', sequenceId: 0n, publishTimeMs: 1, properties: [], encryptionKeys: [], replicateTo: [] };
 /** Two of these exceed one move. */

@@ -2,14 +2,14 @@ import { type EntryId, encodeMessage, murmur3, type Position, parseTopicName, pa
 import { sourcePositionKey } from '@daybook/proto/internal';
 import type { Clock } from '@daybook/runtime';
 import { recentValues } from '@daybook/runtime/internal';
-import type { ClusterCalls } from '../../cluster/calls/cluster-calls.js';
-import type { StoredSchemas } from '../../cluster/schemas/stored-schemas.js';
+import type { ClusterCalls } from '../../cluster/calls/cluster-calls.ts';
+import type { StoredSchemas } from '../../cluster/schemas/stored-schemas.ts';
 
-import type { PartitionedTopics } from '../../common/contract/broker.js';
-import type { DeadLetterPublisher, Letter, Sender } from '../../common/contract/dead-letters.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { Caller, LoadedTopic, TopicProducer } from '../../common/contract/topic.js';
-import { qualifiedUuid } from '../../common/payloads/chunks.js';
+import type { PartitionedTopics } from '../../common/contract/broker.ts';
+import type { DeadLetterPublisher, Letter, Sender } from '../../common/contract/dead-letters.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { Caller, LoadedTopic, TopicProducer } from '../../common/contract/topic.ts';
+import { qualifiedUuid } from '../../common/payloads/chunks.ts';
 import {
   defaultDeadLetterTopic,
   firstLetterIn,
@@ -18,11 +18,11 @@ import {
   originIn,
   originSubscriptionOf,
   originTopicOf,
-} from '../../common/payloads/letter-format.js';
-import { allAccepted, type EncodedMessage, publishAll } from '../../common/rules/publish-all.js';
-import { activeSegments } from '../../common/rules/segment-layout.js';
-import { type ClusterReach, withSourceClusters } from './letter-clusters.js';
-import { withTargetSchemas } from './letter-schemas.js';
+} from '../../common/payloads/letter-format.ts';
+import { allAccepted, type EncodedMessage, publishAll } from '../../common/rules/publish-all.ts';
+import { activeSegments } from '../../common/rules/segment-layout.ts';
+import { type ClusterReach, withSourceClusters } from './letter-clusters.ts';
+import { withTargetSchemas } from './letter-schemas.ts';
 
 const itself: Caller = { role: undefined, address: '' };
 

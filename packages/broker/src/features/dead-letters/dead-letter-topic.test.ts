@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { decodeMessage, MessageEncoder, parseTopicName } from '@daybook/proto';
 import t, { type Test } from 'tap';
-import { origin } from '../../common/contract/backups.js';
-import { RawClient } from '../../front-ends/binary/testing/raw-client.js';
-import { frontEndUnderTest, rest, TestClient } from '../../front-ends/shared/testing/front-end-under-test.js';
-import { as, withTokens } from '../../front-ends/shared/testing/tokens.js';
+import { origin } from '../../common/contract/backups.ts';
+import { RawClient } from '../../front-ends/binary/testing/raw-client.ts';
+import { frontEndUnderTest, rest, TestClient } from '../../front-ends/shared/testing/front-end-under-test.ts';
+import { as, withTokens } from '../../front-ends/shared/testing/tokens.ts';
 
 const topics = 'persistent/public/default';
 const entryOf = (bytes = 1) => new MessageEncoder('p').encode({ sequenceId: 0, publishTimeMs: Date.now(), payload: Buffer.alloc(bytes) });

@@ -1,15 +1,15 @@
 import type { Position } from '@daybook/proto';
 import { comparePositions, decodeMessage } from '@daybook/proto';
-import type { RedriveRequest, RedriveStatus } from '../../common/contract/dead-letters.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { TopicFeature } from '../../common/contract/topic-feature.js';
-import { firstLetterIn, originTopicOf } from '../../common/payloads/letter-format.js';
-import { isSubscriptionCursor } from '../../storage/cursor-kinds.js';
-import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.js';
-import { deadLetterCursor, waitingCursor } from '../../storage/managed-ledger-api.js';
-import { hasLettersKey } from './letter-access.js';
-import type { RedriveParts } from './redrive.js';
-import { Redrive } from './redrive.js';
+import type { RedriveRequest, RedriveStatus } from '../../common/contract/dead-letters.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { TopicFeature } from '../../common/contract/topic-feature.ts';
+import { firstLetterIn, originTopicOf } from '../../common/payloads/letter-format.ts';
+import { isSubscriptionCursor } from '../../storage/cursor-kinds.ts';
+import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.ts';
+import { deadLetterCursor, waitingCursor } from '../../storage/managed-ledger-api.ts';
+import { hasLettersKey } from './letter-access.ts';
+import type { RedriveParts } from './redrive.ts';
+import { Redrive } from './redrive.ts';
 
 export interface DeadLetterTopicParts extends RedriveParts {
   /** {@link DeadLetterTopic.isExemptFromExpiry} may have changed, and with it the topic's deletion rules. */

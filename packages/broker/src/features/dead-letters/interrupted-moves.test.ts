@@ -1,8 +1,8 @@
 import { encodeMessage } from '@daybook/proto';
 import t from 'tap';
-import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster-world.js';
-import { markedProperties, originIn } from '../../common/payloads/letter-format.js';
-import { testCaller } from '../subscriptions/testing/topic-world.js';
+import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster-world.ts';
+import { markedProperties, originIn } from '../../common/payloads/letter-format.ts';
+import { testCaller } from '../subscriptions/testing/topic-world.ts';
 
 const message = { metadata: { producerName: 'p', sequenceId: 0n, publishTimeMs: 1, properties: [] }, payload: Buffer.from('m') };
 const fail = () => Promise.reject(new Error('unavailable'));

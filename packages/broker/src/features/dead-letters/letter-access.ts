@@ -1,8 +1,8 @@
 import type { TopicName } from '@daybook/proto';
-import { authErrors } from '../../common/contract/auth-errors.js';
-import type { Caller } from '../../common/contract/topic.js';
-import { isPattern, permissionOf } from '../../common/contract/users.js';
-import { deadLetterCursor, type ManagedLedger } from '../../storage/managed-ledger-api.js';
+import { authErrors } from '../../common/contract/auth-errors.ts';
+import type { Caller } from '../../common/contract/topic.ts';
+import { isPattern, permissionOf } from '../../common/contract/users.ts';
+import { deadLetterCursor, type ManagedLedger } from '../../storage/managed-ledger-api.ts';
 
 /** Among the log's properties: the topic takes dead letters beside other messages, and has no cursor for them. Persisted. */
 export const hasLettersKey = '#hasLetters';

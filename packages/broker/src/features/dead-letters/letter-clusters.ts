@@ -1,6 +1,6 @@
 import { parseTopicName, type StoredMessage, type TopicName } from '@daybook/proto';
-import type { Letter, Sender } from '../../common/contract/dead-letters.js';
-import { originTopicOf } from '../../common/payloads/letter-format.js';
+import type { Letter, Sender } from '../../common/contract/dead-letters.ts';
+import { originTopicOf } from '../../common/payloads/letter-format.ts';
 
 export interface ClusterReach {
   readonly clusterName: string;

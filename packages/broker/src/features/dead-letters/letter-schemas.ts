@@ -1,9 +1,9 @@
 import type { TopicName } from '@daybook/proto';
 import { parseTopicName } from '@daybook/proto';
-import type { StoredSchemas } from '../../cluster/schemas/stored-schemas.js';
-import type { Letter, Sender } from '../../common/contract/dead-letters.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { Schema } from '../../common/contract/schemas.js';
+import type { StoredSchemas } from '../../cluster/schemas/stored-schemas.ts';
+import type { Letter, Sender } from '../../common/contract/dead-letters.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { Schema } from '../../common/contract/schemas.ts';
 
 /**
  * Schema versions are numbered per topic, so a moved message needs the target's number for its schema. A dead-letter

@@ -1,7 +1,7 @@
 import { parseTopicName } from '@daybook/proto';
 import t from 'tap';
-import { frontEndUnderTest, rest } from '../../front-ends/shared/testing/front-end-under-test.js';
-import { as, withTokens } from '../../front-ends/shared/testing/tokens.js';
+import { frontEndUnderTest, rest } from '../../front-ends/shared/testing/front-end-under-test.ts';
+import { as, withTokens } from '../../front-ends/shared/testing/tokens.ts';
 
 t.test("a topic named -DLQ → escapes the namespace's expiry only with messages of a role that consumes", async (t) => {
   const { base, broker } = await frontEndUnderTest(t, { config: withTokens });

@@ -1,7 +1,7 @@
 import { decodeMessageIdText, parseTopicName } from '@daybook/proto';
 import t from 'tap';
-import { frontEndUnderTest, rest, TestClient } from '../../front-ends/shared/testing/front-end-under-test.js';
-import { as, withTokens } from '../../front-ends/shared/testing/tokens.js';
+import { frontEndUnderTest, rest, TestClient } from '../../front-ends/shared/testing/front-end-under-test.ts';
+import { as, withTokens } from '../../front-ends/shared/testing/tokens.ts';
 
 const base64 = (text: string) => Buffer.from(text).toString('base64');
 

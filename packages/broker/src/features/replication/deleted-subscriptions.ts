@@ -1,4 +1,4 @@
-import type { ManagedLedger } from '../../storage/managed-ledger-api.js';
+import type { ManagedLedger } from '../../storage/managed-ledger-api.ts';
 
 /* Other clusters keep announcing a replicated subscription that was deleted here. Only a later generation creates it again. */
 

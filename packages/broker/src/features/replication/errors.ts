@@ -1,4 +1,4 @@
-import { defineRequestErrors } from '../../common/contract/request-errors.js';
+import { defineRequestErrors } from '../../common/contract/request-errors.ts';
 
 export const replicationErrors = defineRequestErrors('REPLICATION', {
   ENTRY_UNREADABLE: { status: 503, retry: 'later', text: (position: string, why: string) => `Entry ${position} cannot be read: ${why}` },

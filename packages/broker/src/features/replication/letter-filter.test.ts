@@ -2,8 +2,8 @@
 
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { TestClient } from '../../front-ends/shared/testing/index.js';
-import { type TestMessage, testClusters } from './testing/test-clusters.js';
+import { TestClient } from '../../front-ends/shared/testing/index.ts';
+import { type TestMessage, testClusters } from './testing/test-clusters.ts';
 
 const { a, b, c } = await testClusters(t, ['a', 'b', 'c']);
 await a.replicateTo('b', 'c');

@@ -1,7 +1,7 @@
 import { type Position, partitionedTopicOf, type StoredMessage, type TopicName } from '@daybook/proto';
-import { firstLetterIn, originTopicOf } from '../../common/payloads/letter-format.js';
-import { LetterClusters } from '../dead-letters/letter-clusters.js';
-import type { ReplicationHost } from './replication-host.js';
+import { firstLetterIn, originTopicOf } from '../../common/payloads/letter-format.ts';
+import { LetterClusters } from '../dead-letters/letter-clusters.ts';
+import type { ReplicationHost } from './replication-host.ts';
 
 /** Keeps the dead letters and retry letters that clients publish out of a cluster that their original topic does not reach. Serves one read. */
 export class LetterFilter {

@@ -1,10 +1,10 @@
 import { encodeMessage, type Position, type TopicName } from '@daybook/proto';
-import type { Marker } from '../../common/contract/replication.js';
-import { positionText } from '../../storage/managed-ledger-api.js';
-import { replicationErrors } from './errors.js';
-import type { OutboundEntry, RemoteListener, RemoteProducer } from './remote-link.js';
-import { RemoteSchemas } from './remote-schemas.js';
-import type { ReplicationHost } from './replication-host.js';
+import type { Marker } from '../../common/contract/replication.ts';
+import { positionText } from '../../storage/managed-ledger-api.ts';
+import { replicationErrors } from './errors.ts';
+import type { OutboundEntry, RemoteListener, RemoteProducer } from './remote-link.ts';
+import { RemoteSchemas } from './remote-schemas.ts';
+import type { ReplicationHost } from './replication-host.ts';
 
 /** An entry that waits for its receipt. */
 export interface SentEntry {

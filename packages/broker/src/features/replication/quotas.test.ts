@@ -2,9 +2,9 @@
 
 import { until } from '@daybook/runtime/testing';
 import t, { type Test } from 'tap';
-import { TestClient } from '../../front-ends/shared/testing/index.js';
-import { TestConsumer, testSubscription } from '../subscriptions/testing/topic-world.js';
-import { type GeoCluster, testClusters } from './testing/test-clusters.js';
+import { TestClient } from '../../front-ends/shared/testing/index.ts';
+import { TestConsumer, testSubscription } from '../subscriptions/testing/topic-world.ts';
+import { type GeoCluster, testClusters } from './testing/test-clusters.ts';
 
 t.setTimeout(120_000);
 t.jobs = 8;

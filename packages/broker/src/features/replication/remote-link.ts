@@ -1,5 +1,5 @@
 import type { Position, TopicName } from '@daybook/proto';
-import type { Schema } from '../../common/contract/schemas.js';
+import type { Schema } from '../../common/contract/schemas.ts';
 
 /** The way to other clusters: Pulsar's binary protocol in a broker (remote/binary-link.ts), and direct calls in the simulator. */
 export interface RemoteLink {

@@ -1,11 +1,11 @@
 import { comparePositions, type Position } from '@daybook/proto';
 import type { ClusterPosition } from '@daybook/proto/internal';
-import type { Replicator } from '../../common/contract/replication.js';
-import { beforeAll, justBefore, precedesTrimmed } from '../../storage/managed-ledger-api.js';
-import { earliestOf, latestOf } from '../../storage/position-order.js';
-import type { Subscription } from '../subscriptions/subscription.js';
-import { excludesCluster } from './replicator-cursor.js';
-import { type GapParts, type OriginatedEntry, originsOf } from './snapshot-gap.js';
+import type { Replicator } from '../../common/contract/replication.ts';
+import { beforeAll, justBefore, precedesTrimmed } from '../../storage/managed-ledger-api.ts';
+import { earliestOf, latestOf } from '../../storage/position-order.ts';
+import type { Subscription } from '../subscriptions/subscription.ts';
+import { excludesCluster } from './replicator-cursor.ts';
+import { type GapParts, type OriginatedEntry, originsOf } from './snapshot-gap.ts';
 
 type Remote = Pick<Replicator, 'remoteCluster' | 'unsent'>;
 

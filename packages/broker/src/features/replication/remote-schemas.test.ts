@@ -1,8 +1,8 @@
 // Level: integration
 
 import t from 'tap';
-import { schemaVersionBytes } from '../../common/contract/schemas.js';
-import { type GeoCluster, testClusters } from './testing/test-clusters.js';
+import { schemaVersionBytes } from '../../common/contract/schemas.ts';
+import { type GeoCluster, testClusters } from './testing/test-clusters.ts';
 
 const { a, b } = await testClusters(t, ['a', 'b']);
 await a.replicateTo('b');

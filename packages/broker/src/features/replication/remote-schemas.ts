@@ -1,12 +1,12 @@
 import type { Watch } from '@daybook/metadata';
 import type { TopicName } from '@daybook/proto';
 import { recentValues } from '@daybook/runtime/internal';
-import type { Schema } from '../../common/contract/schemas.js';
-import { inWorker } from '../../common/workers/in-worker.js';
-import { replicationErrors } from './errors.js';
-import { serverErrorOf } from './remote/errors.js';
-import type { RemoteProducer } from './remote-link.js';
-import type { ReplicationHost } from './replication-host.js';
+import type { Schema } from '../../common/contract/schemas.ts';
+import { inWorker } from '../../common/workers/in-worker.ts';
+import { replicationErrors } from './errors.ts';
+import { serverErrorOf } from './remote/errors.ts';
+import type { RemoteProducer } from './remote-link.ts';
+import type { ReplicationHost } from './replication-host.ts';
 
 /** Clients can name any version, so the cache needs a bound. */
 const cachedVersionsMax = 1000;

@@ -5,8 +5,8 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { tokenOf, withTokens } from '../../front-ends/shared/testing/tokens.js';
-import { type GeoCluster, testClusters } from './testing/test-clusters.js';
+import { tokenOf, withTokens } from '../../front-ends/shared/testing/tokens.ts';
+import { type GeoCluster, testClusters } from './testing/test-clusters.ts';
 
 const path = 'persistent/geo/shop/t';
 const partitionsIn = async (cluster: GeoCluster): Promise<unknown> =>

@@ -2,15 +2,15 @@ import { partitionedTopicOf, partitionOf, type TopicName, topicUrlPath } from '@
 import { segmentText } from '@daybook/proto/internal';
 import { KeyedSlots, within } from '@daybook/runtime/internal';
 import { z } from 'zod';
-import type { StoredDirectory } from '../../cluster/policies/directory.js';
-import type { StoredSettings } from '../../cluster/policies/shared-settings.js';
-import type { BrokerContext } from '../../common/broker-context.js';
-import type { BrokerCore } from '../../common/contract/broker.js';
-import type { HashRange, Segment } from '../../common/contract/scalable-topics.js';
-import { activeSegments } from '../../common/rules/segment-layout.js';
-import { replicationErrors } from './errors.js';
-import { remoteErrors } from './remote/errors.js';
-import { callRemoteAdmin, type RemoteResponse, refusalIn } from './remote/remote-admin.js';
+import type { StoredDirectory } from '../../cluster/policies/directory.ts';
+import type { StoredSettings } from '../../cluster/policies/shared-settings.ts';
+import type { BrokerContext } from '../../common/broker-context.ts';
+import type { BrokerCore } from '../../common/contract/broker.ts';
+import type { HashRange, Segment } from '../../common/contract/scalable-topics.ts';
+import { activeSegments } from '../../common/rules/segment-layout.ts';
+import { replicationErrors } from './errors.ts';
+import { remoteErrors } from './remote/errors.ts';
+import { callRemoteAdmin, type RemoteResponse, refusalIn } from './remote/remote-admin.ts';
 
 /** How long an admin call waits for remote clusters. */
 const spreadWaitMaxMs = 2000;

@@ -2,8 +2,8 @@
 
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { TestClient } from '../../front-ends/shared/testing/front-end-under-test.js';
-import { testClusters } from './testing/test-clusters.js';
+import { TestClient } from '../../front-ends/shared/testing/front-end-under-test.ts';
+import { testClusters } from './testing/test-clusters.ts';
 
 t.setTimeout(120_000);
 

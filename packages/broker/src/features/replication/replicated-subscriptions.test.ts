@@ -5,8 +5,8 @@ import { paths } from '@daybook/metadata';
 import { encodeMarker } from '@daybook/proto/internal';
 import { freePort, until } from '@daybook/runtime/testing';
 import t, { type Test } from 'tap';
-import { names, TestConsumer, testSubscription } from '../subscriptions/testing/topic-world.js';
-import { type GeoCluster, testClusters } from './testing/test-clusters.js';
+import { names, TestConsumer, testSubscription } from '../subscriptions/testing/topic-world.ts';
+import { type GeoCluster, testClusters } from './testing/test-clusters.ts';
 
 t.setTimeout(120_000);
 const status = 'persistent/geo/shop/orders/subscription/s/replicatedSubscriptionStatus';

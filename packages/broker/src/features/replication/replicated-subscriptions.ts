@@ -1,21 +1,21 @@
 import { comparePositions, type Position } from '@daybook/proto';
 import { type ClusterPosition, decodeMarker, type SubscriptionMarker } from '@daybook/proto/internal';
 import type { Timer } from '@daybook/runtime';
-import { checkSubscriptionName } from '../../cluster/policies/names.js';
-import type { Reason } from '../../common/contract/explanation.js';
-import type { Marker, MarkerListener } from '../../common/contract/replication.js';
-import { beforeAll } from '../../storage/managed-ledger-api.js';
-import { awaitsFilterKey, markAsUsers } from '../subscriptions/base/subscription-id.js';
-import { storeNotes } from '../subscriptions/filter-changes.js';
-import { isReplicated } from '../subscriptions/replication-role.js';
-import type { Subscription } from '../subscriptions/subscription.js';
-import { filterOf, notesWithFilter } from '../subscriptions/subscription-filter.js';
-import { RemoteProgress } from './remote-progress.js';
-import { unansweredSnapshots } from './replicator-status.js';
-import type { GapParts } from './snapshot-gap.js';
-import { type SnapshotParts, SnapshotTaker } from './snapshot-taker.js';
-import { StoredSnapshots, type StoredSnapshotsParts } from './stored-snapshots.js';
-import { UpdateSender } from './update-sender.js';
+import { checkSubscriptionName } from '../../cluster/policies/names.ts';
+import type { Reason } from '../../common/contract/explanation.ts';
+import type { Marker, MarkerListener } from '../../common/contract/replication.ts';
+import { beforeAll } from '../../storage/managed-ledger-api.ts';
+import { awaitsFilterKey, markAsUsers } from '../subscriptions/base/subscription-id.ts';
+import { storeNotes } from '../subscriptions/filter-changes.ts';
+import { isReplicated } from '../subscriptions/replication-role.ts';
+import type { Subscription } from '../subscriptions/subscription.ts';
+import { filterOf, notesWithFilter } from '../subscriptions/subscription-filter.ts';
+import { RemoteProgress } from './remote-progress.ts';
+import { unansweredSnapshots } from './replicator-status.ts';
+import type { GapParts } from './snapshot-gap.ts';
+import { type SnapshotParts, SnapshotTaker } from './snapshot-taker.ts';
+import { StoredSnapshots, type StoredSnapshotsParts } from './stored-snapshots.ts';
+import { UpdateSender } from './update-sender.ts';
 
 /** What replication needs of a topic's subscriptions. */
 export interface TopicSubscriptions {

@@ -1,6 +1,6 @@
 import { deleteKey, type MetadataStore, paths } from '@daybook/metadata';
 import { formDecode, parseTopicName, type TopicName } from '@daybook/proto';
-import { createRecord } from '../../cluster/policies/records.js';
+import { createRecord } from '../../cluster/policies/records.ts';
 
 /* The list of topics that have replicators. Their owners keep them loaded. */
 

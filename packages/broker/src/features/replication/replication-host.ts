@@ -1,11 +1,11 @@
 import type { TopicName } from '@daybook/proto';
 import type { Clock, Logger, Random } from '@daybook/runtime';
-import type { Policies } from '../../cluster/policies/namespace-policies.js';
-import type { StoredSchemas } from '../../cluster/schemas/stored-schemas.js';
-import type { MigrationTarget } from '../../common/contract/cluster-migration.js';
-import type { FairBudget } from '../../common/memory/fair-budget.js';
-import type { ClusterReach } from '../dead-letters/letter-clusters.js';
-import type { RemoteLink } from './remote-link.js';
+import type { Policies } from '../../cluster/policies/namespace-policies.ts';
+import type { StoredSchemas } from '../../cluster/schemas/stored-schemas.ts';
+import type { MigrationTarget } from '../../common/contract/cluster-migration.ts';
+import type { FairBudget } from '../../common/memory/fair-budget.ts';
+import type { ClusterReach } from '../dead-letters/letter-clusters.ts';
+import type { RemoteLink } from './remote-link.ts';
 
 /** What the replicators of a broker share. */
 export interface ReplicationHost extends ClusterReach {

@@ -1,9 +1,9 @@
 import { comparePositions, type Position } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { MessageIds, SkipTarget } from '../../common/contract/topic.js';
-import { type Cursor, justBefore, type ManagedLedger } from '../../storage/managed-ledger-api.js';
-import type { TopicReplicator } from './topic-replicator.js';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { MessageIds, SkipTarget } from '../../common/contract/topic.ts';
+import { type Cursor, justBefore, type ManagedLedger } from '../../storage/managed-ledger-api.ts';
+import type { TopicReplicator } from './topic-replicator.ts';
 
 /** Skipping and expiry on a replicator's cursor, in the form that subscriptions offer them. Both count entries. */
 export class ReplicatorBacklog {

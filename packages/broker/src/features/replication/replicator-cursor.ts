@@ -1,8 +1,8 @@
 import { comparePositions, type EntryId, type LedgerId, type Position } from '@daybook/proto';
 import type { Random } from '@daybook/runtime';
-import { type Replicator, replicatorPrefix } from '../../common/contract/replication.js';
-import { incarnationKey } from '../../storage/cursor-kinds.js';
-import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.js';
+import { type Replicator, replicatorPrefix } from '../../common/contract/replication.ts';
+import { incarnationKey } from '../../storage/cursor-kinds.ts';
+import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.ts';
 
 /* Cursor properties. Persisted. */
 /** Nothing from a later ledger has been sent. */

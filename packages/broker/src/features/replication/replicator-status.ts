@@ -1,13 +1,13 @@
 import { errorCode, isoTime } from '@daybook/runtime';
-import type { Reason } from '../../common/contract/explanation.js';
-import type { ReplicatorStatus } from '../../common/contract/replication.js';
-import type { SubscriptionReading } from '../../common/contract/topic.js';
-import { noReplicationStats, type ReplicationStats } from '../../common/contract/topic-stats.js';
-import { type ManagedLedger, positionText } from '../../storage/managed-ledger-api.js';
-import { isHeld } from '../../storage/visibility.js';
-import { replicationErrors } from './errors.js';
-import { isQuotaRefusal, isRefusalOf, remoteErrors, remoteStatusOf, serverErrorOf } from './remote/errors.js';
-import type { TopicReplicator } from './topic-replicator.js';
+import type { Reason } from '../../common/contract/explanation.ts';
+import type { ReplicatorStatus } from '../../common/contract/replication.ts';
+import type { SubscriptionReading } from '../../common/contract/topic.ts';
+import { noReplicationStats, type ReplicationStats } from '../../common/contract/topic-stats.ts';
+import { type ManagedLedger, positionText } from '../../storage/managed-ledger-api.ts';
+import { isHeld } from '../../storage/visibility.ts';
+import { replicationErrors } from './errors.ts';
+import { isQuotaRefusal, isRefusalOf, remoteErrors, remoteStatusOf, serverErrorOf } from './remote/errors.ts';
+import type { TopicReplicator } from './topic-replicator.ts';
 
 type Condition = Pick<ReplicatorStatus, 'state' | 'cause' | 'sinceMs'>;
 

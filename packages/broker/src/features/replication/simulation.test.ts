@@ -1,8 +1,8 @@
 // Level: long
 
 import t from 'tap';
-import { geoDefects } from '../../testing/defects.js';
-import { runGeoLife } from '../../testing/geo-life.js';
+import { geoDefects } from '../../testing/defects.ts';
+import { runGeoLife } from '../../testing/geo-life.ts';
 
 t.setTimeout(300_000);
 

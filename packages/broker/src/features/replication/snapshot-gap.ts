@@ -2,10 +2,10 @@ import { comparePositions, decodeMessage, type EntryId, type LedgerId, type Posi
 import type { ClusterPosition } from '@daybook/proto/internal';
 import type { Clock } from '@daybook/runtime';
 import { takeTurn } from '@daybook/runtime/internal';
-import { beforeAll, type ManagedLedger, type StoredEntry } from '../../storage/managed-ledger-api.js';
-import { entriesOf } from '../../storage/read/entries-of.js';
-import { sourcePositionOf } from './inbound/source-position.js';
-import { type Snapshot, snapshotsMax } from './snapshot-history.js';
+import { beforeAll, type ManagedLedger, type StoredEntry } from '../../storage/managed-ledger-api.ts';
+import { entriesOf } from '../../storage/read/entries-of.ts';
+import { sourcePositionOf } from './inbound/source-position.ts';
+import { type Snapshot, snapshotsMax } from './snapshot-history.ts';
 
 /*
  * No snapshot covers the messages from before a subscription was replicated, or from an outage. Each entry carries its position in

@@ -1,7 +1,7 @@
 import type { Position } from '@daybook/proto';
 import t from 'tap';
-import { SnapshotHistory, snapshotsMax } from './snapshot-history.js';
-import { SnapshotRequests } from './snapshot-requests.js';
+import { SnapshotHistory, snapshotsMax } from './snapshot-history.ts';
+import { SnapshotRequests } from './snapshot-requests.ts';
 
 const at = (entryId: number) => ({ ledgerId: 1, entryId }) as Position;
 const snapshotAt = (entryId: number, takenMs = entryId * 500) => ({ takenMs, local: at(entryId), remotes: [] });

@@ -1,7 +1,7 @@
 import { comparePositions, type Position } from '@daybook/proto';
 import type { ClusterPosition } from '@daybook/proto/internal';
 import { partitionPoint } from '@daybook/runtime/internal';
-import type { LoggedState } from '../transactions/state-log.js';
+import type { LoggedState } from '../transactions/state-log.ts';
 
 /** Whoever has consumed this cluster's log up to `local` has consumed each remote log up to its position. Persisted as JSON. */
 export interface Snapshot {

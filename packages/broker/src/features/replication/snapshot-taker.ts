@@ -1,11 +1,11 @@
 import { comparePositions, type Position } from '@daybook/proto';
 import { type ClusterPosition, encodeMarker, type SubscriptionMarker } from '@daybook/proto/internal';
 import type { Clock, Random } from '@daybook/runtime';
-import type { Replicator } from '../../common/contract/replication.js';
-import { beforeAll, type ManagedLedger, positionText } from '../../storage/managed-ledger-api.js';
-import { lastStable } from '../../storage/visibility.js';
-import type { Snapshot } from './snapshot-history.js';
-import { SnapshotRequests } from './snapshot-requests.js';
+import type { Replicator } from '../../common/contract/replication.ts';
+import { beforeAll, type ManagedLedger, positionText } from '../../storage/managed-ledger-api.ts';
+import { lastStable } from '../../storage/visibility.ts';
+import type { Snapshot } from './snapshot-history.ts';
+import { SnapshotRequests } from './snapshot-requests.ts';
 
 export interface SnapshotParts {
   readonly clock: Clock;

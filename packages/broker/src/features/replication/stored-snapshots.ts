@@ -1,8 +1,8 @@
 import type { Position } from '@daybook/proto';
 import type { Logger } from '@daybook/runtime';
-import { type ManagedLedger, sideLogName } from '../../storage/managed-ledger-api.js';
-import { StateLog, type StateLogParts } from '../transactions/state-log.js';
-import { type Snapshot, SnapshotHistory, type SnapshotRecord } from './snapshot-history.js';
+import { type ManagedLedger, sideLogName } from '../../storage/managed-ledger-api.ts';
+import { StateLog, type StateLogParts } from '../transactions/state-log.ts';
+import { type Snapshot, SnapshotHistory, type SnapshotRecord } from './snapshot-history.ts';
 
 export interface StoredSnapshotsParts extends StateLogParts {
   readonly logger: Pick<Logger, 'warn'>;

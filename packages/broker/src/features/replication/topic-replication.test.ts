@@ -4,9 +4,9 @@ import { writeFileSync } from 'node:fs';
 import { parseTopicName } from '@daybook/proto';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { schemaVersionBytes } from '../../common/contract/schemas.js';
-import { Authority, rest, TestClient, tokenOf, withTokens } from '../../front-ends/shared/testing/index.js';
-import { testClusters } from './testing/test-clusters.js';
+import { schemaVersionBytes } from '../../common/contract/schemas.ts';
+import { Authority, rest, TestClient, tokenOf, withTokens } from '../../front-ends/shared/testing/index.ts';
+import { testClusters } from './testing/test-clusters.ts';
 
 const numbered = (prefix: string, count: number): string[] => Array.from({ length: count }, (_, index) => `${prefix}${index}`);
 

@@ -1,21 +1,21 @@
 import type { Position, TopicName } from '@daybook/proto';
 import type { Timer } from '@daybook/runtime';
-import { MessageRate, type RateLimit } from '../../cluster/policies/message-rate.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { TopicExplanation } from '../../common/contract/explanation.js';
-import { type MarkerListener, type ReplicatorStatus, replicatorPrefix } from '../../common/contract/replication.js';
-import type { TopicFeature } from '../../common/contract/topic-feature.js';
-import type { ReplicationStats } from '../../common/contract/topic-stats.js';
-import type { Inflow } from '../../common/contract/traffic.js';
-import { isReplicatorCursor } from '../../storage/cursor-kinds.js';
-import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.js';
-import { isReplicated } from '../subscriptions/replication-role.js';
-import { ReplicatedSubscriptions, type TopicSubscriptions } from './replicated-subscriptions.js';
-import type { ReplicationHost } from './replication-host.js';
-import { ReplicatorBacklog } from './replicator-backlog.js';
-import { clusterOfCursor, openReplicatorCursor } from './replicator-cursor.js';
-import { outboundStats, replicatorStatus } from './replicator-status.js';
-import { TopicReplicator } from './topic-replicator.js';
+import { MessageRate, type RateLimit } from '../../cluster/policies/message-rate.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { TopicExplanation } from '../../common/contract/explanation.ts';
+import { type MarkerListener, type ReplicatorStatus, replicatorPrefix } from '../../common/contract/replication.ts';
+import type { TopicFeature } from '../../common/contract/topic-feature.ts';
+import type { ReplicationStats } from '../../common/contract/topic-stats.ts';
+import type { Inflow } from '../../common/contract/traffic.ts';
+import { isReplicatorCursor } from '../../storage/cursor-kinds.ts';
+import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.ts';
+import { isReplicated } from '../subscriptions/replication-role.ts';
+import { ReplicatedSubscriptions, type TopicSubscriptions } from './replicated-subscriptions.ts';
+import type { ReplicationHost } from './replication-host.ts';
+import { ReplicatorBacklog } from './replicator-backlog.ts';
+import { clusterOfCursor, openReplicatorCursor } from './replicator-cursor.ts';
+import { outboundStats, replicatorStatus } from './replicator-status.ts';
+import { TopicReplicator } from './topic-replicator.ts';
 
 export interface ReplicatedTopic {
   readonly name: TopicName;

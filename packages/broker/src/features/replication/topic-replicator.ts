@@ -2,19 +2,19 @@ import { comparePositions, decodeMessage, type Position, type StoredMessage, typ
 import { replicatedEntry } from '@daybook/proto/internal';
 import { Backoff, BrokenInvariant, errorCode } from '@daybook/runtime';
 import { recentMonoMs, takeTurn, WakeUp } from '@daybook/runtime/internal';
-import type { MessageRate } from '../../cluster/policies/message-rate.js';
-import { type Marker, type Replicator, replicatorPrefix } from '../../common/contract/replication.js';
-import { Inflow } from '../../common/contract/traffic.js';
-import type { MemoryAccount } from '../../common/memory/fair-budget.js';
-import { type Cursor, type ManagedLedger, positionText, type StoredEntry } from '../../storage/managed-ledger-api.js';
-import { isAborted, isHeld, lastStable } from '../../storage/visibility.js';
-import { storedAtMs } from '../subscriptions/reading/entry-times.js';
-import { replicationErrors } from './errors.js';
-import { LetterFilter } from './letter-filter.js';
-import { OutboundSession, type SentEntry, type SessionOwner } from './outbound-session.js';
-import { isQuotaRefusal, serverErrorOf } from './remote/errors.js';
-import type { ReplicationHost } from './replication-host.js';
-import { clusterOfCursor, excludesCluster, Incarnation, noteWithheld, unsentOf } from './replicator-cursor.js';
+import type { MessageRate } from '../../cluster/policies/message-rate.ts';
+import { type Marker, type Replicator, replicatorPrefix } from '../../common/contract/replication.ts';
+import { Inflow } from '../../common/contract/traffic.ts';
+import type { MemoryAccount } from '../../common/memory/fair-budget.ts';
+import { type Cursor, type ManagedLedger, positionText, type StoredEntry } from '../../storage/managed-ledger-api.ts';
+import { isAborted, isHeld, lastStable } from '../../storage/visibility.ts';
+import { storedAtMs } from '../subscriptions/reading/entry-times.ts';
+import { replicationErrors } from './errors.ts';
+import { LetterFilter } from './letter-filter.ts';
+import { OutboundSession, type SentEntry, type SessionOwner } from './outbound-session.ts';
+import { isQuotaRefusal, serverErrorOf } from './remote/errors.ts';
+import type { ReplicationHost } from './replication-host.ts';
+import { clusterOfCursor, excludesCluster, Incarnation, noteWithheld, unsentOf } from './replicator-cursor.ts';
 
 export interface ReplicatorParts {
   readonly host: ReplicationHost;

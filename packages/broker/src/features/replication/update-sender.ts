@@ -1,12 +1,12 @@
 import type { Position } from '@daybook/proto';
 import { type ClusterPosition, encodeMarker } from '@daybook/proto/internal';
-import type { Replicator } from '../../common/contract/replication.js';
-import { beforeAll, precedesTrimmed } from '../../storage/managed-ledger-api.js';
-import { awaitsFilterKey, userMark } from '../subscriptions/base/subscription-id.js';
-import { generationOf } from '../subscriptions/replication-role.js';
-import type { Subscription } from '../subscriptions/subscription.js';
-import { type GapParts, SnapshotGap } from './snapshot-gap.js';
-import type { Snapshot, SnapshotHistory } from './snapshot-history.js';
+import type { Replicator } from '../../common/contract/replication.ts';
+import { beforeAll, precedesTrimmed } from '../../storage/managed-ledger-api.ts';
+import { awaitsFilterKey, userMark } from '../subscriptions/base/subscription-id.ts';
+import { generationOf } from '../subscriptions/replication-role.ts';
+import type { Subscription } from '../subscriptions/subscription.ts';
+import { type GapParts, SnapshotGap } from './snapshot-gap.ts';
+import type { Snapshot, SnapshotHistory } from './snapshot-history.ts';
 
 export interface UpdateSenderParts extends GapParts {
   readonly replicators: ReadonlyMap<string, Replicator>;

@@ -1,7 +1,7 @@
 import { batchIn, encodeSharedBatch, type Position } from '@daybook/proto';
 import t from 'tap';
-import type { Delivery, SubscribeOptions, SubscriptionType } from '../../common/contract/topic.js';
-import { type TestConsumer, TopicWorld, testTopicName } from './testing/topic-world.js';
+import type { Delivery, SubscribeOptions, SubscriptionType } from '../../common/contract/topic.ts';
+import { type TestConsumer, TopicWorld, testTopicName } from './testing/topic-world.ts';
 
 /** Publishes entries with as many messages as each text has letters. */
 async function publishBatches(world: TopicWorld, ...texts: string[]): Promise<Position[]> {

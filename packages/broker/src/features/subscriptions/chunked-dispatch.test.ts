@@ -1,7 +1,7 @@
 import { encodeMessage } from '@daybook/proto';
 import t from 'tap';
-import { ChunkJoiner } from '../../common/payloads/chunks.js';
-import { names, TopicWorld } from './testing/topic-world.js';
+import { ChunkJoiner } from '../../common/payloads/chunks.ts';
+import { names, TopicWorld } from './testing/topic-world.ts';
 
 const metadata = { producerName: 'p', sequenceId: 0n, publishTimeMs: 1, properties: [], encryptionKeys: [], replicateTo: [], partitionKey: 'k' };
 const chunks = (uuid, texts, chunksCount = texts.length, more = {}) =>

@@ -1,17 +1,17 @@
 import type { Position } from '@daybook/proto';
-import type { Account } from '../../common/contract/accounts.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { Work } from '../../common/contract/work.js';
-import type { MessageFilter } from '../../common/filters/message-filter.js';
-import { type Cursor, type ManagedLedger, storesAllBatchesKey } from '../../storage/managed-ledger-api.js';
-import { isPassed } from '../../storage/visibility.js';
-import { awaitsFilterKey } from './base/subscription-id.js';
-import { beginFilterTrial, endFilterTrial, filterTrialStart } from './dispatch/filter-trial.js';
-import { type ScreenedEntry, screen } from './dispatch/screening.js';
-import { walkLog } from './reading/log-walk.js';
-import type { TopicIndex } from './reading/topic-index.js';
-import type { Subscription } from './subscription.js';
-import { storedFilter, sweptUpTo } from './subscription-filter.js';
+import type { Account } from '../../common/contract/accounts.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { Work } from '../../common/contract/work.ts';
+import type { MessageFilter } from '../../common/filters/message-filter.ts';
+import { type Cursor, type ManagedLedger, storesAllBatchesKey } from '../../storage/managed-ledger-api.ts';
+import { isPassed } from '../../storage/visibility.ts';
+import { awaitsFilterKey } from './base/subscription-id.ts';
+import { beginFilterTrial, endFilterTrial, filterTrialStart } from './dispatch/filter-trial.ts';
+import { type ScreenedEntry, screen } from './dispatch/screening.ts';
+import { walkLog } from './reading/log-walk.ts';
+import type { TopicIndex } from './reading/topic-index.ts';
+import type { Subscription } from './subscription.ts';
+import { storedFilter, sweptUpTo } from './subscription-filter.ts';
 
 /** A refusal counts no further. */
 const discardedCountMax = 500;

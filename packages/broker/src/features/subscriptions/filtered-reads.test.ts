@@ -2,10 +2,10 @@ import assert from 'node:assert/strict';
 import { comparePositions } from '@daybook/proto';
 import { below } from '@daybook/runtime';
 import t from 'tap';
-import { parseFilter } from '../../common/filters/parse-filter.js';
-import { beforeAll, positionText } from '../../storage/managed-ledger-api.js';
-import { batch, keyed, matchesIn, randomEntry, single, testFilters } from './testing/keyed-entries.js';
-import { TestConsumer, TopicWorld, testSubscription } from './testing/topic-world.js';
+import { parseFilter } from '../../common/filters/parse-filter.ts';
+import { beforeAll, positionText } from '../../storage/managed-ledger-api.ts';
+import { batch, keyed, matchesIn, randomEntry, single, testFilters } from './testing/keyed-entries.ts';
+import { TestConsumer, TopicWorld, testSubscription } from './testing/topic-world.ts';
 
 const range = (length: number): number[] => Array.from({ length }, (_, index) => index);
 const publish = (world: TopicWorld, entries) => world.publishEntries(...entries.map(({ payload }) => payload));

@@ -1,7 +1,7 @@
 import t from 'tap';
-import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster-world.js';
-import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
-import { names } from './testing/topic-world.js';
+import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster-world.ts';
+import type { PersistentTopic } from '../../topics/topic/persistent-topic.ts';
+import { names } from './testing/topic-world.ts';
 
 const orders = topicName('orders');
 

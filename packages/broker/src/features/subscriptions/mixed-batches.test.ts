@@ -1,7 +1,7 @@
 import { deflateSync } from 'node:zlib';
 import { batchIn, encodeMessage, joinBatch, mixed } from '@daybook/proto';
 import t from 'tap';
-import { names, TopicWorld } from './testing/topic-world.js';
+import { names, TopicWorld } from './testing/topic-world.ts';
 
 const keyShared = { type: 'Key_Shared', flow: { kind: 'window', size: 1000 } } as const;
 const metadata = { producerName: 'p', sequenceId: 0n, publishTimeMs: 1, properties: [], encryptionKeys: [], replicateTo: [] };

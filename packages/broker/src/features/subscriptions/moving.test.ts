@@ -1,5 +1,5 @@
 import t from 'tap';
-import { names, TopicWorld } from './testing/topic-world.js';
+import { names, TopicWorld } from './testing/topic-world.ts';
 
 t.test('cumulative acknowledgement → everything up to it is settled and its slots are free; unknown ids have no effect', async (t) => {
   for (const type of ['Exclusive', 'Failover'] as const) {

@@ -1,7 +1,7 @@
 import { type EntryId, type LedgerId, mixed, murmur3, type Position } from '@daybook/proto';
 import type { Clock, Random } from '@daybook/runtime';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { Reason } from '../../common/contract/explanation.js';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { Reason } from '../../common/contract/explanation.ts';
 import type {
   Caller,
   ConsumerSession,
@@ -11,12 +11,12 @@ import type {
   SubscribeOptions,
   SubscriptionType,
   TopicConsumer,
-} from '../../common/contract/topic.js';
-import { countAcknowledged, countDelivered, RateWindow, Traffic } from '../../common/contract/traffic.js';
-import { EntryDelivery, randomConsumerName } from './base/consumer.js';
-import { Permits } from './base/permits.js';
-import { isInKeyRanges, slotOf } from './dispatchers/key-shared.js';
-import { coversSlot } from './dispatchers/slot-owners.js';
+} from '../../common/contract/topic.ts';
+import { countAcknowledged, countDelivered, RateWindow, Traffic } from '../../common/contract/traffic.ts';
+import { EntryDelivery, randomConsumerName } from './base/consumer.ts';
+import { Permits } from './base/permits.ts';
+import { isInKeyRanges, slotOf } from './dispatchers/key-shared.ts';
+import { coversSlot } from './dispatchers/slot-owners.ts';
 
 /** Messages of a non-persistent topic have no place: all have the same id. */
 export const nowhere: Position = { ledgerId: 0 as LedgerId, entryId: 0 as EntryId };

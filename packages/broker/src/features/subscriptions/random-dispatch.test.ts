@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { encodeMessage } from '@daybook/proto';
 import fc from 'fast-check';
 import t from 'tap';
-import { TopicWorld } from './testing/topic-world.js';
+import { TopicWorld } from './testing/topic-world.ts';
 
 const metadata = { publishTimeMs: 1, properties: [], encryptionKeys: [], replicateTo: [] };
 

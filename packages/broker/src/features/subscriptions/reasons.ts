@@ -1,7 +1,7 @@
 import { isoTime } from '@daybook/runtime';
-import { levelTexts } from '../../cluster/policies/message-rate.js';
-import type { Reason } from '../../common/contract/explanation.js';
-import type { Obstacle } from './base/explain.js';
+import { levelTexts } from '../../cluster/policies/message-rate.ts';
+import type { Reason } from '../../common/contract/explanation.ts';
+import type { Obstacle } from './base/explain.ts';
 
 /** Nothing waits: as it should be. */
 const quiet: readonly Obstacle['kind'][] = ['nothing-to-deliver', 'began-at-end', 'all-delivered', 'pending-acknowledgement', 'skipped-messages'];

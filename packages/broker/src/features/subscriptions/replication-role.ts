@@ -1,6 +1,6 @@
 import { comparePositions, type Position } from '@daybook/proto';
-import type { Cursor } from '../../storage/managed-ledger-api.js';
-import { positionIn, withPosition } from './base/position-property.js';
+import type { Cursor } from '../../storage/managed-ledger-api.ts';
+import { positionIn, withPosition } from './base/position-property.ts';
 
 /* Cursor properties. They are persisted together with the position that they describe. */
 const leadsKey = 'daybook.replicated.leads';

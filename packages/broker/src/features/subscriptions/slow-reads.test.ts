@@ -1,5 +1,5 @@
 import t from 'tap';
-import { names, TopicWorld } from './testing/topic-world.js';
+import { names, TopicWorld } from './testing/topic-world.ts';
 
 /** Holds m0 to m5. Every read takes 5 ms. */
 async function slowWorld() {

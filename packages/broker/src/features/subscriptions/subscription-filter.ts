@@ -1,13 +1,13 @@
 import type { Position, TopicName } from '@daybook/proto';
-import { authErrors } from '../../common/contract/auth-errors.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import { rules } from '../../common/contract/gate.js';
-import type { SubscribeOptions } from '../../common/contract/topic.js';
-import { permissionOf } from '../../common/contract/users.js';
-import { filterProperty, type MessageFilter } from '../../common/filters/message-filter.js';
-import { filterOfPermission, parseFilter, storedFilterLimits } from '../../common/filters/parse-filter.js';
-import type { Cursor } from '../../storage/managed-ledger-api.js';
-import { latestOf } from '../../storage/position-order.js';
+import { authErrors } from '../../common/contract/auth-errors.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import { rules } from '../../common/contract/gate.ts';
+import type { SubscribeOptions } from '../../common/contract/topic.ts';
+import { permissionOf } from '../../common/contract/users.ts';
+import { filterProperty, type MessageFilter } from '../../common/filters/message-filter.ts';
+import { filterOfPermission, parseFilter, storedFilterLimits } from '../../common/filters/parse-filter.ts';
+import type { Cursor } from '../../storage/managed-ledger-api.ts';
+import { latestOf } from '../../storage/position-order.ts';
 
 /** The filter of a user token. */
 export function imposedFilter(topic: TopicName, { caller }: Pick<SubscribeOptions, 'caller'>): MessageFilter | undefined {

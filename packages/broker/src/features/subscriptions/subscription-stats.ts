@@ -1,9 +1,9 @@
 import { isoTime } from '@daybook/runtime';
-import { type ConsumerStats, noConsumerStats, noSubscriptionStats, type SubscriptionStats } from '../../common/contract/topic-stats.js';
-import type { Traffic } from '../../common/contract/traffic.js';
-import type { ListedConsumer, ListedSubscription } from './reading/listed-subscription.js';
-import { reasonOf } from './reasons.js';
-import { isReplicated } from './replication-role.js';
+import { type ConsumerStats, noConsumerStats, noSubscriptionStats, type SubscriptionStats } from '../../common/contract/topic-stats.ts';
+import type { Traffic } from '../../common/contract/traffic.ts';
+import type { ListedConsumer, ListedSubscription } from './reading/listed-subscription.ts';
+import { reasonOf } from './reasons.ts';
+import { isReplicated } from './replication-role.ts';
 
 /** What the log knows: bytes behind the mark, and when the first message there was published. */
 export interface Behind {

@@ -1,8 +1,8 @@
 import { comparePositions } from '@daybook/proto';
 import fc from 'fast-check';
 import t from 'tap';
-import type { SubscriptionType } from '../../common/contract/topic.js';
-import { names, type TestConsumer, TopicWorld } from './testing/topic-world.js';
+import type { SubscriptionType } from '../../common/contract/topic.ts';
+import { names, type TestConsumer, TopicWorld } from './testing/topic-world.ts';
 
 type Step =
   | { do: 'publish'; count: number }

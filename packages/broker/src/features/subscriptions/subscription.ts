@@ -1,7 +1,7 @@
 import { comparePositions, type Position } from '@daybook/proto';
 import { invariant } from '@daybook/runtime';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { CancelledJob, KnownJob } from '../../common/contract/jobs.js';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { CancelledJob, KnownJob } from '../../common/contract/jobs.ts';
 import type {
   ConsumerSession,
   EndReason,
@@ -11,36 +11,36 @@ import type {
   SubscribeOptions,
   SubscriptionType,
   UndeliverableReport,
-} from '../../common/contract/topic.js';
-import { countAcknowledged, RateWindow, Traffic } from '../../common/contract/traffic.js';
-import type { MessageFilter } from '../../common/filters/message-filter.js';
-import type { Cursor } from '../../storage/managed-ledger-api.js';
-import { justBefore, keepsTrimmedKey, precedesTrimmed, storesAllBatchesKey } from '../../storage/managed-ledger-api.js';
-import { Consumer, type ConsumerOwner, randomConsumerName } from './base/consumer.js';
-import type { Obstacle } from './base/explain.js';
-import { Throttle } from './base/throttle.js';
-import { Books } from './books/books.js';
-import { Attempts } from './dispatch/attempts.js';
-import type { DelayedDelivery } from './dispatch/delayed-delivery.js';
-import { Deliveries } from './dispatch/deliveries.js';
-import { DispatchLoop } from './dispatch/dispatch-loop.js';
-import { FilterSweep } from './dispatch/filter-sweep.js';
-import { beginFilterTrial, filterTrialStart } from './dispatch/filter-trial.js';
-import { Progress } from './dispatch/progress.js';
-import { Settlement } from './dispatch/settlement.js';
-import { TrimmedAcks } from './dispatch/trimmed-acks.js';
-import { Undeliverable } from './dispatch/undeliverable.js';
-import { UnreadCumulativeAcks } from './dispatch/unread-cumulative-acks.js';
-import type { Dispatcher } from './dispatchers/dispatcher.js';
-import { newDispatcher } from './dispatchers/dispatchers.js';
-import type { EntryReader } from './reading/entry-reader.js';
-import type { ListedSubscription } from './reading/listed-subscription.js';
-import { SeekTargets } from './reading/seek-targets.js';
-import type { SubscriptionParts } from './reading/subscription-parts.js';
-import { baselineOf } from './reading/view-position.js';
-import { ReplicationRole } from './replication-role.js';
-import { sweptUpTo } from './subscription-filter.js';
-import { storedUnusedMs, storeUnusedMs } from './unused-time.js';
+} from '../../common/contract/topic.ts';
+import { countAcknowledged, RateWindow, Traffic } from '../../common/contract/traffic.ts';
+import type { MessageFilter } from '../../common/filters/message-filter.ts';
+import type { Cursor } from '../../storage/managed-ledger-api.ts';
+import { justBefore, keepsTrimmedKey, precedesTrimmed, storesAllBatchesKey } from '../../storage/managed-ledger-api.ts';
+import { Consumer, type ConsumerOwner, randomConsumerName } from './base/consumer.ts';
+import type { Obstacle } from './base/explain.ts';
+import { Throttle } from './base/throttle.ts';
+import { Books } from './books/books.ts';
+import { Attempts } from './dispatch/attempts.ts';
+import type { DelayedDelivery } from './dispatch/delayed-delivery.ts';
+import { Deliveries } from './dispatch/deliveries.ts';
+import { DispatchLoop } from './dispatch/dispatch-loop.ts';
+import { FilterSweep } from './dispatch/filter-sweep.ts';
+import { beginFilterTrial, filterTrialStart } from './dispatch/filter-trial.ts';
+import { Progress } from './dispatch/progress.ts';
+import { Settlement } from './dispatch/settlement.ts';
+import { TrimmedAcks } from './dispatch/trimmed-acks.ts';
+import { Undeliverable } from './dispatch/undeliverable.ts';
+import { UnreadCumulativeAcks } from './dispatch/unread-cumulative-acks.ts';
+import type { Dispatcher } from './dispatchers/dispatcher.ts';
+import { newDispatcher } from './dispatchers/dispatchers.ts';
+import type { EntryReader } from './reading/entry-reader.ts';
+import type { ListedSubscription } from './reading/listed-subscription.ts';
+import { SeekTargets } from './reading/seek-targets.ts';
+import type { SubscriptionParts } from './reading/subscription-parts.ts';
+import { baselineOf } from './reading/view-position.ts';
+import { ReplicationRole } from './replication-role.ts';
+import { sweptUpTo } from './subscription-filter.ts';
+import { storedUnusedMs, storeUnusedMs } from './unused-time.ts';
 
 /**
  * A read position in a topic (cursor), its consumers (dispatcher), and the books between them: every unacknowledged message is either not yet read,

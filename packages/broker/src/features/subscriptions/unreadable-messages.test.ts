@@ -1,10 +1,10 @@
 import type { Position } from '@daybook/proto';
 import t from 'tap';
-import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster-world.js';
-import type { SubscriptionType } from '../../common/contract/topic.js';
-import { createSubscriptionIn } from '../../testing/create-subscription.js';
-import type { PersistentTopic } from '../../topics/topic/persistent-topic.js';
-import { names } from './testing/topic-world.js';
+import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster-world.ts';
+import type { SubscriptionType } from '../../common/contract/topic.ts';
+import { createSubscriptionIn } from '../../testing/create-subscription.ts';
+import type { PersistentTopic } from '../../topics/topic/persistent-topic.ts';
+import { names } from './testing/topic-world.ts';
 
 const orders = topicName('orders');
 

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { names, TopicWorld } from './testing/topic-world.js';
+import { names, TopicWorld } from './testing/topic-world.ts';
 
 const credit = { flow: { kind: 'credit' } } as const;
 

@@ -1,4 +1,4 @@
-import type { Cursor } from '../../storage/managed-ledger-api.js';
+import type { Cursor } from '../../storage/managed-ledger-api.ts';
 
 /**
  * The cursor property that carries a subscription's time without consumers across unloads. It is a duration, so no two clocks are

@@ -1,10 +1,10 @@
 import { comparePositions, type Position } from '@daybook/proto';
-import { filterProperty, MessageFilter } from '../../common/filters/message-filter.js';
-import { storedFilterLimits } from '../../common/filters/parse-filter.js';
-import { type Cursor, type ManagedLedger, storesAllBatchesKey, withheldPrefix } from '../../storage/managed-ledger-api.js';
-import { latestOf } from '../../storage/position-order.js';
-import { type FilterSearch, giveBack, unacknowledgedMatches } from './filter-changes.js';
-import { filterIn } from './subscription-filter.js';
+import { filterProperty, MessageFilter } from '../../common/filters/message-filter.ts';
+import { storedFilterLimits } from '../../common/filters/parse-filter.ts';
+import { type Cursor, type ManagedLedger, storesAllBatchesKey, withheldPrefix } from '../../storage/managed-ledger-api.ts';
+import { latestOf } from '../../storage/position-order.ts';
+import { type FilterSearch, giveBack, unacknowledgedMatches } from './filter-changes.ts';
+import { filterIn } from './subscription-filter.ts';
 
 /*
  * A user's token may be narrower for a while. Its filter acknowledges what it rejects, like any other. So a second cursor keeps the

@@ -1,6 +1,6 @@
 import { Queue } from '@daybook/runtime/internal';
-import type { MessageFacts, ProducerSession } from '../../common/contract/topic.js';
-import { factsIn } from '../../common/payloads/message-facts.js';
+import type { MessageFacts, ProducerSession } from '../../common/contract/topic.ts';
+import { factsIn } from '../../common/payloads/message-facts.ts';
 
 /** The producer is paused when so much waits. */
 const bytesMax = 1024 * 1024;

@@ -1,12 +1,12 @@
 import type { TopicName } from '@daybook/proto';
 import { parseTopicName } from '@daybook/proto';
-import type { ClusterCalls } from '../../cluster/calls/cluster-calls.js';
-import type { TenantQuotas } from '../../cluster/quotas/tenant-quotas.js';
-import type { BrokerConfig } from '../../common/config/config.js';
-import type { BrokerCore } from '../../common/contract/broker.js';
-import { type CallRequest, dispatch } from '../../common/contract/calls.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { LoadedTopic } from '../../common/contract/topic.js';
+import type { ClusterCalls } from '../../cluster/calls/cluster-calls.ts';
+import type { TenantQuotas } from '../../cluster/quotas/tenant-quotas.ts';
+import type { BrokerConfig } from '../../common/config/config.ts';
+import type { BrokerCore } from '../../common/contract/broker.ts';
+import { type CallRequest, dispatch } from '../../common/contract/calls.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { LoadedTopic } from '../../common/contract/topic.ts';
 import type {
   CoordinatorCalls,
   ParticipantCalls,
@@ -14,9 +14,9 @@ import type {
   TransactionCalls,
   TransactionId,
   Transactions,
-} from '../../common/contract/transactions.js';
-import { checkParticipant, coordinatorsTopic, transactionErrors } from '../../common/contract/transactions.js';
-import type { CoordinatorRules } from './coordinator-state.js';
+} from '../../common/contract/transactions.ts';
+import { checkParticipant, coordinatorsTopic, transactionErrors } from '../../common/contract/transactions.ts';
+import type { CoordinatorRules } from './coordinator-state.ts';
 
 export interface ClusterTransactionsParts {
   readonly config: BrokerConfig;

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { CoordinatorState } from './coordinator-state.js';
+import { CoordinatorState } from './coordinator-state.ts';
 
 const rules = { openMax: 10, timeoutMaxMs: 1000, isSuperuser: (role) => role === 'admin' };
 const id = '3:0';

@@ -1,7 +1,7 @@
 import { parseTopicName } from '@daybook/proto';
-import type { Participant, TransactionCallBody, TransactionId, TransactionOutcome, TransactionUse } from '../../common/contract/transactions.js';
-import { transactionErrors } from '../../common/contract/transactions.js';
-import type { LoggedState } from './state-log.js';
+import type { Participant, TransactionCallBody, TransactionId, TransactionOutcome, TransactionUse } from '../../common/contract/transactions.ts';
+import { transactionErrors } from '../../common/contract/transactions.ts';
+import type { LoggedState } from './state-log.ts';
 
 type Decision = TransactionOutcome | 'timed out';
 

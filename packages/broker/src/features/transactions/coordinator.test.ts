@@ -1,7 +1,7 @@
 import { silentLogger } from '@daybook/runtime';
 import t from 'tap';
-import { logOptions, TopicWorld, testTopicName } from '../subscriptions/testing/topic-world.js';
-import { Coordinator } from './coordinator.js';
+import { logOptions, TopicWorld, testTopicName } from '../subscriptions/testing/topic-world.ts';
+import { Coordinator } from './coordinator.ts';
 
 const hour = 3_600_000;
 

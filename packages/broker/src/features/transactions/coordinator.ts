@@ -3,13 +3,13 @@ import { parseTopicName } from '@daybook/proto';
 import type { Timer } from '@daybook/runtime';
 import { forEachOf } from '@daybook/runtime';
 import { within } from '@daybook/runtime/internal';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { CoordinatorCalls, CoordinatorReport, TransactionCallBody, TransactionId } from '../../common/contract/transactions.js';
-import type { ManagedLedger } from '../../storage/managed-ledger-api.js';
-import type { CoordinatorRecord, Unfinished } from './coordinator-state.js';
-import { CoordinatorState, outcomeOf } from './coordinator-state.js';
-import { StateLog } from './state-log.js';
-import type { HostingTopic, TransactionHost } from './transaction-host.js';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { CoordinatorCalls, CoordinatorReport, TransactionCallBody, TransactionId } from '../../common/contract/transactions.ts';
+import type { ManagedLedger } from '../../storage/managed-ledger-api.ts';
+import type { CoordinatorRecord, Unfinished } from './coordinator-state.ts';
+import { CoordinatorState, outcomeOf } from './coordinator-state.ts';
+import { StateLog } from './state-log.ts';
+import type { HostingTopic, TransactionHost } from './transaction-host.ts';
 
 /** A property of the coordinator's topic that counts its owners. Persisted. */
 export const coordinatorEpochKey = '#coordinatorEpoch';

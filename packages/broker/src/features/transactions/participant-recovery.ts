@@ -1,12 +1,12 @@
 import type { Position } from '@daybook/proto';
-import { transactionOf } from '../../common/contract/transactions.js';
-import type { ManagedLedger } from '../../storage/managed-ledger-api.js';
-import { entriesOf } from '../../storage/read/entries-of.js';
-import { EntryDelivery } from '../subscriptions/base/consumer.js';
-import type { ParticipantRecord } from './participant-state.js';
-import { fingerprintOf, ParticipantState } from './participant-state.js';
-import type { StateLogParts } from './state-log.js';
-import { StateLog } from './state-log.js';
+import { transactionOf } from '../../common/contract/transactions.ts';
+import type { ManagedLedger } from '../../storage/managed-ledger-api.ts';
+import { entriesOf } from '../../storage/read/entries-of.ts';
+import { EntryDelivery } from '../subscriptions/base/consumer.ts';
+import type { ParticipantRecord } from './participant-state.ts';
+import { fingerprintOf, ParticipantState } from './participant-state.ts';
+import type { StateLogParts } from './state-log.ts';
+import { StateLog } from './state-log.ts';
 
 /** A property of each topic that transactions have used: a {@link Claim} as JSON. Persisted. */
 export const transactionsKey = '#transactions';

@@ -1,13 +1,13 @@
 import type { LedgerId, Position } from '@daybook/proto';
 import { crc32c } from '@daybook/runtime';
-import type { MessageFacts } from '../../common/contract/topic.js';
-import type { TransactionId, TransactionOutcome } from '../../common/contract/transactions.js';
-import type { Visibility } from '../../storage/managed-ledger-api.js';
-import type { AbortedWord } from './aborted-entries.js';
-import { AbortedEntries } from './aborted-entries.js';
-import type { PendingAck } from './reserved-messages.js';
-import { ReservedMessages } from './reserved-messages.js';
-import type { LoggedState } from './state-log.js';
+import type { MessageFacts } from '../../common/contract/topic.ts';
+import type { TransactionId, TransactionOutcome } from '../../common/contract/transactions.ts';
+import type { Visibility } from '../../storage/managed-ledger-api.ts';
+import type { AbortedWord } from './aborted-entries.ts';
+import { AbortedEntries } from './aborted-entries.ts';
+import type { PendingAck } from './reserved-messages.ts';
+import { ReservedMessages } from './reserved-messages.ts';
+import type { LoggedState } from './state-log.ts';
 
 /** Inclusive. Persisted. */
 export type LedgerRange = readonly [first: number, last: number];

@@ -1,9 +1,9 @@
 import type { Position } from '@daybook/proto';
 import { batchMessagesMax, comparePositions } from '@daybook/proto';
-import type { MessageIds } from '../../common/contract/topic.js';
-import type { TransactionId } from '../../common/contract/transactions.js';
-import { PositionMap } from '../subscriptions/base/position-map.js';
-import type { Reservations } from '../subscriptions/reading/subscription-parts.js';
+import type { MessageIds } from '../../common/contract/topic.ts';
+import type { TransactionId } from '../../common/contract/transactions.ts';
+import { PositionMap } from '../subscriptions/base/position-map.ts';
+import type { Reservations } from '../subscriptions/reading/subscription-parts.ts';
 
 /** An acknowledgement that takes effect when its transaction commits. Persisted. */
 export interface PendingAck {

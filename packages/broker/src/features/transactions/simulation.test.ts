@@ -1,8 +1,8 @@
 // Level: long
 
 import t from 'tap';
-import { transactionDefects } from '../../testing/defects.js';
-import { runTransactionLife } from '../../testing/transaction-life.js';
+import { transactionDefects } from '../../testing/defects.ts';
+import { runTransactionLife } from '../../testing/transaction-life.ts';
 
 t.setTimeout(300_000);
 

@@ -1,7 +1,7 @@
 import t from 'tap';
-import { logName, logOptions, TopicWorld } from '../subscriptions/testing/topic-world.js';
-import { ParticipantState } from './participant-state.js';
-import { StateLog } from './state-log.js';
+import { logName, logOptions, TopicWorld } from '../subscriptions/testing/topic-world.ts';
+import { ParticipantState } from './participant-state.ts';
+import { StateLog } from './state-log.ts';
 
 async function newOwner(world) {
   const ledgers = world.logsOfBroker();

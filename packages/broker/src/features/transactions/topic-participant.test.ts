@@ -1,7 +1,7 @@
 import { decodeMessage, encodeMessage, encodeSharedBatch, inTransaction, MessageEncoder, parseTopicName } from '@daybook/proto';
 import t from 'tap';
-import { ClusterWorld } from '../../cluster/ownership/testing/cluster-world.js';
-import { coordinatorOf, transactionIdParts } from '../../common/contract/transactions.js';
+import { ClusterWorld } from '../../cluster/ownership/testing/cluster-world.ts';
+import { coordinatorOf, transactionIdParts } from '../../common/contract/transactions.ts';
 
 const name = parseTopicName('t');
 const coordinator = coordinatorOf('0:0');

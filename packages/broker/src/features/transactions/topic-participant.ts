@@ -1,21 +1,21 @@
 import type { EntryId, LedgerId, Position } from '@daybook/proto';
 import { entryId, parseTopicName } from '@daybook/proto';
 import type { Timer } from '@daybook/runtime';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { MessageIds } from '../../common/contract/topic.js';
-import type { TransactionalAck, TransactionCallBody, TransactionId, TransactionOutcome, TransactionUse } from '../../common/contract/transactions.js';
-import { coordinatorOf, transactionErrors } from '../../common/contract/transactions.js';
-import { groupedBy } from '../../common/rules/grouped-by.js';
-import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.js';
-import { deadLetterCursor, positionText, waitingCursor } from '../../storage/managed-ledger-api.js';
-import { isAborted, isHeld } from '../../storage/visibility.js';
-import type { Subscription } from '../subscriptions/subscription.js';
-import type { RecoveredParticipant } from './participant-recovery.js';
-import type { ParticipantRecord, ParticipantState } from './participant-state.js';
-import type { PendingAck } from './reserved-messages.js';
-import { ReservedMessages } from './reserved-messages.js';
-import type { StateLog } from './state-log.js';
-import type { HostingTopic, TransactionHost } from './transaction-host.js';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { MessageIds } from '../../common/contract/topic.ts';
+import type { TransactionalAck, TransactionCallBody, TransactionId, TransactionOutcome, TransactionUse } from '../../common/contract/transactions.ts';
+import { coordinatorOf, transactionErrors } from '../../common/contract/transactions.ts';
+import { groupedBy } from '../../common/rules/grouped-by.ts';
+import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.ts';
+import { deadLetterCursor, positionText, waitingCursor } from '../../storage/managed-ledger-api.ts';
+import { isAborted, isHeld } from '../../storage/visibility.ts';
+import type { Subscription } from '../subscriptions/subscription.ts';
+import type { RecoveredParticipant } from './participant-recovery.ts';
+import type { ParticipantRecord, ParticipantState } from './participant-state.ts';
+import type { PendingAck } from './reserved-messages.ts';
+import { ReservedMessages } from './reserved-messages.ts';
+import type { StateLog } from './state-log.ts';
+import type { HostingTopic, TransactionHost } from './transaction-host.ts';
 
 export interface ParticipatingTopic extends HostingTopic {
   readonly subscriptions: { get(name: string): Subscription; list(): readonly Subscription[]; wake(how: { sparesFollowers: boolean }): void };

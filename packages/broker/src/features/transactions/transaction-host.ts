@@ -1,8 +1,8 @@
 import type { TopicName } from '@daybook/proto';
 import type { Logger } from '@daybook/runtime';
-import type { Transactions } from '../../common/contract/transactions.js';
-import type { CoordinatorRules } from './coordinator-state.js';
-import type { StateLogParts } from './state-log.js';
+import type { Transactions } from '../../common/contract/transactions.ts';
+import type { CoordinatorRules } from './coordinator-state.ts';
+import type { StateLogParts } from './state-log.ts';
 
 /** What the coordinators and participants of a broker share. */
 export interface TransactionHost extends StateLogParts {

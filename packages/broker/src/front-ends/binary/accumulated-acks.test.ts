@@ -1,5 +1,5 @@
 import t from 'tap';
-import { AccumulatedAcks } from './accumulated-acks.js';
+import { AccumulatedAcks } from './accumulated-acks.ts';
 
 const whole = undefined;
 const unknown = undefined;

@@ -1,6 +1,6 @@
 import { recentValues } from '@daybook/runtime/internal';
-import type { MessageIds } from '../../common/contract/topic.js';
-import { positionText } from '../../storage/managed-ledger-api.js';
+import type { MessageIds } from '../../common/contract/topic.ts';
+import { positionText } from '../../storage/managed-ledger-api.ts';
 
 const batchesMax = 1000;
 const deliveriesPerBatchMax = 8;

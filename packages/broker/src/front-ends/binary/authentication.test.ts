@@ -1,7 +1,7 @@
 import t from 'tap';
-import { frontEndUnderTest, rest } from '../shared/testing/front-end-under-test.js';
-import { as, tokenOf, withTokens } from '../shared/testing/tokens.js';
-import { RawClient } from './testing/raw-client.js';
+import { frontEndUnderTest, rest } from '../shared/testing/front-end-under-test.ts';
+import { as, tokenOf, withTokens } from '../shared/testing/tokens.ts';
+import { RawClient } from './testing/raw-client.ts';
 
 const producer = { topic: 't', producerId: 1n, requestId: 1n };
 const by = (authMethodName, text) => ({ authMethodName, authData: Buffer.from(text) });

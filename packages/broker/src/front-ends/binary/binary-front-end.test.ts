@@ -4,8 +4,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { decodeMessage, encodeMessage, encodePulsarFrame, MessageEncoder } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
 import t from 'tap';
-import { fastClock, frontEndUnderTest, rest } from '../shared/testing/front-end-under-test.js';
-import { RawClient } from './testing/raw-client.js';
+import { fastClock, frontEndUnderTest, rest } from '../shared/testing/front-end-under-test.ts';
+import { RawClient } from './testing/raw-client.ts';
 
 t.setTimeout(120_000);
 const requestId = 2n ** 62n + 1n;

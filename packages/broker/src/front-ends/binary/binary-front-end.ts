@@ -2,18 +2,18 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { keepDescriptorReserve } from '@daybook/runtime/internal';
 import { rareWarnings } from '@daybook/runtime/real';
-import type { Listener } from '../../common/contract/broker.js';
-import type { Caller } from '../../common/contract/topic.js';
-import { callerOf } from '../shared/access.js';
-import type { ConnectionLimits } from '../shared/connection-limits.js';
-import { parseListeners } from '../shared/listeners.js';
-import { TickedSet } from '../shared/ticked-set.js';
-import type { TlsListener, TlsOptions } from '../shared/tls-listener.js';
-import { listenWithTls } from '../shared/tls-listener.js';
-import { BrokerAddresses } from './broker-addresses.js';
-import type { Arrival } from './connection.js';
-import { Connection, drainMs } from './connection.js';
-import type { BinaryParts } from './peer.js';
+import type { Listener } from '../../common/contract/broker.ts';
+import type { Caller } from '../../common/contract/topic.ts';
+import { callerOf } from '../shared/access.ts';
+import type { ConnectionLimits } from '../shared/connection-limits.ts';
+import { parseListeners } from '../shared/listeners.ts';
+import { TickedSet } from '../shared/ticked-set.ts';
+import type { TlsListener, TlsOptions } from '../shared/tls-listener.ts';
+import { listenWithTls } from '../shared/tls-listener.ts';
+import { BrokerAddresses } from './broker-addresses.ts';
+import type { Arrival } from './connection.ts';
+import { Connection, drainMs } from './connection.ts';
+import type { BinaryParts } from './peer.ts';
 
 export interface BinaryOptions {
   /** 0: a free port. Undefined: no unencrypted listener. */

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { BrokerAddresses } from './broker-addresses.js';
+import { BrokerAddresses } from './broker-addresses.ts';
 
 t.test('broker addresses: a known address → one read; one that has changed owners → found again', async (t) => {
   const ports: Record<string, number> = { a: 1, b: 2, c: 3 };

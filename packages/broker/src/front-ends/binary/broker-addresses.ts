@@ -1,4 +1,4 @@
-import type { BrokerApi } from '../../admin/broker-api.js';
+import type { BrokerApi } from '../../admin/broker-api.ts';
 
 type Registry = Pick<BrokerApi, 'brokerId' | 'liveBrokers' | 'brokers'>;
 

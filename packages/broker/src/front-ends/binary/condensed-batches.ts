@@ -1,8 +1,8 @@
 import type { Position } from '@daybook/proto';
 import { recentValues } from '@daybook/runtime/internal';
-import type { Delivery, MessageIds } from '../../common/contract/topic.js';
-import { positionText } from '../../storage/managed-ledger-api.js';
-import { withAllIndexes } from './message-ids.js';
+import type { Delivery, MessageIds } from '../../common/contract/topic.ts';
+import { positionText } from '../../storage/managed-ledger-api.ts';
+import { withAllIndexes } from './message-ids.ts';
 
 /** A partial acknowledgement of an older batch is dropped. The client's acknowledgement of the whole batch still applies. */
 const batchesMax = 2000;

@@ -2,8 +2,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { batchIn, decodeMessage, encodeMessage, joinBatch } from '@daybook/proto';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { frontEndUnderTest, rest, TestClient } from '../shared/testing/front-end-under-test.js';
-import { RawClient } from './testing/raw-client.js';
+import { frontEndUnderTest, rest, TestClient } from '../shared/testing/front-end-under-test.ts';
+import { RawClient } from './testing/raw-client.ts';
 
 const path = '/admin/v2/persistent/public/default/t';
 const consumer = { topic: 't', subscription: 's', subType: 'Shared', consumerId: 1n, requestId: 1n, initialPosition: 'Earliest' } as const;

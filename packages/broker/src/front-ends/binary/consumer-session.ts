@@ -1,10 +1,10 @@
 import type { Watch } from '@daybook/metadata';
 import type { Command } from '@daybook/proto';
 import { batchMessagesMax, encodePulsarFrame } from '@daybook/proto';
-import { checkSubscriptionName } from '../../cluster/policies/names.js';
-import type { MigrationTarget } from '../../common/contract/cluster-migration.js';
-import type { ConnectionUse } from '../../common/contract/connections.js';
-import { keyRangesConflict, topicErrors } from '../../common/contract/errors.js';
+import { checkSubscriptionName } from '../../cluster/policies/names.ts';
+import type { MigrationTarget } from '../../common/contract/cluster-migration.ts';
+import type { ConnectionUse } from '../../common/contract/connections.ts';
+import { keyRangesConflict, topicErrors } from '../../common/contract/errors.ts';
 import type {
   ConsumerSession,
   Delivery,
@@ -13,27 +13,27 @@ import type {
   MessageIds,
   SubscribeOptions,
   TopicConsumer,
-} from '../../common/contract/topic.js';
-import type { TransactionId } from '../../common/contract/transactions.js';
-import { transactionErrors } from '../../common/contract/transactions.js';
-import { refuseUser } from '../../common/contract/users.js';
-import { allOf } from '../../common/contract/watches.js';
-import { filterProperty } from '../../common/filters/message-filter.js';
-import { bucketsMax } from '../../common/rules/segment-layout.js';
-import { comingFilter } from '../../features/subscriptions/subscription-filter.js';
-import { positionText } from '../../storage/managed-ledger-api.js';
-import type { Topic } from '../../topics/topic/topic.js';
-import { persistent } from '../../topics/topic/topic.js';
-import { AccumulatedAcks } from './accumulated-acks.js';
-import { CondensedBatches } from './condensed-batches.js';
-import { acknowledgedBy, ackSetOf, bitsCountOf, entryPositionOf, startAt, withAllIndexes } from './message-ids.js';
-import type { Peer } from './peer.js';
-import { auditRefusal, authorized, callerWith, evictDeadHolders, holdPlace, noRequest, recordOf, sendMigrated, watchPermission } from './peer.js';
-import { checkConsumerSchema } from './schemas.js';
-import { attachedTopic, spreadSubscription } from './segments.js';
-import type { Failure } from './server-errors.js';
-import { failureOf, Rejection } from './server-errors.js';
-import { transactionIdIn } from './transactions.js';
+} from '../../common/contract/topic.ts';
+import type { TransactionId } from '../../common/contract/transactions.ts';
+import { transactionErrors } from '../../common/contract/transactions.ts';
+import { refuseUser } from '../../common/contract/users.ts';
+import { allOf } from '../../common/contract/watches.ts';
+import { filterProperty } from '../../common/filters/message-filter.ts';
+import { bucketsMax } from '../../common/rules/segment-layout.ts';
+import { comingFilter } from '../../features/subscriptions/subscription-filter.ts';
+import { positionText } from '../../storage/managed-ledger-api.ts';
+import type { Topic } from '../../topics/topic/topic.ts';
+import { persistent } from '../../topics/topic/topic.ts';
+import { AccumulatedAcks } from './accumulated-acks.ts';
+import { CondensedBatches } from './condensed-batches.ts';
+import { acknowledgedBy, ackSetOf, bitsCountOf, entryPositionOf, startAt, withAllIndexes } from './message-ids.ts';
+import type { Peer } from './peer.ts';
+import { auditRefusal, authorized, callerWith, evictDeadHolders, holdPlace, noRequest, recordOf, sendMigrated, watchPermission } from './peer.ts';
+import { checkConsumerSchema } from './schemas.ts';
+import { attachedTopic, spreadSubscription } from './segments.ts';
+import type { Failure } from './server-errors.ts';
+import { failureOf, Rejection } from './server-errors.ts';
+import { transactionIdIn } from './transactions.ts';
 
 /** Smaller entries cost less to copy than to write separately. */
 const uncopiedBytesMin = 16 * 1024;

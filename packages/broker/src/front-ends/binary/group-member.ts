@@ -1,14 +1,14 @@
 import type { Command, TopicName } from '@daybook/proto';
 import { isValidFreeName, partitionOf } from '@daybook/proto';
 import { segmentText } from '@daybook/proto/internal';
-import { checkSubscriptionName } from '../../cluster/policies/names.js';
-import type { Assignment, MemberState, Registration } from '../../common/contract/consumer-groups.js';
-import { refuseUser } from '../../common/contract/users.js';
-import { bucketRanges, clientLayout } from '../../common/rules/segment-layout.js';
-import { topicWithLayout } from './layout-session.js';
-import { authorized, evictDeadHolders, holdPlace } from './peer.js';
-import { PushedSession } from './pushed-session.js';
-import { Rejection } from './server-errors.js';
+import { checkSubscriptionName } from '../../cluster/policies/names.ts';
+import type { Assignment, MemberState, Registration } from '../../common/contract/consumer-groups.ts';
+import { refuseUser } from '../../common/contract/users.ts';
+import { bucketRanges, clientLayout } from '../../common/rules/segment-layout.ts';
+import { topicWithLayout } from './layout-session.ts';
+import { authorized, evictDeadHolders, holdPlace } from './peer.ts';
+import { PushedSession } from './pushed-session.ts';
+import { Rejection } from './server-errors.ts';
 
 type WireAssignment = Command<'SCALABLE_TOPIC_ASSIGNMENT_UPDATE'>['assignment'];
 

@@ -1,8 +1,8 @@
 import { deflateSync } from 'node:zlib';
 import { batchIn, decodeMessage, encodeMessage, joinBatch } from '@daybook/proto';
 import t, { type Test } from 'tap';
-import { frontEndUnderTest, rest } from '../shared/testing/front-end-under-test.js';
-import { RawClient } from './testing/raw-client.js';
+import { frontEndUnderTest, rest } from '../shared/testing/front-end-under-test.ts';
+import { RawClient } from './testing/raw-client.ts';
 
 const topic = 'persistent://public/default/t';
 const path = '/admin/v2/persistent/public/default/t';

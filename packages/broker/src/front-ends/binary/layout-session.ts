@@ -1,18 +1,18 @@
 import type { Command, TopicName } from '@daybook/proto';
 import { partitionOf } from '@daybook/proto';
 import { scalableNameOf } from '@daybook/proto/internal';
-import type { PartitionedTopic } from '../../common/contract/broker.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import { isCoordinatorTopic } from '../../common/contract/transactions.js';
-import { bucketSplits, clientLayout } from '../../common/rules/segment-layout.js';
-import { isPassing } from '../shared/locate-topic.js';
-import { checkNamespace } from '../shared/lookups.js';
-import { partitionsForClient } from '../shared/partitions-for-client.js';
-import { layoutForClient } from '../shared/scalable-for-client.js';
-import type { Peer } from './peer.js';
-import { authorized } from './peer.js';
-import { PushedSession, revocation } from './pushed-session.js';
-import { Rejection } from './server-errors.js';
+import type { PartitionedTopic } from '../../common/contract/broker.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import { isCoordinatorTopic } from '../../common/contract/transactions.ts';
+import { bucketSplits, clientLayout } from '../../common/rules/segment-layout.ts';
+import { isPassing } from '../shared/locate-topic.ts';
+import { checkNamespace } from '../shared/lookups.ts';
+import { partitionsForClient } from '../shared/partitions-for-client.ts';
+import { layoutForClient } from '../shared/scalable-for-client.ts';
+import type { Peer } from './peer.ts';
+import { authorized } from './peer.ts';
+import { PushedSession, revocation } from './pushed-session.ts';
+import { Rejection } from './server-errors.ts';
 
 /** The record of the topic that a layout command names; undefined for a plain topic, which may not exist yet. */
 export async function topicWithLayout(

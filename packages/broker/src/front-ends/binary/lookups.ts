@@ -1,9 +1,9 @@
 import type { Command, TopicName } from '@daybook/proto';
 import { parseTopicName } from '@daybook/proto';
-import { topicErrors } from '../../common/contract/errors.js';
-import { checkClassicTopic, lookUpPartitions, lookUpTopic, lookupRule } from '../shared/lookups.js';
-import type { Peer } from './peer.js';
-import { authorized } from './peer.js';
+import { topicErrors } from '../../common/contract/errors.ts';
+import { checkClassicTopic, lookUpPartitions, lookUpTopic, lookupRule } from '../shared/lookups.ts';
+import type { Peer } from './peer.ts';
+import { authorized } from './peer.ts';
 
 async function permitted(peer: Peer, topic: string): Promise<TopicName> {
   return (await authorized(peer, lookupRule(parseTopicName(topic)), topic)).topic;

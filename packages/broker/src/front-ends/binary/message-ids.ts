@@ -1,6 +1,6 @@
 import type { Position, WireMessageId } from '@daybook/proto';
 import { batchMessagesMax } from '@daybook/proto';
-import type { Delivery, InitialPosition, MessageIds } from '../../common/contract/topic.js';
+import type { Delivery, InitialPosition, MessageIds } from '../../common/contract/topic.ts';
 
 const wordBits = 64;
 

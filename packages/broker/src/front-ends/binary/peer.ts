@@ -1,19 +1,19 @@
 import type { Watch } from '@daybook/metadata';
 import type { Command, CommandType, KeyValue, TopicName } from '@daybook/proto';
 import { parseTopicName } from '@daybook/proto';
-import type { BrokerApi } from '../../admin/broker-api.js';
-import type { BrokerContext } from '../../common/broker-context.js';
-import type { AuditTarget } from '../../common/contract/audit.js';
-import { authErrors } from '../../common/contract/auth-errors.js';
-import type { MigrationTarget } from '../../common/contract/cluster-migration.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { Identity, Rule, Target } from '../../common/contract/gate.js';
-import type { Caller } from '../../common/contract/topic.js';
-import type { FrameSocket } from '../../common/sockets/frame-socket.js';
-import type { Topic } from '../../topics/topic/topic.js';
-import type { ClientConnections } from '../shared/client-connections.js';
-import type { Forwarder } from '../shared/forward.js';
-import type { BrokerAddresses } from './broker-addresses.js';
+import type { BrokerApi } from '../../admin/broker-api.ts';
+import type { BrokerContext } from '../../common/broker-context.ts';
+import type { AuditTarget } from '../../common/contract/audit.ts';
+import { authErrors } from '../../common/contract/auth-errors.ts';
+import type { MigrationTarget } from '../../common/contract/cluster-migration.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { Identity, Rule, Target } from '../../common/contract/gate.ts';
+import type { Caller } from '../../common/contract/topic.ts';
+import type { FrameSocket } from '../../common/sockets/frame-socket.ts';
+import type { Topic } from '../../topics/topic/topic.ts';
+import type { ClientConnections } from '../shared/client-connections.ts';
+import type { Forwarder } from '../shared/forward.ts';
+import type { BrokerAddresses } from './broker-addresses.ts';
 
 /** What all connections of the binary front end share. */
 export interface BinaryParts extends Pick<BrokerContext, 'clock' | 'random' | 'logger'> {

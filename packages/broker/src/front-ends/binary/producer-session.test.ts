@@ -1,9 +1,9 @@
 import { type Command, encodeMessage, type MessageMetadata, parseTopicName } from '@daybook/proto';
 import { RealClock } from '@daybook/runtime/real';
 import t, { type Test } from 'tap';
-import { publishAll } from '../../common/rules/publish-all.js';
-import { frontEndUnderTest, rest, TestClient, type UnderTestOptions } from '../shared/testing/front-end-under-test.js';
-import { RawClient } from './testing/raw-client.js';
+import { publishAll } from '../../common/rules/publish-all.ts';
+import { frontEndUnderTest, rest, TestClient, type UnderTestOptions } from '../shared/testing/front-end-under-test.ts';
+import { RawClient } from './testing/raw-client.ts';
 
 t.setTimeout(120_000);
 const topics = 'persistent/public/default';

@@ -1,8 +1,8 @@
 import type { Watch } from '@daybook/metadata';
-import type { Rule, Target } from '../../common/contract/gate.js';
-import { allOf } from '../../common/contract/watches.js';
-import type { Peer } from './peer.js';
-import { watchPermission } from './peer.js';
+import type { Rule, Target } from '../../common/contract/gate.ts';
+import { allOf } from '../../common/contract/watches.ts';
+import type { Peer } from './peer.ts';
+import { watchPermission } from './peer.ts';
 
 /** A session in which the broker sends the latest state of something. A client that does not read gets only the newest one. */
 export abstract class PushedSession<C = unknown> {

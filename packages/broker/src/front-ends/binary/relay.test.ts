@@ -6,9 +6,9 @@ import { silentLogger } from '@daybook/runtime';
 import { CertificateFiles, RealClock } from '@daybook/runtime/real';
 import { freePort } from '@daybook/runtime/testing';
 import t from 'tap';
-import { Authority } from '../shared/testing/authority.js';
-import { frontEndUnderTest, TestCluster } from '../shared/testing/front-end-under-test.js';
-import { RawClient } from './testing/raw-client.js';
+import { Authority } from '../shared/testing/authority.ts';
+import { frontEndUnderTest, TestCluster } from '../shared/testing/front-end-under-test.ts';
+import { RawClient } from './testing/raw-client.ts';
 
 t.setTimeout(120_000);
 const sendsCount = 20;

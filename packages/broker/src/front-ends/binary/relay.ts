@@ -2,11 +2,11 @@ import type { Socket } from 'node:net';
 import type { Command } from '@daybook/proto';
 import { encodePulsarFrame } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
-import type { Identity } from '../../common/contract/gate.js';
-import type { Caller } from '../../common/contract/topic.js';
-import { hangUp } from '../../common/sockets/hang-up.js';
-import type { BinaryParts } from './peer.js';
-import { Rejection } from './server-errors.js';
+import type { Identity } from '../../common/contract/gate.ts';
+import type { Caller } from '../../common/contract/topic.ts';
+import { hangUp } from '../../common/sockets/hang-up.ts';
+import type { BinaryParts } from './peer.ts';
+import { Rejection } from './server-errors.ts';
 
 /** Brokers relay over each other's HTTP ports, which already have TLS and failure detection. */
 export const relayPath = '/ws/internal/binary';

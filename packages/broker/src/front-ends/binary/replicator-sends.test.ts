@@ -1,10 +1,10 @@
 import type { Command } from '@daybook/proto';
 import { type Logger, silentLogger } from '@daybook/runtime';
 import t, { type Test } from 'tap';
-import { replicatedEntry } from '../../features/replication/inbound/testing/replicated-entry.js';
-import { frontEndUnderTest, rest } from '../shared/testing/front-end-under-test.js';
-import { as, tokenOf, withTokens } from '../shared/testing/tokens.js';
-import { RawClient } from './testing/raw-client.js';
+import { replicatedEntry } from '../../features/replication/inbound/testing/replicated-entry.ts';
+import { frontEndUnderTest, rest } from '../shared/testing/front-end-under-test.ts';
+import { as, tokenOf, withTokens } from '../shared/testing/tokens.ts';
+import { RawClient } from './testing/raw-client.ts';
 
 const producer = { topic: 't', producerId: 1n, requestId: 1n, producerName: 'pulsar.repl.a-->standalone' };
 const send = { producerId: 1n, sequenceId: 3n };

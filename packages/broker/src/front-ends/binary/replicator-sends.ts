@@ -1,6 +1,6 @@
 import type { Command } from '@daybook/proto';
-import type { MessageFacts } from '../../common/contract/topic.js';
-import { sourcePositionOf } from '../../features/replication/inbound/source-position.js';
+import type { MessageFacts } from '../../common/contract/topic.ts';
+import { sourcePositionOf } from '../../features/replication/inbound/source-position.ts';
 
 /** Java's minimum long. */
 const markerSequenceId = -(2n ** 63n);

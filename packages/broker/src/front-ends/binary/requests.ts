@@ -1,19 +1,19 @@
 import type { Command, KeyValue, PulsarFrame, ServerError } from '@daybook/proto';
 import { takeTurn } from '@daybook/runtime/internal';
-import type { ConnectionUse } from '../../common/contract/connections.js';
-import type { InitialPosition } from '../../common/contract/topic.js';
-import { BinaryConsumer } from './consumer-session.js';
-import { lookup, partitionedMetadata } from './lookups.js';
-import type { Peer } from './peer.js';
-import { auditRefusal, noRequest } from './peer.js';
-import { BinaryProducer } from './producer-session.js';
-import { RunningSeeks } from './running-seeks.js';
-import { ScalableSessions, sendSessionFailure } from './scalable-sessions.js';
-import { getOrCreateSchema, getSchema } from './schemas.js';
-import type { Failure } from './server-errors.js';
-import { failureOf, Rejection } from './server-errors.js';
-import { getTopics, TopicListWatcher } from './topic-lists.js';
-import { coordinatorWork } from './transactions.js';
+import type { ConnectionUse } from '../../common/contract/connections.ts';
+import type { InitialPosition } from '../../common/contract/topic.ts';
+import { BinaryConsumer } from './consumer-session.ts';
+import { lookup, partitionedMetadata } from './lookups.ts';
+import type { Peer } from './peer.ts';
+import { auditRefusal, noRequest } from './peer.ts';
+import { BinaryProducer } from './producer-session.ts';
+import { RunningSeeks } from './running-seeks.ts';
+import { ScalableSessions, sendSessionFailure } from './scalable-sessions.ts';
+import { getOrCreateSchema, getSchema } from './schemas.ts';
+import type { Failure } from './server-errors.ts';
+import { failureOf, Rejection } from './server-errors.ts';
+import { getTopics, TopicListWatcher } from './topic-lists.ts';
+import { coordinatorWork } from './transactions.ts';
 
 /** Beyond so many requests in progress, the connection is not read. */
 const runningMax = 5000;

@@ -4,9 +4,9 @@ import { paths } from '@daybook/metadata';
 import { encodeMessage, parseTopicName } from '@daybook/proto';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { twoBrokers } from '../http/testing/two-brokers.js';
-import { tokenOf } from '../shared/testing/tokens.js';
-import { RawClient } from './testing/raw-client.js';
+import { twoBrokers } from '../http/testing/two-brokers.ts';
+import { tokenOf } from '../shared/testing/tokens.ts';
+import { RawClient } from './testing/raw-client.ts';
 
 const topic = 'topic://acme/shop/t';
 const route = 'scalable/acme/shop/t';

@@ -1,10 +1,10 @@
 import type { PulsarFrame } from '@daybook/proto';
-import { GroupMember } from './group-member.js';
-import { LayoutSession } from './layout-session.js';
-import type { Peer } from './peer.js';
-import type { PushedSession } from './pushed-session.js';
-import { CoordinatorWatch, NamespaceWatch } from './scalable-watches.js';
-import { type Failure, Rejection } from './server-errors.js';
+import { GroupMember } from './group-member.ts';
+import { LayoutSession } from './layout-session.ts';
+import type { Peer } from './peer.ts';
+import type { PushedSession } from './pushed-session.ts';
+import { CoordinatorWatch, NamespaceWatch } from './scalable-watches.ts';
+import { type Failure, Rejection } from './server-errors.ts';
 
 /** The sessions of one kind on a connection, by the client's id. */
 class Sessions<S extends PushedSession> extends Map<bigint, S> {

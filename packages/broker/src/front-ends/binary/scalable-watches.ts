@@ -2,13 +2,13 @@ import type { Command } from '@daybook/proto';
 import { partitionOf } from '@daybook/proto';
 import { scalableNameOf } from '@daybook/proto/internal';
 import { inSlices, WakeUp } from '@daybook/runtime/internal';
-import { splitNamespaceName } from '../../cluster/policies/names.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import { coordinatorsTopic } from '../../common/contract/transactions.js';
-import { checkNamespace, lookUpTopic } from '../shared/lookups.js';
-import { PushedSession, revocation } from './pushed-session.js';
-import { Rejection } from './server-errors.js';
-import { hashOfList, listBytesMax, missingIn } from './topic-lists.js';
+import { splitNamespaceName } from '../../cluster/policies/names.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import { coordinatorsTopic } from '../../common/contract/transactions.ts';
+import { checkNamespace, lookUpTopic } from '../shared/lookups.ts';
+import { PushedSession, revocation } from './pushed-session.ts';
+import { Rejection } from './server-errors.ts';
+import { hashOfList, listBytesMax, missingIn } from './topic-lists.ts';
 
 /** A migration and a change of properties wake no watch. */
 const relistMs = 10_000;

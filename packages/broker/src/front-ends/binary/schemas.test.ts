@@ -1,9 +1,9 @@
 import { paths } from '@daybook/metadata';
 import { parseTopicName, type WireSchema } from '@daybook/proto';
 import t from 'tap';
-import { createRecord } from '../../cluster/policies/records.js';
-import { frontEndUnderTest, rest, TestClient } from '../shared/testing/front-end-under-test.js';
-import { RawClient } from './testing/raw-client.js';
+import { createRecord } from '../../cluster/policies/records.ts';
+import { frontEndUnderTest, rest, TestClient } from '../shared/testing/front-end-under-test.ts';
+import { RawClient } from './testing/raw-client.ts';
 
 const schemaOf = (type: WireSchema['type'], data: string | Buffer = ''): WireSchema => ({
   name: 's',

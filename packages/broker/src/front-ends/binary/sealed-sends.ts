@@ -1,6 +1,6 @@
 import type { Command, TopicName } from '@daybook/proto';
 import { partitionedTopicOf } from '@daybook/proto';
-import type { Peer } from './peer.js';
+import type { Peer } from './peer.ts';
 
 /** Below the client's default timeouts of 30 s. */
 const waitMsMax = 25_000;

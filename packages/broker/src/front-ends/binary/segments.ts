@@ -1,15 +1,15 @@
 import type { KeyValue, TopicName } from '@daybook/proto';
 import { partitionedTopicOf } from '@daybook/proto';
 import { scalableNameOf, segmentText } from '@daybook/proto/internal';
-import type { BrokerApi } from '../../admin/broker-api.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import { type Layout, managedKey, type Segment } from '../../common/contract/scalable-topics.js';
-import type { NewSubscription } from '../../common/contract/topic.js';
-import type { Topic } from '../../topics/topic/topic.js';
-import { needsLayout } from '../shared/lookups.js';
-import type { Peer } from './peer.js';
-import { ownTopic } from './peer.js';
-import { Rejection } from './server-errors.js';
+import type { BrokerApi } from '../../admin/broker-api.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import { type Layout, managedKey, type Segment } from '../../common/contract/scalable-topics.ts';
+import type { NewSubscription } from '../../common/contract/topic.ts';
+import type { Topic } from '../../topics/topic/topic.ts';
+import { needsLayout } from '../shared/lookups.ts';
+import type { Peer } from './peer.ts';
+import { ownTopic } from './peer.ts';
+import { Rejection } from './server-errors.ts';
 
 /* Segments in the classic commands. */
 

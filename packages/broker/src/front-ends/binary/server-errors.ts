@@ -2,12 +2,12 @@ import type { ServerError } from '@daybook/proto';
 import { protoErrors } from '@daybook/proto';
 import type { Logger } from '@daybook/runtime';
 import { DaybookError } from '@daybook/runtime';
-import { authErrors } from '../../common/contract/auth-errors.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import { quotaErrors } from '../../common/contract/quotas.js';
-import { transactionErrors } from '../../common/contract/transactions.js';
-import { schemaErrors } from '../../common/schemas/errors.js';
-import { Refused, statusOf } from '../shared/error-mapping.js';
+import { authErrors } from '../../common/contract/auth-errors.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import { quotaErrors } from '../../common/contract/quotas.ts';
+import { transactionErrors } from '../../common/contract/transactions.ts';
+import { schemaErrors } from '../../common/schemas/errors.ts';
+import { Refused, statusOf } from '../shared/error-mapping.ts';
 
 /** A refusal that exists only in the binary protocol. */
 export class Rejection extends Error {

@@ -1,14 +1,14 @@
 import type { Command } from '@daybook/proto';
 import { crc32c, DaybookError } from '@daybook/runtime';
 import { eachInSteps, inSlices } from '@daybook/runtime/internal';
-import { splitNamespaceName } from '../../cluster/policies/names.js';
-import { sortedNames, type TopicGroup } from '../../common/contract/topic-groups.js';
-import type { Work } from '../../common/contract/work.js';
-import { lookUpTopics } from '../shared/lookups.js';
-import { matchingTopics } from '../shared/topic-pattern.js';
-import type { Peer } from './peer.js';
-import { PushedSession } from './pushed-session.js';
-import { Rejection } from './server-errors.js';
+import { splitNamespaceName } from '../../cluster/policies/names.ts';
+import { sortedNames, type TopicGroup } from '../../common/contract/topic-groups.ts';
+import type { Work } from '../../common/contract/work.ts';
+import { lookUpTopics } from '../shared/lookups.ts';
+import { matchingTopics } from '../shared/topic-pattern.ts';
+import type { Peer } from './peer.ts';
+import { PushedSession } from './pushed-session.ts';
+import { Rejection } from './server-errors.ts';
 
 const retryMs = 1000;
 /** Clients refuse a frame that is much larger than the largest message. */

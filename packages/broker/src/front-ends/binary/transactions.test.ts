@@ -1,8 +1,8 @@
 import { inTransaction, MessageEncoder } from '@daybook/proto';
 import t from 'tap';
-import { frontEndUnderTest } from '../shared/testing/front-end-under-test.js';
-import { tokenOf, withTokens } from '../shared/testing/tokens.js';
-import { RawClient } from './testing/raw-client.js';
+import { frontEndUnderTest } from '../shared/testing/front-end-under-test.ts';
+import { tokenOf, withTokens } from '../shared/testing/tokens.ts';
+import { RawClient } from './testing/raw-client.ts';
 
 t.test('transactions belong to their role, store a resend once, and refuse late sends in order', async (t) => {
   const { frontEnd } = await frontEndUnderTest(t, { config: withTokens, binary: { port: 0 } });

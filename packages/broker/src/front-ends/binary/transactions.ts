@@ -1,12 +1,12 @@
 import type { Command, PulsarFrame } from '@daybook/proto';
 import { type RecentValues, recentValues } from '@daybook/runtime/internal';
-import { checkSubscriptionName } from '../../cluster/policies/names.js';
-import type { Participant, TransactionId } from '../../common/contract/transactions.js';
-import { checkParticipant, coordinatorOf, transactionErrors, transactionIdParts } from '../../common/contract/transactions.js';
-import { userRefusal } from '../../common/contract/users.js';
-import type { Peer } from './peer.js';
-import { auditRefusal, authorized } from './peer.js';
-import { failureOf, Rejection } from './server-errors.js';
+import { checkSubscriptionName } from '../../cluster/policies/names.ts';
+import type { Participant, TransactionId } from '../../common/contract/transactions.ts';
+import { checkParticipant, coordinatorOf, transactionErrors, transactionIdParts } from '../../common/contract/transactions.ts';
+import { userRefusal } from '../../common/contract/users.ts';
+import type { Peer } from './peer.ts';
+import { auditRefusal, authorized } from './peer.ts';
+import { failureOf, Rejection } from './server-errors.ts';
 
 interface WireTransactionId {
   readonly txnidMostBits?: bigint | undefined;

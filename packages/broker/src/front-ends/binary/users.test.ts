@@ -1,9 +1,9 @@
 import { deflateSync, inflateSync } from 'node:zlib';
 import { batchIn, decodeMessage, encodeMessage, joinBatch } from '@daybook/proto';
 import t, { type Test } from 'tap';
-import { frontEndUnderTest, rest } from '../shared/testing/front-end-under-test.js';
-import { as, tokenOf, withTokens } from '../shared/testing/tokens.js';
-import { RawClient } from './testing/raw-client.js';
+import { frontEndUnderTest, rest } from '../shared/testing/front-end-under-test.ts';
+import { as, tokenOf, withTokens } from '../shared/testing/tokens.ts';
+import { RawClient } from './testing/raw-client.ts';
 
 const topic = 'persistent://public/default/t';
 const permissions = [

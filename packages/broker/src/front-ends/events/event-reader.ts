@@ -1,18 +1,18 @@
 import { isUtf8 } from 'node:buffer';
 import type { Position, TopicName } from '@daybook/proto';
 import { LazyMap } from '@daybook/runtime/internal';
-import type { Delivery } from '../../common/contract/topic.js';
-import type { ConsumerClient } from '../routing/consumer-client.js';
-import { DeliveryQueue } from '../routing/delivery/delivery-queue.js';
-import { deliveryText } from '../routing/delivery/delivery-text.js';
-import { type DeliveredMessage, DeliveryWriter, type EncodedMessage, eventFormat } from '../routing/delivery/delivery-writer.js';
-import { ReaderPosition, type TopicStart } from '../routing/reader-position.js';
-import { RoutedConsumer, type RoutedConsumerOptions } from '../routing/routed-consumer.js';
-import type { Ending } from '../routing/topic-owner.js';
-import { endId } from '../shared/event-request.js';
-import { type ClientMessageId, idText } from '../shared/message-id-text.js';
-import { jsonText } from '../shared/octet-texts.js';
-import type { EventStream } from './event-stream.js';
+import type { Delivery } from '../../common/contract/topic.ts';
+import type { ConsumerClient } from '../routing/consumer-client.ts';
+import { DeliveryQueue } from '../routing/delivery/delivery-queue.ts';
+import { deliveryText } from '../routing/delivery/delivery-text.ts';
+import { type DeliveredMessage, DeliveryWriter, type EncodedMessage, eventFormat } from '../routing/delivery/delivery-writer.ts';
+import { ReaderPosition, type TopicStart } from '../routing/reader-position.ts';
+import { RoutedConsumer, type RoutedConsumerOptions } from '../routing/routed-consumer.ts';
+import type { Ending } from '../routing/topic-owner.ts';
+import { endId } from '../shared/event-request.ts';
+import { type ClientMessageId, idText } from '../shared/message-id-text.ts';
+import { jsonText } from '../shared/octet-texts.ts';
+import type { EventStream } from './event-stream.ts';
 
 /** A stream ends after so many new partitions or segments. The next one starts without the segments that are finished. */
 const addedMax = 64;

@@ -2,16 +2,16 @@ import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Clock, Timer } from '@daybook/runtime';
 import { flushAtEndOfTurn } from '@daybook/runtime/internal';
-import type { AuditLog } from '../../cluster/audit/audit-log.js';
-import type { UserConnection } from '../../common/contract/accounts.js';
-import { evicted } from '../../common/contract/audit.js';
-import type { Caller } from '../../common/contract/topic.js';
-import type { MemoryAccount } from '../../common/memory/fair-budget.js';
-import { type MessageMemory, smallMessageBytes } from '../../common/memory/message-memory.js';
-import { connectionMemory } from '../../common/sockets/connection-memory.js';
-import { closedEvent, retryField } from '../shared/event-request.js';
-import { octets } from '../shared/octet-texts.js';
-import type { WebSocketLimits } from '../shared/session-limits.js';
+import type { AuditLog } from '../../cluster/audit/audit-log.ts';
+import type { UserConnection } from '../../common/contract/accounts.ts';
+import { evicted } from '../../common/contract/audit.ts';
+import type { Caller } from '../../common/contract/topic.ts';
+import type { MemoryAccount } from '../../common/memory/fair-budget.ts';
+import { type MessageMemory, smallMessageBytes } from '../../common/memory/message-memory.ts';
+import { connectionMemory } from '../../common/sockets/connection-memory.ts';
+import { closedEvent, retryField } from '../shared/event-request.ts';
+import { octets } from '../shared/octet-texts.ts';
+import type { WebSocketLimits } from '../shared/session-limits.ts';
 
 export interface StreamHost {
   readonly clock: Clock;

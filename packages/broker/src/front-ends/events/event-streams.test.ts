@@ -1,9 +1,9 @@
 import { DaybookError } from '@daybook/runtime';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { listen } from '../shared/testing/event-listener.js';
-import { fastClock, frontEndUnderTest, rest } from '../shared/testing/front-end-under-test.js';
-import { EventReader } from './event-reader.js';
+import { listen } from '../shared/testing/event-listener.ts';
+import { fastClock, frontEndUnderTest, rest } from '../shared/testing/front-end-under-test.ts';
+import { EventReader } from './event-reader.ts';
 
 const topics = 'persistent/public/default';
 

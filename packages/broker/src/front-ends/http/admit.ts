@@ -1,12 +1,12 @@
 import { type TopicName, topicNameOf } from '@daybook/proto';
 import type { FastifyRequest } from 'fastify';
-import type { BrokerGate } from '../../cluster/auth/gate.js';
-import { authErrors } from '../../common/contract/auth-errors.js';
-import type { Identity, Rule, Target } from '../../common/contract/gate.js';
-import { credentialsOf } from '../shared/credentials.js';
-import { Refused } from '../shared/error-mapping.js';
-import { lookupRule } from '../shared/lookups.js';
-import { domainOf } from './call.js';
+import type { BrokerGate } from '../../cluster/auth/gate.ts';
+import { authErrors } from '../../common/contract/auth-errors.ts';
+import type { Identity, Rule, Target } from '../../common/contract/gate.ts';
+import { credentialsOf } from '../shared/credentials.ts';
+import { Refused } from '../shared/error-mapping.ts';
+import { lookupRule } from '../shared/lookups.ts';
+import { domainOf } from './call.ts';
 
 /** Where Pulsar answers 401 to somebody it knows, and 403 elsewhere. */
 const refusedWith401: ReadonlySet<Rule> = new Set(['superuser', 'topic admin', 'topic user', 'producer', 'consumer']);

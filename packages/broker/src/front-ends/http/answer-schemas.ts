@@ -1,8 +1,8 @@
 import type { Position } from '@daybook/proto';
-import { jobStates } from '../../common/contract/jobs.js';
-import { noConsumerStats, noPublisherStats, noSubscriptionStats, noTopicStats } from '../../common/contract/topic-stats.js';
-import type { JsonSchema } from './route.js';
-import { listOf, names, number, objectWith, text } from './route.js';
+import { jobStates } from '../../common/contract/jobs.ts';
+import { noConsumerStats, noPublisherStats, noSubscriptionStats, noTopicStats } from '../../common/contract/topic-stats.ts';
+import type { JsonSchema } from './route.ts';
+import { listOf, names, number, objectWith, text } from './route.ts';
 
 /** What answers look like that several routes give, or that programs look into. Those with a title are types of the client library. */
 

@@ -1,9 +1,9 @@
 import type { IncomingMessage } from 'node:http';
 import { stringifyJson } from '@daybook/proto';
-import type { AuditTarget } from '../../common/contract/audit.js';
-import { refusalBody, retryAfterS } from '../../common/sockets/hang-up.js';
-import { Refused } from '../shared/error-mapping.js';
-import type { BodyWriter } from '../shared/event-request.js';
+import type { AuditTarget } from '../../common/contract/audit.ts';
+import { refusalBody, retryAfterS } from '../../common/sockets/hang-up.ts';
+import { Refused } from '../shared/error-mapping.ts';
+import type { BodyWriter } from '../shared/event-request.ts';
 
 /** No stored or requested value can have this key. */
 const answerMark = Symbol('answer');

@@ -1,10 +1,10 @@
 import t from 'tap';
-import { frontEndUnderTest, rest } from '../shared/testing/front-end-under-test.js';
-import { areaOf } from './api-document.js';
-import type { RouteSink } from './route.js';
-import { addRoutes } from './routes/add-routes.js';
-import type { RouteContext } from './routes/base/route-context.js';
-import { describedRoutes } from './testing/described-routes.js';
+import { frontEndUnderTest, rest } from '../shared/testing/front-end-under-test.ts';
+import { areaOf } from './api-document.ts';
+import type { RouteSink } from './route.ts';
+import { addRoutes } from './routes/add-routes.ts';
+import type { RouteContext } from './routes/base/route-context.ts';
+import { describedRoutes } from './testing/described-routes.ts';
 
 interface Operation {
   operationId: string;

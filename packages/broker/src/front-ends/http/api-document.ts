@@ -1,7 +1,7 @@
-import type { Rule } from '../../common/contract/gate.js';
-import { rules } from '../../common/contract/gate.js';
-import type { JsonSchema, RouteSchema, RouteSink, Routes } from './route.js';
-import { wrapping } from './route.js';
+import type { Rule } from '../../common/contract/gate.ts';
+import { rules } from '../../common/contract/gate.ts';
+import type { JsonSchema, RouteSchema, RouteSink, Routes } from './route.ts';
+import { wrapping } from './route.ts';
 
 /** A route as whoever reads about it sees it. */
 export interface DescribedRoute {

@@ -1,6 +1,6 @@
-import { rules } from '../../common/contract/gate.js';
-import { areaOf, type DescribedRoute } from './api-document.js';
-import type { JsonSchema } from './route.js';
+import { rules } from '../../common/contract/gate.ts';
+import { areaOf, type DescribedRoute } from './api-document.ts';
+import type { JsonSchema } from './route.ts';
 
 const style = `body{font:15px/1.5 system-ui,sans-serif;margin:2rem auto;max-width:70rem;padding:0 1rem;color-scheme:light dark}
 h2{margin:2rem 0 .5rem;text-transform:capitalize}summary{cursor:pointer;padding:.2rem 0}code,pre{font:13px/1.4 ui-monospace,monospace}

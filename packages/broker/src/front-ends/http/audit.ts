@@ -1,12 +1,12 @@
 import type { FastifyRequest } from 'fastify';
-import type { AuditLog } from '../../cluster/audit/audit-log.js';
-import { refusalOfRole, refusedRoleOf } from '../../common/contract/audit.js';
-import { withoutQuery } from '../shared/credentials.js';
-import { Refused } from '../shared/error-mapping.js';
-import type { Answer } from './answer.js';
-import { callerOfRequest } from './call.js';
-import type { JsonSchema } from './route.js';
-import { readMethods } from './route.js';
+import type { AuditLog } from '../../cluster/audit/audit-log.ts';
+import { refusalOfRole, refusedRoleOf } from '../../common/contract/audit.ts';
+import { withoutQuery } from '../shared/credentials.ts';
+import { Refused } from '../shared/error-mapping.ts';
+import type { Answer } from './answer.ts';
+import { callerOfRequest } from './call.ts';
+import type { JsonSchema } from './route.ts';
+import { readMethods } from './route.ts';
 
 /** Records the outcome of a request, whether or not its client still waits. Reading and publishing are no changes. */
 export function auditRequest(audit: AuditLog, request: FastifyRequest, { status, code, error, audited }: Answer): void {

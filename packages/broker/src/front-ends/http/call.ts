@@ -2,12 +2,12 @@ import type { IncomingHttpHeaders } from 'node:http';
 import type { Socket } from 'node:net';
 import { type TopicName, topicNameOf } from '@daybook/proto';
 import type { FastifyRequest } from 'fastify';
-import { checkEntityName, checkSubscriptionName } from '../../cluster/policies/names.js';
-import type { Identity } from '../../common/contract/gate.js';
-import type { Caller } from '../../common/contract/topic.js';
-import { callerOf } from '../shared/access.js';
-import { Refused } from '../shared/error-mapping.js';
-import type { JsonValue } from './json-body.js';
+import { checkEntityName, checkSubscriptionName } from '../../cluster/policies/names.ts';
+import type { Identity } from '../../common/contract/gate.ts';
+import type { Caller } from '../../common/contract/topic.ts';
+import { callerOf } from '../shared/access.ts';
+import { Refused } from '../shared/error-mapping.ts';
+import type { JsonValue } from './json-body.ts';
 
 declare module 'fastify' {
   interface FastifyRequest {

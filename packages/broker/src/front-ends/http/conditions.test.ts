@@ -1,8 +1,8 @@
 import { parseTopicName } from '@daybook/proto';
 import t from 'tap';
-import { policyTable } from '../../cluster/policies/policy-table.js';
-import { frontEndUnderTest, rest } from '../shared/testing/front-end-under-test.js';
-import { addRoutes } from './routes/add-routes.js';
+import { policyTable } from '../../cluster/policies/policy-table.ts';
+import { frontEndUnderTest, rest } from '../shared/testing/front-end-under-test.ts';
+import { addRoutes } from './routes/add-routes.ts';
 
 /** Every route that changes something, so a new one is tried without anybody thinking of it. */
 const changes = [];

@@ -2,9 +2,9 @@
 
 import { withoutChromium } from '@daybook/runtime/testing';
 import t from 'tap';
-import { launchBrowser, layouts, pictures, violations } from './testing/browser.js';
-import { consoleUser } from './testing/console-user.js';
-import { twoBrokers } from './testing/two-brokers.js';
+import { launchBrowser, layouts, pictures, violations } from './testing/browser.ts';
+import { consoleUser } from './testing/console-user.ts';
+import { twoBrokers } from './testing/two-brokers.ts';
 
 const orders = 'persistent/acme/shop/orders';
 

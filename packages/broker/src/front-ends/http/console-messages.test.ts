@@ -4,8 +4,8 @@ import { messageIdText } from '@daybook/proto';
 import { withoutChromium } from '@daybook/runtime/testing';
 import type { Page } from 'playwright-core';
 import t from 'tap';
-import { frontEndUnderTest, rest, TestClient } from '../shared/testing/front-end-under-test.js';
-import { launchBrowser, look } from './testing/browser.js';
+import { frontEndUnderTest, rest, TestClient } from '../shared/testing/front-end-under-test.ts';
+import { launchBrowser, look } from './testing/browser.ts';
 
 t.test("a topic's messages in the console", { skip: withoutChromium, timeout: 200_000 }, async (t) => {
   const browser = await launchBrowser(t);

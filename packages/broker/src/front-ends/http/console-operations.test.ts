@@ -9,10 +9,10 @@ import { RealClock, RealRandom } from '@daybook/runtime/real';
 import { withoutChromium } from '@daybook/runtime/testing';
 import type { Page } from 'playwright-core';
 import t from 'tap';
-import { coordinatorOf } from '../../common/contract/transactions.js';
-import { tokenOf } from '../shared/testing/tokens.js';
-import { launchBrowser, layouts, look, pictures, violations } from './testing/browser.js';
-import { twoBrokers } from './testing/two-brokers.js';
+import { coordinatorOf } from '../../common/contract/transactions.ts';
+import { tokenOf } from '../shared/testing/tokens.ts';
+import { launchBrowser, layouts, look, pictures, violations } from './testing/browser.ts';
+import { twoBrokers } from './testing/two-brokers.ts';
 
 const shop = 'persistent/acme/shop';
 const markup = '<img src=x onerror=alert(1)>';

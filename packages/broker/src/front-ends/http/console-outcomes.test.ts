@@ -9,10 +9,10 @@ import { recordZone } from '@daybook/metadata/internal';
 import { RealClock } from '@daybook/runtime/real';
 import { until, withoutChromium } from '@daybook/runtime/testing';
 import t from 'tap';
-import { tokenOf } from '../shared/testing/tokens.js';
-import { launchBrowser, layouts, pictures, violations } from './testing/browser.js';
-import { consoleUser } from './testing/console-user.js';
-import { twoBrokers } from './testing/two-brokers.js';
+import { tokenOf } from '../shared/testing/tokens.ts';
+import { launchBrowser, layouts, pictures, violations } from './testing/browser.ts';
+import { consoleUser } from './testing/console-user.ts';
+import { twoBrokers } from './testing/two-brokers.ts';
 
 const shop = 'persistent/acme/shop';
 const daybook = fileURLToPath(new URL('../../../../cli/bin/daybook.js', import.meta.url));

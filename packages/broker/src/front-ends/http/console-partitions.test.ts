@@ -3,7 +3,7 @@
 import { chromiumPath, withoutChromium } from '@daybook/runtime/testing';
 import { chromium } from 'playwright-core';
 import t from 'tap';
-import { frontEndUnderTest } from '../shared/testing/front-end-under-test.js';
+import { frontEndUnderTest } from '../shared/testing/front-end-under-test.ts';
 
 t.test('the console shows a partitioned topic as one topic', { skip: withoutChromium, timeout: 400_000 }, async (t) => {
   const { base } = await frontEndUnderTest(t);

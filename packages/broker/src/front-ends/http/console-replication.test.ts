@@ -2,8 +2,8 @@
 
 import { withoutChromium } from '@daybook/runtime/testing';
 import t from 'tap';
-import { testClusters } from '../../features/replication/testing/test-clusters.js';
-import { launchBrowser, layouts, look, pictures, violations } from './testing/browser.js';
+import { testClusters } from '../../features/replication/testing/test-clusters.ts';
+import { launchBrowser, layouts, look, pictures, violations } from './testing/browser.ts';
 
 t.test(
   'one remote replicates and one is down → the topic page shows both, and the overview the problem',

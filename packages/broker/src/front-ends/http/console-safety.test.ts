@@ -2,9 +2,9 @@
 
 import { withoutChromium } from '@daybook/runtime/testing';
 import t from 'tap';
-import { tokenOf } from '../shared/testing/tokens.js';
-import { launchBrowser, look } from './testing/browser.js';
-import { twoBrokers } from './testing/two-brokers.js';
+import { tokenOf } from '../shared/testing/tokens.ts';
+import { launchBrowser, look } from './testing/browser.ts';
+import { twoBrokers } from './testing/two-brokers.ts';
 
 const shop = 'persistent/acme/shop';
 const topicPage = (name: string, tab = '') => `topic/${encodeURIComponent(`persistent://acme/shop/${name}`)}${tab && `/${tab}`}`;

@@ -3,12 +3,12 @@
 import { mkdirSync } from 'node:fs';
 import { withoutChromium } from '@daybook/runtime/testing';
 import t from 'tap';
-import type { TopicStats } from '../../common/contract/topic-stats.js';
-import { frontEndUnderTest, rest } from '../shared/testing/front-end-under-test.js';
-import { lettersTopic, openShop, ordersTopic, stockTopic } from '../shared/testing/shop.js';
-import { tokenOf, withTokens } from '../shared/testing/tokens.js';
-import { launchBrowser, layouts, look, pictures, violations } from './testing/browser.js';
-import { startReverseProxy } from './testing/reverse-proxy.js';
+import type { TopicStats } from '../../common/contract/topic-stats.ts';
+import { frontEndUnderTest, rest } from '../shared/testing/front-end-under-test.ts';
+import { lettersTopic, openShop, ordersTopic, stockTopic } from '../shared/testing/shop.ts';
+import { tokenOf, withTokens } from '../shared/testing/tokens.ts';
+import { launchBrowser, layouts, look, pictures, violations } from './testing/browser.ts';
+import { startReverseProxy } from './testing/reverse-proxy.ts';
 
 t.test('the console in a browser', { skip: withoutChromium, timeout: 400_000 }, async (t) => {
   const browser = await launchBrowser(t);

@@ -1,7 +1,7 @@
-import { Refused } from '../shared/error-mapping.js';
-import type { Call } from './call.js';
-import type { RouteSink } from './route.js';
-import { flag, type RouteSchema, type Routes, wrapping } from './route.js';
+import { Refused } from '../shared/error-mapping.ts';
+import type { Call } from './call.ts';
+import type { RouteSink } from './route.ts';
+import { flag, type RouteSchema, type Routes, wrapping } from './route.ts';
 
 /** Pulsar's admin clients add these to their calls. A topic's schema is always deleted with it. */
 const harmlessParameters = ['authoritative', 'deleteSchema'];

@@ -3,10 +3,10 @@
 import { Agent } from 'node:http';
 import fc from 'fast-check';
 import t, { type Test } from 'tap';
-import { frontEndUnderTest, rest } from '../shared/testing/front-end-under-test.js';
-import type { RouteSink } from './route.js';
-import { addRoutes } from './routes/add-routes.js';
-import type { RouteContext } from './routes/base/route-context.js';
+import { frontEndUnderTest, rest } from '../shared/testing/front-end-under-test.ts';
+import type { RouteSink } from './route.ts';
+import { addRoutes } from './routes/add-routes.ts';
+import type { RouteContext } from './routes/base/route-context.ts';
 
 interface Route {
   method: string;

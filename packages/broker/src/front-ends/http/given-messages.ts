@@ -2,19 +2,19 @@ import type { TopicName } from '@daybook/proto';
 import { type LiteralJson, NumberText, type OutgoingMessage, parseJson, parseLiteralJson, stringifyJson } from '@daybook/proto';
 import { DaybookError } from '@daybook/runtime';
 import { inSlices, mapInSteps } from '@daybook/runtime/internal';
-import type { BrokerApi } from '../../admin/broker-api.js';
-import { parseOffsetTime } from '../../common/codecs/iso-time.js';
-import { idempotencyDigest, idempotencyProperty } from '../../common/contract/idempotency.js';
-import { type Schema, type StoredSchema, schemaVersionBytes } from '../../common/contract/schemas.js';
-import type { Caller } from '../../common/contract/topic.js';
-import type { Work } from '../../common/contract/work.js';
-import { schemaErrors } from '../../common/schemas/errors.js';
-import { schemaJsonLimits, withoutComments } from '../../common/schemas/schema-json.js';
-import type { EncodedTexts } from '../../common/schemas/value-encoder.js';
-import { inWorker, inWorkerIfLarge } from '../../common/workers/in-worker.js';
-import type { RoutedMessage } from '../routing/partition-router.js';
-import { versionOfClientSchema } from '../shared/client-schema.js';
-import type { JsonSchema } from './route.js';
+import type { BrokerApi } from '../../admin/broker-api.ts';
+import { parseOffsetTime } from '../../common/codecs/iso-time.ts';
+import { idempotencyDigest, idempotencyProperty } from '../../common/contract/idempotency.ts';
+import { type Schema, type StoredSchema, schemaVersionBytes } from '../../common/contract/schemas.ts';
+import type { Caller } from '../../common/contract/topic.ts';
+import type { Work } from '../../common/contract/work.ts';
+import { schemaErrors } from '../../common/schemas/errors.ts';
+import { schemaJsonLimits, withoutComments } from '../../common/schemas/schema-json.ts';
+import type { EncodedTexts } from '../../common/schemas/value-encoder.ts';
+import { inWorker, inWorkerIfLarge } from '../../common/workers/in-worker.ts';
+import type { RoutedMessage } from '../routing/partition-router.ts';
+import { versionOfClientSchema } from '../shared/client-schema.ts';
+import type { JsonSchema } from './route.ts';
 
 /** Without what its producer says. */
 export type Publishable = Omit<OutgoingMessage, 'sequenceId' | 'publishTimeMs'> & {

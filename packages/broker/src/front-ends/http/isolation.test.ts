@@ -1,8 +1,8 @@
 import { parseTopicName } from '@daybook/proto';
 import t from 'tap';
-import { bundlesOf, splitBundle } from '../../cluster/policies/bundles.js';
-import { bundleLoads } from '../../topics/metrics/topic-metrics.js';
-import { frontEndUnderTest, rest, TestClient } from '../shared/testing/front-end-under-test.js';
+import { bundlesOf, splitBundle } from '../../cluster/policies/bundles.ts';
+import { bundleLoads } from '../../topics/metrics/topic-metrics.ts';
+import { frontEndUnderTest, rest, TestClient } from '../shared/testing/front-end-under-test.ts';
 
 t.test(
   'isolation policies over REST: a namespace is served by the brokers that are named; none of them is up → 503 that says so; others go on',

@@ -1,7 +1,7 @@
 import { hasLoneSurrogate, parseJson, protoErrors } from '@daybook/proto';
 import { decodeText, unquotedScalar } from '@daybook/runtime/text';
-import { Refused } from '../shared/error-mapping.js';
-import { Unreadable } from './answer.js';
+import { Refused } from '../shared/error-mapping.ts';
+import { Unreadable } from './answer.ts';
 
 /** Integers beyond 2^53 are bigints. */
 export type JsonValue = string | number | bigint | boolean | null | JsonValue[] | { [name: string]: JsonValue };

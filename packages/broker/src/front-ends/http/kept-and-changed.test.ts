@@ -1,7 +1,7 @@
 import t from 'tap';
-import { rest } from '../shared/testing/front-end-under-test.js';
-import { as } from '../shared/testing/tokens.js';
-import { twoBrokers } from './testing/two-brokers.js';
+import { rest } from '../shared/testing/front-end-under-test.ts';
+import { as } from '../shared/testing/tokens.ts';
+import { twoBrokers } from './testing/two-brokers.ts';
 
 const shop = 'persistent/acme/shop';
 

@@ -1,8 +1,8 @@
 import type { TopicName } from '@daybook/proto';
 import { messageIdForms, parseAnyMessageId } from '@daybook/proto/browser';
-import { type ScanCursor, type ScanMatch, type ScanRequest, type ScanResult, scanLimits } from '../../common/contract/scan.js';
-import { Refused } from '../shared/error-mapping.js';
-import { cursorText } from '../shared/message-id-text.js';
+import { type ScanCursor, type ScanMatch, type ScanRequest, type ScanResult, scanLimits } from '../../common/contract/scan.ts';
+import { Refused } from '../shared/error-mapping.ts';
+import { cursorText } from '../shared/message-id-text.ts';
 
 /** One for each partition; undefined for the end at which the direction begins. */
 export type ScanCursors = readonly (ScanCursor | undefined)[];

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { frontEndUnderTest, rest, TestClient } from '../shared/testing/front-end-under-test.js';
+import { frontEndUnderTest, rest, TestClient } from '../shared/testing/front-end-under-test.ts';
 
 t.test('REST: peek → the message as it was published, and it stays', async (t) => {
   const { base } = await frontEndUnderTest(t);

@@ -1,15 +1,15 @@
 import type { EntryId, LedgerId } from '@daybook/proto';
 import { withIdempotencyDigest } from '@daybook/proto/internal';
 import { takeTurn } from '@daybook/runtime/internal';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { StoredId } from '../../common/contract/idempotency.js';
-import { idempotencyDigest, idempotencyKeyFault } from '../../common/contract/idempotency.js';
-import type { Caller } from '../../common/contract/topic.js';
-import type { Partition, ProducerClient, RoutedProducer } from '../routing/routed-producer.js';
-import type { RoutesOptions } from '../routing/routes.js';
-import type { SegmentedProducer } from '../routing/segmented-producer.js';
-import type { Ending } from '../routing/topic-owner.js';
-import type { Publishable } from './given-messages.js';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { StoredId } from '../../common/contract/idempotency.ts';
+import { idempotencyDigest, idempotencyKeyFault } from '../../common/contract/idempotency.ts';
+import type { Caller } from '../../common/contract/topic.ts';
+import type { Partition, ProducerClient, RoutedProducer } from '../routing/routed-producer.ts';
+import type { RoutesOptions } from '../routing/routes.ts';
+import type { SegmentedProducer } from '../routing/segmented-producer.ts';
+import type { Ending } from '../routing/topic-owner.ts';
+import type { Publishable } from './given-messages.ts';
 
 /** Where a message is stored, or why it is not known to be. */
 export type Outcome = { readonly messageId: string; readonly isDuplicate: boolean } | Error;

@@ -2,9 +2,9 @@ import { parseTopicName } from '@daybook/proto';
 import { silentLogger } from '@daybook/runtime';
 import { RealClock } from '@daybook/runtime/real';
 import t from 'tap';
-import { Peers } from '../routing/peers/peers.js';
-import { Forwarder } from '../shared/forward.js';
-import { frontEndUnderTest, rest, TestClient, TestCluster } from '../shared/testing/front-end-under-test.js';
+import { Peers } from '../routing/peers/peers.ts';
+import { Forwarder } from '../shared/forward.ts';
+import { frontEndUnderTest, rest, TestClient, TestCluster } from '../shared/testing/front-end-under-test.ts';
 
 interface Answer {
   messagePublishResults: { messageId?: string; errorCode: number; errorMsg?: string }[];

@@ -1,10 +1,10 @@
 import { encodeMessage } from '@daybook/proto';
 import t from 'tap';
-import { EntryDelivery } from '../../features/subscriptions/base/consumer.js';
-import { frontEndUnderTest, rest, TestClient, TestCluster } from '../shared/testing/front-end-under-test.js';
-import { as, withTokens } from '../shared/testing/tokens.js';
-import { messageAnswer } from './routes/messages/peek.js';
-import { play } from './testing/play.js';
+import { EntryDelivery } from '../../features/subscriptions/base/consumer.ts';
+import { frontEndUnderTest, rest, TestClient, TestCluster } from '../shared/testing/front-end-under-test.ts';
+import { as, withTokens } from '../shared/testing/tokens.ts';
+import { messageAnswer } from './routes/messages/peek.ts';
+import { play } from './testing/play.ts';
 
 const ns = '/admin/v2/namespaces/public/default';
 const topics = '/admin/v2/persistent/public/default';

@@ -1,9 +1,9 @@
 import type { IncomingMessage } from 'node:http';
 import type { FastifyRequest } from 'fastify';
-import type { MemoryAccount } from '../../common/memory/fair-budget.js';
-import { type Direction, type MessageMemory, smallMessageBytes } from '../../common/memory/message-memory.js';
-import { connectionMemory } from '../../common/sockets/connection-memory.js';
-import { Refused } from '../shared/error-mapping.js';
+import type { MemoryAccount } from '../../common/memory/fair-budget.ts';
+import { type Direction, type MessageMemory, smallMessageBytes } from '../../common/memory/message-memory.ts';
+import { connectionMemory } from '../../common/sockets/connection-memory.ts';
+import { Refused } from '../shared/error-mapping.ts';
 
 export interface BodyOptions {
   readonly bytesMax: number;

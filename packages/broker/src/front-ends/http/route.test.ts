@@ -4,12 +4,12 @@ import { silentLogger } from '@daybook/runtime';
 import { RealClock, RealRandom } from '@daybook/runtime/real';
 import fc from 'fast-check';
 import t, { type Test } from 'tap';
-import { AuditLog } from '../../cluster/audit/audit-log.js';
-import { Access } from '../shared/access.js';
-import { rest } from '../shared/testing/front-end-under-test.js';
-import { jsonAnswer } from './answer.js';
-import { oneOf, type RouteSink, tells } from './route.js';
-import { createHttpServer } from './server.js';
+import { AuditLog } from '../../cluster/audit/audit-log.ts';
+import { Access } from '../shared/access.ts';
+import { rest } from '../shared/testing/front-end-under-test.ts';
+import { jsonAnswer } from './answer.ts';
+import { oneOf, type RouteSink, tells } from './route.ts';
+import { createHttpServer } from './server.ts';
 
 async function serverWith(t: Test, addRoutes: (routes: RouteSink) => void): Promise<{ base: string; agent: Agent }> {
   const access = new Access({ brokerId: '127.0.0.1:1', allowedOrigins: [], allowedHosts: [], boundAddress: () => '127.0.0.1' });

@@ -1,9 +1,9 @@
 import type { TopicName } from '@daybook/proto';
 import type { FastifyInstance, FastifyReply } from 'fastify';
-import type { Rule } from '../../common/contract/gate.js';
-import { Refused } from '../shared/error-mapping.js';
-import { type Answer, emptyAnswer, isAnswer, jsonAnswer, noContent, textAnswer, Unreadable } from './answer.js';
-import { Call } from './call.js';
+import type { Rule } from '../../common/contract/gate.ts';
+import { Refused } from '../shared/error-mapping.ts';
+import { type Answer, emptyAnswer, isAnswer, jsonAnswer, noContent, textAnswer, Unreadable } from './answer.ts';
+import { Call } from './call.ts';
 
 declare module 'fastify' {
   interface FastifyContextConfig extends Partial<RouteSchema> {

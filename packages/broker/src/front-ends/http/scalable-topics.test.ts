@@ -1,5 +1,5 @@
 import t from 'tap';
-import { frontEndUnderTest, rest } from '../shared/testing/front-end-under-test.js';
+import { frontEndUnderTest, rest } from '../shared/testing/front-end-under-test.ts';
 
 t.test('a scalable topic over REST, through two brokers', async (t) => {
   const first = await frontEndUnderTest(t);

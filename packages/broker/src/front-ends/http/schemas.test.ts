@@ -1,5 +1,5 @@
 import t from 'tap';
-import { frontEndUnderTest, rest, TestClient } from '../shared/testing/front-end-under-test.js';
+import { frontEndUnderTest, rest, TestClient } from '../shared/testing/front-end-under-test.ts';
 
 const first = { type: 'JSON', schema: '{"type":"record","name":"R","fields":[{"name":"a","type":"int"}]}', properties: { p: 'q' } };
 const second = {

@@ -1,8 +1,8 @@
 import { Agent } from 'node:http';
 import { connect } from 'node:net';
 import t from 'tap';
-import { frontEndUnderTest, raw, rest, TestClient } from '../shared/testing/front-end-under-test.js';
-import { play } from './testing/play.js';
+import { frontEndUnderTest, raw, rest, TestClient } from '../shared/testing/front-end-under-test.ts';
+import { play } from './testing/play.ts';
 
 const long = '9223372036854775807';
 

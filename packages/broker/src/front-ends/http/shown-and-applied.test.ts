@@ -1,6 +1,6 @@
 import t from 'tap';
-import { Troubles } from '../../admin/diagnosis/testing/troubles.js';
-import { frontEndUnderTest, rest } from '../shared/testing/front-end-under-test.js';
+import { Troubles } from '../../admin/diagnosis/testing/troubles.ts';
+import { frontEndUnderTest, rest } from '../shared/testing/front-end-under-test.ts';
 
 const live = 'persistent/shop/live';
 

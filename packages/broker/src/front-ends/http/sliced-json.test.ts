@@ -1,7 +1,7 @@
 import { stringifyJson } from '@daybook/proto';
 import { atOnce } from '@daybook/runtime/internal';
 import t from 'tap';
-import { slicedJsonAnswer } from './sliced-json.js';
+import { slicedJsonAnswer } from './sliced-json.ts';
 
 t.test('JSON in slices → the same text as at once, at any depth', async (t) => {
   const value = { 'ü"': [1n << 60n, null, undefined, {}, []], none: undefined, many: Array(30_000).fill('näme') };

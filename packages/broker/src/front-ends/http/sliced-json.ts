@@ -1,7 +1,7 @@
 import { stringifyJson } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
 import { inSlices } from '@daybook/runtime/internal';
-import { type Answer, jsonAnswer } from './answer.js';
+import { type Answer, jsonAnswer } from './answer.ts';
 
 const stepLength = 64 * 1024;
 

@@ -1,8 +1,8 @@
 import t, { type Test } from 'tap';
-import { checkMetricsSettings } from '../../common/config/auth-settings.js';
-import { brokerConfigSchema } from '../../common/config/config.js';
-import { frontEndUnderTest, rest } from '../shared/testing/front-end-under-test.js';
-import { as, withTokens } from '../shared/testing/tokens.js';
+import { checkMetricsSettings } from '../../common/config/auth-settings.ts';
+import { brokerConfigSchema } from '../../common/config/config.ts';
+import { frontEndUnderTest, rest } from '../shared/testing/front-end-under-test.ts';
+import { as, withTokens } from '../shared/testing/tokens.ts';
 
 async function withTenant(t: Test, config = {}) {
   const under = await frontEndUnderTest(t, { config: { ...withTokens, ...config } });

@@ -4,16 +4,16 @@ import type { AddressInfo } from 'node:net';
 import { type Logger, silentLogger } from '@daybook/runtime';
 import { RealClock, RealRandom } from '@daybook/runtime/real';
 import t, { type Test } from 'tap';
-import type { Rule } from '../../cluster/auth/rules.js';
-import { Access } from '../shared/access.js';
-import { Forwarder } from '../shared/forward.js';
-import { frontEndUnderTest, rest, TestClient } from '../shared/testing/front-end-under-test.js';
-import { as, tokenOf, withTokens } from '../shared/testing/tokens.js';
-import { textAnswer } from './answer.js';
-import type { RouteSink } from './route.js';
-import { addRoutes } from './routes/add-routes.js';
-import type { RouteContext } from './routes/base/route-context.js';
-import { createHttpServer } from './server.js';
+import type { Rule } from '../../cluster/auth/rules.ts';
+import { Access } from '../shared/access.ts';
+import { Forwarder } from '../shared/forward.ts';
+import { frontEndUnderTest, rest, TestClient } from '../shared/testing/front-end-under-test.ts';
+import { as, tokenOf, withTokens } from '../shared/testing/tokens.ts';
+import { textAnswer } from './answer.ts';
+import type { RouteSink } from './route.ts';
+import { addRoutes } from './routes/add-routes.ts';
+import type { RouteContext } from './routes/base/route-context.ts';
+import { createHttpServer } from './server.ts';
 
 interface Route {
   readonly method: string;

@@ -1,7 +1,7 @@
 import { parseTopicName } from '@daybook/proto';
 import t from 'tap';
-import { frontEndUnderTest, rest, TestClient } from '../shared/testing/front-end-under-test.js';
-import { play } from './testing/play.js';
+import { frontEndUnderTest, rest, TestClient } from '../shared/testing/front-end-under-test.ts';
+import { play } from './testing/play.ts';
 
 const subscriptionsOf = async (base: string, topic: string) => (await rest(base, 'GET', `/admin/v2/persistent/public/default/${topic}/stats`)).json;
 

@@ -1,7 +1,7 @@
 import type { Clock, Timer } from '@daybook/runtime';
 import { eachInSteps, inSlices } from '@daybook/runtime/internal';
-import type { Tab } from '../shared/presence-update.js';
-import { Roster } from './roster.js';
+import type { Tab } from '../shared/presence-update.ts';
+import { Roster } from './roster.ts';
 
 /** A client's session. */
 export interface Watcher {

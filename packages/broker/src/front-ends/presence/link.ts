@@ -1,6 +1,6 @@
 import type { Clock, Random } from '@daybook/runtime';
-import type { PresenceReceipt, PresenceUpdate, RoomUpdate, Tab } from '../shared/presence-update.js';
-import { keyOf, type Room } from './room.js';
+import type { PresenceReceipt, PresenceUpdate, RoomUpdate, Tab } from '../shared/presence-update.ts';
+import { keyOf, type Room } from './room.ts';
 
 export interface LinkParts {
   readonly from: string;

@@ -1,9 +1,9 @@
 import { parseTopicName } from '@daybook/proto';
 import { EventQueue, SimClock, SimRandom } from '@daybook/runtime/sim';
 import t from 'tap';
-import type { PresenceUpdate } from '../shared/presence-update.js';
-import { PresenceRooms } from './presence-rooms.js';
-import { keyOf, type PresenceSession, type Room } from './room.js';
+import type { PresenceUpdate } from '../shared/presence-update.ts';
+import { PresenceRooms } from './presence-rooms.ts';
+import { keyOf, type PresenceSession, type Room } from './room.ts';
 
 const topic = parseTopicName('room');
 

@@ -1,14 +1,14 @@
 import { partitionedTopicOf, type TopicName } from '@daybook/proto';
 import type { Clock, Random, Timer } from '@daybook/runtime';
 import { within } from '@daybook/runtime/internal';
-import type { BrokerApi } from '../../admin/broker-api.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { Peers } from '../routing/peers/peers.js';
-import { Refused } from '../shared/error-mapping.js';
-import type { PresenceReceipt, PresenceUpdate } from '../shared/presence-update.js';
-import { presenceLimits } from './limits.js';
-import { Link } from './link.js';
-import { Room, type RoomListener } from './room.js';
+import type { BrokerApi } from '../../admin/broker-api.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { Peers } from '../routing/peers/peers.ts';
+import { Refused } from '../shared/error-mapping.ts';
+import type { PresenceReceipt, PresenceUpdate } from '../shared/presence-update.ts';
+import { presenceLimits } from './limits.ts';
+import { Link } from './link.ts';
+import { Room, type RoomListener } from './room.ts';
 
 export interface PresenceParts {
   readonly broker: Pick<BrokerApi, 'brokerId' | 'liveBrokers' | 'directory'>;

@@ -1,10 +1,10 @@
 import type { TopicName } from '@daybook/proto';
 import type { Clock, Timer } from '@daybook/runtime';
 import { inSlices } from '@daybook/runtime/internal';
-import { Refused } from '../shared/error-mapping.js';
-import type { Tab } from '../shared/presence-update.js';
-import { Audience, type Watcher } from './audience.js';
-import { presenceLimits } from './limits.js';
+import { Refused } from '../shared/error-mapping.ts';
+import type { Tab } from '../shared/presence-update.ts';
+import { Audience, type Watcher } from './audience.ts';
+import { presenceLimits } from './limits.ts';
 
 /** The session of a tab that is connected to this broker. */
 export interface PresenceSession extends Watcher {

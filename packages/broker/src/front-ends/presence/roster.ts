@@ -1,7 +1,7 @@
 import { partitionPoint } from '@daybook/runtime/internal';
-import { octets } from '../shared/octet-texts.js';
-import type { Tab } from '../shared/presence-update.js';
-import { presenceLimits } from './limits.js';
+import { octets } from '../shared/octet-texts.ts';
+import type { Tab } from '../shared/presence-update.ts';
+import { presenceLimits } from './limits.ts';
 
 const { listedCount } = presenceLimits;
 

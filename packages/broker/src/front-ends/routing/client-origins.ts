@@ -1,6 +1,6 @@
 import type { TopicName } from '@daybook/proto';
 import { LazyMap } from '@daybook/runtime/internal';
-import { identityIn, originKey } from './topic-origin.js';
+import { identityIn, originKey } from './topic-origin.ts';
 
 /** The origins that a client has presented or been told on one connection. See `topic-origin.ts`. */
 export class ClientOrigins {

@@ -1,10 +1,10 @@
 import type { Watch } from '@daybook/metadata';
 import { partitionedTopicOf, type TopicName } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { RoutingParts } from './local-owner.js';
-import { type SegmentConsumer, SegmentSet } from './segment-set.js';
-import type { TopicSet } from './topic-sets.js';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { RoutingParts } from './local-owner.ts';
+import { type SegmentConsumer, SegmentSet } from './segment-set.ts';
+import type { TopicSet } from './topic-sets.ts';
 
 const listedAtOnceMax = 16;
 const none: readonly SegmentSet[] = [];

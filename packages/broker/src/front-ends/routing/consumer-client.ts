@@ -1,8 +1,8 @@
 import type { Position, TopicName } from '@daybook/proto';
-import type { WorkerNotice } from '../../common/contract/jobs.js';
-import type { Delivery, InitialPosition } from '../../common/contract/topic.js';
-import type { TopicStart } from './reader-position.js';
-import type { Ending } from './topic-owner.js';
+import type { WorkerNotice } from '../../common/contract/jobs.ts';
+import type { Delivery, InitialPosition } from '../../common/contract/topic.ts';
+import type { TopicStart } from './reader-position.ts';
+import type { Ending } from './topic-owner.ts';
 
 /** The events of a consumer or reader. Each front end encodes them, and so does a connection to another broker. */
 export interface ConsumerClient {

@@ -1,16 +1,16 @@
 import { comparePositions, type Position, type TopicName } from '@daybook/proto';
-import type { Failure } from '../../common/contract/dead-letters.js';
-import type { WorkerNotice, WorkerReport } from '../../common/contract/jobs.js';
-import type { Delivery, InitialPosition, MessageIds, SubscribeOptions } from '../../common/contract/topic.js';
-import type { MemoryAccount } from '../../common/memory/fair-budget.js';
-import { smallMessageBytes } from '../../common/memory/message-memory.js';
-import { ChunkJoiner } from '../../common/payloads/chunks.js';
-import { Refused } from '../shared/error-mapping.js';
-import type { ConsumerClient } from './consumer-client.js';
-import { Departure } from './departure.js';
-import type { Route } from './routes.js';
-import { type ConsumerListener, type Ending, ownerLost, type PartitionConsumer, type TopicOwner } from './topic-owner.js';
-import type { WindowHolder } from './window-shares.js';
+import type { Failure } from '../../common/contract/dead-letters.ts';
+import type { WorkerNotice, WorkerReport } from '../../common/contract/jobs.ts';
+import type { Delivery, InitialPosition, MessageIds, SubscribeOptions } from '../../common/contract/topic.ts';
+import type { MemoryAccount } from '../../common/memory/fair-budget.ts';
+import { smallMessageBytes } from '../../common/memory/message-memory.ts';
+import { ChunkJoiner } from '../../common/payloads/chunks.ts';
+import { Refused } from '../shared/error-mapping.ts';
+import type { ConsumerClient } from './consumer-client.ts';
+import { Departure } from './departure.ts';
+import type { Route } from './routes.ts';
+import { type ConsumerListener, type Ending, ownerLost, type PartitionConsumer, type TopicOwner } from './topic-owner.ts';
+import type { WindowHolder } from './window-shares.ts';
 
 /** The consumer that a route is part of. */
 export interface RouteParent {

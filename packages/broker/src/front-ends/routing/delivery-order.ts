@@ -1,5 +1,5 @@
 import { comparePositions, partitionedTopicOf, type TopicName } from '@daybook/proto';
-import type { Delivery, MessageIds } from '../../common/contract/topic.js';
+import type { Delivery, MessageIds } from '../../common/contract/topic.ts';
 
 /** Consecutive deliveries from one partition. */
 interface Run {

@@ -1,8 +1,8 @@
 import type { Position, TopicName } from '@daybook/proto';
-import type { BrokerApi } from '../../admin/broker-api.js';
-import type { Failure } from '../../common/contract/dead-letters.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { Attempt, WorkerNotice, WorkerReport } from '../../common/contract/jobs.js';
+import type { BrokerApi } from '../../admin/broker-api.ts';
+import type { Failure } from '../../common/contract/dead-letters.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { Attempt, WorkerNotice, WorkerReport } from '../../common/contract/jobs.ts';
 import type {
   Caller,
   ConsumerSession,
@@ -16,10 +16,10 @@ import type {
   TopicConsumer,
   TopicReader,
   UndeliverableReport,
-} from '../../common/contract/topic.js';
-import { positionText } from '../../storage/managed-ledger-api.js';
-import type { Topic } from '../../topics/topic/topic.js';
-import type { TopicOrigin } from './topic-origin.js';
+} from '../../common/contract/topic.ts';
+import { positionText } from '../../storage/managed-ledger-api.ts';
+import type { Topic } from '../../topics/topic/topic.ts';
+import type { TopicOrigin } from './topic-origin.ts';
 import {
   type ConsumerListener,
   type Ending,
@@ -28,7 +28,7 @@ import {
   type Question,
   subscriptionDeleted,
   topicDeleted,
-} from './topic-owner.js';
+} from './topic-owner.ts';
 
 /** What a client that tracks origins has presented. */
 export interface PresentedOrigin {

@@ -1,14 +1,14 @@
 import { once } from 'node:events';
 import type { Clock, Logger } from '@daybook/runtime';
 import { OneAtATime } from '@daybook/runtime/internal';
-import type { BrokerApi } from '../../admin/broker-api.js';
-import { isChangingHands, topicErrors } from '../../common/contract/errors.js';
-import type { SubscribeOptions } from '../../common/contract/topic.js';
-import type { Topic } from '../../topics/topic/topic.js';
-import { LocalConsumer, type PresentedOrigin } from './local-consumer.js';
-import { LocalProducer } from './local-producer.js';
-import { TopicOrigin } from './topic-origin.js';
-import type { Attachment, ConsumerListener, ProducerListener, ProducerRequest, TopicOwner } from './topic-owner.js';
+import type { BrokerApi } from '../../admin/broker-api.ts';
+import { isChangingHands, topicErrors } from '../../common/contract/errors.ts';
+import type { SubscribeOptions } from '../../common/contract/topic.ts';
+import type { Topic } from '../../topics/topic/topic.ts';
+import { LocalConsumer, type PresentedOrigin } from './local-consumer.ts';
+import { LocalProducer } from './local-producer.ts';
+import { TopicOrigin } from './topic-origin.ts';
+import type { Attachment, ConsumerListener, ProducerListener, ProducerRequest, TopicOwner } from './topic-owner.ts';
 
 export interface RoutingParts {
   readonly broker: BrokerApi;

@@ -1,12 +1,12 @@
 import type { EntryId, Position } from '@daybook/proto';
 import { type Clock, DaybookError, invariant, type Logger, type Timer } from '@daybook/runtime';
 import { Queue } from '@daybook/runtime/internal';
-import type { StoredId } from '../../common/contract/idempotency.js';
-import type { EndReason, MessageFacts, ProducerSession, TopicProducer } from '../../common/contract/topic.js';
-import { isTransactionRefusal } from '../../common/contract/transactions.js';
-import type { Topic } from '../../topics/topic/topic.js';
-import { Refused } from '../shared/error-mapping.js';
-import { ownerLost, type PartitionProducer, type ProducerListener, type ProducerRequest, publishOverheadBytes, topicDeleted } from './topic-owner.js';
+import type { StoredId } from '../../common/contract/idempotency.ts';
+import type { EndReason, MessageFacts, ProducerSession, TopicProducer } from '../../common/contract/topic.ts';
+import { isTransactionRefusal } from '../../common/contract/transactions.ts';
+import type { Topic } from '../../topics/topic/topic.ts';
+import { Refused } from '../shared/error-mapping.ts';
+import { ownerLost, type PartitionProducer, type ProducerListener, type ProducerRequest, publishOverheadBytes, topicDeleted } from './topic-owner.ts';
 
 const inFlightBytesMax = 16 * 1024 * 1024;
 

@@ -1,7 +1,7 @@
 import type { LedgerId } from '@daybook/proto';
-import type { Delivery } from '../../common/contract/topic.js';
-import type { ClientMessageId } from '../shared/message-id-text.js';
-import type { Route } from './routes.js';
+import type { Delivery } from '../../common/contract/topic.ts';
+import type { ClientMessageId } from '../shared/message-id-text.ts';
+import type { Route } from './routes.ts';
 
 const ledgersPerTopicMax = 64;
 

@@ -1,7 +1,7 @@
 import { javaStringHash, mixed, murmur3 } from '@daybook/proto';
 import type { Random } from '@daybook/runtime';
-import type { Growth, PartitionedTopic } from '../../common/contract/broker.js';
-import { routingKeyOf } from '../../common/contract/idempotency.js';
+import type { Growth, PartitionedTopic } from '../../common/contract/broker.ts';
+import { routingKeyOf } from '../../common/contract/idempotency.ts';
 
 export interface RoutingParameters {
   readonly producerName: string | undefined;

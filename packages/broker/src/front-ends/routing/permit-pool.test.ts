@@ -1,7 +1,7 @@
 import t from 'tap';
-import { TopicWorld } from '../../features/subscriptions/testing/topic-world.js';
-import { PermitPool } from './permit-pool.js';
-import { Prefetch } from './prefetch.js';
+import { TopicWorld } from '../../features/subscriptions/testing/topic-world.ts';
+import { PermitPool } from './permit-pool.ts';
+import { Prefetch } from './prefetch.ts';
 
 /** Two subscriptions of one topic stand in for a local partition L and a remote one R, which is 2 ms away. */
 async function partitions(...others) {

@@ -1,6 +1,6 @@
 import type { Clock, Timer } from '@daybook/runtime';
-import type { CreditPool } from '../../common/contract/topic.js';
-import type { PartitionConsumer } from './topic-owner.js';
+import type { CreditPool } from '../../common/contract/topic.ts';
+import type { PartitionConsumer } from './topic-owner.ts';
 
 export interface PermitUser {
   readonly consumer: Pick<PartitionConsumer, 'hasBacklog' | 'roundTripMs'> | undefined;

@@ -1,6 +1,6 @@
 import t from 'tap';
-import { TopicWorld, textOf } from '../../features/subscriptions/testing/topic-world.js';
-import { Prefetch } from './prefetch.js';
+import { TopicWorld, textOf } from '../../features/subscriptions/testing/topic-world.ts';
+import { Prefetch } from './prefetch.ts';
 
 const ackTimeoutMs = 1000;
 

@@ -1,10 +1,10 @@
 import { comparePositions, type Position } from '@daybook/proto';
 import type { Clock, Timer } from '@daybook/runtime';
-import type { MessageRef } from '../../common/contract/dead-letters.js';
-import type { WorkerReport } from '../../common/contract/jobs.js';
-import type { CreditPool, Delivery, SubscribeOptions } from '../../common/contract/topic.js';
-import { indexesExcept } from '../../features/subscriptions/books/split-batches.js';
-import type { ConsumerListener } from './topic-owner.js';
+import type { MessageRef } from '../../common/contract/dead-letters.ts';
+import type { WorkerReport } from '../../common/contract/jobs.ts';
+import type { CreditPool, Delivery, SubscribeOptions } from '../../common/contract/topic.ts';
+import { indexesExcept } from '../../features/subscriptions/books/split-batches.ts';
+import type { ConsumerListener } from './topic-owner.ts';
 
 /** A worker's partition gets no more permits at once. */
 const lentMax = 256;

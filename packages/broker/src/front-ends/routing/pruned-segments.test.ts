@@ -1,6 +1,6 @@
 import t from 'tap';
-import { begun, completed, newLayout, pruned } from '../../common/rules/segment-layout.js';
-import { hasMissedPruned } from './pruned-segments.js';
+import { begun, completed, newLayout, pruned } from '../../common/rules/segment-layout.ts';
+import { hasMissedPruned } from './pruned-segments.ts';
 
 const at = (ledgerId: number, entryId: number) => ({ ledgerId, entryId });
 const split = (layout, segmentId: number) => completed(begun(layout, { kind: 'split', segmentId }, 0), 0);

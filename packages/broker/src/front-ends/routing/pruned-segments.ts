@@ -1,7 +1,7 @@
-import type { Layout } from '../../common/contract/scalable-topics.js';
-import type { InitialPosition } from '../../common/contract/topic.js';
-import { ancestorsOf } from '../../common/rules/segment-layout.js';
-import { startInTrimmed } from '../../topics/base/start-position.js';
+import type { Layout } from '../../common/contract/scalable-topics.ts';
+import type { InitialPosition } from '../../common/contract/topic.ts';
+import { ancestorsOf } from '../../common/rules/segment-layout.ts';
+import { startInTrimmed } from '../../topics/base/start-position.ts';
 
 /** Whether a pruned segment may have had messages for a reader with these starts. A start in a segment means that its ancestors were read. */
 export function hasMissedPruned(layout: Layout, starts: ReadonlyMap<number, InitialPosition>): boolean {

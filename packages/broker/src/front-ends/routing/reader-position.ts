@@ -1,6 +1,6 @@
 import type { TopicName } from '@daybook/proto';
-import type { InitialPosition } from '../../common/contract/topic.js';
-import { idText } from '../shared/message-id-text.js';
+import type { InitialPosition } from '../../common/contract/topic.ts';
+import { idText } from '../shared/message-id-text.ts';
 
 export interface TopicStart {
   readonly topic: TopicName;

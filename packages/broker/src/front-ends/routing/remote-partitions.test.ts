@@ -4,11 +4,11 @@ import type { Socket } from 'node:net';
 import { decodeMessageIdText, parseTopicName } from '@daybook/proto';
 import { until } from '@daybook/runtime/testing';
 import t, { type Test } from 'tap';
-import type { BrokerConfig } from '../../common/config/config.js';
-import type { TopicStats } from '../../common/contract/topic-stats.js';
-import { frontEndUnderTest, rest, TestClient, upgradeHeaders } from '../shared/testing/front-end-under-test.js';
-import { as, withTokens } from '../shared/testing/tokens.js';
-import { peerPath } from './peers/peer-messages.js';
+import type { BrokerConfig } from '../../common/config/config.ts';
+import type { TopicStats } from '../../common/contract/topic-stats.ts';
+import { frontEndUnderTest, rest, TestClient, upgradeHeaders } from '../shared/testing/front-end-under-test.ts';
+import { as, withTokens } from '../shared/testing/tokens.ts';
+import { peerPath } from './peers/peer-messages.ts';
 
 const topic = 'persistent/public/default/t';
 const namespace = 'namespaces/public/default';

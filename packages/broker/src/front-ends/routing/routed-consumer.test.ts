@@ -1,11 +1,11 @@
 import { encodeMessage, parseTopicName } from '@daybook/proto';
 import { silentLogger } from '@daybook/runtime';
 import t from 'tap';
-import { ClusterWorld } from '../../cluster/ownership/testing/cluster-world.js';
-import { EntryDelivery } from '../../features/subscriptions/base/consumer.js';
-import { testSubscription } from '../../features/subscriptions/testing/topic-world.js';
-import { RoutedConsumer } from './routed-consumer.js';
-import { topicSetOf } from './topic-sets.js';
+import { ClusterWorld } from '../../cluster/ownership/testing/cluster-world.ts';
+import { EntryDelivery } from '../../features/subscriptions/base/consumer.ts';
+import { testSubscription } from '../../features/subscriptions/testing/topic-world.ts';
+import { RoutedConsumer } from './routed-consumer.ts';
+import { topicSetOf } from './topic-sets.ts';
 
 /** A consumer of two partitions whose owner is a stub. */
 async function routed() {

@@ -1,9 +1,9 @@
 import { type EntryId, type LedgerId, MessageEncoder, type TopicName } from '@daybook/proto';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { StoredId } from '../../common/contract/idempotency.js';
-import { Refused } from '../shared/error-mapping.js';
-import { type Opening, type Route, Routes, type RoutesOptions } from './routes.js';
-import type { Ending, PartitionProducer, ProducerListener, ProducerRequest, TopicOwner } from './topic-owner.js';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { StoredId } from '../../common/contract/idempotency.ts';
+import { Refused } from '../shared/error-mapping.ts';
+import { type Opening, type Route, Routes, type RoutesOptions } from './routes.ts';
+import type { Ending, PartitionProducer, ProducerListener, ProducerRequest, TopicOwner } from './topic-owner.ts';
 
 export interface ProducerClient<Tag> extends Pick<ProducerListener<Tag>, 'needsOrder' | 'failed' | 'ended'> {
   /** `partition` is -1 for a plain topic. */

@@ -1,12 +1,12 @@
 import type { Watch } from '@daybook/metadata';
 import type { TopicName } from '@daybook/proto';
 import { DaybookError, forEachOf } from '@daybook/runtime';
-import { topicErrors } from '../../common/contract/errors.js';
-import { Refused } from '../shared/error-mapping.js';
-import { atOwner, isPassing } from '../shared/locate-topic.js';
-import { LocalOwner, type RoutingParts } from './local-owner.js';
-import { type Ending, type TopicOwner, topicDeleted } from './topic-owner.js';
-import type { TopicSet } from './topic-sets.js';
+import { topicErrors } from '../../common/contract/errors.ts';
+import { Refused } from '../shared/error-mapping.ts';
+import { atOwner, isPassing } from '../shared/locate-topic.ts';
+import { LocalOwner, type RoutingParts } from './local-owner.ts';
+import { type Ending, type TopicOwner, topicDeleted } from './topic-owner.ts';
+import type { TopicSet } from './topic-sets.ts';
 
 /** This limit keeps all of a tenant's loading slots busy. Topics that load together share their requests. */
 const attachingAtOnceMax = 256;

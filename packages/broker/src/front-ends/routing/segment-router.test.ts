@@ -1,7 +1,7 @@
 import { parseTopicName } from '@daybook/proto';
 import t from 'tap';
-import { newLayout, type RecoveredSegment, withRecovered } from '../../common/rules/segment-layout.js';
-import { SegmentRouter } from './segment-router.js';
+import { newLayout, type RecoveredSegment, withRecovered } from '../../common/rules/segment-layout.ts';
+import { SegmentRouter } from './segment-router.ts';
 
 /** Whether sequence id 5 counts as stored for the lowest and the highest hash, if only segment 2 has messages of the producer, up to id 9. */
 async function storedAfterRecovery(recovered: RecoveredSegment[]): Promise<boolean[]> {

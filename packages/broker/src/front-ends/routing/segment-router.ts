@@ -1,11 +1,11 @@
 import { mixed, partitionOf, type TopicName } from '@daybook/proto';
 import { wholeMurmur3 } from '@daybook/proto/internal';
 import { forEachOf } from '@daybook/runtime';
-import type { BrokerApi } from '../../admin/broker-api.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { HashRange, Layout, Segment } from '../../common/contract/scalable-topics.js';
-import { activeSegments } from '../../common/rules/segment-layout.js';
-import { PartitionRouter, type RoutingParameters } from './partition-router.js';
+import type { BrokerApi } from '../../admin/broker-api.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { HashRange, Layout, Segment } from '../../common/contract/scalable-topics.ts';
+import { activeSegments } from '../../common/rules/segment-layout.ts';
+import { PartitionRouter, type RoutingParameters } from './partition-router.ts';
 
 type Source = Pick<BrokerApi, 'scalableTopics' | 'partitionedTopics'>;
 

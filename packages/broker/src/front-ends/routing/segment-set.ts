@@ -1,16 +1,16 @@
 import type { Watch } from '@daybook/metadata';
 import { partitionedTopicOf, partitionOf, type TopicName } from '@daybook/proto';
 import { forEachOf, type Timer } from '@daybook/runtime';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { Layout, SubscriptionTemplate } from '../../common/contract/scalable-topics.js';
-import type { InitialPosition, MessageIds, SubscribeOptions } from '../../common/contract/topic.js';
-import { filterProperty } from '../../common/filters/message-filter.js';
-import { holdIn } from '../../common/rules/deletion-hold.js';
-import { ancestorsOf, descendantsOf, readableSegments } from '../../common/rules/segment-layout.js';
-import { comingFilter, wantedFilter } from '../../features/subscriptions/subscription-filter.js';
-import type { RoutingParts } from './local-owner.js';
-import { hasMissedPruned } from './pruned-segments.js';
-import type { Question } from './topic-owner.js';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { Layout, SubscriptionTemplate } from '../../common/contract/scalable-topics.ts';
+import type { InitialPosition, MessageIds, SubscribeOptions } from '../../common/contract/topic.ts';
+import { filterProperty } from '../../common/filters/message-filter.ts';
+import { holdIn } from '../../common/rules/deletion-hold.ts';
+import { ancestorsOf, descendantsOf, readableSegments } from '../../common/rules/segment-layout.ts';
+import { comingFilter, wantedFilter } from '../../features/subscriptions/subscription-filter.ts';
+import type { RoutingParts } from './local-owner.ts';
+import { hasMissedPruned } from './pruned-segments.ts';
+import type { Question } from './topic-owner.ts';
 
 /** Who reads the segments. */
 export interface SegmentConsumer

@@ -1,17 +1,17 @@
 import type { Watch } from '@daybook/metadata';
 import { type EntryId, type LedgerId, MessageEncoder, noEntry, partitionOf } from '@daybook/proto';
 import { DaybookError, forEachOf, type Random, type Timer } from '@daybook/runtime';
-import { topicErrors } from '../../common/contract/errors.js';
-import { routingKeyOf } from '../../common/contract/idempotency.js';
-import type { MessageFacts } from '../../common/contract/topic.js';
-import { factsIn } from '../../common/payloads/message-facts.js';
-import { activeSegments, isConverting } from '../../common/rules/segment-layout.js';
-import { LocalProducer } from './local-producer.js';
-import type { RoutingParameters } from './partition-router.js';
-import { type Partition, type ProducerClient, RoutedProducer } from './routed-producer.js';
-import type { Opening, RoutesOptions } from './routes.js';
-import { SegmentRouter, sequenceBlockSize } from './segment-router.js';
-import { type Ending, type ProducerRequest, topicDeleted } from './topic-owner.js';
+import { topicErrors } from '../../common/contract/errors.ts';
+import { routingKeyOf } from '../../common/contract/idempotency.ts';
+import type { MessageFacts } from '../../common/contract/topic.ts';
+import { factsIn } from '../../common/payloads/message-facts.ts';
+import { activeSegments, isConverting } from '../../common/rules/segment-layout.ts';
+import { LocalProducer } from './local-producer.ts';
+import type { RoutingParameters } from './partition-router.ts';
+import { type Partition, type ProducerClient, RoutedProducer } from './routed-producer.ts';
+import type { Opening, RoutesOptions } from './routes.ts';
+import { SegmentRouter, sequenceBlockSize } from './segment-router.ts';
+import { type Ending, type ProducerRequest, topicDeleted } from './topic-owner.ts';
 
 interface Publish<Tag> {
   readonly tag: Tag;

@@ -1,17 +1,17 @@
 import { type Position, parseTopicName, partitionedTopicOf, type TopicName } from '@daybook/proto';
-import type { BrokerApi } from '../../admin/broker-api.js';
-import type { Action } from '../../common/contract/admin-calls.js';
-import { idBefore } from '../../common/contract/history.js';
-import { scalableErrors } from '../../common/contract/scalable-topics.js';
-import type { InitialPosition, SeekTarget, SubscribeOptions } from '../../common/contract/topic.js';
-import { ancestorsOf, descendantsOf } from '../../common/rules/segment-layout.js';
-import { Refused } from '../shared/error-mapping.js';
-import type { ClientMessageId } from '../shared/message-id-text.js';
-import type { ConsumedTopics } from './consumed-topics.js';
-import type { ConsumerRoute } from './consumer-route.js';
-import { hasGapFrom } from './history/reader-start.js';
-import { numberOf, type RequestContext, StoredTopic } from './history/stored-topic.js';
-import type { MessageSources } from './message-sources.js';
+import type { BrokerApi } from '../../admin/broker-api.ts';
+import type { Action } from '../../common/contract/admin-calls.ts';
+import { idBefore } from '../../common/contract/history.ts';
+import { scalableErrors } from '../../common/contract/scalable-topics.ts';
+import type { InitialPosition, SeekTarget, SubscribeOptions } from '../../common/contract/topic.ts';
+import { ancestorsOf, descendantsOf } from '../../common/rules/segment-layout.ts';
+import { Refused } from '../shared/error-mapping.ts';
+import type { ClientMessageId } from '../shared/message-id-text.ts';
+import type { ConsumedTopics } from './consumed-topics.ts';
+import type { ConsumerRoute } from './consumer-route.ts';
+import { hasGapFrom } from './history/reader-start.ts';
+import { numberOf, type RequestContext, StoredTopic } from './history/stored-topic.ts';
+import type { MessageSources } from './message-sources.ts';
 
 type Targets = { wholes: readonly TopicName[]; routes: readonly ConsumerRoute[] };
 

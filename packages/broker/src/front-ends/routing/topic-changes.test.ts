@@ -3,7 +3,7 @@
 import { decodeMessageIdText, parseTopicName } from '@daybook/proto';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { frontEndUnderTest, rest, TestClient } from '../shared/testing/front-end-under-test.js';
+import { frontEndUnderTest, rest, TestClient } from '../shared/testing/front-end-under-test.ts';
 
 const namespace = 'persistent/public/default';
 const topic = `${namespace}/t`;

@@ -1,8 +1,8 @@
 import type { Watch } from '@daybook/metadata';
-import type { PartitionedTopic } from '../../common/contract/broker.js';
-import { activeSegments } from '../../common/rules/segment-layout.js';
-import type { ConsumerRoute } from './consumer-route.js';
-import type { Routes, RoutesOptions } from './routes.js';
+import type { PartitionedTopic } from '../../common/contract/broker.ts';
+import { activeSegments } from '../../common/rules/segment-layout.ts';
+import type { ConsumerRoute } from './consumer-route.ts';
+import type { Routes, RoutesOptions } from './routes.ts';
 
 const againMs = 500;
 

@@ -1,6 +1,6 @@
 import { parseTopicName } from '@daybook/proto';
 import t from 'tap';
-import { TopicOrigin } from './topic-origin.js';
+import { TopicOrigin } from './topic-origin.ts';
 
 const at = (entryId: number) => ({ ledgerId: 7, entryId });
 

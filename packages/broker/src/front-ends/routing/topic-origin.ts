@@ -2,10 +2,10 @@ import { createHash } from 'node:crypto';
 import { ledgerErrors } from '@daybook/ledger';
 import { type EntryId, type LedgerId, type Position, partitionedTopicOf, type TopicName } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
-import type { BrokerApi } from '../../admin/broker-api.js';
-import { beforeAll } from '../../storage/managed-ledger-api.js';
-import { createdKey, incarnationKey } from '../../topics/base/log-properties.js';
-import type { Topic } from '../../topics/topic/topic.js';
+import type { BrokerApi } from '../../admin/broker-api.ts';
+import { beforeAll } from '../../storage/managed-ledger-api.ts';
+import { createdKey, incarnationKey } from '../../topics/base/log-properties.ts';
+import type { Topic } from '../../topics/topic/topic.ts';
 
 /*
  * Message ids are unique only within one history of one cluster. An origin identifies that history for one topic or

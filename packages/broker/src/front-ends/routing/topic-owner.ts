@@ -1,7 +1,7 @@
 import type { EntryId, LedgerId, Position, TopicName } from '@daybook/proto';
-import type { Failure } from '../../common/contract/dead-letters.js';
-import type { StoredId } from '../../common/contract/idempotency.js';
-import type { Attempt } from '../../common/contract/jobs.js';
+import type { Failure } from '../../common/contract/dead-letters.ts';
+import type { StoredId } from '../../common/contract/idempotency.ts';
+import type { Attempt } from '../../common/contract/jobs.ts';
 import type {
   ConsumerSession,
   Delivery,
@@ -14,9 +14,9 @@ import type {
   SubscribeOptions,
   TopicConsumer,
   TopicProducer,
-} from '../../common/contract/topic.js';
-import { type closeCodes, ownerLostReason } from '../shared/close-codes.js';
-import type { DepartureSignal } from './departure.js';
+} from '../../common/contract/topic.ts';
+import { type closeCodes, ownerLostReason } from '../shared/close-codes.ts';
+import type { DepartureSignal } from './departure.ts';
 
 /**
  * The broker that serves a topic: this one or a peer. Both calls reject as `Topic` does. They

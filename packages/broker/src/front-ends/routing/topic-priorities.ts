@@ -1,6 +1,6 @@
 import { partitionedTopicOf, type TopicName } from '@daybook/proto';
 import type { Clock, Timer } from '@daybook/runtime';
-import type { CreditPool, TopicConsumer } from '../../common/contract/topic.js';
+import type { CreditPool, TopicConsumer } from '../../common/contract/topic.ts';
 
 export interface Ranked {
   readonly topic: TopicName;

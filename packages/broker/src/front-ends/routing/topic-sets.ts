@@ -1,16 +1,16 @@
 import type { Watch } from '@daybook/metadata';
 import { parseTopicName, partitionedTopicOf, partitionOf, type TopicName } from '@daybook/proto';
 import { inSlices, mapInSteps } from '@daybook/runtime/internal';
-import type { BrokerApi } from '../../admin/broker-api.js';
-import type { Growth } from '../../common/contract/broker.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import { sortedNames, type TopicGroup } from '../../common/contract/topic-groups.js';
-import { allOf } from '../../common/contract/watches.js';
-import type { Work } from '../../common/contract/work.js';
-import { hasDeadLetterName } from '../../common/payloads/letter-format.js';
-import { Refused } from '../shared/error-mapping.js';
-import { findPartitioned } from '../shared/scalable-for-client.js';
-import { matchingTopics } from '../shared/topic-pattern.js';
+import type { BrokerApi } from '../../admin/broker-api.ts';
+import type { Growth } from '../../common/contract/broker.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import { sortedNames, type TopicGroup } from '../../common/contract/topic-groups.ts';
+import { allOf } from '../../common/contract/watches.ts';
+import type { Work } from '../../common/contract/work.ts';
+import { hasDeadLetterName } from '../../common/payloads/letter-format.ts';
+import { Refused } from '../shared/error-mapping.ts';
+import { findPartitioned } from '../shared/scalable-for-client.ts';
+import { matchingTopics } from '../shared/topic-pattern.ts';
 
 type Source = Pick<BrokerApi, 'partitionedTopics' | 'topics'>;
 

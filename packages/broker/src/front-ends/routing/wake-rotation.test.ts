@@ -1,6 +1,6 @@
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
-import { WakeRotation } from './wake-rotation.js';
+import { WakeRotation } from './wake-rotation.ts';
 
 /** Topics with one message each, which they deliver when they are woken while there is room. */
 function topicsWithOneMessage(count) {

@@ -1,6 +1,6 @@
 import { mixed } from '@daybook/proto';
 import type { Clock, Timer } from '@daybook/runtime';
-import type { TopicConsumer } from '../../common/contract/topic.js';
+import type { TopicConsumer } from '../../common/contract/topic.ts';
 
 export interface Wakeable {
   readonly consumer: Pick<TopicConsumer, 'hasBacklog' | 'writable'> | undefined;

@@ -1,7 +1,7 @@
 import { partitionedTopicOf } from '@daybook/proto';
-import type { Attempt, WorkerReport } from '../../common/contract/jobs.js';
-import type { ConsumerRoute } from './consumer-route.js';
-import type { MessageSources } from './message-sources.js';
+import type { Attempt, WorkerReport } from '../../common/contract/jobs.ts';
+import type { ConsumerRoute } from './consumer-route.ts';
+import type { MessageSources } from './message-sources.ts';
 
 /** Where a worker says that something is from. A consumer of one topic names no topic. */
 export interface Source {

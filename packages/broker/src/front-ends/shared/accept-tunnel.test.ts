@@ -3,8 +3,8 @@ import { createServer } from 'node:http';
 import { connect } from 'node:net';
 import { RealClock } from '@daybook/runtime/real';
 import t from 'tap';
-import { acceptTunnel } from './accept-tunnel.js';
-import { forwardedHeader } from './forward.js';
+import { acceptTunnel } from './accept-tunnel.ts';
+import { forwardedHeader } from './forward.ts';
 
 /** Returns both ends of a connection on which a broker has asked for a tunnel. */
 async function requestTunnel(t) {

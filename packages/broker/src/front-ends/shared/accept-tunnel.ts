@@ -1,12 +1,12 @@
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Clock } from '@daybook/runtime';
-import type { BrokerApi } from '../../admin/broker-api.js';
-import type { Caller } from '../../common/contract/topic.js';
-import { hangUpRefusing } from '../../common/sockets/hang-up.js';
-import type { ConnectionLimits } from './connection-limits.js';
-import { Refused } from './error-mapping.js';
-import { clientOf } from './forward.js';
+import type { BrokerApi } from '../../admin/broker-api.ts';
+import type { Caller } from '../../common/contract/topic.ts';
+import { hangUpRefusing } from '../../common/sockets/hang-up.ts';
+import type { ConnectionLimits } from './connection-limits.ts';
+import { Refused } from './error-mapping.ts';
+import { clientOf } from './forward.ts';
 
 /** The receiving end of `Forwarder.tunnel`. If the other side is a broker, `accepted` gets its client. */
 export async function acceptTunnel(

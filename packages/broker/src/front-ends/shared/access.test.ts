@@ -1,6 +1,6 @@
 import t from 'tap';
-import { Access } from './access.js';
-import { frontEndUnderTest, raw, rest, TestClient } from './testing/front-end-under-test.js';
+import { Access } from './access.ts';
+import { frontEndUnderTest, raw, rest, TestClient } from './testing/front-end-under-test.ts';
 
 const origins = { allowedOrigins: ['https://console.example', 'null'], allowedHosts: ['broker.example'] };
 

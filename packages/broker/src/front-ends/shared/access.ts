@@ -1,7 +1,7 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import type { Socket } from 'node:net';
-import { defineRequestErrors } from '../../common/contract/request-errors.js';
-import type { Caller } from '../../common/contract/topic.js';
+import { defineRequestErrors } from '../../common/contract/request-errors.ts';
+import type { Caller } from '../../common/contract/topic.ts';
 
 export const accessErrors = defineRequestErrors('ACCESS', {
   ORIGIN_REFUSED: {

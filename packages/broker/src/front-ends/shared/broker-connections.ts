@@ -2,7 +2,7 @@ import { connect, isIP } from 'node:net';
 import { connect as connectEncrypted } from 'node:tls';
 import type { Logger } from '@daybook/runtime';
 import type { CertificateFiles } from '@daybook/runtime/real';
-import type { ToBrokers } from '../../common/contract/broker.js';
+import type { ToBrokers } from '../../common/contract/broker.ts';
 
 interface EncryptedParts {
   readonly certificates: Pick<CertificateFiles, 'current'>;

@@ -1,10 +1,10 @@
 import { RealClock } from '@daybook/runtime/real';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { RawClient } from '../binary/testing/raw-client.js';
-import { httpProbes } from './broker-probes.js';
-import { frontEndUnderTest, rest, TestClient } from './testing/front-end-under-test.js';
-import { as, withTokens } from './testing/tokens.js';
+import { RawClient } from '../binary/testing/raw-client.ts';
+import { httpProbes } from './broker-probes.ts';
+import { frontEndUnderTest, rest, TestClient } from './testing/front-end-under-test.ts';
+import { as, withTokens } from './testing/tokens.ts';
 
 t.test('a broker that alone has lost its session → it disconnects and refuses clients of every front end until it rejoins', async (t) => {
   const options = { binary: { port: 0 }, config: withTokens };

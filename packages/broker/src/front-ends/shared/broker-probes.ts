@@ -1,8 +1,8 @@
 import { type HttpResponse, httpRequest } from '@daybook/runtime/internal';
-import type { BrokerApi } from '../../admin/broker-api.js';
-import type { BrokerProbes } from '../../common/contract/broker.js';
-import { Refused } from './error-mapping.js';
-import { readRefusal } from './forward.js';
+import type { BrokerApi } from '../../admin/broker-api.ts';
+import type { BrokerProbes } from '../../common/contract/broker.ts';
+import { Refused } from './error-mapping.ts';
+import { readRefusal } from './forward.ts';
 
 /** In the response of `/healthz`. */
 export const clockHeader = 'x-daybook-clock-ms';

@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 import type { Clock, Random } from '@daybook/runtime';
-import type { ConnectionUse } from '../../common/contract/connections.js';
-import type { Caller } from '../../common/contract/topic.js';
+import type { ConnectionUse } from '../../common/contract/connections.ts';
+import type { Caller } from '../../common/contract/topic.ts';
 
 export interface ClientConnection {
   readonly caller: Caller;

@@ -1,10 +1,10 @@
-import type { BrokerApi } from '../../admin/broker-api.js';
-import { schemaStrategy } from '../../cluster/policies/schema-strategy.js';
-import type { Schema } from '../../common/contract/schemas.js';
-import type { Caller } from '../../common/contract/topic.js';
-import { refuseUser } from '../../common/contract/users.js';
-import { schemaErrors } from '../../common/schemas/errors.js';
-import type { Topic } from '../../topics/topic/topic.js';
+import type { BrokerApi } from '../../admin/broker-api.ts';
+import { schemaStrategy } from '../../cluster/policies/schema-strategy.ts';
+import type { Schema } from '../../common/contract/schemas.ts';
+import type { Caller } from '../../common/contract/topic.ts';
+import { refuseUser } from '../../common/contract/users.ts';
+import { schemaErrors } from '../../common/schemas/errors.ts';
+import type { Topic } from '../../topics/topic/topic.ts';
 
 /** The version of a schema that a client brings along. It is added if it is new and the policies allow that. */
 export async function versionOfClientSchema(

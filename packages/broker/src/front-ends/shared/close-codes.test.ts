@@ -1,5 +1,5 @@
 import t from 'tap';
-import { closeCodes, closeReason } from './close-codes.js';
+import { closeCodes, closeReason } from './close-codes.ts';
 
 t.test('close codes: all may be sent', async (t) => {
   for (const [name, code] of Object.entries(closeCodes)) {

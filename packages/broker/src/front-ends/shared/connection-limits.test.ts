@@ -7,9 +7,9 @@ import { connect } from 'node:tls';
 import { parseTopicName } from '@daybook/proto';
 import { Metrics } from '@daybook/runtime';
 import t from 'tap';
-import { Authority } from './testing/authority.js';
-import { fastClock, frontEndUnderTest, raw, rest, TestClient } from './testing/front-end-under-test.js';
-import { as, withTokens } from './testing/tokens.js';
+import { Authority } from './testing/authority.ts';
+import { fastClock, frontEndUnderTest, raw, rest, TestClient } from './testing/front-end-under-test.ts';
+import { as, withTokens } from './testing/tokens.ts';
 
 const topics = '/admin/v2/persistent/public/default';
 const producer = 'producer/persistent/public/default/t';

@@ -1,9 +1,9 @@
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Clock, DaybookError, Metrics } from '@daybook/runtime';
-import type { BrokerGate } from '../../cluster/auth/gate.js';
-import { accessErrors } from './access.js';
-import { isFromBroker } from './forward.js';
+import type { BrokerGate } from '../../cluster/auth/gate.ts';
+import { accessErrors } from './access.ts';
+import { isFromBroker } from './forward.ts';
 
 /** How many new connections may wait for the broker, as when all its clients reconnect. The system's `somaxconn` caps it. */
 export const listenBacklog = 32_768;

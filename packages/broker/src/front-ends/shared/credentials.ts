@@ -1,8 +1,8 @@
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
-import type { Credentials } from '../../common/contract/gate.js';
-import { brokerTokenIn, forwardedHeader } from './forward.js';
-import { parseQuery } from './request-target.js';
-import { certificateOf } from './tls-listener.js';
+import type { Credentials } from '../../common/contract/gate.ts';
+import { brokerTokenIn, forwardedHeader } from './forward.ts';
+import { parseQuery } from './request-target.ts';
+import { certificateOf } from './tls-listener.ts';
 
 /** Begins the WebSocket sub-protocol that carries a token: pages cannot set headers, and an address is kept in histories and logs. */
 const protocolPrefix = 'daybook.token.';

@@ -1,6 +1,6 @@
 import t from 'tap';
-import { frontEndUnderTest, rest, TestClient, TestCluster } from './testing/front-end-under-test.js';
-import { as, withTokens } from './testing/tokens.js';
+import { frontEndUnderTest, rest, TestClient, TestCluster } from './testing/front-end-under-test.ts';
+import { as, withTokens } from './testing/tokens.ts';
 
 const key = 'k'.repeat(16);
 /** Through another broker, which has lost its connection to this one. */

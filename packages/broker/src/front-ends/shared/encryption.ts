@@ -7,7 +7,7 @@ import {
   type KeyValue,
   type MessageMetadata,
 } from '@daybook/proto';
-import type { PublishRequest } from './entry-codec.js';
+import type { PublishRequest } from './entry-codec.ts';
 
 /*
  * Clients encrypt, and clients decrypt. The broker keeps what they say about it with the message: the keys, themselves encrypted, of a producer, and the parameter

@@ -1,7 +1,7 @@
 import { decodeMessage, MessageEncoder } from '@daybook/proto';
 import t from 'tap';
-import { readProducerFrame } from '../websocket/producer-frame.js';
-import { PublishRequest } from './entry-codec.js';
+import { readProducerFrame } from '../websocket/producer-frame.ts';
+import { PublishRequest } from './entry-codec.ts';
 
 const nowMs = 1_795_972_037_041;
 

@@ -1,6 +1,6 @@
 import type { OutgoingMessage } from '@daybook/proto';
-import type { MessageFacts } from '../../common/contract/topic.js';
-import type { TransactionId } from '../../common/contract/transactions.js';
+import type { MessageFacts } from '../../common/contract/topic.ts';
+import type { TransactionId } from '../../common/contract/transactions.ts';
 
 interface Encryption {
   readonly parameter?: string | undefined;

@@ -2,10 +2,10 @@
 
 import { DaybookError, definedErrors } from '@daybook/runtime';
 import t from 'tap';
-import '../../index.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import { statusOfCode } from '../../common/contract/request-errors.js';
-import { statusOf } from './error-mapping.js';
+import '../../index.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import { statusOfCode } from '../../common/contract/request-errors.ts';
+import { statusOf } from './error-mapping.ts';
 
 /** Areas whose errors end a process or a command before there is a request to answer, or never leave their package. */
 const startUpAreas = new Set(['AUTH_CONFIG', 'BROKER_CONFIG', 'BYTES', 'CLUSTER', 'CONFIG', 'LIFECYCLE', 'TEXT', 'TLS']);

@@ -2,10 +2,10 @@ import { ledgerErrors } from '@daybook/ledger';
 import { metadataErrors } from '@daybook/metadata';
 import { protoErrors } from '@daybook/proto';
 import { byteBudgetErrors, casErrors, DaybookError, diskErrors } from '@daybook/runtime';
-import { type Status, statusOfCode } from '../../common/contract/request-errors.js';
-import { codeOfStatus } from '../../common/sockets/hang-up.js';
-import { managedLedgerErrors } from '../../storage/errors.js';
-import { objectErrors } from '../../storage/offload/objects/object-store.js';
+import { type Status, statusOfCode } from '../../common/contract/request-errors.ts';
+import { codeOfStatus } from '../../common/sockets/hang-up.ts';
+import { managedLedgerErrors } from '../../storage/errors.ts';
+import { objectErrors } from '../../storage/offload/objects/object-store.ts';
 
 /** Ends the handling of a request with a status and its reason: for what concerns that request alone. */
 export class Refused extends Error {

@@ -1,8 +1,8 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { TopicName } from '@daybook/proto';
-import type { Identity } from '../../common/contract/gate.js';
-import type { Caller } from '../../common/contract/topic.js';
+import type { Identity } from '../../common/contract/gate.ts';
+import type { Caller } from '../../common/contract/topic.ts';
 
 /** A request for server-sent events. */
 export interface EventRequest {

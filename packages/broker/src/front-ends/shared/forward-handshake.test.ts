@@ -3,7 +3,7 @@ import { createServer } from 'node:net';
 import { PassThrough } from 'node:stream';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
-import { Forwarder } from './forward.js';
+import { Forwarder } from './forward.ts';
 
 t.test('forwarder: the other broker’s session ends during a silent handshake → it fails at once, without its timeout', async (t) => {
   const server = createServer((socket) => socket.on('error', () => undefined).resume()).listen(0, '127.0.0.1');

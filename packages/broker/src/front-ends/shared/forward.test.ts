@@ -5,7 +5,7 @@ import { parseTopicName } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
 import { freePort, until } from '@daybook/runtime/testing';
 import t, { type Test } from 'tap';
-import { fastClock, frontEndUnderTest, raw, rest, TestClient, type UnderTest, upgradeHeaders } from './testing/front-end-under-test.js';
+import { fastClock, frontEndUnderTest, raw, rest, TestClient, type UnderTest, upgradeHeaders } from './testing/front-end-under-test.ts';
 
 const topic = parseTopicName('t');
 const path = '/admin/v2/persistent/public/default/t';

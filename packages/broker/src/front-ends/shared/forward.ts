@@ -10,16 +10,16 @@ import {
 import type { Socket } from 'node:net';
 import type { Clock } from '@daybook/runtime';
 import { hasSpareDescriptor } from '@daybook/runtime/internal';
-import type { BrokerApi } from '../../admin/broker-api.js';
-import type { BrokerGate } from '../../cluster/auth/gate.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { Identity } from '../../common/contract/gate.js';
-import type { Caller } from '../../common/contract/topic.js';
-import { hangUp, hangUpRefusing } from '../../common/sockets/hang-up.js';
-import { callerOf } from './access.js';
-import { closeCodes, closeFrame, ownerLostReason } from './close-codes.js';
-import { Refused } from './error-mapping.js';
-import { FrameBoundary } from './frame-boundary.js';
+import type { BrokerApi } from '../../admin/broker-api.ts';
+import type { BrokerGate } from '../../cluster/auth/gate.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { Identity } from '../../common/contract/gate.ts';
+import type { Caller } from '../../common/contract/topic.ts';
+import { hangUp, hangUpRefusing } from '../../common/sockets/hang-up.ts';
+import { callerOf } from './access.ts';
+import { closeCodes, closeFrame, ownerLostReason } from './close-codes.ts';
+import { Refused } from './error-mapping.ts';
+import { FrameBoundary } from './frame-boundary.ts';
 
 /** Set on every forwarded call, to the id of the broker that forwarded it: the next one answers or gives up, it never forwards again. */
 export const forwardedHeader = 'x-daybook-forwarded';

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { FrameBoundary } from './frame-boundary.js';
+import { FrameBoundary } from './frame-boundary.ts';
 
 function frame(opcode: number, bytes: number): Buffer {
   const head =

@@ -1,8 +1,8 @@
 import type { Clock } from '@daybook/runtime';
 import { takeTurn } from '@daybook/runtime/internal';
-import type { Accounts } from '../../common/contract/accounts.js';
-import type { Identity } from '../../common/contract/gate.js';
-import { Refused } from './error-mapping.js';
+import type { Accounts } from '../../common/contract/accounts.ts';
+import type { Identity } from '../../common/contract/gate.ts';
+import { Refused } from './error-mapping.ts';
 /** An estimate for accepting a socket, forwarding one, or opening a few channels. */
 export const handshakeCpuMs = 0.2;
 

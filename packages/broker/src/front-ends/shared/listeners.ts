@@ -1,5 +1,5 @@
-import type { BinaryAddresses, Listener } from '../../common/contract/broker.js';
-import { Refused } from './error-mapping.js';
+import type { BinaryAddresses, Listener } from '../../common/contract/broker.ts';
+import { Refused } from './error-mapping.ts';
 
 /** The URLs of a named listener; by default those of the first configured one, or the broker's own. */
 export function listenerOf({ own, listeners }: BinaryAddresses, name: string | undefined): Listener {

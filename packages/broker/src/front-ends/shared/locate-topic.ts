@@ -1,8 +1,8 @@
 import type { TopicName } from '@daybook/proto';
 import { type Clock, DaybookError } from '@daybook/runtime';
 import { backoffMs } from '@daybook/runtime/internal';
-import type { BrokerApi } from '../../admin/broker-api.js';
-import { isLimitReached, topicErrors } from '../../common/contract/errors.js';
+import type { BrokerApi } from '../../admin/broker-api.ts';
+import { isLimitReached, topicErrors } from '../../common/contract/errors.ts';
 
 /** What became of something that only a topic's own broker can do. */
 export type AtOwner<T> = { kind: 'here'; result: T } | { kind: 'elsewhere'; brokerId: string };

@@ -1,7 +1,7 @@
 import t from 'tap';
-import { RawClient } from '../binary/testing/raw-client.js';
-import { frontEndUnderTest, rest } from './testing/front-end-under-test.js';
-import { as, tokenOf, withTokens } from './testing/tokens.js';
+import { RawClient } from '../binary/testing/raw-client.ts';
+import { frontEndUnderTest, rest } from './testing/front-end-under-test.ts';
+import { as, tokenOf, withTokens } from './testing/tokens.ts';
 
 const coordinators = 'persistent://pulsar/system/transaction_coordinator_assign';
 const pathOf = (topic: string): string => topic.replace('://', '/');

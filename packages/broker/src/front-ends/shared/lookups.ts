@@ -1,18 +1,18 @@
 import { parseTopicName, partitionedTopicOf, type TopicName } from '@daybook/proto';
 import { scalableNameOf } from '@daybook/proto/internal';
 import { eachInSteps, inSlices } from '@daybook/runtime/internal';
-import type { BrokerApi } from '../../admin/broker-api.js';
-import { isSystemTopic } from '../../cluster/policies/names.js';
-import type { Listener } from '../../common/contract/broker.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { Rule } from '../../common/contract/gate.js';
-import { scalableErrors } from '../../common/contract/scalable-topics.js';
-import type { Caller } from '../../common/contract/topic.js';
-import type { TopicGroup } from '../../common/contract/topic-groups.js';
-import { coordinatorsTopic, isCoordinatorTopic, transactionErrors } from '../../common/contract/transactions.js';
-import type { Work } from '../../common/contract/work.js';
-import { listenerOf } from './listeners.js';
-import { partitionsForClient } from './partitions-for-client.js';
+import type { BrokerApi } from '../../admin/broker-api.ts';
+import { isSystemTopic } from '../../cluster/policies/names.ts';
+import type { Listener } from '../../common/contract/broker.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { Rule } from '../../common/contract/gate.ts';
+import { scalableErrors } from '../../common/contract/scalable-topics.ts';
+import type { Caller } from '../../common/contract/topic.ts';
+import type { TopicGroup } from '../../common/contract/topic-groups.ts';
+import { coordinatorsTopic, isCoordinatorTopic, transactionErrors } from '../../common/contract/transactions.ts';
+import type { Work } from '../../common/contract/work.ts';
+import { listenerOf } from './listeners.ts';
+import { partitionsForClient } from './partitions-for-client.ts';
 
 /* The lookups of Pulsar's clients. The binary protocol and HTTP differ only in how they encode the results. */
 

@@ -1,9 +1,9 @@
 import { batchMessagesMax, decodeMessageIdText, messageIdText, type Position, positionOf, protoErrors } from '@daybook/proto';
 import { type AnyMessageId, messageIdForms, parseAnyMessageId } from '@daybook/proto/browser';
 import { scanMessageId } from '@daybook/proto/internal';
-import type { ScanCursor } from '../../common/contract/scan.js';
-import type { MessageIds } from '../../common/contract/topic.js';
-import { base64Fault } from './strict-base64.js';
+import type { ScanCursor } from '../../common/contract/scan.ts';
+import type { MessageIds } from '../../common/contract/topic.ts';
+import { base64Fault } from './strict-base64.ts';
 
 /** A message as a client names it. */
 export interface ClientMessageId extends MessageIds {

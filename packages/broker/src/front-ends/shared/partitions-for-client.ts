@@ -1,13 +1,13 @@
 import type { TopicName } from '@daybook/proto';
 import { hasPartitionMark } from '@daybook/proto';
-import type { BrokerApi } from '../../admin/broker-api.js';
-import { topicCreation } from '../../cluster/policies/auto-creation.js';
-import { isSystemTopic } from '../../cluster/policies/names.js';
-import { effectivePolicies } from '../../cluster/policies/policy-table.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { Caller } from '../../common/contract/topic.js';
-import { isPolicyEventsTopic } from '../../features/replication/policies/policy-events.js';
-import { findPartitioned } from './scalable-for-client.js';
+import type { BrokerApi } from '../../admin/broker-api.ts';
+import { topicCreation } from '../../cluster/policies/auto-creation.ts';
+import { isSystemTopic } from '../../cluster/policies/names.ts';
+import { effectivePolicies } from '../../cluster/policies/policy-table.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { Caller } from '../../common/contract/topic.ts';
+import { isPolicyEventsTopic } from '../../features/replication/policies/policy-events.ts';
+import { findPartitioned } from './scalable-for-client.ts';
 
 /**
  * The partition count for a client that connects to each partition by itself; 0 for a plain topic. Where topics are

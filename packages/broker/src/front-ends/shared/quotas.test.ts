@@ -1,5 +1,5 @@
 import t from 'tap';
-import { frontEndUnderTest, rest, TestClient } from './testing/front-end-under-test.js';
+import { frontEndUnderTest, rest, TestClient } from './testing/front-end-under-test.ts';
 
 const namespace = '/admin/v2/namespaces/public/default';
 const topic = '/admin/v2/persistent/public/default/t';

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { parseRequestTarget } from './request-target.js';
+import { parseRequestTarget } from './request-target.ts';
 
 t.test('request target: paths → split before they are decoded, each part decoded once', async (t) => {
   const table: [string, string[] | undefined][] = [

@@ -1,9 +1,9 @@
 import { partitionedTopicOf, type TopicName } from '@daybook/proto';
-import type { BrokerApi } from '../../admin/broker-api.js';
-import type { PartitionedTopic } from '../../common/contract/broker.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import { type Layout, scalableErrors } from '../../common/contract/scalable-topics.js';
-import type { Caller } from '../../common/contract/topic.js';
+import type { BrokerApi } from '../../admin/broker-api.ts';
+import type { PartitionedTopic } from '../../common/contract/broker.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import { type Layout, scalableErrors } from '../../common/contract/scalable-topics.ts';
+import type { Caller } from '../../common/contract/topic.ts';
 
 /** The record of a partitioned or scalable topic. A topic whose own log is open here has none, so that needs no read. */
 export async function findPartitioned(

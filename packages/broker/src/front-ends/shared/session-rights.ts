@@ -1,12 +1,12 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Watch } from '@daybook/metadata';
 import type { TopicName } from '@daybook/proto';
-import type { BrokerGate } from '../../cluster/auth/gate.js';
-import { authErrors } from '../../common/contract/auth-errors.js';
-import type { Identity, Rule, Target } from '../../common/contract/gate.js';
-import type { Caller } from '../../common/contract/topic.js';
-import { permissionOf } from '../../common/contract/users.js';
-import { type CloseCode, closeCodes } from './close-codes.js';
+import type { BrokerGate } from '../../cluster/auth/gate.ts';
+import { authErrors } from '../../common/contract/auth-errors.ts';
+import type { Identity, Rule, Target } from '../../common/contract/gate.ts';
+import type { Caller } from '../../common/contract/topic.ts';
+import { permissionOf } from '../../common/contract/users.ts';
+import { type CloseCode, closeCodes } from './close-codes.ts';
 
 export type SessionRule = readonly [Rule, Target];
 

@@ -1,5 +1,5 @@
 import { batchedBytesMax } from '@daybook/proto';
-import type { PublishRequest } from './entry-codec.js';
+import type { PublishRequest } from './entry-codec.ts';
 
 /**
  * Which messages, that came together, are stored as one entry: runs, so that their order stays. An entry has one key and one time to be delivered for all that is in it,

@@ -12,10 +12,10 @@ import { CertificateFiles, RealClock } from '@daybook/runtime/real';
 import { freePort } from '@daybook/runtime/testing';
 import t from 'tap';
 import { WebSocket } from 'ws';
-import { Authority } from './testing/authority.js';
-import { fastClock, frontEndUnderTest, peersOf, rest, TestClient, TestCluster } from './testing/front-end-under-test.js';
-import { as, withTokens } from './testing/tokens.js';
-import { listenWithTls } from './tls-listener.js';
+import { Authority } from './testing/authority.ts';
+import { fastClock, frontEndUnderTest, peersOf, rest, TestClient, TestCluster } from './testing/front-end-under-test.ts';
+import { as, withTokens } from './testing/tokens.ts';
+import { listenWithTls } from './tls-listener.ts';
 
 const topics = '/admin/v2/persistent/public/default';
 

@@ -4,8 +4,8 @@ import { createServer, TLSSocket } from 'node:tls';
 import type { Clock, Logger } from '@daybook/runtime';
 import { keepDescriptorReserve } from '@daybook/runtime/internal';
 import { CertificateFiles, rareWarnings, tellRefused } from '@daybook/runtime/real';
-import type { Credentials } from '../../common/contract/gate.js';
-import { listenBacklog } from './connection-limits.js';
+import type { Credentials } from '../../common/contract/gate.ts';
+import { listenBacklog } from './connection-limits.ts';
 
 export interface TlsOptions {
   /** 0: a free one. */

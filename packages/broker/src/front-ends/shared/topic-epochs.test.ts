@@ -1,5 +1,5 @@
 import t from 'tap';
-import { parseTopicEpochs, topicEpochsText } from './topic-epochs.js';
+import { parseTopicEpochs, topicEpochsText } from './topic-epochs.ts';
 
 t.test('the text keeps the epoch of each partition, and stays short', async (t) => {
   const text = topicEpochsText([7, ...Array(9997).fill(2), -1]);

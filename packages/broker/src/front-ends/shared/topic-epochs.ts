@@ -1,4 +1,4 @@
-import { partitionsMax } from '../../common/contract/topic-groups.js';
+import { partitionsMax } from '../../common/contract/topic-groups.ts';
 
 /* The epochs of an exclusive producer's partitions as URL text. Runs of `EPOCHxCOUNT` keep it short for any number of partitions. */
 

@@ -1,8 +1,8 @@
 import { partitionedTopicOf, type TopicName } from '@daybook/proto';
 import { inOneSlice } from '@daybook/runtime/internal';
-import type { TopicGroup } from '../../common/contract/topic-groups.js';
-import type { Work } from '../../common/contract/work.js';
-import { inWorker } from '../../common/workers/in-worker.js';
+import type { TopicGroup } from '../../common/contract/topic-groups.ts';
+import type { Work } from '../../common/contract/work.ts';
+import { inWorker } from '../../common/workers/in-worker.ts';
 
 const patternLengthMax = 64 * 1024;
 /** The deadline of a pattern applies to so many names. */

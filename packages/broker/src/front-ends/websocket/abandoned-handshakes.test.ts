@@ -3,7 +3,7 @@ import { connect } from 'node:net';
 import { parseTopicName } from '@daybook/proto';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { fastClock, frontEndUnderTest, rest, TestClient, upgradeHeaders } from '../shared/testing/front-end-under-test.js';
+import { fastClock, frontEndUnderTest, rest, TestClient, upgradeHeaders } from '../shared/testing/front-end-under-test.ts';
 
 const topic = 'persistent/public/default/t';
 const exclusiveSessions = { consumer: `consumer/${topic}/s`, producer: `producer/${topic}?producerName=p` };

@@ -1,8 +1,8 @@
 import type { Clock } from '@daybook/runtime';
 import { OneAtATime, within } from '@daybook/runtime/internal';
-import { Refused } from '../shared/error-mapping.js';
-import type { Departure } from './session-parts.js';
-import type { SessionRequest } from './session-request.js';
+import { Refused } from '../shared/error-mapping.ts';
+import type { Departure } from './session-parts.ts';
+import type { SessionRequest } from './session-request.ts';
 
 /** How long an abandoned handshake can delay others. */
 const delayMaxMs = 30_000;

@@ -1,7 +1,7 @@
 // The receipts and notices of producers, consumers and readers, as octet texts.
 import { type EntryId, type LedgerId, messageIdText, partitionedTopicOf, type TopicName } from '@daybook/proto';
-import { jsonText } from '../shared/octet-texts.js';
-import type { PublishRefusal } from './producer-frame.js';
+import { jsonText } from '../shared/octet-texts.ts';
+import type { PublishRefusal } from './producer-frame.ts';
 
 const plain = /^[A-Za-z0-9_.:+/= -]*$/;
 

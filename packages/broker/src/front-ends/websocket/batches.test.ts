@@ -1,7 +1,7 @@
 import { parseTopicName } from '@daybook/proto';
 import t from 'tap';
-import { binaryFrame, messagesOf } from '../shared/testing/binary-frames.js';
-import { frontEndUnderTest, TestClient } from '../shared/testing/front-end-under-test.js';
+import { binaryFrame, messagesOf } from '../shared/testing/binary-frames.ts';
+import { frontEndUnderTest, TestClient } from '../shared/testing/front-end-under-test.ts';
 
 const topic = 'persistent/public/default/batches';
 const base64 = (text: string) => Buffer.from(text).toString('base64');

@@ -1,12 +1,12 @@
 import { Queue } from '@daybook/runtime/internal';
-import type { ConnectionUse } from '../../common/contract/connections.js';
-import type { Caller } from '../../common/contract/topic.js';
-import type { MemoryAccount } from '../../common/memory/fair-budget.js';
-import { closeCodes } from '../shared/close-codes.js';
-import { jsonText } from '../shared/octet-texts.js';
-import type { SessionRights } from '../shared/session-rights.js';
-import { binaryTrailerOf, type Downloads } from './downloads.js';
-import type { ClientSession, SessionHandler, TooLargeMessage } from './session-socket.js';
+import type { ConnectionUse } from '../../common/contract/connections.ts';
+import type { Caller } from '../../common/contract/topic.ts';
+import type { MemoryAccount } from '../../common/memory/fair-budget.ts';
+import { closeCodes } from '../shared/close-codes.ts';
+import { jsonText } from '../shared/octet-texts.ts';
+import type { SessionRights } from '../shared/session-rights.ts';
+import { binaryTrailerOf, type Downloads } from './downloads.ts';
+import type { ClientSession, SessionHandler, TooLargeMessage } from './session-socket.ts';
 
 /** The client gets credit in steps of this. */
 const creditStepBytes = 32 * 1024;

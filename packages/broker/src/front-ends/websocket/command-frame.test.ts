@@ -1,7 +1,7 @@
 import { type EntryId, type LedgerId, messageIdText } from '@daybook/proto';
 import fc from 'fast-check';
 import t from 'tap';
-import { readCommand, readReaderCommand, scanAcknowledgement, scanAcknowledgements } from './command-frame.js';
+import { readCommand, readReaderCommand, scanAcknowledgement, scanAcknowledgements } from './command-frame.ts';
 
 const read = (frame: string) => readCommand(Buffer.from(frame));
 

@@ -1,13 +1,13 @@
 import { JsonSyntaxError, type LiteralJson, NumberText, parseLiteralJson } from '@daybook/proto';
-import { parseOffsetTime } from '../../common/codecs/iso-time.js';
-import type { Failure } from '../../common/contract/dead-letters.js';
-import type { Attempt } from '../../common/contract/jobs.js';
-import type { SeekTarget } from '../../common/contract/topic.js';
-import { cutReason } from '../../common/payloads/letter-format.js';
-import type { ClientReport, Source } from '../routing/worker-routes.js';
-import { closeCodes } from '../shared/close-codes.js';
-import { type ClientMessageId, type ParsedMessageId, parseMessageId, scanClientMessageId } from '../shared/message-id-text.js';
-import { extensionMsMax, readAttempt, readReport } from './worker-frames.js';
+import { parseOffsetTime } from '../../common/codecs/iso-time.ts';
+import type { Failure } from '../../common/contract/dead-letters.ts';
+import type { Attempt } from '../../common/contract/jobs.ts';
+import type { SeekTarget } from '../../common/contract/topic.ts';
+import { cutReason } from '../../common/payloads/letter-format.ts';
+import type { ClientReport, Source } from '../routing/worker-routes.ts';
+import { closeCodes } from '../shared/close-codes.ts';
+import { type ClientMessageId, type ParsedMessageId, parseMessageId, scanClientMessageId } from '../shared/message-id-text.ts';
+import { extensionMsMax, readAttempt, readReport } from './worker-frames.ts';
 
 /** What a consumer's or reader's client asks for. */
 export type Command =

@@ -1,15 +1,15 @@
 import type { Watch } from '@daybook/metadata';
 import type { Logger } from '@daybook/runtime';
-import type { BrokerGate } from '../../cluster/auth/gate.js';
-import { authErrors } from '../../common/contract/auth-errors.js';
-import type { Identity } from '../../common/contract/gate.js';
-import { hostOf } from '../shared/access.js';
-import { statusOf } from '../shared/error-mapping.js';
-import { jsonText } from '../shared/octet-texts.js';
-import { watchToken } from '../shared/session-rights.js';
-import { holds } from './holds.js';
-import { tokenIn } from './renewal-frame.js';
-import type { ClientSession } from './session-socket.js';
+import type { BrokerGate } from '../../cluster/auth/gate.ts';
+import { authErrors } from '../../common/contract/auth-errors.ts';
+import type { Identity } from '../../common/contract/gate.ts';
+import { hostOf } from '../shared/access.ts';
+import { statusOf } from '../shared/error-mapping.ts';
+import { jsonText } from '../shared/octet-texts.ts';
+import { watchToken } from '../shared/session-rights.ts';
+import { holds } from './holds.ts';
+import { tokenIn } from './renewal-frame.ts';
+import type { ClientSession } from './session-socket.ts';
 
 const renewed = '{"authenticated":true}';
 const answerStart = '{"authenticated":';

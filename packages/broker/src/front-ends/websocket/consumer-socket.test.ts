@@ -1,8 +1,8 @@
 import { MessageEncoder } from '@daybook/proto';
 import { silentLogger } from '@daybook/runtime';
 import t from 'tap';
-import { TopicWorld, testCaller, testSubscription, testTopicName } from '../../features/subscriptions/testing/topic-world.js';
-import { ConsumerSocket, type ConsumerSocketOptions } from './consumer-socket.js';
+import { TopicWorld, testCaller, testSubscription, testTopicName } from '../../features/subscriptions/testing/topic-world.ts';
+import { ConsumerSocket, type ConsumerSocketOptions } from './consumer-socket.ts';
 
 t.test(
   'consumer socket: messages with hundreds of properties at once → a few in each turn, in order, and none more until all are sent',

@@ -2,9 +2,9 @@ import { deflateSync } from 'node:zlib';
 import { encodeMessage, joinBatch, parseTopicName } from '@daybook/proto';
 import { takeTurn } from '@daybook/runtime/internal';
 import t from 'tap';
-import { RawClient } from '../binary/testing/raw-client.js';
-import { DeliveryQueue } from '../routing/delivery/delivery-queue.js';
-import { frontEndUnderTest, rest, TestClient } from '../shared/testing/front-end-under-test.js';
+import { RawClient } from '../binary/testing/raw-client.ts';
+import { DeliveryQueue } from '../routing/delivery/delivery-queue.ts';
+import { frontEndUnderTest, rest, TestClient } from '../shared/testing/front-end-under-test.ts';
 
 const topic = 'persistent/public/default/dense';
 const count = 12_000;

@@ -1,7 +1,7 @@
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
-import { FairBudget } from '../../common/memory/fair-budget.js';
-import { binaryTrailerOf, Downloads } from './downloads.js';
+import { FairBudget } from '../../common/memory/fair-budget.ts';
+import { binaryTrailerOf, Downloads } from './downloads.ts';
 
 /** A link with an unlimited buffer, and a client that puts pieces together and answers probes. */
 function link(bytesPerSecond: number, roundTripMs: number) {

@@ -1,6 +1,6 @@
 import type { Clock } from '@daybook/runtime';
 import { Queue } from '@daybook/runtime/internal';
-import type { ClientSession } from './session-socket.js';
+import type { ClientSession } from './session-socket.ts';
 
 /** A channel, as the downloads see it. */
 export interface Downloader {

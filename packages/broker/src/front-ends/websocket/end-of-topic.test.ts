@@ -1,5 +1,5 @@
 import t from 'tap';
-import { frontEndUnderTest, rest, TestClient } from '../shared/testing/front-end-under-test.js';
+import { frontEndUnderTest, rest, TestClient } from '../shared/testing/front-end-under-test.ts';
 
 t.test('terminated over REST → an open producer is told with each message, a new one with 503, consumers read on to the end', async (t) => {
   const { base } = await frontEndUnderTest(t);

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { type FrameListener, FrameReader } from './frame-reader.js';
+import { type FrameListener, FrameReader } from './frame-reader.ts';
 
 /** Says what it hears; not always ready, and not always with memory at hand. */
 class Hearer implements FrameListener {

@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer';
-import { smallMessageBytes } from '../../common/memory/message-memory.js';
-import { closeCodes, isClientCloseCode } from '../shared/close-codes.js';
+import { smallMessageBytes } from '../../common/memory/message-memory.ts';
+import { closeCodes, isClientCloseCode } from '../shared/close-codes.ts';
 
 /** What a client sends, as {@link FrameReader} tells it. All buffers are the reader's: they are good until the call returns. */
 export interface FrameListener {

@@ -1,10 +1,10 @@
 import { partitionedTopicOf, type StoredMessage, type TopicName } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
-import type { Delivery } from '../../common/contract/topic.js';
-import { deliveryText } from '../routing/delivery/delivery-text.js';
-import { type DeliveredMessage, DeliveryWriter, type EncodedMessage, flattened, sharedEncodings } from '../routing/delivery/delivery-writer.js';
-import { jsonText } from '../shared/octet-texts.js';
-import type { ClientSession } from './session-socket.js';
+import type { Delivery } from '../../common/contract/topic.ts';
+import { deliveryText } from '../routing/delivery/delivery-text.ts';
+import { type DeliveredMessage, DeliveryWriter, type EncodedMessage, flattened, sharedEncodings } from '../routing/delivery/delivery-writer.ts';
+import { jsonText } from '../shared/octet-texts.ts';
+import type { ClientSession } from './session-socket.ts';
 
 /** A binary frame with more is sent, and the next one begun. V8 would take new pages from the system for each much longer string. */
 const frameBytes = 32 * 1024;

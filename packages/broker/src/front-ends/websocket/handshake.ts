@@ -2,10 +2,10 @@ import { createHash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Clock } from '@daybook/runtime';
-import { hangUp, hangUpRefusing } from '../../common/sockets/hang-up.js';
-import { closeFrame } from '../shared/close-codes.js';
-import { chosenProtocol, protocolsOf } from '../shared/credentials.js';
-import type { Refused } from '../shared/error-mapping.js';
+import { hangUp, hangUpRefusing } from '../../common/sockets/hang-up.ts';
+import { closeFrame } from '../shared/close-codes.ts';
+import { chosenProtocol, protocolsOf } from '../shared/credentials.ts';
+import type { Refused } from '../shared/error-mapping.ts';
 
 /** What every server appends to the client's key (RFC 6455 section 1.3). */
 const acceptSuffix = '258EAFA5-E914-47DA-95CA-C5AB0DC85B11';

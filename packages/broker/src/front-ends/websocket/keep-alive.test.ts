@@ -1,6 +1,6 @@
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
-import { KeepAlive, type Pinged } from './keep-alive.js';
+import { KeepAlive, type Pinged } from './keep-alive.ts';
 
 class FakeSocket implements Pinged {
   pings = 0;

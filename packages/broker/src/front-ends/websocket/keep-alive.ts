@@ -1,7 +1,7 @@
 import type { Clock, Timer } from '@daybook/runtime';
-import { TickedSet } from '../shared/ticked-set.js';
-import type { HeldSocket } from './read-ahead.js';
-import { readingAhead } from './read-ahead.js';
+import { TickedSet } from '../shared/ticked-set.ts';
+import type { HeldSocket } from './read-ahead.ts';
+import { readingAhead } from './read-ahead.ts';
 
 /** A socket as the keep-alive sees it. */
 export interface Pinged {

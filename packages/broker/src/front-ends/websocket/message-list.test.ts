@@ -1,7 +1,7 @@
 import t from 'tap';
-import { PublishRequest } from '../shared/entry-codec.js';
-import { binaryFrame, type ClientMessage } from '../shared/testing/binary-frames.js';
-import { readBinaryList, readTextList } from './message-list.js';
+import { PublishRequest } from '../shared/entry-codec.ts';
+import { binaryFrame, type ClientMessage } from '../shared/testing/binary-frames.ts';
+import { readBinaryList, readTextList } from './message-list.ts';
 
 const nowMs = 1_795_972_000_000;
 const base64 = (text: string) => Buffer.from(text).toString('base64');

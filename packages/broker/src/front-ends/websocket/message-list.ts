@@ -1,8 +1,8 @@
 import { isUtf8 } from 'node:buffer';
 import { JsonSyntaxError, type LiteralJson, NumberText, parseLiteralJson } from '@daybook/proto';
 import { jsonShapeFault } from '@daybook/runtime/internal';
-import { PublishRequest } from '../shared/entry-codec.js';
-import { frameValuesMax, type PublishRefusal, readListedMessage } from './producer-frame.js';
+import { PublishRequest } from '../shared/entry-codec.ts';
+import { frameValuesMax, type PublishRefusal, readListedMessage } from './producer-frame.ts';
 
 /** A message of a list, or why this one is refused. */
 export type ListedMessage = PublishRequest | PublishRefusal;

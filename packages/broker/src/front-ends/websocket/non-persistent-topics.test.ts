@@ -1,5 +1,5 @@
 import t from 'tap';
-import { frontEndUnderTest, rest, TestClient, TestCluster } from '../shared/testing/front-end-under-test.js';
+import { frontEndUnderTest, rest, TestClient, TestCluster } from '../shared/testing/front-end-under-test.ts';
 
 const path = 'non-persistent/public/default/n';
 

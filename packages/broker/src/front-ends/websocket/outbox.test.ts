@@ -1,8 +1,8 @@
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
-import { FairBudget } from '../../common/memory/fair-budget.js';
-import { octets } from '../shared/octet-texts.js';
-import { Outbox } from './outbox.js';
+import { FairBudget } from '../../common/memory/fair-budget.ts';
+import { octets } from '../shared/octet-texts.ts';
+import { Outbox } from './outbox.ts';
 
 function world() {
   const queue = new EventQueue({ seed: 1 });

@@ -1,6 +1,6 @@
 import type { Clock } from '@daybook/runtime';
 import { flushAtEndOfTurn } from '@daybook/runtime/internal';
-import type { MemoryAccount } from '../../common/memory/fair-budget.js';
+import type { MemoryAccount } from '../../common/memory/fair-budget.ts';
 
 /** The part of a TCP socket that frames are written to. */
 export interface ByteSink {

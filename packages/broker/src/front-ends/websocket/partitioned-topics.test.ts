@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap';
-import { frontEndUnderTest, rest, TestClient, TestCluster, type UnderTest } from '../shared/testing/front-end-under-test.js';
+import { frontEndUnderTest, rest, TestClient, TestCluster, type UnderTest } from '../shared/testing/front-end-under-test.ts';
 
 const topic = 'persistent/public/default/t';
 const admin = `/admin/v2/${topic}`;

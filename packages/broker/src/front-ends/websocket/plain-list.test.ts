@@ -2,9 +2,9 @@ import { deepStrictEqual } from 'node:assert';
 import { encodeSharedBatch, encodeSharedPlainBatch } from '@daybook/proto';
 import fc from 'fast-check';
 import t from 'tap';
-import type { PublishRequest } from '../shared/entry-codec.js';
-import { readBinaryList } from './message-list.js';
-import { scanPlainList } from './plain-list.js';
+import type { PublishRequest } from '../shared/entry-codec.ts';
+import { readBinaryList } from './message-list.ts';
+import { scanPlainList } from './plain-list.ts';
 
 function frameOf(payloads: readonly Uint8Array[], sequenceId: number): Buffer {
   const list = Buffer.from(JSON.stringify(payloads.map(({ length: size }, index) => (index === 0 ? { size, sequenceId } : { size }))));

@@ -1,4 +1,4 @@
-import { messagesMax } from './message-list.js';
+import { messagesMax } from './message-list.ts';
 
 /** Payloads with consecutive sequence ids and no other metadata. */
 export interface PlainList {

@@ -1,5 +1,5 @@
 import { type EntryId, type LedgerId, messageIdText, noEntry, type Position } from '@daybook/proto';
-import type { StoredId } from '../../common/contract/idempotency.js';
+import type { StoredId } from '../../common/contract/idempotency.ts';
 import {
   batchStoredAnswer,
   errorAnswer,
@@ -8,8 +8,8 @@ import {
   repeatedAnswer,
   storedAnswer,
   withOriginalId,
-} from './answer-frames.js';
-import type { PublishRefusal } from './producer-frame.js';
+} from './answer-frames.ts';
+import type { PublishRefusal } from './producer-frame.ts';
 
 /** Which messages of a list an entry holds, by their places. */
 interface ListPart {

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { PublishRequest } from '../shared/entry-codec.js';
-import { readProducerFrame, readProducerFrameStrictly } from './producer-frame.js';
+import { PublishRequest } from '../shared/entry-codec.ts';
+import { readProducerFrame, readProducerFrameStrictly } from './producer-frame.ts';
 
 const nowMs = 1_795_972_000_000;
 

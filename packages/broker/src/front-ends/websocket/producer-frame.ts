@@ -1,10 +1,10 @@
 import { JsonSyntaxError, type LiteralJson, messageMetadataBytesMax, NumberText, parseLiteralJson, unescapedText } from '@daybook/proto';
-import { parseOffsetTime } from '../../common/codecs/iso-time.js';
-import { idempotencyProperty } from '../../common/contract/idempotency.js';
-import { schemaVersionBytes } from '../../common/contract/schemas.js';
-import { smallMessageBytes } from '../../common/memory/message-memory.js';
-import { PublishRequest } from '../shared/entry-codec.js';
-import { base64Fault, decodeBase64, paddingOf } from '../shared/strict-base64.js';
+import { parseOffsetTime } from '../../common/codecs/iso-time.ts';
+import { idempotencyProperty } from '../../common/contract/idempotency.ts';
+import { schemaVersionBytes } from '../../common/contract/schemas.ts';
+import { smallMessageBytes } from '../../common/memory/message-memory.ts';
+import { PublishRequest } from '../shared/entry-codec.ts';
+import { base64Fault, decodeBase64, paddingOf } from '../shared/strict-base64.ts';
 
 /** Pulsar's codes in `send-error:<code>`: 3 the frame cannot be read, 7 a value in it is wrong, 8 anything else. */
 export type SendErrorCode = 3 | 7 | 8;

@@ -1,6 +1,6 @@
 import { parseTopicName } from '@daybook/proto';
 import t from 'tap';
-import { frontEndUnderTest, rest, TestClient } from '../shared/testing/front-end-under-test.js';
+import { frontEndUnderTest, rest, TestClient } from '../shared/testing/front-end-under-test.ts';
 
 t.test(
   'access modes: a producer waits for the topic → its socket opens, and what it sends is stored when the other has gone; with fencing it goes at once',

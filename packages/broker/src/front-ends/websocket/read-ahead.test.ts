@@ -1,7 +1,7 @@
 import { on, once } from 'node:events';
 import t from 'tap';
 import { WebSocket } from 'ws';
-import { frontEndUnderTest, rest, TestCluster } from '../shared/testing/front-end-under-test.js';
+import { frontEndUnderTest, rest, TestCluster } from '../shared/testing/front-end-under-test.ts';
 
 async function receives(socket: WebSocket, event: 'pong' | 'message', text: string): Promise<void> {
   for await (const [data] of on(socket, event, { signal: AbortSignal.timeout(20_000) })) if (String(data) === text) return;

@@ -1,6 +1,6 @@
 import type { Clock } from '@daybook/runtime';
-import { smallMessageBytes } from '../../common/memory/message-memory.js';
-import { TickedSet } from '../shared/ticked-set.js';
+import { smallMessageBytes } from '../../common/memory/message-memory.ts';
+import { TickedSet } from '../shared/ticked-set.ts';
 
 /** A socket whose messages wait for a rate limit, a quota, storage or memory. */
 export interface HeldSocket {

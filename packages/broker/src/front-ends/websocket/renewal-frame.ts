@@ -1,4 +1,4 @@
-import { authErrors } from '../../common/contract/auth-errors.js';
+import { authErrors } from '../../common/contract/auth-errors.ts';
 
 const kind = 'authenticate';
 const quotedKind = Buffer.from(`"${kind}"`);

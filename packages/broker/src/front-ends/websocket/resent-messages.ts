@@ -1,8 +1,8 @@
 import { messageIdText, type TopicName } from '@daybook/proto';
-import type { BrokerApi } from '../../admin/broker-api.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { Resends } from '../../common/contract/idempotency.js';
-import { partitionRefs } from '../../common/contract/topic-groups.js';
+import type { BrokerApi } from '../../admin/broker-api.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { Resends } from '../../common/contract/idempotency.ts';
+import { partitionRefs } from '../../common/contract/topic-groups.ts';
 
 /**
  * The ids of the messages that are stored already, by sequence id. Every partition and segment is asked, because a resend may be

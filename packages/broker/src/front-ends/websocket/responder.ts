@@ -1,10 +1,10 @@
 import type { Logger } from '@daybook/runtime';
-import type { AuditLog } from '../../cluster/audit/audit-log.js';
-import { Refused, statusOf } from '../shared/error-mapping.js';
-import { octets } from '../shared/octet-texts.js';
-import { holds } from './holds.js';
-import type { SessionParts } from './session-parts.js';
-import type { ClientSession } from './session-socket.js';
+import type { AuditLog } from '../../cluster/audit/audit-log.ts';
+import { Refused, statusOf } from '../shared/error-mapping.ts';
+import { octets } from '../shared/octet-texts.ts';
+import { holds } from './holds.ts';
+import type { SessionParts } from './session-parts.ts';
+import type { ClientSession } from './session-socket.ts';
 
 const runningMax = 1000;
 

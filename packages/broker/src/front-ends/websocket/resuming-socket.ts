@@ -1,10 +1,10 @@
-import { smallMessageBytes } from '../../common/memory/message-memory.js';
-import { closeCodes } from '../shared/close-codes.js';
-import { Refused } from '../shared/error-mapping.js';
-import { jsonText } from '../shared/octet-texts.js';
-import { holds } from './holds.js';
-import { membersOf } from './renewal-frame.js';
-import type { ClientSession, SessionHandler, TooLargeMessage } from './session-socket.js';
+import { smallMessageBytes } from '../../common/memory/message-memory.ts';
+import { closeCodes } from '../shared/close-codes.ts';
+import { Refused } from '../shared/error-mapping.ts';
+import { jsonText } from '../shared/octet-texts.ts';
+import { holds } from './holds.ts';
+import { membersOf } from './renewal-frame.ts';
+import type { ClientSession, SessionHandler, TooLargeMessage } from './session-socket.ts';
 
 /** Enough for the positions and origins of about 50,000 partitions. */
 const queryBytesMax = 4 * 1024 * 1024;

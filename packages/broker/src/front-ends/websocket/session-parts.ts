@@ -1,15 +1,15 @@
 import type { Watch } from '@daybook/metadata';
 import type { Random } from '@daybook/runtime';
-import type { ConnectionUse } from '../../common/contract/connections.js';
-import type { Identity } from '../../common/contract/gate.js';
-import type { Caller } from '../../common/contract/topic.js';
-import type { RoutesOptions } from '../routing/routes.js';
-import type { Ending } from '../routing/topic-owner.js';
-import { closeCodes } from '../shared/close-codes.js';
-import type { Turn } from '../shared/earlier-sessions.js';
-import type { WebSocketLimits } from '../shared/session-limits.js';
-import type { SessionRule } from '../shared/session-rights.js';
-import type { ClientSession, SessionHandler } from './session-socket.js';
+import type { ConnectionUse } from '../../common/contract/connections.ts';
+import type { Identity } from '../../common/contract/gate.ts';
+import type { Caller } from '../../common/contract/topic.ts';
+import type { RoutesOptions } from '../routing/routes.ts';
+import type { Ending } from '../routing/topic-owner.ts';
+import { closeCodes } from '../shared/close-codes.ts';
+import type { Turn } from '../shared/earlier-sessions.ts';
+import type { WebSocketLimits } from '../shared/session-limits.ts';
+import type { SessionRule } from '../shared/session-rights.ts';
+import type { ClientSession, SessionHandler } from './session-socket.ts';
 
 /** What every session works with. */
 export interface SessionParts extends RoutesOptions {

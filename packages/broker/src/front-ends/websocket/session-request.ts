@@ -10,18 +10,18 @@ import {
   topicNameOf,
 } from '@daybook/proto';
 import { recentValues } from '@daybook/runtime/internal';
-import { schemaVersionBytes } from '../../common/contract/schemas.js';
-import type { AccessMode, Caller, InitialPosition, KeyRange, SubscribeOptions, SubscriptionType } from '../../common/contract/topic.js';
-import { parseFilter } from '../../common/filters/parse-filter.js';
-import { defaultDeadLetterTopic } from '../../common/payloads/letter-format.js';
-import { type PageRequest, parsePageRequest } from '../routing/history/history-page.js';
-import { parseReaderStart, type StartSearch } from '../routing/history/reader-start.js';
-import { isOrigin } from '../routing/topic-origin.js';
-import { readEncryptionKeys } from '../shared/encryption.js';
-import { Refused } from '../shared/error-mapping.js';
-import { parseRequestTarget, type RequestTarget } from '../shared/request-target.js';
-import { parseTopicEpochs, type TopicEpochs } from '../shared/topic-epochs.js';
-import type { Framing } from './consumer-socket.js';
+import { schemaVersionBytes } from '../../common/contract/schemas.ts';
+import type { AccessMode, Caller, InitialPosition, KeyRange, SubscribeOptions, SubscriptionType } from '../../common/contract/topic.ts';
+import { parseFilter } from '../../common/filters/parse-filter.ts';
+import { defaultDeadLetterTopic } from '../../common/payloads/letter-format.ts';
+import { type PageRequest, parsePageRequest } from '../routing/history/history-page.ts';
+import { parseReaderStart, type StartSearch } from '../routing/history/reader-start.ts';
+import { isOrigin } from '../routing/topic-origin.ts';
+import { readEncryptionKeys } from '../shared/encryption.ts';
+import { Refused } from '../shared/error-mapping.ts';
+import { parseRequestTarget, type RequestTarget } from '../shared/request-target.ts';
+import { parseTopicEpochs, type TopicEpochs } from '../shared/topic-epochs.ts';
+import type { Framing } from './consumer-socket.ts';
 
 /** A path or parameter that cannot be taken, in Pulsar's words. */
 export class InvalidParameter extends Refused {

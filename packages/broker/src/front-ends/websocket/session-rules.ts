@@ -1,11 +1,11 @@
 import { parseTopicName, partitionedTopicOf, type TopicName } from '@daybook/proto';
-import type { BrokerApi } from '../../admin/broker-api.js';
-import { passes } from '../../cluster/auth/passes.js';
-import type { Identity } from '../../common/contract/gate.js';
-import { refuseUser } from '../../common/contract/users.js';
-import { defaultDeadLetterTopic } from '../../common/payloads/letter-format.js';
-import { clientTarget, readerRules, type SessionRule } from '../shared/session-rights.js';
-import type { SessionRequest } from './session-request.js';
+import type { BrokerApi } from '../../admin/broker-api.ts';
+import { passes } from '../../cluster/auth/passes.ts';
+import type { Identity } from '../../common/contract/gate.ts';
+import { refuseUser } from '../../common/contract/users.ts';
+import { defaultDeadLetterTopic } from '../../common/payloads/letter-format.ts';
+import { clientTarget, readerRules, type SessionRule } from '../shared/session-rights.ts';
+import type { SessionRequest } from './session-request.ts';
 
 interface Client {
   readonly identity: Identity;

@@ -3,7 +3,7 @@
 import { once } from 'node:events';
 import { decodeMessageIdText, parseTopicName } from '@daybook/proto';
 import t from 'tap';
-import { frontEndUnderTest, rest, TestClient, type UnderTest } from '../shared/testing/front-end-under-test.js';
+import { frontEndUnderTest, rest, TestClient, type UnderTest } from '../shared/testing/front-end-under-test.ts';
 
 const base64 = (text: string) => Buffer.from(text).toString('base64');
 const texts = (frames: Record<string, unknown>[]) => frames.map(({ payload }) => Buffer.from(payload as string, 'base64').toString('utf8'));

@@ -1,7 +1,7 @@
 import { LedgerIds } from '@daybook/metadata';
 import { parseTopicName } from '@daybook/proto';
 import t from 'tap';
-import { frontEndUnderTest, rest, TestClient, TestCluster } from '../shared/testing/front-end-under-test.js';
+import { frontEndUnderTest, rest, TestClient, TestCluster } from '../shared/testing/front-end-under-test.ts';
 
 const namespace = '/admin/v2/persistent/public/default';
 const text = (frame: Record<string, unknown>) => Buffer.from(String(frame.payload), 'base64').toString();

@@ -1,11 +1,11 @@
 import { partitionOf } from '@daybook/proto';
-import { coordinatorOf, coordinatorsTopic } from '../../common/contract/transactions.js';
-import { clusterIdentity } from '../routing/topic-origin.js';
-import { Refused } from '../shared/error-mapping.js';
-import { membersOf } from './renewal-frame.js';
-import { Responder } from './responder.js';
-import type { SessionParts } from './session-parts.js';
-import type { SessionHandler } from './session-socket.js';
+import { coordinatorOf, coordinatorsTopic } from '../../common/contract/transactions.ts';
+import { clusterIdentity } from '../routing/topic-origin.ts';
+import { Refused } from '../shared/error-mapping.ts';
+import { membersOf } from './renewal-frame.ts';
+import { Responder } from './responder.ts';
+import type { SessionParts } from './session-parts.ts';
+import type { SessionHandler } from './session-socket.ts';
 
 export const transactionsPath = '/ws/v2/transactions';
 const commandBytesMax = 4096;

@@ -1,8 +1,8 @@
 import { earliestMessageId, encodeMessageIdText, latestMessageId, parseTopicName } from '@daybook/proto';
 import { RealClock } from '@daybook/runtime/real';
 import t from 'tap';
-import { topicErrors } from '../../common/contract/errors.js';
-import { frontEndUnderTest, raw, rest, TestClient, upgradeHeaders } from '../shared/testing/front-end-under-test.js';
+import { topicErrors } from '../../common/contract/errors.ts';
+import { frontEndUnderTest, raw, rest, TestClient, upgradeHeaders } from '../shared/testing/front-end-under-test.ts';
 
 const p = 'producer/persistent/public/default/t';
 const c = 'consumer/persistent/public/default/t/s';

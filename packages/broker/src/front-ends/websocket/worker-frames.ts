@@ -1,10 +1,10 @@
 import { messageIdText, partitionedTopicOf, type TopicName } from '@daybook/proto';
 import { z } from 'zod';
-import { type Attempt, jobKeyLengthMax, type WorkerNotice } from '../../common/contract/jobs.js';
-import { cutReason } from '../../common/payloads/letter-format.js';
-import type { ClientReport, Source } from '../routing/worker-routes.js';
-import { parseMessageId } from '../shared/message-id-text.js';
-import { octets } from '../shared/octet-texts.js';
+import { type Attempt, jobKeyLengthMax, type WorkerNotice } from '../../common/contract/jobs.ts';
+import { cutReason } from '../../common/payloads/letter-format.ts';
+import type { ClientReport, Source } from '../routing/worker-routes.ts';
+import { parseMessageId } from '../shared/message-id-text.ts';
+import { octets } from '../shared/octet-texts.ts';
 
 /* The frames of a worker: docs/reference/websocket-extensions.md#workers. */
 

@@ -1,4 +1,4 @@
-import { tenantOfLog } from '../managed-ledger-api.js';
+import { tenantOfLog } from '../managed-ledger-api.ts';
 
 /** Who waits for room. */
 export interface RoomWaiter {

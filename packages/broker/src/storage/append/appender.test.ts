@@ -2,8 +2,8 @@ import { entryPayloadBytesMax, type LedgerId } from '@daybook/proto';
 import { crc32c, errorCode } from '@daybook/runtime';
 import { SimRandom } from '@daybook/runtime/sim';
 import t from 'tap';
-import type { ManagedLedger } from '../managed-ledger-api.js';
-import { Answers, LogWorld, readAll, show, smallOptions, type TestBroker } from '../testing/log-world.js';
+import type { ManagedLedger } from '../managed-ledger-api.ts';
+import { Answers, LogWorld, readAll, show, smallOptions, type TestBroker } from '../testing/log-world.ts';
 
 const name = 'tenant/ns/persistent/topic';
 const options = { ...smallOptions, entriesPerLedgerMax: 30 };

@@ -2,7 +2,7 @@ import { type LedgerWriter, ledgerErrors } from '@daybook/ledger';
 import { type EntryId, entryPayloadBytesMax, type Position } from '@daybook/proto';
 import { invariant } from '@daybook/runtime';
 import { recentMonoMs, recentWallMs } from '@daybook/runtime/internal';
-import { withEnd } from '../chain/ledger-list.js';
+import { withEnd } from '../chain/ledger-list.ts';
 import {
   checkNotSwept,
   discardLedger,
@@ -12,13 +12,13 @@ import {
   NextLedger,
   type OwnedLog,
   type RollReason,
-} from '../chain/next-ledger.js';
-import { blankStamp, type EntryFacts, LedgerStamp, stampOfTime } from '../entry-stamp.js';
-import { managedLedgerErrors } from '../errors.js';
-import type { ManagedAppendListener, ManagedLedgerStats } from '../managed-ledger-api.js';
-import type { LogContext } from '../settings.js';
-import type { AppendShare, RoomWaiter } from './append-budget.js';
-import type { PayloadQueue } from './payload-queue.js';
+} from '../chain/next-ledger.ts';
+import { blankStamp, type EntryFacts, LedgerStamp, stampOfTime } from '../entry-stamp.ts';
+import { managedLedgerErrors } from '../errors.ts';
+import type { ManagedAppendListener, ManagedLedgerStats } from '../managed-ledger-api.ts';
+import type { LogContext } from '../settings.ts';
+import type { AppendShare, RoomWaiter } from './append-budget.ts';
+import type { PayloadQueue } from './payload-queue.ts';
 
 /** The ledger that takes a log's appends: the last one of the chain. */
 interface CurrentLedger {

@@ -1,6 +1,6 @@
 import type { EntryId, LedgerId, Position } from '@daybook/proto';
-import { managedLedgerErrors } from '../errors.js';
-import type { ManagedAppendListener, ManagedLedger } from '../managed-ledger-api.js';
+import { managedLedgerErrors } from '../errors.ts';
+import type { ManagedAppendListener, ManagedLedger } from '../managed-ledger-api.ts';
 
 /** Appends to a log with one promise for each entry. */
 export class AwaitedAppends implements ManagedAppendListener {

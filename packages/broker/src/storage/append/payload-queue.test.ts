@@ -6,8 +6,8 @@ import type { EntryId, LedgerId } from '@daybook/proto';
 import { until } from '@daybook/runtime/testing';
 import fc from 'fast-check';
 import t from 'tap';
-import { EntryCache } from '../read/entry-cache.js';
-import { PayloadQueue } from './payload-queue.js';
+import { EntryCache } from '../read/entry-cache.ts';
+import { PayloadQueue } from './payload-queue.ts';
 
 const clock = {
   wallMs: () => 0,

@@ -1,10 +1,10 @@
 import type { LedgerId } from '@daybook/proto';
 import { invariant } from '@daybook/runtime';
 import { BufferViews, Queue } from '@daybook/runtime/internal';
-import type { EntryFacts, LedgerStamp } from '../entry-stamp.js';
-import type { Slab } from '../read/entry-cache.js';
-import { TailIndex } from '../read/tail-index.js';
-import type { StorageMeter } from '../storage-meter.js';
+import type { EntryFacts, LedgerStamp } from '../entry-stamp.ts';
+import type { Slab } from '../read/entry-cache.ts';
+import { TailIndex } from '../read/tail-index.ts';
+import type { StorageMeter } from '../storage-meter.ts';
 
 interface Payload {
   slab: Slab;

@@ -2,12 +2,12 @@ import type { LedgerWriter } from '@daybook/ledger';
 import { type EntryId, entryPayloadBytesMax, type LedgerId, newLedgerInfo, type Position } from '@daybook/proto';
 import { invariant } from '@daybook/runtime';
 import { within } from '@daybook/runtime/internal';
-import { withEnd } from '../chain/ledger-list.js';
-import { checkNotSwept, createLedger, type OwnedLog } from '../chain/next-ledger.js';
-import { blankStamp, LedgerStamp, stampOfTime, unstamped } from '../entry-stamp.js';
-import { managedLedgerErrors } from '../errors.js';
-import type { LogRestorer, RestoredEntry, StoredEntry } from '../managed-ledger-api.js';
-import type { LogContext } from '../settings.js';
+import { withEnd } from '../chain/ledger-list.ts';
+import { checkNotSwept, createLedger, type OwnedLog } from '../chain/next-ledger.ts';
+import { blankStamp, LedgerStamp, stampOfTime, unstamped } from '../entry-stamp.ts';
+import { managedLedgerErrors } from '../errors.ts';
+import type { LogRestorer, RestoredEntry, StoredEntry } from '../managed-ledger-api.ts';
+import type { LogContext } from '../settings.ts';
 
 interface OpenLedger {
   readonly restoredId: LedgerId;

@@ -1,8 +1,8 @@
 import { comparePositions, type LedgerId } from '@daybook/proto';
 import fc from 'fast-check';
 import t from 'tap';
-import { position } from '../testing/log-world.js';
-import { LedgerChain } from './ledger-chain.js';
+import { position } from '../testing/log-world.ts';
+import { LedgerChain } from './ledger-chain.ts';
 
 const ledgers = fc
   .uniqueArray(fc.record({ id: fc.integer({ min: 1, max: 30 }), entries: fc.integer({ min: 0, max: 5 }) }), {

@@ -1,7 +1,7 @@
 import { type EntryId, type LedgerId, noEntry, type Position } from '@daybook/proto';
 import { invariant } from '@daybook/runtime';
 import { partitionPoint } from '@daybook/runtime/internal';
-import type { EntryStamp } from '../entry-stamp.js';
+import type { EntryStamp } from '../entry-stamp.ts';
 
 /** One ledger of a log. Of the last one, entries and bytes are what is confirmed so far. */
 export interface ChainLedger {

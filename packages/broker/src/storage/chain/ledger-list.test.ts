@@ -1,8 +1,8 @@
 import { emptyManagedLedgerInfo, encodeManagedLedgerInfo, type LedgerId, newLedgerInfo } from '@daybook/proto';
 import t from 'tap';
-import { defaultSettings } from '../settings.js';
-import { Answers, LogWorld, position, readAll, smallOptions, type TestBroker } from '../testing/log-world.js';
-import { LedgerList, propertiesBytesMax } from './ledger-list.js';
+import { defaultSettings } from '../settings.ts';
+import { Answers, LogWorld, position, readAll, smallOptions, type TestBroker } from '../testing/log-world.ts';
+import { LedgerList, propertiesBytesMax } from './ledger-list.ts';
 
 const name = 'tenant/ns/persistent/topic';
 const go = new AbortController().signal;

@@ -10,9 +10,9 @@ import {
   newLedgerInfo,
 } from '@daybook/proto';
 import { errorCode } from '@daybook/runtime';
-import { managedLedgerErrors } from '../errors.js';
-import { type LogContext, retryDelay } from '../settings.js';
-import type { ChainLedger } from './ledger-chain.js';
+import { managedLedgerErrors } from '../errors.ts';
+import { type LogContext, retryDelay } from '../settings.ts';
+import type { ChainLedger } from './ledger-chain.ts';
 
 type ListContext = Pick<LogContext, 'store' | 'clock' | 'random' | 'settings'>;
 

@@ -1,14 +1,14 @@
 import { bookieGroupsEntry, bookieGroupsOf, type CreateLedgerOptions, type LedgerReader, type LedgerWriter, ledgerErrors } from '@daybook/ledger';
 import type { EntryId, LedgerId, LedgerMetadata } from '@daybook/proto';
 import { errorCode, forEachOf, retry } from '@daybook/runtime';
-import { type EntryStamp, stampIn } from '../entry-stamp.js';
-import { managedLedgerErrors } from '../errors.js';
-import type { LedgerPlace, ManagedLedgerOptions } from '../managed-ledger-api.js';
-import type { MessageCounts } from '../read/message-counts.js';
-import { type LogContext, retryDelay } from '../settings.js';
-import type { StorageMeter } from '../storage-meter.js';
-import type { LedgerChain } from './ledger-chain.js';
-import type { LedgerList } from './ledger-list.js';
+import { type EntryStamp, stampIn } from '../entry-stamp.ts';
+import { managedLedgerErrors } from '../errors.ts';
+import type { LedgerPlace, ManagedLedgerOptions } from '../managed-ledger-api.ts';
+import type { MessageCounts } from '../read/message-counts.ts';
+import { type LogContext, retryDelay } from '../settings.ts';
+import type { StorageMeter } from '../storage-meter.ts';
+import type { LedgerChain } from './ledger-chain.ts';
+import type { LedgerList } from './ledger-list.ts';
 
 /** A log that this broker holds, as its parts see it. */
 export interface OwnedLog {

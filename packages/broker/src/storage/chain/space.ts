@@ -1,5 +1,5 @@
 import type { BookieRegistry } from '@daybook/metadata';
-import type { ManagedLedgerOptions } from '../managed-ledger-api.js';
+import type { ManagedLedgerOptions } from '../managed-ledger-api.ts';
 
 /** Bookies are up, but too few of them take entries, most likely as their disks are full. */
 export function isOutOfSpace({ ackQuorumSize }: Pick<ManagedLedgerOptions, 'ackQuorumSize'>, registry: BookieRegistry): boolean {

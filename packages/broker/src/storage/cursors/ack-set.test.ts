@@ -5,9 +5,9 @@ import { runInNewContext } from 'node:vm';
 import { comparePositions, type LedgerId, type Position } from '@daybook/proto';
 import fc from 'fast-check';
 import t from 'tap';
-import { LedgerChain } from '../chain/ledger-chain.js';
-import { position, show } from '../testing/log-world.js';
-import { AckSet } from './ack-set.js';
+import { LedgerChain } from '../chain/ledger-chain.ts';
+import { position, show } from '../testing/log-world.ts';
+import { AckSet } from './ack-set.ts';
 
 /** Entries of the ledgers 10, 20, 30, ... */
 function chainOf(entries: readonly number[]): LedgerChain {

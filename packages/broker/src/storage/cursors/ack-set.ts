@@ -1,7 +1,7 @@
 import { comparePositions, type EntryId, type LedgerId, type MessageRange, type Position } from '@daybook/proto';
 import { LazyMap } from '@daybook/runtime/internal';
-import { BatchAcks, type BatchPart } from './batch-acks.js';
-import { EntryBits } from './entry-bits.js';
+import { BatchAcks, type BatchPart } from './batch-acks.ts';
+import { EntryBits } from './entry-bits.ts';
 
 /** What an ack set has to know about the log; a {@link LedgerChain} does. */
 export interface PositionOrder {

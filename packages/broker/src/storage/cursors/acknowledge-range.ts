@@ -1,5 +1,5 @@
 import { comparePositions, type Position } from '@daybook/proto';
-import type { Cursor, ManagedLedger } from '../managed-ledger-api.js';
+import type { Cursor, ManagedLedger } from '../managed-ledger-api.ts';
 
 /** Acknowledges the entries in (after, upTo], and none before them. */
 export function acknowledgeRange(log: ManagedLedger, cursor: Cursor, { after, upTo }: { after: Position; upTo: Position }): void {

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { position } from '../testing/log-world.js';
-import { BatchAcks } from './batch-acks.js';
+import { position } from '../testing/log-world.ts';
+import { BatchAcks } from './batch-acks.ts';
 
 const at = position(14, 3);
 

@@ -1,6 +1,6 @@
 import { type BatchDeletion, batchMessagesMax, comparePositions, type EntryId, type LedgerId, type Position } from '@daybook/proto';
 import { LazyMap } from '@daybook/runtime/internal';
-import { popcount } from './popcount.js';
+import { popcount } from './popcount.ts';
 
 /** What is kept durably: the oldest batches of which a part is acknowledged. Of later ones, acknowledged messages come again after a crash. */
 const storedMax = 10_000;

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { Answers, LogWorld, readAll, smallOptions } from '../testing/log-world.js';
+import { Answers, LogWorld, readAll, smallOptions } from '../testing/log-world.ts';
 
 const entriesCount = 30;
 const size = 3;

@@ -1,8 +1,8 @@
 import { comparePositions, type EntryId, type Position } from '@daybook/proto';
-import type { LedgerChain } from '../chain/ledger-chain.js';
-import type { LedgerList } from '../chain/ledger-list.js';
-import { justBefore, keepsTrimmedKey, precedesTrimmed } from '../managed-ledger-api.js';
-import type { PositionOrder } from './ack-set.js';
+import type { LedgerChain } from '../chain/ledger-chain.ts';
+import type { LedgerList } from '../chain/ledger-list.ts';
+import { justBefore, keepsTrimmedKey, precedesTrimmed } from '../managed-ledger-api.ts';
+import type { PositionOrder } from './ack-set.ts';
 
 export interface OrderedLog {
   readonly chain: LedgerChain;

@@ -1,9 +1,9 @@
 import { deleteKey, isOlderLedgersPart, metadataErrors, nameOfPart, paths, type Versioned } from '@daybook/metadata';
 import { decodeManagedCursorInfo, encodeManagedCursorInfo, type LedgerId, type ManagedCursorInfo, type Position, protoErrors } from '@daybook/proto';
 import { errorCode } from '@daybook/runtime';
-import type { LedgerList } from '../chain/ledger-list.js';
-import { managedLedgerErrors } from '../errors.js';
-import { type LogContext, retryDelay } from '../settings.js';
+import type { LedgerList } from '../chain/ledger-list.ts';
+import { managedLedgerErrors } from '../errors.ts';
+import { type LogContext, retryDelay } from '../settings.ts';
 
 export function newCursorInfo(markDelete: Position, nowMs: number): ManagedCursorInfo {
   return {

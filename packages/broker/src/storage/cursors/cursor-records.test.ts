@@ -1,6 +1,6 @@
 import { SimRandom } from '@daybook/runtime/sim';
 import t from 'tap';
-import { LogWorld, smallOptions } from '../testing/log-world.js';
+import { LogWorld, smallOptions } from '../testing/log-world.ts';
 
 async function open(world, settings = {}) {
   const broker = world.broker({ cursorBurstWritesMax: 0, ...settings });

@@ -1,5 +1,5 @@
 import { LazyMap } from '@daybook/runtime/internal';
-import { managedLedgerErrors } from '../errors.js';
+import { managedLedgerErrors } from '../errors.ts';
 
 /** A list of changes ends after so many characters. */
 const listLengthMax = 128 * 1024;

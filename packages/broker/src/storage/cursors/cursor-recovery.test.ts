@@ -1,13 +1,13 @@
 import { encodeCursorPosition, type LedgerId } from '@daybook/proto';
 import { silentLogger } from '@daybook/runtime';
 import t from 'tap';
-import { LedgerChain } from '../chain/ledger-chain.js';
-import { createLedger } from '../chain/next-ledger.js';
-import { LogWorld, position, smallOptions } from '../testing/log-world.js';
-import { AckSet } from './ack-set.js';
-import { newCursorInfo } from './cursor-record.js';
-import { recoverCursor } from './cursor-recovery.js';
-import { encodeCursorState } from './cursor-state-format.js';
+import { LedgerChain } from '../chain/ledger-chain.ts';
+import { createLedger } from '../chain/next-ledger.ts';
+import { LogWorld, position, smallOptions } from '../testing/log-world.ts';
+import { AckSet } from './ack-set.ts';
+import { newCursorInfo } from './cursor-record.ts';
+import { recoverCursor } from './cursor-recovery.ts';
+import { encodeCursorState } from './cursor-state-format.ts';
 
 const chain = new LedgerChain([
   { ledgerId: 100 as LedgerId, entries: 5, bytes: 0, closedAtMs: 1 },

@@ -12,14 +12,14 @@ import {
   type Position,
   protoErrors,
 } from '@daybook/proto';
-import type { LedgerChain } from '../chain/ledger-chain.js';
-import { newestReadable, noPassword } from '../chain/next-ledger.js';
-import { managedLedgerErrors } from '../errors.js';
-import type { LogContext } from '../settings.js';
-import { AckSet } from './ack-set.js';
-import { CursorOrder, type OrderedLog } from './cursor-order.js';
-import { CursorRecords } from './cursor-records.js';
-import { type AckWord, type CursorStatePart, decodeCursorStatePart } from './cursor-state-format.js';
+import type { LedgerChain } from '../chain/ledger-chain.ts';
+import { newestReadable, noPassword } from '../chain/next-ledger.ts';
+import { managedLedgerErrors } from '../errors.ts';
+import type { LogContext } from '../settings.ts';
+import { AckSet } from './ack-set.ts';
+import { CursorOrder, type OrderedLog } from './cursor-order.ts';
+import { CursorRecords } from './cursor-records.ts';
+import { type AckWord, type CursorStatePart, decodeCursorStatePart } from './cursor-state-format.ts';
 
 const recordsReadBytesMax = 1024 * 1024;
 

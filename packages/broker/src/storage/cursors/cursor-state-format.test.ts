@@ -4,10 +4,10 @@ import type { LedgerId } from '@daybook/proto';
 import { DaybookError } from '@daybook/runtime';
 import fc from 'fast-check';
 import t from 'tap';
-import { LedgerChain } from '../chain/ledger-chain.js';
-import { position } from '../testing/log-world.js';
-import { AckSet } from './ack-set.js';
-import { decodeCursorStatePart, encodeCursorState } from './cursor-state-format.js';
+import { LedgerChain } from '../chain/ledger-chain.ts';
+import { position } from '../testing/log-world.ts';
+import { AckSet } from './ack-set.ts';
+import { decodeCursorStatePart, encodeCursorState } from './cursor-state-format.ts';
 
 const chain = new LedgerChain([
   { ledgerId: 14 as LedgerId, entries: 200_000, bytes: 0, closedAtMs: 1 },

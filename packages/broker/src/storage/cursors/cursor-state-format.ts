@@ -1,7 +1,7 @@
 import { type CursorPosition, decodeCursorPosition, type EntryBitmap, encodeCursorPosition, type LedgerId } from '@daybook/proto';
-import { managedLedgerErrors } from '../errors.js';
-import { storesAllBatchesKey } from '../managed-ledger-api.js';
-import type { AckSet } from './ack-set.js';
+import { managedLedgerErrors } from '../errors.ts';
+import { storesAllBatchesKey } from '../managed-ledger-api.ts';
+import type { AckSet } from './ack-set.ts';
 
 /*
  * An entry of a cursor's ledger is a CursorPosition (records.proto); the last entry counts. Up to `rangesMax` ranges are written as such, more as bitmaps. A state

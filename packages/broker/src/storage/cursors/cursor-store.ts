@@ -2,12 +2,12 @@ import type { LedgerWriter } from '@daybook/ledger';
 import { type EntryId, encodeManagedCursorInfo, type LedgerId, type ManagedCursorInfo, noEntry, type Position } from '@daybook/proto';
 import type { Backoff } from '@daybook/runtime';
 import { within } from '@daybook/runtime/internal';
-import { checkNotSwept, createLedger, discardLedger, dropLedgers, type OwnedLog } from '../chain/next-ledger.js';
-import { managedLedgerErrors } from '../errors.js';
-import { type LogContext, retryDelay } from '../settings.js';
-import type { CursorRecord } from './cursor-record.js';
-import type { RecoveredCursor } from './cursor-recovery.js';
-import { encodeCursorState } from './cursor-state-format.js';
+import { checkNotSwept, createLedger, discardLedger, dropLedgers, type OwnedLog } from '../chain/next-ledger.ts';
+import { managedLedgerErrors } from '../errors.ts';
+import { type LogContext, retryDelay } from '../settings.ts';
+import type { CursorRecord } from './cursor-record.ts';
+import type { RecoveredCursor } from './cursor-recovery.ts';
+import { encodeCursorState } from './cursor-state-format.ts';
 
 /** A cursor's state, as it is now. */
 export interface NamedCursor extends RecoveredCursor {

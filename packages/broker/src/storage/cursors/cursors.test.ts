@@ -2,9 +2,9 @@ import { comparePositions, decodeManagedCursorInfo, type LedgerId, type Position
 import { errorCode } from '@daybook/runtime';
 import { SimRandom } from '@daybook/runtime/sim';
 import t from 'tap';
-import type { Cursor, ManagedLedger, ManagedLedgerOptions } from '../managed-ledger-api.js';
-import type { ManagedLedgersSettings } from '../settings.js';
-import { Answers, LogWorld, position, readAll, show, smallOptions, type TestBroker } from '../testing/log-world.js';
+import type { Cursor, ManagedLedger, ManagedLedgerOptions } from '../managed-ledger-api.ts';
+import type { ManagedLedgersSettings } from '../settings.ts';
+import { Answers, LogWorld, position, readAll, show, smallOptions, type TestBroker } from '../testing/log-world.ts';
 
 const name = 'tenant/ns/persistent/topic';
 const cursorPath = `/managed-ledgers/${name}/s`;

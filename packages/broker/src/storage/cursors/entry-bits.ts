@@ -1,4 +1,4 @@
-import { popcount } from './popcount.js';
+import { popcount } from './popcount.ts';
 
 const bitsPerChunk = 4096;
 const wordsPerChunk = bitsPerChunk / 32;

@@ -1,11 +1,11 @@
 import { ledgerErrors } from '@daybook/ledger';
 import { comparePositions, type Position } from '@daybook/proto';
 import { forEachOf, silentLogger } from '@daybook/runtime';
-import { type ChainLedger, LedgerChain } from '../chain/ledger-chain.js';
-import { chainLedger, LedgerList, propertiesOf } from '../chain/ledger-list.js';
-import { newestReadable, noPassword, stampAt } from '../chain/next-ledger.js';
-import { isReplicatorCursor } from '../cursor-kinds.js';
-import { unstamped } from '../entry-stamp.js';
+import { type ChainLedger, LedgerChain } from '../chain/ledger-chain.ts';
+import { chainLedger, LedgerList, propertiesOf } from '../chain/ledger-list.ts';
+import { newestReadable, noPassword, stampAt } from '../chain/next-ledger.ts';
+import { isReplicatorCursor } from '../cursor-kinds.ts';
+import { unstamped } from '../entry-stamp.ts';
 import {
   type CursorBacklog,
   deadLetterCursor,
@@ -14,11 +14,11 @@ import {
   type StoredEntry,
   type StoredLog,
   type StoredSpace,
-} from '../managed-ledger-api.js';
-import { MessageCounts } from '../read/message-counts.js';
-import type { LogContext } from '../settings.js';
-import { CursorRecord, cursorsOf } from './cursor-record.js';
-import { recoverCursor } from './cursor-recovery.js';
+} from '../managed-ledger-api.ts';
+import { MessageCounts } from '../read/message-counts.ts';
+import type { LogContext } from '../settings.ts';
+import { CursorRecord, cursorsOf } from './cursor-record.ts';
+import { recoverCursor } from './cursor-recovery.ts';
 
 /* The backlogs of a log that is not open here, from the metadata and the bookies. Nothing is changed, and no writer is fenced. */
 

@@ -1,10 +1,10 @@
 import { nameOfPart, paths } from '@daybook/metadata';
 import { deleteEmptyKey } from '@daybook/metadata/internal';
-import { LedgerList } from '../chain/ledger-list.js';
-import type { LogContext } from '../settings.js';
-import { purgeObject } from './objects/object-store.js';
-import { ledgerOf, type OffloadRecord, OffloadRecords, objectKeyOf } from './offload-records.js';
-import type { Tier } from './tier.js';
+import { LedgerList } from '../chain/ledger-list.ts';
+import type { LogContext } from '../settings.ts';
+import { purgeObject } from './objects/object-store.ts';
+import { ledgerOf, type OffloadRecord, OffloadRecords, objectKeyOf } from './offload-records.ts';
+import type { Tier } from './tier.ts';
 
 export type TierContext = LogContext & { readonly tier: Tier };
 

@@ -1,13 +1,13 @@
 import type { EntryId, LedgerId } from '@daybook/proto';
 import { uuid } from '@daybook/runtime';
-import type { ChainLedger } from '../chain/ledger-chain.js';
-import { deleteLedgers, type OwnedLog } from '../chain/next-ledger.js';
-import { managedLedgerErrors } from '../errors.js';
-import type { StoredEntry } from '../managed-ledger-api.js';
-import { abandonedKeptMs, discard, proveTarget, type TierContext } from './discard.js';
-import { EntryObject, writeEntryObject } from './objects/entry-object.js';
-import { objectErrors } from './objects/object-store.js';
-import { type CompleteRecord, ledgerOf, type OffloadRecords, objectKeyOf } from './offload-records.js';
+import type { ChainLedger } from '../chain/ledger-chain.ts';
+import { deleteLedgers, type OwnedLog } from '../chain/next-ledger.ts';
+import { managedLedgerErrors } from '../errors.ts';
+import type { StoredEntry } from '../managed-ledger-api.ts';
+import { abandonedKeptMs, discard, proveTarget, type TierContext } from './discard.ts';
+import { EntryObject, writeEntryObject } from './objects/entry-object.ts';
+import { objectErrors } from './objects/object-store.ts';
+import { type CompleteRecord, ledgerOf, type OffloadRecords, objectKeyOf } from './offload-records.ts';
 
 const readEntriesMax = 2000;
 const readBytesMax = 1024 * 1024;

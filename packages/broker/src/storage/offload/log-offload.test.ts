@@ -1,11 +1,11 @@
 import { paths } from '@daybook/metadata';
 import t from 'tap';
-import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster-world.js';
-import { testCaller } from '../../features/subscriptions/testing/topic-world.js';
-import { publishAll, storedTexts } from '../../testing/lifecycle-clients.js';
-import { bucketViolations, ledgerKeys } from '../../testing/tiered-world.js';
-import { MemoryObjectStore } from './objects/testing/memory-store.js';
-import { OffloadRecords } from './offload-records.js';
+import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster-world.ts';
+import { testCaller } from '../../features/subscriptions/testing/topic-world.ts';
+import { publishAll, storedTexts } from '../../testing/lifecycle-clients.ts';
+import { bucketViolations, ledgerKeys } from '../../testing/tiered-world.ts';
+import { MemoryObjectStore } from './objects/testing/memory-store.ts';
+import { OffloadRecords } from './offload-records.ts';
 
 const name = topicName('orders');
 const texts = ['a', 'b', 'c', 'd'];

@@ -1,15 +1,15 @@
 import { paths } from '@daybook/metadata';
 import type { EntryId, LedgerId, Position } from '@daybook/proto';
 import { backoffMs } from '@daybook/runtime/internal';
-import type { ChainLedger } from '../chain/ledger-chain.js';
-import { managedLedgerErrors } from '../errors.js';
-import type { StoredEntry } from '../managed-ledger-api.js';
-import type { ReadLimits } from '../read/read-ahead-cache.js';
-import type { LogContext } from '../settings.js';
-import { hasTier, type TierContext } from './discard.js';
-import { LedgerMover, type MovedLog } from './ledger-mover.js';
-import type { Offload, OffloadedLedger, OffloadOwner, OffloadRequest, OffloadStatus } from './offload-api.js';
-import { type CompleteRecord, ledgerOf, OffloadRecords } from './offload-records.js';
+import type { ChainLedger } from '../chain/ledger-chain.ts';
+import { managedLedgerErrors } from '../errors.ts';
+import type { StoredEntry } from '../managed-ledger-api.ts';
+import type { ReadLimits } from '../read/read-ahead-cache.ts';
+import type { LogContext } from '../settings.ts';
+import { hasTier, type TierContext } from './discard.ts';
+import { LedgerMover, type MovedLog } from './ledger-mover.ts';
+import type { Offload, OffloadedLedger, OffloadOwner, OffloadRequest, OffloadStatus } from './offload-api.ts';
+import { type CompleteRecord, ledgerOf, OffloadRecords } from './offload-records.ts';
 
 const retryDelayMaxMs = 30_000;
 /** A check walks all ledgers, so a log with many is checked less often than every tick. */

@@ -1,8 +1,8 @@
 import { RealClock } from '@daybook/runtime/real';
 import t from 'tap';
-import { cacheBytesMax, ObjectReads } from './object-reads.js';
-import { writeEntryObject } from './objects/entry-object.js';
-import { MemoryObjectStore } from './objects/testing/memory-store.js';
+import { cacheBytesMax, ObjectReads } from './object-reads.ts';
+import { writeEntryObject } from './objects/entry-object.ts';
+import { MemoryObjectStore } from './objects/testing/memory-store.ts';
 
 const store = new MemoryObjectStore();
 const at = (entryId) => ({ ledgerId: 1, entryId });

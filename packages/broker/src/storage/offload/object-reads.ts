@@ -1,11 +1,11 @@
 import type { Position } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
 import { type RecentValues, recentValues, within } from '@daybook/runtime/internal';
-import type { StoredEntry } from '../managed-ledger-api.js';
-import type { ReadLimits } from '../read/read-ahead-cache.js';
-import { EntryObject, type WrittenObject } from './objects/entry-object.js';
-import { type Block, decodeBlock } from './objects/entry-object-format.js';
-import { type ObjectStore, objectErrors } from './objects/object-store.js';
+import type { StoredEntry } from '../managed-ledger-api.ts';
+import type { ReadLimits } from '../read/read-ahead-cache.ts';
+import { EntryObject, type WrittenObject } from './objects/entry-object.ts';
+import { type Block, decodeBlock } from './objects/entry-object-format.ts';
+import { type ObjectStore, objectErrors } from './objects/object-store.ts';
 
 const mebibyte = 1024 * 1024;
 /** Blocks that are cached or in flight, over all readers. */

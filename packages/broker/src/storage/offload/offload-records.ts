@@ -1,7 +1,7 @@
 import { deleteKey, type MetadataStore, metadataErrors, paths } from '@daybook/metadata';
 import type { LedgerId } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
-import type { WrittenObject } from './objects/entry-object.js';
+import type { WrittenObject } from './objects/entry-object.ts';
 
 const states = ['uploading', 'copied', 'releasing', 'moved', 'abandoned'] as const;
 const readsAtOnceMax = 32;

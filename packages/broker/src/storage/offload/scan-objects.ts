@@ -1,7 +1,7 @@
 import { paths } from '@daybook/metadata';
-import { listedIn, offloadedLogs, type TierContext } from './discard.js';
-import type { ScannedObject, ScanRequest } from './offload-api.js';
-import { ledgerOf, OffloadRecords, objectKeyOf } from './offload-records.js';
+import { listedIn, offloadedLogs, type TierContext } from './discard.ts';
+import type { ScannedObject, ScanRequest } from './offload-api.ts';
+import { ledgerOf, OffloadRecords, objectKeyOf } from './offload-records.ts';
 
 /** Compares the store's objects with the offload records and ledger lists. It changes nothing and loads no topic. */
 export async function scanObjects(context: TierContext, { logPrefix, withUnknown }: ScanRequest): Promise<ScannedObject[]> {

@@ -1,9 +1,9 @@
 import { type MetadataStore, metadataErrors, nameOfPart, paths } from '@daybook/metadata';
 import { updateKey } from '@daybook/metadata/internal';
 import { type Clock, type Random, uuid } from '@daybook/runtime';
-import { managedLedgerErrors } from '../errors.js';
-import { type ObjectStore, objectErrors } from './objects/object-store.js';
-import { type CompleteRecord, ledgerOf, OffloadRecords } from './offload-records.js';
+import { managedLedgerErrors } from '../errors.ts';
+import { type ObjectStore, objectErrors } from './objects/object-store.ts';
+import { type CompleteRecord, ledgerOf, OffloadRecords } from './offload-records.ts';
 
 interface GuardContext {
   readonly store: MetadataStore;

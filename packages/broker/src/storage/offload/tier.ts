@@ -1,9 +1,9 @@
 import { setMaxListeners } from 'node:events';
 import { ByteBudget, type Clock } from '@daybook/runtime';
 import { RateLimit } from '@daybook/runtime/internal';
-import { ObjectReads } from './object-reads.js';
-import type { ObjectStore } from './objects/object-store.js';
-import { TargetGuard } from './target-guard.js';
+import { ObjectReads } from './object-reads.ts';
+import type { ObjectStore } from './objects/object-store.ts';
+import { TargetGuard } from './target-guard.ts';
 
 const uploadsAtOnceMax = 2;
 /** Longer than the store's longest backoff. */

@@ -1,8 +1,8 @@
 import { entryId, ledgerId } from '@daybook/proto';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
-import { AppendBudget } from '../append/append-budget.js';
-import { BacklogPacer } from './backlog-pacer.js';
+import { AppendBudget } from '../append/append-budget.ts';
+import { BacklogPacer } from './backlog-pacer.ts';
 
 const whole = { kib: 1024, tookMs: 0 };
 

@@ -1,8 +1,8 @@
 import type { Clock } from '@daybook/runtime';
 import { KeyedSlots } from '@daybook/runtime/internal';
-import type { AppendBudget } from '../append/append-budget.js';
-import { type StoredEntry, tenantOfLog } from '../managed-ledger-api.js';
-import type { ReadLimits } from './read-ahead-cache.js';
+import type { AppendBudget } from '../append/append-budget.ts';
+import { type StoredEntry, tenantOfLog } from '../managed-ledger-api.ts';
+import type { ReadLimits } from './read-ahead-cache.ts';
 
 const sliceBytes = 256 * 1024;
 /** Well below a slice, so that a paced reader still gains on the producers. */

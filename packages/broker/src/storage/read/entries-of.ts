@@ -1,6 +1,6 @@
 import type { Position } from '@daybook/proto';
 import { comparePositions } from '@daybook/proto';
-import type { ManagedLedger, StoredEntry } from '../managed-ledger-api.js';
+import type { ManagedLedger, StoredEntry } from '../managed-ledger-api.ts';
 
 const readLimits = { entriesMax: 1000, bytesMax: 1024 * 1024 };
 

@@ -3,8 +3,8 @@ import type { EntryId, LedgerId } from '@daybook/proto';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import fc from 'fast-check';
 import t from 'tap';
-import { PayloadQueue } from '../append/payload-queue.js';
-import { EntryCache } from './entry-cache.js';
+import { PayloadQueue } from '../append/payload-queue.ts';
+import { EntryCache } from './entry-cache.ts';
 
 const ledgerId = 7 as LedgerId;
 const everything = { entriesMax: 1000, bytesMax: 1 << 30 };

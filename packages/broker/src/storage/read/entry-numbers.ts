@@ -1,5 +1,5 @@
 import { entryId, type Position } from '@daybook/proto';
-import type { ManagedLedger } from '../managed-ledger-api.js';
+import type { ManagedLedger } from '../managed-ledger-api.ts';
 
 /** Finds the log's current entries by their numbers, counted from 1. Number 0 is the position before the first. */
 export function positionFinder(log: ManagedLedger): (number: number) => Position {

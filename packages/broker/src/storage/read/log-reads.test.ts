@@ -2,7 +2,7 @@ import type { LedgerClient, LedgerReader } from '@daybook/ledger';
 import type { LedgerId } from '@daybook/proto';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
-import { LedgerReaders } from './log-reads.js';
+import { LedgerReaders } from './log-reads.ts';
 
 /** A client whose readers only know their number and whether they were closed. */
 function fixture(openMax = 2) {

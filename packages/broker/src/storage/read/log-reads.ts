@@ -1,12 +1,12 @@
 import { type LedgerClient, type LedgerReader, ledgerErrors } from '@daybook/ledger';
 import type { EntryId, LedgerId, Position } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
-import type { LedgerChain } from '../chain/ledger-chain.js';
-import { unstamped } from '../entry-stamp.js';
-import type { StoredEntry } from '../managed-ledger-api.js';
-import type { BacklogPacer } from './backlog-pacer.js';
-import type { ReadAheadCache, ReadLimits } from './read-ahead-cache.js';
-import type { TailIndex } from './tail-index.js';
+import type { LedgerChain } from '../chain/ledger-chain.ts';
+import { unstamped } from '../entry-stamp.ts';
+import type { StoredEntry } from '../managed-ledger-api.ts';
+import type { BacklogPacer } from './backlog-pacer.ts';
+import type { ReadAheadCache, ReadLimits } from './read-ahead-cache.ts';
+import type { TailIndex } from './tail-index.ts';
 
 /** Chooses between the bookies and tiered storage. Its entries have the ledger's storage id. */
 interface Tiers {

@@ -1,8 +1,8 @@
 import type { Position } from '@daybook/proto';
 import { partitionPoint } from '@daybook/runtime/internal';
-import { type ChainLedger, type LedgerChain, messagesIn } from '../chain/ledger-chain.js';
-import type { AckSet } from '../cursors/ack-set.js';
-import { justBefore, type StoredEntry } from '../managed-ledger-api.js';
+import { type ChainLedger, type LedgerChain, messagesIn } from '../chain/ledger-chain.ts';
+import type { AckSet } from '../cursors/ack-set.ts';
+import { justBefore, type StoredEntry } from '../managed-ledger-api.ts';
 
 /** Acknowledged ranges and partly acknowledged batches beyond this many are estimated from the average batch size. */
 const spansMax = 10_000;

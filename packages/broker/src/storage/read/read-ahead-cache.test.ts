@@ -1,6 +1,6 @@
 import type { Position } from '@daybook/proto';
 import t from 'tap';
-import { ReadAheadCache } from './read-ahead-cache.js';
+import { ReadAheadCache } from './read-ahead-cache.ts';
 
 const payload = Buffer.alloc(1024);
 const range = (from: number, count: number) => Array.from({ length: count }, (_, i) => from + i);

@@ -1,6 +1,6 @@
 import type { EntryId, Position } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
-import type { StoredEntry } from '../managed-ledger-api.js';
+import type { StoredEntry } from '../managed-ledger-api.ts';
 
 export interface ReadLimits {
   entriesMax: number;

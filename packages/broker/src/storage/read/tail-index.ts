@@ -1,7 +1,7 @@
 import type { EntryId, LedgerId } from '@daybook/proto';
 import { Queue } from '@daybook/runtime/internal';
-import type { StoredEntry } from '../managed-ledger-api.js';
-import { keepRange, type Slab } from './entry-cache.js';
+import type { StoredEntry } from '../managed-ledger-api.ts';
+import { keepRange, type Slab } from './entry-cache.ts';
 
 /** Consecutive entries of one ledger. */
 interface Run {

@@ -1,8 +1,8 @@
 import type { EntryId, Position } from '@daybook/proto';
 import { type RecentValues, recentValues } from '@daybook/runtime/internal';
-import { AwaitedAppends } from '../append/awaited-appends.js';
-import { managedLedgerErrors } from '../errors.js';
-import { justBefore, type ManagedLedger, positionText } from '../managed-ledger-api.js';
+import { AwaitedAppends } from '../append/awaited-appends.ts';
+import { managedLedgerErrors } from '../errors.ts';
+import { justBefore, type ManagedLedger, positionText } from '../managed-ledger-api.ts';
 
 /** The filters and pages that a broker keeps in memory, for all its topics together. */
 export type RecordCache = RecentValues<Buffer>;

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { atOnce } from '@daybook/runtime/internal';
 import t from 'tap';
-import { hashed, mayContain, pageOf, RunBuilder, recordsOf } from './record-pages.js';
+import { hashed, mayContain, pageOf, RunBuilder, recordsOf } from './record-pages.ts';
 
 const keyOf = (index: number): string => createHash('sha256').update(`${index}`).digest('base64url').slice(0, 22);
 

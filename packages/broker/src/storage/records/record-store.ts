@@ -1,10 +1,10 @@
 import type { EntryId, LedgerId, Position } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
 import { inSlices, takeTurn } from '@daybook/runtime/internal';
-import { positionText } from '../managed-ledger-api.js';
-import type { Snapshot, SnapshotHost } from '../snapshot-cursor.js';
-import { type RecordCache, RecordLog } from './record-log.js';
-import { type HashedKey, hashed, lineOf, mayContain, pageOf, RunBuilder, recordsIn, recordsOf, type StoredRecord } from './record-pages.js';
+import { positionText } from '../managed-ledger-api.ts';
+import type { Snapshot, SnapshotHost } from '../snapshot-cursor.ts';
+import { type RecordCache, RecordLog } from './record-log.ts';
+import { type HashedKey, hashed, lineOf, mayContain, pageOf, RunBuilder, recordsIn, recordsOf, type StoredRecord } from './record-pages.ts';
 
 /** Up to this many bytes of records stay in the snapshot itself, so that a quiet topic needs no log for them. */
 const inlineBytesMax = 4 * 1024;

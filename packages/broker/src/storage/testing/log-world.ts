@@ -2,10 +2,10 @@ import { type ClusterClient, MemoryCluster } from '@daybook/ledger/testing';
 import { comparePositions, type EntryId, type LedgerId, noEntry, type Position } from '@daybook/proto';
 import { silentLogger } from '@daybook/runtime';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
-import type { ManagedLedger, ManagedLedgerOptions, StoredEntry } from '../managed-ledger-api.js';
-import { createManagedLedgers } from '../managed-ledgers.js';
-import type { ManagedLedgersSettings } from '../settings.js';
-import { SharedTree, TreeSession } from './shared-tree.js';
+import type { ManagedLedger, ManagedLedgerOptions, StoredEntry } from '../managed-ledger-api.ts';
+import { createManagedLedgers } from '../managed-ledgers.ts';
+import type { ManagedLedgersSettings } from '../settings.ts';
+import { SharedTree, TreeSession } from './shared-tree.ts';
 
 export const smallOptions: ManagedLedgerOptions = {
   ensembleSize: 3,

@@ -4,10 +4,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { decodeMessage, encodeMessage, type MessageMetadata, parseTopicName, partitionOf, type TopicName } from '@daybook/proto';
 import { until } from '@daybook/runtime/testing';
 import t, { type Test } from 'tap';
-import { origin } from '../../common/contract/backups.js';
-import { messagePropertiesMax } from '../../common/rules/message-limits.js';
-import { RawClient } from '../../front-ends/binary/testing/raw-client.js';
-import { frontEndUnderTest, rest, TestClient, type UnderTest } from '../../front-ends/shared/testing/front-end-under-test.js';
+import { origin } from '../../common/contract/backups.ts';
+import { messagePropertiesMax } from '../../common/rules/message-limits.ts';
+import { RawClient } from '../../front-ends/binary/testing/raw-client.ts';
+import { frontEndUnderTest, rest, TestClient, type UnderTest } from '../../front-ends/shared/testing/front-end-under-test.ts';
 
 t.setTimeout(240_000);
 

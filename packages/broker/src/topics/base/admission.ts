@@ -1,13 +1,13 @@
 import { batchIn, batchMessagesMax, decodeMessage, messageMetadataBytesMax, type TopicName } from '@daybook/proto';
 import { bytesBeforePayload } from '@daybook/proto/internal';
 import type { Clock } from '@daybook/runtime';
-import { checkNewSubscriptionName, isSystemTopic } from '../../cluster/policies/names.js';
-import type { TopicLimits } from '../../cluster/policies/topic-limits.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { MessageFacts, ProducerOptions, SubscribeOptions } from '../../common/contract/topic.js';
-import { propertiesCountFault } from '../../common/rules/message-limits.js';
-import { schemaErrors } from '../../common/schemas/errors.js';
-import { isBrokersCursor } from '../../storage/managed-ledger-api.js';
+import { checkNewSubscriptionName, isSystemTopic } from '../../cluster/policies/names.ts';
+import type { TopicLimits } from '../../cluster/policies/topic-limits.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { MessageFacts, ProducerOptions, SubscribeOptions } from '../../common/contract/topic.ts';
+import { propertiesCountFault } from '../../common/rules/message-limits.ts';
+import { schemaErrors } from '../../common/schemas/errors.ts';
+import { isBrokersCursor } from '../../storage/managed-ledger-api.ts';
 
 // The rules for producers, consumers and messages. Both topic kinds run them, so no front end has its own.
 

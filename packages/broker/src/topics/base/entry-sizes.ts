@@ -1,6 +1,6 @@
 import type { EntryId, Position } from '@daybook/proto';
 import { partitionPointAsync } from '@daybook/runtime/internal';
-import type { ManagedLedger } from '../../storage/managed-ledger-api.js';
+import type { ManagedLedger } from '../../storage/managed-ledger-api.ts';
 
 /* Finds entries by the bytes that follow them. Deletion depends on the results, so none is an estimate. */
 

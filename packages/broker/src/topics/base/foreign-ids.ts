@@ -1,6 +1,6 @@
 import { comparePositions, type Position } from '@daybook/proto';
-import { topicErrors } from '../../common/contract/errors.js';
-import { type Cursor, type ManagedLedger, positionText } from '../../storage/managed-ledger-api.js';
+import { topicErrors } from '../../common/contract/errors.ts';
+import { type Cursor, type ManagedLedger, positionText } from '../../storage/managed-ledger-api.ts';
 
 /** Whether the log can have issued an id. Clients also name the entry after a ledger's last one, and entries that have been trimmed. */
 export function isOwnId(log: ManagedLedger, id: Position): boolean {

@@ -2,8 +2,8 @@ import { MemoryTree, paths } from '@daybook/metadata';
 import { silentLogger } from '@daybook/runtime';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
-import { encodeRecord, readRecord } from '../../cluster/policies/records.js';
-import { GroupRates } from './group-rates.js';
+import { encodeRecord, readRecord } from '../../cluster/policies/records.ts';
+import { GroupRates } from './group-rates.ts';
 
 t.test('resource groups: a broker lets its part pass: the limit divided by the brokers there are; without a limit all passes', async (t) => {
   const queue = new EventQueue({ seed: 1 });

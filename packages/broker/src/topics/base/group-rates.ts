@@ -1,9 +1,9 @@
 import { paths, type Watch } from '@daybook/metadata';
 import type { Logger } from '@daybook/runtime';
-import { LiveRecords } from '../../cluster/policies/live-records.js';
-import { MessageRate, type RateLimit, unlimited } from '../../cluster/policies/message-rate.js';
-import { rateLimit } from '../../cluster/policies/rates.js';
-import type { BrokerContext } from '../../common/broker-context.js';
+import { LiveRecords } from '../../cluster/policies/live-records.ts';
+import { MessageRate, type RateLimit, unlimited } from '../../cluster/policies/message-rate.ts';
+import { rateLimit } from '../../cluster/policies/rates.ts';
+import type { BrokerContext } from '../../common/broker-context.ts';
 
 export interface GroupRatesParts extends Pick<BrokerContext, 'clock' | 'store' | 'liveBrokers'> {
   readonly logger: Pick<Logger, 'info'>;

@@ -1,13 +1,13 @@
 import t from 'tap';
-import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster-world.js';
-import { deletionRules } from '../../cluster/policies/deletion-rules.js';
-import { Grants } from '../../cluster/policies/grants.js';
-import { brokerPolicies, effectivePolicies } from '../../cluster/policies/policy-table.js';
-import { brokerConfigSchema } from '../../common/config/config.js';
-import { testCaller } from '../../features/subscriptions/testing/topic-world.js';
-import { createSubscriptionIn } from '../../testing/create-subscription.js';
-import type { Topic } from '../topic/topic.js';
-import { lifeWithoutUseMs, type Usage } from './inactive-topics.js';
+import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster-world.ts';
+import { deletionRules } from '../../cluster/policies/deletion-rules.ts';
+import { Grants } from '../../cluster/policies/grants.ts';
+import { brokerPolicies, effectivePolicies } from '../../cluster/policies/policy-table.ts';
+import { brokerConfigSchema } from '../../common/config/config.ts';
+import { testCaller } from '../../features/subscriptions/testing/topic-world.ts';
+import { createSubscriptionIn } from '../../testing/create-subscription.ts';
+import type { Topic } from '../topic/topic.ts';
+import { lifeWithoutUseMs, type Usage } from './inactive-topics.ts';
 
 const nobody: Usage = { producersCount: 0, consumersCount: 0, subscriptionsCount: 0, hasBacklog: false, publishedCount: 5 };
 const effective = (policies: object, config: object = {}) =>

@@ -1,4 +1,4 @@
-import type { DeletionRules } from '../../cluster/policies/deletion-rules.js';
+import type { DeletionRules } from '../../cluster/policies/deletion-rules.ts';
 
 /** How a topic is used, as far as that decides whether it stays. */
 export interface Usage {

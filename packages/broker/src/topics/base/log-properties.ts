@@ -1,10 +1,10 @@
-import { withoutSecrets } from '../../cluster/policies/offload.js';
-import { compactionKey, compactionWantedKey } from '../../features/compaction/compaction.js';
-import { hasLettersKey } from '../../features/dead-letters/letter-access.js';
-import { deletedSubscriptionsKey } from '../../features/replication/deleted-subscriptions.js';
-import { indexKey } from '../../features/subscriptions/reading/index-store.js';
-import { coordinatorEpochKey } from '../../features/transactions/coordinator.js';
-import { transactionsKey } from '../../features/transactions/participant-recovery.js';
+import { withoutSecrets } from '../../cluster/policies/offload.ts';
+import { compactionKey, compactionWantedKey } from '../../features/compaction/compaction.ts';
+import { hasLettersKey } from '../../features/dead-letters/letter-access.ts';
+import { deletedSubscriptionsKey } from '../../features/replication/deleted-subscriptions.ts';
+import { indexKey } from '../../features/subscriptions/reading/index-store.ts';
+import { coordinatorEpochKey } from '../../features/transactions/coordinator.ts';
+import { transactionsKey } from '../../features/transactions/participant-recovery.ts';
 
 /* The broker's internal keys among a log's properties. Their values move and are deleted with the log. All are persisted. */
 

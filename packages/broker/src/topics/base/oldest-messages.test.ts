@@ -1,5 +1,5 @@
 import t from 'tap';
-import { TopicWorld } from '../../features/subscriptions/testing/topic-world.js';
+import { TopicWorld } from '../../features/subscriptions/testing/topic-world.ts';
 
 t.test('age of a backlog: of the first message that a durable subscription has not acknowledged, read once for each', async (t) => {
   const world = await TopicWorld.open();

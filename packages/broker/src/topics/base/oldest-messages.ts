@@ -1,6 +1,6 @@
 import { comparePositions, type Position } from '@daybook/proto';
-import { publishTimeOf, storedAtMs } from '../../features/subscriptions/reading/entry-times.js';
-import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.js';
+import { publishTimeOf, storedAtMs } from '../../features/subscriptions/reading/entry-times.ts';
+import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.ts';
 
 export interface MessageTimes {
   /** By the producer's clock. */

@@ -1,8 +1,8 @@
 import { paths } from '@daybook/metadata';
 import { parseTopicName } from '@daybook/proto';
 import t from 'tap';
-import { readRecord } from '../../cluster/policies/records.js';
-import { frontEndUnderTest, rest, TestClient, TestCluster } from '../../front-ends/shared/testing/front-end-under-test.js';
+import { readRecord } from '../../cluster/policies/records.ts';
+import { frontEndUnderTest, rest, TestClient, TestCluster } from '../../front-ends/shared/testing/front-end-under-test.ts';
 
 const topics = '/admin/v2/persistent/public/default';
 const forever = { retentionTimeInMinutes: -1, retentionSizeInMB: -1 };

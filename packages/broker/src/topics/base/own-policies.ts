@@ -1,15 +1,15 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Watch } from '@daybook/metadata';
 import { managedLedgerName, partitionedTopicOf, type TopicName } from '@daybook/proto';
-import type { Policies } from '../../cluster/policies/namespace-policies.js';
-import { noPolicies, partitionPolicies, type RevisedPolicies, withException } from '../../cluster/policies/topic-policies.js';
-import type { PartitionedTopics } from '../../common/contract/broker.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { KeySiblings } from '../../common/contract/idempotency.js';
-import type { DeletedKeys, Layout } from '../../common/contract/scalable-topics.js';
-import type { ManagedLedger } from '../../storage/managed-ledger-api.js';
-import type { ManagedLedgers } from '../../storage/managed-ledgers.js';
-import { policiesIn, policiesKey, policyRevisionsKey } from './log-properties.js';
+import type { Policies } from '../../cluster/policies/namespace-policies.ts';
+import { noPolicies, partitionPolicies, type RevisedPolicies, withException } from '../../cluster/policies/topic-policies.ts';
+import type { PartitionedTopics } from '../../common/contract/broker.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { KeySiblings } from '../../common/contract/idempotency.ts';
+import type { DeletedKeys, Layout } from '../../common/contract/scalable-topics.ts';
+import type { ManagedLedger } from '../../storage/managed-ledger-api.ts';
+import type { ManagedLedgers } from '../../storage/managed-ledgers.ts';
+import { policiesIn, policiesKey, policyRevisionsKey } from './log-properties.ts';
 
 /** Says which subscription of a partitioned or scalable topic is its first. */
 export interface FirstSubscription {

@@ -1,8 +1,8 @@
 import { comparePositions, type Position } from '@daybook/proto';
-import { lastLedgerStoredBefore } from '../../features/subscriptions/reading/entry-times.js';
-import type { ManagedLedger } from '../../storage/managed-ledger-api.js';
-import { earliestOf, latestOf } from '../../storage/position-order.js';
-import { passedKey, waitedKey } from './log-properties.js';
+import { lastLedgerStoredBefore } from '../../features/subscriptions/reading/entry-times.ts';
+import type { ManagedLedger } from '../../storage/managed-ledger-api.ts';
+import { earliestOf, latestOf } from '../../storage/position-order.ts';
+import { passedKey, waitedKey } from './log-properties.ts';
 
 /*
  * The default retention counts from when a message was released, so that clearing an old backlog can be undone too. Most messages are

@@ -1,8 +1,8 @@
 import t from 'tap';
-import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster-world.js';
-import { ageLimits, brokerRetention } from '../../cluster/policies/ageing.js';
-import { names } from '../../features/subscriptions/testing/topic-world.js';
-import { keptAfter, stateOf } from './retention-rule.js';
+import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster-world.ts';
+import { ageLimits, brokerRetention } from '../../cluster/policies/ageing.ts';
+import { names } from '../../features/subscriptions/testing/topic-world.ts';
+import { keptAfter, stateOf } from './retention-rule.ts';
 
 const name = topicName('t');
 const hourMs = 3_600_000;

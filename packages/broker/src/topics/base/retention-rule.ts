@@ -1,16 +1,16 @@
 import { comparePositions, type Position } from '@daybook/proto';
-import type { AgeLimits } from '../../cluster/policies/ageing.js';
-import { compactionKey } from '../../features/compaction/compaction.js';
-import { hasUsersFilter } from '../../features/subscriptions/base/subscription-id.js';
-import { isFiltered } from '../../features/subscriptions/reading/backlog-size.js';
-import type { ViewRecord } from '../../features/subscriptions/reading/compacted-view.js';
-import { lastLedgerStoredBefore } from '../../features/subscriptions/reading/entry-times.js';
-import { withheldAfter } from '../../features/subscriptions/withheld-messages.js';
-import { isSubscriptionCursor } from '../../storage/cursor-kinds.js';
-import { beforeAll, type Cursor, deadLetterCursor, type ManagedLedger, waitingCursor } from '../../storage/managed-ledger-api.js';
-import { earliestOf, latestOf } from '../../storage/position-order.js';
-import { lastLedgerBeyond } from './entry-sizes.js';
-import { type Pass, passesIn, waitsIn } from './retention-records.js';
+import type { AgeLimits } from '../../cluster/policies/ageing.ts';
+import { compactionKey } from '../../features/compaction/compaction.ts';
+import { hasUsersFilter } from '../../features/subscriptions/base/subscription-id.ts';
+import { isFiltered } from '../../features/subscriptions/reading/backlog-size.ts';
+import type { ViewRecord } from '../../features/subscriptions/reading/compacted-view.ts';
+import { lastLedgerStoredBefore } from '../../features/subscriptions/reading/entry-times.ts';
+import { withheldAfter } from '../../features/subscriptions/withheld-messages.ts';
+import { isSubscriptionCursor } from '../../storage/cursor-kinds.ts';
+import { beforeAll, type Cursor, deadLetterCursor, type ManagedLedger, waitingCursor } from '../../storage/managed-ledger-api.ts';
+import { earliestOf, latestOf } from '../../storage/position-order.ts';
+import { lastLedgerBeyond } from './entry-sizes.ts';
+import { type Pass, passesIn, waitsIn } from './retention-records.ts';
 
 /* The one rule that says why a topic keeps a message: docs/internals/managed-ledger.md. It reads only what the log stores. */
 

@@ -1,11 +1,11 @@
 import { partitionedTopicOf, type TopicName } from '@daybook/proto';
-import type { ClusterCalls } from '../../cluster/calls/cluster-calls.js';
-import { isTransient } from '../../cluster/calls/cluster-calls.js';
-import type { PartitionedTopic } from '../../common/contract/broker.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import { partitionRefs } from '../../common/contract/topic-groups.js';
-import { filterProperty } from '../../common/filters/message-filter.js';
-import type { FilterChange } from '../../features/subscriptions/filter-changes.js';
+import type { ClusterCalls } from '../../cluster/calls/cluster-calls.ts';
+import { isTransient } from '../../cluster/calls/cluster-calls.ts';
+import type { PartitionedTopic } from '../../common/contract/broker.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import { partitionRefs } from '../../common/contract/topic-groups.ts';
+import { filterProperty } from '../../common/filters/message-filter.ts';
+import type { FilterChange } from '../../features/subscriptions/filter-changes.ts';
 
 interface SiblingFiltersParts {
   readonly cluster: Pick<ClusterCalls, 'atEach'>;

@@ -1,12 +1,12 @@
 import { comparePositions, type Position } from '@daybook/proto';
-import { gapBefore, idBefore, type PartitionStart } from '../../common/contract/history.js';
-import type { InitialPosition, MessageIds, SeekTarget } from '../../common/contract/topic.js';
-import type { Compaction } from '../../features/compaction/compaction.js';
-import { EntryDelivery } from '../../features/subscriptions/base/consumer.js';
-import { decodeCompactedEntry } from '../../features/subscriptions/reading/compacted-entry.js';
-import type { CompactedView } from '../../features/subscriptions/reading/compacted-view.js';
-import { beforeFirstPublished } from '../../features/subscriptions/reading/entry-times.js';
-import { beforeAll, type Cursor, justBefore, type ManagedLedger, precedesTrimmed } from '../../storage/managed-ledger-api.js';
+import { gapBefore, idBefore, type PartitionStart } from '../../common/contract/history.ts';
+import type { InitialPosition, MessageIds, SeekTarget } from '../../common/contract/topic.ts';
+import type { Compaction } from '../../features/compaction/compaction.ts';
+import { EntryDelivery } from '../../features/subscriptions/base/consumer.ts';
+import { decodeCompactedEntry } from '../../features/subscriptions/reading/compacted-entry.ts';
+import type { CompactedView } from '../../features/subscriptions/reading/compacted-view.ts';
+import { beforeFirstPublished } from '../../features/subscriptions/reading/entry-times.ts';
+import { beforeAll, type Cursor, justBefore, type ManagedLedger, precedesTrimmed } from '../../storage/managed-ledger-api.ts';
 
 /** After which position a new subscription begins; what lies outside the log begins at its nearer end. */
 export function startOf(log: ManagedLedger, initial: InitialPosition): Position {

@@ -1,6 +1,6 @@
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
-import { Tombstones } from './tombstones.js';
+import { Tombstones } from './tombstones.ts';
 
 t.test('tombstones: a name → rests for more than five seconds, then not; lifted → at once', async (t) => {
   const queue = new EventQueue({ seed: 1 });

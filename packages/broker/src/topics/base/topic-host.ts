@@ -1,21 +1,21 @@
 import type { TopicName } from '@daybook/proto';
 import type { Logger } from '@daybook/runtime';
-import type { AuditLog } from '../../cluster/audit/audit-log.js';
-import type { MessageRate } from '../../cluster/policies/message-rate.js';
-import type { StoredRecords } from '../../cluster/policies/named-records.js';
-import type { Policies } from '../../cluster/policies/namespace-policies.js';
-import type { TenantAccount } from '../../cluster/quotas/tenant-account.js';
-import type { BrokerContext } from '../../common/broker-context.js';
-import type { Accounts } from '../../common/contract/accounts.js';
-import type { DeadLetterPublisher } from '../../common/contract/dead-letters.js';
-import type { FairBudget } from '../../common/memory/fair-budget.js';
-import type { ReplicationHost } from '../../features/replication/replication-host.js';
-import type { DispatchLimits } from '../../features/subscriptions/reading/subscription-parts.js';
-import type { TransactionHost } from '../../features/transactions/transaction-host.js';
-import type { ManagedLedgerOptions } from '../../storage/managed-ledger-api.js';
-import type { RecordCache } from '../../storage/records/record-log.js';
-import type { GroupRate } from './group-rates.js';
-import type { SiblingFilters } from './sibling-filters.js';
+import type { AuditLog } from '../../cluster/audit/audit-log.ts';
+import type { MessageRate } from '../../cluster/policies/message-rate.ts';
+import type { StoredRecords } from '../../cluster/policies/named-records.ts';
+import type { Policies } from '../../cluster/policies/namespace-policies.ts';
+import type { TenantAccount } from '../../cluster/quotas/tenant-account.ts';
+import type { BrokerContext } from '../../common/broker-context.ts';
+import type { Accounts } from '../../common/contract/accounts.ts';
+import type { DeadLetterPublisher } from '../../common/contract/dead-letters.ts';
+import type { FairBudget } from '../../common/memory/fair-budget.ts';
+import type { ReplicationHost } from '../../features/replication/replication-host.ts';
+import type { DispatchLimits } from '../../features/subscriptions/reading/subscription-parts.ts';
+import type { TransactionHost } from '../../features/transactions/transaction-host.ts';
+import type { ManagedLedgerOptions } from '../../storage/managed-ledger-api.ts';
+import type { RecordCache } from '../../storage/records/record-log.ts';
+import type { GroupRate } from './group-rates.ts';
+import type { SiblingFilters } from './sibling-filters.ts';
 
 /** A topic that another broker may take away. */
 export interface LosableTopic {

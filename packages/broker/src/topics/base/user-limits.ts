@@ -1,8 +1,8 @@
 import { partitionedTopicOf, type TopicName } from '@daybook/proto';
-import type { CountLimit } from '../../cluster/quotas/count-limits.js';
-import { authErrors } from '../../common/contract/auth-errors.js';
-import type { Caller } from '../../common/contract/topic.js';
-import { matchesName, patternText, permissionOf } from '../../common/contract/users.js';
+import type { CountLimit } from '../../cluster/quotas/count-limits.ts';
+import { authErrors } from '../../common/contract/auth-errors.ts';
+import type { Caller } from '../../common/contract/topic.ts';
+import { matchesName, patternText, permissionOf } from '../../common/contract/users.ts';
 
 // What a topic's owner enforces of the limits in a user's token.
 

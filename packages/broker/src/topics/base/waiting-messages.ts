@@ -1,21 +1,21 @@
 import { comparePositions, type Position } from '@daybook/proto';
 import type { Logger } from '@daybook/runtime';
-import { defaultRetention } from '../../cluster/policies/ageing.js';
-import type { Work } from '../../common/contract/work.js';
-import { MessageFilter } from '../../common/filters/message-filter.js';
-import { positionIn, withPosition } from '../../features/subscriptions/base/position-property.js';
-import { indexesExcept } from '../../features/subscriptions/books/split-batches.js';
-import { screen, type Verdict } from '../../features/subscriptions/dispatch/screening.js';
-import { type FilterSearch, giveBack } from '../../features/subscriptions/filter-changes.js';
-import { isFiltered } from '../../features/subscriptions/reading/backlog-size.js';
-import { storedFilter } from '../../features/subscriptions/subscription-filter.js';
-import { withheldCursorOf } from '../../features/subscriptions/withheld-messages.js';
-import { isSubscriptionCursor } from '../../storage/cursor-kinds.js';
-import { type Cursor, type ManagedLedger, storesAllBatchesKey, waitingCursor } from '../../storage/managed-ledger-api.js';
-import { earliestOf, latestOf } from '../../storage/position-order.js';
-import { isPassed, lastStable, skipAborted } from '../../storage/visibility.js';
-import { recordPass } from './retention-records.js';
-import { endsWaiting, waitingAfter, waitingCursorOf } from './retention-rule.js';
+import { defaultRetention } from '../../cluster/policies/ageing.ts';
+import type { Work } from '../../common/contract/work.ts';
+import { MessageFilter } from '../../common/filters/message-filter.ts';
+import { positionIn, withPosition } from '../../features/subscriptions/base/position-property.ts';
+import { indexesExcept } from '../../features/subscriptions/books/split-batches.ts';
+import { screen, type Verdict } from '../../features/subscriptions/dispatch/screening.ts';
+import { type FilterSearch, giveBack } from '../../features/subscriptions/filter-changes.ts';
+import { isFiltered } from '../../features/subscriptions/reading/backlog-size.ts';
+import { storedFilter } from '../../features/subscriptions/subscription-filter.ts';
+import { withheldCursorOf } from '../../features/subscriptions/withheld-messages.ts';
+import { isSubscriptionCursor } from '../../storage/cursor-kinds.ts';
+import { type Cursor, type ManagedLedger, storesAllBatchesKey, waitingCursor } from '../../storage/managed-ledger-api.ts';
+import { earliestOf, latestOf } from '../../storage/position-order.ts';
+import { isPassed, lastStable, skipAborted } from '../../storage/visibility.ts';
+import { recordPass } from './retention-records.ts';
+import { endsWaiting, waitingAfter, waitingCursorOf } from './retention-rule.ts';
 
 export interface WaitingMessagesParts {
   readonly log: ManagedLedger;

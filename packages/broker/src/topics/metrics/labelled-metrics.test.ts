@@ -1,8 +1,8 @@
 import { MessageEncoder } from '@daybook/proto';
 import { Metrics } from '@daybook/runtime';
 import t from 'tap';
-import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster-world.js';
-import { names } from '../../features/subscriptions/testing/topic-world.js';
+import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster-world.ts';
+import { names } from '../../features/subscriptions/testing/topic-world.ts';
 
 const orders = topicName('orders');
 const label = 'topic="persistent://public/default/orders"';

@@ -1,9 +1,9 @@
 import type { Clock, Metrics } from '@daybook/runtime';
-import type { ListedSubscription } from '../../features/subscriptions/reading/listed-subscription.js';
-import type { ServedTopics } from '../registry/topics.js';
-import { totalBacklog } from '../upkeep/idle-backlogs.js';
-import { type LabelledMetricsOptions, type RankedTopic, type Selection, selection } from './metrics-selection.js';
-import { addPulsarMetrics } from './pulsar-metrics.js';
+import type { ListedSubscription } from '../../features/subscriptions/reading/listed-subscription.ts';
+import type { ServedTopics } from '../registry/topics.ts';
+import { totalBacklog } from '../upkeep/idle-backlogs.ts';
+import { type LabelledMetricsOptions, type RankedTopic, type Selection, selection } from './metrics-selection.ts';
+import { addPulsarMetrics } from './pulsar-metrics.ts';
 
 type Kind = 'computedGauge' | 'computedCounter';
 

@@ -1,7 +1,7 @@
 import { type Clock, forEachOf, type Logger } from '@daybook/runtime';
-import type { ServedTopics } from '../registry/topics.js';
-import type { PersistentTopic } from '../topic/persistent-topic.js';
-import { type SubscriptionBacklog, totalBacklog } from '../upkeep/idle-backlogs.js';
+import type { ServedTopics } from '../registry/topics.ts';
+import type { PersistentTopic } from '../topic/persistent-topic.ts';
+import { type SubscriptionBacklog, totalBacklog } from '../upkeep/idle-backlogs.ts';
 
 /** A scrape waits this long for the ages and message counts of backlogs, then uses the last known ages and estimated counts. */
 const agesMaxMs = 500;

@@ -1,6 +1,6 @@
 import type { Metrics } from '@daybook/runtime';
-import type { Tier } from '../../storage/offload/tier.js';
-import type { ServedTopics } from '../registry/topics.js';
+import type { Tier } from '../../storage/offload/tier.ts';
+import type { ServedTopics } from '../registry/topics.ts';
 
 export function addOffloadMetrics(metrics: Metrics, topics: ServedTopics, tier: Tier | undefined): void {
   const sum = (field: 'bookieBytes' | 'offloadedBytes' | 'pendingBytes'): number =>

@@ -1,7 +1,7 @@
 import { MessageEncoder } from '@daybook/proto';
 import { Metrics } from '@daybook/runtime';
 import t from 'tap';
-import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster-world.js';
+import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster-world.ts';
 
 const namespace = 'cluster="standalone",namespace="public/default"';
 const labelsOf = (topic: string) => `${namespace},topic="persistent://public/default/${topic}"`;

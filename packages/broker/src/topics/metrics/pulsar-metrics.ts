@@ -1,13 +1,13 @@
 import type { Labels, Metrics } from '@daybook/runtime';
 import { eachInSteps, inOneSlice, inSlices } from '@daybook/runtime/internal';
-import { noSubscriptionStats, noTopicStats, type SubscriptionStats } from '../../common/contract/topic-stats.js';
-import { noStorageCounts } from '../../storage/storage-meter.js';
-import type { ServedTopics } from '../registry/topics.js';
-import { NonPersistentTopic } from '../topic/non-persistent-topic.js';
-import { PersistentTopic } from '../topic/persistent-topic.js';
-import type { Topic } from '../topic/topic.js';
-import type { SubscriptionBacklog } from '../upkeep/idle-backlogs.js';
-import type { LabelledMetricsOptions, RankedTopic, Selection } from './metrics-selection.js';
+import { noSubscriptionStats, noTopicStats, type SubscriptionStats } from '../../common/contract/topic-stats.ts';
+import { noStorageCounts } from '../../storage/storage-meter.ts';
+import type { ServedTopics } from '../registry/topics.ts';
+import { NonPersistentTopic } from '../topic/non-persistent-topic.ts';
+import { PersistentTopic } from '../topic/persistent-topic.ts';
+import type { Topic } from '../topic/topic.ts';
+import type { SubscriptionBacklog } from '../upkeep/idle-backlogs.ts';
+import type { LabelledMetricsOptions, RankedTopic, Selection } from './metrics-selection.ts';
 import {
   additiveSeries,
   brokerSeries,
@@ -17,7 +17,7 @@ import {
   subscriptionSeries,
   type TopicReading,
   topicOnlySeries,
-} from './pulsar-series.js';
+} from './pulsar-series.ts';
 
 /** Further namespaces are summed in series without a `namespace` label. */
 const namespacesMax = 1000;

@@ -1,5 +1,5 @@
-import type { ReplicationStats, SubscriptionStats, TopicStats } from '../../common/contract/topic-stats.js';
-import { entrySizeBounds, type StorageCounts, storagePeriodMs, writeLatencyBoundsMs } from '../../storage/storage-meter.js';
+import type { ReplicationStats, SubscriptionStats, TopicStats } from '../../common/contract/topic-stats.ts';
+import { entrySizeBounds, type StorageCounts, storagePeriodMs, writeLatencyBoundsMs } from '../../storage/storage-meter.ts';
 
 /** What a topic's series are computed from. */
 export interface TopicReading {

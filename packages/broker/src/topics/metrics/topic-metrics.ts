@@ -1,8 +1,8 @@
 import { topicHash } from '@daybook/proto';
 import type { Clock, Metrics } from '@daybook/runtime';
-import type { TopicLoad } from '../../cluster/ownership/bundle-splits.js';
-import { heartbeatBroker } from '../../cluster/ownership/lookup.js';
-import type { ServedTopics } from '../registry/topics.js';
+import type { TopicLoad } from '../../cluster/ownership/bundle-splits.ts';
+import { heartbeatBroker } from '../../cluster/ownership/lookup.ts';
+import type { ServedTopics } from '../registry/topics.ts';
 
 /** Totals over the topics served right now, computed when they are scraped. */
 export function addTopicMetrics(metrics: Metrics, topics: ServedTopics, clock: Clock): void {

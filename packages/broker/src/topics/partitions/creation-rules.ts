@@ -1,19 +1,19 @@
 import { checkNewTopicName, type TopicName } from '@daybook/proto';
-import type { AuditLog } from '../../cluster/audit/audit-log.js';
-import { heartbeatBroker } from '../../cluster/ownership/lookup.js';
-import { cuttingOverKey, type TopicCreation, topicCreation } from '../../cluster/policies/auto-creation.js';
-import { isSystemTopic } from '../../cluster/policies/names.js';
-import type { Policies } from '../../cluster/policies/namespace-policies.js';
-import { effectivePolicies } from '../../cluster/policies/policy-table.js';
-import { topicLimits } from '../../cluster/policies/topic-limits.js';
-import type { CountLimit, CountLimits } from '../../cluster/quotas/count-limits.js';
-import type { StoredCounts } from '../../cluster/quotas/stored-counts.js';
-import type { TenantQuotas } from '../../cluster/quotas/tenant-quotas.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { Caller } from '../../common/contract/topic.js';
-import type { Tombstones } from '../base/tombstones.js';
-import { topicCountLimit } from '../base/user-limits.js';
-import type { StoredPartitions } from './partitioned-topics.js';
+import type { AuditLog } from '../../cluster/audit/audit-log.ts';
+import { heartbeatBroker } from '../../cluster/ownership/lookup.ts';
+import { cuttingOverKey, type TopicCreation, topicCreation } from '../../cluster/policies/auto-creation.ts';
+import { isSystemTopic } from '../../cluster/policies/names.ts';
+import type { Policies } from '../../cluster/policies/namespace-policies.ts';
+import { effectivePolicies } from '../../cluster/policies/policy-table.ts';
+import { topicLimits } from '../../cluster/policies/topic-limits.ts';
+import type { CountLimit, CountLimits } from '../../cluster/quotas/count-limits.ts';
+import type { StoredCounts } from '../../cluster/quotas/stored-counts.ts';
+import type { TenantQuotas } from '../../cluster/quotas/tenant-quotas.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { Caller } from '../../common/contract/topic.ts';
+import type { Tombstones } from '../base/tombstones.ts';
+import { topicCountLimit } from '../base/user-limits.ts';
+import type { StoredPartitions } from './partitioned-topics.ts';
 
 /** Whether a missing topic may be created, and for whom. */
 export type Creation = 'never' | 'automatic' | 'explicit' | 'for-dead-letters';

@@ -1,8 +1,8 @@
 import { type MetadataStore, paths } from '@daybook/metadata';
 import type { TopicName } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
-import { changeRecord } from '../../cluster/policies/records.js';
-import type { FirstSubscription } from '../base/own-policies.js';
+import { changeRecord } from '../../cluster/policies/records.ts';
+import type { FirstSubscription } from '../base/own-policies.ts';
 
 /** The field `firstSubscription` of a partitioned topic's record. Persisted. */
 interface Claim {

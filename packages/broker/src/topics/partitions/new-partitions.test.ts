@@ -1,8 +1,8 @@
 import { paths } from '@daybook/metadata';
 import { partitionOf } from '@daybook/proto';
 import t from 'tap';
-import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster-world.js';
-import { testCaller } from '../../features/subscriptions/testing/topic-world.js';
+import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster-world.ts';
+import { testCaller } from '../../features/subscriptions/testing/topic-world.ts';
 
 t.test('new partitions → get a log only if they inherit something', async (t) => {
   const world = new ClusterWorld();

@@ -1,22 +1,22 @@
 import { type MetadataStore, paths } from '@daybook/metadata';
 import type { TopicName } from '@daybook/proto';
 import { type Logger, uuid } from '@daybook/runtime';
-import { leasedStore } from '../../cluster/ownership/lease.js';
-import type { Policies } from '../../cluster/policies/namespace-policies.js';
-import { changeRecord } from '../../cluster/policies/records.js';
-import type { TenantAccount } from '../../cluster/quotas/tenant-account.js';
-import type { BrokerContext } from '../../common/broker-context.js';
-import type { LastSequenceIds, PartitionedTopic, PartitionedTopics } from '../../common/contract/broker.js';
-import type { TopicRef } from '../../common/contract/calls.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import { scalableErrors } from '../../common/contract/scalable-topics.js';
-import type { Caller } from '../../common/contract/topic.js';
-import { managedLedgerErrors } from '../../storage/errors.js';
-import type { ManagedLedgerOptions } from '../../storage/managed-ledger-api.js';
-import type { ManagedLedgers } from '../../storage/managed-ledgers.js';
-import { preparePartitions, withGrowth } from './new-partitions.js';
+import { leasedStore } from '../../cluster/ownership/lease.ts';
+import type { Policies } from '../../cluster/policies/namespace-policies.ts';
+import { changeRecord } from '../../cluster/policies/records.ts';
+import type { TenantAccount } from '../../cluster/quotas/tenant-account.ts';
+import type { BrokerContext } from '../../common/broker-context.ts';
+import type { LastSequenceIds, PartitionedTopic, PartitionedTopics } from '../../common/contract/broker.ts';
+import type { TopicRef } from '../../common/contract/calls.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import { scalableErrors } from '../../common/contract/scalable-topics.ts';
+import type { Caller } from '../../common/contract/topic.ts';
+import { managedLedgerErrors } from '../../storage/errors.ts';
+import type { ManagedLedgerOptions } from '../../storage/managed-ledger-api.ts';
+import type { ManagedLedgers } from '../../storage/managed-ledgers.ts';
+import { preparePartitions, withGrowth } from './new-partitions.ts';
 
-import { isUnchanged, topicOfRecord } from './partition-record.js';
+import { isUnchanged, topicOfRecord } from './partition-record.ts';
 
 const growthAttemptsMax = 5;
 const growthRetryMs = 50;

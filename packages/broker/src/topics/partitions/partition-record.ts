@@ -1,7 +1,7 @@
-import { incarnationOf } from '../../cluster/policies/incarnation.js';
-import type { Policies } from '../../cluster/policies/namespace-policies.js';
-import type { Growth, PartitionedTopic } from '../../common/contract/broker.js';
-import type { Layout } from '../../common/contract/scalable-topics.js';
+import { incarnationOf } from '../../cluster/policies/incarnation.ts';
+import type { Policies } from '../../cluster/policies/namespace-policies.ts';
+import type { Growth, PartitionedTopic } from '../../common/contract/broker.ts';
+import type { Layout } from '../../common/contract/scalable-topics.ts';
 
 /** Starts the id of an operation that deletes a topic if it is consumed. Persisted. */
 export const deletionPrefix = 'deletion-';

@@ -12,28 +12,28 @@ import {
   topicNameOfManagedLedger,
 } from '@daybook/proto';
 import { KeyedSlots } from '@daybook/runtime/internal';
-import { incarnationOf, incarnationStore, newIncarnation, unlessFenced } from '../../cluster/policies/incarnation.js';
-import { LiveRecords } from '../../cluster/policies/live-records.js';
-import type { Policies } from '../../cluster/policies/namespace-policies.js';
-import { isOutdated } from '../../cluster/policies/outdated.js';
-import { changeRecord, createRecord, readRecord } from '../../cluster/policies/records.js';
-import { noPolicies, type RevisedPolicies, revised } from '../../cluster/policies/topic-policies.js';
-import type { DeletePartition, LastSequenceIds, PartitionedTopic, PartitionedTopics } from '../../common/contract/broker.js';
-import type { TopicRef } from '../../common/contract/calls.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { KeySiblings } from '../../common/contract/idempotency.js';
-import { quotaErrors } from '../../common/contract/quotas.js';
-import { type DeletedKeys, type HashRange, type Layout, scalableErrors } from '../../common/contract/scalable-topics.js';
-import type { Caller } from '../../common/contract/topic.js';
-import { partitionsMax, type TopicGroup } from '../../common/contract/topic-groups.js';
-import { isCoordinatorTopic, transactionErrors } from '../../common/contract/transactions.js';
-import { hashRangeOf } from '../../common/rules/segment-layout.js';
-import type { SharedPolicies } from '../base/own-policies.js';
-import type { Tombstones } from '../base/tombstones.js';
-import { firstSubscriptionOf } from './first-subscription.js';
-import { copiedPolicies, describePartitions } from './new-partitions.js';
-import { type GrowthParts, PartitionGrowth } from './partition-growth.js';
-import { deletionPrefix, isUnchanged, topicOfRecord } from './partition-record.js';
+import { incarnationOf, incarnationStore, newIncarnation, unlessFenced } from '../../cluster/policies/incarnation.ts';
+import { LiveRecords } from '../../cluster/policies/live-records.ts';
+import type { Policies } from '../../cluster/policies/namespace-policies.ts';
+import { isOutdated } from '../../cluster/policies/outdated.ts';
+import { changeRecord, createRecord, readRecord } from '../../cluster/policies/records.ts';
+import { noPolicies, type RevisedPolicies, revised } from '../../cluster/policies/topic-policies.ts';
+import type { DeletePartition, LastSequenceIds, PartitionedTopic, PartitionedTopics } from '../../common/contract/broker.ts';
+import type { TopicRef } from '../../common/contract/calls.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { KeySiblings } from '../../common/contract/idempotency.ts';
+import { quotaErrors } from '../../common/contract/quotas.ts';
+import { type DeletedKeys, type HashRange, type Layout, scalableErrors } from '../../common/contract/scalable-topics.ts';
+import type { Caller } from '../../common/contract/topic.ts';
+import { partitionsMax, type TopicGroup } from '../../common/contract/topic-groups.ts';
+import { isCoordinatorTopic, transactionErrors } from '../../common/contract/transactions.ts';
+import { hashRangeOf } from '../../common/rules/segment-layout.ts';
+import type { SharedPolicies } from '../base/own-policies.ts';
+import type { Tombstones } from '../base/tombstones.ts';
+import { firstSubscriptionOf } from './first-subscription.ts';
+import { copiedPolicies, describePartitions } from './new-partitions.ts';
+import { type GrowthParts, PartitionGrowth } from './partition-growth.ts';
+import { deletionPrefix, isUnchanged, topicOfRecord } from './partition-record.ts';
 
 export interface StoredPartitionsParts extends GrowthParts {
   /** Removes the grants and the schema of a deleted topic. */

@@ -1,13 +1,13 @@
 import { comparePositions } from '@daybook/proto';
-import type { SubscribeOptions } from '../../common/contract/topic.js';
-import type { MessageFilter } from '../../common/filters/message-filter.js';
-import { awaitsFilterKey, hasUsersFilter, markAsUsers } from '../../features/subscriptions/base/subscription-id.js';
-import { checkFilterChange, type FilterSearch, storeNotes } from '../../features/subscriptions/filter-changes.js';
-import type { Subscription } from '../../features/subscriptions/subscription.js';
-import { imposedFilter, notesWithFilter } from '../../features/subscriptions/subscription-filter.js';
-import { withholding } from '../../features/subscriptions/withheld-messages.js';
-import type { SiblingFilters } from '../base/sibling-filters.js';
-import type { StartsParts } from './subscription-starts.js';
+import type { SubscribeOptions } from '../../common/contract/topic.ts';
+import type { MessageFilter } from '../../common/filters/message-filter.ts';
+import { awaitsFilterKey, hasUsersFilter, markAsUsers } from '../../features/subscriptions/base/subscription-id.ts';
+import { checkFilterChange, type FilterSearch, storeNotes } from '../../features/subscriptions/filter-changes.ts';
+import type { Subscription } from '../../features/subscriptions/subscription.ts';
+import { imposedFilter, notesWithFilter } from '../../features/subscriptions/subscription-filter.ts';
+import { withholding } from '../../features/subscriptions/withheld-messages.ts';
+import type { SiblingFilters } from '../base/sibling-filters.ts';
+import type { StartsParts } from './subscription-starts.ts';
 
 export interface FilterChangeParts extends Pick<StartsParts, 'name' | 'waiting' | 'expiredAfter'> {
   readonly search: FilterSearch;

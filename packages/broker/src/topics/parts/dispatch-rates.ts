@@ -1,8 +1,8 @@
-import { MessageRate, noRates, type RateLevel, type RateLimit } from '../../cluster/policies/message-rate.js';
-import type { Policies } from '../../cluster/policies/namespace-policies.js';
-import { subscriptionDispatchRate, topicDispatchRate } from '../../cluster/policies/rates.js';
-import type { Inflow } from '../../common/contract/traffic.js';
-import type { TopicHost } from '../base/topic-host.js';
+import { MessageRate, noRates, type RateLevel, type RateLimit } from '../../cluster/policies/message-rate.ts';
+import type { Policies } from '../../cluster/policies/namespace-policies.ts';
+import { subscriptionDispatchRate, topicDispatchRate } from '../../cluster/policies/rates.ts';
+import type { Inflow } from '../../common/contract/traffic.ts';
+import type { TopicHost } from '../base/topic-host.ts';
 
 /** Gives a subscription its own rate, and those that it shares with the topic's others. */
 export type DispatchRates = (subscription: string) => readonly MessageRate[];

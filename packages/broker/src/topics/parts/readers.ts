@@ -1,17 +1,17 @@
 import type { TopicName } from '@daybook/proto';
 import type { Timer } from '@daybook/runtime';
 import { eachInSteps, inSlices, LazyMap } from '@daybook/runtime/internal';
-import type { ConsumerSession, EndReason, InitialPosition, SubscribeOptions } from '../../common/contract/topic.js';
-import type { Traffic } from '../../common/contract/traffic.js';
-import type { MessageFilter } from '../../common/filters/message-filter.js';
-import { ListedReader } from '../../features/subscriptions/readers/listed-reader.js';
-import { Reader } from '../../features/subscriptions/readers/reader.js';
-import type { ReaderHost, ReaderParts, ReaderPlace, SubscriptionHost } from '../../features/subscriptions/reading/subscription-parts.js';
-import type { FeedListener } from '../../features/subscriptions/reading/tail-feed.js';
-import { readingFilter } from '../../features/subscriptions/subscription-filter.js';
-import type { ManagedLedger } from '../../storage/managed-ledger-api.js';
-import { hasOnlyTrimmedAborts } from '../../storage/visibility.js';
-import { startInTrimmed, startOf } from '../base/start-position.js';
+import type { ConsumerSession, EndReason, InitialPosition, SubscribeOptions } from '../../common/contract/topic.ts';
+import type { Traffic } from '../../common/contract/traffic.ts';
+import type { MessageFilter } from '../../common/filters/message-filter.ts';
+import { ListedReader } from '../../features/subscriptions/readers/listed-reader.ts';
+import { Reader } from '../../features/subscriptions/readers/reader.ts';
+import type { ReaderHost, ReaderParts, ReaderPlace, SubscriptionHost } from '../../features/subscriptions/reading/subscription-parts.ts';
+import type { FeedListener } from '../../features/subscriptions/reading/tail-feed.ts';
+import { readingFilter } from '../../features/subscriptions/subscription-filter.ts';
+import type { ManagedLedger } from '../../storage/managed-ledger-api.ts';
+import { hasOnlyTrimmedAborts } from '../../storage/visibility.ts';
+import { startInTrimmed, startOf } from '../base/start-position.ts';
 
 const noticeDelayMs = 60_000;
 const readersPerStep = 100;

@@ -1,9 +1,9 @@
 import { comparePositions, type Position } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
-import type { ConsumerSession, MessageIds, SubscribeOptions, TopicConsumer } from '../../common/contract/topic.js';
-import type { Compaction } from '../../features/compaction/compaction.js';
-import type { ManagedLedger } from '../../storage/managed-ledger-api.js';
-import type { Subscriptions } from './subscriptions.js';
+import type { ConsumerSession, MessageIds, SubscribeOptions, TopicConsumer } from '../../common/contract/topic.ts';
+import type { Compaction } from '../../features/compaction/compaction.ts';
+import type { ManagedLedger } from '../../storage/managed-ledger-api.ts';
+import type { Subscriptions } from './subscriptions.ts';
 
 export interface CompactedTopic {
   readonly log: ManagedLedger;

@@ -1,18 +1,18 @@
 import { comparePositions, type Position, type TopicName } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
-import type { InitialPosition, SeekTarget } from '../../common/contract/topic.js';
-import type { Compaction } from '../../features/compaction/compaction.js';
-import { withCreation } from '../../features/subscriptions/base/creation-time.js';
-import { hasUsersFilter } from '../../features/subscriptions/base/subscription-id.js';
-import type { SubscriptionHost } from '../../features/subscriptions/reading/subscription-parts.js';
-import { startingAt } from '../../features/subscriptions/reading/view-position.js';
-import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.js';
-import { skipAborted } from '../../storage/visibility.js';
-import { checkOwnId } from '../base/foreign-ids.js';
-import type { FirstSubscription } from '../base/own-policies.js';
-import { endsWaiting, waitingCursorOf } from '../base/retention-rule.js';
-import { begun, replayFrom, resolvedStart, startInView, startOf } from '../base/start-position.js';
-import type { WaitingMessages } from '../base/waiting-messages.js';
+import type { InitialPosition, SeekTarget } from '../../common/contract/topic.ts';
+import type { Compaction } from '../../features/compaction/compaction.ts';
+import { withCreation } from '../../features/subscriptions/base/creation-time.ts';
+import { hasUsersFilter } from '../../features/subscriptions/base/subscription-id.ts';
+import type { SubscriptionHost } from '../../features/subscriptions/reading/subscription-parts.ts';
+import { startingAt } from '../../features/subscriptions/reading/view-position.ts';
+import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.ts';
+import { skipAborted } from '../../storage/visibility.ts';
+import { checkOwnId } from '../base/foreign-ids.ts';
+import type { FirstSubscription } from '../base/own-policies.ts';
+import { endsWaiting, waitingCursorOf } from '../base/retention-rule.ts';
+import { begun, replayFrom, resolvedStart, startInView, startOf } from '../base/start-position.ts';
+import type { WaitingMessages } from '../base/waiting-messages.ts';
 
 export interface StartsParts {
   readonly name: TopicName;

@@ -1,12 +1,12 @@
 import { comparePositions, type Position, type TopicName } from '@daybook/proto';
 import { LazyMap } from '@daybook/runtime/internal';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { Traffic } from '../../common/contract/traffic.js';
-import type { ListedSubscription } from '../../features/subscriptions/reading/listed-subscription.js';
-import { baselineOf } from '../../features/subscriptions/reading/view-position.js';
-import { Subscription } from '../../features/subscriptions/subscription.js';
-import type { Cursor } from '../../storage/managed-ledger-api.js';
-import type { Readers } from './readers.js';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { Traffic } from '../../common/contract/traffic.ts';
+import type { ListedSubscription } from '../../features/subscriptions/reading/listed-subscription.ts';
+import { baselineOf } from '../../features/subscriptions/reading/view-position.ts';
+import { Subscription } from '../../features/subscriptions/subscription.ts';
+import type { Cursor } from '../../storage/managed-ledger-api.ts';
+import type { Readers } from './readers.ts';
 
 /** The subscriptions of one topic, by name: those with a durable cursor from the start, transient ones while their consumers live. */
 export abstract class SubscriptionTable {

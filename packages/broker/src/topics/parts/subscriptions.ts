@@ -1,11 +1,11 @@
 import type { Position } from '@daybook/proto';
 import { OneAtATime } from '@daybook/runtime/internal';
-import { noRates } from '../../cluster/policies/message-rate.js';
-import type { Policies } from '../../cluster/policies/namespace-policies.js';
-import { type TopicLimits, topicLimits } from '../../cluster/policies/topic-limits.js';
-import type { TenantAccount } from '../../cluster/quotas/tenant-account.js';
-import type { Account, Accounts } from '../../common/contract/accounts.js';
-import { topicErrors } from '../../common/contract/errors.js';
+import { noRates } from '../../cluster/policies/message-rate.ts';
+import type { Policies } from '../../cluster/policies/namespace-policies.ts';
+import { type TopicLimits, topicLimits } from '../../cluster/policies/topic-limits.ts';
+import type { TenantAccount } from '../../cluster/quotas/tenant-account.ts';
+import type { Account, Accounts } from '../../common/contract/accounts.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
 import type {
   Caller,
   ConsumerSession,
@@ -14,47 +14,47 @@ import type {
   NewSubscription,
   SubscribeOptions,
   TopicReader,
-} from '../../common/contract/topic.js';
-import type { TopicFeature } from '../../common/contract/topic-feature.js';
-import type { Inflow } from '../../common/contract/traffic.js';
-import type { MessageFilter } from '../../common/filters/message-filter.js';
-import { deletedGeneration, recordDeletion } from '../../features/replication/deleted-subscriptions.js';
-import { type Consumer, readsView } from '../../features/subscriptions/base/consumer.js';
+} from '../../common/contract/topic.ts';
+import type { TopicFeature } from '../../common/contract/topic-feature.ts';
+import type { Inflow } from '../../common/contract/traffic.ts';
+import type { MessageFilter } from '../../common/filters/message-filter.ts';
+import { deletedGeneration, recordDeletion } from '../../features/replication/deleted-subscriptions.ts';
+import { type Consumer, readsView } from '../../features/subscriptions/base/consumer.ts';
 import {
   awaitsFilterKey,
   markAsUsers,
   subscriptionIdOf,
   userMark,
   withNewSubscriptionId,
-} from '../../features/subscriptions/base/subscription-id.js';
-import { recordRole, withRole } from '../../features/subscriptions/base/subscription-roles.js';
-import { checkFilterChange, type FilterChange, type FilterSearch } from '../../features/subscriptions/filter-changes.js';
-import type { CompactedView } from '../../features/subscriptions/reading/compacted-view.js';
-import { indexKey } from '../../features/subscriptions/reading/index-store.js';
-import type { OpenTransactions, SubscriptionHost } from '../../features/subscriptions/reading/subscription-parts.js';
-import { TailFeed } from '../../features/subscriptions/reading/tail-feed.js';
-import { TopicIndex } from '../../features/subscriptions/reading/topic-index.js';
-import { migrateViewPosition, withBaseline } from '../../features/subscriptions/reading/view-position.js';
-import { copyProperties, generationOf, replicatedMark } from '../../features/subscriptions/replication-role.js';
-import { Subscription } from '../../features/subscriptions/subscription.js';
-import { storedFilter, supersedes, sweptUpTo, wantedFilter } from '../../features/subscriptions/subscription-filter.js';
-import { storeUnusedMs } from '../../features/subscriptions/unused-time.js';
-import { ParticipantState } from '../../features/transactions/participant-state.js';
-import { isSubscriptionCursor } from '../../storage/cursor-kinds.js';
-import { type Cursor, deadLetterCursor, isBrokersCursor, type ManagedLedger, withheldPrefix } from '../../storage/managed-ledger-api.js';
-import { skipAborted } from '../../storage/visibility.js';
-import { admitConsumer, admitSubscription, SubscribeRate } from '../base/admission.js';
-import { endsWaiting } from '../base/retention-rule.js';
-import { begun, resolvedStart } from '../base/start-position.js';
-import { Tombstones } from '../base/tombstones.js';
-import type { TopicHost } from '../base/topic-host.js';
-import { admitUserSubscription } from '../base/user-limits.js';
-import type { WaitingMessages } from '../base/waiting-messages.js';
-import { changeFilter } from './consumer-filters.js';
-import { type DispatchRates, dispatchRates } from './dispatch-rates.js';
-import { Readers } from './readers.js';
-import { type NewCursor, type StartsParts, SubscriptionStarts } from './subscription-starts.js';
-import { SubscriptionTable } from './subscription-table.js';
+} from '../../features/subscriptions/base/subscription-id.ts';
+import { recordRole, withRole } from '../../features/subscriptions/base/subscription-roles.ts';
+import { checkFilterChange, type FilterChange, type FilterSearch } from '../../features/subscriptions/filter-changes.ts';
+import type { CompactedView } from '../../features/subscriptions/reading/compacted-view.ts';
+import { indexKey } from '../../features/subscriptions/reading/index-store.ts';
+import type { OpenTransactions, SubscriptionHost } from '../../features/subscriptions/reading/subscription-parts.ts';
+import { TailFeed } from '../../features/subscriptions/reading/tail-feed.ts';
+import { TopicIndex } from '../../features/subscriptions/reading/topic-index.ts';
+import { migrateViewPosition, withBaseline } from '../../features/subscriptions/reading/view-position.ts';
+import { copyProperties, generationOf, replicatedMark } from '../../features/subscriptions/replication-role.ts';
+import { Subscription } from '../../features/subscriptions/subscription.ts';
+import { storedFilter, supersedes, sweptUpTo, wantedFilter } from '../../features/subscriptions/subscription-filter.ts';
+import { storeUnusedMs } from '../../features/subscriptions/unused-time.ts';
+import { ParticipantState } from '../../features/transactions/participant-state.ts';
+import { isSubscriptionCursor } from '../../storage/cursor-kinds.ts';
+import { type Cursor, deadLetterCursor, isBrokersCursor, type ManagedLedger, withheldPrefix } from '../../storage/managed-ledger-api.ts';
+import { skipAborted } from '../../storage/visibility.ts';
+import { admitConsumer, admitSubscription, SubscribeRate } from '../base/admission.ts';
+import { endsWaiting } from '../base/retention-rule.ts';
+import { begun, resolvedStart } from '../base/start-position.ts';
+import { Tombstones } from '../base/tombstones.ts';
+import type { TopicHost } from '../base/topic-host.ts';
+import { admitUserSubscription } from '../base/user-limits.ts';
+import type { WaitingMessages } from '../base/waiting-messages.ts';
+import { changeFilter } from './consumer-filters.ts';
+import { type DispatchRates, dispatchRates } from './dispatch-rates.ts';
+import { Readers } from './readers.ts';
+import { type NewCursor, type StartsParts, SubscriptionStarts } from './subscription-starts.ts';
+import { SubscriptionTable } from './subscription-table.ts';
 
 /** Subscriptions may be created without a pause. */
 const skipRoundsMax = 10;

@@ -1,11 +1,11 @@
 import { comparePositions } from '@daybook/proto';
-import { offloadRules } from '../../cluster/policies/offload.js';
-import type { PolicyLevels } from '../../cluster/policies/policy-table.js';
-import type { Reason } from '../../common/contract/explanation.js';
-import type { TopicStats } from '../../common/contract/topic-stats.js';
-import { type ManagedLedger, snapshotCursors } from '../../storage/managed-ledger-api.js';
-import type { OffloadOwner, OffloadStatus } from '../../storage/offload/offload-api.js';
-import type { TopicTransactions } from './topic-transactions.js';
+import { offloadRules } from '../../cluster/policies/offload.ts';
+import type { PolicyLevels } from '../../cluster/policies/policy-table.ts';
+import type { Reason } from '../../common/contract/explanation.ts';
+import type { TopicStats } from '../../common/contract/topic-stats.ts';
+import { type ManagedLedger, snapshotCursors } from '../../storage/managed-ledger-api.ts';
+import type { OffloadOwner, OffloadStatus } from '../../storage/offload/offload-api.ts';
+import type { TopicTransactions } from './topic-transactions.ts';
 
 /** The parts of a topic that replay its log when it is loaded. */
 interface ReplayingTopic {

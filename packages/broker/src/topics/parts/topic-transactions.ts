@@ -1,25 +1,25 @@
 import { batchMessagesMax, type Position } from '@daybook/proto';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { MessageIds } from '../../common/contract/topic.js';
-import type { TopicFeature } from '../../common/contract/topic-feature.js';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { MessageIds } from '../../common/contract/topic.ts';
+import type { TopicFeature } from '../../common/contract/topic-feature.ts';
 import type {
   ParticipantCalls,
   ParticipantReport,
   TransactionalAck,
   TransactionCallBody,
   TransactionUse,
-} from '../../common/contract/transactions.js';
-import { checkParticipant, coordinatorOf, isCoordinatorTopic } from '../../common/contract/transactions.js';
-import type { AbortedWord } from '../../features/transactions/aborted-entries.js';
-import { Coordinator } from '../../features/transactions/coordinator.js';
-import type { RecoveredParticipant } from '../../features/transactions/participant-recovery.js';
-import { recoverParticipant } from '../../features/transactions/participant-recovery.js';
-import type { ParticipatingTopic } from '../../features/transactions/topic-participant.js';
-import { isAnyAcknowledged, TopicParticipant } from '../../features/transactions/topic-participant.js';
-import type { TransactionHost } from '../../features/transactions/transaction-host.js';
-import type { ManagedLedger } from '../../storage/managed-ledger-api.js';
-import { lastStable } from '../../storage/visibility.js';
-import { withBatchSize } from '../base/start-position.js';
+} from '../../common/contract/transactions.ts';
+import { checkParticipant, coordinatorOf, isCoordinatorTopic } from '../../common/contract/transactions.ts';
+import type { AbortedWord } from '../../features/transactions/aborted-entries.ts';
+import { Coordinator } from '../../features/transactions/coordinator.ts';
+import type { RecoveredParticipant } from '../../features/transactions/participant-recovery.ts';
+import { recoverParticipant } from '../../features/transactions/participant-recovery.ts';
+import type { ParticipatingTopic } from '../../features/transactions/topic-participant.ts';
+import { isAnyAcknowledged, TopicParticipant } from '../../features/transactions/topic-participant.ts';
+import type { TransactionHost } from '../../features/transactions/transaction-host.ts';
+import type { ManagedLedger } from '../../storage/managed-ledger-api.ts';
+import { lastStable } from '../../storage/visibility.ts';
+import { withBatchSize } from '../base/start-position.ts';
 
 /** Opens a topic's participant or coordinator on first use, and closes it with the topic. */
 export class TopicTransactions implements ParticipantCalls, TopicFeature {

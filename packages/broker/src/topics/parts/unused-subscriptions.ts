@@ -1,10 +1,10 @@
 import type { Logger } from '@daybook/runtime';
-import type { DeletionRules } from '../../cluster/policies/deletion-rules.js';
-import { attemptEach } from '../../common/rules/attempt-each.js';
-import { isReplicated } from '../../features/subscriptions/replication-role.js';
-import type { Subscription } from '../../features/subscriptions/subscription.js';
-import { storedUnusedMs, storeUnusedMs } from '../../features/subscriptions/unused-time.js';
-import type { Subscriptions } from './subscriptions.js';
+import type { DeletionRules } from '../../cluster/policies/deletion-rules.ts';
+import { attemptEach } from '../../common/rules/attempt-each.ts';
+import { isReplicated } from '../../features/subscriptions/replication-role.ts';
+import type { Subscription } from '../../features/subscriptions/subscription.ts';
+import { storedUnusedMs, storeUnusedMs } from '../../features/subscriptions/unused-time.ts';
+import type { Subscriptions } from './subscriptions.ts';
 
 interface ExpiringTopic {
   readonly name: { readonly full: string };

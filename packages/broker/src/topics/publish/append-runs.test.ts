@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { AppendRuns } from './append-runs.js';
+import { AppendRuns } from './append-runs.ts';
 
 t.test('append runs: consecutive appends of one producer → one run; answers by count, with the offset', async (t) => {
   const runs = new AppendRuns<string>();

@@ -1,6 +1,6 @@
 import { invariant } from '@daybook/runtime';
 import { Queue } from '@daybook/runtime/internal';
-import type { Original } from '../../common/contract/idempotency.js';
+import type { Original } from '../../common/contract/idempotency.ts';
 
 interface Run<Owner> {
   readonly owner: Owner;

@@ -1,9 +1,9 @@
 import { batchIn, decodeMessage, encodeMessage, joinBatch, messagePayloadBytesMax, type StoredMessage } from '@daybook/proto';
 import { batchMentionsAny, bytesBeforePayload, mentionsAny } from '@daybook/proto/internal';
-import { codecOf, isPlainBatch } from '../../common/codecs/decompress.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { MessageFacts } from '../../common/contract/topic.js';
-import { senderProperties, stampedMessagesMax, withoutSender } from './sender-stamp.js';
+import { codecOf, isPlainBatch } from '../../common/codecs/decompress.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { MessageFacts } from '../../common/contract/topic.ts';
+import { senderProperties, stampedMessagesMax, withoutSender } from './sender-stamp.ts';
 
 const keys = senderProperties.map((key) => Buffer.from(key));
 

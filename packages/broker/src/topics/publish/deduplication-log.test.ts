@@ -1,8 +1,8 @@
 import { encodeMessage, MessageEncoder, type Position } from '@daybook/proto';
 import fc from 'fast-check';
 import t from 'tap';
-import type { ProducerSession, TopicProducer } from '../../common/contract/topic.js';
-import { TopicWorld, testCaller, textOf } from '../../features/subscriptions/testing/topic-world.js';
+import type { ProducerSession, TopicProducer } from '../../common/contract/topic.ts';
+import { TopicWorld, testCaller, textOf } from '../../features/subscriptions/testing/topic-world.ts';
 
 /** A producer that counts, and may send something again; its messages say who sent them, and under which sequence id. */
 class Counting implements ProducerSession {

@@ -1,12 +1,12 @@
-import type { Policies } from '../../cluster/policies/namespace-policies.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { MessageFacts } from '../../common/contract/topic.js';
-import type { TopicFeature } from '../../common/contract/topic-feature.js';
-import { EntryDelivery } from '../../features/subscriptions/base/consumer.js';
-import { deduplicationCursor } from '../../storage/managed-ledger-api.js';
-import { SnapshotCursor, type SnapshotHost, type SnapshotState } from '../../storage/snapshot-cursor.js';
-import { Deduplication } from './deduplication.js';
-import { type ChunkFacts, IncompleteMessages } from './incomplete-messages.js';
+import type { Policies } from '../../cluster/policies/namespace-policies.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { MessageFacts } from '../../common/contract/topic.ts';
+import type { TopicFeature } from '../../common/contract/topic-feature.ts';
+import { EntryDelivery } from '../../features/subscriptions/base/consumer.ts';
+import { deduplicationCursor } from '../../storage/managed-ledger-api.ts';
+import { SnapshotCursor, type SnapshotHost, type SnapshotState } from '../../storage/snapshot-cursor.ts';
+import { Deduplication } from './deduplication.ts';
+import { type ChunkFacts, IncompleteMessages } from './incomplete-messages.ts';
 
 const snapshotIntervalDefaultMs = 120_000;
 const retryMs = 1000;

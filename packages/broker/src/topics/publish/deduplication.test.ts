@@ -1,5 +1,5 @@
 import t from 'tap';
-import { Deduplication } from './deduplication.js';
+import { Deduplication } from './deduplication.ts';
 
 const hourMs = 3_600_000;
 

@@ -1,5 +1,5 @@
-import { producerNameOwner } from '../../common/contract/users.js';
-import { evictFairly } from './fair-eviction.js';
+import { producerNameOwner } from '../../common/contract/users.ts';
+import { evictFairly } from './fair-eviction.ts';
 
 /** Bounds the names of a topic's producers. A short name counts as 100 characters, which allows about 10,000 producers. */
 const weightMax = 1024 * 1024;

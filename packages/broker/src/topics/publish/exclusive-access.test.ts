@@ -1,6 +1,6 @@
 import t from 'tap';
-import type { AccessMode, ProducerOptions } from '../../common/contract/topic.js';
-import { TestProducer, TopicWorld, testCaller } from '../../features/subscriptions/testing/topic-world.js';
+import type { AccessMode, ProducerOptions } from '../../common/contract/topic.ts';
+import { TestProducer, TopicWorld, testCaller } from '../../features/subscriptions/testing/topic-world.ts';
 
 async function join(world: TopicWorld, accessMode: AccessMode, options: Partial<ProducerOptions> = {}): Promise<TestProducer> {
   const session = new TestProducer();

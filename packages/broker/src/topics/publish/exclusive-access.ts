@@ -1,7 +1,7 @@
 import type { Clock } from '@daybook/runtime';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { ProducerOptions } from '../../common/contract/topic.js';
-import type { Producer } from './producers.js';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { ProducerOptions } from '../../common/contract/topic.ts';
+import type { Producer } from './producers.ts';
 
 /** How long a new segment waits for the exclusive producer of its parent. */
 const reservationMs = 5000;

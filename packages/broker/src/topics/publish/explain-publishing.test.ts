@@ -1,6 +1,6 @@
 import t from 'tap';
-import { appendBytesMax, TopicWorld } from '../../features/subscriptions/testing/topic-world.js';
-import { blankStamp } from '../../storage/entry-stamp.js';
+import { appendBytesMax, TopicWorld } from '../../features/subscriptions/testing/topic-world.ts';
+import { blankStamp } from '../../storage/entry-stamp.ts';
 
 t.test(
   'explain publishing: nobody publishes, messages are taken, the memory for appends is used up, no bookie takes anything → its own reason each',

@@ -1,9 +1,9 @@
-import { levelTexts, type MessageRate, quotaOfRate } from '../../cluster/policies/message-rate.js';
-import type { Excess, Reason } from '../../common/contract/explanation.js';
-import type { ManagedLedger } from '../../storage/managed-ledger-api.js';
-import { isMigratingIn, loadingKey } from '../base/log-properties.js';
-import type { Producers } from './producers.js';
-import type { PublishControl } from './publish-control.js';
+import { levelTexts, type MessageRate, quotaOfRate } from '../../cluster/policies/message-rate.ts';
+import type { Excess, Reason } from '../../common/contract/explanation.ts';
+import type { ManagedLedger } from '../../storage/managed-ledger-api.ts';
+import { isMigratingIn, loadingKey } from '../base/log-properties.ts';
+import type { Producers } from './producers.ts';
+import type { PublishControl } from './publish-control.ts';
 
 export function beingLoaded({ properties }: ManagedLedger): Reason {
   const [what, wayOut] = isMigratingIn(properties)

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { evictFairly } from './fair-eviction.js';
+import { evictFairly } from './fair-eviction.ts';
 
 const holdings = (...names: string[]) => names.map((name) => ({ name, owner: name[0], weight: 1 }));
 

@@ -1,12 +1,12 @@
 import type { EntryId, LedgerId, Position } from '@daybook/proto';
 import { noEntry } from '@daybook/proto';
 import { backoffMs, Queue } from '@daybook/runtime/internal';
-import { topicErrors } from '../../common/contract/errors.js';
-import { digestsIn, type FoundKeys, type KeySiblings, type Original, type StoredId, type StoredKey } from '../../common/contract/idempotency.js';
-import { EntryDelivery } from '../../features/subscriptions/base/consumer.js';
-import { idempotencyCursor, type StoredEntry, sideLogName } from '../../storage/managed-ledger-api.js';
-import { RecordStore, type RecordStoreParts } from '../../storage/records/record-store.js';
-import { type Snapshot, SnapshotCursor, type SnapshotState } from '../../storage/snapshot-cursor.js';
+import { topicErrors } from '../../common/contract/errors.ts';
+import { digestsIn, type FoundKeys, type KeySiblings, type Original, type StoredId, type StoredKey } from '../../common/contract/idempotency.ts';
+import { EntryDelivery } from '../../features/subscriptions/base/consumer.ts';
+import { idempotencyCursor, type StoredEntry, sideLogName } from '../../storage/managed-ledger-api.ts';
+import { RecordStore, type RecordStoreParts } from '../../storage/records/record-store.ts';
+import { type Snapshot, SnapshotCursor, type SnapshotState } from '../../storage/snapshot-cursor.ts';
 
 const pace = { idleMs: 20_000, busyMs: 1000, busyEntries: 10_000 };
 /** Messages with keys wait while so many bytes of keys are only in memory. */

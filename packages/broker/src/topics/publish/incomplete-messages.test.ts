@@ -1,7 +1,7 @@
 import { encodeMessage } from '@daybook/proto';
 import t from 'tap';
-import { TopicWorld, testCaller } from '../../features/subscriptions/testing/topic-world.js';
-import { IncompleteMessages } from './incomplete-messages.js';
+import { TopicWorld, testCaller } from '../../features/subscriptions/testing/topic-world.ts';
+import { IncompleteMessages } from './incomplete-messages.ts';
 
 /** "5" is a whole message with that sequence id, and "5.1" the second of its three chunks. */
 function metadataOf(send) {

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { Queue } from '@daybook/runtime/internal';
-import type { MessageFacts } from '../../common/contract/topic.js';
-import { isLeadingChunk } from '../../common/payloads/chunks.js';
+import type { MessageFacts } from '../../common/contract/topic.ts';
+import { isLeadingChunk } from '../../common/payloads/chunks.ts';
 
 /** The name of a snapshot property that holds a number of chunks instead of a sequence id. Persisted. */
 const keyPattern = /^daybook\.chunks\.[0-9a-f]{32}$/;

@@ -1,9 +1,9 @@
 import { decodeMessage } from '@daybook/proto';
-import { codecOf, decompress, isLoaded, loadCodec } from '../../common/codecs/decompress.js';
-import type { MessageFacts } from '../../common/contract/topic.js';
-import type { Work } from '../../common/contract/work.js';
-import { isSmall } from '../../common/payloads/unpack.js';
-import { inWorker } from '../../common/workers/in-worker.js';
+import { codecOf, decompress, isLoaded, loadCodec } from '../../common/codecs/decompress.ts';
+import type { MessageFacts } from '../../common/contract/topic.ts';
+import type { Work } from '../../common/contract/work.ts';
+import { isSmall } from '../../common/payloads/unpack.ts';
+import { inWorker } from '../../common/workers/in-worker.ts';
 
 /** Returns what is stored in the entry's place. `decompressed` is undefined unless the entry is a compressed batch that can be read. */
 export type Inspection = (entry: Uint8Array, facts: MessageFacts, decompressed: Buffer | undefined) => Uint8Array;

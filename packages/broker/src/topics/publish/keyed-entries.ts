@@ -1,7 +1,7 @@
 import { type BatchedMessage, decodeMessage, encodeMessage, joinBatch, type KeyValue, type MessageMetadata } from '@daybook/proto';
 import { batchMentionsAny, bytesBeforePayload } from '@daybook/proto/internal';
-import { codecOf } from '../../common/codecs/decompress.js';
-import { topicErrors } from '../../common/contract/errors.js';
+import { codecOf } from '../../common/codecs/decompress.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
 import {
   digestsIn,
   idempotencyDigest,
@@ -9,12 +9,12 @@ import {
   idempotencyProperty,
   joinDigests,
   type Original,
-} from '../../common/contract/idempotency.js';
-import type { Caller, MessageFacts } from '../../common/contract/topic.js';
-import { transactionOf } from '../../common/contract/transactions.js';
-import { factsIn } from '../../common/payloads/message-facts.js';
-import type { EncodedMessage } from '../../common/rules/publish-all.js';
-import { messagesOf } from './sender-stamp.js';
+} from '../../common/contract/idempotency.ts';
+import type { Caller, MessageFacts } from '../../common/contract/topic.ts';
+import { transactionOf } from '../../common/contract/transactions.ts';
+import { factsIn } from '../../common/payloads/message-facts.ts';
+import type { EncodedMessage } from '../../common/rules/publish-all.ts';
+import { messagesOf } from './sender-stamp.ts';
 
 const propertyName = Buffer.from(idempotencyProperty);
 const rarePart = Buffer.from('Key');

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { names, type TestProducer, TopicWorld } from '../../features/subscriptions/testing/topic-world.js';
+import { names, type TestProducer, TopicWorld } from '../../features/subscriptions/testing/topic-world.ts';
 
 /** As a socket does it: publishes when there is room, and waits when there is none. */
 function send(session: TestProducer, texts: string[]): void {

@@ -1,20 +1,20 @@
 import { ledgerErrors } from '@daybook/ledger';
 import { entryPayloadBytesMax, type TopicName } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
-import type { BacklogLimits, QuotaAction } from '../../cluster/policies/backlog-quota.js';
-import { MessageRate, tightest } from '../../cluster/policies/message-rate.js';
-import type { Policies } from '../../cluster/policies/namespace-policies.js';
-import { publishRate } from '../../cluster/policies/rates.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { Excess } from '../../common/contract/explanation.js';
-import type { MessageFacts } from '../../common/contract/topic.js';
-import { transactionOf } from '../../common/contract/transactions.js';
-import { DueTimer } from '../../features/subscriptions/base/due-timer.js';
-import type { Cursor } from '../../storage/managed-ledger-api.js';
-import { OldestMessages } from '../base/oldest-messages.js';
-import type { TopicHost } from '../base/topic-host.js';
-import { BacklogQuota, type BacklogQuotaParts } from '../upkeep/backlog-quota.js';
-import type { Producer } from './producers.js';
+import type { BacklogLimits, QuotaAction } from '../../cluster/policies/backlog-quota.ts';
+import { MessageRate, tightest } from '../../cluster/policies/message-rate.ts';
+import type { Policies } from '../../cluster/policies/namespace-policies.ts';
+import { publishRate } from '../../cluster/policies/rates.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { Excess } from '../../common/contract/explanation.ts';
+import type { MessageFacts } from '../../common/contract/topic.ts';
+import { transactionOf } from '../../common/contract/transactions.ts';
+import { DueTimer } from '../../features/subscriptions/base/due-timer.ts';
+import type { Cursor } from '../../storage/managed-ledger-api.ts';
+import { OldestMessages } from '../base/oldest-messages.ts';
+import type { TopicHost } from '../base/topic-host.ts';
+import { BacklogQuota, type BacklogQuotaParts } from '../upkeep/backlog-quota.ts';
+import type { Producer } from './producers.ts';
 
 /** What producers may send while the quota makes them wait: enough to tell them when their time-out comes. */
 const heldBytesMax = 64 * 1024;

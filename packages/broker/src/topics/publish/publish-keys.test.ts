@@ -1,6 +1,6 @@
 import { encodeMessage, joinBatch } from '@daybook/proto';
 import t from 'tap';
-import { keyRefusal } from './publish-keys.js';
+import { keyRefusal } from './publish-keys.ts';
 
 const base = { producerName: 'p', sequenceId: 0n, publishTimeMs: 0, properties: [], replicateTo: [], encryptionKeys: [] };
 const own = { partitionKey: 'ann' };

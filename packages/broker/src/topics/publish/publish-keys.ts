@@ -1,8 +1,8 @@
 import { decodeMessage } from '@daybook/proto';
-import { authErrors } from '../../common/contract/auth-errors.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import { matchesName, type NamePattern, patternText } from '../../common/contract/users.js';
-import { messagesOf } from './sender-stamp.js';
+import { authErrors } from '../../common/contract/auth-errors.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import { matchesName, type NamePattern, patternText } from '../../common/contract/users.ts';
+import { messagesOf } from './sender-stamp.ts';
 
 interface Keyed {
   readonly partitionKey?: string | undefined;

@@ -1,9 +1,9 @@
 import { MessageEncoder } from '@daybook/proto';
 import { withIdempotencyDigest } from '@daybook/proto/internal';
 import t from 'tap';
-import { idempotencyDigest } from '../../common/contract/idempotency.js';
-import { names, TopicWorld, testCaller } from '../../features/subscriptions/testing/topic-world.js';
-import { idempotencyCursor, sendsCursor, sideLogName } from '../../storage/managed-ledger-api.js';
+import { idempotencyDigest } from '../../common/contract/idempotency.ts';
+import { names, TopicWorld, testCaller } from '../../features/subscriptions/testing/topic-world.ts';
+import { idempotencyCursor, sendsCursor, sideLogName } from '../../storage/managed-ledger-api.ts';
 
 const hourMs = 60 * 60_000;
 const encoder = new MessageEncoder('p');

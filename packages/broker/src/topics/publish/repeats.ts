@@ -1,11 +1,11 @@
 import type { EntryId, LedgerId, TopicName } from '@daybook/proto';
-import type { FoundKeys, KeySiblings, StoredKey } from '../../common/contract/idempotency.js';
-import type { TopicFeature } from '../../common/contract/topic-feature.js';
-import { idempotencyCursor, type ManagedLedger, sendsCursor } from '../../storage/managed-ledger-api.js';
-import type { RecordStoreParts } from '../../storage/records/record-store.js';
-import type { TopicHost } from '../base/topic-host.js';
-import { IdempotencyKeys } from './idempotency-keys.js';
-import { SendRecords } from './send-records.js';
+import type { FoundKeys, KeySiblings, StoredKey } from '../../common/contract/idempotency.ts';
+import type { TopicFeature } from '../../common/contract/topic-feature.ts';
+import { idempotencyCursor, type ManagedLedger, sendsCursor } from '../../storage/managed-ledger-api.ts';
+import type { RecordStoreParts } from '../../storage/records/record-store.ts';
+import type { TopicHost } from '../base/topic-host.ts';
+import { IdempotencyKeys } from './idempotency-keys.ts';
+import { SendRecords } from './send-records.ts';
 
 /** The two records by which a topic answers a repeat with its original's id. Most topics need neither, so each is made on demand. */
 export class Repeats implements TopicFeature {

@@ -1,13 +1,13 @@
 import { createHash } from 'node:crypto';
 import type { Position } from '@daybook/proto';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { Resends, StoredSends } from '../../common/contract/idempotency.js';
-import { EntryDelivery } from '../../features/subscriptions/base/consumer.js';
-import { type StoredEntry, sendsCursor, sideLogName } from '../../storage/managed-ledger-api.js';
-import { entriesOf } from '../../storage/read/entries-of.js';
-import { RecordStore, type RecordStoreParts } from '../../storage/records/record-store.js';
-import { type Snapshot, SnapshotCursor, type SnapshotState } from '../../storage/snapshot-cursor.js';
-import { blockSize, SentEntries, sendsIn } from './sent-entries.js';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { Resends, StoredSends } from '../../common/contract/idempotency.ts';
+import { EntryDelivery } from '../../features/subscriptions/base/consumer.ts';
+import { type StoredEntry, sendsCursor, sideLogName } from '../../storage/managed-ledger-api.ts';
+import { entriesOf } from '../../storage/read/entries-of.ts';
+import { RecordStore, type RecordStoreParts } from '../../storage/records/record-store.ts';
+import { type Snapshot, SnapshotCursor, type SnapshotState } from '../../storage/snapshot-cursor.ts';
+import { blockSize, SentEntries, sendsIn } from './sent-entries.ts';
 
 /** A quiet topic rarely writes a snapshot, because its replay is short anyway. */
 const pace = { idleMs: 10 * 60_000, busyMs: 2000, busyEntries: 5000 };

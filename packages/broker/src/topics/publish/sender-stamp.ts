@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto';
 import { batchIn, decodeMessage, encodeMessage, joinBatch, type KeyValue, messagePayloadBytesMax, type StoredMessage } from '@daybook/proto';
-import { codecOf, decompress, isLoaded, loadCodec } from '../../common/codecs/decompress.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { Caller, Forwarded } from '../../common/contract/topic.js';
-import type { EncodedMessage } from '../../common/rules/publish-all.js';
+import { codecOf, decompress, isLoaded, loadCodec } from '../../common/codecs/decompress.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { Caller, Forwarded } from '../../common/contract/topic.ts';
+import type { EncodedMessage } from '../../common/rules/publish-all.ts';
 
 /** Persisted. */
 const senderProperty = 'daybook.sender';

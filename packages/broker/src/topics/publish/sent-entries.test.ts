@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { SentEntries, sendsIn } from './sent-entries.js';
+import { SentEntries, sendsIn } from './sent-entries.ts';
 
 const entry = fc.record({
   skipsId: fc.constantFrom(0, 0, 0, 3, 16_380),

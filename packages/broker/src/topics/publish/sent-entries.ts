@@ -1,6 +1,6 @@
 import { batchIn, decodeMessage, type EntryId, type LedgerId } from '@daybook/proto';
-import type { StoredSends } from '../../common/contract/idempotency.js';
-import type { MessageFacts } from '../../common/contract/topic.js';
+import type { StoredSends } from '../../common/contract/idempotency.ts';
+import type { MessageFacts } from '../../common/contract/topic.ts';
 
 /** The number of an entry's messages if their sequence ids are consecutive, or else the distance of each id from the first. */
 type Shape = number | readonly number[];

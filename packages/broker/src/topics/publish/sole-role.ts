@@ -1,5 +1,5 @@
-import type { ManagedLedger } from '../../storage/managed-ledger-api.js';
-import { soleRoleKey } from '../base/log-properties.js';
+import type { ManagedLedger } from '../../storage/managed-ledger-api.ts';
+import { soleRoleKey } from '../base/log-properties.ts';
 
 /* A log records the role that took exclusive access before its first message, until a producer of another role connects. */
 

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { BundledTopics } from './bundled-topics.js';
+import { BundledTopics } from './bundled-topics.ts';
 
 t.test('a bundle is needed while another topic is in it, or does not know its bundle yet', async (t) => {
   const topics = new BundledTopics();

@@ -1,6 +1,6 @@
 import { parseTopicName } from '@daybook/proto';
 import t from 'tap';
-import { Handover } from './handover.js';
+import { Handover } from './handover.ts';
 
 t.test('a namespace is unloaded → the backlogs are read, except of topics that have been loaded again', async (t) => {
   const names = ['a', 'b', 'c'].map((name) => parseTopicName(`persistent://public/default/${name}`));

@@ -1,9 +1,9 @@
 import type { TopicName } from '@daybook/proto';
 import { parseTopicName } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
-import type { Ownership } from '../../cluster/ownership/ownership.js';
-import type { Caller } from '../../common/contract/topic.js';
-import type { IdleBacklogs } from '../upkeep/idle-backlogs.js';
+import type { Ownership } from '../../cluster/ownership/ownership.ts';
+import type { Caller } from '../../common/contract/topic.ts';
+import type { IdleBacklogs } from '../upkeep/idle-backlogs.ts';
 
 export interface HandoverParts {
   readonly ownership: Ownership;

@@ -1,8 +1,8 @@
 import { paths } from '@daybook/metadata';
 import { parseTopicName } from '@daybook/proto';
 import t from 'tap';
-import { ClusterWorld } from '../../cluster/ownership/testing/cluster-world.js';
-import { MemoryObjectStore } from '../../storage/offload/objects/testing/memory-store.js';
+import { ClusterWorld } from '../../cluster/ownership/testing/cluster-world.ts';
+import { MemoryObjectStore } from '../../storage/offload/objects/testing/memory-store.ts';
 
 const minuteMs = 60_000;
 

@@ -1,8 +1,8 @@
 import { paths } from '@daybook/metadata';
 import { deleteEmptyKey } from '@daybook/metadata/internal';
 import { managedLedgerName } from '@daybook/proto';
-import { healthCheckTopic, heartbeatBroker } from '../../cluster/ownership/lookup.js';
-import type { ServedTopicsParts } from './served-topics-parts.js';
+import { healthCheckTopic, heartbeatBroker } from '../../cluster/ownership/lookup.ts';
+import type { ServedTopicsParts } from './served-topics-parts.ts';
 
 type HealthCheckCleanupParts = Pick<ServedTopicsParts, 'store' | 'logger' | 'ledgers' | 'liveBrokers'>;
 

@@ -1,7 +1,7 @@
 import { EventQueue, SimClock, SimRandom } from '@daybook/runtime/sim';
 import t from 'tap';
-import { ClusterWorld } from '../../cluster/ownership/testing/cluster-world.js';
-import { HealthCheck } from './health-check.js';
+import { ClusterWorld } from '../../cluster/ownership/testing/cluster-world.ts';
+import { HealthCheck } from './health-check.ts';
 
 t.test('health check: nothing comes back → an error after five seconds, and the next one tries again', async (t) => {
   const queue = new EventQueue({ seed: 1 });

@@ -1,11 +1,11 @@
 import { MessageEncoder, type TopicName } from '@daybook/proto';
 import { uuid } from '@daybook/runtime';
 import { within } from '@daybook/runtime/internal';
-import { healthCheckTopic } from '../../cluster/ownership/lookup.js';
-import type { BrokerContext } from '../../common/broker-context.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { Caller, ConsumerSession, Delivery, ProducerSession } from '../../common/contract/topic.js';
-import type { Topic } from '../topic/topic.js';
+import { healthCheckTopic } from '../../cluster/ownership/lookup.ts';
+import type { BrokerContext } from '../../common/broker-context.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { Caller, ConsumerSession, Delivery, ProducerSession } from '../../common/contract/topic.ts';
+import type { Topic } from '../topic/topic.ts';
 
 const itself: Caller = { role: undefined, address: '' };
 /** The whole of one check. */

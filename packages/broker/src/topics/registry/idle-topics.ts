@@ -1,12 +1,12 @@
 import type { TopicName } from '@daybook/proto';
 import { parseTopicName, topicNameOfManagedLedger } from '@daybook/proto';
-import type { StoredDirectory } from '../../cluster/policies/directory.js';
-import type { ManagedLedgerOptions } from '../../storage/managed-ledger-api.js';
-import { applyLimitsNow } from '../topic/free-space.js';
-import type { PersistentTopic } from '../topic/persistent-topic.js';
-import { overdueTopics, type PolicySources } from './overdue-topics.js';
-import type { ServedTopicsParts } from './served-topics-parts.js';
-import type { ServedTopics } from './topics.js';
+import type { StoredDirectory } from '../../cluster/policies/directory.ts';
+import type { ManagedLedgerOptions } from '../../storage/managed-ledger-api.ts';
+import { applyLimitsNow } from '../topic/free-space.ts';
+import type { PersistentTopic } from '../topic/persistent-topic.ts';
+import { overdueTopics, type PolicySources } from './overdue-topics.ts';
+import type { ServedTopicsParts } from './served-topics-parts.ts';
+import type { ServedTopics } from './topics.ts';
 
 export interface IdleTopicsParts extends Pick<ServedTopicsParts, 'clock' | 'logger' | 'ledgers' | 'ownership'> {
   readonly broker: PolicySources & { readonly topics: ServedTopics; readonly directory: Pick<StoredDirectory, 'redrives'> };

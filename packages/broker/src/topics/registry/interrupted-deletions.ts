@@ -1,10 +1,10 @@
 import { type MetadataStore, paths } from '@daybook/metadata';
 import { type TopicName, topicNameOfManagedLedger } from '@daybook/proto';
-import type { DeletePartition } from '../../common/contract/broker.js';
-import { attemptEach } from '../../common/rules/attempt-each.js';
-import { logOfCompacted } from '../../storage/managed-ledger-api.js';
-import { PersistentTopic } from '../topic/persistent-topic.js';
-import type { ServedTopicsParts } from './served-topics-parts.js';
+import type { DeletePartition } from '../../common/contract/broker.ts';
+import { attemptEach } from '../../common/rules/attempt-each.ts';
+import { logOfCompacted } from '../../storage/managed-ledger-api.ts';
+import { PersistentTopic } from '../topic/persistent-topic.ts';
+import type { ServedTopicsParts } from './served-topics-parts.ts';
 
 interface LocalTopics {
   /** Defined while the topic is opening, served or ending here; `topic` only while it is served. */

@@ -1,10 +1,10 @@
 import { paths } from '@daybook/metadata';
 import { managedLedgerName, type TopicName } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
-import { partitionRefs } from '../../common/contract/topic-groups.js';
-import { creationOf } from '../../features/subscriptions/base/creation-time.js';
-import { createdKey } from '../base/log-properties.js';
-import type { ServedTopicsParts } from './served-topics-parts.js';
+import { partitionRefs } from '../../common/contract/topic-groups.ts';
+import { creationOf } from '../../features/subscriptions/base/creation-time.ts';
+import { createdKey } from '../base/log-properties.ts';
+import type { ServedTopicsParts } from './served-topics-parts.ts';
 
 const readsAtOnceMax = 64;
 /** Ledger ids decide what is older. Clocks decide only for a log that has trimmed its older ledgers, and only beyond this difference. */

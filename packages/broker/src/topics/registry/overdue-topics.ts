@@ -1,18 +1,18 @@
 import { partitionedTopicOf, type TopicName } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
 import { eachInSteps, inSlices, takeTurn } from '@daybook/runtime/internal';
-import { ageLimits } from '../../cluster/policies/ageing.js';
-import { backlogLimits } from '../../cluster/policies/backlog-quota.js';
-import type { StoredDirectory } from '../../cluster/policies/directory.js';
-import type { Policies } from '../../cluster/policies/namespace-policies.js';
-import type { PolicyLevels } from '../../cluster/policies/policy-table.js';
-import { effectivePolicies } from '../../cluster/policies/policy-table.js';
-import { noPolicies, partitionPolicies, type RevisedPolicies } from '../../cluster/policies/topic-policies.js';
-import type { BrokerCore } from '../../common/contract/broker.js';
-import type { Work } from '../../common/contract/work.js';
-import { holdIn } from '../../common/rules/deletion-hold.js';
-import type { StoredPartitions } from '../partitions/partitioned-topics.js';
-import type { IdleTopic } from '../upkeep/idle-backlogs.js';
+import { ageLimits } from '../../cluster/policies/ageing.ts';
+import { backlogLimits } from '../../cluster/policies/backlog-quota.ts';
+import type { StoredDirectory } from '../../cluster/policies/directory.ts';
+import type { Policies } from '../../cluster/policies/namespace-policies.ts';
+import type { PolicyLevels } from '../../cluster/policies/policy-table.ts';
+import { effectivePolicies } from '../../cluster/policies/policy-table.ts';
+import { noPolicies, partitionPolicies, type RevisedPolicies } from '../../cluster/policies/topic-policies.ts';
+import type { BrokerCore } from '../../common/contract/broker.ts';
+import type { Work } from '../../common/contract/work.ts';
+import { holdIn } from '../../common/rules/deletion-hold.ts';
+import type { StoredPartitions } from '../partitions/partitioned-topics.ts';
+import type { IdleTopic } from '../upkeep/idle-backlogs.ts';
 
 export interface PolicySources extends Pick<BrokerCore, 'policies'> {
   readonly directory: StoredDirectory;

@@ -1,7 +1,7 @@
 import { parseTopicName } from '@daybook/proto';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { frontEndUnderTest, rest } from '../../front-ends/shared/testing/front-end-under-test.js';
+import { frontEndUnderTest, rest } from '../../front-ends/shared/testing/front-end-under-test.ts';
 
 t.test('clients ask for many topics of a dead broker → its other loaded topics follow, and those that it had unloaded do not', async (t) => {
   const first = await frontEndUnderTest(t);

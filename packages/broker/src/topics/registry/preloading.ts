@@ -1,6 +1,6 @@
 import type { TopicName } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
-import type { Lease } from '../../cluster/ownership/lease.js';
+import type { Lease } from '../../cluster/ownership/lease.ts';
 
 /** Preloading starts when clients have loaded this many of a bundle's topics within this time of the first load. */
 const demand = { count: 32, withinMs: 5000 };

@@ -1,14 +1,14 @@
 import type { MetadataStore } from '@daybook/metadata';
 import type { TopicName } from '@daybook/proto';
 import type { Logger } from '@daybook/runtime';
-import type { ClusterCalls } from '../../cluster/calls/cluster-calls.js';
-import type { Ownership } from '../../cluster/ownership/ownership.js';
-import type { RateLimit } from '../../cluster/policies/message-rate.js';
-import type { StoredSchemas } from '../../cluster/schemas/stored-schemas.js';
-import type { ManagedLedgers } from '../../storage/managed-ledgers.js';
-import type { GroupRatesParts } from '../base/group-rates.js';
-import type { TopicServices } from '../base/topic-host.js';
-import type { CreationParts } from '../partitions/creation-rules.js';
+import type { ClusterCalls } from '../../cluster/calls/cluster-calls.ts';
+import type { Ownership } from '../../cluster/ownership/ownership.ts';
+import type { RateLimit } from '../../cluster/policies/message-rate.ts';
+import type { StoredSchemas } from '../../cluster/schemas/stored-schemas.ts';
+import type { ManagedLedgers } from '../../storage/managed-ledgers.ts';
+import type { GroupRatesParts } from '../base/group-rates.ts';
+import type { TopicServices } from '../base/topic-host.ts';
+import type { CreationParts } from '../partitions/creation-rules.ts';
 
 export interface ServedTopicsParts extends TopicServices, CreationParts {
   logger: Logger;

@@ -1,9 +1,9 @@
 import { managedLedgerName, partitionedTopicOf, type TopicName } from '@daybook/proto';
-import { newIncarnation } from '../../cluster/policies/incarnation.js';
-import type { TopicRef } from '../../common/contract/calls.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import { createdKey, incarnationKey } from '../base/log-properties.js';
-import type { ServedTopicsParts } from './served-topics-parts.js';
+import { newIncarnation } from '../../cluster/policies/incarnation.ts';
+import type { TopicRef } from '../../common/contract/calls.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import { createdKey, incarnationKey } from '../base/log-properties.ts';
+import type { ServedTopicsParts } from './served-topics-parts.ts';
 
 /* A partition has the incarnation of its topic. That of a plain topic is among its log's properties. */
 

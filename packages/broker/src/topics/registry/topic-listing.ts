@@ -1,8 +1,8 @@
 import { OneAtATime, takeTurn } from '@daybook/runtime/internal';
-import { storedLogs } from '../../cluster/quotas/stored-counts.js';
-import type { TopicGroup } from '../../common/contract/topic-groups.js';
-import type { Work } from '../../common/contract/work.js';
-import type { ServedTopicsParts } from './served-topics-parts.js';
+import { storedLogs } from '../../cluster/quotas/stored-counts.ts';
+import type { TopicGroup } from '../../common/contract/topic-groups.ts';
+import type { Work } from '../../common/contract/work.ts';
+import type { ServedTopicsParts } from './served-topics-parts.ts';
 
 /** Lists the persistent topics of namespaces. A tenant has one list in memory at a time. */
 export class TopicListing {

@@ -1,10 +1,10 @@
-import type { Reason, SubscriptionExplanation, TopicExplanation } from '../../common/contract/explanation.js';
-import type { Layout } from '../../common/contract/scalable-topics.js';
-import { holdIn, holdReasons } from '../../common/rules/deletion-hold.js';
-import { reasonsOf } from '../../features/subscriptions/reasons.js';
-import { explainOffload } from '../parts/topic-offload.js';
-import { beingLoaded, explainPublishing, sealedSegment, segmentWithoutConsumers } from '../publish/explain-publishing.js';
-import type { TopicParts } from './topic-parts.js';
+import type { Reason, SubscriptionExplanation, TopicExplanation } from '../../common/contract/explanation.ts';
+import type { Layout } from '../../common/contract/scalable-topics.ts';
+import { holdIn, holdReasons } from '../../common/rules/deletion-hold.ts';
+import { reasonsOf } from '../../features/subscriptions/reasons.ts';
+import { explainOffload } from '../parts/topic-offload.ts';
+import { beingLoaded, explainPublishing, sealedSegment, segmentWithoutConsumers } from '../publish/explain-publishing.ts';
+import type { TopicParts } from './topic-parts.ts';
 
 export function explainTopic(topic: TopicParts): TopicExplanation {
   const { log, publishing, replication } = topic;

@@ -1,9 +1,9 @@
 import { comparePositions, type Position } from '@daybook/proto';
 import type { Logger } from '@daybook/runtime';
-import type { CursorChoice } from '../../features/subscriptions/reading/backlog-size.js';
-import { withheldCursorOf } from '../../features/subscriptions/withheld-messages.js';
-import { snapshotCursors } from '../../storage/managed-ledger-api.js';
-import type { TopicParts } from './topic-parts.js';
+import type { CursorChoice } from '../../features/subscriptions/reading/backlog-size.ts';
+import { withheldCursorOf } from '../../features/subscriptions/withheld-messages.ts';
+import { snapshotCursors } from '../../storage/managed-ledger-api.ts';
+import type { TopicParts } from './topic-parts.ts';
 
 /**
  * Frees what the default retention keeps, because a quota is nearly reached. Once it is reached, this trims the current ledger too if every

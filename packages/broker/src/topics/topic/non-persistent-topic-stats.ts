@@ -1,11 +1,11 @@
-import { noSubscriptionStats, noTopicStats, type SubscriptionStats, type TopicStats } from '../../common/contract/topic-stats.js';
-import type { Inflow } from '../../common/contract/traffic.js';
-import type { NonPersistentSubscription } from '../../features/subscriptions/non-persistent-subscription.js';
-import { nowhere } from '../../features/subscriptions/non-persistent-subscription.js';
-import { consumerStats, trafficStats } from '../../features/subscriptions/subscription-stats.js';
-import type { ManagedLedgerStats } from '../../storage/managed-ledger-api.js';
-import type { Producers } from '../publish/producers.js';
-import { inflowStats, publisherStats } from './persistent-topic-stats.js';
+import { noSubscriptionStats, noTopicStats, type SubscriptionStats, type TopicStats } from '../../common/contract/topic-stats.ts';
+import type { Inflow } from '../../common/contract/traffic.ts';
+import type { NonPersistentSubscription } from '../../features/subscriptions/non-persistent-subscription.ts';
+import { nowhere } from '../../features/subscriptions/non-persistent-subscription.ts';
+import { consumerStats, trafficStats } from '../../features/subscriptions/subscription-stats.ts';
+import type { ManagedLedgerStats } from '../../storage/managed-ledger-api.ts';
+import type { Producers } from '../publish/producers.ts';
+import { inflowStats, publisherStats } from './persistent-topic-stats.ts';
 
 /** What the figures are made from. */
 export interface MeasuredNonPersistentTopic {

@@ -1,15 +1,15 @@
 import type { TopicName } from '@daybook/proto';
 import { recentMonoMs } from '@daybook/runtime/internal';
-import type { DeletionRules } from '../../cluster/policies/deletion-rules.js';
-import { deletionRules } from '../../cluster/policies/deletion-rules.js';
-import { Grants } from '../../cluster/policies/grants.js';
-import type { MessageRate } from '../../cluster/policies/message-rate.js';
-import type { Policies } from '../../cluster/policies/namespace-policies.js';
-import { effectivePolicies } from '../../cluster/policies/policy-table.js';
-import { type TopicLimits, topicLimits } from '../../cluster/policies/topic-limits.js';
-import type { TenantAccount } from '../../cluster/quotas/tenant-account.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { Reason, SubscriptionExplanation, TopicExplanation } from '../../common/contract/explanation.js';
+import type { DeletionRules } from '../../cluster/policies/deletion-rules.ts';
+import { deletionRules } from '../../cluster/policies/deletion-rules.ts';
+import { Grants } from '../../cluster/policies/grants.ts';
+import type { MessageRate } from '../../cluster/policies/message-rate.ts';
+import type { Policies } from '../../cluster/policies/namespace-policies.ts';
+import { effectivePolicies } from '../../cluster/policies/policy-table.ts';
+import { type TopicLimits, topicLimits } from '../../cluster/policies/topic-limits.ts';
+import type { TenantAccount } from '../../cluster/quotas/tenant-account.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { Reason, SubscriptionExplanation, TopicExplanation } from '../../common/contract/explanation.ts';
 import type {
   ConsumerSession,
   EndReason,
@@ -21,24 +21,24 @@ import type {
   TopicConsumer,
   TopicInternalStats,
   TopicProducer,
-} from '../../common/contract/topic.js';
-import type { TopicStats } from '../../common/contract/topic-stats.js';
-import { Inflow } from '../../common/contract/traffic.js';
-import { remoteClustersOf } from '../../features/replication/replication-host.js';
-import { EntryDelivery } from '../../features/subscriptions/base/consumer.js';
-import { NonPersistentSubscription, nowhere } from '../../features/subscriptions/non-persistent-subscription.js';
-import { wantedFilter } from '../../features/subscriptions/subscription-filter.js';
-import { admitConsumer, SubscribeRate } from '../base/admission.js';
-import type { Usage } from '../base/inactive-topics.js';
-import { namedKey, userProperties } from '../base/log-properties.js';
-import type { TopicHost } from '../base/topic-host.js';
-import { admitUserSubscription } from '../base/user-limits.js';
-import { rateReason } from '../publish/explain-publishing.js';
-import { type Producer, type ProducerOwner, Producers } from '../publish/producers.js';
-import { PublishControl, publishRates } from '../publish/publish-control.js';
-import { noLog, nonPersistentTopicStats } from './non-persistent-topic-stats.js';
-import type { StoredMessages } from './stored-messages.js';
-import { followMigration } from './topic-migration.js';
+} from '../../common/contract/topic.ts';
+import type { TopicStats } from '../../common/contract/topic-stats.ts';
+import { Inflow } from '../../common/contract/traffic.ts';
+import { remoteClustersOf } from '../../features/replication/replication-host.ts';
+import { EntryDelivery } from '../../features/subscriptions/base/consumer.ts';
+import { NonPersistentSubscription, nowhere } from '../../features/subscriptions/non-persistent-subscription.ts';
+import { wantedFilter } from '../../features/subscriptions/subscription-filter.ts';
+import { admitConsumer, SubscribeRate } from '../base/admission.ts';
+import type { Usage } from '../base/inactive-topics.ts';
+import { namedKey, userProperties } from '../base/log-properties.ts';
+import type { TopicHost } from '../base/topic-host.ts';
+import { admitUserSubscription } from '../base/user-limits.ts';
+import { rateReason } from '../publish/explain-publishing.ts';
+import { type Producer, type ProducerOwner, Producers } from '../publish/producers.ts';
+import { PublishControl, publishRates } from '../publish/publish-control.ts';
+import { noLog, nonPersistentTopicStats } from './non-persistent-topic-stats.ts';
+import type { StoredMessages } from './stored-messages.ts';
+import { followMigration } from './topic-migration.ts';
 
 const notReplicated: Reason = {
   code: 'not-replicated',

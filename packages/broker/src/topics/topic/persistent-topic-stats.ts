@@ -1,7 +1,7 @@
 import { comparePositions } from '@daybook/proto';
 import { type Clock, forEachOf, isoTime } from '@daybook/runtime';
 import { within } from '@daybook/runtime/internal';
-import type { SubscriptionReading, TopicInternalStats } from '../../common/contract/topic.js';
+import type { SubscriptionReading, TopicInternalStats } from '../../common/contract/topic.ts';
 import {
   noPublisherStats,
   noReplicationStats,
@@ -10,20 +10,20 @@ import {
   type PublisherStats,
   type SubscriptionStats,
   type TopicStats,
-} from '../../common/contract/topic-stats.js';
-import type { Inflow } from '../../common/contract/traffic.js';
-import type { Compaction } from '../../features/compaction/compaction.js';
-import { replicatorReading } from '../../features/replication/replicator-status.js';
-import { backlogBytesOf } from '../../features/subscriptions/reading/backlog-size.js';
-import type { ListedSubscription } from '../../features/subscriptions/reading/listed-subscription.js';
-import { subscriptionStats } from '../../features/subscriptions/subscription-stats.js';
-import { type Cursor, compactionCursor, type ManagedLedger } from '../../storage/managed-ledger-api.js';
-import { createdKey } from '../base/log-properties.js';
-import type { MessageTimes } from '../base/oldest-messages.js';
-import { offloadStats } from '../parts/topic-offload.js';
-import type { TopicTransactions } from '../parts/topic-transactions.js';
-import type { Producer } from '../publish/producers.js';
-import type { TopicParts } from './topic-parts.js';
+} from '../../common/contract/topic-stats.ts';
+import type { Inflow } from '../../common/contract/traffic.ts';
+import type { Compaction } from '../../features/compaction/compaction.ts';
+import { replicatorReading } from '../../features/replication/replicator-status.ts';
+import { backlogBytesOf } from '../../features/subscriptions/reading/backlog-size.ts';
+import type { ListedSubscription } from '../../features/subscriptions/reading/listed-subscription.ts';
+import { subscriptionStats } from '../../features/subscriptions/subscription-stats.ts';
+import { type Cursor, compactionCursor, type ManagedLedger } from '../../storage/managed-ledger-api.ts';
+import { createdKey } from '../base/log-properties.ts';
+import type { MessageTimes } from '../base/oldest-messages.ts';
+import { offloadStats } from '../parts/topic-offload.ts';
+import type { TopicTransactions } from '../parts/topic-transactions.ts';
+import type { Producer } from '../publish/producers.ts';
+import type { TopicParts } from './topic-parts.ts';
 
 const countedAtOnceMax = 4;
 

@@ -1,6 +1,6 @@
 import { MessageEncoder } from '@daybook/proto';
 import t from 'tap';
-import { appendBytesMax, logName, logOptions, names, TopicWorld, testCaller } from '../../features/subscriptions/testing/topic-world.js';
+import { appendBytesMax, logName, logOptions, names, TopicWorld, testCaller } from '../../features/subscriptions/testing/topic-world.ts';
 
 const session = { published: () => {}, publishFailed: () => {}, ended: () => {} };
 

@@ -1,6 +1,6 @@
 import { comparePositions, entryId, type LedgerId, type Position } from '@daybook/proto';
 import { eachInSteps, inSlices } from '@daybook/runtime/internal';
-import { topicErrors } from '../../common/contract/errors.js';
+import { topicErrors } from '../../common/contract/errors.ts';
 import type {
   BacklogAnalysis,
   Caller,
@@ -10,28 +10,28 @@ import type {
   SeekTarget,
   SkipTarget,
   SubscriptionNotes,
-} from '../../common/contract/topic.js';
-import type { DeadLetterTopic } from '../../features/dead-letters/dead-letter-topic.js';
-import { deletedGeneration } from '../../features/replication/deleted-subscriptions.js';
-import { EntryDelivery } from '../../features/subscriptions/base/consumer.js';
-import { indexesExcept } from '../../features/subscriptions/books/split-batches.js';
-import { lastMatch } from '../../features/subscriptions/dispatch/last-match.js';
-import { storeNotes } from '../../features/subscriptions/filter-changes.js';
-import { beforeFirstPublished, lastStoredBefore } from '../../features/subscriptions/reading/entry-times.js';
-import { anyEntry, firstEntry, walkLog } from '../../features/subscriptions/reading/log-walk.js';
-import type { TopicIndex } from '../../features/subscriptions/reading/topic-index.js';
-import { isReplicated, replicatedMark } from '../../features/subscriptions/replication-role.js';
-import { isSubscriptionCursor } from '../../storage/cursor-kinds.js';
-import type { ManagedLedger, StoredEntry } from '../../storage/managed-ledger-api.js';
-import { deadLetterCursor, waitingCursor } from '../../storage/managed-ledger-api.js';
-import type { OffloadRequest } from '../../storage/offload/offload-api.js';
-import { isAborted, isPassed, lastReadable, lastStable } from '../../storage/visibility.js';
-import { checkOwnId, checkOwnMessageId, isOwnId } from '../base/foreign-ids.js';
-import { waitingAfter, waitingCursorOf } from '../base/retention-rule.js';
-import { resolvedStart, startOf, withBatchSize } from '../base/start-position.js';
-import type { TopicHost } from '../base/topic-host.js';
-import type { TopicTransactions } from '../parts/topic-transactions.js';
-import type { TopicParts } from './topic-parts.js';
+} from '../../common/contract/topic.ts';
+import type { DeadLetterTopic } from '../../features/dead-letters/dead-letter-topic.ts';
+import { deletedGeneration } from '../../features/replication/deleted-subscriptions.ts';
+import { EntryDelivery } from '../../features/subscriptions/base/consumer.ts';
+import { indexesExcept } from '../../features/subscriptions/books/split-batches.ts';
+import { lastMatch } from '../../features/subscriptions/dispatch/last-match.ts';
+import { storeNotes } from '../../features/subscriptions/filter-changes.ts';
+import { beforeFirstPublished, lastStoredBefore } from '../../features/subscriptions/reading/entry-times.ts';
+import { anyEntry, firstEntry, walkLog } from '../../features/subscriptions/reading/log-walk.ts';
+import type { TopicIndex } from '../../features/subscriptions/reading/topic-index.ts';
+import { isReplicated, replicatedMark } from '../../features/subscriptions/replication-role.ts';
+import { isSubscriptionCursor } from '../../storage/cursor-kinds.ts';
+import type { ManagedLedger, StoredEntry } from '../../storage/managed-ledger-api.ts';
+import { deadLetterCursor, waitingCursor } from '../../storage/managed-ledger-api.ts';
+import type { OffloadRequest } from '../../storage/offload/offload-api.ts';
+import { isAborted, isPassed, lastReadable, lastStable } from '../../storage/visibility.ts';
+import { checkOwnId, checkOwnMessageId, isOwnId } from '../base/foreign-ids.ts';
+import { waitingAfter, waitingCursorOf } from '../base/retention-rule.ts';
+import { resolvedStart, startOf, withBatchSize } from '../base/start-position.ts';
+import type { TopicHost } from '../base/topic-host.ts';
+import type { TopicTransactions } from '../parts/topic-transactions.ts';
+import type { TopicParts } from './topic-parts.ts';
 
 type LastMessage = (Position & { readonly batchIndex: number }) | undefined;
 

@@ -1,19 +1,19 @@
 import type { Position, TopicName } from '@daybook/proto';
-import type { MeteredTopic } from '../../cluster/quotas/topic-usage.js';
-import type { InitialPosition, ReadEntry } from '../../common/contract/topic.js';
-import type { TopicFeature } from '../../common/contract/topic-feature.js';
-import { Inflow } from '../../common/contract/traffic.js';
-import type { Compaction } from '../../features/compaction/compaction.js';
-import type { TopicReplication } from '../../features/replication/topic-replication.js';
-import { EntryDelivery } from '../../features/subscriptions/base/consumer.js';
-import type { ListedSubscription } from '../../features/subscriptions/reading/listed-subscription.js';
-import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.js';
-import { isAborted, isHeld, lastReadable } from '../../storage/visibility.js';
-import type { Usage } from '../base/inactive-topics.js';
-import { loadingKey, userProperties } from '../base/log-properties.js';
-import { startOf } from '../base/start-position.js';
-import type { Subscriptions } from '../parts/subscriptions.js';
-import type { Publishing } from '../publish/publishing.js';
+import type { MeteredTopic } from '../../cluster/quotas/topic-usage.ts';
+import type { InitialPosition, ReadEntry } from '../../common/contract/topic.ts';
+import type { TopicFeature } from '../../common/contract/topic-feature.ts';
+import { Inflow } from '../../common/contract/traffic.ts';
+import type { Compaction } from '../../features/compaction/compaction.ts';
+import type { TopicReplication } from '../../features/replication/topic-replication.ts';
+import { EntryDelivery } from '../../features/subscriptions/base/consumer.ts';
+import type { ListedSubscription } from '../../features/subscriptions/reading/listed-subscription.ts';
+import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.ts';
+import { isAborted, isHeld, lastReadable } from '../../storage/visibility.ts';
+import type { Usage } from '../base/inactive-topics.ts';
+import { loadingKey, userProperties } from '../base/log-properties.ts';
+import { startOf } from '../base/start-position.ts';
+import type { Subscriptions } from '../parts/subscriptions.ts';
+import type { Publishing } from '../publish/publishing.ts';
 
 /** Tells what a persistent topic holds and who uses it. It changes nothing. */
 export abstract class TopicContents {

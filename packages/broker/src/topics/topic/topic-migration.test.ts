@@ -1,9 +1,9 @@
 import { encodeMessage } from '@daybook/proto';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { type GeoCluster, testClusters } from '../../features/replication/testing/test-clusters.js';
-import { RawClient } from '../../front-ends/binary/testing/raw-client.js';
-import { rest } from '../../front-ends/shared/testing/front-end-under-test.js';
+import { type GeoCluster, testClusters } from '../../features/replication/testing/test-clusters.ts';
+import { RawClient } from '../../front-ends/binary/testing/raw-client.ts';
+import { rest } from '../../front-ends/shared/testing/front-end-under-test.ts';
 
 const topic = 'persistent://geo/shop/orders';
 const lists = { properties: [], replicateTo: [], encryptionKeys: [], compactedBatchIndexes: [] };

@@ -1,14 +1,14 @@
 import { comparePositions, type Position, type TopicName } from '@daybook/proto';
 import { TaskSet } from '@daybook/runtime';
-import type { Policies } from '../../cluster/policies/namespace-policies.js';
-import { type ClusterMigration, clusterMigrationKey, type MigrationTarget } from '../../common/contract/cluster-migration.js';
-import { topicErrors } from '../../common/contract/errors.js';
-import type { Reason } from '../../common/contract/explanation.js';
-import type { Replicator } from '../../common/contract/replication.js';
-import type { ConsumerSession, ProducerOptions } from '../../common/contract/topic.js';
-import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.js';
-import type { TopicHost } from '../base/topic-host.js';
-import type { Migration, Producers } from '../publish/producers.js';
+import type { Policies } from '../../cluster/policies/namespace-policies.ts';
+import { type ClusterMigration, clusterMigrationKey, type MigrationTarget } from '../../common/contract/cluster-migration.ts';
+import { topicErrors } from '../../common/contract/errors.ts';
+import type { Reason } from '../../common/contract/explanation.ts';
+import type { Replicator } from '../../common/contract/replication.ts';
+import type { ConsumerSession, ProducerOptions } from '../../common/contract/topic.ts';
+import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.ts';
+import type { TopicHost } from '../base/topic-host.ts';
+import type { Migration, Producers } from '../publish/producers.ts';
 
 interface MigratingSubscription {
   readonly name: string;

@@ -1,6 +1,6 @@
-import type { SubscriptionExplanation } from '../../common/contract/explanation.js';
-import type { PublishedTopic } from '../publish/publishing.js';
-import type { TopicContents } from './topic-contents.js';
+import type { SubscriptionExplanation } from '../../common/contract/explanation.ts';
+import type { PublishedTopic } from '../publish/publishing.ts';
+import type { TopicContents } from './topic-contents.ts';
 
 /** A `PersistentTopic`, for the files beside it that it calls. */
 export interface TopicParts extends TopicContents, Omit<PublishedTopic, keyof TopicContents> {

@@ -1,6 +1,6 @@
-import { topicErrors } from '../../common/contract/errors.js';
-import { NonPersistentTopic } from './non-persistent-topic.js';
-import type { PersistentTopic } from './persistent-topic.js';
+import { topicErrors } from '../../common/contract/errors.ts';
+import { NonPersistentTopic } from './non-persistent-topic.ts';
+import type { PersistentTopic } from './persistent-topic.ts';
 
 type OnlyWithLog = 'openReader' | 'beforeFirst' | 'lastReadablePosition' | 'markDeleteOf' | 'subscriptionStartedMs';
 

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { names, TopicWorld } from '../../features/subscriptions/testing/topic-world.js';
+import { names, TopicWorld } from '../../features/subscriptions/testing/topic-world.ts';
 
 const keep = (retentionTimeInMinutes: number, retentionSizeInMB: number) => ({ retention_policies: { retentionTimeInMinutes, retentionSizeInMB } });
 

@@ -1,12 +1,12 @@
 import { comparePositions, type Position } from '@daybook/proto';
 import type { Clock, Logger } from '@daybook/runtime';
-import type { AgeLimits } from '../../cluster/policies/ageing.js';
-import { DueTimer } from '../../features/subscriptions/base/due-timer.js';
-import { lastLedgerStoredBefore, lastStoredBefore, storedAtMs } from '../../features/subscriptions/reading/entry-times.js';
-import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.js';
-import { promptMs, recordWaiting } from '../base/retention-records.js';
-import { keptAfter, releasedUpTo } from '../base/retention-rule.js';
-import type { WaitingMessages } from '../base/waiting-messages.js';
+import type { AgeLimits } from '../../cluster/policies/ageing.ts';
+import { DueTimer } from '../../features/subscriptions/base/due-timer.ts';
+import { lastLedgerStoredBefore, lastStoredBefore, storedAtMs } from '../../features/subscriptions/reading/entry-times.ts';
+import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.ts';
+import { promptMs, recordWaiting } from '../base/retention-records.ts';
+import { keptAfter, releasedUpTo } from '../base/retention-rule.ts';
+import type { WaitingMessages } from '../base/waiting-messages.ts';
 
 /** Between two looks. */
 const pauseMinMs = 1000;

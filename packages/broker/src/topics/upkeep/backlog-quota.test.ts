@@ -1,6 +1,6 @@
 import t from 'tap';
-import { names, TopicWorld } from '../../features/subscriptions/testing/topic-world.js';
-import { blankStamp } from '../../storage/entry-stamp.js';
+import { names, TopicWorld } from '../../features/subscriptions/testing/topic-world.ts';
+import { blankStamp } from '../../storage/entry-stamp.ts';
 
 const bySize = (limitSize: number, policy: string) => ({ backlog_quota_map: { destination_storage: { limitSize, limitTime: 0, policy } } });
 const byAge = (limitTime: number, policy: string) => ({ backlog_quota_map: { message_age: { limitSize: 0, limitTime, policy } } });

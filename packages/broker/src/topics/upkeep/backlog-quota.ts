@@ -1,13 +1,13 @@
 import { comparePositions, type Position } from '@daybook/proto';
 import type { Clock, Logger } from '@daybook/runtime';
-import type { BacklogLimits } from '../../cluster/policies/backlog-quota.js';
-import type { Excess } from '../../common/contract/explanation.js';
-import { DueTimer } from '../../features/subscriptions/base/due-timer.js';
-import { backlogBytesOf, backlogShare, type CursorChoice, isFiltered } from '../../features/subscriptions/reading/backlog-size.js';
-import { blankStamp } from '../../storage/entry-stamp.js';
-import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.js';
-import { lastEntryBeyond, lastLedgerBeyond } from '../base/entry-sizes.js';
-import type { OldestMessages } from '../base/oldest-messages.js';
+import type { BacklogLimits } from '../../cluster/policies/backlog-quota.ts';
+import type { Excess } from '../../common/contract/explanation.ts';
+import { DueTimer } from '../../features/subscriptions/base/due-timer.ts';
+import { backlogBytesOf, backlogShare, type CursorChoice, isFiltered } from '../../features/subscriptions/reading/backlog-size.ts';
+import { blankStamp } from '../../storage/entry-stamp.ts';
+import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.ts';
+import { lastEntryBeyond, lastLedgerBeyond } from '../base/entry-sizes.ts';
+import type { OldestMessages } from '../base/oldest-messages.ts';
 
 /** While producers wait for the end of it. */
 const excessPauseMs = 100;

@@ -1,6 +1,6 @@
 import type { Clock, Timer } from '@daybook/runtime';
-import type { ManagedLedger } from '../../storage/managed-ledger-api.js';
-import { holdsKey } from '../base/log-properties.js';
+import type { ManagedLedger } from '../../storage/managed-ledger-api.ts';
+import { holdsKey } from '../base/log-properties.ts';
 
 /** How long restored messages are kept in any case: time to add a subscription or a retention policy. */
 export const graceMs: number = 60 * 60_000;

@@ -1,8 +1,8 @@
 import { Metrics } from '@daybook/runtime';
 import t from 'tap';
-import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster-world.js';
-import { names } from '../../features/subscriptions/testing/topic-world.js';
-import { createSubscriptionIn } from '../../testing/create-subscription.js';
+import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster-world.ts';
+import { names } from '../../features/subscriptions/testing/topic-world.ts';
+import { createSubscriptionIn } from '../../testing/create-subscription.ts';
 
 const orders = topicName('orders');
 const invoices = topicName('invoices');

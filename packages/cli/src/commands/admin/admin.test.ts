@@ -5,8 +5,8 @@ import { statSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { forEachOf } from '@daybook/runtime';
 import t from 'tap';
-import { runDaybook, temporaryFolder } from '../../testing/run-daybook.js';
-import { groups } from './calls.js';
+import { runDaybook, temporaryFolder } from '../../testing/run-daybook.ts';
+import { groups } from './calls.ts';
 
 t.setTimeout(180_000);
 

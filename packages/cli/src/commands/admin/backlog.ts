@@ -1,12 +1,12 @@
 import { topicPath } from '@daybook/client';
 import { type AnyMessageId, anyMessageIdText, messageIdForms, parseAnyMessageId } from '@daybook/proto/browser';
 import { Command } from 'commander';
-import { cliErrors } from '../../common/errors.js';
-import { type ConnectionOptions, clientOf, withConnection } from '../../connection/connection.js';
-import { type Admin, physicalTopics } from '../../connection/partitions.js';
-import { messageLine } from '../../terminal/message-output.js';
-import { wholeNumber } from '../../terminal/option-values.js';
-import { type OutputOptions, printWarning } from '../../terminal/output.js';
+import { cliErrors } from '../../common/errors.ts';
+import { type ConnectionOptions, clientOf, withConnection } from '../../connection/connection.ts';
+import { type Admin, physicalTopics } from '../../connection/partitions.ts';
+import { messageLine } from '../../terminal/message-output.ts';
+import { wholeNumber } from '../../terminal/option-values.ts';
+import { type OutputOptions, printWarning } from '../../terminal/output.ts';
 
 interface Backlog {
   readonly admin: Admin;

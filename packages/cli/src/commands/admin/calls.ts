@@ -1,10 +1,10 @@
 import { topicPath } from '@daybook/client';
 import type { BookieMember } from '@daybook/metadata';
-import { cliErrors } from '../../common/errors.js';
-import { bytesText, durationText, tableText } from '../../terminal/output.js';
-import { explanationText } from './explanation-text.js';
-import { jsonArgument } from './json-argument.js';
-import { pastTimeForms, pastTimeMs } from './past-time.js';
+import { cliErrors } from '../../common/errors.ts';
+import { bytesText, durationText, tableText } from '../../terminal/output.ts';
+import { explanationText } from './explanation-text.ts';
+import { jsonArgument } from './json-argument.ts';
+import { pastTimeForms, pastTimeMs } from './past-time.ts';
 
 /** One REST call as a sub-command: its words, its arguments, and what they become. */
 export interface AdminCall {

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { changedRecord } from './clusters.js';
+import { changedRecord } from './clusters.ts';
 
 t.test('options of a cluster → the fields of its record; other fields stay, and an empty value removes one', async (t) => {
   const apply = (before: Record<string, unknown>, options: object) => JSON.parse(JSON.stringify(changedRecord(before, options as never)));

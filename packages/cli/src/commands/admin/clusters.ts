@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
-import { cliErrors } from '../../common/errors.js';
-import { type ConnectionOptions, clientOf, withConnection } from '../../connection/connection.js';
-import { list } from './calls.js';
+import { cliErrors } from '../../common/errors.ts';
+import { type ConnectionOptions, clientOf, withConnection } from '../../connection/connection.ts';
+import { list } from './calls.ts';
 
 interface RecordOptions extends ConnectionOptions {
   readonly serviceUrl?: string;

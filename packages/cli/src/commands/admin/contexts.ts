@@ -1,9 +1,9 @@
 import { resolve } from 'node:path';
 import { Command } from 'commander';
-import { fileNamed } from '../../common/key-files.js';
-import { brokerUrls } from '../../connection/connection.js';
-import { type Context, type Contexts, contextNamed, readContexts, writeContexts } from '../../connection/contexts.js';
-import { tableText } from '../../terminal/output.js';
+import { fileNamed } from '../../common/key-files.ts';
+import { brokerUrls } from '../../connection/connection.ts';
+import { type Context, type Contexts, contextNamed, readContexts, writeContexts } from '../../connection/contexts.ts';
+import { tableText } from '../../terminal/output.ts';
 
 /** Clusters by name, so that nobody types addresses and tokens again and again. */
 export function contextsCommand(): Command {

@@ -1,7 +1,7 @@
 import { frontEndUnderTest } from '@daybook/broker/front-end/testing';
 import { Client } from '@daybook/client';
 import t from 'tap';
-import { runDaybook } from '../../testing/run-daybook.js';
+import { runDaybook } from '../../testing/run-daybook.ts';
 
 t.test('admin dead-letters: status, list and redrive → all move once, and a skipped message fails the command', async (t) => {
   const url = `http://${(await frontEndUnderTest(t)).base}`;

@@ -2,12 +2,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { RedriveStatus } from '@daybook/broker';
 import { ClientError } from '@daybook/client';
 import { Command } from 'commander';
-import { exitCodes } from '../../common/exit.js';
-import { type ConnectionOptions, clientOf, withConnection } from '../../connection/connection.js';
-import { wholeNumber } from '../../terminal/option-values.js';
-import { type OutputOptions, ProgressLine, printResult, tableText } from '../../terminal/output.js';
-import { withJson } from '../../terminal/shell-options.js';
-import { topic } from './calls.js';
+import { exitCodes } from '../../common/exit.ts';
+import { type ConnectionOptions, clientOf, withConnection } from '../../connection/connection.ts';
+import { wholeNumber } from '../../terminal/option-values.ts';
+import { type OutputOptions, ProgressLine, printResult, tableText } from '../../terminal/output.ts';
+import { withJson } from '../../terminal/shell-options.ts';
+import { topic } from './calls.ts';
 
 interface Options extends ConnectionOptions, OutputOptions {
   subscription?: string;

@@ -1,9 +1,9 @@
 import { createInterface } from 'node:readline/promises';
 import { topicPath } from '@daybook/client';
 import { printable } from '@daybook/runtime/text';
-import { cliErrors } from '../../common/errors.js';
-import { type Admin, onEitherKind } from '../../connection/partitions.js';
-import { printWarning } from '../../terminal/output.js';
+import { cliErrors } from '../../common/errors.ts';
+import { type Admin, onEitherKind } from '../../connection/partitions.ts';
+import { printWarning } from '../../terminal/output.ts';
 
 interface Stats {
   readonly subscriptions: Readonly<Record<string, { readonly msgBacklog: number; readonly backlogMessages?: number }>>;

@@ -2,10 +2,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { ErasureStatus } from '@daybook/broker';
 import { ClientError } from '@daybook/client';
 import { Command } from 'commander';
-import { exitCodes } from '../../common/exit.js';
-import { type ConnectionOptions, clientOf, withConnection } from '../../connection/connection.js';
-import { type OutputOptions, ProgressLine, printResult, tableText } from '../../terminal/output.js';
-import { withJson } from '../../terminal/shell-options.js';
+import { exitCodes } from '../../common/exit.ts';
+import { type ConnectionOptions, clientOf, withConnection } from '../../connection/connection.ts';
+import { type OutputOptions, ProgressLine, printResult, tableText } from '../../terminal/output.ts';
+import { withJson } from '../../terminal/shell-options.ts';
 
 interface Options extends ConnectionOptions, OutputOptions {
   status?: true;

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { explanationText } from './explanation-text.js';
+import { explanationText } from './explanation-text.ts';
 
 t.test('explanation for people: each reason a line, the way out below it', async (t) => {
   const topic = {

@@ -1,7 +1,7 @@
 import { frontEndUnderTest } from '@daybook/broker/front-end/testing';
 import { Client } from '@daybook/client';
 import t from 'tap';
-import { runDaybook } from '../../testing/run-daybook.js';
+import { runDaybook } from '../../testing/run-daybook.ts';
 
 t.test('admin jobs: list and cancel take the ids of the client library', async (t) => {
   const url = `http://${(await frontEndUnderTest(t)).base}`;

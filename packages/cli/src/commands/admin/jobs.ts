@@ -1,9 +1,9 @@
 import type { AdminCalls } from '@daybook/client';
 import { Command, Option } from 'commander';
-import { type ConnectionOptions, clientOf, withConnection } from '../../connection/connection.js';
-import { wholeNumber } from '../../terminal/option-values.js';
-import { type OutputOptions, printResult, tableText } from '../../terminal/output.js';
-import { withJson } from '../../terminal/shell-options.js';
+import { type ConnectionOptions, clientOf, withConnection } from '../../connection/connection.ts';
+import { wholeNumber } from '../../terminal/option-values.ts';
+import { type OutputOptions, printResult, tableText } from '../../terminal/output.ts';
+import { withJson } from '../../terminal/shell-options.ts';
 
 const listPath = 'persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/jobs';
 const states = ['running', 'retrying', 'waiting', 'delayed'] as const;

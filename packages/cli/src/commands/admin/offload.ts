@@ -1,11 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
-import { cliErrors } from '../../common/errors.js';
-import { exitCodes } from '../../common/exit.js';
-import { type ConnectionOptions, clientOf, withConnection } from '../../connection/connection.js';
-import { bytesText, type OutputOptions, ProgressLine, printResult } from '../../terminal/output.js';
-import { withJson } from '../../terminal/shell-options.js';
-import { topic } from './calls.js';
+import { cliErrors } from '../../common/errors.ts';
+import { exitCodes } from '../../common/exit.ts';
+import { type ConnectionOptions, clientOf, withConnection } from '../../connection/connection.ts';
+import { bytesText, type OutputOptions, ProgressLine, printResult } from '../../terminal/output.ts';
+import { withJson } from '../../terminal/shell-options.ts';
+import { topic } from './calls.ts';
 
 interface Options extends ConnectionOptions, OutputOptions {
   sizeThreshold?: string;

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { mergesPartitions } from './partition-options.js';
+import { mergesPartitions } from './partition-options.ts';
 
 t.test('partitions are merged on a terminal or on request', async (t) => {
   t.equal(mergesPartitions({}, true), true);

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { pastTimeMs } from './past-time.js';
+import { pastTimeMs } from './past-time.ts';
 
 const nowMs = Date.UTC(2030, 2, 10, 12);
 

@@ -1,5 +1,5 @@
 import { parseDurationMs } from '@daybook/runtime/internal';
-import { cliErrors } from '../../common/errors.js';
+import { cliErrors } from '../../common/errors.ts';
 
 export const pastTimeForms = 'an age (30s, 10m, 2h, 7d), a time with its zone (2030-01-31T09:00Z), milliseconds since 1970, or earliest';
 

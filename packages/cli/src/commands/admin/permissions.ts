@@ -1,9 +1,9 @@
 import { Command } from 'commander';
-import { cliErrors } from '../../common/errors.js';
-import { type ConnectionOptions, clientOf, withConnection } from '../../connection/connection.js';
-import type { Admin } from '../../connection/partitions.js';
-import { printResponse, printWarning } from '../../terminal/output.js';
-import { list, namespace, topic } from './calls.js';
+import { cliErrors } from '../../common/errors.ts';
+import { type ConnectionOptions, clientOf, withConnection } from '../../connection/connection.ts';
+import type { Admin } from '../../connection/partitions.ts';
+import { printResponse, printWarning } from '../../terminal/output.ts';
+import { list, namespace, topic } from './calls.ts';
 
 type ByRole = Readonly<Record<string, readonly string[]>>;
 

@@ -1,9 +1,9 @@
 import { Command } from 'commander';
-import { cliErrors } from '../../common/errors.js';
-import { type ConnectionOptions, clientOf, withConnection } from '../../connection/connection.js';
-import { printLine, printWarning } from '../../terminal/output.js';
-import { namespace, topic } from './calls.js';
-import { jsonArgument } from './json-argument.js';
+import { cliErrors } from '../../common/errors.ts';
+import { type ConnectionOptions, clientOf, withConnection } from '../../connection/connection.ts';
+import { printLine, printWarning } from '../../terminal/output.ts';
+import { namespace, topic } from './calls.ts';
+import { jsonArgument } from './json-argument.ts';
 
 interface Target {
   readonly path: string;

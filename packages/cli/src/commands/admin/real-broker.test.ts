@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Client } from '@daybook/client';
 import t from 'tap';
-import { Daybook, plainEnvironment, runDaybook, temporaryFolder } from '../../testing/run-daybook.js';
-import { skipCommand } from './backlog.js';
+import { Daybook, plainEnvironment, runDaybook, temporaryFolder } from '../../testing/run-daybook.ts';
+import { skipCommand } from './backlog.ts';
 
 const folder = temporaryFolder(t);
 const broker = new Daybook(['standalone', '--port', '0', '--data', join(folder, 'data')]);

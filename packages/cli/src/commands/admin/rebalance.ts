@@ -1,9 +1,9 @@
 import type { Rebalancing } from '@daybook/metadata';
 import { Command } from 'commander';
-import { exitCodes } from '../../common/exit.js';
-import { type ConnectionOptions, clientOf, withConnection } from '../../connection/connection.js';
-import { wholeNumber } from '../../terminal/option-values.js';
-import { bytesText, durationText, ProgressLine } from '../../terminal/output.js';
+import { exitCodes } from '../../common/exit.ts';
+import { type ConnectionOptions, clientOf, withConnection } from '../../connection/connection.ts';
+import { wholeNumber } from '../../terminal/option-values.ts';
+import { bytesText, durationText, ProgressLine } from '../../terminal/output.ts';
 
 interface RebalanceOptions extends ConnectionOptions {
   rate: number;

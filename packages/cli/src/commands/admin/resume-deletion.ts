@@ -1,7 +1,7 @@
 import { Command } from 'commander';
-import { type ConnectionOptions, clientOf, withConnection } from '../../connection/connection.js';
-import { type OutputOptions, printResult } from '../../terminal/output.js';
-import { withJson } from '../../terminal/shell-options.js';
+import { type ConnectionOptions, clientOf, withConnection } from '../../connection/connection.ts';
+import { type OutputOptions, printResult } from '../../terminal/output.ts';
+import { withJson } from '../../terminal/shell-options.ts';
 
 interface Options extends ConnectionOptions, OutputOptions {
   final?: true;

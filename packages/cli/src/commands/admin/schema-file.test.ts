@@ -2,8 +2,8 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import t from 'tap';
-import { temporaryFolder } from '../../testing/run-daybook.js';
-import { readSchemaFile } from './schema-file.js';
+import { temporaryFolder } from '../../testing/run-daybook.ts';
+import { readSchemaFile } from './schema-file.ts';
 
 const path = join(temporaryFolder(t), 'schema');
 const record = { type: 'record', name: 'R', fields: [{ name: 'properties', type: 'long' }] };

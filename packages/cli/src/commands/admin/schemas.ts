@@ -1,10 +1,10 @@
 import { topicPath } from '@daybook/client';
 import { typedPath } from '@daybook/runtime/text';
 import { Command } from 'commander';
-import { cliErrors } from '../../common/errors.js';
-import { type ConnectionOptions, clientOf, withConnection } from '../../connection/connection.js';
-import { wholeNumber } from '../../terminal/option-values.js';
-import { printResponse } from '../../terminal/output.js';
+import { cliErrors } from '../../common/errors.ts';
+import { type ConnectionOptions, clientOf, withConnection } from '../../connection/connection.ts';
+import { wholeNumber } from '../../terminal/option-values.ts';
+import { printResponse } from '../../terminal/output.ts';
 
 interface FileOptions extends ConnectionOptions {
   type?: string;
@@ -13,7 +13,7 @@ interface FileOptions extends ConnectionOptions {
 const pathOf = (topic: string, below: string): string => `/admin/v2/schemas/${topicPath(topic).replace(/^[^/]+\//, '')}/${below}`;
 
 async function schemaIn(file: string, type: string | undefined): Promise<object> {
-  return (await import('./schema-file.js')).readSchemaFile(typedPath(file), type);
+  return (await import('./schema-file.ts')).readSchemaFile(typedPath(file), type);
 }
 
 export function schemasCommand(): Command {

@@ -1,9 +1,9 @@
 import { Command } from 'commander';
-import { type ConnectionOptions, clientOf, withConnection } from '../../connection/connection.js';
-import { wholeNumber } from '../../terminal/option-values.js';
-import { bytesText, type OutputOptions, printResult, printWarning, tableText } from '../../terminal/output.js';
-import { withJson } from '../../terminal/shell-options.js';
-import { mergesPartitions, type PartitionOptions, withPartitionOptions } from './partition-options.js';
+import { type ConnectionOptions, clientOf, withConnection } from '../../connection/connection.ts';
+import { wholeNumber } from '../../terminal/option-values.ts';
+import { bytesText, type OutputOptions, printResult, printWarning, tableText } from '../../terminal/output.ts';
+import { withJson } from '../../terminal/shell-options.ts';
+import { mergesPartitions, type PartitionOptions, withPartitionOptions } from './partition-options.ts';
 
 /** The answer of `broker-stats/cluster/topics`: names, and a row for each topic; of one that is not loaded a row has less. */
 interface TopicRows {

@@ -1,7 +1,7 @@
 import { Command } from 'commander';
-import { cliErrors } from '../../common/errors.js';
-import { type ConnectionOptions, clientOf, withConnection } from '../../connection/connection.js';
-import { printResponse } from '../../terminal/output.js';
+import { cliErrors } from '../../common/errors.ts';
+import { type ConnectionOptions, clientOf, withConnection } from '../../connection/connection.ts';
+import { printResponse } from '../../terminal/output.ts';
 
 const root = '/admin/v3/transactions';
 

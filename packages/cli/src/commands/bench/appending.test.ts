@@ -1,8 +1,8 @@
 import type { AppendListener, LedgerWriter } from '@daybook/ledger';
 import type { EntryId } from '@daybook/proto';
 import t from 'tap';
-import { Appending } from './appending.js';
-import { Latencies } from './latencies.js';
+import { Appending } from './appending.ts';
+import { Latencies } from './latencies.ts';
 
 /** A writer whose confirmations the test gives. */
 class FakeWriter {

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import type { LedgerWriter } from '@daybook/ledger';
-import type { Latencies } from './latencies.js';
+import type { Latencies } from './latencies.ts';
 
 export interface AppendingOptions {
   writer: LedgerWriter;

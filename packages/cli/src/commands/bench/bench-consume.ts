@@ -1,11 +1,11 @@
 import { topicPath } from '@daybook/client';
-import { type ConsumeBenchOptions, onTopic, serverPids, subscription, withSubscription } from './bench-options.js';
-import { startConsuming } from './consuming.js';
-import { Latencies } from './latencies.js';
-import { failure, pause } from './phases.js';
-import { CpuMeter } from './process-cpu.js';
-import { Producing } from './producing.js';
-import { count, cpuText, tellProgress, tellResult } from './report.js';
+import { type ConsumeBenchOptions, onTopic, serverPids, subscription, withSubscription } from './bench-options.ts';
+import { startConsuming } from './consuming.ts';
+import { Latencies } from './latencies.ts';
+import { failure, pause } from './phases.ts';
+import { CpuMeter } from './process-cpu.ts';
+import { Producing } from './producing.ts';
+import { count, cpuText, tellProgress, tellResult } from './report.ts';
 
 /** The first part of the backlog warms up and does not count. */
 const warmUpShare = 0.1;

@@ -1,11 +1,11 @@
 import { topicPath } from '@daybook/client';
-import { type EndToEndBenchOptions, onTopic, serverPids, subscription, withSubscription } from './bench-options.js';
-import { startConsuming } from './consuming.js';
-import { clientFrame } from './frames.js';
-import { Latencies } from './latencies.js';
-import { LoadSocket } from './load-socket.js';
-import { failure, pause, runPhases } from './phases.js';
-import { count, cpuText, latencyText, tellProgress, tellResult } from './report.js';
+import { type EndToEndBenchOptions, onTopic, serverPids, subscription, withSubscription } from './bench-options.ts';
+import { startConsuming } from './consuming.ts';
+import { clientFrame } from './frames.ts';
+import { Latencies } from './latencies.ts';
+import { LoadSocket } from './load-socket.ts';
+import { failure, pause, runPhases } from './phases.ts';
+import { count, cpuText, latencyText, tellProgress, tellResult } from './report.ts';
 
 /** Decimal digits of the message's number at the beginning of its payload: 12 bytes are 16 characters of base64. */
 const numberBytes = 12;

@@ -2,14 +2,14 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Lifecycle } from '@daybook/runtime';
-import { ClusterFolder } from '../../local-cluster/cluster-folder.js';
-import { LocalCluster } from '../../local-cluster/local-cluster.js';
-import { inCluster } from '../../tools/shell/cluster-session.js';
-import { Appending } from './appending.js';
-import type { LedgerBenchOptions } from './bench-options.js';
-import { Latencies } from './latencies.js';
-import { failure, runPhases } from './phases.js';
-import { count, cpuText, latencyText, tellProgress, tellResult } from './report.js';
+import { ClusterFolder } from '../../local-cluster/cluster-folder.ts';
+import { LocalCluster } from '../../local-cluster/local-cluster.ts';
+import { inCluster } from '../../tools/shell/cluster-session.ts';
+import { Appending } from './appending.ts';
+import type { LedgerBenchOptions } from './bench-options.ts';
+import { Latencies } from './latencies.ts';
+import { failure, runPhases } from './phases.ts';
+import { count, cpuText, latencyText, tellProgress, tellResult } from './report.ts';
 
 /** The ledger client alone, without a broker: against a given cluster, or against bookies that are started for it in a temporary folder. */
 export async function benchLedger(options: LedgerBenchOptions): Promise<void> {

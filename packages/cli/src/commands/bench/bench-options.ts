@@ -1,13 +1,13 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ClientError, topicPath } from '@daybook/client';
-import { cliErrors } from '../../common/errors.js';
-import { errorText, exitCodeOf } from '../../common/exit.js';
-import { type ConnectionOptions, clientOf } from '../../connection/connection.js';
-import { onEitherKind } from '../../connection/partitions.js';
-import type { ClusterMember } from '../../local-cluster/cluster-folder.js';
-import { printWarning } from '../../terminal/output.js';
-import { interrupt } from './phases.js';
+import { cliErrors } from '../../common/errors.ts';
+import { errorText, exitCodeOf } from '../../common/exit.ts';
+import { type ConnectionOptions, clientOf } from '../../connection/connection.ts';
+import { onEitherKind } from '../../connection/partitions.ts';
+import type { ClusterMember } from '../../local-cluster/cluster-folder.ts';
+import { printWarning } from '../../terminal/output.ts';
+import { interrupt } from './phases.ts';
 
 /** Options that every bench takes. */
 export interface LoadOptions {

@@ -1,9 +1,9 @@
 import { topicPath } from '@daybook/client';
-import { onTopic, type ProduceBenchOptions, serverPids } from './bench-options.js';
-import { Latencies } from './latencies.js';
-import { failure, runPhases } from './phases.js';
-import { Producing } from './producing.js';
-import { count, cpuText, latencyText, tellProgress, tellResult } from './report.js';
+import { onTopic, type ProduceBenchOptions, serverPids } from './bench-options.ts';
+import { Latencies } from './latencies.ts';
+import { failure, runPhases } from './phases.ts';
+import { Producing } from './producing.ts';
+import { count, cpuText, latencyText, tellProgress, tellResult } from './report.ts';
 
 /** How many messages per second get their acknowledgement when a fixed number is always under way. */
 export function benchProduce(topic: string | undefined, options: ProduceBenchOptions): Promise<void> {

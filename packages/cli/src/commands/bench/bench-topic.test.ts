@@ -1,5 +1,5 @@
 import t from 'tap';
-import { Daybook, runDaybook, temporaryFolder } from '../../testing/run-daybook.js';
+import { Daybook, runDaybook, temporaryFolder } from '../../testing/run-daybook.ts';
 
 t.test('daybook bench: done, or ended before → the topic that it made is gone', async (t) => {
   const broker = new Daybook(['standalone', '--port', '0', '--data', temporaryFolder(t), '--log-level', 'warn']);

@@ -1,5 +1,5 @@
-import { clientFrame } from './frames.js';
-import { LoadSocket } from './load-socket.js';
+import { clientFrame } from './frames.ts';
+import { LoadSocket } from './load-socket.ts';
 
 export interface ConsumingOptions {
   url: string;

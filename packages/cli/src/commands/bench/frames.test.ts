@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { clientFrame, FrameParser, opcodes } from './frames.js';
+import { clientFrame, FrameParser, opcodes } from './frames.ts';
 
 /** As a server sends it. */
 function serverFrame(payload: Buffer, opcode: number = opcodes.text): Buffer {

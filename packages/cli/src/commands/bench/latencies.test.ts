@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { Latencies } from './latencies.js';
+import { Latencies } from './latencies.ts';
 
 t.test('latencies: nothing added -> zeros', async (t) => {
   t.same(new Latencies().summary(), { p50Ms: 0, p99Ms: 0, p999Ms: 0, maxMs: 0 });

@@ -2,8 +2,8 @@ import { createServer } from 'node:http';
 import { createServer as createTcpServer } from 'node:net';
 import t from 'tap';
 import { type WebSocket, WebSocketServer } from 'ws';
-import { clientFrame } from './frames.js';
-import { LoadSocket } from './load-socket.js';
+import { clientFrame } from './frames.ts';
+import { LoadSocket } from './load-socket.ts';
 
 t.test('load socket: against an ordinary WebSocket server', async (t) => {
   const http = createServer((_request, response) => response.end());

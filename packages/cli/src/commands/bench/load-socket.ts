@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import { connect, type Socket } from 'node:net';
 import { corkUntilNextTick } from '@daybook/runtime/internal';
-import { cliErrors } from '../../common/errors.js';
-import { clientFrame, FrameParser, opcodes } from './frames.js';
+import { cliErrors } from '../../common/errors.ts';
+import { clientFrame, FrameParser, opcodes } from './frames.ts';
 
 export interface LoadSocketOptions {
   /** http://HOST:PORT of a broker. */

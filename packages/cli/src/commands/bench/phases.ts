@@ -1,7 +1,7 @@
-import { cliErrors } from '../../common/errors.js';
-import type { Latencies } from './latencies.js';
-import { CpuMeter } from './process-cpu.js';
-import { count, tellProgress } from './report.js';
+import { cliErrors } from '../../common/errors.ts';
+import type { Latencies } from './latencies.ts';
+import { CpuMeter } from './process-cpu.ts';
+import { count, tellProgress } from './report.ts';
 
 export interface PhaseOptions {
   warmUpSeconds: number;

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { CpuMeter, cpuSecondsOf } from './process-cpu.js';
+import { CpuMeter, cpuSecondsOf } from './process-cpu.ts';
 
 t.test('process CPU: this process -> about what Node says', { skip: process.platform !== 'linux' && 'needs Linux' }, async (t) => {
   const { user, system } = process.cpuUsage();

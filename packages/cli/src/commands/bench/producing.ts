@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
-import { clientFrame, opcodes } from './frames.js';
-import type { Latencies } from './latencies.js';
-import { LoadSocket } from './load-socket.js';
+import { clientFrame, opcodes } from './frames.ts';
+import type { Latencies } from './latencies.ts';
+import { LoadSocket } from './load-socket.ts';
 
 export interface ProducingOptions {
   url: string;

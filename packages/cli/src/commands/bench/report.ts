@@ -1,4 +1,4 @@
-import type { LatencySummary } from './latencies.js';
+import type { LatencySummary } from './latencies.ts';
 
 export interface BenchReport {
   bench: string;

@@ -2,18 +2,18 @@ import { isDeepStrictEqual } from 'node:util';
 import { bookieConfigSchema, bookieLimits } from '@daybook/bookie';
 import { brokerConfigSchema, checkBrokerConfig } from '@daybook/broker';
 import { configKeys, readConfigFile } from '@daybook/runtime';
-import { advertised } from '../../common/free-port.js';
-import { readCredentials, readSecret } from '../../common/key-files.js';
-import { autoRecoveryProcessConfigSchema } from '../../members/autorecovery-config.js';
-import { bookieProcessConfigSchema } from '../../members/bookie-process-config.js';
-import { brokerProcessConfigSchema } from '../../members/broker-config.js';
-import { withKeysRead } from '../../members/broker-keys.js';
-import { checkBrokerTls } from '../../members/broker-tls.js';
-import { nodeParts } from '../../members/node-parts.js';
-import { loadSettings, type SettingOptions, settingsOf, withoutSecrets } from '../../members/settings.js';
-import { standaloneConfigSchema } from '../../members/standalone-config.js';
-import { refuseStrangers, requireClusterCredentials } from '../../members/strangers.js';
-import { factsText, type OutputOptions, printResult } from '../../terminal/output.js';
+import { advertised } from '../../common/free-port.ts';
+import { readCredentials, readSecret } from '../../common/key-files.ts';
+import { autoRecoveryProcessConfigSchema } from '../../members/autorecovery-config.ts';
+import { bookieProcessConfigSchema } from '../../members/bookie-process-config.ts';
+import { brokerProcessConfigSchema } from '../../members/broker-config.ts';
+import { withKeysRead } from '../../members/broker-keys.ts';
+import { checkBrokerTls } from '../../members/broker-tls.ts';
+import { nodeParts } from '../../members/node-parts.ts';
+import { loadSettings, type SettingOptions, settingsOf, withoutSecrets } from '../../members/settings.ts';
+import { standaloneConfigSchema } from '../../members/standalone-config.ts';
+import { refuseStrangers, requireClusterCredentials } from '../../members/strangers.ts';
+import { factsText, type OutputOptions, printResult } from '../../terminal/output.ts';
 
 const schemas = {
   standalone: standaloneConfigSchema,

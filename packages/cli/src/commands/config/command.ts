@@ -1,7 +1,7 @@
 import { Command, Option } from 'commander';
-import { withSettings } from '../../members/settings.js';
-import { withJson } from '../../terminal/shell-options.js';
-import type { CheckOptions } from './check.js';
+import { withSettings } from '../../members/settings.ts';
+import { withJson } from '../../terminal/shell-options.ts';
+import type { CheckOptions } from './check.ts';
 
 export function command(): Command {
   const config = new Command('config').description('Validate server configuration.');
@@ -17,7 +17,7 @@ export function command(): Command {
       ]),
     )
     .action(async (file: string | undefined, options: CheckOptions) => {
-      const { checkConfig } = await import('./check.js');
+      const { checkConfig } = await import('./check.ts');
       checkConfig({ ...options, ...(file !== undefined && { config: file }) });
     });
   return config.addHelpText('after', '\nExamples:\n  daybook config check settings.json\n  daybook config check conf/broker.conf --role broker');

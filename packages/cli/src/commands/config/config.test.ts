@@ -3,9 +3,9 @@ import { join } from 'node:path';
 import { configKeys } from '@daybook/runtime';
 import { parseProperties } from '@daybook/runtime/text';
 import t from 'tap';
-import { brokerProcessConfigSchema } from '../../members/broker-config.js';
-import { translateConf } from '../../members/pulsar-conf.js';
-import { runDaybook, temporaryFolder } from '../../testing/run-daybook.js';
+import { brokerProcessConfigSchema } from '../../members/broker-config.ts';
+import { translateConf } from '../../members/pulsar-conf.ts';
+import { runDaybook, temporaryFolder } from '../../testing/run-daybook.ts';
 
 const keys = configKeys(brokerProcessConfigSchema);
 function translate(text: string, warn = (_text: string) => {}) {

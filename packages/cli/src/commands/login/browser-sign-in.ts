@@ -3,8 +3,8 @@ import { once } from 'node:events';
 import { createServer, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { beginSignIn, completeSignIn, needsConsent, type Provider, type Session } from '@daybook/console/internal';
-import { cliErrors } from '../../common/errors.js';
-import { printWarning } from '../../terminal/output.js';
+import { cliErrors } from '../../common/errors.ts';
+import { printWarning } from '../../terminal/output.ts';
 
 /** Okta and Google's web clients accept only a port that was registered. */
 const usualPort = 8650;

@@ -15,7 +15,7 @@ import {
 import { until } from '@daybook/runtime/testing';
 import { decodeJwt, decodeProtectedHeader } from 'jose';
 import t, { type Test } from 'tap';
-import { signInUser } from '../../testing/sign-in-user.js';
+import { signInUser } from '../../testing/sign-in-user.ts';
 
 async function site(t: Test, options: ProviderOptions = {}, settings: object = {}) {
   const provider = await startOpenIdProvider(t, options);

@@ -2,12 +2,12 @@ import { ClientError } from '@daybook/client';
 import { type Provider, revoke, signInOnDevice } from '@daybook/console/internal';
 import { printable } from '@daybook/runtime/text';
 import { Command } from 'commander';
-import { cliErrors } from '../../common/errors.js';
-import { changeSignIns } from '../../connection/change-sign-ins.js';
-import { brokerUrls, clientOf, connectionDefaults, withUrl } from '../../connection/connection.js';
-import { canonicalUrl, covers, type SignIn } from '../../connection/stored-sign-ins.js';
-import { printLine, printWarning } from '../../terminal/output.js';
-import { signInWithBrowser } from './browser-sign-in.js';
+import { cliErrors } from '../../common/errors.ts';
+import { changeSignIns } from '../../connection/change-sign-ins.ts';
+import { brokerUrls, clientOf, connectionDefaults, withUrl } from '../../connection/connection.ts';
+import { canonicalUrl, covers, type SignIn } from '../../connection/stored-sign-ins.ts';
+import { printLine, printWarning } from '../../terminal/output.ts';
+import { signInWithBrowser } from './browser-sign-in.ts';
 
 interface LoginOptions {
   url?: string;

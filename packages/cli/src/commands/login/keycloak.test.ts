@@ -9,7 +9,7 @@ import { frontEndUnderTest, visit } from '@daybook/broker/front-end/testing';
 import { chromiumPath, freePort, until, withoutChromium } from '@daybook/runtime/testing';
 import { chromium, type Page } from 'playwright-core';
 import t, { type Test } from 'tap';
-import { signInUser } from '../../testing/sign-in-user.js';
+import { signInUser } from '../../testing/sign-in-user.ts';
 
 const version = '26.4.7';
 const cache = fileURLToPath(new URL('../../../../../node_modules/.cache/keycloak', import.meta.url));

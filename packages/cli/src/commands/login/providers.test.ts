@@ -7,7 +7,7 @@ import { text } from 'node:stream/consumers';
 import { frontEndUnderTest, visit } from '@daybook/broker/front-end/testing';
 import { exportJWK, generateKeyPair, SignJWT } from 'jose';
 import t, { type Test } from 'tap';
-import { signInUser } from '../../testing/sign-in-user.js';
+import { signInUser } from '../../testing/sign-in-user.ts';
 
 type Parameters = Record<string, string>;
 

@@ -1,13 +1,13 @@
 import { decodeText, printable, readInputFile, textErrors } from '@daybook/runtime/text';
-import { cliErrors } from '../../common/errors.js';
-import type { ConnectionOptions } from '../../connection/connection.js';
-import * as output from '../../terminal/output.js';
-import { parseDeclaration } from './declaration.js';
-import type { Plan, PlanOptions, Remark, Step } from './draft.js';
-import { exportText } from './export-state.js';
-import { makePlan } from './plan.js';
-import { StateReader } from './read-state.js';
-import { runSteps, stepText } from './run-steps.js';
+import { cliErrors } from '../../common/errors.ts';
+import type { ConnectionOptions } from '../../connection/connection.ts';
+import * as output from '../../terminal/output.ts';
+import { parseDeclaration } from './declaration.ts';
+import type { Plan, PlanOptions, Remark, Step } from './draft.ts';
+import { exportText } from './export-state.ts';
+import { makePlan } from './plan.ts';
+import { StateReader } from './read-state.ts';
+import { runSteps, stepText } from './run-steps.ts';
 
 export interface ApplyOptions extends ConnectionOptions, PlanOptions {
   readonly dryRun?: boolean;

@@ -1,6 +1,6 @@
 import type { Schema } from '@daybook/broker/internal';
-import type { Shape } from './declaration.js';
-import type { Json, PolicyValues } from './policy-slots.js';
+import type { Shape } from './declaration.ts';
+import type { Json, PolicyValues } from './policy-slots.ts';
 
 /* What a cluster has now, as far as a plan needs it. */
 

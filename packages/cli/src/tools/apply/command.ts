@@ -1,7 +1,7 @@
 import { Command, Option } from 'commander';
-import { cliErrors } from '../../common/errors.js';
-import { withConnection } from '../../connection/connection.js';
-import type { ApplyOptions } from './apply.js';
+import { cliErrors } from '../../common/errors.ts';
+import { withConnection } from '../../connection/connection.ts';
+import type { ApplyOptions } from './apply.ts';
 
 export function command(): Command {
   return withConnection(new Command('apply'))
@@ -19,7 +19,7 @@ export function command(): Command {
     )
     .action(async (options: ApplyOptions & { file?: string; export?: boolean }) => {
       if (options.file === undefined && !options.export) throw cliErrors.USAGE('name a file with -f FILE, or use --export');
-      const { applyFile, exportState } = await import('./apply.js');
+      const { applyFile, exportState } = await import('./apply.ts');
       await (options.file === undefined ? exportState(options) : applyFile(options.file, options));
     });
 }

@@ -1,6 +1,6 @@
 import { deletionRules } from '@daybook/broker/internal';
 import { effectivePolicies, type PolicyLevels } from '@daybook/broker/policies';
-import type { Json, Slot } from './policy-slots.js';
+import type { Json, Slot } from './policy-slots.ts';
 
 const never = Number.POSITIVE_INFINITY;
 

@@ -1,6 +1,6 @@
 import t from 'tap';
-import { parseDeclaration } from './declaration.js';
-import { parseSource, yamlText } from './yaml-format.js';
+import { parseDeclaration } from './declaration.ts';
+import { parseSource, yamlText } from './yaml-format.ts';
 
 const inTopic = (...lines: string[]) =>
   ['tenants:', '  a:', '    namespaces:', '      n:', '        topics:', '          t:', ...lines.map((line) => `            ${line}`)].join('\n');

@@ -13,8 +13,8 @@ import {
 } from '@daybook/broker/internal';
 import { stringifyJson, topicNameOf } from '@daybook/proto';
 import { unquotedScalar } from '@daybook/runtime/text';
-import { checkedValue, type Level, type Slot, slots } from './policy-slots.js';
-import { parseSource, suggestion, type Value } from './yaml-format.js';
+import { checkedValue, type Level, type Slot, slots } from './policy-slots.ts';
+import { parseSource, suggestion, type Value } from './yaml-format.ts';
 
 /* What a file declares, checked as far as that is possible without a broker. */
 

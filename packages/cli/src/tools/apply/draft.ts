@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { ClusterState, Deletable } from './cluster-state.js';
-import { entriesOf, type Section } from './declaration.js';
+import type { ClusterState, Deletable } from './cluster-state.ts';
+import { entriesOf, type Section } from './declaration.ts';
 
 export interface PlanOptions {
   readonly prune?: boolean;

@@ -1,7 +1,7 @@
 import { identityDigest, type Schema } from '@daybook/broker/internal';
-import type { ClusterState, Lists, NamespaceState, TopicState } from './cluster-state.js';
-import { type Json, type Level, type PolicyValues, type Slot, slots } from './policy-slots.js';
-import { yamlText } from './yaml-format.js';
+import type { ClusterState, Lists, NamespaceState, TopicState } from './cluster-state.ts';
+import { type Json, type Level, type PolicyValues, type Slot, slots } from './policy-slots.ts';
+import { yamlText } from './yaml-format.ts';
 
 /**
  * A file that plans no change. It has empty sections, so that `--prune` manages them, and omits default cluster lists, so that it

@@ -1,10 +1,10 @@
 import { checkAllowedClusters, checkQuotaBelowRetention, checkReplicationClusters, globalKey } from '@daybook/broker/internal';
 import type { PolicyLevels } from '@daybook/broker/policies';
-import type { TopicState } from './cluster-state.js';
-import { defaultRetentionLossOf, lossOf, possibleLossOf } from './data-loss.js';
-import type { Section } from './declaration.js';
-import { type Change, type Draft, type Phase, setOrRemove, withChanges } from './draft.js';
-import { type Json, type Level, meansUnset, type PolicyValues, type Slot, slots, storedPolicies } from './policy-slots.js';
+import type { TopicState } from './cluster-state.ts';
+import { defaultRetentionLossOf, lossOf, possibleLossOf } from './data-loss.ts';
+import type { Section } from './declaration.ts';
+import { type Change, type Draft, type Phase, setOrRemove, withChanges } from './draft.ts';
+import { type Json, type Level, meansUnset, type PolicyValues, type Slot, slots, storedPolicies } from './policy-slots.ts';
 
 /** A namespace or topic. */
 export interface Owner {

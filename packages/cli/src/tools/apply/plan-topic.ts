@@ -14,12 +14,12 @@ import {
 } from '@daybook/broker/internal';
 import { effectivePolicies } from '@daybook/broker/policies';
 import { checkNewTopicName, hasPartitionMark, type TopicName, topicUrlPath } from '@daybook/proto';
-import { bytesText } from '../../terminal/output.js';
-import type { NamespaceState, SubscriptionState, TopicState } from './cluster-state.js';
-import { type Declared, type DeclaredTopic, entriesOf, type Shape } from './declaration.js';
-import { type Draft, type Request, withField } from './draft.js';
-import { type AllowedClusters, checkClusters, type Owner, planPolicies, type Transition } from './plan-policies.js';
-import type { Json } from './policy-slots.js';
+import { bytesText } from '../../terminal/output.ts';
+import type { NamespaceState, SubscriptionState, TopicState } from './cluster-state.ts';
+import { type Declared, type DeclaredTopic, entriesOf, type Shape } from './declaration.ts';
+import { type Draft, type Request, withField } from './draft.ts';
+import { type AllowedClusters, checkClusters, type Owner, planPolicies, type Transition } from './plan-policies.ts';
+import type { Json } from './policy-slots.ts';
 
 /** What the topics of a namespace are planned against. */
 export interface Surroundings {

@@ -1,11 +1,11 @@
 import { isDeepStrictEqual } from 'node:util';
 import { checkNewEntityName, issuersMax } from '@daybook/broker/internal';
 import { type TopicName, topicNameOf } from '@daybook/proto';
-import type { ClusterState, NamespaceState, TenantState } from './cluster-state.js';
-import { type Declaration, type Declared, type DeclaredNamespace, type DeclaredTenant, entriesOf } from './declaration.js';
-import { Draft, type Phase, type Plan, type PlanOptions, type Request, withChanges, withField } from './draft.js';
-import { checkClusters, checkKnownClusters, type Owner, planPolicies } from './plan-policies.js';
-import { planTopic, planTopicDeletion, type Surroundings } from './plan-topic.js';
+import type { ClusterState, NamespaceState, TenantState } from './cluster-state.ts';
+import { type Declaration, type Declared, type DeclaredNamespace, type DeclaredTenant, entriesOf } from './declaration.ts';
+import { Draft, type Phase, type Plan, type PlanOptions, type Request, withChanges, withField } from './draft.ts';
+import { checkClusters, checkKnownClusters, type Owner, planPolicies } from './plan-policies.ts';
+import { planTopic, planTopicDeletion, type Surroundings } from './plan-topic.ts';
 
 /** What the namespaces of a tenant are planned against. */
 interface Tenant {

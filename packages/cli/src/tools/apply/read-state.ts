@@ -2,12 +2,12 @@ import { filterProperty, isBrokersCursor, isSystemTopic, type Schema } from '@da
 import { policyTable } from '@daybook/broker/policies';
 import { parseTopicName, partitionedTopicOf, type TopicName, topicNameOf, topicUrlPath } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
-import { cliErrors } from '../../common/errors.js';
-import { type ConnectionOptions, clientOf } from '../../connection/connection.js';
-import { BrokerCalls, ignoring, topicsAtOnceMax } from '../backup/broker-calls.js';
-import type { ClusterState, Deletable, Lists, NamespaceState, TenantState, TopicState } from './cluster-state.js';
-import { type Declaration, type DeclaredTenant, type DeclaredTopic, entriesOf, type Section, type Shape, systemTenant } from './declaration.js';
-import { type Json, readValues, slots } from './policy-slots.js';
+import { cliErrors } from '../../common/errors.ts';
+import { type ConnectionOptions, clientOf } from '../../connection/connection.ts';
+import { BrokerCalls, ignoring, topicsAtOnceMax } from '../backup/broker-calls.ts';
+import type { ClusterState, Deletable, Lists, NamespaceState, TenantState, TopicState } from './cluster-state.ts';
+import { type Declaration, type DeclaredTenant, type DeclaredTopic, entriesOf, type Section, type Shape, systemTenant } from './declaration.ts';
+import { type Json, readValues, slots } from './policy-slots.ts';
 
 /* Only a successful listing says that something is absent: any failed read ends the command. */
 

@@ -1,6 +1,6 @@
 import t from 'tap';
-import { BrokerRefusal } from '../backup/broker-calls.js';
-import { runSteps } from './run-steps.js';
+import { BrokerRefusal } from '../backup/broker-calls.ts';
+import { runSteps } from './run-steps.ts';
 
 t.test('a refused step → --allow-data-loss is suggested by the code of the error, whatever its text', async (t) => {
   const step = { sign: '~', text: 'subscription s', line: 3, request: ['PUT', 'path'] };

@@ -1,9 +1,9 @@
 import { topicErrors } from '@daybook/broker/internal';
 import { ClientError } from '@daybook/client';
 import { printable } from '@daybook/runtime/text';
-import { cliErrors } from '../../common/errors.js';
-import { type BrokerCalls, BrokerRefusal } from '../backup/broker-calls.js';
-import type { Plan, Request, Step } from './draft.js';
+import { cliErrors } from '../../common/errors.ts';
+import { type BrokerCalls, BrokerRefusal } from '../backup/broker-calls.ts';
+import type { Plan, Request, Step } from './draft.ts';
 
 type Calls = Pick<BrokerCalls, 'bytes' | 'json'>;
 

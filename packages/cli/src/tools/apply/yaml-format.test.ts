@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import t from 'tap';
-import { parseSource } from './yaml-format.js';
+import { parseSource } from './yaml-format.ts';
 
 t.test('aliases that repeat a long text → refused beyond the limit, and read below it', async (t) => {
   const file = (count: number) => parseSource(`[&text ${'x'.repeat(100_000)}${', *text'.repeat(count)}]`, 'file');
@@ -17,7 +17,7 @@ t.test('a file beyond a limit → refused with that limit, in a process that has
     "'[' + ','.repeat(2 ** 24)": 'more than 500000 values',
     "'\\n'.repeat(2 ** 24)": 'more than 3000000 words',
   };
-  const script = `import { parseSource } from '${new URL('yaml-format.js', import.meta.url)}';
+  const script = `import { parseSource } from '${new URL('yaml-format.ts', import.meta.url)}';
     for (const text of [${Object.keys(files)}]) try { parseSource(text, 'file'); } catch (error) { console.log(error.message); }`;
   const output = execFileSync(process.execPath, ['--max-old-space-size=128', '--input-type=module', '-e', script], { encoding: 'utf8' });
   t.match(output.split('\n'), Object.values(files));

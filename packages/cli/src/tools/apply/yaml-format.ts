@@ -1,7 +1,7 @@
 import { similarNames } from '@daybook/runtime/internal';
 import { normalizeLines, printable, printableLines, strictJson, textErrors } from '@daybook/runtime/text';
 import { Document, isAlias, isMap, isScalar, isSeq, LineCounter, type Node, Scalar, visit } from 'yaml';
-import { depthMax, parseYaml, valuesMax } from './parse-yaml.js';
+import { depthMax, parseYaml, valuesMax } from './parse-yaml.ts';
 
 /** Aliases can multiply a small file. */
 const charactersMax = 50_000_000;

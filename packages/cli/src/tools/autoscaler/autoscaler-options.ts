@@ -1,8 +1,8 @@
-import { cliErrors } from '../../common/errors.js';
-import { type KubernetesOptions, kubernetesApi } from '../../common/kubernetes-api.js';
-import type { ScalingSettings } from '../../members/scaling-config.js';
-import type { AutoscalerOptions } from './autoscaler.js';
-import { statefulSetScale } from './stateful-set-scale.js';
+import { cliErrors } from '../../common/errors.ts';
+import { type KubernetesOptions, kubernetesApi } from '../../common/kubernetes-api.ts';
+import type { ScalingSettings } from '../../members/scaling-config.ts';
+import type { AutoscalerOptions } from './autoscaler.ts';
+import { statefulSetScale } from './stateful-set-scale.ts';
 
 /** Undefined if autoscaling is off. Throws if it cannot work. */
 export function autoscalerOptions(config: ScalingSettings, kubernetes: KubernetesOptions): AutoscalerOptions | undefined {

@@ -3,8 +3,8 @@ import { createBookieTopology, paths } from '@daybook/metadata';
 import { readBookieScaling, readPlacementFacts, recordZone } from '@daybook/metadata/internal';
 import { Metrics } from '@daybook/runtime';
 import t, { type Test } from 'tap';
-import { startAutoscaler } from './autoscaler.js';
-import { autoscalerOptions } from './autoscaler-options.js';
+import { startAutoscaler } from './autoscaler.ts';
+import { autoscalerOptions } from './autoscaler-options.ts';
 
 const policy = { min: 3, max: 6, diskShare: 0.6, writeBytesPerSecond: 1e8, lookaheadMs: 300_000, downDelayMs: 600_000 };
 

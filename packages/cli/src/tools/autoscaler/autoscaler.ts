@@ -9,11 +9,11 @@ import {
   writeBookieScaling,
 } from '@daybook/metadata/internal';
 import { DaybookError, type Metrics, TaskSet } from '@daybook/runtime';
-import type { ApiFailure } from '../../common/kubernetes-api.js';
-import { decideScaling, historyMs, rateWindowMs, type ScalingPolicy, type ScalingVerdict } from './decide-scaling.js';
-import { BookieObserver, type LedgerNeeds } from './observe-bookies.js';
-import type { ReadScale } from './stateful-set-scale.js';
-import type { Sample } from './zone-loads.js';
+import type { ApiFailure } from '../../common/kubernetes-api.ts';
+import { decideScaling, historyMs, rateWindowMs, type ScalingPolicy, type ScalingVerdict } from './decide-scaling.ts';
+import { BookieObserver, type LedgerNeeds } from './observe-bookies.ts';
+import type { ReadScale } from './stateful-set-scale.ts';
+import type { Sample } from './zone-loads.ts';
 
 export interface AutoscalerOptions {
   readonly mode: BookieScaling['mode'];

@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import t from 'tap';
 import { z } from 'zod';
-import { scalingSettings } from '../../members/scaling-config.js';
-import { autoscalerOptions } from './autoscaler-options.js';
-import { decideScaling, historyMs, type ScalingPolicy } from './decide-scaling.js';
-import type { Sample } from './zone-loads.js';
+import { scalingSettings } from '../../members/scaling-config.ts';
+import { autoscalerOptions } from './autoscaler-options.ts';
+import { decideScaling, historyMs, type ScalingPolicy } from './decide-scaling.ts';
+import type { Sample } from './zone-loads.ts';
 
 const gb = 1e9;
 const minute = 60_000;

@@ -1,5 +1,5 @@
 import { bytesText } from '@daybook/runtime/internal';
-import { type Sample, sum, type ZoneLoad, zoneLoads } from './zone-loads.js';
+import { type Sample, sum, type ZoneLoad, zoneLoads } from './zone-loads.ts';
 
 export interface ScalingPolicy {
   readonly min: number;

@@ -4,7 +4,7 @@ import type { RepairTools } from '@daybook/ledger/repair';
 import type { BookieTopology } from '@daybook/metadata';
 import { type BookieId, bookieId, type LedgerId } from '@daybook/proto';
 import { within } from '@daybook/runtime/internal';
-import type { BookieSample, Sample } from './zone-loads.js';
+import type { BookieSample, Sample } from './zone-loads.ts';
 
 const infoMsMax = 3_000;
 

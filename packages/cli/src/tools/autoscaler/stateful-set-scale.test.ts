@@ -1,7 +1,7 @@
 import t from 'tap';
-import { kubernetesApi } from '../../common/kubernetes-api.js';
-import { mockApiServer } from '../../testing/api-server.js';
-import { statefulSetScale } from './stateful-set-scale.js';
+import { kubernetesApi } from '../../common/kubernetes-api.ts';
+import { mockApiServer } from '../../testing/api-server.ts';
+import { statefulSetScale } from './stateful-set-scale.ts';
 
 t.test('an API server with an IPv6 address → its certificate is checked by name', async (t) => {
   const options = await mockApiServer(t, () => ({ status: 200, object: { metadata: {}, spec: { replicas: 3 } } }));

@@ -1,4 +1,4 @@
-import type { ApiFailure, KubernetesApi } from '../../common/kubernetes-api.js';
+import type { ApiFailure, KubernetesApi } from '../../common/kubernetes-api.ts';
 
 export interface ReplicaCount {
   readonly replicas: number;

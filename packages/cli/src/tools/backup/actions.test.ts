@@ -1,9 +1,9 @@
 import { closeSync, fstatSync, lstatSync, openSync, readdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
-import { temporaryFolder } from '../../testing/run-daybook.js';
-import { backup, exportTo, importFrom } from './actions.js';
-import { entry, site } from './testing/site.js';
+import { temporaryFolder } from '../../testing/run-daybook.ts';
+import { backup, exportTo, importFrom } from './actions.ts';
+import { entry, site } from './testing/site.ts';
 
 t.test('a failed export leaves the previous file, and bad paths are named', async (t) => {
   const { url, publish } = await site(t);

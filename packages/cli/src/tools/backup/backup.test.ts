@@ -7,13 +7,13 @@ import { MemoryObjectStore } from '@daybook/broker/testing';
 import { Client } from '@daybook/client';
 import { batchIn, decodeMessage, parseTopicName } from '@daybook/proto';
 import t from 'tap';
-import { BrokerCalls } from './broker-calls.js';
-import { summaryOf } from './catalog.js';
-import { expireBackups } from './expiry.js';
-import { Repository, segmentsOf } from './repository.js';
-import { restoreBackup, verifyBackup } from './restore-backup.js';
-import { takeBackup } from './take-backup.js';
-import { batch, entry, namespace, openTransaction, silent, site, take, topics, until, variedEntries } from './testing/site.js';
+import { BrokerCalls } from './broker-calls.ts';
+import { summaryOf } from './catalog.ts';
+import { expireBackups } from './expiry.ts';
+import { Repository, segmentsOf } from './repository.ts';
+import { restoreBackup, verifyBackup } from './restore-backup.ts';
+import { takeBackup } from './take-backup.ts';
+import { batch, entry, namespace, openTransaction, silent, site, take, topics, until, variedEntries } from './testing/site.ts';
 
 async function setUp(t, config = {}, token = undefined) {
   const [from, to] = [await site(t, config, token), await site(t, { ...config, clusterName: 'other' }, token)];

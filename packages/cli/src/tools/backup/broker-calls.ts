@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ClientError, topicPath } from '@daybook/client';
-import { plainFetch } from '../../common/plain-fetch.js';
-import { brokerUrls, type ConnectionOptions } from '../../connection/connection.js';
+import { plainFetch } from '../../common/plain-fetch.ts';
+import { brokerUrls, type ConnectionOptions } from '../../connection/connection.ts';
 
 /** How many topics are worked on in parallel. */
 export const topicsAtOnceMax = 4;

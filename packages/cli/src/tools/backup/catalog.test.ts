@@ -4,15 +4,15 @@ import { join } from 'node:path';
 import { MemoryObjectStore } from '@daybook/broker/testing';
 import { Metrics } from '@daybook/runtime';
 import t from 'tap';
-import { temporaryFolder } from '../../testing/run-daybook.js';
-import { backup, restore as restoreAction } from './actions.js';
-import { summaryOf } from './catalog.js';
-import { backupCommand } from './commands.js';
-import { deleteBackups, expireBackups } from './expiry.js';
-import { Repository, segmentsOf } from './repository.js';
-import { restoreBackup, verifyBackup } from './restore-backup.js';
-import { takeBackup } from './take-backup.js';
-import { entry, silent, site, topics } from './testing/site.js';
+import { temporaryFolder } from '../../testing/run-daybook.ts';
+import { backup, restore as restoreAction } from './actions.ts';
+import { summaryOf } from './catalog.ts';
+import { backupCommand } from './commands.ts';
+import { deleteBackups, expireBackups } from './expiry.ts';
+import { Repository, segmentsOf } from './repository.ts';
+import { restoreBackup, verifyBackup } from './restore-backup.ts';
+import { takeBackup } from './take-backup.ts';
+import { entry, silent, site, topics } from './testing/site.ts';
 
 function location() {
   const store = new MemoryObjectStore();

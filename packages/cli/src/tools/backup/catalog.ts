@@ -1,6 +1,6 @@
 import { backupErrors } from '@daybook/broker/backup';
 import { objectErrors } from '@daybook/broker/objects';
-import { isDamage, type Manifest, type Repository, type TopicBackup } from './repository.js';
+import { isDamage, type Manifest, type Repository, type TopicBackup } from './repository.ts';
 
 /** What identifies the source of a backup or of a single segment. */
 export interface Source {

@@ -1,11 +1,11 @@
 import { existsSync } from 'node:fs';
 import { similarNames } from '@daybook/runtime/internal';
 import { Command, Option } from 'commander';
-import { cliErrors } from '../../common/errors.js';
-import { withConnection } from '../../connection/connection.js';
-import { wholeNumber } from '../../terminal/option-values.js';
+import { cliErrors } from '../../common/errors.ts';
+import { withConnection } from '../../connection/connection.ts';
+import { wholeNumber } from '../../terminal/option-values.ts';
 
-const actions = () => import('./actions.js');
+const actions = () => import('./actions.ts');
 const topicHelp = 'TOPIC, TENANT/NAMESPACE/TOPIC or persistent://TENANT/NAMESPACE/TOPIC';
 
 function transfer(name: string, description: string, examples: readonly string[]): Command {

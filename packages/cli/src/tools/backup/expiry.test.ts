@@ -1,11 +1,11 @@
 import { MemoryObjectStore } from '@daybook/broker/testing';
 import t from 'tap';
-import { startDaybook } from '../../test-broker/index.js';
-import { BrokerCalls } from './broker-calls.js';
-import { Repository } from './repository.js';
-import { restoreBackup } from './restore-backup.js';
-import { takeBackup } from './take-backup.js';
-import { namespace, silent, topics } from './testing/site.js';
+import { startDaybook } from '../../test-broker/index.ts';
+import { BrokerCalls } from './broker-calls.ts';
+import { Repository } from './repository.ts';
+import { restoreBackup } from './restore-backup.ts';
+import { takeBackup } from './take-backup.ts';
+import { namespace, silent, topics } from './testing/site.ts';
 
 async function start(t) {
   const daybook = await startDaybook({ settings: { defaultRetentionTimeInMinutes: 0 } });

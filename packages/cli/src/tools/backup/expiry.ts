@@ -1,6 +1,6 @@
 import { backupErrors } from '@daybook/broker/backup';
-import { type Catalog, isSameCluster, ofCluster, readCatalog, type Summary, segmentKeysOf } from './catalog.js';
-import { backupIdAt, backupIdOf, type Repository } from './repository.js';
+import { type Catalog, isSameCluster, ofCluster, readCatalog, type Summary, segmentKeysOf } from './catalog.ts';
+import { backupIdAt, backupIdOf, type Repository } from './repository.ts';
 
 /** An unfinished upload does not name its cluster, but no backup runs for this long. */
 const uploadAgeMaxMs = 7 * 24 * 60 * 60_000;

@@ -7,8 +7,8 @@ import { batchMessagesMax, encodeMessage, entryPayloadBytesMax, type StoredMessa
 import { jsonShapeFault } from '@daybook/runtime/internal';
 import { readLines, strictJson, textErrors } from '@daybook/runtime/text';
 import { z } from 'zod';
-import { incomplete, JsonRecords, notText } from './json-records.js';
-import { type GivenMessage, isFromKcat, type Note, readMessage } from './message-forms.js';
+import { incomplete, JsonRecords, notText } from './json-records.ts';
+import { type GivenMessage, isFromKcat, type Note, readMessage } from './message-forms.ts';
 
 export const exportVersion = 1;
 /** No JSON text starts with it. */

@@ -4,11 +4,11 @@ import { batchedMetadata, encodeMessageLine, type LineMessage, messagesCountOf, 
 import { topicPath } from '@daybook/client';
 import { type BatchedMessage, decodeMessage, messagePayloadBytesMax, parseTopicName, partitionOf, type TopicName } from '@daybook/proto';
 import type { IndexedBatch } from '@daybook/proto/internal';
-import { cliErrors } from '../../common/errors.js';
-import { type BrokerCalls, ignoring } from './broker-calls.js';
-import { type ControlLine, type ExportedSchema, exportVersion } from './export-file.js';
-import type { Progress } from './progress.js';
-import { compactedRange, positionText, TopicSource } from './topic-source.js';
+import { cliErrors } from '../../common/errors.ts';
+import { type BrokerCalls, ignoring } from './broker-calls.ts';
+import { type ControlLine, type ExportedSchema, exportVersion } from './export-file.ts';
+import type { Progress } from './progress.ts';
+import { compactedRange, positionText, TopicSource } from './topic-source.ts';
 
 const chunkLength = 256 * 1024;
 

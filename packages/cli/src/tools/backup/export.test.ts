@@ -4,10 +4,10 @@ import { join } from 'node:path';
 import { versionBytes } from '@daybook/broker/internal';
 import { decodeMessage } from '@daybook/proto';
 import t from 'tap';
-import { temporaryFolder } from '../../testing/run-daybook.js';
-import { TopicExport } from './export-topic.js';
-import { cancelImport, importTopic } from './import-topic.js';
-import { entry, namespace, openTransaction, silent, site, topics, variedEntries } from './testing/site.js';
+import { temporaryFolder } from '../../testing/run-daybook.ts';
+import { TopicExport } from './export-topic.ts';
+import { cancelImport, importTopic } from './import-topic.ts';
+import { entry, namespace, openTransaction, silent, site, topics, variedEntries } from './testing/site.ts';
 
 const here = await site(t);
 const { calls, admin } = here;

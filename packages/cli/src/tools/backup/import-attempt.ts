@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import type { LoadStatus, TopicStart } from '@daybook/broker/backup';
-import { cliErrors } from '../../common/errors.js';
-import type { BrokerCalls } from './broker-calls.js';
+import { cliErrors } from '../../common/errors.ts';
+import type { BrokerCalls } from './broker-calls.ts';
 
 export const importPrefix = 'import-';
 

@@ -1,6 +1,6 @@
 import { type LineMessage, plainBytesMax, qualifiedUuid } from '@daybook/broker/internal';
-import { isPacked, noteTooLarge, unpackingFault } from './import-payloads.js';
-import type { Note } from './message-forms.js';
+import { isPacked, noteTooLarge, unpackingFault } from './import-payloads.ts';
+import type { Note } from './message-forms.ts';
 
 /** Where a message stands in the file: its number among the messages, and its line. */
 export interface Place {

@@ -10,8 +10,8 @@ import {
   versionBytes,
   versionNumber,
 } from '@daybook/broker/internal';
-import { type ExportedSchema, storedOf } from './export-file.js';
-import type { GivenMessage, Note } from './message-forms.js';
+import { type ExportedSchema, storedOf } from './export-file.ts';
+import type { GivenMessage, Note } from './message-forms.ts';
 
 /** Whether consumers must decompress or split the payload, and can do so without a key. */
 export function isPacked({ metadata: { compression = 'NONE', messagesInBatch, encryptionKeys = [] } }: LineMessage): boolean {

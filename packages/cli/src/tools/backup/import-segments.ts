@@ -2,8 +2,8 @@ import type { LoadStatus } from '@daybook/broker/backup';
 import { topicPath } from '@daybook/client';
 import { mixed, partitionOf, type TopicName } from '@daybook/proto';
 import { wholeMurmur3 } from '@daybook/proto/internal';
-import { cliErrors } from '../../common/errors.js';
-import { type BrokerCalls, ignoring } from './broker-calls.js';
+import { cliErrors } from '../../common/errors.ts';
+import { type BrokerCalls, ignoring } from './broker-calls.ts';
 
 interface Segment {
   readonly segmentId: number;

@@ -1,12 +1,12 @@
 import { createHash } from 'node:crypto';
 import { LineFault, messagesCountOf, versionNumber } from '@daybook/broker/internal';
 import { textErrors } from '@daybook/runtime/text';
-import { type ExportedSchema, type ExportFile, type ExportLine, entryOf, readExport } from './export-file.js';
-import { ChunkCheck, isChunk, type Place } from './import-chunks.js';
-import { isPacked, type PayloadSchemas, unpackingFault } from './import-payloads.js';
-import { KeyPlacement } from './key-placement.js';
-import type { GivenMessage, Note } from './message-forms.js';
-import type { Progress } from './progress.js';
+import { type ExportedSchema, type ExportFile, type ExportLine, entryOf, readExport } from './export-file.ts';
+import { ChunkCheck, isChunk, type Place } from './import-chunks.ts';
+import { isPacked, type PayloadSchemas, unpackingFault } from './import-payloads.ts';
+import { KeyPlacement } from './key-placement.ts';
+import type { GivenMessage, Note } from './message-forms.ts';
+import type { Progress } from './progress.ts';
 
 /** Checks a whole file before anything is written, and gathers what the import needs to know. */
 export class ImportSurvey {

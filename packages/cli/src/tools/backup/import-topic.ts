@@ -5,16 +5,16 @@ import { topicPath } from '@daybook/client';
 import { javaStringHash, type TopicName } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
 import { textErrors } from '@daybook/runtime/text';
-import { cliErrors } from '../../common/errors.js';
-import { type BrokerCalls, ignoring, topicsAtOnceMax } from './broker-calls.js';
-import { type ExportedSchema, type ExportFile, entryOf, readExport } from './export-file.js';
-import { logsOf, partitionsCountOf, persistentTopic, schemasOf, schemasPath } from './export-topic.js';
-import { importIdFor, importPrefix } from './import-attempt.js';
-import { PayloadSchemas } from './import-payloads.js';
-import { segmentNames, type TargetSegments, targetSegments } from './import-segments.js';
-import { ImportSurvey } from './import-survey.js';
-import type { Progress } from './progress.js';
-import { requestBytes, TopicWriter } from './topic-writer.js';
+import { cliErrors } from '../../common/errors.ts';
+import { type BrokerCalls, ignoring, topicsAtOnceMax } from './broker-calls.ts';
+import { type ExportedSchema, type ExportFile, entryOf, readExport } from './export-file.ts';
+import { logsOf, partitionsCountOf, persistentTopic, schemasOf, schemasPath } from './export-topic.ts';
+import { importIdFor, importPrefix } from './import-attempt.ts';
+import { PayloadSchemas } from './import-payloads.ts';
+import { segmentNames, type TargetSegments, targetSegments } from './import-segments.ts';
+import { ImportSurvey } from './import-survey.ts';
+import type { Progress } from './progress.ts';
+import { requestBytes, TopicWriter } from './topic-writer.ts';
 
 export interface ImportParts {
   readonly calls: BrokerCalls;

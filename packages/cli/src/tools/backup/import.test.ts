@@ -3,10 +3,10 @@ import { join } from 'node:path';
 import { deflateSync, gzipSync } from 'node:zlib';
 import { decodeMessage, javaStringHash } from '@daybook/proto';
 import t from 'tap';
-import { temporaryFolder } from '../../testing/run-daybook.js';
-import { TopicExport } from './export-topic.js';
-import { importTopic } from './import-topic.js';
-import { batch, silent, site, topics } from './testing/site.js';
+import { temporaryFolder } from '../../testing/run-daybook.ts';
+import { TopicExport } from './export-topic.ts';
+import { importTopic } from './import-topic.ts';
+import { batch, silent, site, topics } from './testing/site.ts';
 
 const here = await site(t);
 const { calls, admin } = here;

@@ -1,4 +1,4 @@
-import { ProgressLine, printWarning } from '../../terminal/output.js';
+import { ProgressLine, printWarning } from '../../terminal/output.ts';
 
 export interface Progress {
   tell(text: string): void;

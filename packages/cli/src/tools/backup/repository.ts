@@ -4,7 +4,7 @@ import type { ListedObject, ObjectContent, ObjectStore, WrittenObject } from '@d
 import { EntryObject, objectErrors, openObjectStore, writeEntryObject } from '@daybook/broker/objects';
 import type { Position } from '@daybook/proto';
 import { typedPath } from '@daybook/runtime/text';
-import { cliErrors } from '../../common/errors.js';
+import { cliErrors } from '../../common/errors.ts';
 
 /** An object with entries of one topic. Its key is relative to the repository. Persisted. */
 export interface Segment extends WrittenObject {

@@ -5,12 +5,12 @@ import type { RestorePlan, RestoreRequest } from '@daybook/broker/internal';
 import { topicPath } from '@daybook/client';
 import { parseJson, parseTopicName, partitionedTopicOf, stringifyJson } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
-import { bytesText } from '../../terminal/output.js';
-import { type BrokerCalls, ignoring, topicsAtOnceMax } from './broker-calls.js';
-import { bytesOf, type Choice, chooseBackup, readCatalog } from './catalog.js';
-import type { Progress } from './progress.js';
-import { isDamage, type Manifest, type Repository, segmentsOf, type TopicBackup } from './repository.js';
-import { lastTrimmedOf, restoreTopic } from './restore-topic.js';
+import { bytesText } from '../../terminal/output.ts';
+import { type BrokerCalls, ignoring, topicsAtOnceMax } from './broker-calls.ts';
+import { bytesOf, type Choice, chooseBackup, readCatalog } from './catalog.ts';
+import type { Progress } from './progress.ts';
+import { isDamage, type Manifest, type Repository, segmentsOf, type TopicBackup } from './repository.ts';
+import { lastTrimmedOf, restoreTopic } from './restore-topic.ts';
 
 export interface RestoreParts {
   readonly calls: BrokerCalls;

@@ -4,10 +4,10 @@ import assert from 'node:assert/strict';
 import { MemoryObjectStore } from '@daybook/broker/testing';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { Repository } from './repository.js';
-import { restoreBackup } from './restore-backup.js';
-import { takeBackup } from './take-backup.js';
-import { batch, entry, namespace, openTransaction, silent, site, take, topics, variedEntries } from './testing/site.js';
+import { Repository } from './repository.ts';
+import { restoreBackup } from './restore-backup.ts';
+import { takeBackup } from './take-backup.ts';
+import { batch, entry, namespace, openTransaction, silent, site, take, topics, variedEntries } from './testing/site.ts';
 
 async function setUp(t) {
   const [from, to] = [await site(t), await site(t)];

@@ -1,9 +1,9 @@
 import { MemoryObjectStore } from '@daybook/broker/testing';
 import t from 'tap';
-import { Repository } from './repository.js';
-import { restoreBackup } from './restore-backup.js';
-import { takeBackup } from './take-backup.js';
-import { entry, namespace, silent, site, topics, until } from './testing/site.js';
+import { Repository } from './repository.ts';
+import { restoreBackup } from './restore-backup.ts';
+import { takeBackup } from './take-backup.ts';
+import { entry, namespace, silent, site, topics, until } from './testing/site.ts';
 
 t.test('a restored replicator sends its backlog without a client, and does not become a subscription', async (t) => {
   const [from, to] = [await site(t), await site(t)];

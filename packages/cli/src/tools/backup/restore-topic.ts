@@ -2,9 +2,9 @@ import type { StoredEntry } from '@daybook/broker';
 import { backupErrors, origin } from '@daybook/broker/backup';
 import { encodePage } from '@daybook/broker/internal';
 import { comparePositions, type Position } from '@daybook/proto';
-import type { BrokerCalls } from './broker-calls.js';
-import type { Repository, TopicBackup } from './repository.js';
-import { requestBytes } from './topic-writer.js';
+import type { BrokerCalls } from './broker-calls.ts';
+import type { Repository, TopicBackup } from './repository.ts';
+import { requestBytes } from './topic-writer.ts';
 
 /** Each entry also costs its position and length, and the broker's time. */
 const entryOverheadBytes = 128;

@@ -1,11 +1,11 @@
 import { MemoryObjectStore } from '@daybook/broker/testing';
 import t from 'tap';
-import { TopicExport } from './export-topic.js';
-import { importTopic } from './import-topic.js';
-import { Repository } from './repository.js';
-import { restoreBackup } from './restore-backup.js';
-import { takeBackup } from './take-backup.js';
-import { silent, site } from './testing/site.js';
+import { TopicExport } from './export-topic.ts';
+import { importTopic } from './import-topic.ts';
+import { Repository } from './repository.ts';
+import { restoreBackup } from './restore-backup.ts';
+import { takeBackup } from './take-backup.ts';
+import { silent, site } from './testing/site.ts';
 
 const path = 'scalable/public/default/orders';
 

@@ -3,10 +3,10 @@ import { type Definitions, type EntryRange, origin, type TopicEnd, type TopicSta
 import type { CompletedBackup } from '@daybook/broker/internal';
 import { comparePositions, type EntryId, type Position, parseTopicName, partitionedTopicOf } from '@daybook/proto';
 import { crc32c, forEachOf } from '@daybook/runtime';
-import { bytesText } from '../../terminal/output.js';
-import { type BrokerCalls, ignoring, topicsAtOnceMax } from './broker-calls.js';
-import { isSameCluster, readCatalog, type Source, type Summary } from './catalog.js';
-import type { Progress } from './progress.js';
+import { bytesText } from '../../terminal/output.ts';
+import { type BrokerCalls, ignoring, topicsAtOnceMax } from './broker-calls.ts';
+import { isSameCluster, readCatalog, type Source, type Summary } from './catalog.ts';
+import type { Progress } from './progress.ts';
 import {
   backupIdAt,
   backupIdOf,
@@ -17,8 +17,8 @@ import {
   type Segment,
   type SegmentLabel,
   type TopicBackup,
-} from './repository.js';
-import { compactedRange, TopicSource } from './topic-source.js';
+} from './repository.ts';
+import { compactedRange, TopicSource } from './topic-source.ts';
 
 export interface BackupParts {
   readonly calls: BrokerCalls;

@@ -3,8 +3,8 @@ import { decodePage, type EntryPage, type EntryRange, holdLeaseMs, origin, type 
 import { topicPath } from '@daybook/client';
 import { comparePositions, type Position } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
-import { type BrokerCalls, ignoring, topicsAtOnceMax } from './broker-calls.js';
-import type { Progress } from './progress.js';
+import { type BrokerCalls, ignoring, topicsAtOnceMax } from './broker-calls.ts';
+import type { Progress } from './progress.ts';
 
 export function positionText({ ledgerId, entryId }: Position): string {
   return `${ledgerId}:${entryId}`;

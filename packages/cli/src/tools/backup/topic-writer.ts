@@ -1,5 +1,5 @@
 import { encodePayloads, type LoadStatus } from '@daybook/broker/backup';
-import type { BrokerCalls } from './broker-calls.js';
+import type { BrokerCalls } from './broker-calls.ts';
 
 /** With one more entry of the largest size, a request still fits the broker's limit. */
 export const requestBytes = 2 * 1024 * 1024;

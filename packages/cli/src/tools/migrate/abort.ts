@@ -1,13 +1,13 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseTopicName } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
-import { cliErrors } from '../../common/errors.js';
-import { discardCopy, isInUse, isUnfinishedCopy, loadStatusesOf } from './discard.js';
-import type { Redirect } from './redirect.js';
-import { endPlan } from './resume.js';
-import { logsOf, requestsAtOnceMax, type Selection } from './selection.js';
-import type { Sides } from './sides.js';
-import { isMigrated, storedLog } from './source-log.js';
+import { cliErrors } from '../../common/errors.ts';
+import { discardCopy, isInUse, isUnfinishedCopy, loadStatusesOf } from './discard.ts';
+import type { Redirect } from './redirect.ts';
+import { endPlan } from './resume.ts';
+import { logsOf, requestsAtOnceMax, type Selection } from './selection.ts';
+import type { Sides } from './sides.ts';
+import { isMigrated, storedLog } from './source-log.ts';
 
 interface Unfinished {
   readonly namespace: string;

@@ -1,9 +1,9 @@
 import { origin } from '@daybook/broker/backup';
 import { ClientError } from '@daybook/client';
 import t from 'tap';
-import { cliErrors } from '../../common/errors.js';
-import { Attempts } from './attempts.js';
-import { LogCopy } from './log-copy.js';
+import { cliErrors } from '../../common/errors.ts';
+import { Attempts } from './attempts.ts';
+import { LogCopy } from './log-copy.ts';
 
 const topic = 'persistent://public/default/orders';
 

@@ -1,8 +1,8 @@
 import { remoteErrors } from '@daybook/broker/internal';
 import { ClientError } from '@daybook/client';
-import { cliErrors } from '../../common/errors.js';
-import { hasNoResponse } from '../backup/broker-calls.js';
-import { isLockedOut } from './redirect.js';
+import { cliErrors } from '../../common/errors.ts';
+import { hasNoResponse } from '../backup/broker-calls.ts';
+import { isLockedOut } from './redirect.ts';
 
 export const isReaderError = (error: unknown): boolean => remoteErrors.UNREACHABLE.is(error) || remoteErrors.REFUSED.is(error);
 

@@ -1,11 +1,11 @@
 import type { TopicStart } from '@daybook/broker/backup';
 import { topicPath } from '@daybook/client';
 import type { Position } from '@daybook/proto';
-import { cliErrors } from '../../common/errors.js';
-import { ignoring } from '../backup/broker-calls.js';
-import { loadStatusOf } from './discard.js';
-import type { Sides } from './sides.js';
-import { consumedIn, cursorOf, inspectLog, isAfter, positionIn, type SourceStats, subscriptionsIn } from './source-log.js';
+import { cliErrors } from '../../common/errors.ts';
+import { ignoring } from '../backup/broker-calls.ts';
+import { loadStatusOf } from './discard.ts';
+import type { Sides } from './sides.ts';
+import { consumedIn, cursorOf, inspectLog, isAfter, positionIn, type SourceStats, subscriptionsIn } from './source-log.ts';
 
 /**
  * Returns the subscriptions of an open topic whose backlog on the source the target does not provably hold. Since the positions were

@@ -1,6 +1,6 @@
 import t from 'tap';
-import { withBrokerDefaults } from './broker-defaults.js';
-import { namespaceSettings } from './settings.js';
+import { withBrokerDefaults } from './broker-defaults.ts';
+import { namespaceSettings } from './settings.ts';
 
 const daybook = { ttlDurationDefaultInSeconds: '0', allowAutoTopicCreation: 'true', subscriptionTypesEnabled: '["Shared","Exclusive"]' };
 

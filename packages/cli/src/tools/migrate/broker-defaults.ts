@@ -1,7 +1,7 @@
 import { checkQuotaBelowRetention } from '@daybook/broker/internal';
 import { type Policy, policyTable, settingNamesOf, wordOfNamespace } from '@daybook/broker/policies';
 import { unquotedScalar } from '@daybook/runtime/text';
-import type { Side } from './sides.js';
+import type { Side } from './sides.ts';
 
 /* The source's broker settings apply to every namespace without a policy of its own. On Daybook they become policies of the namespace. */
 

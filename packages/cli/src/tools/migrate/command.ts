@@ -1,6 +1,6 @@
 import { Command, Option } from 'commander';
-import { withConnection } from '../../connection/connection.js';
-import { wholeNumber } from '../../terminal/option-values.js';
+import { withConnection } from '../../connection/connection.ts';
+import { wholeNumber } from '../../terminal/option-values.ts';
 
 const examples = [
   'daybook migrate --from http://pulsar:8080 --dry-run',
@@ -35,5 +35,5 @@ export function command(): Command {
     .option('--retry-for <seconds>', 'how long to wait for an unavailable broker or topic', wholeNumber(0), 60)
     .option('-q, --quiet', 'do not show progress')
     .addHelpText('after', ['\nExamples:', ...examples].join('\n  '))
-    .action(async (options) => (await import('./migrate.js')).migrate(options));
+    .action(async (options) => (await import('./migrate.ts')).migrate(options));
 }

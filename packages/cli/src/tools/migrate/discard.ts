@@ -1,14 +1,14 @@
 import type { LoadStatus } from '@daybook/broker/backup';
 import { topicPath } from '@daybook/client';
-import { cliErrors } from '../../common/errors.js';
-import { ignoring } from '../backup/broker-calls.js';
-import type { Request, Subscription } from './record.js';
-import { schemaRequests } from './schemas.js';
-import { logsOf } from './selection.js';
-import { settingRequests } from './settings.js';
-import type { Sides } from './sides.js';
-import { createdMsOf, statsOf, storedLog, subscriptionsIn } from './source-log.js';
-import type { Survey } from './survey.js';
+import { cliErrors } from '../../common/errors.ts';
+import { ignoring } from '../backup/broker-calls.ts';
+import type { Request, Subscription } from './record.ts';
+import { schemaRequests } from './schemas.ts';
+import { logsOf } from './selection.ts';
+import { settingRequests } from './settings.ts';
+import type { Sides } from './sides.ts';
+import { createdMsOf, statsOf, storedLog, subscriptionsIn } from './source-log.ts';
+import type { Survey } from './survey.ts';
 
 /* Deleting an unfinished copy leaves the target as it was before the migration. */
 

@@ -2,10 +2,10 @@
 
 import { origin } from '@daybook/broker/backup';
 import t from 'tap';
-import { entry, site, take, topics } from '../backup/testing/site.js';
-import { HandOver } from './hand-over.js';
-import { runMigration } from './migrate.js';
-import { connectSides } from './sides.js';
+import { entry, site, take, topics } from '../backup/testing/site.ts';
+import { HandOver } from './hand-over.ts';
+import { runMigration } from './migrate.ts';
+import { connectSides } from './sides.ts';
 
 const copy = { topic: 'persistent://public/default/jobs' };
 

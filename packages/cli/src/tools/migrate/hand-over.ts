@@ -1,14 +1,14 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { topicPath } from '@daybook/client';
 import { forEachOf } from '@daybook/runtime';
-import { cliErrors } from '../../common/errors.js';
-import { ignoring } from '../backup/broker-calls.js';
-import { unprovenBacklogs } from './backlogs.js';
-import type { LogCopy } from './log-copy.js';
-import { ProducerHold } from './producer-hold.js';
-import { isLockedOut, type Redirect } from './redirect.js';
-import type { Sides } from './sides.js';
-import { consumedIn, cutOverAtOnceMax, inspectLog, statsOf, unloadLog } from './source-log.js';
+import { cliErrors } from '../../common/errors.ts';
+import { ignoring } from '../backup/broker-calls.ts';
+import { unprovenBacklogs } from './backlogs.ts';
+import type { LogCopy } from './log-copy.ts';
+import { ProducerHold } from './producer-hold.ts';
+import { isLockedOut, type Redirect } from './redirect.ts';
+import type { Sides } from './sides.ts';
+import { consumedIn, cutOverAtOnceMax, inspectLog, statsOf, unloadLog } from './source-log.ts';
 
 export interface HandOverParts {
   readonly sides: Sides;

@@ -1,12 +1,12 @@
 import { origin } from '@daybook/broker/backup';
 import type { Position } from '@daybook/proto';
-import { cliErrors } from '../../common/errors.js';
-import { positionText } from '../backup/topic-source.js';
-import { isLockedOut } from './redirect.js';
-import { wholeName } from './selection.js';
-import type { Sides } from './sides.js';
-import { createdMsOf, finalPositionOf, inspectLog, isAfter, isMigrated, later, storedLog } from './source-log.js';
-import { readSource, type SourceEntry } from './source-reader.js';
+import { cliErrors } from '../../common/errors.ts';
+import { positionText } from '../backup/topic-source.ts';
+import { isLockedOut } from './redirect.ts';
+import { wholeName } from './selection.ts';
+import type { Sides } from './sides.ts';
+import { createdMsOf, finalPositionOf, inspectLog, isAfter, isMigrated, later, storedLog } from './source-log.ts';
+import { readSource, type SourceEntry } from './source-reader.ts';
 
 interface LateCheck {
   /** The topic's namespace is marked as migrated, so its clients are waiting. */

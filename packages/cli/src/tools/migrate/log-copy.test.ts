@@ -1,8 +1,8 @@
 import t from 'tap';
-import { entry, site, topics } from '../backup/testing/site.js';
-import { loadStatusOf } from './discard.js';
-import { LogCopy } from './log-copy.js';
-import { connectSides } from './sides.js';
+import { entry, site, topics } from '../backup/testing/site.ts';
+import { loadStatusOf } from './discard.ts';
+import { LogCopy } from './log-copy.ts';
+import { connectSides } from './sides.ts';
 
 const topic = 'persistent://public/default/orders';
 

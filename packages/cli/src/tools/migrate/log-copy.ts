@@ -3,15 +3,15 @@ import { type CursorState, type LoadStatus, origin, type TopicStart } from '@day
 import { compactionWantedKey, deduplicationCursor, encodePage, stampOfTime } from '@daybook/broker/internal';
 import { topicPath } from '@daybook/client';
 import { type Position, parseTopicName } from '@daybook/proto';
-import { cliErrors } from '../../common/errors.js';
-import { ignoring } from '../backup/broker-calls.js';
-import { isUnfinishedCopy, loadStatusOf } from './discard.js';
-import { checkLateMessages } from './late-messages.js';
-import type { LogPart } from './record.js';
-import { copySchemas } from './schemas.js';
-import { wholeName } from './selection.js';
-import { settingRequests } from './settings.js';
-import type { Sides } from './sides.js';
+import { cliErrors } from '../../common/errors.ts';
+import { ignoring } from '../backup/broker-calls.ts';
+import { isUnfinishedCopy, loadStatusOf } from './discard.ts';
+import { checkLateMessages } from './late-messages.ts';
+import type { LogPart } from './record.ts';
+import { copySchemas } from './schemas.ts';
+import { wholeName } from './selection.ts';
+import { settingRequests } from './settings.ts';
+import type { Sides } from './sides.ts';
 import {
   createdMsOf,
   cursorOf,
@@ -27,9 +27,9 @@ import {
   statsOf,
   storedLog,
   subscriptionsIn,
-} from './source-log.js';
-import { readSource, type SourceEntry, type SourceRange } from './source-reader.js';
-import { type Tally, verifyRange } from './verify.js';
+} from './source-log.ts';
+import { readSource, type SourceEntry, type SourceRange } from './source-reader.ts';
+import { type Tally, verifyRange } from './verify.ts';
 
 export interface CopyParts {
   readonly sides: Sides;

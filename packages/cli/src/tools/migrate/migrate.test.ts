@@ -12,11 +12,11 @@ import { encodePage } from '@daybook/broker/internal';
 import { Client } from '@daybook/client';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { runDaybook, temporaryFolder } from '../../testing/run-daybook.js';
-import { batch, entry, namespace, openTransaction, site, take, topics, variedEntries } from '../backup/testing/site.js';
-import { runMigration } from './migrate.js';
-import { missingProducers, producerCounts } from './producers.js';
-import { digestOf } from './record.js';
+import { runDaybook, temporaryFolder } from '../../testing/run-daybook.ts';
+import { batch, entry, namespace, openTransaction, site, take, topics, variedEntries } from '../backup/testing/site.ts';
+import { runMigration } from './migrate.ts';
+import { missingProducers, producerCounts } from './producers.ts';
+import { digestOf } from './record.ts';
 
 /* The source is a Daybook here. test/pulsar-clients/migration-main.ts has a real Pulsar, and redirects its clients. */
 

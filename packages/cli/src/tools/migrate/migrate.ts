@@ -1,15 +1,15 @@
 import { forEachOf } from '@daybook/runtime';
-import { cliErrors } from '../../common/errors.js';
-import { printLine } from '../../terminal/output.js';
-import { type Progress, withProgress } from '../backup/progress.js';
-import { abortMigration } from './abort.js';
-import { Migration, type MigrationOptions } from './migration.js';
-import { counted, countedLogs, type PlanParts, planText } from './plan.js';
-import { Redirect, type RedirectOptions } from './redirect.js';
-import { finishPlan, optionsText, resumedOptions, savePlan, wasFound } from './resume.js';
-import { requestsAtOnceMax, Selection, type SelectionOptions } from './selection.js';
-import { connectSides, type SideOptions, serverAt } from './sides.js';
-import { readRefusal } from './source-reader.js';
+import { cliErrors } from '../../common/errors.ts';
+import { printLine } from '../../terminal/output.ts';
+import { type Progress, withProgress } from '../backup/progress.ts';
+import { abortMigration } from './abort.ts';
+import { Migration, type MigrationOptions } from './migration.ts';
+import { counted, countedLogs, type PlanParts, planText } from './plan.ts';
+import { Redirect, type RedirectOptions } from './redirect.ts';
+import { finishPlan, optionsText, resumedOptions, savePlan, wasFound } from './resume.ts';
+import { requestsAtOnceMax, Selection, type SelectionOptions } from './selection.ts';
+import { connectSides, type SideOptions, serverAt } from './sides.ts';
+import { readRefusal } from './source-reader.ts';
 
 export interface MigrateOptions extends SideOptions, SelectionOptions, RedirectOptions, MigrationOptions {
   dryRun?: boolean;

@@ -1,14 +1,14 @@
 import { brokerSettingNames } from '@daybook/broker/policies';
 import { forEachOf } from '@daybook/runtime';
 import { printable } from '@daybook/runtime/text';
-import { bytesText } from '../../terminal/output.js';
-import { carriedSettings, isOff, storageSettings } from './broker-defaults.js';
-import type { LogCopy } from './log-copy.js';
-import type { Redirect } from './redirect.js';
-import { requestsAtOnceMax, Selection } from './selection.js';
-import { pathOf, type Sides } from './sides.js';
-import { statsOf, subscriptionsIn } from './source-log.js';
-import type { Survey } from './survey.js';
+import { bytesText } from '../../terminal/output.ts';
+import { carriedSettings, isOff, storageSettings } from './broker-defaults.ts';
+import type { LogCopy } from './log-copy.ts';
+import type { Redirect } from './redirect.ts';
+import { requestsAtOnceMax, Selection } from './selection.ts';
+import { pathOf, type Sides } from './sides.ts';
+import { statsOf, subscriptionsIn } from './source-log.ts';
+import type { Survey } from './survey.ts';
 
 export interface PlanParts {
   readonly sides: Sides;

@@ -1,10 +1,10 @@
 import { origin } from '@daybook/broker/backup';
 import type { Position } from '@daybook/proto';
-import { positionText } from '../backup/topic-source.js';
-import { wholeName } from './selection.js';
-import type { Sides } from './sides.js';
-import { inspectLog, later } from './source-log.js';
-import { readSource } from './source-reader.js';
+import { positionText } from '../backup/topic-source.ts';
+import { wholeName } from './selection.ts';
+import type { Sides } from './sides.ts';
+import { inspectLog, later } from './source-log.ts';
+import { readSource } from './source-reader.ts';
 
 /** The revision of a topic that has never had policies. */
 export const noPolicies = 'none';

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { ProducerHold } from './producer-hold.js';
+import { ProducerHold } from './producer-hold.ts';
 
 /** Holds a topic of a mock Pulsar, and returns how often its cursors were inspected. `isIdle` gets that count. */
 async function hold(failoverDelayMs, isIdle) {

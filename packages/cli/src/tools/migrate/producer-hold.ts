@@ -5,8 +5,8 @@ import { parseTopicName } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
 import { within } from '@daybook/runtime/internal';
 import { RealClock } from '@daybook/runtime/real';
-import type { Sides } from './sides.js';
-import { consumedIn, cursorOf, cutOverAtOnceMax, inspectLog, statsOf, unloadLog } from './source-log.js';
+import type { Sides } from './sides.ts';
+import { consumedIn, cursorOf, cutOverAtOnceMax, inspectLog, statsOf, unloadLog } from './source-log.ts';
 
 /** Its connections carry nothing else, so closing them ends the hold. */
 const holdLane = 1;

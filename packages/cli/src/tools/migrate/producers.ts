@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { forEachOf } from '@daybook/runtime';
-import type { BrokerCalls } from '../backup/broker-calls.js';
-import { requestsAtOnceMax } from './selection.js';
-import { statsOf } from './source-log.js';
+import type { BrokerCalls } from '../backup/broker-calls.ts';
+import { requestsAtOnceMax } from './selection.ts';
+import { statsOf } from './source-log.ts';
 
 /** The number of producers by topic or partition. */
 export type ProducerCounts = ReadonlyMap<string, number>;

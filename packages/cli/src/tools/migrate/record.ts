@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import type { CursorState } from '@daybook/broker/backup';
 import type { Position } from '@daybook/proto';
-import type { BrokerCalls } from '../backup/broker-calls.js';
+import type { BrokerCalls } from '../backup/broker-calls.ts';
 
 /* The parts of the record are persisted as JSON: docs/internals/migration.md. An intention is stored before it is carried out. */
 

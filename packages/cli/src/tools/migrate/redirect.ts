@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ClientError } from '@daybook/client';
-import { cliErrors } from '../../common/errors.js';
-import { ignoring } from '../backup/broker-calls.js';
-import type { ClusterUrls } from './record.js';
-import { Selection } from './selection.js';
-import { binarySchemes, checkedUrl, pathOf, type Sides } from './sides.js';
+import { cliErrors } from '../../common/errors.ts';
+import { ignoring } from '../backup/broker-calls.ts';
+import type { ClusterUrls } from './record.ts';
+import { Selection } from './selection.ts';
+import { binarySchemes, checkedUrl, pathOf, type Sides } from './sides.ts';
 
 export interface RedirectOptions {
   serviceUrl?: string[] | undefined;

@@ -1,8 +1,8 @@
 import t from 'tap';
-import { site } from '../backup/testing/site.js';
-import { MigrationRecord } from './record.js';
-import { endPlan, finishPlan, optionsText, resumedOptions, savePlan } from './resume.js';
-import { Selection } from './selection.js';
+import { site } from '../backup/testing/site.ts';
+import { MigrationRecord } from './record.ts';
+import { endPlan, finishPlan, optionsText, resumedOptions, savePlan } from './resume.ts';
+import { Selection } from './selection.ts';
 
 const serviceUrl = ['pulsar://daybook:6650'];
 const cases = [

@@ -1,5 +1,5 @@
-import type { MigrationRecord, RecordedPlan } from './record.js';
-import { Selection, type SelectionOptions, wholeName } from './selection.js';
+import type { MigrationRecord, RecordedPlan } from './record.ts';
+import { Selection, type SelectionOptions, wholeName } from './selection.ts';
 
 const selectionFields = ['tenant', 'namespace', 'topic'] as const;
 

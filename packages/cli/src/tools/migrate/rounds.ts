@@ -2,13 +2,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { forEachOf } from '@daybook/runtime';
 import { within } from '@daybook/runtime/internal';
 import { RealClock } from '@daybook/runtime/real';
-import { cliErrors } from '../../common/errors.js';
-import { topicsAtOnceMax } from '../backup/broker-calls.js';
-import { type Attempts, isReaderError } from './attempts.js';
-import type { HandOver } from './hand-over.js';
-import type { LogCopy } from './log-copy.js';
-import { isLockedOut, type Redirect } from './redirect.js';
-import { cutOverAtOnceMax } from './source-log.js';
+import { cliErrors } from '../../common/errors.ts';
+import { topicsAtOnceMax } from '../backup/broker-calls.ts';
+import { type Attempts, isReaderError } from './attempts.ts';
+import type { HandOver } from './hand-over.ts';
+import type { LogCopy } from './log-copy.ts';
+import { isLockedOut, type Redirect } from './redirect.ts';
+import { cutOverAtOnceMax } from './source-log.ts';
 
 export interface RoundParts {
   readonly redirect: Redirect;

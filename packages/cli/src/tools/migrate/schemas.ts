@@ -1,9 +1,9 @@
 import type { StoredSchema } from '@daybook/broker/internal';
 import { topicPath } from '@daybook/client';
-import { cliErrors } from '../../common/errors.js';
-import { type BrokerCalls, ignoring } from '../backup/broker-calls.js';
-import type { Request } from './record.js';
-import type { Side, Sides } from './sides.js';
+import { cliErrors } from '../../common/errors.ts';
+import { type BrokerCalls, ignoring } from '../backup/broker-calls.ts';
+import type { Request } from './record.ts';
+import type { Side, Sides } from './sides.ts';
 
 type Version = Omit<StoredSchema, 'timestampMs'> & { readonly timestamp: number };
 

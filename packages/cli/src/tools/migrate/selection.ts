@@ -2,10 +2,10 @@ import { isSystemTopic } from '@daybook/broker/internal';
 import { topicPath } from '@daybook/client';
 import { parseTopicName, partitionedTopicOf, partitionOf } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
-import { cliErrors } from '../../common/errors.js';
-import { type BrokerCalls, ignoring } from '../backup/broker-calls.js';
-import type { RecordedPlan } from './record.js';
-import { pathOf } from './sides.js';
+import { cliErrors } from '../../common/errors.ts';
+import { type BrokerCalls, ignoring } from '../backup/broker-calls.ts';
+import type { RecordedPlan } from './record.ts';
+import { pathOf } from './sides.ts';
 
 export type SelectionOptions = Pick<RecordedPlan, 'tenant' | 'namespace' | 'topic'>;
 

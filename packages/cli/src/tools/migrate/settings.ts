@@ -3,10 +3,10 @@ import { type Policy, policyTable } from '@daybook/broker/policies';
 import { ClientError, topicPath } from '@daybook/client';
 import { parseTopicName } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
-import { digestOf, type Request } from './record.js';
-import { isLockedOut } from './redirect.js';
-import { pathOf, type Side } from './sides.js';
-import { storedLog } from './source-log.js';
+import { digestOf, type Request } from './record.ts';
+import { isLockedOut } from './redirect.ts';
+import { pathOf, type Side } from './sides.ts';
+import { storedLog } from './source-log.ts';
 
 /* Policies, grants and properties, each with the requests that set and remove it on Daybook. */
 

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { mock } from 'node:test';
 import t from 'tap';
-import { connectSides } from './sides.js';
+import { connectSides } from './sides.ts';
 
 async function mockCluster(t, name) {
   const server = createServer((_, response) => response.end(JSON.stringify({ clusterId: name, clusterName: name })));

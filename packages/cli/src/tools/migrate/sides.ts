@@ -2,10 +2,10 @@ import { type ClusterAccess, PulsarClient, remoteErrors } from '@daybook/broker/
 import { ClientError } from '@daybook/client';
 import { RealClock } from '@daybook/runtime/real';
 import { readPemFile } from '@daybook/runtime/text';
-import { cliErrors } from '../../common/errors.js';
-import { readToken } from '../../common/key-files.js';
-import { BrokerCalls, type CallOptions, ignoring } from '../backup/broker-calls.js';
-import { type ClusterUrls, digestOf, MigrationRecord } from './record.js';
+import { cliErrors } from '../../common/errors.ts';
+import { readToken } from '../../common/key-files.ts';
+import { BrokerCalls, type CallOptions, ignoring } from '../backup/broker-calls.ts';
+import { type ClusterUrls, digestOf, MigrationRecord } from './record.ts';
 
 export interface SideOptions extends CallOptions {
   from: string;

@@ -2,9 +2,9 @@ import { type CursorState, origin, type TextPairs } from '@daybook/broker/backup
 import { compactionCursor, deduplicationCursor, replicatedMark } from '@daybook/broker/internal';
 import { ClientError, topicPath } from '@daybook/client';
 import { comparePositions, type Position, parseJson, parseTopicName } from '@daybook/proto';
-import { type BrokerCalls, ignoring } from '../backup/broker-calls.js';
-import type { Subscription } from './record.js';
-import { pathOf } from './sides.js';
+import { type BrokerCalls, ignoring } from '../backup/broker-calls.ts';
+import type { Subscription } from './record.ts';
+import { pathOf } from './sides.ts';
 
 /* What Pulsar's REST API tells about one topic or partition. */
 

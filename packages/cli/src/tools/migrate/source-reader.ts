@@ -2,9 +2,9 @@ import { randomUUID } from 'node:crypto';
 import { origin } from '@daybook/broker/backup';
 import { type ConnectionListener, type PulsarConnection, remoteErrors } from '@daybook/broker/internal';
 import { decodeMessage, type MessageMetadata, type Position, type PulsarFrame, verifyMessageChecksum } from '@daybook/proto';
-import { requestBytes } from '../backup/topic-writer.js';
-import type { Sides } from './sides.js';
-import { earlier, inspectLog, isAfter, positionIn, statsOf } from './source-log.js';
+import { requestBytes } from '../backup/topic-writer.ts';
+import type { Sides } from './sides.ts';
+import { earlier, inspectLog, isAfter, positionIn, statsOf } from './source-log.ts';
 
 export interface SourceEntry {
   readonly position: Position;

@@ -3,11 +3,11 @@ import { decodePage, origin, type TopicStart } from '@daybook/broker/backup';
 import { loadable } from '@daybook/broker/internal';
 import { topicPath } from '@daybook/client';
 import type { Position } from '@daybook/proto';
-import { cliErrors } from '../../common/errors.js';
-import { positionText } from '../backup/topic-source.js';
-import type { Sides } from './sides.js';
-import { earlier, inspectLog, isAfter, later } from './source-log.js';
-import { readSource, type SourceEntry, type SourceRange } from './source-reader.js';
+import { cliErrors } from '../../common/errors.ts';
+import { positionText } from '../backup/topic-source.ts';
+import type { Sides } from './sides.ts';
+import { earlier, inspectLog, isAfter, later } from './source-log.ts';
+import { readSource, type SourceEntry, type SourceRange } from './source-reader.ts';
 
 export interface Tally {
   /** Equal on both sides. */

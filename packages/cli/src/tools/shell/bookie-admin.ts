@@ -3,11 +3,11 @@ import { type AdminRoute, bookieRoutes, garbageRoutes } from '@daybook/bookie/ad
 import type { ConnectBookie } from '@daybook/ledger';
 import { connectGrpcBookie } from '@daybook/ledger/grpc';
 import { createLedgerRecords, type MetadataStore } from '@daybook/metadata';
-import type { NodeParts } from '../../members/node-parts.js';
-import { rolloutObstacle } from '../../members/rollout.js';
-import { clusterRoutes } from './cluster-routes.js';
-import { type ClusterSession, openClusterSession } from './cluster-session.js';
-import { repairRoutes } from './repair-routes.js';
+import type { NodeParts } from '../../members/node-parts.ts';
+import { rolloutObstacle } from '../../members/rollout.ts';
+import { clusterRoutes } from './cluster-routes.ts';
+import { type ClusterSession, openClusterSession } from './cluster-session.ts';
+import { repairRoutes } from './repair-routes.ts';
 
 export interface BookieAdminOptions {
   parts: NodeParts;

@@ -6,15 +6,15 @@ import { setTreeOpen } from '@daybook/metadata/zookeeper';
 import { type BookieId, decodeLedgerMetadata, encodeLedgerMetadata, type LedgerId, type LedgerMetadata, ledgerId } from '@daybook/proto';
 import { privateFileMode } from '@daybook/runtime/internal';
 import { readInputFile } from '@daybook/runtime/text';
-import { cliErrors } from '../../common/errors.js';
-import { readCredentials } from '../../common/key-files.js';
-import { shellErrors } from '../../common/shell-errors.js';
-import { bytesText, factsText, type OutputOptions, printJson, printLine, printResult, tableText } from '../../terminal/output.js';
-import { bookieSpaces, clusterInfo, endpointFacts, listBookies, metadataFacts } from './cluster-facts.js';
-import { type ClusterOptions, inCluster, inMetadata } from './cluster-session.js';
-import { type FolderOptions, inAnyFolder } from './folder-access.js';
-import { askBookie, type LiveOptions } from './live-bookie.js';
-import { typedBookieId } from './typed-bookie-id.js';
+import { cliErrors } from '../../common/errors.ts';
+import { readCredentials } from '../../common/key-files.ts';
+import { shellErrors } from '../../common/shell-errors.ts';
+import { bytesText, factsText, type OutputOptions, printJson, printLine, printResult, tableText } from '../../terminal/output.ts';
+import { bookieSpaces, clusterInfo, endpointFacts, listBookies, metadataFacts } from './cluster-facts.ts';
+import { type ClusterOptions, inCluster, inMetadata } from './cluster-session.ts';
+import { type FolderOptions, inAnyFolder } from './folder-access.ts';
+import { askBookie, type LiveOptions } from './live-bookie.ts';
+import { typedBookieId } from './typed-bookie-id.ts';
 
 export interface PlainClusterOptions extends ClusterOptions, OutputOptions {}
 

@@ -1,6 +1,6 @@
 import { Command } from 'commander';
-import { wholeNumber } from '../../terminal/option-values.js';
-import { examples, withCluster, withConfirmation, withFolder, withJson, withLive } from '../../terminal/shell-options.js';
+import { wholeNumber } from '../../terminal/option-values.ts';
+import { examples, withCluster, withConfirmation, withFolder, withJson, withLive } from '../../terminal/shell-options.ts';
 import type {
   BookieInfoOptions,
   DeleteLedgerOptions,
@@ -9,11 +9,11 @@ import type {
   ListLedgersOptions,
   PlainClusterOptions,
   ProtectMetadataOptions,
-} from './cluster-actions.js';
-import type { ReadLedgerOptions, SimpleTestOptions } from './ledger-actions.js';
+} from './cluster-actions.ts';
+import type { ReadLedgerOptions, SimpleTestOptions } from './ledger-actions.ts';
 
-const actions = () => import('./cluster-actions.js');
-const ledgerActions = () => import('./ledger-actions.js');
+const actions = () => import('./cluster-actions.ts');
+const ledgerActions = () => import('./ledger-actions.ts');
 const metadata = '--metadata zk://127.0.0.1:2181/daybook';
 
 /** Commands that ask a whole cluster. */

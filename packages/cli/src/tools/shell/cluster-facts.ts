@@ -9,9 +9,9 @@ import {
   readInstanceId,
 } from '@daybook/metadata';
 import { bookieId, type LedgerId, type LedgerMetadata } from '@daybook/proto';
-import { shellErrors } from '../../common/shell-errors.js';
-import type { ClusterSession } from './cluster-session.js';
-import { payloadText } from './ledger-commands.js';
+import { shellErrors } from '../../common/shell-errors.ts';
+import type { ClusterSession } from './cluster-session.ts';
+import { payloadText } from './ledger-commands.ts';
 
 /** What operators ask a cluster, for the shell and for the HTTP service alike. */
 export interface ClusterInfo {

@@ -1,10 +1,10 @@
 import type { AdminMethod, AdminRoute } from '@daybook/bookie/admin';
 import { bookieId, ledgerId } from '@daybook/proto';
 import t, { type Test } from 'tap';
-import { temporaryFolder } from '../../testing/run-daybook.js';
-import { clusterRoutes } from './cluster-routes.js';
-import { repairRoutes } from './repair-routes.js';
-import { startMemoryCluster } from './testing/memory-cluster.js';
+import { temporaryFolder } from '../../testing/run-daybook.ts';
+import { clusterRoutes } from './cluster-routes.ts';
+import { repairRoutes } from './repair-routes.ts';
+import { startMemoryCluster } from './testing/memory-cluster.ts';
 
 async function world(t: Test) {
   const cluster = await startMemoryCluster(temporaryFolder(t));

@@ -9,8 +9,8 @@ import {
 } from '@daybook/bookie/admin';
 import { ledgerErrors } from '@daybook/ledger';
 import { entryId, ledgerId } from '@daybook/proto';
-import { bookieSpaces, clusterInfo, listBookies, metadataFacts } from './cluster-facts.js';
-import type { ClusterSession } from './cluster-session.js';
+import { bookieSpaces, clusterInfo, listBookies, metadataFacts } from './cluster-facts.ts';
+import type { ClusterSession } from './cluster-session.ts';
 
 /** Gives the session, opened at the first call: a bookie that nobody asks needs none. */
 export type OpenSession = () => Promise<ClusterSession>;

@@ -1,8 +1,8 @@
 import { updateBookieRacks, withBookieRack } from '@daybook/metadata';
 import type { BookieId } from '@daybook/proto';
 import t from 'tap';
-import { temporaryFolder } from '../../testing/run-daybook.js';
-import { startMemoryCluster } from './testing/memory-cluster.js';
+import { temporaryFolder } from '../../testing/run-daybook.ts';
+import { startMemoryCluster } from './testing/memory-cluster.ts';
 
 t.test('cluster session: racks are set → its ledgers and repairs know of them', async (t) => {
   const cluster = await startMemoryCluster(temporaryFolder(t));

@@ -4,10 +4,10 @@ import { openRepairTools, type RateOptions, type RepairTools } from '@daybook/le
 import type { MetadataStore } from '@daybook/metadata';
 import { openZooKeeperStore, type ZooKeeperStore } from '@daybook/metadata/zookeeper';
 import { Lifecycle } from '@daybook/runtime';
-import { cliErrors } from '../../common/errors.js';
-import { readCredentials } from '../../common/key-files.js';
-import { type ConnectedLedgers, connectLedgers, type SessionParts } from '../../members/connect-ledgers.js';
-import { toolParts } from '../../members/node-parts.js';
+import { cliErrors } from '../../common/errors.ts';
+import { readCredentials } from '../../common/key-files.ts';
+import { type ConnectedLedgers, connectLedgers, type SessionParts } from '../../members/connect-ledgers.ts';
+import { toolParts } from '../../members/node-parts.ts';
 
 /** A cluster as an operator's tool sees it. */
 export interface ClusterSession extends ConnectedLedgers {

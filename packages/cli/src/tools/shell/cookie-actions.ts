@@ -16,13 +16,13 @@ import { type BookieId, type Cookie, decodeCookie, encodeCookie } from '@daybook
 import { privateFileMode } from '@daybook/runtime/internal';
 import { RealDisk } from '@daybook/runtime/real';
 import { normalizeLines, readTextFile } from '@daybook/runtime/text';
-import { cliErrors } from '../../common/errors.js';
-import { shellErrors } from '../../common/shell-errors.js';
-import { printResult } from '../../terminal/output.js';
-import type { PlainClusterOptions } from './cluster-actions.js';
-import { type ClusterSession, inCluster } from './cluster-session.js';
-import { bookieFolder, type FolderOptions } from './folder-access.js';
-import { typedBookieId } from './typed-bookie-id.js';
+import { cliErrors } from '../../common/errors.ts';
+import { shellErrors } from '../../common/shell-errors.ts';
+import { printResult } from '../../terminal/output.ts';
+import type { PlainClusterOptions } from './cluster-actions.ts';
+import { type ClusterSession, inCluster } from './cluster-session.ts';
+import { bookieFolder, type FolderOptions } from './folder-access.ts';
+import { typedBookieId } from './typed-bookie-id.ts';
 
 export interface CookieOptions extends PlainClusterOptions, FolderOptions {
   cookieFile?: string;

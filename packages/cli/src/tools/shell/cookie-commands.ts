@@ -1,8 +1,8 @@
 import { Command } from 'commander';
-import { examples, withCluster, withConfirmation, withFolder, withJson } from '../../terminal/shell-options.js';
-import type { CookieOptions, FormatOptions, InitOptions } from './cookie-actions.js';
+import { examples, withCluster, withConfirmation, withFolder, withJson } from '../../terminal/shell-options.ts';
+import type { CookieOptions, FormatOptions, InitOptions } from './cookie-actions.ts';
 
-const actions = () => import('./cookie-actions.js');
+const actions = () => import('./cookie-actions.ts');
 const metadata = '--metadata zk://127.0.0.1:2181/daybook';
 
 /** Commands around the identity of bookies: the cookie on their disks and the one in the metadata, which must be equal. */

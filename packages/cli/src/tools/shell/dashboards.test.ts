@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import t from 'tap';
-import { Daybook, temporaryFolder } from '../../testing/run-daybook.js';
+import { Daybook, temporaryFolder } from '../../testing/run-daybook.ts';
 
 const folder = fileURLToPath(new URL('../../../../../deploy/grafana/', import.meta.url));
 

@@ -2,7 +2,7 @@ import { resolve } from 'node:path';
 import type { StoppedBookie } from '@daybook/bookie';
 import { findBookieFolder, lookInto, whileStopped } from '@daybook/bookie/shell';
 import { RealDisk } from '@daybook/runtime/real';
-import { cliErrors } from '../../common/errors.js';
+import { cliErrors } from '../../common/errors.ts';
 
 export interface FolderOptions {
   data?: string;

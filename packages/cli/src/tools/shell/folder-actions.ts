@@ -25,13 +25,13 @@ import {
 } from '@daybook/bookie/shell';
 import { ledgerId } from '@daybook/proto';
 import { RealClock } from '@daybook/runtime/real';
-import { cliErrors } from '../../common/errors.js';
-import { shellErrors } from '../../common/shell-errors.js';
-import { bytesText, factsText, type OutputOptions, printJson, printLine, printResult, tableText } from '../../terminal/output.js';
-import { liveAddress, onePlace, type PlaceOptions } from '../../terminal/shell-options.js';
-import { inCluster } from './cluster-session.js';
-import { bookieFolder, type FolderOptions, inAnyFolder, inFolder } from './folder-access.js';
-import { askBookie } from './live-bookie.js';
+import { cliErrors } from '../../common/errors.ts';
+import { shellErrors } from '../../common/shell-errors.ts';
+import { bytesText, factsText, type OutputOptions, printJson, printLine, printResult, tableText } from '../../terminal/output.ts';
+import { liveAddress, onePlace, type PlaceOptions } from '../../terminal/shell-options.ts';
+import { inCluster } from './cluster-session.ts';
+import { bookieFolder, type FolderOptions, inAnyFolder, inFolder } from './folder-access.ts';
+import { askBookie } from './live-bookie.ts';
 
 export interface PlainOptions extends FolderOptions, PlaceOptions, OutputOptions {}
 

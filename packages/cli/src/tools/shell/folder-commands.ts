@@ -1,9 +1,9 @@
 import { Command } from 'commander';
-import { wholeNumber } from '../../terminal/option-values.js';
-import { examples, withCluster, withConfirmation, withFolder, withJson, withLive } from '../../terminal/shell-options.js';
-import type { JournalOptions, ListFilesOptions, LogOptions, PlainOptions, ReadLogCommandOptions, UnknownLedgersOptions } from './folder-actions.js';
+import { wholeNumber } from '../../terminal/option-values.ts';
+import { examples, withCluster, withConfirmation, withFolder, withJson, withLive } from '../../terminal/shell-options.ts';
+import type { JournalOptions, ListFilesOptions, LogOptions, PlainOptions, ReadLogCommandOptions, UnknownLedgersOptions } from './folder-actions.ts';
 
-const actions = () => import('./folder-actions.js');
+const actions = () => import('./folder-actions.ts');
 
 /** Commands that look into the files of one bookie. */
 export function folderCommands(): Command[] {

@@ -1,10 +1,10 @@
 import { type LedgerReader, ledgerErrors } from '@daybook/ledger';
 import { createDigest, decodeEntry, entryId, type LedgerMetadata, ledgerId } from '@daybook/proto';
-import { shellErrors } from '../../common/shell-errors.js';
-import { factsText, type OutputOptions, printJson, printLine, printResult } from '../../terminal/output.js';
-import { findBookie } from './cluster-facts.js';
-import { type ClusterOptions, type ClusterSession, inCluster } from './cluster-session.js';
-import { payloadText } from './ledger-commands.js';
+import { shellErrors } from '../../common/shell-errors.ts';
+import { factsText, type OutputOptions, printJson, printLine, printResult } from '../../terminal/output.ts';
+import { findBookie } from './cluster-facts.ts';
+import { type ClusterOptions, type ClusterSession, inCluster } from './cluster-session.ts';
+import { payloadText } from './ledger-commands.ts';
 
 export interface ReadLedgerOptions extends ClusterOptions, OutputOptions {
   firstentryid: number;

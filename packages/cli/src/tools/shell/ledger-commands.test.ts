@@ -3,8 +3,8 @@
 import { ZooKeeperServer } from '@daybook/metadata/local-zookeeper';
 import { withoutZooKeeper } from '@daybook/runtime/testing';
 import t from 'tap';
-import { Daybook, runDaybook, temporaryFolder } from '../../testing/run-daybook.js';
-import { append, payloadText } from './ledger-commands.js';
+import { Daybook, runDaybook, temporaryFolder } from '../../testing/run-daybook.ts';
+import { append, payloadText } from './ledger-commands.ts';
 
 t.test('payload: text -> itself, anything else -> base64', async (t) => {
   t.equal(payloadText(Buffer.from('grüße\tan 🌍')), 'grüße\tan 🌍');

@@ -3,11 +3,11 @@ import type { LedgerReader, LedgerWriter } from '@daybook/ledger';
 import type { BookieRegistry } from '@daybook/metadata';
 import { type DigestType, type EntryId, entryId, type LedgerMetadata, ledgerId } from '@daybook/proto';
 import { printable } from '@daybook/runtime/text';
-import { cliErrors } from '../../common/errors.js';
-import { inputLines } from '../../terminal/input-lines.js';
-import { printLine } from '../../terminal/output.js';
-import { storeAll } from '../../terminal/store-all.js';
-import { type ClusterSession, inCluster } from './cluster-session.js';
+import { cliErrors } from '../../common/errors.ts';
+import { inputLines } from '../../terminal/input-lines.ts';
+import { printLine } from '../../terminal/output.ts';
+import { storeAll } from '../../terminal/store-all.ts';
+import { type ClusterSession, inCluster } from './cluster-session.ts';
 
 export interface LedgerOptions {
   metadata?: string;

@@ -1,9 +1,9 @@
 import { RealClock } from '@daybook/runtime/real';
-import { cliErrors } from '../../common/errors.js';
-import { shellErrors } from '../../common/shell-errors.js';
-import { bytesText, factsText, type OutputOptions, ProgressLine, printResult, tableText } from '../../terminal/output.js';
-import { liveAddress } from '../../terminal/shell-options.js';
-import { askBookie, type LiveOptions } from './live-bookie.js';
+import { cliErrors } from '../../common/errors.ts';
+import { shellErrors } from '../../common/shell-errors.ts';
+import { bytesText, factsText, type OutputOptions, ProgressLine, printResult, tableText } from '../../terminal/output.ts';
+import { liveAddress } from '../../terminal/shell-options.ts';
+import { askBookie, type LiveOptions } from './live-bookie.ts';
 
 export interface LiveCommandOptions extends LiveOptions, OutputOptions {}
 

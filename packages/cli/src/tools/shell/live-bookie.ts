@@ -1,8 +1,8 @@
 import type { ConnectionOptions } from 'node:tls';
-import { readKeyFile } from '../../common/key-files.js';
-import { plainFetch } from '../../common/plain-fetch.js';
-import { shellErrors } from '../../common/shell-errors.js';
-import { memberHeaders } from '../../members/member-access.js';
+import { readKeyFile } from '../../common/key-files.ts';
+import { plainFetch } from '../../common/plain-fetch.ts';
+import { shellErrors } from '../../common/shell-errors.ts';
+import { memberHeaders } from '../../members/member-access.ts';
 
 export interface LiveOptions {
   http?: string;

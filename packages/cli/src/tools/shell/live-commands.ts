@@ -1,8 +1,8 @@
 import { Command } from 'commander';
-import { examples, withJson, withLive } from '../../terminal/shell-options.js';
-import type { LiveCommandOptions, ScrubOptions } from './live-actions.js';
+import { examples, withJson, withLive } from '../../terminal/shell-options.ts';
+import type { LiveCommandOptions, ScrubOptions } from './live-actions.ts';
 
-const actions = () => import('./live-actions.js');
+const actions = () => import('./live-actions.ts');
 
 /** Commands that tell a running bookie what to do. */
 export function liveCommands(): Command[] {

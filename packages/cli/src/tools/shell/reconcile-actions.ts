@@ -2,13 +2,13 @@ import { resolve } from 'node:path';
 import { describeReconciliation, type Reconciliation, reconcile } from '@daybook/broker/internal';
 import { acceptRollback, readRollback } from '@daybook/metadata/internal';
 import { DaybookError, Lifecycle } from '@daybook/runtime';
-import { cliErrors } from '../../common/errors.js';
-import { connectLedgers } from '../../members/connect-ledgers.js';
-import { toolParts } from '../../members/node-parts.js';
-import { standaloneConfigSchema } from '../../members/standalone-config.js';
-import { openStandaloneStorage } from '../../members/standalone-storage.js';
-import { type OutputOptions, printResult, printWarning } from '../../terminal/output.js';
-import { type ClusterOptions, type ClusterSession, inCluster } from './cluster-session.js';
+import { cliErrors } from '../../common/errors.ts';
+import { connectLedgers } from '../../members/connect-ledgers.ts';
+import { toolParts } from '../../members/node-parts.ts';
+import { standaloneConfigSchema } from '../../members/standalone-config.ts';
+import { openStandaloneStorage } from '../../members/standalone-storage.ts';
+import { type OutputOptions, printResult, printWarning } from '../../terminal/output.ts';
+import { type ClusterOptions, type ClusterSession, inCluster } from './cluster-session.ts';
 
 export interface ReconcileOptions extends ClusterOptions, OutputOptions {
   data?: string;

@@ -10,8 +10,8 @@ import {
   recoverBookies,
 } from '@daybook/ledger/repair';
 import { ledgerId } from '@daybook/proto';
-import { cliErrors } from '../../common/errors.js';
-import { shellErrors } from '../../common/shell-errors.js';
+import { cliErrors } from '../../common/errors.ts';
+import { shellErrors } from '../../common/shell-errors.ts';
 import {
   bytesText,
   durationText,
@@ -22,11 +22,11 @@ import {
   printResult,
   printWarning,
   tableText,
-} from '../../terminal/output.js';
-import type { PlainClusterOptions } from './cluster-actions.js';
-import { inCluster, stopOnInterrupt } from './cluster-session.js';
-import { typedBookieId } from './typed-bookie-id.js';
-import { listMarked } from './under-replicated.js';
+} from '../../terminal/output.ts';
+import type { PlainClusterOptions } from './cluster-actions.ts';
+import { inCluster, stopOnInterrupt } from './cluster-session.ts';
+import { typedBookieId } from './typed-bookie-id.ts';
+import { listMarked } from './under-replicated.ts';
 
 export interface UnderReplicatedOptions extends PlainClusterOptions {
   missingreplica?: string;

@@ -1,11 +1,11 @@
 import { Command } from 'commander';
-import { wholeNumber } from '../../terminal/option-values.js';
-import { examples, withCluster, withConfirmation, withJson } from '../../terminal/shell-options.js';
-import type { PlainClusterOptions } from './cluster-actions.js';
-import type { ReconcileOptions } from './reconcile-actions.js';
-import type { AutoRecoveryOptions, DecommissionOptions, DelayOptions, RecoverOptions, UnderReplicatedOptions } from './repair-actions.js';
+import { wholeNumber } from '../../terminal/option-values.ts';
+import { examples, withCluster, withConfirmation, withJson } from '../../terminal/shell-options.ts';
+import type { PlainClusterOptions } from './cluster-actions.ts';
+import type { ReconcileOptions } from './reconcile-actions.ts';
+import type { AutoRecoveryOptions, DecommissionOptions, DelayOptions, RecoverOptions, UnderReplicatedOptions } from './repair-actions.ts';
 
-const actions = () => import('./repair-actions.js');
+const actions = () => import('./repair-actions.ts');
 const metadata = '--metadata zk://127.0.0.1:2181/daybook';
 
 /** Commands around the copies of ledgers. */
@@ -21,7 +21,7 @@ function reconcileCommand(): Command {
     .option('--without <bookie...>', 'bookies that are lost for good')
     .option('--wait <seconds>', 'how long to wait for bookies', wholeNumber(0), 120)
     .addHelpText('after', examples(`reconcile --dry-run ${metadata}`, `reconcile ${metadata}`, 'reconcile --data ./data'))
-    .action(async (options: ReconcileOptions) => (await import('./reconcile-actions.js')).reconcileMetadata(options));
+    .action(async (options: ReconcileOptions) => (await import('./reconcile-actions.ts')).reconcileMetadata(options));
 }
 
 function auditCommands(): Command[] {

@@ -9,8 +9,8 @@ import {
 } from '@daybook/ledger/repair';
 import { type BookieId, bookieId } from '@daybook/proto';
 import { DaybookError, TaskSet } from '@daybook/runtime';
-import type { OpenSession } from './cluster-routes.js';
-import { listMarked } from './under-replicated.js';
+import type { OpenSession } from './cluster-routes.ts';
+import { listMarked } from './under-replicated.ts';
 
 const base = '/api/v1/autorecovery';
 const delaySecondsMax = 31_536_000;

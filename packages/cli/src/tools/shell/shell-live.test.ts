@@ -7,9 +7,9 @@ import { ZooKeeperServer } from '@daybook/metadata/local-zookeeper';
 import { ledgerId } from '@daybook/proto';
 import { withoutZooKeeper } from '@daybook/runtime/testing';
 import t from 'tap';
-import { Daybook, runDaybook, temporaryFolder } from '../../testing/run-daybook.js';
-import { inMetadata } from './cluster-session.js';
-import { type CommandResult, CommandRunner } from './testing/command-runner.js';
+import { Daybook, runDaybook, temporaryFolder } from '../../testing/run-daybook.ts';
+import { inMetadata } from './cluster-session.ts';
+import { type CommandResult, CommandRunner } from './testing/command-runner.ts';
 
 t.test('daybook shell: on a bookie that runs, then stopped', { skip: withoutZooKeeper, timeout: 180_000 }, async (t) => {
   const zookeeper = await ZooKeeperServer.start();

@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import type { Command } from 'commander';
 import t from 'tap';
-import { shellProgram, withLongOptions } from './shell-program.js';
+import { shellProgram, withLongOptions } from './shell-program.ts';
 
 const packages = fileURLToPath(new URL('../../../../', import.meta.url));
 

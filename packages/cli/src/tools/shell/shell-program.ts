@@ -1,9 +1,9 @@
 import { Command } from 'commander';
-import { clusterCommands } from './cluster-commands.js';
-import { cookieCommands } from './cookie-commands.js';
-import { folderCommands } from './folder-commands.js';
-import { liveCommands } from './live-commands.js';
-import { repairCommands } from './repair-commands.js';
+import { clusterCommands } from './cluster-commands.ts';
+import { cookieCommands } from './cookie-commands.ts';
+import { folderCommands } from './folder-commands.ts';
+import { liveCommands } from './live-commands.ts';
+import { repairCommands } from './repair-commands.ts';
 
 const groups: readonly (readonly [heading: string, commands: () => Command[]])[] = [
   ['Bookie storage:', folderCommands],

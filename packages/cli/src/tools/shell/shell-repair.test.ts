@@ -3,8 +3,8 @@
 import { ZooKeeperServer } from '@daybook/metadata/local-zookeeper';
 import { withoutZooKeeper } from '@daybook/runtime/testing';
 import t from 'tap';
-import { Daybook, temporaryFolder } from '../../testing/run-daybook.js';
-import { CommandRunner } from './testing/command-runner.js';
+import { Daybook, temporaryFolder } from '../../testing/run-daybook.ts';
+import { CommandRunner } from './testing/command-runner.ts';
 
 t.test('daybook shell and HTTP: three bookies, one is lost, one retires', { skip: withoutZooKeeper, timeout: 180_000 }, async (t) => {
   const zookeeper = await ZooKeeperServer.start();

@@ -1,5 +1,5 @@
 import { type BookieId, bookieId } from '@daybook/proto';
-import { cliErrors } from '../../common/errors.js';
+import { cliErrors } from '../../common/errors.ts';
 
 /** A bookie's id as somebody typed it. */
 export function typedBookieId(text: string): BookieId {

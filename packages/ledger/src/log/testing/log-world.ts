@@ -1,14 +1,14 @@
 import { createLedgerRecords, type MemoryStore, MemoryTree, type MetadataStore } from '@daybook/metadata';
 import type { Clock, Random } from '@daybook/runtime';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
-import type { LedgerClient } from '../../base/ledger-api.js';
-import { BookiePool } from '../../bookies/bookie-pool.js';
-import { createLedgerClient } from '../../ledger-client.js';
-import { MemoryCluster } from '../../testing/memory-cluster.js';
-import type { Logs } from '../log-api.js';
-import type { LogOptions } from '../log-options.js';
-import { createLogs } from '../logs.js';
-import { CrashingStore } from './crashing-store.js';
+import type { LedgerClient } from '../../base/ledger-api.ts';
+import { BookiePool } from '../../bookies/bookie-pool.ts';
+import { createLedgerClient } from '../../ledger-client.ts';
+import { MemoryCluster } from '../../testing/memory-cluster.ts';
+import type { Logs } from '../log-api.ts';
+import type { LogOptions } from '../log-options.ts';
+import { createLogs } from '../logs.ts';
+import { CrashingStore } from './crashing-store.ts';
 
 /** A process that uses logs: its own session, its own ledger client. */
 export interface LogNode {

@@ -10,11 +10,11 @@ import {
 import type { BookieId, BookieService, EntryId, LedgerId, LedgerMetadata, ListEntriesReply } from '@daybook/proto';
 import { type LogFields, type Logger, silentLogger } from '@daybook/runtime';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
-import { storesEntry } from '../../base/distribution.js';
-import type { LedgerClient } from '../../base/ledger-api.js';
-import { BookiePool } from '../../bookies/bookie-pool.js';
-import { createLedgerClient } from '../../ledger-client.js';
-import { MemoryCluster } from '../../testing/memory-cluster.js';
+import { storesEntry } from '../../base/distribution.ts';
+import type { LedgerClient } from '../../base/ledger-api.ts';
+import { BookiePool } from '../../bookies/bookie-pool.ts';
+import { createLedgerClient } from '../../ledger-client.ts';
+import { MemoryCluster } from '../../testing/memory-cluster.ts';
 import {
   type AutoRecovery,
   type AutoRecoveryOptions,
@@ -23,9 +23,9 @@ import {
   type RepairParts,
   type RepairTools,
   startAutoRecovery,
-} from '../auto-recovery.js';
-import { fragmentsOf } from '../ledger-check.js';
-import { RepairRequests } from '../repair-requests.js';
+} from '../auto-recovery.ts';
+import { fragmentsOf } from '../ledger-check.ts';
+import { RepairRequests } from '../repair-requests.ts';
 
 export interface WorldLog {
   readonly lines: { level: string; text: string; fields: LogFields }[];

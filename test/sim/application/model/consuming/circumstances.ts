@@ -1,4 +1,4 @@
-import type { Subscription } from './subscription.js';
+import type { Subscription } from './subscription.ts';
 
 /** Whether a message may have waited in a consumer for as long as its acknowledgement timeout. */
 function wasHeldUp({ settings, members, allAttempts, world }: Subscription): boolean {

@@ -1,7 +1,7 @@
 import type { Message } from '@daybook/client';
-import { defineCheck } from '../../checks.js';
-import type { Sent, Topic } from '../topics.js';
-import { isOverdue, type Subscription } from './subscription.js';
+import { defineCheck } from '../../checks.ts';
+import type { Sent, Topic } from '../topics.ts';
+import { isOverdue, type Subscription } from './subscription.ts';
 
 const deserved = defineCheck('letter-undeserved', 'jobs.md', 'A job that kills its worker is retried alone, and takes no other with it.');
 const intact = defineCheck(

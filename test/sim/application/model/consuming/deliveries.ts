@@ -1,7 +1,7 @@
 import type { ConsumerMessage } from '@daybook/client';
-import { defineCheck } from '../../checks.js';
-import type { Sent, Topic } from '../topics.js';
-import { type Attempt, isOverdue, type Member, type Move, type Subscription } from './subscription.js';
+import { defineCheck } from '../../checks.ts';
+import type { Sent, Topic } from '../topics.ts';
+import { type Attempt, isOverdue, type Member, type Move, type Subscription } from './subscription.ts';
 
 /* Whether a consumer may get this message now. */
 

@@ -1,6 +1,6 @@
-import { type Check, defineCheck } from '../../checks.js';
-import type { Sent, Topic } from '../topics.js';
-import { type Attempt, isOverdue, type Subscription, transitMs } from './subscription.js';
+import { type Check, defineCheck } from '../../checks.ts';
+import type { Sent, Topic } from '../topics.ts';
+import { type Attempt, isOverdue, type Subscription, transitMs } from './subscription.ts';
 
 /* Which job may begin next, with a limit per key or with priorities. */
 

@@ -1,5 +1,5 @@
-import type { Sent, Topic } from '../topics.js';
-import type { Fate, Move, Subscription } from './subscription.js';
+import type { Sent, Topic } from '../topics.ts';
+import type { Fate, Move, Subscription } from './subscription.ts';
 
 /* What each way to position a subscription does to the messages. */
 

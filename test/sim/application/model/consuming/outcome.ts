@@ -1,7 +1,7 @@
-import { defineCheck } from '../../checks.js';
-import type { Sent } from '../topics.js';
-import { readLetters } from './dead-letters.js';
-import type { Attempt, Subscription } from './subscription.js';
+import { defineCheck } from '../../checks.ts';
+import type { Sent } from '../topics.ts';
+import { readLetters } from './dead-letters.ts';
+import type { Attempt, Subscription } from './subscription.ts';
 
 /* What has to be true of a subscription in the end. */
 

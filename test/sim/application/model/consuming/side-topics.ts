@@ -1,6 +1,6 @@
-import type { Tenant } from '../../program.js';
-import type { World } from '../../world.js';
-import { Topic } from '../topics.js';
+import type { Tenant } from '../../program.ts';
+import type { World } from '../../world.ts';
+import { Topic } from '../topics.ts';
 
 /** Each tenant's second topic, for lists and patterns. It is plain, because it is created when it is first used. */
 export class SideTopics {

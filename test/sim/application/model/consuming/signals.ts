@@ -1,5 +1,5 @@
-import { defineCheck } from '../../checks.js';
-import { type Attempt, isOverdue, type Move, type Subscription } from './subscription.js';
+import { defineCheck } from '../../checks.ts';
+import { type Attempt, isOverdue, type Move, type Subscription } from './subscription.ts';
 
 /* A job's signal fires if the attempt is over, and only then. */
 

@@ -1,8 +1,8 @@
 import type { ConsumerOptions } from '@daybook/client';
-import type { Check } from '../../checks.js';
-import type { World } from '../../world.js';
-import type { Sent, Topic } from '../topics.js';
-import { circumstancesOf } from './circumstances.js';
+import type { Check } from '../../checks.ts';
+import type { World } from '../../world.ts';
+import type { Sent, Topic } from '../topics.ts';
+import { circumstancesOf } from './circumstances.ts';
 
 /** The options that all consumers of a subscription share. */
 export type Settings = Omit<ConsumerOptions, 'schema' | 'name' | 'prefetchCount'>;

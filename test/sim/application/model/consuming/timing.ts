@@ -1,6 +1,6 @@
 import type { ConsumerMessage } from '@daybook/client';
-import { defineCheck } from '../../checks.js';
-import { type Attempt, isOverdue, type Member, type Subscription, transitMs } from './subscription.js';
+import { defineCheck } from '../../checks.ts';
+import { type Attempt, isOverdue, type Member, type Subscription, transitMs } from './subscription.ts';
 
 /* When a message comes, and when it comes again: leases, retries and idle workers. */
 

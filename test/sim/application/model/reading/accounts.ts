@@ -1,7 +1,7 @@
 import { generateKeyPairSync } from 'node:crypto';
 import type { UserPermission } from '@daybook/client/tokens';
-import type { Tenant } from '../../program.js';
-import type { World } from '../../world.js';
+import type { Tenant } from '../../program.ts';
+import type { World } from '../../world.ts';
 
 /** A user may read `all` messages, its `own` ones, which have its name as their key, or `none`. */
 export type Rights = 'all' | 'own' | 'none';

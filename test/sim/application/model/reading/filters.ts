@@ -1,4 +1,4 @@
-import type { Sent } from '../topics.js';
+import type { Sent } from '../topics.ts';
 
 type Fields = Pick<Sent, 'key' | 'properties'>;
 

@@ -1,6 +1,6 @@
-import type { World } from '../../world.js';
-import { storedIn } from '../sending/stored.js';
-import type { Sent, Topic } from '../topics.js';
+import type { World } from '../../world.ts';
+import { storedIn } from '../sending/stored.ts';
+import type { Sent, Topic } from '../topics.ts';
 
 /** A message that may be stored, with what receipts and readers have told of its place. */
 export interface Entry {

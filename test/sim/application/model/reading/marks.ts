@@ -1,7 +1,7 @@
-import type { World } from '../../world.js';
-import type { Sent, Topic } from '../topics.js';
-import { Logs } from './log.js';
-import type { Session } from './sessions.js';
+import type { World } from '../../world.ts';
+import type { Sent, Topic } from '../topics.ts';
+import { Logs } from './log.ts';
+import type { Session } from './sessions.ts';
 
 /** A call of `markRead` or `markAllRead`. */
 export interface Mark {

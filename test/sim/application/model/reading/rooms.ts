@@ -1,8 +1,8 @@
 import type { Presence, PresenceChange } from '@daybook/client';
-import { defineCheck } from '../../checks.js';
-import type { World } from '../../world.js';
-import type { Session } from './sessions.js';
-import { catchUpMs, Trails } from './trails.js';
+import { defineCheck } from '../../checks.ts';
+import type { World } from '../../world.ts';
+import type { Session } from './sessions.ts';
+import { catchUpMs, Trails } from './trails.ts';
 
 const listsMembers = defineCheck('presence-members', 'client.md', '`members` maps each user to its state.');
 const tellsChanges = defineCheck(

@@ -1,6 +1,6 @@
-import type { Tenant } from '../../program.js';
-import type { World } from '../../world.js';
-import { type Topic, Topics } from '../topics.js';
+import type { Tenant } from '../../program.ts';
+import type { World } from '../../world.ts';
+import { type Topic, Topics } from '../topics.ts';
 
 /** A send of a key's value, which no other send has. A tombstone has none. */
 export interface Write {

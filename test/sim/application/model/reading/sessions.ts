@@ -1,10 +1,10 @@
 import type { Client, ClientError, ConnectionEvent, Reader } from '@daybook/client';
-import { defineCheck } from '../../checks.js';
-import type { Device } from '../../machines/device.js';
-import type { Tenant } from '../../program.js';
-import type { World } from '../../world.js';
-import type { Topic } from '../topics.js';
-import { Accounts, type Revocation, type Token } from './accounts.js';
+import { defineCheck } from '../../checks.ts';
+import type { Device } from '../../machines/device.ts';
+import type { Tenant } from '../../program.ts';
+import type { World } from '../../world.ts';
+import type { Topic } from '../topics.ts';
+import { Accounts, type Revocation, type Token } from './accounts.ts';
 
 const keepsWorking = defineCheck('live-handle-fails', 'client.md', 'The client also survives sleep, hidden tabs, slow links and wrong clocks');
 

@@ -1,5 +1,5 @@
-import type { Sent } from '../topics.js';
-import { type Entry, isOlder, sharePartition } from './log.js';
+import type { Sent } from '../topics.ts';
+import { type Entry, isOlder, sharePartition } from './log.ts';
 
 export type Start =
   | { readonly kind: 'earliest' | 'latest' }

@@ -1,10 +1,10 @@
-import { type Check, defineCheck } from '../../checks.js';
-import type { World } from '../../world.js';
-import type { Sent, Topic } from '../topics.js';
-import { matches } from './filters.js';
-import { Logs } from './log.js';
-import { aftermathMs, type Notice, type Session } from './sessions.js';
-import type { Start } from './starts.js';
+import { type Check, defineCheck } from '../../checks.ts';
+import type { World } from '../../world.ts';
+import type { Sent, Topic } from '../topics.ts';
+import { matches } from './filters.ts';
+import { Logs } from './log.ts';
+import { aftermathMs, type Notice, type Session } from './sessions.ts';
+import type { Start } from './starts.ts';
 
 const isGenuine = defineCheck('reader-message', 'client.md', 'A message also has `id`, `topic`, `key`, `properties` and `publishTime`.');
 const isSelected = defineCheck('reader-filter', 'client.md', 'The option `filter` selects messages of a persistent topic in the broker.');

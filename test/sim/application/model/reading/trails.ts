@@ -1,14 +1,14 @@
-import { callsEnd, defineCheck } from '../../checks.js';
-import type { Program } from '../../program.js';
-import type { Part, World } from '../../world.js';
-import { Sends } from '../sending/sends.js';
-import type { Sent, Topic } from '../topics.js';
-import { hasRequiredValue, isIndexed } from './filters.js';
-import { Logs } from './log.js';
-import { type Notice, Sessions } from './sessions.js';
-import type { Start } from './starts.js';
-import { endsLast, Trail } from './trail.js';
-import { Verdict } from './verdict.js';
+import { callsEnd, defineCheck } from '../../checks.ts';
+import type { Program } from '../../program.ts';
+import type { Part, World } from '../../world.ts';
+import { Sends } from '../sending/sends.ts';
+import type { Sent, Topic } from '../topics.ts';
+import { hasRequiredValue, isIndexed } from './filters.ts';
+import { Logs } from './log.ts';
+import { type Notice, Sessions } from './sessions.ts';
+import type { Start } from './starts.ts';
+import { endsLast, Trail } from './trail.ts';
+import { Verdict } from './verdict.ts';
 
 const trueGap = defineCheck(
   'gap-false',

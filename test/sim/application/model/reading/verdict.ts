@@ -1,9 +1,9 @@
-import { type Check, defineCheck } from '../../checks.js';
-import type { World } from '../../world.js';
-import type { Sent } from '../topics.js';
-import { type Entry, isAhead, Logs, sharePartition } from './log.js';
-import { type Side, sidesOf } from './starts.js';
-import type { Seen, Trail } from './trail.js';
+import { type Check, defineCheck } from '../../checks.ts';
+import type { World } from '../../world.ts';
+import type { Sent } from '../topics.ts';
+import { type Entry, isAhead, Logs, sharePartition } from './log.ts';
+import { type Side, sidesOf } from './starts.ts';
+import type { Seen, Trail } from './trail.ts';
 
 const noLoss = defineCheck('reader-loss', 'client.md', 'A reader leaves no state on the broker, so every tab or process gets every message.');
 const noRepeat = defineCheck('reader-repeat', 'client.md', 'It reconnects without a gap or a repeat.');

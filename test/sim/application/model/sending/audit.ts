@@ -1,10 +1,10 @@
-import { defineCheck } from '../../checks.js';
-import { placeOf } from '../../machines/pulsar-producer.js';
-import type { Part, World } from '../../world.js';
-import { type Topic, Topics } from '../topics.js';
-import { checkRepeats } from './repeats.js';
-import { type Call, Sends } from './sends.js';
-import { type Stored, storedIn } from './stored.js';
+import { defineCheck } from '../../checks.ts';
+import { placeOf } from '../../machines/pulsar-producer.ts';
+import type { Part, World } from '../../world.ts';
+import { type Topic, Topics } from '../topics.ts';
+import { checkRepeats } from './repeats.ts';
+import { type Call, Sends } from './sends.ts';
+import { type Stored, storedIn } from './stored.ts';
 
 const nothingIsLost = defineCheck('stored-lost', 'concepts.md', 'One broker serves it, and each message is on disk before its receipt.');
 const storedOnce = defineCheck(

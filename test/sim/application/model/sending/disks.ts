@@ -1,6 +1,6 @@
-import { tenants } from '../../program.js';
-import type { World } from '../../world.js';
-import { Topics } from '../topics.js';
+import { tenants } from '../../program.ts';
+import type { World } from '../../world.ts';
+import { Topics } from '../topics.ts';
 
 /** The bookies' disks. */
 export class Disks {

@@ -1,8 +1,8 @@
-import { defineCheck } from '../../checks.js';
-import { placeOf } from '../../machines/pulsar-producer.js';
-import type { World } from '../../world.js';
-import type { Call } from './sends.js';
-import type { Stored } from './stored.js';
+import { defineCheck } from '../../checks.ts';
+import { placeOf } from '../../machines/pulsar-producer.ts';
+import type { World } from '../../world.ts';
+import type { Call } from './sends.ts';
+import type { Stored } from './stored.ts';
 
 const keysLast = defineCheck(
   'repeat-stored',

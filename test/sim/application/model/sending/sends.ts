@@ -1,6 +1,6 @@
-import { type Check, defineCheck } from '../../checks.js';
-import type { World } from '../../world.js';
-import { type Sent, type Topic, Topics } from '../topics.js';
+import { type Check, defineCheck } from '../../checks.ts';
+import type { World } from '../../world.ts';
+import { type Sent, type Topic, Topics } from '../topics.ts';
 
 const sendsSucceed = defineCheck(
   'send-fails',

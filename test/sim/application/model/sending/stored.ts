@@ -1,5 +1,5 @@
-import type { World } from '../../world.js';
-import type { Topic } from '../topics.js';
+import type { World } from '../../world.ts';
+import type { Topic } from '../topics.ts';
 
 /** A message as a search of the topic returns it. */
 export interface Stored {

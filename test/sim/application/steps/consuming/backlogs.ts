@@ -1,8 +1,8 @@
 import type { ConsumerOptions, SendOptions } from '@daybook/client';
-import { defineCheck } from '../../checks.js';
-import { countWork } from '../../model/work.js';
-import type { StepKind } from '../../program.js';
-import { type Stage, sceneKind } from './scenes.js';
+import { defineCheck } from '../../checks.ts';
+import { countWork } from '../../model/work.ts';
+import type { StepKind } from '../../program.ts';
+import { type Stage, sceneKind } from './scenes.ts';
 
 /* Backlogs beyond the sizes of the buffers that hold them. */
 

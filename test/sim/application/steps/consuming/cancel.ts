@@ -1,12 +1,12 @@
 import type { ConsumerMessage } from '@daybook/client';
-import { defineCheck } from '../../checks.js';
-import { endMove } from '../../model/consuming/moves.js';
-import { aftermathMs, type Move, type Subscription, transitMs } from '../../model/consuming/subscription.js';
-import type { Sent, Topic } from '../../model/topics.js';
-import type { StepKind, Tenant } from '../../program.js';
-import { drawEarlier } from './consume.js';
-import { type Stage, sceneKind } from './scenes.js';
-import { Workers } from './workers.js';
+import { defineCheck } from '../../checks.ts';
+import { endMove } from '../../model/consuming/moves.ts';
+import { aftermathMs, type Move, type Subscription, transitMs } from '../../model/consuming/subscription.ts';
+import type { Sent, Topic } from '../../model/topics.ts';
+import type { StepKind, Tenant } from '../../program.ts';
+import { drawEarlier } from './consume.ts';
+import { type Stage, sceneKind } from './scenes.ts';
+import { Workers } from './workers.ts';
 
 const saysState = defineCheck('cancel-answer', 'jobs.md', '`cancel` says whether the job was `waiting`, `running` or already `finished`.');
 const staysCancelled = defineCheck('cancel-holds', 'jobs.md', 'The subscription does not deliver a cancelled job again');

@@ -1,9 +1,9 @@
-import { redOnly, type Settings } from '../../model/consuming/subscription.js';
-import type { Draft, StepKind } from '../../program.js';
-import { type Habit, habits } from './handlers.js';
-import type { Style } from './loops.js';
-import { type Service, topicsOf, type WorkerArguments } from './worker.js';
-import { Workers } from './workers.js';
+import { redOnly, type Settings } from '../../model/consuming/subscription.ts';
+import type { Draft, StepKind } from '../../program.ts';
+import { type Habit, habits } from './handlers.ts';
+import type { Style } from './loops.ts';
+import { type Service, topicsOf, type WorkerArguments } from './worker.ts';
+import { Workers } from './workers.ts';
 
 export const types = ['Exclusive', 'Failover', 'Shared', 'Key_Shared'] as const;
 const costlyHabits: readonly Habit[] = ['very-long', 'blocks-long', 'extends-long'];

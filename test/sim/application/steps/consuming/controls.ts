@@ -1,10 +1,10 @@
-import { defineCheck } from '../../checks.js';
-import { beginMove, endMove, type Target } from '../../model/consuming/moves.js';
-import { aftermathMs, transitMs } from '../../model/consuming/subscription.js';
-import type { Draft, StepKind, Tenant } from '../../program.js';
-import { drawEarlier } from './consume.js';
-import type { Worker } from './worker.js';
-import { Workers } from './workers.js';
+import { defineCheck } from '../../checks.ts';
+import { beginMove, endMove, type Target } from '../../model/consuming/moves.ts';
+import { aftermathMs, transitMs } from '../../model/consuming/subscription.ts';
+import type { Draft, StepKind, Tenant } from '../../program.ts';
+import { drawEarlier } from './consume.ts';
+import type { Worker } from './worker.ts';
+import { Workers } from './workers.ts';
 
 /* What a program does to a running consumer. */
 

@@ -1,8 +1,8 @@
 import type { ConsumerMessage } from '@daybook/client';
-import { defineCheck } from '../../checks.js';
-import { keyLimit, keyTurns, priorities } from '../../model/consuming/fairness.js';
-import type { StepKind } from '../../program.js';
-import { type Stage, sceneKind } from './scenes.js';
+import { defineCheck } from '../../checks.ts';
+import { keyLimit, keyTurns, priorities } from '../../model/consuming/fairness.ts';
+import type { StepKind } from '../../program.ts';
+import { type Stage, sceneKind } from './scenes.ts';
 
 /* Queues with more jobs than the other steps send, and than the broker remembers of one key. */
 

@@ -1,9 +1,9 @@
 import type { Client, ConsumerMessage } from '@daybook/client';
-import { defineCheck } from '../../checks.js';
-import type { Device } from '../../machines/device.js';
-import { checkSignal, checkSilence } from '../../model/consuming/signals.js';
-import type { Attempt, Subscription } from '../../model/consuming/subscription.js';
-import { checkExtension } from '../../model/consuming/timing.js';
+import { defineCheck } from '../../checks.ts';
+import type { Device } from '../../machines/device.ts';
+import { checkSignal, checkSilence } from '../../model/consuming/signals.ts';
+import type { Attempt, Subscription } from '../../model/consuming/subscription.ts';
+import { checkExtension } from '../../model/consuming/timing.ts';
 
 /* What handlers do with a job. Each of them succeeds in the end, unless the job becomes a dead letter first. */
 

@@ -1,7 +1,7 @@
 import type { ConsumerMessage } from '@daybook/client';
-import { defineCheck } from '../../checks.js';
-import type { StepKind } from '../../program.js';
-import { type Stage, sceneKind } from './scenes.js';
+import { defineCheck } from '../../checks.ts';
+import type { StepKind } from '../../program.ts';
+import { type Stage, sceneKind } from './scenes.ts';
 
 /* An attempt outlasts its timeout, and speaks up when the next one is running. */
 

@@ -1,6 +1,6 @@
 import type { Consumer, ConsumerMessage } from '@daybook/client';
-import type { Device } from '../../machines/device.js';
-import type { Attempt, Subscription } from '../../model/consuming/subscription.js';
+import type { Device } from '../../machines/device.ts';
+import type { Attempt, Subscription } from '../../model/consuming/subscription.ts';
 
 /* The ways in which a program takes and acknowledges messages. Each ends when its consumer is closed. */
 

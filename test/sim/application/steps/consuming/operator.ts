@@ -1,12 +1,12 @@
-import { defineCheck } from '../../checks.js';
-import { letterTopicOf, readLetters } from '../../model/consuming/dead-letters.js';
-import { beginMove, endMove } from '../../model/consuming/moves.js';
-import { aftermathMs, type Fate, type Move, type Subscription, transitMs } from '../../model/consuming/subscription.js';
-import type { Sent } from '../../model/topics.js';
-import type { Draft, StepKind, Tenant } from '../../program.js';
-import { drawEarlier } from './consume.js';
-import type { WorkerArguments } from './worker.js';
-import { Workers } from './workers.js';
+import { defineCheck } from '../../checks.ts';
+import { letterTopicOf, readLetters } from '../../model/consuming/dead-letters.ts';
+import { beginMove, endMove } from '../../model/consuming/moves.ts';
+import { aftermathMs, type Fate, type Move, type Subscription, transitMs } from '../../model/consuming/subscription.ts';
+import type { Sent } from '../../model/topics.ts';
+import type { Draft, StepKind, Tenant } from '../../program.ts';
+import { drawEarlier } from './consume.ts';
+import type { WorkerArguments } from './worker.ts';
+import { Workers } from './workers.ts';
 
 /* What an operator does to a subscription. */
 

@@ -1,8 +1,8 @@
 import type { Client, ClientError, Consumer, ConsumerMessage, ConsumerOptions } from '@daybook/client';
-import type { Check } from '../../checks.js';
-import { type Topic, Topics } from '../../model/topics.js';
-import type { StepKind, Tenant } from '../../program.js';
-import type { Part, World } from '../../world.js';
+import type { Check } from '../../checks.ts';
+import { type Topic, Topics } from '../../model/topics.ts';
+import type { StepKind, Tenant } from '../../program.ts';
+import type { Part, World } from '../../world.ts';
 
 /* Short scripts with one right outcome. They run at the end, on a topic of their own, when nothing disturbs them. */
 

@@ -1,7 +1,7 @@
 import type { ConsumerMessage } from '@daybook/client';
-import { defineCheck } from '../../checks.js';
-import type { StepKind } from '../../program.js';
-import { type Stage, sceneKind } from './scenes.js';
+import { defineCheck } from '../../checks.ts';
+import type { StepKind } from '../../program.ts';
+import { type Stage, sceneKind } from './scenes.ts';
 
 const tellsGap = defineCheck('seek-gap', 'reference/client.md', 'The event `gap` says that messages from that date or message on are deleted.');
 

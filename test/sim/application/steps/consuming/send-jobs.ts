@@ -1,8 +1,8 @@
 import type { Client } from '@daybook/client';
-import type { Device } from '../../machines/device.js';
-import { SideTopics } from '../../model/consuming/side-topics.js';
-import { type Sent, Topics } from '../../model/topics.js';
-import type { StepKind, Tenant } from '../../program.js';
+import type { Device } from '../../machines/device.ts';
+import { SideTopics } from '../../model/consuming/side-topics.ts';
+import { type Sent, Topics } from '../../model/topics.ts';
+import type { StepKind, Tenant } from '../../program.ts';
 
 interface SendJobs {
   readonly tenant: Tenant;

@@ -1,7 +1,7 @@
-import { defineCheck } from '../../checks.js';
-import type { StepKind } from '../../program.js';
-import { types } from './consume.js';
-import { type Stage, sceneKind } from './scenes.js';
+import { defineCheck } from '../../checks.ts';
+import type { StepKind } from '../../program.ts';
+import { types } from './consume.ts';
+import { type Stage, sceneKind } from './scenes.ts';
 
 /* A deployment changes a subscription's type while the old worker has unfinished jobs. */
 

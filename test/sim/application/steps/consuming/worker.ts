@@ -1,15 +1,15 @@
 import type { Client, ClientError, ConnectionEvent, Consumer, ConsumerMessage, Topics } from '@daybook/client';
-import { defineCheck } from '../../checks.js';
-import type { Device } from '../../machines/device.js';
-import { PulsarConsumer } from '../../machines/pulsar-consumer.js';
-import { checkDelivery, identify } from '../../model/consuming/deliveries.js';
-import { checkFairness } from '../../model/consuming/fairness.js';
-import { type Attempt, isOverdue, type Member, type Settings, type Subscription } from '../../model/consuming/subscription.js';
-import { checkTiming } from '../../model/consuming/timing.js';
-import { Topics as ModelTopics } from '../../model/topics.js';
-import type { Tenant } from '../../program.js';
-import { type Habit, habits } from './handlers.js';
-import { loops, type Style } from './loops.js';
+import { defineCheck } from '../../checks.ts';
+import type { Device } from '../../machines/device.ts';
+import { PulsarConsumer } from '../../machines/pulsar-consumer.ts';
+import { checkDelivery, identify } from '../../model/consuming/deliveries.ts';
+import { checkFairness } from '../../model/consuming/fairness.ts';
+import { type Attempt, isOverdue, type Member, type Settings, type Subscription } from '../../model/consuming/subscription.ts';
+import { checkTiming } from '../../model/consuming/timing.ts';
+import { Topics as ModelTopics } from '../../model/topics.ts';
+import type { Tenant } from '../../program.ts';
+import { type Habit, habits } from './handlers.ts';
+import { loops, type Style } from './loops.ts';
 
 const exclusive = defineCheck('consumer-exclusive', 'client.md', 'The only consumer. A second one gets 409.');
 const goesOn = defineCheck('consumer-ends', 'client.md', 'A handle is usable at once, and connects and reconnects by itself.');

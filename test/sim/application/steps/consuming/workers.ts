@@ -1,12 +1,12 @@
-import { nothingCrashes } from '../../checks.js';
-import { readLetters } from '../../model/consuming/dead-letters.js';
-import { beginMove, endMove } from '../../model/consuming/moves.js';
-import { checkOutcome } from '../../model/consuming/outcome.js';
-import { SideTopics } from '../../model/consuming/side-topics.js';
-import { type Move, Subscription } from '../../model/consuming/subscription.js';
-import { Topics } from '../../model/topics.js';
-import type { Part, World } from '../../world.js';
-import { Worker, type WorkerArguments } from './worker.js';
+import { nothingCrashes } from '../../checks.ts';
+import { readLetters } from '../../model/consuming/dead-letters.ts';
+import { beginMove, endMove } from '../../model/consuming/moves.ts';
+import { checkOutcome } from '../../model/consuming/outcome.ts';
+import { SideTopics } from '../../model/consuming/side-topics.ts';
+import { type Move, Subscription } from '../../model/consuming/subscription.ts';
+import { Topics } from '../../model/topics.ts';
+import type { Part, World } from '../../world.ts';
+import { Worker, type WorkerArguments } from './worker.ts';
 
 const restartMs = 1000;
 

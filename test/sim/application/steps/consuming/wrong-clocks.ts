@@ -1,8 +1,8 @@
 import type { ConsumerMessage } from '@daybook/client';
-import { defineCheck } from '../../checks.js';
-import { PulsarProducer } from '../../machines/pulsar-producer.js';
-import type { StepKind } from '../../program.js';
-import { type Stage, sceneKind } from './scenes.js';
+import { defineCheck } from '../../checks.ts';
+import { PulsarProducer } from '../../machines/pulsar-producer.ts';
+import type { StepKind } from '../../program.ts';
+import { type Stage, sceneKind } from './scenes.ts';
 
 /* A Pulsar client sets the publish time itself, so that time may be wrong. */
 

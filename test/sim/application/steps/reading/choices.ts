@@ -1,10 +1,10 @@
 import type { ReaderOptions } from '@daybook/client';
-import { filters } from '../../model/reading/filters.js';
-import { profiles, type Who } from '../../model/reading/sessions.js';
-import type { Start } from '../../model/reading/starts.js';
-import type { Topic } from '../../model/topics.js';
-import type { Draft } from '../../program.js';
-import type { World } from '../../world.js';
+import { filters } from '../../model/reading/filters.ts';
+import { profiles, type Who } from '../../model/reading/sessions.ts';
+import type { Start } from '../../model/reading/starts.ts';
+import type { Topic } from '../../model/topics.ts';
+import type { Draft } from '../../program.ts';
+import type { World } from '../../world.ts';
 
 /* The arguments that several kinds of steps share. */
 

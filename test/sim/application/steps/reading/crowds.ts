@@ -1,11 +1,11 @@
 import type { Client, Presence } from '@daybook/client';
-import { defineCheck } from '../../checks.js';
-import { Accounts } from '../../model/reading/accounts.js';
-import { Sessions } from '../../model/reading/sessions.js';
-import { catchUpMs } from '../../model/reading/trails.js';
-import { Topics } from '../../model/topics.js';
-import type { StepKind, Tenant } from '../../program.js';
-import type { World } from '../../world.js';
+import { defineCheck } from '../../checks.ts';
+import { Accounts } from '../../model/reading/accounts.ts';
+import { Sessions } from '../../model/reading/sessions.ts';
+import { catchUpMs } from '../../model/reading/trails.ts';
+import { Topics } from '../../model/topics.ts';
+import type { StepKind, Tenant } from '../../program.ts';
+import type { World } from '../../world.ts';
 
 /* More members than a list has, and more handles than a user may have at once. */
 

@@ -1,5 +1,5 @@
 import type { IncomingMessage } from 'node:http';
-import type { Device } from '../../machines/device.js';
+import type { Device } from '../../machines/device.ts';
 
 export interface SourceEvent {
   readonly type: string;

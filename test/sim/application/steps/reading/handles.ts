@@ -1,7 +1,7 @@
 import type { Handle, HandleState, ReceiverEvents } from '@daybook/client';
-import { defineCheck } from '../../checks.js';
-import type { Session } from '../../model/reading/sessions.js';
-import type { World } from '../../world.js';
+import { defineCheck } from '../../checks.ts';
+import type { Session } from '../../model/reading/sessions.ts';
+import type { World } from '../../world.ts';
 
 const tellsState = defineCheck('handle-state', 'client.md', '`closed` and `failed` are final, and `error` says why a handle has failed.');
 

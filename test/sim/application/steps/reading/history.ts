@@ -1,13 +1,13 @@
 import type { HistoryPage } from '@daybook/client';
-import { defineCheck } from '../../checks.js';
-import { type Session, Sessions, type Who } from '../../model/reading/sessions.js';
-import type { Trail } from '../../model/reading/trail.js';
-import { Trails } from '../../model/reading/trails.js';
-import { Topics } from '../../model/topics.js';
-import type { StepKind } from '../../program.js';
-import type { World } from '../../world.js';
-import { drawFilter, drawWho, printFilter } from './choices.js';
-import { Reading } from './readers.js';
+import { defineCheck } from '../../checks.ts';
+import { type Session, Sessions, type Who } from '../../model/reading/sessions.ts';
+import type { Trail } from '../../model/reading/trail.ts';
+import { Trails } from '../../model/reading/trails.ts';
+import { Topics } from '../../model/topics.ts';
+import type { StepKind } from '../../program.ts';
+import type { World } from '../../world.ts';
+import { drawFilter, drawWho, printFilter } from './choices.ts';
+import { Reading } from './readers.ts';
 
 const fullPages = defineCheck('history-page', 'client.md', 'A page has `count` messages (50 by default, at most 1,000), oldest first');
 

@@ -1,16 +1,16 @@
 import type { Inbox, Message } from '@daybook/client';
-import { defineCheck } from '../../checks.js';
-import { matches } from '../../model/reading/filters.js';
-import { Logs } from '../../model/reading/log.js';
-import { type Mark, Marks } from '../../model/reading/marks.js';
-import { aftermathMs, type Session, Sessions, type Who } from '../../model/reading/sessions.js';
-import type { Seen, Trail } from '../../model/reading/trail.js';
-import { catchUpMs, Trails } from '../../model/reading/trails.js';
-import { type Sent, type Topic, Topics } from '../../model/topics.js';
-import type { StepKind, Tenant } from '../../program.js';
-import type { World } from '../../world.js';
-import { drawFilter, drawWho, printFilter } from './choices.js';
-import { take, type Way } from './taking.js';
+import { defineCheck } from '../../checks.ts';
+import { matches } from '../../model/reading/filters.ts';
+import { Logs } from '../../model/reading/log.ts';
+import { type Mark, Marks } from '../../model/reading/marks.ts';
+import { aftermathMs, type Session, Sessions, type Who } from '../../model/reading/sessions.ts';
+import type { Seen, Trail } from '../../model/reading/trail.ts';
+import { catchUpMs, Trails } from '../../model/reading/trails.ts';
+import { type Sent, type Topic, Topics } from '../../model/topics.ts';
+import type { StepKind, Tenant } from '../../program.ts';
+import type { World } from '../../world.ts';
+import { drawFilter, drawWho, printFilter } from './choices.ts';
+import { take, type Way } from './taking.ts';
 
 const sharesMarks = defineCheck('inbox-marks', 'client.md', "with read marks that the user's devices share");
 const waitsForDelay = defineCheck('inbox-early', 'reference/client.md', 'A delayed notification appears, and counts, when it is due.');

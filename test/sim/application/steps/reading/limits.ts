@@ -1,8 +1,8 @@
 import type { Client, ClientError } from '@daybook/client';
-import { defineCheck } from '../../checks.js';
-import { Sessions } from '../../model/reading/sessions.js';
-import type { StepKind, Tenant } from '../../program.js';
-import type { World } from '../../world.js';
+import { defineCheck } from '../../checks.ts';
+import { Sessions } from '../../model/reading/sessions.ts';
+import type { StepKind, Tenant } from '../../program.ts';
+import type { World } from '../../world.ts';
 
 /* Topics beyond the limits of a page. A call on one gives the right result or is refused. */
 

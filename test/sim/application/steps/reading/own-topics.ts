@@ -1,16 +1,16 @@
-import { Sessions } from '../../model/reading/sessions.js';
-import { Trails } from '../../model/reading/trails.js';
-import { Sends } from '../../model/sending/sends.js';
-import { type Sent, type Topic, Topics } from '../../model/topics.js';
-import type { Draft, StepKind } from '../../program.js';
-import type { World } from '../../world.js';
-import { request } from '../sending/policies.js';
-import { keys } from '../sending/senders.js';
-import { drawFrom, drawWho, printFrom, startOf } from './choices.js';
-import { browse } from './history.js';
-import { InboxView } from './inboxes.js';
-import { Reading } from './readers.js';
-import { type Listen, Stream } from './streams.js';
+import { Sessions } from '../../model/reading/sessions.ts';
+import { Trails } from '../../model/reading/trails.ts';
+import { Sends } from '../../model/sending/sends.ts';
+import { type Sent, type Topic, Topics } from '../../model/topics.ts';
+import type { Draft, StepKind } from '../../program.ts';
+import type { World } from '../../world.ts';
+import { request } from '../sending/policies.ts';
+import { keys } from '../sending/senders.ts';
+import { drawFrom, drawWho, printFrom, startOf } from './choices.ts';
+import { browse } from './history.ts';
+import { InboxView } from './inboxes.ts';
+import { Reading } from './readers.ts';
+import { type Listen, Stream } from './streams.ts';
 
 /* Steps with a topic of their own, which other steps could not bear: one that ends, and one that holds more than a page or a count may have. */
 

@@ -1,11 +1,11 @@
 import type { PresenceChange } from '@daybook/client';
-import { type Member, Rooms } from '../../model/reading/rooms.js';
-import { aftermathMs, Sessions, type Who } from '../../model/reading/sessions.js';
-import { Topics } from '../../model/topics.js';
-import type { StepKind, Tenant } from '../../program.js';
-import type { World } from '../../world.js';
-import { watchState } from './handles.js';
-import { cachePage } from './users.js';
+import { type Member, Rooms } from '../../model/reading/rooms.ts';
+import { aftermathMs, Sessions, type Who } from '../../model/reading/sessions.ts';
+import { Topics } from '../../model/topics.ts';
+import type { StepKind, Tenant } from '../../program.ts';
+import type { World } from '../../world.ts';
+import { watchState } from './handles.ts';
+import { cachePage } from './users.ts';
 
 const never = Number.POSITIVE_INFINITY;
 

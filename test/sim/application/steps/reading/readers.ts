@@ -1,15 +1,15 @@
 import type { Message, Reader, ReaderOptions } from '@daybook/client';
-import { defineCheck } from '../../checks.js';
-import { Logs } from '../../model/reading/log.js';
-import { type Session, Sessions, type Who } from '../../model/reading/sessions.js';
-import type { Trail } from '../../model/reading/trail.js';
-import { Trails } from '../../model/reading/trails.js';
-import { Topics } from '../../model/topics.js';
-import type { StepKind } from '../../program.js';
-import type { World } from '../../world.js';
-import { drawFrom, drawWho, type From, printFrom, startOf, startVariants } from './choices.js';
-import { watchNotices, watchState } from './handles.js';
-import { take, type Way, ways } from './taking.js';
+import { defineCheck } from '../../checks.ts';
+import { Logs } from '../../model/reading/log.ts';
+import { type Session, Sessions, type Who } from '../../model/reading/sessions.ts';
+import type { Trail } from '../../model/reading/trail.ts';
+import { Trails } from '../../model/reading/trails.ts';
+import { Topics } from '../../model/topics.ts';
+import type { StepKind } from '../../program.ts';
+import type { World } from '../../world.ts';
+import { drawFrom, drawWho, type From, printFrom, startOf, startVariants } from './choices.ts';
+import { watchNotices, watchState } from './handles.ts';
+import { take, type Way, ways } from './taking.ts';
 
 const namesTopic = defineCheck('reader-topic', 'client.md', 'A message also has `id`, `topic`, `key`, `properties` and `publishTime`.');
 

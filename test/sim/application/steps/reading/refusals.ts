@@ -1,10 +1,10 @@
 import type { Client, ClientError } from '@daybook/client';
-import { type Check, defineCheck } from '../../checks.js';
-import { Accounts } from '../../model/reading/accounts.js';
-import { aftermathMs, Sessions } from '../../model/reading/sessions.js';
-import { Topics } from '../../model/topics.js';
-import type { StepKind, Tenant } from '../../program.js';
-import type { World } from '../../world.js';
+import { type Check, defineCheck } from '../../checks.ts';
+import { Accounts } from '../../model/reading/accounts.ts';
+import { aftermathMs, Sessions } from '../../model/reading/sessions.ts';
+import { Topics } from '../../model/topics.ts';
+import type { StepKind, Tenant } from '../../program.ts';
+import type { World } from '../../world.ts';
 
 const namesMistakes = defineCheck('reading-bad-argument', 'client.md', 'invalid argument, option name or option value');
 const guardsTopics = defineCheck('reading-forbidden', 'browser.md', 'A handle that the token does not allow fails with 403.');

@@ -1,10 +1,10 @@
 import type { ClientError, Handle } from '@daybook/client';
-import { defineCheck } from '../../checks.js';
-import { aftermathMs } from '../../model/reading/sessions.js';
-import { catchUpMs } from '../../model/reading/trails.js';
-import { Topics } from '../../model/topics.js';
-import type { StepKind, Tenant } from '../../program.js';
-import { userToken } from '../sending/senders.js';
+import { defineCheck } from '../../checks.ts';
+import { aftermathMs } from '../../model/reading/sessions.ts';
+import { catchUpMs } from '../../model/reading/trails.ts';
+import { Topics } from '../../model/topics.ts';
+import type { StepKind, Tenant } from '../../program.ts';
+import { userToken } from '../sending/senders.ts';
 
 const endsAccess = defineCheck(
   'topic-revoked',

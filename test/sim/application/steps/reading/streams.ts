@@ -1,12 +1,12 @@
-import { defineCheck } from '../../checks.js';
-import { aftermathMs, type Session, Sessions, type Who } from '../../model/reading/sessions.js';
-import type { Leg, Trail } from '../../model/reading/trail.js';
-import { Trails } from '../../model/reading/trails.js';
-import { type Topic, Topics } from '../../model/topics.js';
-import type { StepKind } from '../../program.js';
-import type { World } from '../../world.js';
-import { drawFrom, drawWho, type From, printFrom, startOf, startVariants } from './choices.js';
-import { type SourceEvent, StandardEventSource } from './event-source.js';
+import { defineCheck } from '../../checks.ts';
+import { aftermathMs, type Session, Sessions, type Who } from '../../model/reading/sessions.ts';
+import type { Leg, Trail } from '../../model/reading/trail.ts';
+import { Trails } from '../../model/reading/trails.ts';
+import { type Topic, Topics } from '../../model/topics.ts';
+import type { StepKind } from '../../program.ts';
+import type { World } from '../../world.ts';
+import { drawFrom, drawWho, type From, printFrom, startOf, startVariants } from './choices.ts';
+import { type SourceEvent, StandardEventSource } from './event-source.ts';
 
 const staysOpen = defineCheck(
   'stream-gives-up',

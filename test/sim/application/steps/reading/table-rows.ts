@@ -1,8 +1,8 @@
-import { Tables } from '../../model/reading/rows.js';
-import { Sessions } from '../../model/reading/sessions.js';
-import type { StepKind, Tenant } from '../../program.js';
-import { replace, request } from '../sending/policies.js';
-import { rowKeys } from './table-views.js';
+import { Tables } from '../../model/reading/rows.ts';
+import { Sessions } from '../../model/reading/sessions.ts';
+import type { StepKind, Tenant } from '../../program.ts';
+import { replace, request } from '../sending/policies.ts';
+import { rowKeys } from './table-views.ts';
 
 /* What is written to the topic of the table views, and what shortens that topic. */
 

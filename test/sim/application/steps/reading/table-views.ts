@@ -1,12 +1,12 @@
 import type { ClientError, TableView } from '@daybook/client';
-import { defineCheck } from '../../checks.js';
-import { type Rows, Tables, type Write } from '../../model/reading/rows.js';
-import { type Session, Sessions, type Who } from '../../model/reading/sessions.js';
-import { catchUpMs, Trails } from '../../model/reading/trails.js';
-import type { StepKind } from '../../program.js';
-import type { World } from '../../world.js';
-import { drawWho } from './choices.js';
-import { watchState } from './handles.js';
+import { defineCheck } from '../../checks.ts';
+import { type Rows, Tables, type Write } from '../../model/reading/rows.ts';
+import { type Session, Sessions, type Who } from '../../model/reading/sessions.ts';
+import { catchUpMs, Trails } from '../../model/reading/trails.ts';
+import type { StepKind } from '../../program.ts';
+import type { World } from '../../world.ts';
+import { drawWho } from './choices.ts';
+import { watchState } from './handles.ts';
 
 const hasLatest = defineCheck('table-content', 'client.md', 'A table view keeps the latest JSON value of each key in memory, like a `Map`.');
 const isLoaded = defineCheck('table-ready', 'client.md', "const table = await client.tableView('prices'); // the existing messages have been read");

@@ -1,7 +1,7 @@
 import type { ClientError, Inbox, Message, Reader } from '@daybook/client';
-import { defineCheck } from '../../checks.js';
-import type { Device } from '../../machines/device.js';
-import type { World } from '../../world.js';
+import { defineCheck } from '../../checks.ts';
+import type { Device } from '../../machines/device.ts';
+import type { World } from '../../world.ts';
 
 const waits = defineCheck('receive-timeout', 'reference/client.md', '`receive` waits without a limit, or returns `undefined` after its `timeoutMs`.');
 

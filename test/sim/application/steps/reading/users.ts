@@ -1,8 +1,8 @@
-import type { Device } from '../../machines/device.js';
-import { Accounts, type Rights } from '../../model/reading/accounts.js';
-import { type Session, Sessions } from '../../model/reading/sessions.js';
-import type { StepKind, Tenant } from '../../program.js';
-import type { World } from '../../world.js';
+import type { Device } from '../../machines/device.ts';
+import { Accounts, type Rights } from '../../model/reading/accounts.ts';
+import { type Session, Sessions } from '../../model/reading/sessions.ts';
+import type { StepKind, Tenant } from '../../program.ts';
+import type { World } from '../../world.ts';
 
 /* What happens to users, their tokens and their pages. */
 

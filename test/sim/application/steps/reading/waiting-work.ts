@@ -1,9 +1,9 @@
-import { defineCheck } from '../../checks.js';
-import { Sessions } from '../../model/reading/sessions.js';
-import { Topics } from '../../model/topics.js';
-import type { StepKind, Tenant } from '../../program.js';
-import type { World } from '../../world.js';
-import type { Setting } from './work.js';
+import { defineCheck } from '../../checks.ts';
+import { Sessions } from '../../model/reading/sessions.ts';
+import { Topics } from '../../model/topics.ts';
+import type { StepKind, Tenant } from '../../program.ts';
+import type { World } from '../../world.ts';
+import type { Setting } from './work.ts';
 
 const costsAlike = defineCheck('work-for-readers', 'reference/filters.md', 'A filter that requires an `=` or `IN` costs only what it delivers.');
 

@@ -1,11 +1,11 @@
 import type { Client, Inbox } from '@daybook/client';
-import { defineCheck } from '../../checks.js';
-import { Accounts } from '../../model/reading/accounts.js';
-import { Sessions } from '../../model/reading/sessions.js';
-import { type Topic, Topics } from '../../model/topics.js';
-import type { StepKind, Tenant } from '../../program.js';
-import type { World } from '../../world.js';
-import { fill } from './own-topics.js';
+import { defineCheck } from '../../checks.ts';
+import { Accounts } from '../../model/reading/accounts.ts';
+import { Sessions } from '../../model/reading/sessions.ts';
+import { type Topic, Topics } from '../../model/topics.ts';
+import type { StepKind, Tenant } from '../../program.ts';
+import type { World } from '../../world.ts';
+import { fill } from './own-topics.ts';
 
 const costsLittle = defineCheck(
   'work-grows',

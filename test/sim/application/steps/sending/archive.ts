@@ -1,8 +1,8 @@
-import { Topics } from '../../model/topics.js';
-import type { StepKind, Tenant } from '../../program.js';
-import type { Part, World } from '../../world.js';
-import { Keeper, type Operation, operations } from './keeper.js';
-import { keys } from './senders.js';
+import { Topics } from '../../model/topics.ts';
+import type { StepKind, Tenant } from '../../program.ts';
+import type { Part, World } from '../../world.ts';
+import { Keeper, type Operation, operations } from './keeper.ts';
+import { keys } from './senders.ts';
 
 /* Retention depends on all subscriptions of a topic, so it has a topic of its own. Events happen between these steps, and not during them. */
 

@@ -1,8 +1,8 @@
-import { defineCheck } from '../../checks.js';
-import { signToken, superuser } from '../../machines/tokens.js';
-import { type Topic, Topics } from '../../model/topics.js';
-import type { StepKind, Tenant } from '../../program.js';
-import type { World } from '../../world.js';
+import { defineCheck } from '../../checks.ts';
+import { signToken, superuser } from '../../machines/tokens.ts';
+import { type Topic, Topics } from '../../model/topics.ts';
+import type { StepKind, Tenant } from '../../program.ts';
+import type { World } from '../../world.ts';
 
 /* Two operators change what they have both read. Their limits are too high to affect anything. */
 

@@ -1,12 +1,12 @@
-import { defineCheck } from '../../checks.js';
-import { PulsarProducer } from '../../machines/pulsar-producer.js';
-import { aftermathMs } from '../../model/sending/sends.js';
-import { storedIn } from '../../model/sending/stored.js';
-import { type Topic, Topics } from '../../model/topics.js';
-import type { StepKind, Tenant } from '../../program.js';
-import type { Part, World } from '../../world.js';
-import { request } from './policies.js';
-import { keys } from './senders.js';
+import { defineCheck } from '../../checks.ts';
+import { PulsarProducer } from '../../machines/pulsar-producer.ts';
+import { aftermathMs } from '../../model/sending/sends.ts';
+import { storedIn } from '../../model/sending/stored.ts';
+import { type Topic, Topics } from '../../model/topics.ts';
+import type { StepKind, Tenant } from '../../program.ts';
+import type { Part, World } from '../../world.ts';
+import { request } from './policies.ts';
+import { keys } from './senders.ts';
 
 /* State by key in a topic that retains only its compacted view, as in "Erase one user". */
 

@@ -1,10 +1,10 @@
-import { defineCheck } from '../../checks.js';
-import { Archive, isUser, limitMs } from '../../model/sending/archive.js';
-import { Disks } from '../../model/sending/disks.js';
-import { storedIn } from '../../model/sending/stored.js';
-import { type Topic, Topics } from '../../model/topics.js';
-import type { World } from '../../world.js';
-import { keys, userToken } from './senders.js';
+import { defineCheck } from '../../checks.ts';
+import { Archive, isUser, limitMs } from '../../model/sending/archive.ts';
+import { Disks } from '../../model/sending/disks.ts';
+import { storedIn } from '../../model/sending/stored.ts';
+import { type Topic, Topics } from '../../model/topics.ts';
+import type { World } from '../../world.ts';
+import { keys, userToken } from './senders.ts';
 
 const quotaRefuses = defineCheck('quota-ignored', 'limits.md', 'messages fail with `send-error:8`; new producers get 503');
 const spaceIsFreed = defineCheck('space-not-freed', 'retention.md', 'Consumed and skipped messages then go at once.');

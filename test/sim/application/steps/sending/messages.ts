@@ -1,9 +1,9 @@
-import type { Packing } from '../../machines/pulsar-producer.js';
-import type { Outgoing } from '../../model/sending/sends.js';
-import { Topics } from '../../model/topics.js';
-import type { Draft, StepKind } from '../../program.js';
-import type { World } from '../../world.js';
-import { drawMessages, drawSender, keys, optionsOf, type Sender, Senders } from './senders.js';
+import type { Packing } from '../../machines/pulsar-producer.ts';
+import type { Outgoing } from '../../model/sending/sends.ts';
+import { Topics } from '../../model/topics.ts';
+import type { Draft, StepKind } from '../../program.ts';
+import type { World } from '../../world.ts';
+import { drawMessages, drawSender, keys, optionsOf, type Sender, Senders } from './senders.ts';
 
 /* Messages of every form, through every protocol. */
 

@@ -1,11 +1,11 @@
 import type { ProducerOptions } from '@daybook/client';
-import { defineCheck } from '../../checks.js';
-import { aftermathMs, type Call } from '../../model/sending/sends.js';
-import { storedIn } from '../../model/sending/stored.js';
-import { type Topic, Topics } from '../../model/topics.js';
-import type { Draft, StepKind } from '../../program.js';
-import type { World } from '../../world.js';
-import { drawSender, keys, optionsOf, type Sender, Senders } from './senders.js';
+import { defineCheck } from '../../checks.ts';
+import { aftermathMs, type Call } from '../../model/sending/sends.ts';
+import { storedIn } from '../../model/sending/stored.ts';
+import { type Topic, Topics } from '../../model/topics.ts';
+import type { Draft, StepKind } from '../../program.ts';
+import type { World } from '../../world.ts';
+import { drawSender, keys, optionsOf, type Sender, Senders } from './senders.ts';
 
 /* Small programs that need topics of their own, because they change what every other producer of the topic may do. */
 

@@ -1,9 +1,9 @@
-import { Audit } from '../../model/sending/audit.js';
-import { Disks } from '../../model/sending/disks.js';
-import { Sends } from '../../model/sending/sends.js';
-import { type Topic, Topics } from '../../model/topics.js';
-import type { Draft, StepKind, Tenant } from '../../program.js';
-import type { World } from '../../world.js';
+import { Audit } from '../../model/sending/audit.ts';
+import { Disks } from '../../model/sending/disks.ts';
+import { Sends } from '../../model/sending/sends.ts';
+import { type Topic, Topics } from '../../model/topics.ts';
+import type { Draft, StepKind, Tenant } from '../../program.ts';
+import type { World } from '../../world.ts';
 
 /* What limits a topic or its storage, and what removes its messages. */
 

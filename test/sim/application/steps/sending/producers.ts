@@ -1,10 +1,10 @@
 import type { ProducerOptions } from '@daybook/client';
-import { defineCheck } from '../../checks.js';
-import { aftermathMs, type Call, type Outgoing, type Receipt, type Rejection, Sends } from '../../model/sending/sends.js';
-import { Topics } from '../../model/topics.js';
-import type { StepKind } from '../../program.js';
-import { watchState } from '../reading/handles.js';
-import { death, drawMessages, drawSender, optionsOf, type Sender, Senders } from './senders.js';
+import { defineCheck } from '../../checks.ts';
+import { aftermathMs, type Call, type Outgoing, type Receipt, type Rejection, Sends } from '../../model/sending/sends.ts';
+import { Topics } from '../../model/topics.ts';
+import type { StepKind } from '../../program.ts';
+import { watchState } from '../reading/handles.ts';
+import { death, drawMessages, drawSender, optionsOf, type Sender, Senders } from './senders.ts';
 
 /* Producers that a program configures, cancels and closes. */
 

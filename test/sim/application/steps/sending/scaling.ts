@@ -1,10 +1,10 @@
 import type { ConsumerMessage } from '@daybook/client';
-import { defineCheck } from '../../checks.js';
-import { signToken, superuser } from '../../machines/tokens.js';
-import { type Topic, Topics } from '../../model/topics.js';
-import type { StepKind } from '../../program.js';
-import type { Part, World } from '../../world.js';
-import { drawSender, type Sender, Senders } from './senders.js';
+import { defineCheck } from '../../checks.ts';
+import { signToken, superuser } from '../../machines/tokens.ts';
+import { type Topic, Topics } from '../../model/topics.ts';
+import type { StepKind } from '../../program.ts';
+import type { Part, World } from '../../world.ts';
+import { drawSender, type Sender, Senders } from './senders.ts';
 
 /* Steady traffic on a topic of its own, so that every split or merge finds messages in flight and a backlog in the parents. */
 

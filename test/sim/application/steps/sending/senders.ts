@@ -1,13 +1,13 @@
 import type { Client, ClientError, Producer, SendOptions, SendResult } from '@daybook/client';
-import { defineCheck } from '../../checks.js';
-import type { Device } from '../../machines/device.js';
-import { idOf, type Packing, PulsarProducer } from '../../machines/pulsar-producer.js';
-import { signToken } from '../../machines/tokens.js';
-import { Audit } from '../../model/sending/audit.js';
-import { type Call, type Outgoing, type Receipt, type Rejection, Sends } from '../../model/sending/sends.js';
-import type { Topic } from '../../model/topics.js';
-import type { Draft, Tenant } from '../../program.js';
-import type { World } from '../../world.js';
+import { defineCheck } from '../../checks.ts';
+import type { Device } from '../../machines/device.ts';
+import { idOf, type Packing, PulsarProducer } from '../../machines/pulsar-producer.ts';
+import { signToken } from '../../machines/tokens.ts';
+import { Audit } from '../../model/sending/audit.ts';
+import { type Call, type Outgoing, type Receipt, type Rejection, Sends } from '../../model/sending/sends.ts';
+import type { Topic } from '../../model/topics.ts';
+import type { Draft, Tenant } from '../../program.ts';
+import type { World } from '../../world.ts';
 
 const errorsAreClientErrors = defineCheck('send-error-class', 'client.md', 'Errors are of the class `ClientError`');
 

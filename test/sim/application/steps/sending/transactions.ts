@@ -1,11 +1,11 @@
 import type { Transaction } from '@daybook/client';
-import { defineCheck } from '../../checks.js';
-import { aftermathMs, type Call, type Outgoing, type Rejection, Sends } from '../../model/sending/sends.js';
-import { storedIn } from '../../model/sending/stored.js';
-import { Topics } from '../../model/topics.js';
-import type { StepKind } from '../../program.js';
-import type { Part, World } from '../../world.js';
-import { drawMessages, drawSender, optionsOf, type Sender, Senders } from './senders.js';
+import { defineCheck } from '../../checks.ts';
+import { aftermathMs, type Call, type Outgoing, type Rejection, Sends } from '../../model/sending/sends.ts';
+import { storedIn } from '../../model/sending/stored.ts';
+import { Topics } from '../../model/topics.ts';
+import type { StepKind } from '../../program.ts';
+import type { Part, World } from '../../world.ts';
+import { drawMessages, drawSender, optionsOf, type Sender, Senders } from './senders.ts';
 
 const isAtomic = defineCheck(
   'transaction-torn',

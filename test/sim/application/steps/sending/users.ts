@@ -1,11 +1,11 @@
 import type { Client } from '@daybook/client';
-import { defineCheck } from '../../checks.js';
-import type { Device } from '../../machines/device.js';
-import { aftermathMs, type Outgoing, Sends } from '../../model/sending/sends.js';
-import { Topics } from '../../model/topics.js';
-import type { StepKind, Tenant } from '../../program.js';
-import { request } from './policies.js';
-import { drawMessages, optionsOf, Senders, userToken } from './senders.js';
+import { defineCheck } from '../../checks.ts';
+import type { Device } from '../../machines/device.ts';
+import { aftermathMs, type Outgoing, Sends } from '../../model/sending/sends.ts';
+import { Topics } from '../../model/topics.ts';
+import type { StepKind, Tenant } from '../../program.ts';
+import { request } from './policies.ts';
+import { drawMessages, optionsOf, Senders, userToken } from './senders.ts';
 
 /* Users publish from their browsers. */
 

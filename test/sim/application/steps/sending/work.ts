@@ -1,8 +1,8 @@
 import type { Producer } from '@daybook/client';
-import { defineCheck } from '../../checks.js';
-import { type Topic, Topics } from '../../model/topics.js';
-import type { StepKind, Tenant } from '../../program.js';
-import type { Part, World } from '../../world.js';
+import { defineCheck } from '../../checks.ts';
+import { type Topic, Topics } from '../../model/topics.ts';
+import type { StepKind, Tenant } from '../../program.ts';
+import type { Part, World } from '../../world.ts';
 
 const workIsBounded = defineCheck(
   'send-work',

@@ -1,5 +1,5 @@
-import { type ProblemReport, problemsPath } from '../../../common/contract/diagnosis.js';
-import { rest, TestClient } from '../../../front-ends/shared/testing/front-end-under-test.js';
+import { type ProblemReport, problemsPath } from '../../../common/contract/diagnosis.ts';
+import { rest, TestClient } from '../../../front-ends/shared/testing/front-end-under-test.ts';
 
 /** Plants problems in `shop/live` through a broker's public interfaces. */
 export class Troubles {

@@ -1,9 +1,9 @@
 import avsc from 'avsc';
 import t from 'tap';
-import { canonicalForm } from './canonical-form.js';
-import { parseAvro } from './definition.js';
-import { encodeAvro } from './encoding.js';
-import { readingProblem } from './resolution.js';
+import { canonicalForm } from './canonical-form.ts';
+import { parseAvro } from './definition.ts';
+import { encodeAvro } from './encoding.ts';
+import { readingProblem } from './resolution.ts';
 
 const record = (fields: string, more = ''): string => `{"type":"record","name":"Trip"${more},"fields":[${fields}]}`;
 const field = (type: string, more = ''): string => record(`{"name":"f","type":${type}${more}}`);

@@ -1,6 +1,6 @@
 import type { LiteralJson } from '@daybook/proto';
-import { canonicalJson } from '../schema-json.js';
-import type { AvroField, AvroType } from './definition.js';
+import { canonicalJson } from '../schema-json.ts';
+import type { AvroField, AvroType } from './definition.ts';
 
 /**
  * A text that equivalent definitions share. Documentation, aliases, member order and the spelling of names and

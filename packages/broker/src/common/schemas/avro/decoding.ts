@@ -1,5 +1,5 @@
-import { type AvroType, type AvroTypeOf, typeName } from './definition.js';
-import { logicalBytesOf } from './logical-types.js';
+import { type AvroType, type AvroTypeOf, typeName } from './definition.ts';
+import { logicalBytesOf } from './logical-types.ts';
 
 const depthMax = 200;
 

@@ -1,6 +1,6 @@
 import { type LiteralJson, NumberText, parseLiteralJson } from '@daybook/proto';
-import { schemaErrors } from '../errors.js';
-import { withoutComments } from '../schema-json.js';
+import { schemaErrors } from '../errors.ts';
+import { withoutComments } from '../schema-json.ts';
 
 const primitives = ['null', 'boolean', 'int', 'long', 'float', 'double', 'bytes', 'string'] as const;
 

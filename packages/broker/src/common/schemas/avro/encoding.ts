@@ -1,7 +1,7 @@
 import { type LiteralJson, NumberText, parseLiteralJson } from '@daybook/proto';
-import { exactInteger, fitsFloat } from '../schema-json.js';
-import { type AvroField, type AvroType, type AvroTypeOf, typeName } from './definition.js';
-import { logicalBytesOf, unmetLogicalType } from './logical-types.js';
+import { exactInteger, fitsFloat } from '../schema-json.ts';
+import { type AvroField, type AvroType, type AvroTypeOf, typeName } from './definition.ts';
+import { logicalBytesOf, unmetLogicalType } from './logical-types.ts';
 
 /** Defaults can nest and recurse, so a short text can stand for a huge value. */
 const defaultValuesMax = 1_000_000;

@@ -1,7 +1,7 @@
 import t from 'tap';
-import { encodeMessages } from '../value-encoder.js';
-import { decodeAvro } from './decoding.js';
-import { parseAvro } from './definition.js';
+import { encodeMessages } from '../value-encoder.ts';
+import { decodeAvro } from './decoding.ts';
+import { parseAvro } from './definition.ts';
 
 const decimal = { type: 'bytes', logicalType: 'decimal', precision: 6, scale: 2 };
 const fixed = (size, more) => ({ name: 'F', ...more, type: 'fixed', size });

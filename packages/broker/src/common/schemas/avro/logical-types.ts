@@ -1,5 +1,5 @@
 import { type LiteralJson, NumberText } from '@daybook/proto';
-import type { AvroType } from './definition.js';
+import type { AvroType } from './definition.ts';
 
 /* The text forms of logical types. Avro's JSON encoding would show a decimal, a fixed UUID or a duration as raw bytes. */
 

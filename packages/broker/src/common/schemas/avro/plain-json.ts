@@ -1,7 +1,7 @@
 import { type LiteralJson, NumberText, parseLiteralJson } from '@daybook/proto';
-import { exactInteger, fitsFloat } from '../schema-json.js';
-import type { AvroType, AvroTypeOf } from './definition.js';
-import { unmetLogicalType } from './logical-types.js';
+import { exactInteger, fitsFloat } from '../schema-json.ts';
+import type { AvroType, AvroTypeOf } from './definition.ts';
+import { unmetLogicalType } from './logical-types.ts';
 
 /* A schema of the type `JSON` describes ordinary JSON by an Avro definition: a union value does not name its branch. */
 

@@ -1,6 +1,6 @@
 import { type LiteralJson, NumberText } from '@daybook/proto';
 import { callWithinCpu } from '@daybook/runtime/internal';
-import { type AvroField, type AvroType, type AvroTypeOf, qualified, typeName, unqualified } from './definition.js';
+import { type AvroField, type AvroType, type AvroTypeOf, qualified, typeName, unqualified } from './definition.ts';
 
 const timeMaxMs = 1000;
 

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import protobuf from 'protobufjs';
 import descriptor from 'protobufjs/ext/descriptor.js';
 import t from 'tap';
-import { decodeValues } from '../value-decoder.js';
+import { decodeValues } from '../value-decoder.ts';
 
 const { root } = protobuf.parse(`
   syntax = "proto3";

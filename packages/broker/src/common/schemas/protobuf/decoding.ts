@@ -1,7 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import type { ProtobufField, ProtobufType } from '@daybook/proto/internal';
-import { shortestFloat, type TextBudget, TextTooLong } from '../avro/decoding.js';
-import { unknownMessage } from './definition.js';
+import { shortestFloat, type TextBudget, TextTooLong } from '../avro/decoding.ts';
+import { unknownMessage } from './definition.ts';
 
 const depthMax = 100;
 const wire = { varint: 0, fixed64: 1, bytes: 2, groupStart: 3, groupEnd: 4, fixed32: 5 } as const;

@@ -1,6 +1,6 @@
 import { describedMessage, type ProtobufField, type ProtobufType } from '@daybook/proto/internal';
-import type { Schema } from '../../contract/schemas.js';
-import { withoutComments } from '../schema-json.js';
+import type { Schema } from '../../contract/schemas.ts';
+import { withoutComments } from '../schema-json.ts';
 
 /** Its fields are shown by their numbers. */
 export const unknownMessage: ProtobufType = { fields: new Map() };

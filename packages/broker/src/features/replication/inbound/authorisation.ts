@@ -1,12 +1,12 @@
 import type { Watch } from '@daybook/metadata';
 import { isAddressableName } from '@daybook/proto';
-import type { BrokerGate } from '../../../cluster/auth/gate.js';
-import { passes } from '../../../cluster/auth/passes.js';
-import type { StoredDirectory } from '../../../cluster/policies/directory.js';
-import type { BrokerCore } from '../../../common/contract/broker.js';
-import type { Identity } from '../../../common/contract/gate.js';
-import { rolesOf } from '../../../common/contract/gate.js';
-import { claimedSource } from './source-position.js';
+import type { BrokerGate } from '../../../cluster/auth/gate.ts';
+import { passes } from '../../../cluster/auth/passes.ts';
+import type { StoredDirectory } from '../../../cluster/policies/directory.ts';
+import type { BrokerCore } from '../../../common/contract/broker.ts';
+import type { Identity } from '../../../common/contract/gate.ts';
+import { rolesOf } from '../../../common/contract/gate.ts';
+import { claimedSource } from './source-position.ts';
 
 type Authority = Pick<BrokerCore, 'clusterName'> & { readonly directory: StoredDirectory; readonly gate: BrokerGate };
 

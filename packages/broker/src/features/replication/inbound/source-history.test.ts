@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { type SourceEntry, SourceHistory } from './source-history.js';
+import { type SourceEntry, SourceHistory } from './source-history.ts';
 
 const steps = fc.array(fc.record({ rolls: fc.integer({ min: 0, max: 40 }).map((n) => n === 0), gap: fc.nat(2), lateMs: fc.nat(50) }), {
   minLength: 1,

@@ -1,8 +1,8 @@
 import { decodeMessage, encodeMessage, type KeyValue } from '@daybook/proto';
 import { sourcePositionKey } from '@daybook/proto/internal';
-import { replicatorPrefix } from '../../../common/contract/replication.js';
-import type { MessageFacts } from '../../../common/contract/topic.js';
-import type { EncodedMessage } from '../../../common/rules/publish-all.js';
+import { replicatorPrefix } from '../../../common/contract/replication.ts';
+import type { MessageFacts } from '../../../common/contract/topic.ts';
+import type { EncodedMessage } from '../../../common/rules/publish-all.ts';
 
 type ReplicatedFacts = Pick<MessageFacts, 'replicatedFrom' | 'properties'>;
 

@@ -1,9 +1,9 @@
 import { decodeMessage, type Position } from '@daybook/proto';
 import t from 'tap';
-import type { ProducerOptions, ProducerSession, TopicProducer } from '../../../common/contract/topic.js';
-import { sourcePositionsCursor } from '../../../storage/managed-ledger-api.js';
-import { TopicWorld, testCaller } from '../../subscriptions/testing/topic-world.js';
-import { replicatedEntry } from './testing/replicated-entry.js';
+import type { ProducerOptions, ProducerSession, TopicProducer } from '../../../common/contract/topic.ts';
+import { sourcePositionsCursor } from '../../../storage/managed-ledger-api.ts';
+import { TopicWorld, testCaller } from '../../subscriptions/testing/topic-world.ts';
+import { replicatedEntry } from './testing/replicated-entry.ts';
 
 class Sender implements ProducerSession {
   /** For each receipt, whether the entry was stored. */

@@ -1,11 +1,11 @@
 import { messageChecksum } from '@daybook/proto/internal';
-import { topicErrors } from '../../../common/contract/errors.js';
-import type { MessageFacts } from '../../../common/contract/topic.js';
-import { type StoredEntry, sourcePositionsCursor } from '../../../storage/managed-ledger-api.js';
-import { type Snapshot, SnapshotCursor, type SnapshotHost, type SnapshotState } from '../../../storage/snapshot-cursor.js';
-import { EntryDelivery } from '../../subscriptions/base/consumer.js';
-import { type SourceEntry, SourceHistory } from './source-history.js';
-import { sourcePositionOf } from './source-position.js';
+import { topicErrors } from '../../../common/contract/errors.ts';
+import type { MessageFacts } from '../../../common/contract/topic.ts';
+import { type StoredEntry, sourcePositionsCursor } from '../../../storage/managed-ledger-api.ts';
+import { type Snapshot, SnapshotCursor, type SnapshotHost, type SnapshotState } from '../../../storage/snapshot-cursor.ts';
+import { EntryDelivery } from '../../subscriptions/base/consumer.ts';
+import { type SourceEntry, SourceHistory } from './source-history.ts';
+import { sourcePositionOf } from './source-position.ts';
 
 const pace = { idleMs: 10_000, busyMs: 1000, busyEntries: 1000 };
 

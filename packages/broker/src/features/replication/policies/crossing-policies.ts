@@ -1,9 +1,9 @@
 import { type TopicName, topicUrlPath } from '@daybook/proto';
-import { checkedQuota, quotaTypes } from '../../../cluster/policies/backlog-quota.js';
-import { type Policy, policyTable } from '../../../cluster/policies/policy-table.js';
-import { ownRatesField } from '../../../cluster/policies/rates.js';
-import { entryKey, splitKey } from '../../../cluster/policies/topic-policies.js';
-import type { RemoteRequest } from '../remote/remote-admin.js';
+import { checkedQuota, quotaTypes } from '../../../cluster/policies/backlog-quota.ts';
+import { type Policy, policyTable } from '../../../cluster/policies/policy-table.ts';
+import { ownRatesField } from '../../../cluster/policies/rates.ts';
+import { entryKey, splitKey } from '../../../cluster/policies/topic-policies.ts';
+import type { RemoteRequest } from '../remote/remote-admin.ts';
 
 const quotaField = 'backlog_quota_map';
 

@@ -4,7 +4,7 @@ import { paths } from '@daybook/metadata';
 import { parseTopicName } from '@daybook/proto';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { type GeoCluster, testClusters } from '../testing/test-clusters.js';
+import { type GeoCluster, testClusters } from '../testing/test-clusters.ts';
 
 const path = 'persistent/geo/shop/t';
 const delivered = (cluster: GeoCluster): Promise<unknown> =>

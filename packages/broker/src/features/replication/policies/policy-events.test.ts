@@ -5,13 +5,11 @@ import { paths } from '@daybook/metadata';
 import { encodeMessage } from '@daybook/proto';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { RawClient } from '../../../front-ends/binary/testing/raw-client.js';
-import { frontEndUnderTest, rest } from '../../../front-ends/shared/testing/front-end-under-test.js';
+import { RawClient } from '../../../front-ends/binary/testing/raw-client.ts';
+import { frontEndUnderTest, rest } from '../../../front-ends/shared/testing/front-end-under-test.ts';
 
 /** From Pulsar 4.0.8: most global policies of `public/default/g`. */
-const recorded = JSON.parse(
-  readFileSync(new URL('../../../../src/features/replication/policies/fixtures/policy-event.json', import.meta.url), 'utf8'),
-);
+const recorded = JSON.parse(readFileSync(new URL('./fixtures/policy-event.json', import.meta.url), 'utf8'));
 const event = Buffer.from(recorded.event, 'base64');
 
 t.test("Pulsar's policy events → applied once the topic exists, only from a replicator, and only in their own namespace", async (t) => {

@@ -1,10 +1,10 @@
 import { decodeMessage, type LedgerId, noEntry, parseJson, parseTopicName, partitionedTopicOf, type TopicName } from '@daybook/proto';
 import type { Clock, Logger } from '@daybook/runtime';
-import type { StoredSchemas } from '../../../cluster/schemas/stored-schemas.js';
-import type { MessageFacts, ProducerSession, TopicProducer } from '../../../common/contract/topic.js';
-import { inWorker } from '../../../common/workers/in-worker.js';
-import { policiesInEvent } from './crossing-policies.js';
-import type { GlobalPolicies } from './global-policies.js';
+import type { StoredSchemas } from '../../../cluster/schemas/stored-schemas.ts';
+import type { MessageFacts, ProducerSession, TopicProducer } from '../../../common/contract/topic.ts';
+import { inWorker } from '../../../common/workers/in-worker.ts';
+import { policiesInEvent } from './crossing-policies.ts';
+import type { GlobalPolicies } from './global-policies.ts';
 
 const eventBytesMax = 256 * 1024;
 const waitingMax = 16;

@@ -5,8 +5,8 @@ import { decodePulsarFrame, encodePulsarFrame, parseTopicName } from '@daybook/p
 import { RealClock, RealRandom } from '@daybook/runtime/real';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { createRecord } from '../../../cluster/policies/records.js';
-import { BinaryLink } from './binary-link.js';
+import { createRecord } from '../../../cluster/policies/records.ts';
+import { BinaryLink } from './binary-link.ts';
 
 /** Timers fire only when a test passes time. */
 class SteppedClock extends RealClock {

@@ -1,8 +1,8 @@
 // Level: integration
 
 import t from 'tap';
-import { Authority } from '../../../front-ends/shared/testing/authority.js';
-import { checkClusterRecord, clusterAccess } from './cluster-access.js';
+import { Authority } from '../../../front-ends/shared/testing/authority.ts';
+import { checkClusterRecord, clusterAccess } from './cluster-access.ts';
 
 const plugin = (name: string, authenticationParameters: string) => ({
   authenticationPlugin: `org.apache.pulsar.client.impl.auth.Authentication${name}`,

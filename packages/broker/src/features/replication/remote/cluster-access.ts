@@ -1,6 +1,6 @@
 import { readFile, stat } from 'node:fs/promises';
 import { createSecureContext } from 'node:tls';
-import { remoteErrors } from './errors.js';
+import { remoteErrors } from './errors.ts';
 
 /** How to reach a remote cluster. It holds secrets, so it must not be logged. */
 export interface ClusterAccess {

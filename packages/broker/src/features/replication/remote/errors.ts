@@ -1,5 +1,5 @@
 import type { ServerError } from '@daybook/proto';
-import { defineRequestErrors } from '../../../common/contract/request-errors.js';
+import { defineRequestErrors } from '../../../common/contract/request-errors.ts';
 
 /** A remote Daybook suggests `--token`, which is the wrong option for a call between clusters. */
 const withoutClientAdvice = (message: string): string => message.replace(/(Authentication required): send .*/s, '$1');

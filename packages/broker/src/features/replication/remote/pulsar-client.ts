@@ -1,6 +1,6 @@
-import { serverUrl } from './cluster-access.js';
-import { remoteErrors } from './errors.js';
-import { type ConnectionOptions, PulsarConnection } from './pulsar-connection.js';
+import { serverUrl } from './cluster-access.ts';
+import { remoteErrors } from './errors.ts';
+import { type ConnectionOptions, PulsarConnection } from './pulsar-connection.ts';
 
 const redirectsMax = 20;
 const lookupLane = -1;

@@ -4,11 +4,11 @@ import type { Command, CommandType, PulsarFrame, ServerError } from '@daybook/pr
 import { decodePulsarFrame, encodePulsarFrame } from '@daybook/proto';
 import type { Clock, DaybookError, Timer } from '@daybook/runtime';
 import { within } from '@daybook/runtime/internal';
-import { FairBudget } from '../../../common/memory/fair-budget.js';
-import { smallMessageBytes } from '../../../common/memory/message-memory.js';
-import { FrameSocket } from '../../../common/sockets/frame-socket.js';
-import type { ClusterAccess } from './cluster-access.js';
-import { remoteErrors } from './errors.js';
+import { FairBudget } from '../../../common/memory/fair-budget.ts';
+import { smallMessageBytes } from '../../../common/memory/message-memory.ts';
+import { FrameSocket } from '../../../common/sockets/frame-socket.ts';
+import type { ClusterAccess } from './cluster-access.ts';
+import { remoteErrors } from './errors.ts';
 
 /** A producer or consumer on a connection. */
 export interface ConnectionListener {

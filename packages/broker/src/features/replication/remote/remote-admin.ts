@@ -1,8 +1,8 @@
 import { setMaxListeners } from 'node:events';
 import type { Clock } from '@daybook/runtime';
 import { type HttpResponse, httpRequest } from '@daybook/runtime/internal';
-import { type ClusterAccess, clusterAccess, serverUrl } from './cluster-access.js';
-import { remoteErrors } from './errors.js';
+import { type ClusterAccess, clusterAccess, serverUrl } from './cluster-access.ts';
+import { remoteErrors } from './errors.ts';
 
 const responseWaitMaxMs = 10_000;
 const responseBytesMax = 64 * 1024;

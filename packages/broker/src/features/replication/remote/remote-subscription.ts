@@ -1,8 +1,8 @@
 import { type TopicName, topicUrlPath } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
-import type { StoredDirectory } from '../../../cluster/policies/directory.js';
-import type { MigrationTarget } from '../../../common/contract/cluster-migration.js';
-import { callRemoteAdmin, refusalIn } from './remote-admin.js';
+import type { StoredDirectory } from '../../../cluster/policies/directory.ts';
+import type { MigrationTarget } from '../../../common/contract/cluster-migration.ts';
+import { callRemoteAdmin, refusalIn } from './remote-admin.ts';
 
 export interface RemoteSubscription {
   readonly target: MigrationTarget;

@@ -1,11 +1,11 @@
 import type { Position } from '@daybook/proto';
 import { wholeMurmur3 } from '@daybook/proto/internal';
 import { Queue } from '@daybook/runtime/internal';
-import type { HashRange } from '../../../common/contract/scalable-topics.js';
-import type { Schema } from '../../../common/contract/schemas.js';
-import { positionText } from '../../../storage/managed-ledger-api.js';
-import type { OutboundEntry, RemoteListener, RemoteProducer } from '../remote-link.js';
-import { isRefusalOf } from './errors.js';
+import type { HashRange } from '../../../common/contract/scalable-topics.ts';
+import type { Schema } from '../../../common/contract/schemas.ts';
+import { positionText } from '../../../storage/managed-ledger-api.ts';
+import type { OutboundEntry, RemoteListener, RemoteProducer } from '../remote-link.ts';
+import { isRefusalOf } from './errors.ts';
 
 interface Send {
   readonly position: Position | undefined;

@@ -1,7 +1,7 @@
 import { decodeMessage, type StoredMessage } from '@daybook/proto';
-import type { Schema } from '../../../common/contract/schemas.js';
-import { remoteErrors } from '../remote/errors.js';
-import type { OutboundEntry, RemoteLink, RemoteListener, RemoteProducer, RemoteProducerRequest } from '../remote-link.js';
+import type { Schema } from '../../../common/contract/schemas.ts';
+import { remoteErrors } from '../remote/errors.ts';
+import type { OutboundEntry, RemoteLink, RemoteListener, RemoteProducer, RemoteProducerRequest } from '../remote-link.ts';
 
 /** A remote cluster that deduplicates by producer name and source position, as Pulsar does. A test decides when it responds. */
 export class ScriptedRemote implements RemoteLink {

@@ -1,17 +1,17 @@
 import { decodeMessage, encodeMessage, type MessageMetadata, parseTopicName, type StoredMessage } from '@daybook/proto';
 import { until } from '@daybook/runtime/testing';
-import type { ReplicatorStatus } from '../../../common/contract/replication.js';
-import { publishAll } from '../../../common/rules/publish-all.js';
+import type { ReplicatorStatus } from '../../../common/contract/replication.ts';
+import { publishAll } from '../../../common/rules/publish-all.ts';
 import {
   frontEndUnderTest,
   type RestAnswer,
   rest,
   type UnderTest,
   type UnderTestOptions,
-} from '../../../front-ends/shared/testing/front-end-under-test.js';
-import { as } from '../../../front-ends/shared/testing/tokens.js';
-import { entriesOf } from '../../../storage/read/entries-of.js';
-import type { PersistentTopic } from '../../../topics/topic/persistent-topic.js';
+} from '../../../front-ends/shared/testing/front-end-under-test.ts';
+import { as } from '../../../front-ends/shared/testing/tokens.ts';
+import { entriesOf } from '../../../storage/read/entries-of.ts';
+import type { PersistentTopic } from '../../../topics/topic/persistent-topic.ts';
 
 interface Test {
   teardown(end: () => unknown): void;

@@ -1,9 +1,9 @@
 import type { Position, StoredMessage } from '@daybook/proto';
 import type { Random } from '@daybook/runtime';
 import { backoffMs } from '@daybook/runtime/internal';
-import type { Failure } from '../../../common/contract/dead-letters.js';
-import { topicErrors } from '../../../common/contract/errors.js';
-import type { Attempt, WorkerReport } from '../../../common/contract/jobs.js';
+import type { Failure } from '../../../common/contract/dead-letters.ts';
+import { topicErrors } from '../../../common/contract/errors.ts';
+import type { Attempt, WorkerReport } from '../../../common/contract/jobs.ts';
 import type {
   Caller,
   CondensedBatch,
@@ -17,14 +17,14 @@ import type {
   SubscribeOptions,
   TopicConsumer,
   UndeliverableReport,
-} from '../../../common/contract/topic.js';
-import { Traffic } from '../../../common/contract/traffic.js';
-import type { MessageFilter } from '../../../common/filters/message-filter.js';
-import type { Cursor, StoredEntry } from '../../../storage/managed-ledger-api.js';
-import { DecodedEntry, messageIn } from './decoded-entry.js';
-import type { Handout } from './pending-acks.js';
-import { Permits } from './permits.js';
-import { Worker } from './worker.js';
+} from '../../../common/contract/topic.ts';
+import { Traffic } from '../../../common/contract/traffic.ts';
+import type { MessageFilter } from '../../../common/filters/message-filter.ts';
+import type { Cursor, StoredEntry } from '../../../storage/managed-ledger-api.ts';
+import { DecodedEntry, messageIn } from './decoded-entry.ts';
+import type { Handout } from './pending-acks.ts';
+import { Permits } from './permits.ts';
+import { Worker } from './worker.ts';
 
 /** What consumers report of a delivered message, other than success. See `TopicConsumer`. */
 export interface AttemptReports {

@@ -1,4 +1,4 @@
-import type { Cursor } from '../../../storage/managed-ledger-api.js';
+import type { Cursor } from '../../../storage/managed-ledger-api.ts';
 
 /** When a subscription was created on its topic or partition. */
 export interface Creation {

@@ -1,7 +1,7 @@
 import { decodeMessage, type Position, protoErrors, type StoredMessage } from '@daybook/proto';
-import type { CondensedBatch, Delivery } from '../../../common/contract/topic.js';
-import { Subject } from '../../../common/filters/message-filter.js';
-import type { StoredEntry } from '../../../storage/managed-ledger-api.js';
+import type { CondensedBatch, Delivery } from '../../../common/contract/topic.ts';
+import { Subject } from '../../../common/filters/message-filter.ts';
+import type { StoredEntry } from '../../../storage/managed-ledger-api.ts';
 
 /** Undefined: these bytes are no message. */
 export function messageIn(entry: StoredEntry): StoredMessage | undefined {

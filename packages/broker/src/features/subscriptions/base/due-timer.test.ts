@@ -1,6 +1,6 @@
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
-import { DueTimer } from './due-timer.js';
+import { DueTimer } from './due-timer.ts';
 
 t.test('due timer: armed anew → calls once, for what is due first; undefined → not at all', async (t) => {
   const queue = new EventQueue({ seed: 1 });

@@ -1,7 +1,7 @@
 import { entryId, ledgerId } from '@daybook/proto';
 import t from 'tap';
-import { reasonOf, reasonsOf } from '../reasons.js';
-import { explain, type SubscriptionCounters } from './explain.js';
+import { reasonOf, reasonsOf } from '../reasons.ts';
+import { explain, type SubscriptionCounters } from './explain.ts';
 
 const consumer = { name: 'c', permitsAvailable: 10, isWritable: true, heldCount: 0, unackedMax: 100 };
 const moving: SubscriptionCounters = {

@@ -1,9 +1,9 @@
 import type { Position } from '@daybook/proto';
 import { errorCode } from '@daybook/runtime';
-import { quotaOfRate, type RateLevel } from '../../../cluster/policies/message-rate.js';
-import { managedLedgerErrors } from '../../../storage/errors.js';
-import { positionText } from '../../../storage/managed-ledger-api.js';
-import type { Consumer } from './consumer.js';
+import { quotaOfRate, type RateLevel } from '../../../cluster/policies/message-rate.ts';
+import { managedLedgerErrors } from '../../../storage/errors.ts';
+import { positionText } from '../../../storage/managed-ledger-api.ts';
+import type { Consumer } from './consumer.ts';
 
 /** Everything that decides whether a subscription moves, as counters at one moment. */
 export interface SubscriptionCounters {

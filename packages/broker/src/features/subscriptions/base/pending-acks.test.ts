@@ -1,7 +1,7 @@
 import type { EntryId, LedgerId, Position } from '@daybook/proto';
 import t from 'tap';
-import { PendingAcks } from './pending-acks.js';
-import { PositionMap } from './position-map.js';
+import { PendingAcks } from './pending-acks.ts';
+import { PositionMap } from './position-map.ts';
 
 const at = (entryId: number, ledgerId = 1): Position => ({ ledgerId: ledgerId as LedgerId, entryId: entryId as EntryId });
 

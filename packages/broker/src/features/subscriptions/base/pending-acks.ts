@@ -1,6 +1,6 @@
 import { comparePositions, type Position } from '@daybook/proto';
 import { LazyMap } from '@daybook/runtime/internal';
-import { PositionMap } from './position-map.js';
+import { PositionMap } from './position-map.ts';
 
 /** Messages given to one holder in one go. They share their deadline, so that nothing but a map entry is kept per message. */
 export interface Handout<Holder> {

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { Permits } from './permits.js';
+import { Permits } from './permits.ts';
 
 t.test('permits: window → its size minus what is held; permits mean nothing', async (t) => {
   const permits = new Permits({ kind: 'window', size: 2 });

@@ -1,5 +1,5 @@
 import { invariant } from '@daybook/runtime';
-import type { Flow } from '../../../common/contract/topic.js';
+import type { Flow } from '../../../common/contract/topic.ts';
 
 /**
  * How many more messages one consumer may get. Window flow: `size` minus what it holds. Credit flow: what was permitted and not yet used; nothing

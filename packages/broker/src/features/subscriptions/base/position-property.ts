@@ -1,5 +1,5 @@
 import type { EntryId, LedgerId, Position } from '@daybook/proto';
-import type { Cursor } from '../../../storage/managed-ledger-api.js';
+import type { Cursor } from '../../../storage/managed-ledger-api.ts';
 
 type Properties = Cursor['properties'];
 

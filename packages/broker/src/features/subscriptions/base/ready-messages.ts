@@ -1,5 +1,5 @@
 import { comparePositions, entryId, type Position } from '@daybook/proto';
-import { PositionMap } from './position-map.js';
+import { PositionMap } from './position-map.ts';
 
 /** Messages that can be read in one go: `count` ids from `first` on, of which some may not be wanted. */
 export interface RedeliveryRun {

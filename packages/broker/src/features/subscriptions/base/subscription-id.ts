@@ -1,6 +1,6 @@
 import type { Random } from '@daybook/runtime';
-import { filterProperty } from '../../../common/filters/message-filter.js';
-import type { Cursor } from '../../../storage/managed-ledger-api.js';
+import { filterProperty } from '../../../common/filters/message-filter.ts';
+import type { Cursor } from '../../../storage/managed-ledger-api.ts';
 
 /**
  * The incarnation of a subscription on a topic or partition: a cursor property, drawn when it is created and after each step of an

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import type { Cursor } from '../../../storage/managed-ledger-api.js';
+import type { Cursor } from '../../../storage/managed-ledger-api.ts';
 
 /**
  * The roles that have used a subscription: a cursor property with a Bloom filter of their names, so that any number of roles

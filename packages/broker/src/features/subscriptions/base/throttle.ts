@@ -1,6 +1,6 @@
 import type { Clock } from '@daybook/runtime';
-import { type MessageRate, noRates, type RateLevel, tightest } from '../../../cluster/policies/message-rate.js';
-import type { Delivery } from '../../../common/contract/topic.js';
+import { type MessageRate, noRates, type RateLevel, tightest } from '../../../cluster/policies/message-rate.ts';
+import type { Delivery } from '../../../common/contract/topic.ts';
 
 /** Under the names of the statistics. */
 type WaitCounter = `dispatchThrottled${'Msg' | 'Bytes'}EventsBy${RateLevel}Limit`;

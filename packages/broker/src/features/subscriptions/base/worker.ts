@@ -1,4 +1,4 @@
-import type { MessageRef } from '../../../common/contract/dead-letters.js';
+import type { MessageRef } from '../../../common/contract/dead-letters.ts';
 
 /** What a subscription knows of a consumer that says which jobs it runs. */
 export class Worker {

@@ -1,7 +1,7 @@
 import { comparePositions, type Position } from '@daybook/proto';
-import type { MessageFacts, MessageIds } from '../../../common/contract/topic.js';
-import { chunkedMessageKey, isLeadingChunk } from '../../../common/payloads/chunks.js';
-import { type Cursor, positionText } from '../../../storage/managed-ledger-api.js';
+import type { MessageFacts, MessageIds } from '../../../common/contract/topic.ts';
+import { chunkedMessageKey, isLeadingChunk } from '../../../common/payloads/chunks.ts';
+import { type Cursor, positionText } from '../../../storage/managed-ledger-api.ts';
 
 /** Above this many chunks of complete or of incomplete messages, the oldest are forgotten until they are read again. */
 export const chunksMax = 100_000;

@@ -1,5 +1,5 @@
 import type { Position } from '@daybook/proto';
-import { PositionMap } from '../base/position-map.js';
+import { PositionMap } from '../base/position-map.ts';
 
 /** A single cut is usually the network's fault, and should not slow the subscription down. */
 const cutsBeforeIsolation = 2;

@@ -1,17 +1,17 @@
 import type { Position } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
-import type { MessageRef } from '../../../common/contract/dead-letters.js';
-import type { Attempt, AttemptsRecord } from '../../../common/contract/jobs.js';
-import { refText } from '../../../common/payloads/letter-format.js';
-import type { Cursor } from '../../../storage/managed-ledger-api.js';
-import type { Consumer } from '../base/consumer.js';
-import type { PendingAcks } from '../base/pending-acks.js';
-import type { Dispatcher } from '../dispatchers/dispatcher.js';
-import type { KeyLanes } from './key-lanes.js';
-import type { Redelivery } from './redelivery.js';
-import { keyOf, splitMessagesMax } from './split-batches.js';
-import { ownReasons, type StoredAttempts } from './stored-attempts.js';
-import type { Unacked } from './unacked.js';
+import type { MessageRef } from '../../../common/contract/dead-letters.ts';
+import type { Attempt, AttemptsRecord } from '../../../common/contract/jobs.ts';
+import { refText } from '../../../common/payloads/letter-format.ts';
+import type { Cursor } from '../../../storage/managed-ledger-api.ts';
+import type { Consumer } from '../base/consumer.ts';
+import type { PendingAcks } from '../base/pending-acks.ts';
+import type { Dispatcher } from '../dispatchers/dispatcher.ts';
+import type { KeyLanes } from './key-lanes.ts';
+import type { Redelivery } from './redelivery.ts';
+import { keyOf, splitMessagesMax } from './split-batches.ts';
+import { ownReasons, type StoredAttempts } from './stored-attempts.ts';
+import type { Unacked } from './unacked.ts';
 
 /** Workers may claim so many messages that this owner has not read, which bounds the memory that they can cause. */
 const unreadClaimsMax = 2_000_000;

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { KeyLanes, laneEntriesMax } from './key-lanes.js';
+import { KeyLanes, laneEntriesMax } from './key-lanes.ts';
 
 const at = (entryId) => ({ ledgerId: 1, entryId });
 const called = (lanes, count) => lanes.call(count, () => true).positions.map(({ entryId }) => entryId);

@@ -1,8 +1,8 @@
 import { comparePositions, type Position } from '@daybook/proto';
 import { LazyMap, partitionPoint } from '@daybook/runtime/internal';
-import type { MessageRef } from '../../../common/contract/dead-letters.js';
-import { PositionMap } from '../base/position-map.js';
-import { messageKey } from './split-batches.js';
+import type { MessageRef } from '../../../common/contract/dead-letters.ts';
+import { PositionMap } from '../base/position-map.ts';
+import { messageKey } from './split-batches.ts';
 
 /** A key's further entries are found again in the log. */
 export const laneEntriesMax = 64;

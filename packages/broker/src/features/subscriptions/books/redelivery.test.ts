@@ -1,7 +1,7 @@
 import { comparePositions, type EntryId, type LedgerId, type Position } from '@daybook/proto';
 import fc from 'fast-check';
 import t from 'tap';
-import { missingOf, Redelivery } from './redelivery.js';
+import { missingOf, Redelivery } from './redelivery.ts';
 
 const at = (entryId: number, ledgerId = 1): Position => ({ ledgerId: ledgerId as LedgerId, entryId: entryId as EntryId });
 

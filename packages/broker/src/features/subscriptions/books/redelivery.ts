@@ -1,7 +1,7 @@
 import { comparePositions, entryId, type Position } from '@daybook/proto';
 import { LazyMap, partitionPoint } from '@daybook/runtime/internal';
-import { PositionMap } from '../base/position-map.js';
-import { type ReadyMessages, ReadyQueue, type RedeliveryRun } from '../base/ready-messages.js';
+import { PositionMap } from '../base/position-map.ts';
+import { type ReadyMessages, ReadyQueue, type RedeliveryRun } from '../base/ready-messages.ts';
 
 interface Waiting<Owner> {
   readonly position: Position;

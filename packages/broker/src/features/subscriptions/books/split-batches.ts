@@ -1,10 +1,10 @@
 import type { EntryId, Position } from '@daybook/proto';
 import { batchMessagesMax } from '@daybook/proto';
-import type { MessageRef } from '../../../common/contract/dead-letters.js';
-import type { Consumer } from '../base/consumer.js';
-import { PositionMap } from '../base/position-map.js';
-import type { ReadyMessages } from '../base/ready-messages.js';
-import { Unacked, type UnackedOwner } from './unacked.js';
+import type { MessageRef } from '../../../common/contract/dead-letters.ts';
+import type { Consumer } from '../base/consumer.ts';
+import { PositionMap } from '../base/position-map.ts';
+import type { ReadyMessages } from '../base/ready-messages.ts';
+import { Unacked, type UnackedOwner } from './unacked.ts';
 
 /** Tracking more messages one by one would hold the event loop. Those of a larger batch are redelivered together, as in Pulsar. */
 export const splitMessagesMax = 10_000;

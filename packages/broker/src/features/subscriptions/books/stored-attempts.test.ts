@@ -1,6 +1,6 @@
 import t from 'tap';
-import { TopicWorld } from '../testing/topic-world.js';
-import { Books } from './books.js';
+import { TopicWorld } from '../testing/topic-world.ts';
+import { Books } from './books.ts';
 
 const caller = { role: undefined, address: '/127.0.0.1:1', protocol: 'binary' };
 

@@ -1,9 +1,9 @@
 import type { EntryId, LedgerId, Position } from '@daybook/proto';
-import type { MessageRef } from '../../../common/contract/dead-letters.js';
-import type { AttemptsRecord } from '../../../common/contract/jobs.js';
-import { cutReason, refText } from '../../../common/payloads/letter-format.js';
-import type { Cursor } from '../../../storage/managed-ledger-api.js';
-import { PositionMap } from '../base/position-map.js';
+import type { MessageRef } from '../../../common/contract/dead-letters.ts';
+import type { AttemptsRecord } from '../../../common/contract/jobs.ts';
+import { cutReason, refText } from '../../../common/payloads/letter-format.ts';
+import type { Cursor } from '../../../storage/managed-ledger-api.ts';
+import { PositionMap } from '../base/position-map.ts';
 
 /** The reasons that no consumer has given. docs/reference/dead-letters.md lists them. */
 export const ownReasons = {

@@ -1,10 +1,10 @@
 import type { Position } from '@daybook/proto';
-import type { NextAttempt } from '../../../common/contract/topic.js';
-import type { Consumer } from '../base/consumer.js';
-import { PendingAcks } from '../base/pending-acks.js';
-import { CutConnections } from './cut-connections.js';
-import { Redelivery } from './redelivery.js';
-import { ownReasons } from './stored-attempts.js';
+import type { NextAttempt } from '../../../common/contract/topic.ts';
+import type { Consumer } from '../base/consumer.ts';
+import { PendingAcks } from '../base/pending-acks.ts';
+import { CutConnections } from './cut-connections.ts';
+import { Redelivery } from './redelivery.ts';
+import { ownReasons } from './stored-attempts.ts';
 
 /** Negatively acknowledged messages become due in steps of this, and are late by less than two steps. */
 const redeliveryTickMs = 20;

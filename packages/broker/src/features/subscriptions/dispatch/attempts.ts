@@ -1,19 +1,19 @@
 import { comparePositions, type Position } from '@daybook/proto';
-import type { Failure, MessageRef } from '../../../common/contract/dead-letters.js';
-import type { Attempt, CancelledJob, KnownJob, WorkerReport } from '../../../common/contract/jobs.js';
-import type { MessageIds, NextAttempt } from '../../../common/contract/topic.js';
-import { idsOf } from '../../../common/payloads/letter-format.js';
-import { justBefore } from '../../../storage/managed-ledger-api.js';
-import { isPassed, lastStable } from '../../../storage/visibility.js';
-import type { AttemptReports, Consumer } from '../base/consumer.js';
-import type { Worker } from '../base/worker.js';
-import type { Books } from '../books/books.js';
-import { keyOf } from '../books/split-batches.js';
-import { ownReasons } from '../books/stored-attempts.js';
-import type { Rejection } from '../books/unacked.js';
-import type { SubscriptionParts } from '../reading/subscription-parts.js';
-import type { Deliveries } from './deliveries.js';
-import type { DispatchLoop } from './dispatch-loop.js';
+import type { Failure, MessageRef } from '../../../common/contract/dead-letters.ts';
+import type { Attempt, CancelledJob, KnownJob, WorkerReport } from '../../../common/contract/jobs.ts';
+import type { MessageIds, NextAttempt } from '../../../common/contract/topic.ts';
+import { idsOf } from '../../../common/payloads/letter-format.ts';
+import { justBefore } from '../../../storage/managed-ledger-api.ts';
+import { isPassed, lastStable } from '../../../storage/visibility.ts';
+import type { AttemptReports, Consumer } from '../base/consumer.ts';
+import type { Worker } from '../base/worker.ts';
+import type { Books } from '../books/books.ts';
+import { keyOf } from '../books/split-batches.ts';
+import { ownReasons } from '../books/stored-attempts.ts';
+import type { Rejection } from '../books/unacked.ts';
+import type { SubscriptionParts } from '../reading/subscription-parts.ts';
+import type { Deliveries } from './deliveries.ts';
+import type { DispatchLoop } from './dispatch-loop.ts';
 
 /** A job whose timeout has passed while its worker could not extend it gets so much time to do that. */
 const leftMsMin = 500;

@@ -1,10 +1,10 @@
 import { comparePositions, encodeSharedBatch } from '@daybook/proto';
 import t from 'tap';
-import type { SubscriptionType } from '../../../common/contract/topic.js';
-import { splitMessagesMax } from '../books/split-batches.js';
-import { ownReasons, reasonsLengthMax } from '../books/stored-attempts.js';
-import { names, type TestConsumer, TopicWorld, testCaller, testTopicName, textOf } from '../testing/topic-world.js';
-import { lettersAtOnceMax } from './message-mover.js';
+import type { SubscriptionType } from '../../../common/contract/topic.ts';
+import { splitMessagesMax } from '../books/split-batches.ts';
+import { ownReasons, reasonsLengthMax } from '../books/stored-attempts.ts';
+import { names, type TestConsumer, TopicWorld, testCaller, testTopicName, textOf } from '../testing/topic-world.ts';
+import { lettersAtOnceMax } from './message-mover.ts';
 
 const target = testTopicName('dead');
 const deadLetters = { maxRedeliverCount: 2, topic: target };

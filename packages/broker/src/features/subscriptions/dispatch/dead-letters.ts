@@ -1,8 +1,8 @@
 import type { Clock, Logger, Random } from '@daybook/runtime';
 import { Backoff } from '@daybook/runtime';
-import type { MessageRef } from '../../../common/contract/dead-letters.js';
-import type { MessageMoverParts, Move } from './message-mover.js';
-import { MessageMover, movesLookedAtMax } from './message-mover.js';
+import type { MessageRef } from '../../../common/contract/dead-letters.ts';
+import type { MessageMoverParts, Move } from './message-mover.ts';
+import { MessageMover, movesLookedAtMax } from './message-mover.ts';
 
 export interface DeadLettersParts extends Omit<MessageMoverParts, 'stop'> {
   readonly clock: Clock;

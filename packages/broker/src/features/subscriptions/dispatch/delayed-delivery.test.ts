@@ -1,5 +1,5 @@
 import t from 'tap';
-import { names, TopicWorld } from '../testing/topic-world.js';
+import { names, TopicWorld } from '../testing/topic-world.ts';
 
 for (const type of ['Shared', 'Key_Shared'] as const) {
   t.test(`delayed, ${type}: → not before its time, at most a tick later, and nobody waits for it`, async (t) => {

@@ -1,6 +1,6 @@
 import type { Position } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
-import { DelayedMessages, delayTickMs } from './delayed-messages.js';
+import { DelayedMessages, delayTickMs } from './delayed-messages.ts';
 
 /** So many messages whose time has come are made ready at once; the others stay where they take less memory. */
 const dueAtOnceMax = 10_000;

@@ -1,7 +1,7 @@
 import type { EntryId, LedgerId, Position } from '@daybook/proto';
 import fc from 'fast-check';
 import t from 'tap';
-import { DelayedMessages, delayTickMs } from './delayed-messages.js';
+import { DelayedMessages, delayTickMs } from './delayed-messages.ts';
 
 const at = (entryId: number, ledgerId = 1): Position => ({ ledgerId: ledgerId as LedgerId, entryId: entryId as EntryId });
 

@@ -1,12 +1,12 @@
 import { comparePositions, type Position } from '@daybook/proto';
-import type { MessageFilter, Term } from '../../../common/filters/message-filter.js';
-import { lastStable } from '../../../storage/visibility.js';
-import type { DecodedEntry } from '../base/decoded-entry.js';
-import { windowLimits } from '../reading/log-walk.js';
-import { type SubscriptionParts, workOf } from '../reading/subscription-parts.js';
-import type { Follower, TailReader } from '../reading/tail-feed.js';
-import { screen, verdictOn } from './screening.js';
-import type { Settlement } from './settlement.js';
+import type { MessageFilter, Term } from '../../../common/filters/message-filter.ts';
+import { lastStable } from '../../../storage/visibility.ts';
+import type { DecodedEntry } from '../base/decoded-entry.ts';
+import { windowLimits } from '../reading/log-walk.ts';
+import { type SubscriptionParts, workOf } from '../reading/subscription-parts.ts';
+import type { Follower, TailReader } from '../reading/tail-feed.ts';
+import { screen, verdictOn } from './screening.ts';
+import type { Settlement } from './settlement.ts';
 
 const pauseMs = 1000;
 

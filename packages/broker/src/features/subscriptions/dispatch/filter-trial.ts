@@ -1,6 +1,6 @@
 import type { Position } from '@daybook/proto';
-import type { Cursor } from '../../../storage/managed-ledger-api.js';
-import { positionIn, withPosition } from '../base/position-property.js';
+import type { Cursor } from '../../../storage/managed-ledger-api.ts';
+import { positionIn, withPosition } from '../base/position-property.ts';
 
 /*
  * A filter is on trial until the subscription acknowledges a message under it. A misspelt filter matches nothing, so the filter

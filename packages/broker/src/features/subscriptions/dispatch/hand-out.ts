@@ -1,26 +1,26 @@
 import type { Position } from '@daybook/proto';
 import { comparePositions } from '@daybook/proto';
-import type { UndeliverableReport } from '../../../common/contract/topic.js';
-import type { MessageFilter } from '../../../common/filters/message-filter.js';
-import type { StoredEntry } from '../../../storage/managed-ledger-api.js';
-import { justBefore } from '../../../storage/managed-ledger-api.js';
-import { latestOf } from '../../../storage/position-order.js';
-import { isHeld, isPassed, lastStable } from '../../../storage/visibility.js';
-import { type Consumer, EntryDelivery } from '../base/consumer.js';
-import { DecodedEntry, messageIn } from '../base/decoded-entry.js';
-import type { RedeliveryRun } from '../base/ready-messages.js';
-import type { Throttle } from '../base/throttle.js';
-import type { Books } from '../books/books.js';
-import { missingOf } from '../books/redelivery.js';
-import { splitMessagesMax } from '../books/split-batches.js';
-import { awaitsCodec, isInKeyRanges } from '../dispatchers/key-shared.js';
-import type { EntryReader } from '../reading/entry-reader.js';
-import type { SubscriptionParts } from '../reading/subscription-parts.js';
-import type { DelayedDelivery } from './delayed-delivery.js';
-import type { Deliveries } from './deliveries.js';
-import type { KeyGate } from './key-gate.js';
-import { ScreenedEntry, unreadableBatch, verdictOn } from './screening.js';
-import type { Settlement } from './settlement.js';
+import type { UndeliverableReport } from '../../../common/contract/topic.ts';
+import type { MessageFilter } from '../../../common/filters/message-filter.ts';
+import type { StoredEntry } from '../../../storage/managed-ledger-api.ts';
+import { justBefore } from '../../../storage/managed-ledger-api.ts';
+import { latestOf } from '../../../storage/position-order.ts';
+import { isHeld, isPassed, lastStable } from '../../../storage/visibility.ts';
+import { type Consumer, EntryDelivery } from '../base/consumer.ts';
+import { DecodedEntry, messageIn } from '../base/decoded-entry.ts';
+import type { RedeliveryRun } from '../base/ready-messages.ts';
+import type { Throttle } from '../base/throttle.ts';
+import type { Books } from '../books/books.ts';
+import { missingOf } from '../books/redelivery.ts';
+import { splitMessagesMax } from '../books/split-batches.ts';
+import { awaitsCodec, isInKeyRanges } from '../dispatchers/key-shared.ts';
+import type { EntryReader } from '../reading/entry-reader.ts';
+import type { SubscriptionParts } from '../reading/subscription-parts.ts';
+import type { DelayedDelivery } from './delayed-delivery.ts';
+import type { Deliveries } from './deliveries.ts';
+import type { KeyGate } from './key-gate.ts';
+import { ScreenedEntry, unreadableBatch, verdictOn } from './screening.ts';
+import type { Settlement } from './settlement.ts';
 
 /** The dispatch loop, as far as handing out needs it. */
 export interface HandOutOwner {

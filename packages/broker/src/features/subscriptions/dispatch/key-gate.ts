@@ -1,16 +1,16 @@
 import { comparePositions, type Position, type StoredMessage } from '@daybook/proto';
-import { isPlainBatch } from '../../../common/codecs/decompress.js';
-import type { MessageRef } from '../../../common/contract/dead-letters.js';
-import { jobKeyLengthMax } from '../../../common/contract/jobs.js';
-import { MessageFilter } from '../../../common/filters/message-filter.js';
-import type { StoredEntry } from '../../../storage/managed-ledger-api.js';
-import { isPassed } from '../../../storage/visibility.js';
-import { EntryDelivery } from '../base/consumer.js';
-import type { Books } from '../books/books.js';
-import { type Lane, type LaneKey, laneEntriesMax } from '../books/key-lanes.js';
-import { splitMessagesMax } from '../books/split-batches.js';
-import { messagesInSmallBatch } from '../dispatchers/key-shared.js';
-import type { SubscriptionParts } from '../reading/subscription-parts.js';
+import { isPlainBatch } from '../../../common/codecs/decompress.ts';
+import type { MessageRef } from '../../../common/contract/dead-letters.ts';
+import { jobKeyLengthMax } from '../../../common/contract/jobs.ts';
+import { MessageFilter } from '../../../common/filters/message-filter.ts';
+import type { StoredEntry } from '../../../storage/managed-ledger-api.ts';
+import { isPassed } from '../../../storage/visibility.ts';
+import { EntryDelivery } from '../base/consumer.ts';
+import type { Books } from '../books/books.ts';
+import { type Lane, type LaneKey, laneEntriesMax } from '../books/key-lanes.ts';
+import { splitMessagesMax } from '../books/split-batches.ts';
+import { messagesInSmallBatch } from '../dispatchers/key-shared.ts';
+import type { SubscriptionParts } from '../reading/subscription-parts.ts';
 
 const refillsAtOnceMax = 4;
 const refillRetryMs = 500;

@@ -1,13 +1,13 @@
 import type { Position } from '@daybook/proto';
-import type { Account } from '../../../common/contract/accounts.js';
-import type { MessageFilter } from '../../../common/filters/message-filter.js';
-import { beforeAll, type StoredEntry } from '../../../storage/managed-ledger-api.js';
-import { isAborted, lastStable } from '../../../storage/visibility.js';
-import { indexesExcept } from '../books/split-batches.js';
-import { type CompactedEntry, decodeCompactedEntry } from '../reading/compacted-entry.js';
-import type { CompactedView } from '../reading/compacted-view.js';
-import { type IndexedLog, walkLog } from '../reading/log-walk.js';
-import { screen } from './screening.js';
+import type { Account } from '../../../common/contract/accounts.ts';
+import type { MessageFilter } from '../../../common/filters/message-filter.ts';
+import { beforeAll, type StoredEntry } from '../../../storage/managed-ledger-api.ts';
+import { isAborted, lastStable } from '../../../storage/visibility.ts';
+import { indexesExcept } from '../books/split-batches.ts';
+import { type CompactedEntry, decodeCompactedEntry } from '../reading/compacted-entry.ts';
+import type { CompactedView } from '../reading/compacted-view.ts';
+import { type IndexedLog, walkLog } from '../reading/log-walk.ts';
+import { screen } from './screening.ts';
 
 /** Bounds the entries that are read in vain, as for a filter without terms. */
 const rejectedMax = 20_000;

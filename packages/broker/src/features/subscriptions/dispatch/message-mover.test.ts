@@ -2,8 +2,8 @@ import { encodeSharedBatch, parseTopicName } from '@daybook/proto';
 import { RealClock } from '@daybook/runtime/real';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { DeadLetters, type DeadLettersParts } from './dead-letters.js';
-import { letterBytesMax, MessageMover, type MessageMoverParts, type Move } from './message-mover.js';
+import { DeadLetters, type DeadLettersParts } from './dead-letters.ts';
+import { letterBytesMax, MessageMover, type MessageMoverParts, type Move } from './message-mover.ts';
 
 t.test('message mover: batched messages → each counts once against the bytes of one move', async (t) => {
   const payload = Buffer.alloc(letterBytesMax / 4);

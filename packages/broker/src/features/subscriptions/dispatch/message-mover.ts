@@ -1,10 +1,10 @@
 import type { TopicName } from '@daybook/proto';
 import { comparePositions, decodeMessage, entryId, ledgerId, parseTopicName } from '@daybook/proto';
-import type { DeadLetterPublisher, Letter, MessageRef, Sender } from '../../../common/contract/dead-letters.js';
-import type { Work } from '../../../common/contract/work.js';
-import { bytesOf, lettersIn, refText, withFailure } from '../../../common/payloads/letter-format.js';
-import type { Cursor, ManagedLedger } from '../../../storage/managed-ledger-api.js';
-import { positionText } from '../../../storage/managed-ledger-api.js';
+import type { DeadLetterPublisher, Letter, MessageRef, Sender } from '../../../common/contract/dead-letters.ts';
+import type { Work } from '../../../common/contract/work.ts';
+import { bytesOf, lettersIn, refText, withFailure } from '../../../common/payloads/letter-format.ts';
+import type { Cursor, ManagedLedger } from '../../../storage/managed-ledger-api.ts';
+import { positionText } from '../../../storage/managed-ledger-api.ts';
 
 /** Bounds of one move. A single larger message moves alone. */
 export const lettersAtOnceMax = 100;

@@ -1,13 +1,13 @@
 import { comparePositions } from '@daybook/proto';
-import type { MessageIds } from '../../../common/contract/topic.js';
-import { idsOf } from '../../../common/payloads/letter-format.js';
-import { isHeld } from '../../../storage/visibility.js';
-import type { Consumer } from '../base/consumer.js';
-import { countersOf, explain, type Obstacle } from '../base/explain.js';
-import type { Books } from '../books/books.js';
-import type { SubscriptionParts } from '../reading/subscription-parts.js';
-import type { Deliveries } from './deliveries.js';
-import type { DispatchLoop } from './dispatch-loop.js';
+import type { MessageIds } from '../../../common/contract/topic.ts';
+import { idsOf } from '../../../common/payloads/letter-format.ts';
+import { isHeld } from '../../../storage/visibility.ts';
+import type { Consumer } from '../base/consumer.ts';
+import { countersOf, explain, type Obstacle } from '../base/explain.ts';
+import type { Books } from '../books/books.ts';
+import type { SubscriptionParts } from '../reading/subscription-parts.ts';
+import type { Deliveries } from './deliveries.ts';
+import type { DispatchLoop } from './dispatch-loop.ts';
 
 /** Answers how far a subscription has got with its messages, and what holds it up. It changes nothing. */
 export class Progress {

@@ -1,14 +1,14 @@
 import { promisify } from 'node:util';
 import { deflate } from 'node:zlib';
 import { type BatchedMessage, encodeMessage, joinBatch, type StoredMessage } from '@daybook/proto';
-import { codecOf, isPlainBatch } from '../../../common/codecs/decompress.js';
-import { emptiedMessage } from '../../../common/codecs/without-messages.js';
-import type { Work } from '../../../common/contract/work.js';
-import { type MessageFilter, Subject } from '../../../common/filters/message-filter.js';
-import { eachMessage, readUnpacked } from '../../../common/payloads/unpack.js';
-import type { StoredEntry } from '../../../storage/managed-ledger-api.js';
-import { DecodedEntry } from '../base/decoded-entry.js';
-import { indexesExcept } from '../books/split-batches.js';
+import { codecOf, isPlainBatch } from '../../../common/codecs/decompress.ts';
+import { emptiedMessage } from '../../../common/codecs/without-messages.ts';
+import type { Work } from '../../../common/contract/work.ts';
+import { type MessageFilter, Subject } from '../../../common/filters/message-filter.ts';
+import { eachMessage, readUnpacked } from '../../../common/payloads/unpack.ts';
+import type { StoredEntry } from '../../../storage/managed-ledger-api.ts';
+import { DecodedEntry } from '../base/decoded-entry.ts';
+import { indexesExcept } from '../books/split-batches.ts';
 
 /** What a filter makes of an entry. A list has the indexes of a batch that do not match, while others do. */
 export type Verdict = 'all' | 'none' | 'unreadable' | readonly number[];

@@ -1,5 +1,5 @@
-import type { Consumer } from '../base/consumer.js';
-import type { Books } from '../books/books.js';
+import type { Consumer } from '../base/consumer.ts';
+import type { Books } from '../books/books.ts';
 
 const keysPerNoticeMax = 100;
 

@@ -1,17 +1,17 @@
 import type { Position } from '@daybook/proto';
 import { comparePositions } from '@daybook/proto';
-import type { MessageIds } from '../../../common/contract/topic.js';
-import { acknowledgeRange } from '../../../storage/cursors/acknowledge-range.js';
-import type { BatchPart } from '../../../storage/cursors/batch-acks.js';
-import type { Cursor } from '../../../storage/managed-ledger-api.js';
-import { deadLetterCursor, justBefore, precedesTrimmed } from '../../../storage/managed-ledger-api.js';
-import { EntryDelivery } from '../base/consumer.js';
-import type { DecodedEntry } from '../base/decoded-entry.js';
-import { userMark } from '../base/subscription-id.js';
-import type { Books } from '../books/books.js';
-import type { SubscriptionParts } from '../reading/subscription-parts.js';
-import { endFilterTrial } from './filter-trial.js';
-import type { Verdict } from './screening.js';
+import type { MessageIds } from '../../../common/contract/topic.ts';
+import { acknowledgeRange } from '../../../storage/cursors/acknowledge-range.ts';
+import type { BatchPart } from '../../../storage/cursors/batch-acks.ts';
+import type { Cursor } from '../../../storage/managed-ledger-api.ts';
+import { deadLetterCursor, justBefore, precedesTrimmed } from '../../../storage/managed-ledger-api.ts';
+import { EntryDelivery } from '../base/consumer.ts';
+import type { DecodedEntry } from '../base/decoded-entry.ts';
+import { userMark } from '../base/subscription-id.ts';
+import type { Books } from '../books/books.ts';
+import type { SubscriptionParts } from '../reading/subscription-parts.ts';
+import { endFilterTrial } from './filter-trial.ts';
+import type { Verdict } from './screening.ts';
 
 export interface SettlementOwner {
   readonly isClosed: boolean;

@@ -1,8 +1,8 @@
 import { comparePositions } from '@daybook/proto';
-import type { MessageIds } from '../../../common/contract/topic.js';
-import { justBefore } from '../../../storage/managed-ledger-api.js';
-import type { SubscriptionHost } from '../reading/subscription-parts.js';
-import type { Settlement } from './settlement.js';
+import type { MessageIds } from '../../../common/contract/topic.ts';
+import { justBefore } from '../../../storage/managed-ledger-api.ts';
+import type { SubscriptionHost } from '../reading/subscription-parts.ts';
+import type { Settlement } from './settlement.ts';
 
 const waitingMax = 10_000;
 

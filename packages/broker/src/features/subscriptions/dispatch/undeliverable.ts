@@ -1,8 +1,8 @@
 import type { Position } from '@daybook/proto';
-import type { UndeliverableReport } from '../../../common/contract/topic.js';
-import { type Cursor, positionText } from '../../../storage/managed-ledger-api.js';
-import type { Obstacle } from '../base/explain.js';
-import { PositionMap } from '../base/position-map.js';
+import type { UndeliverableReport } from '../../../common/contract/topic.ts';
+import { type Cursor, positionText } from '../../../storage/managed-ledger-api.ts';
+import type { Obstacle } from '../base/explain.ts';
+import { PositionMap } from '../base/position-map.ts';
 
 const listedMax = 1000;
 

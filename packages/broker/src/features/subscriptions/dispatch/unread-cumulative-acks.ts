@@ -1,9 +1,9 @@
 import { comparePositions, type Position } from '@daybook/proto';
-import type { MessageIds } from '../../../common/contract/topic.js';
-import { entriesOf } from '../../../storage/read/entries-of.js';
-import { messageIn } from '../base/decoded-entry.js';
-import type { SubscriptionParts } from '../reading/subscription-parts.js';
-import type { Deliveries } from './deliveries.js';
+import type { MessageIds } from '../../../common/contract/topic.ts';
+import { entriesOf } from '../../../storage/read/entries-of.ts';
+import { messageIn } from '../base/decoded-entry.ts';
+import type { SubscriptionParts } from '../reading/subscription-parts.ts';
+import type { Deliveries } from './deliveries.ts';
 
 /**
  * A cumulative acknowledgement must spare the chunks of messages that end after it. The subscription knows those only where it has read,

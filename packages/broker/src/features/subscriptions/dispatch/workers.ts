@@ -1,17 +1,17 @@
 import type { Position } from '@daybook/proto';
 import { within } from '@daybook/runtime/internal';
-import type { MessageRef } from '../../../common/contract/dead-letters.js';
-import type { LossCause } from '../../../common/contract/jobs.js';
-import { idsOf, refText } from '../../../common/payloads/letter-format.js';
-import { beforeAll } from '../../../storage/managed-ledger-api.js';
-import type { Consumer } from '../base/consumer.js';
-import { DueTimer, earliest } from '../base/due-timer.js';
-import type { Worker } from '../base/worker.js';
-import type { Books } from '../books/books.js';
-import { keyOf } from '../books/split-batches.js';
-import { ownReasons } from '../books/stored-attempts.js';
-import type { SubscriptionParts } from '../reading/subscription-parts.js';
-import { SealedKeys } from './sealed-keys.js';
+import type { MessageRef } from '../../../common/contract/dead-letters.ts';
+import type { LossCause } from '../../../common/contract/jobs.ts';
+import { idsOf, refText } from '../../../common/payloads/letter-format.ts';
+import { beforeAll } from '../../../storage/managed-ledger-api.ts';
+import type { Consumer } from '../base/consumer.ts';
+import { DueTimer, earliest } from '../base/due-timer.ts';
+import type { Worker } from '../base/worker.ts';
+import type { Books } from '../books/books.ts';
+import { keyOf } from '../books/split-batches.ts';
+import { ownReasons } from '../books/stored-attempts.ts';
+import type { SubscriptionParts } from '../reading/subscription-parts.ts';
+import { SealedKeys } from './sealed-keys.ts';
 
 /** How long a worker has to return for its jobs. One with an acknowledgement timeout expects its jobs to be its own for a while. */
 const returnMs = { cut: { plain: 1000, timed: 5000 }, interrupted: { plain: 3000, timed: 10_000 } };

@@ -1,8 +1,8 @@
 import type { Position } from '@daybook/proto';
-import type { MessageFacts, ReadEntry, SubscriptionType } from '../../../common/contract/topic.js';
-import type { Consumer } from '../base/consumer.js';
-import type { ReadyMessages } from '../base/ready-messages.js';
-import type { KeyWait } from './key-slots.js';
+import type { MessageFacts, ReadEntry, SubscriptionType } from '../../../common/contract/topic.ts';
+import type { Consumer } from '../base/consumer.ts';
+import type { ReadyMessages } from '../base/ready-messages.ts';
+import type { KeyWait } from './key-slots.ts';
 
 /**
  * Who gets the next message: the only thing in which subscription types differ. Holds the connected consumers and decides, without any I/O; the

@@ -1,11 +1,11 @@
 import type { Position } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
-import type { SubscriptionType } from '../../../common/contract/topic.js';
-import type { Dispatcher } from './dispatcher.js';
-import { ExclusiveDispatcher } from './exclusive.js';
-import { FailoverDispatcher } from './failover.js';
-import { KeySharedDispatcher } from './key-shared.js';
-import { SharedDispatcher } from './shared.js';
+import type { SubscriptionType } from '../../../common/contract/topic.ts';
+import type { Dispatcher } from './dispatcher.ts';
+import { ExclusiveDispatcher } from './exclusive.ts';
+import { FailoverDispatcher } from './failover.ts';
+import { KeySharedDispatcher } from './key-shared.ts';
+import { SharedDispatcher } from './shared.ts';
 
 interface DispatcherParts {
   /** Of a partitioned topic. */

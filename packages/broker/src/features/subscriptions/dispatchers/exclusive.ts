@@ -1,7 +1,7 @@
-import { topicErrors } from '../../../common/contract/errors.js';
-import type { Consumer } from '../base/consumer.js';
-import { ReadyQueue } from '../base/ready-messages.js';
-import type { Dispatcher } from './dispatcher.js';
+import { topicErrors } from '../../../common/contract/errors.ts';
+import type { Consumer } from '../base/consumer.ts';
+import { ReadyQueue } from '../base/ready-messages.ts';
+import type { Dispatcher } from './dispatcher.ts';
 
 /** At most one consumer, which gets everything in order. A second one is refused. */
 export class ExclusiveDispatcher implements Dispatcher {

@@ -1,6 +1,6 @@
 import t from 'tap';
-import { dispatcherConformance } from '../testing/conformance.js';
-import { names, TopicWorld } from '../testing/topic-world.js';
+import { dispatcherConformance } from '../testing/conformance.ts';
+import { names, TopicWorld } from '../testing/topic-world.ts';
 
 dispatcherConformance('Failover');
 const type = 'Failover';

@@ -1,7 +1,7 @@
 import type { Position } from '@daybook/proto';
-import type { Consumer } from '../base/consumer.js';
-import { ReadyQueue } from '../base/ready-messages.js';
-import type { Dispatcher } from './dispatcher.js';
+import type { Consumer } from '../base/consumer.ts';
+import { ReadyQueue } from '../base/ready-messages.ts';
+import type { Dispatcher } from './dispatcher.ts';
 
 /**
  * Any number of consumers, of which one gets everything in order; when it leaves, another takes over. Who is active: one of the lowest priority level. Of a plain

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { dispatcherConformance } from '../testing/conformance.js';
-import { names, type TestConsumer, TopicWorld, textOf } from '../testing/topic-world.js';
+import { dispatcherConformance } from '../testing/conformance.ts';
+import { names, type TestConsumer, TopicWorld, textOf } from '../testing/topic-world.ts';
 
 dispatcherConformance('Key_Shared');
 const type = 'Key_Shared';

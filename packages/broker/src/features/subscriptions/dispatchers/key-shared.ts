@@ -1,15 +1,15 @@
 import { type BatchedMessage, batchIn, murmur3, type Position, type SingleMessageMetadata, type StoredMessage } from '@daybook/proto';
 import { wholeMurmur3 } from '@daybook/proto/internal';
 import { partitionPoint } from '@daybook/runtime/internal';
-import { codecOf, decompress, isLoaded, isPlainBatch, loadCodec } from '../../../common/codecs/decompress.js';
-import { keyRangesConflict, topicErrors } from '../../../common/contract/errors.js';
-import type { KeyRange, MessageFacts, ReadEntry } from '../../../common/contract/topic.js';
-import { chunkedMessageKey, isLeadingChunk } from '../../../common/payloads/chunks.js';
-import { isSmall } from '../../../common/payloads/unpack.js';
-import type { Consumer } from '../base/consumer.js';
-import type { Dispatcher } from './dispatcher.js';
-import { KeySlots, type KeyWait } from './key-slots.js';
-import { coversSlot, SlotOwners, slotsCount } from './slot-owners.js';
+import { codecOf, decompress, isLoaded, isPlainBatch, loadCodec } from '../../../common/codecs/decompress.ts';
+import { keyRangesConflict, topicErrors } from '../../../common/contract/errors.ts';
+import type { KeyRange, MessageFacts, ReadEntry } from '../../../common/contract/topic.ts';
+import { chunkedMessageKey, isLeadingChunk } from '../../../common/payloads/chunks.ts';
+import { isSmall } from '../../../common/payloads/unpack.ts';
+import type { Consumer } from '../base/consumer.ts';
+import type { Dispatcher } from './dispatcher.ts';
+import { KeySlots, type KeyWait } from './key-slots.ts';
+import { coversSlot, SlotOwners, slotsCount } from './slot-owners.ts';
 
 /** Any number of consumers; the messages of a key go to one of them, in order. Keys are spread by themselves, or as consumers say which slots they take. */
 export class KeySharedDispatcher implements Dispatcher {

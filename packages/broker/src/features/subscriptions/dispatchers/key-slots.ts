@@ -1,8 +1,8 @@
 import { comparePositions, entryId, type Position } from '@daybook/proto';
 import { invariant } from '@daybook/runtime';
 import { partitionPoint } from '@daybook/runtime/internal';
-import { PositionMap } from '../base/position-map.js';
-import { type ReadyMessages, ReadyQueue, type RedeliveryRun } from '../base/ready-messages.js';
+import { PositionMap } from '../base/position-map.ts';
+import { type ReadyMessages, ReadyQueue, type RedeliveryRun } from '../base/ready-messages.ts';
 
 /** Whoever gets messages. */
 interface Holder {

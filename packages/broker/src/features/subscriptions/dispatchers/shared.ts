@@ -1,8 +1,8 @@
-import type { ReadEntry } from '../../../common/contract/topic.js';
-import { chunkedMessageKey, isLeadingChunk } from '../../../common/payloads/chunks.js';
-import type { Consumer } from '../base/consumer.js';
-import { ReadyQueue } from '../base/ready-messages.js';
-import type { Dispatcher } from './dispatcher.js';
+import type { ReadEntry } from '../../../common/contract/topic.ts';
+import { chunkedMessageKey, isLeadingChunk } from '../../../common/payloads/chunks.ts';
+import type { Consumer } from '../base/consumer.ts';
+import { ReadyQueue } from '../base/ready-messages.ts';
+import type { Dispatcher } from './dispatcher.ts';
 
 /** Bounds the chunked messages whose producers died before the last chunk. */
 const chunkedMax = 1000;

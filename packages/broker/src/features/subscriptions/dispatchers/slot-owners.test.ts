@@ -1,5 +1,5 @@
 import t from 'tap';
-import { SlotOwners } from './slot-owners.js';
+import { SlotOwners } from './slot-owners.ts';
 
 const slots = Array.from({ length: 2000 }, (_, index) => index * 31);
 

@@ -1,5 +1,5 @@
 import { mixed, murmur3 } from '@daybook/proto';
-import type { KeyRange } from '../../../common/contract/topic.js';
+import type { KeyRange } from '../../../common/contract/topic.ts';
 
 export const slotsCount = 65_536;
 /** Smaller groups search on every lookup, which saves the 256 KiB table. */

@@ -1,14 +1,14 @@
 import { comparePositions, type Position } from '@daybook/proto';
-import { topicErrors } from '../../../common/contract/errors.js';
-import type { EndReason, InitialPosition, MessageIds, SeekTarget, SkipTarget } from '../../../common/contract/topic.js';
-import type { Traffic } from '../../../common/contract/traffic.js';
-import { type Cursor, justBefore } from '../../../storage/managed-ledger-api.js';
-import { isHeld, skipAborted } from '../../../storage/visibility.js';
-import { explain, type Obstacle } from '../base/explain.js';
-import type { Throttle } from '../base/throttle.js';
-import type { ListedConsumer, ListedSubscription } from '../reading/listed-subscription.js';
-import type { ReaderParts } from '../reading/subscription-parts.js';
-import type { Reader } from './reader.js';
+import { topicErrors } from '../../../common/contract/errors.ts';
+import type { EndReason, InitialPosition, MessageIds, SeekTarget, SkipTarget } from '../../../common/contract/topic.ts';
+import type { Traffic } from '../../../common/contract/traffic.ts';
+import { type Cursor, justBefore } from '../../../storage/managed-ledger-api.ts';
+import { isHeld, skipAborted } from '../../../storage/visibility.ts';
+import { explain, type Obstacle } from '../base/explain.ts';
+import type { Throttle } from '../base/throttle.ts';
+import type { ListedConsumer, ListedSubscription } from '../reading/listed-subscription.ts';
+import type { ReaderParts } from '../reading/subscription-parts.ts';
+import type { Reader } from './reader.ts';
 
 /** Shows a reader to operators as a non-durable subscription, as Pulsar does. It is made for one look, and has the state of that moment. */
 export class ListedReader implements ListedSubscription {

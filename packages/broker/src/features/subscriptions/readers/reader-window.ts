@@ -1,5 +1,5 @@
 import { comparePositions, type Position } from '@daybook/proto';
-import type { Delivery, MessageIds } from '../../../common/contract/topic.js';
+import type { Delivery, MessageIds } from '../../../common/contract/topic.ts';
 
 /** A delivered entry that is not acknowledged yet. */
 export interface HeldEntry extends Position {

@@ -1,7 +1,7 @@
 import { encodeMessage, joinBatch } from '@daybook/proto';
 import t from 'tap';
-import type { Delivery, MessageIds } from '../../../common/contract/topic.js';
-import { names, type TestConsumer, TopicWorld } from '../testing/topic-world.js';
+import type { Delivery, MessageIds } from '../../../common/contract/topic.ts';
+import { names, type TestConsumer, TopicWorld } from '../testing/topic-world.ts';
 
 const reader = { type: 'Exclusive', isDurable: false, isReader: true, initial: 'latest' } as const;
 const metadata = { producerName: 'p', sequenceId: 0n, publishTimeMs: 1, properties: [], encryptionKeys: [], replicateTo: [] };

@@ -8,23 +8,23 @@ import type {
   SubscribeOptions,
   TopicReader,
   UndeliverableReport,
-} from '../../../common/contract/topic.js';
-import { countAcknowledged, countDelivered, Traffic } from '../../../common/contract/traffic.js';
-import type { MessageFilter, Term } from '../../../common/filters/message-filter.js';
-import { isLeadingChunk } from '../../../common/payloads/chunks.js';
-import type { StoredEntry } from '../../../storage/managed-ledger-api.js';
-import { latestOf } from '../../../storage/position-order.js';
-import { isAborted, isHeld, lastStable } from '../../../storage/visibility.js';
-import { EntryDelivery, randomConsumerName } from '../base/consumer.js';
-import { DecodedEntry } from '../base/decoded-entry.js';
-import { DueTimer, earliest } from '../base/due-timer.js';
-import { Throttle } from '../base/throttle.js';
-import { ScreenedEntry, screen, unreadableBatch, verdictOn } from '../dispatch/screening.js';
-import { Undeliverable } from '../dispatch/undeliverable.js';
-import { EntryReader, filteredReadMin } from '../reading/entry-reader.js';
-import type { ReaderParts, ReaderPlace } from '../reading/subscription-parts.js';
-import type { Follower, TailReader } from '../reading/tail-feed.js';
-import { ReaderWindow } from './reader-window.js';
+} from '../../../common/contract/topic.ts';
+import { countAcknowledged, countDelivered, Traffic } from '../../../common/contract/traffic.ts';
+import type { MessageFilter, Term } from '../../../common/filters/message-filter.ts';
+import { isLeadingChunk } from '../../../common/payloads/chunks.ts';
+import type { StoredEntry } from '../../../storage/managed-ledger-api.ts';
+import { latestOf } from '../../../storage/position-order.ts';
+import { isAborted, isHeld, lastStable } from '../../../storage/visibility.ts';
+import { EntryDelivery, randomConsumerName } from '../base/consumer.ts';
+import { DecodedEntry } from '../base/decoded-entry.ts';
+import { DueTimer, earliest } from '../base/due-timer.ts';
+import { Throttle } from '../base/throttle.ts';
+import { ScreenedEntry, screen, unreadableBatch, verdictOn } from '../dispatch/screening.ts';
+import { Undeliverable } from '../dispatch/undeliverable.ts';
+import { EntryReader, filteredReadMin } from '../reading/entry-reader.ts';
+import type { ReaderParts, ReaderPlace } from '../reading/subscription-parts.ts';
+import type { Follower, TailReader } from '../reading/tail-feed.ts';
+import { ReaderWindow } from './reader-window.ts';
 
 /**
  * A filter, a position, a window and the session that gets its events. At the end of the log it follows the topic's feed, and otherwise it

@@ -1,5 +1,5 @@
-import { filterProperty } from '../../../common/filters/message-filter.js';
-import { type Cursor, type ManagedLedger, waitingCursor } from '../../../storage/managed-ledger-api.js';
+import { filterProperty } from '../../../common/filters/message-filter.ts';
+import { type Cursor, type ManagedLedger, waitingCursor } from '../../../storage/managed-ledger-api.ts';
 
 export type CursorChoice = (cursor: Pick<Cursor, 'notes'>) => boolean;
 

@@ -1,5 +1,5 @@
 import { type EntryId, type LedgerId, ledgerId, type Position } from '@daybook/proto';
-import type { StoredEntry } from '../../../storage/managed-ledger-api.js';
+import type { StoredEntry } from '../../../storage/managed-ledger-api.ts';
 
 /** An entry of a compacted view, with its position in the topic. */
 export interface CompactedEntry {

@@ -1,12 +1,12 @@
 import { comparePositions, type Position } from '@daybook/proto';
-import type { Account } from '../../../common/contract/accounts.js';
-import type { MessageIds } from '../../../common/contract/topic.js';
-import type { MessageFilter } from '../../../common/filters/message-filter.js';
-import { beforeAll, justBefore, keepsTrimmedKey, precedesTrimmed, type StoredEntry } from '../../../storage/managed-ledger-api.js';
-import { EntryDelivery } from '../base/consumer.js';
-import type { CompactedView, ViewPage } from './compacted-view.js';
-import { type SubscriptionParts, workOf } from './subscription-parts.js';
-import { baselineOf, withBaseline } from './view-position.js';
+import type { Account } from '../../../common/contract/accounts.ts';
+import type { MessageIds } from '../../../common/contract/topic.ts';
+import type { MessageFilter } from '../../../common/filters/message-filter.ts';
+import { beforeAll, justBefore, keepsTrimmedKey, precedesTrimmed, type StoredEntry } from '../../../storage/managed-ledger-api.ts';
+import { EntryDelivery } from '../base/consumer.ts';
+import type { CompactedView, ViewPage } from './compacted-view.ts';
+import { type SubscriptionParts, workOf } from './subscription-parts.ts';
+import { baselineOf, withBaseline } from './view-position.ts';
 
 type ReadLimits = { entriesMax: number; bytesMax: number };
 

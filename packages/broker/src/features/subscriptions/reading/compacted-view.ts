@@ -1,12 +1,12 @@
 import { comparePositions, type Position } from '@daybook/proto';
 import { partitionPointAsync } from '@daybook/runtime/internal';
-import type { Account } from '../../../common/contract/accounts.js';
-import type { Search } from '../../../common/contract/log-index.js';
-import { managedLedgerErrors } from '../../../storage/errors.js';
-import { beforeAll, type ManagedLedger, positionText, type StoredEntry } from '../../../storage/managed-ledger-api.js';
-import { positionFinder } from '../../../storage/read/entry-numbers.js';
-import { type CompactedEntry, decodeCompactedEntry } from './compacted-entry.js';
-import { TopicIndex } from './topic-index.js';
+import type { Account } from '../../../common/contract/accounts.ts';
+import type { Search } from '../../../common/contract/log-index.ts';
+import { managedLedgerErrors } from '../../../storage/errors.ts';
+import { beforeAll, type ManagedLedger, positionText, type StoredEntry } from '../../../storage/managed-ledger-api.ts';
+import { positionFinder } from '../../../storage/read/entry-numbers.ts';
+import { type CompactedEntry, decodeCompactedEntry } from './compacted-entry.ts';
+import { TopicIndex } from './topic-index.ts';
 
 /** Sequential readers continue from one of the positions that were read last, which saves them a binary search. */
 const rememberedMax = 10_000;

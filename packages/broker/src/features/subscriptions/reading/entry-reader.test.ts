@@ -1,8 +1,8 @@
 import t from 'tap';
-import { FairBudget } from '../../../common/memory/fair-budget.js';
-import type { StoredEntry } from '../../../storage/managed-ledger-api.js';
-import { names, TopicWorld } from '../testing/topic-world.js';
-import { EntryReader } from './entry-reader.js';
+import { FairBudget } from '../../../common/memory/fair-budget.ts';
+import type { StoredEntry } from '../../../storage/managed-ledger-api.ts';
+import { names, TopicWorld } from '../testing/topic-world.ts';
+import { EntryReader } from './entry-reader.ts';
 
 async function open(bytesMax = 4096) {
   const world = await TopicWorld.open();

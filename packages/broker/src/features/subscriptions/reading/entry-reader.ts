@@ -1,14 +1,14 @@
 import { comparePositions, entryId, type Position } from '@daybook/proto';
 import type { BudgetWaiter, Clock } from '@daybook/runtime';
 import { backoffMs, takeTurn } from '@daybook/runtime/internal';
-import type { MemoryAccount } from '../../../common/memory/fair-budget.js';
-import { smallMessageBytes } from '../../../common/memory/message-memory.js';
-import type { ManagedLedger, StoredEntry } from '../../../storage/managed-ledger-api.js';
-import { lastStable } from '../../../storage/visibility.js';
-import type { RedeliveryRun } from '../base/ready-messages.js';
-import type { CompactedReads, ReadResult, Selection } from './compacted-reads.js';
-import type { SubscriptionHost } from './subscription-parts.js';
-import type { MatchingEntries } from './topic-index.js';
+import type { MemoryAccount } from '../../../common/memory/fair-budget.ts';
+import { smallMessageBytes } from '../../../common/memory/message-memory.ts';
+import type { ManagedLedger, StoredEntry } from '../../../storage/managed-ledger-api.ts';
+import { lastStable } from '../../../storage/visibility.ts';
+import type { RedeliveryRun } from '../base/ready-messages.ts';
+import type { CompactedReads, ReadResult, Selection } from './compacted-reads.ts';
+import type { SubscriptionHost } from './subscription-parts.ts';
+import type { MatchingEntries } from './topic-index.ts';
 
 /** A read starts small and grows up to this many times while the backlog fills every read. */
 const entriesGrowthMax = 10;

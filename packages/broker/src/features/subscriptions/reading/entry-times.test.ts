@@ -1,7 +1,7 @@
 import { decodeMessage, encodeMessage, joinBatch } from '@daybook/proto';
 import t from 'tap';
-import { blankStamp, LedgerStamp, stampIn } from '../../../storage/entry-stamp.js';
-import { logName, TopicWorld } from '../testing/topic-world.js';
+import { blankStamp, LedgerStamp, stampIn } from '../../../storage/entry-stamp.ts';
+import { logName, TopicWorld } from '../testing/topic-world.ts';
 
 const [minute, day] = [60_000, 24 * 60 * 60 * 1000];
 const metadata = { producerName: 'p', sequenceId: 0n, publishTimeMs: 1, properties: [], encryptionKeys: [], replicateTo: [] };

@@ -1,10 +1,10 @@
 import { comparePositions, type EntryId, type Position } from '@daybook/proto';
 import { partitionPointAsync } from '@daybook/runtime/internal';
-import type { ChainLedger } from '../../../storage/chain/ledger-chain.js';
-import type { EntryStamp } from '../../../storage/entry-stamp.js';
-import type { ManagedLedger, StoredEntry } from '../../../storage/managed-ledger-api.js';
-import { entriesOf } from '../../../storage/read/entries-of.js';
-import { EntryDelivery } from '../base/consumer.js';
+import type { ChainLedger } from '../../../storage/chain/ledger-chain.ts';
+import type { EntryStamp } from '../../../storage/entry-stamp.ts';
+import type { ManagedLedger, StoredEntry } from '../../../storage/managed-ledger-api.ts';
+import { entriesOf } from '../../../storage/read/entries-of.ts';
+import { EntryDelivery } from '../base/consumer.ts';
 
 /* Finds entries by time. Deletion follows the broker's clock, and seeking follows the producers' publish times. */
 

@@ -1,6 +1,6 @@
 import type { EntryId, Position } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
-import { anyTerm, Page } from './index-pages.js';
+import { anyTerm, Page } from './index-pages.ts';
 
 /** A block ends at any of these. Its offsets have 16 bits. */
 export const blockMax = { entries: 65_536, postings: 256 * 1024, bytes: 64 * 1024 * 1024 };

@@ -1,15 +1,15 @@
 import { comparePositions, type EntryId, type Position } from '@daybook/proto';
 import { inSlices, partitionPoint } from '@daybook/runtime/internal';
-import { isPlainBatch } from '../../../common/codecs/decompress.js';
-import type { Account } from '../../../common/contract/accounts.js';
-import type { Work } from '../../../common/contract/work.js';
-import { eachTerm, type Field } from '../../../common/filters/message-filter.js';
-import { eachMessage, readUnpacked } from '../../../common/payloads/unpack.js';
-import { type ManagedLedger, precedesTrimmed, type StoredEntry } from '../../../storage/managed-ledger-api.js';
-import { messageIn } from '../base/decoded-entry.js';
-import { blockMax, IndexBlock, type PageCache } from './index-block.js';
-import { anyTerm, hashOf } from './index-pages.js';
-import { entryBefore, type IndexStore } from './index-store.js';
+import { isPlainBatch } from '../../../common/codecs/decompress.ts';
+import type { Account } from '../../../common/contract/accounts.ts';
+import type { Work } from '../../../common/contract/work.ts';
+import { eachTerm, type Field } from '../../../common/filters/message-filter.ts';
+import { eachMessage, readUnpacked } from '../../../common/payloads/unpack.ts';
+import { type ManagedLedger, precedesTrimmed, type StoredEntry } from '../../../storage/managed-ledger-api.ts';
+import { messageIn } from '../base/decoded-entry.ts';
+import { blockMax, IndexBlock, type PageCache } from './index-block.ts';
+import { anyTerm, hashOf } from './index-pages.ts';
+import { entryBefore, type IndexStore } from './index-store.ts';
 
 const readLimits = { entriesMax: 1000, bytesMax: 1024 * 1024 };
 /** So many entries are indexed without waiting for a turn, or a reader might never reach the end of a busy topic. */

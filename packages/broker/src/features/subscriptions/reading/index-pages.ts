@@ -1,5 +1,5 @@
 import { partitionPoint } from '@daybook/runtime/internal';
-import type { Field } from '../../../common/filters/message-filter.js';
+import type { Field } from '../../../common/filters/message-filter.ts';
 
 /** Stands for the terms of an entry that cannot be read, or has too many. Every search finds such entries. */
 export const anyTerm = 0;

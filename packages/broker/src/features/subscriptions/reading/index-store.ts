@@ -1,10 +1,10 @@
 import { comparePositions, type EntryId, type LedgerId, type Position } from '@daybook/proto';
 import type { Clock, Logger } from '@daybook/runtime';
 import { OneAtATime } from '@daybook/runtime/internal';
-import { AwaitedAppends } from '../../../storage/append/awaited-appends.js';
-import { beforeAll, type ManagedLedger, sideLogName } from '../../../storage/managed-ledger-api.js';
-import { IndexBlock } from './index-block.js';
-import { Page } from './index-pages.js';
+import { AwaitedAppends } from '../../../storage/append/awaited-appends.ts';
+import { beforeAll, type ManagedLedger, sideLogName } from '../../../storage/managed-ledger-api.ts';
+import { IndexBlock } from './index-block.ts';
+import { Page } from './index-pages.ts';
 
 /** A property of a topic's log: it has a stored index. Persisted. */
 export const indexKey = '#index';

@@ -1,10 +1,10 @@
-import type { EndReason, MessageIds, SeekTarget, SkipTarget, SubscriptionType } from '../../../common/contract/topic.js';
-import type { RateWindow, Traffic } from '../../../common/contract/traffic.js';
-import type { Cursor } from '../../../storage/managed-ledger-api.js';
-import type { Consumer } from '../base/consumer.js';
-import type { Obstacle } from '../base/explain.js';
-import type { Throttle } from '../base/throttle.js';
-import type { EntryReader } from './entry-reader.js';
+import type { EndReason, MessageIds, SeekTarget, SkipTarget, SubscriptionType } from '../../../common/contract/topic.ts';
+import type { RateWindow, Traffic } from '../../../common/contract/traffic.ts';
+import type { Cursor } from '../../../storage/managed-ledger-api.ts';
+import type { Consumer } from '../base/consumer.ts';
+import type { Obstacle } from '../base/explain.ts';
+import type { Throttle } from '../base/throttle.ts';
+import type { EntryReader } from './entry-reader.ts';
 
 export interface ListedConsumer
   extends Pick<Consumer, 'traffic' | 'caller' | 'consumerName' | 'heldCount' | 'connectedSinceMs' | 'session'>,

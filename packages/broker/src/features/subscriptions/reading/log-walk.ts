@@ -1,7 +1,7 @@
 import type { Position } from '@daybook/proto';
-import type { Found, Search } from '../../../common/contract/log-index.js';
-import type { ManagedLedger, StoredEntry } from '../../../storage/managed-ledger-api.js';
-import type { ReadLimits } from '../../../storage/read/read-ahead-cache.js';
+import type { Found, Search } from '../../../common/contract/log-index.ts';
+import type { ManagedLedger, StoredEntry } from '../../../storage/managed-ledger-api.ts';
+import type { ReadLimits } from '../../../storage/read/read-ahead-cache.ts';
 
 export const windowLimits = { entriesMax: 500, bytesMax: 1024 * 1024 } as const;
 /** Selects every entry. */

@@ -1,6 +1,6 @@
 import type { Position } from '@daybook/proto';
-import { justBefore, type ManagedLedger, type StoredEntry } from '../../../storage/managed-ledger-api.js';
-import type { ReadLimits } from '../../../storage/read/read-ahead-cache.js';
+import { justBefore, type ManagedLedger, type StoredEntry } from '../../../storage/managed-ledger-api.ts';
+import type { ReadLimits } from '../../../storage/read/read-ahead-cache.ts';
 
 /** Reading so many entries in vain costs less than a further request. */
 const gapMax = { entries: 16, bytes: 16 * 1024 };

@@ -1,20 +1,20 @@
 import { type BatchedMessage, comparePositions, type Position, type StoredMessage } from '@daybook/proto';
 import { inOneSlice } from '@daybook/runtime/internal';
-import { codecOf, isPlainBatch } from '../../../common/codecs/decompress.js';
-import type { Search } from '../../../common/contract/log-index.js';
-import { type ScanCursor, type ScanDirection, scanLimits } from '../../../common/contract/scan.js';
-import type { Delivery } from '../../../common/contract/topic.js';
-import { type MessageFilter, Subject } from '../../../common/filters/message-filter.js';
-import { ChunkJoiner, isLeadingChunk, qualifiedUuid } from '../../../common/payloads/chunks.js';
-import { batchedMetadata, plainMetadata } from '../../../common/payloads/message-line-format.js';
-import { readUnpacked, type Unpacked, type UnpackWork } from '../../../common/payloads/unpack.js';
-import { beforeAll, justBefore, type ManagedLedger, type StoredEntry } from '../../../storage/managed-ledger-api.js';
-import { earliestOf } from '../../../storage/position-order.js';
-import { isAbortedOrTrimmed } from '../../../storage/visibility.js';
-import { EntryDelivery } from '../base/consumer.js';
-import { storedAtMs } from './entry-times.js';
-import { anyEntry, type IndexedLog, walkLog, windowLimits } from './log-walk.js';
-import { readPositions } from './read-positions.js';
+import { codecOf, isPlainBatch } from '../../../common/codecs/decompress.ts';
+import type { Search } from '../../../common/contract/log-index.ts';
+import { type ScanCursor, type ScanDirection, scanLimits } from '../../../common/contract/scan.ts';
+import type { Delivery } from '../../../common/contract/topic.ts';
+import { type MessageFilter, Subject } from '../../../common/filters/message-filter.ts';
+import { ChunkJoiner, isLeadingChunk, qualifiedUuid } from '../../../common/payloads/chunks.ts';
+import { batchedMetadata, plainMetadata } from '../../../common/payloads/message-line-format.ts';
+import { readUnpacked, type Unpacked, type UnpackWork } from '../../../common/payloads/unpack.ts';
+import { beforeAll, justBefore, type ManagedLedger, type StoredEntry } from '../../../storage/managed-ledger-api.ts';
+import { earliestOf } from '../../../storage/position-order.ts';
+import { isAbortedOrTrimmed } from '../../../storage/visibility.ts';
+import { EntryDelivery } from '../base/consumer.ts';
+import { storedAtMs } from './entry-times.ts';
+import { anyEntry, type IndexedLog, walkLog, windowLimits } from './log-walk.ts';
+import { readPositions } from './read-positions.ts';
 
 /** A step takes at most this much of a batch. */
 const stepMax = { messages: 500, bytes: 256 * 1024 };

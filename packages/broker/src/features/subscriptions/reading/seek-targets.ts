@@ -1,6 +1,6 @@
 import { type Position, parseTopicName } from '@daybook/proto';
-import { MessageReader } from './scanned-messages.js';
-import type { SubscriptionParts } from './subscription-parts.js';
+import { MessageReader } from './scanned-messages.ts';
+import type { SubscriptionParts } from './subscription-parts.ts';
 
 /** Orders a subscription's seeks, whose targets take reads to resolve. The newest seek wins. */
 export class SeekTargets {

@@ -1,17 +1,17 @@
 import type { Position } from '@daybook/proto';
 import type { Clock, Logger, Random } from '@daybook/runtime';
 import type { OneAtATime } from '@daybook/runtime/internal';
-import type { TopicLimits } from '../../../cluster/policies/topic-limits.js';
-import type { Account, Accounts } from '../../../common/contract/accounts.js';
-import type { DeadLetterPublisher } from '../../../common/contract/dead-letters.js';
-import type { InitialPosition, SeekTarget } from '../../../common/contract/topic.js';
-import type { Traffic } from '../../../common/contract/traffic.js';
-import type { TransactionId } from '../../../common/contract/transactions.js';
-import type { FairBudget, MemoryAccount } from '../../../common/memory/fair-budget.js';
-import type { Cursor, ManagedLedger } from '../../../storage/managed-ledger-api.js';
-import type { CompactedView } from './compacted-view.js';
-import type { TailFeed } from './tail-feed.js';
-import type { TopicIndex } from './topic-index.js';
+import type { TopicLimits } from '../../../cluster/policies/topic-limits.ts';
+import type { Account, Accounts } from '../../../common/contract/accounts.ts';
+import type { DeadLetterPublisher } from '../../../common/contract/dead-letters.ts';
+import type { InitialPosition, SeekTarget } from '../../../common/contract/topic.ts';
+import type { Traffic } from '../../../common/contract/traffic.ts';
+import type { TransactionId } from '../../../common/contract/transactions.ts';
+import type { FairBudget, MemoryAccount } from '../../../common/memory/fair-budget.ts';
+import type { Cursor, ManagedLedger } from '../../../storage/managed-ledger-api.ts';
+import type { CompactedView } from './compacted-view.ts';
+import type { TailFeed } from './tail-feed.ts';
+import type { TopicIndex } from './topic-index.ts';
 
 export interface DispatchLimits {
   /** Entries of a first read; a backlog raises it tenfold. */

@@ -1,13 +1,13 @@
 import { comparePositions, type Position } from '@daybook/proto';
 import type { Timer } from '@daybook/runtime';
 import { eachInSteps, inSlices } from '@daybook/runtime/internal';
-import type { Work } from '../../../common/contract/work.js';
-import { Subject, type Term } from '../../../common/filters/message-filter.js';
-import { eachMessage, readUnpacked } from '../../../common/payloads/unpack.js';
-import type { ManagedLedger, StoredEntry } from '../../../storage/managed-ledger-api.js';
-import { lastStable } from '../../../storage/visibility.js';
-import { DecodedEntry } from '../base/decoded-entry.js';
-import { TermIndex } from './term-index.js';
+import type { Work } from '../../../common/contract/work.ts';
+import { Subject, type Term } from '../../../common/filters/message-filter.ts';
+import { eachMessage, readUnpacked } from '../../../common/payloads/unpack.ts';
+import type { ManagedLedger, StoredEntry } from '../../../storage/managed-ledger-api.ts';
+import { lastStable } from '../../../storage/visibility.ts';
+import { DecodedEntry } from '../base/decoded-entry.ts';
+import { TermIndex } from './term-index.ts';
 
 const readLimits = { entriesMax: 100, bytesMax: 256 * 1024 };
 const readersPerStep = 50;

@@ -1,4 +1,4 @@
-import type { Field, Subject, Term } from '../../../common/filters/message-filter.js';
+import type { Field, Subject, Term } from '../../../common/filters/message-filter.ts';
 
 /** Finds the items whose terms a message has, without visiting the others. */
 export class TermIndex<T> {

@@ -1,16 +1,16 @@
 import { comparePositions, type EntryId, type Position } from '@daybook/proto';
 import type { Logger, Timer } from '@daybook/runtime';
 import { within } from '@daybook/runtime/internal';
-import type { Account } from '../../../common/contract/accounts.js';
-import type { Found, Search } from '../../../common/contract/log-index.js';
-import { type ManagedLedger, precedesTrimmed, type StoredEntry } from '../../../storage/managed-ledger-api.js';
-import type { ReadLimits } from '../../../storage/read/read-ahead-cache.js';
-import { type IndexBlock, PageCache } from './index-block.js';
-import { IndexBlocks, type IndexBlocksParts } from './index-blocks.js';
-import { anyTerm, hashOf, offsetsWith } from './index-pages.js';
-import { IndexStore, indexKey } from './index-store.js';
-import { anyEntry } from './log-walk.js';
-import { readPositions } from './read-positions.js';
+import type { Account } from '../../../common/contract/accounts.ts';
+import type { Found, Search } from '../../../common/contract/log-index.ts';
+import { type ManagedLedger, precedesTrimmed, type StoredEntry } from '../../../storage/managed-ledger-api.ts';
+import type { ReadLimits } from '../../../storage/read/read-ahead-cache.ts';
+import { type IndexBlock, PageCache } from './index-block.ts';
+import { IndexBlocks, type IndexBlocksParts } from './index-blocks.ts';
+import { anyTerm, hashOf, offsetsWith } from './index-pages.ts';
+import { IndexStore, indexKey } from './index-store.ts';
+import { anyEntry } from './log-walk.ts';
+import { readPositions } from './read-positions.ts';
 
 /** New entries are indexed while the tail cache still has them. */
 const followDelayMs = 250;

@@ -1,5 +1,5 @@
 import { comparePositions, type Position } from '@daybook/proto';
-import { beforeAll, type Cursor, keepsTrimmedKey, type ManagedLedger, precedesTrimmed } from '../../../storage/managed-ledger-api.js';
+import { beforeAll, type Cursor, keepsTrimmedKey, type ManagedLedger, precedesTrimmed } from '../../../storage/managed-ledger-api.ts';
 
 /* The cursor properties of a subscription that reads compacted. They are durable together with its acknowledgements. Persisted. */
 

@@ -1,6 +1,6 @@
 import t from 'tap';
-import type { SubscriptionType } from '../../../common/contract/topic.js';
-import { names, TopicWorld } from './topic-world.js';
+import type { SubscriptionType } from '../../../common/contract/topic.ts';
+import { names, TopicWorld } from './topic-world.ts';
 
 /** What every dispatcher has to do, whatever its type: run it from the test of each. Messages go through the whole subscription. */
 export function dispatcherConformance(type: SubscriptionType): void {

@@ -1,6 +1,6 @@
 import { encodeMessage, joinBatch, type KeyValue } from '@daybook/proto';
 import { below, type Random } from '@daybook/runtime';
-import { type MessageFilter, Subject } from '../../../common/filters/message-filter.js';
+import { type MessageFilter, Subject } from '../../../common/filters/message-filter.ts';
 
 export interface KeyedMessage {
   readonly partitionKey?: string;

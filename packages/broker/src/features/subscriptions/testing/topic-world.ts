@@ -3,13 +3,13 @@ import { MemoryTree } from '@daybook/metadata';
 import { decodeMessage, MessageEncoder, managedLedgerName, type OutgoingMessage, type Position, type TopicName } from '@daybook/proto';
 import { errorCode, silentLogger, type Timer } from '@daybook/runtime';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
-import type { Policies } from '../../../cluster/policies/namespace-policies.js';
-import { brokerPolicies } from '../../../cluster/policies/policy-table.js';
-import type { TopicLimits } from '../../../cluster/policies/topic-limits.js';
-import { brokerConfigSchema } from '../../../common/config/config.js';
-import { Accounts } from '../../../common/contract/accounts.js';
-import type { DeadLetterPublisher } from '../../../common/contract/dead-letters.js';
-import { topicErrors } from '../../../common/contract/errors.js';
+import type { Policies } from '../../../cluster/policies/namespace-policies.ts';
+import { brokerPolicies } from '../../../cluster/policies/policy-table.ts';
+import type { TopicLimits } from '../../../cluster/policies/topic-limits.ts';
+import { brokerConfigSchema } from '../../../common/config/config.ts';
+import { Accounts } from '../../../common/contract/accounts.ts';
+import type { DeadLetterPublisher } from '../../../common/contract/dead-letters.ts';
+import { topicErrors } from '../../../common/contract/errors.ts';
 import type {
   Caller,
   ConsumerSession,
@@ -20,16 +20,16 @@ import type {
   SubscribeOptions,
   TopicConsumer,
   TopicProducer,
-} from '../../../common/contract/topic.js';
-import { FairBudget } from '../../../common/memory/fair-budget.js';
-import type { ManagedLedger, ManagedLedgerOptions } from '../../../storage/managed-ledger-api.js';
-import type { ManagedLedgers } from '../../../storage/managed-ledgers.js';
-import { createManagedLedgers } from '../../../storage/managed-ledgers.js';
-import { newRecordCache } from '../../../storage/records/record-log.js';
-import type { TopicHost } from '../../../topics/base/topic-host.js';
-import { PersistentTopic } from '../../../topics/topic/persistent-topic.js';
-import { LocalDeadLetterPublisher } from '../../dead-letters/dead-letter-publisher.js';
-import type { DispatchLimits } from '../reading/subscription-parts.js';
+} from '../../../common/contract/topic.ts';
+import { FairBudget } from '../../../common/memory/fair-budget.ts';
+import type { ManagedLedger, ManagedLedgerOptions } from '../../../storage/managed-ledger-api.ts';
+import type { ManagedLedgers } from '../../../storage/managed-ledgers.ts';
+import { createManagedLedgers } from '../../../storage/managed-ledgers.ts';
+import { newRecordCache } from '../../../storage/records/record-log.ts';
+import type { TopicHost } from '../../../topics/base/topic-host.ts';
+import { PersistentTopic } from '../../../topics/topic/persistent-topic.ts';
+import { LocalDeadLetterPublisher } from '../../dead-letters/dead-letter-publisher.ts';
+import type { DispatchLimits } from '../reading/subscription-parts.ts';
 
 export const testLimits: DispatchLimits = {
   quotaCheckMs: 1000,

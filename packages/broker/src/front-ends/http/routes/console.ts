@@ -3,14 +3,14 @@ import { extname } from 'node:path';
 import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
 import { consoleFolder } from '@daybook/console';
-import { administeredTenants } from '../../../cluster/auth/administered.js';
-import { passes } from '../../../cluster/auth/passes.js';
-import type { Rule } from '../../../common/contract/gate.js';
-import { Refused } from '../../shared/error-mapping.js';
-import { type Answer, answerWith } from '../answer.js';
-import type { Call } from '../call.js';
-import { object, type Routes, tells, text } from '../route.js';
-import type { RouteContext } from './base/route-context.js';
+import { administeredTenants } from '../../../cluster/auth/administered.ts';
+import { passes } from '../../../cluster/auth/passes.ts';
+import type { Rule } from '../../../common/contract/gate.ts';
+import { Refused } from '../../shared/error-mapping.ts';
+import { type Answer, answerWith } from '../answer.ts';
+import type { Call } from '../call.ts';
+import { object, type Routes, tells, text } from '../route.ts';
+import type { RouteContext } from './base/route-context.ts';
 
 const types: Readonly<Record<string, string>> = {
   '.html': 'text/html; charset=utf-8',

@@ -1,7 +1,7 @@
 import { Ajv } from 'ajv';
-import type { DescribedRoute } from '../api-document.js';
-import type { JsonSchema } from '../route.js';
-import { describedRoutes } from './described-routes.js';
+import type { DescribedRoute } from '../api-document.ts';
+import type { JsonSchema } from '../route.ts';
+import { describedRoutes } from './described-routes.ts';
 
 interface Answer {
   readonly status: number;

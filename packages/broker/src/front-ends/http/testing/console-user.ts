@@ -1,7 +1,7 @@
 // biome-ignore lint/correctness/noUndeclaredDependencies: only tests import this file, and the repository's root declares their tools.
 import type { Browser, Locator, Page } from 'playwright-core';
-import { tokenOf } from '../../shared/testing/tokens.js';
-import { look } from './browser.js';
+import { tokenOf } from '../../shared/testing/tokens.ts';
+import { look } from './browser.ts';
 
 export interface ConsoleUser {
   readonly page: Page;

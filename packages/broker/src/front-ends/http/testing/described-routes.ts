@@ -1,7 +1,7 @@
-import { type DescribedRoute, noting } from '../api-document.js';
-import type { RouteSink } from '../route.js';
-import { addRoutes } from '../routes/add-routes.js';
-import type { RouteContext } from '../routes/base/route-context.js';
+import { type DescribedRoute, noting } from '../api-document.ts';
+import type { RouteSink } from '../route.ts';
+import { addRoutes } from '../routes/add-routes.ts';
+import type { RouteContext } from '../routes/base/route-context.ts';
 
 const anything: unknown = new Proxy({}, { get: () => anything });
 

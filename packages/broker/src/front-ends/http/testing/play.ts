@@ -1,4 +1,4 @@
-import { rest } from '../../shared/testing/front-end-under-test.js';
+import { rest } from '../../shared/testing/front-end-under-test.ts';
 
 /** [method, path after /admin/v2/, body, status, what the body matches] in order, against one broker. Texts are Pulsar's where it has one. */
 export type Row = [string, string, string | undefined, number, unknown?];

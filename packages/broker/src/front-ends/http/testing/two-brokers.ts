@@ -1,8 +1,8 @@
 import { type Logger, silentLogger } from '@daybook/runtime';
-import type { BrokerConfig } from '../../../common/config/config.js';
-import type { RestAnswer, UnderTest } from '../../shared/testing/front-end-under-test.js';
-import { frontEndUnderTest, rest, TestClient, TestCluster } from '../../shared/testing/front-end-under-test.js';
-import { as, withTokens } from '../../shared/testing/tokens.js';
+import type { BrokerConfig } from '../../../common/config/config.ts';
+import type { RestAnswer, UnderTest } from '../../shared/testing/front-end-under-test.ts';
+import { frontEndUnderTest, rest, TestClient, TestCluster } from '../../shared/testing/front-end-under-test.ts';
+import { as, withTokens } from '../../shared/testing/tokens.ts';
 
 export interface TwoBrokers {
   /** Owns the namespace `acme/shop`. */

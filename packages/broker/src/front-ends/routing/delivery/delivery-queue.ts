@@ -1,13 +1,13 @@
 import type { StoredMessage, TopicName } from '@daybook/proto';
 import { inOneSlice, recentValues } from '@daybook/runtime/internal';
-import { codecOf, isPlainBatch } from '../../../common/codecs/decompress.js';
-import type { Delivery } from '../../../common/contract/topic.js';
-import type { MemoryAccount } from '../../../common/memory/fair-budget.js';
-import { isSmall, type Unpacked, unpack } from '../../../common/payloads/unpack.js';
-import { positionText } from '../../../storage/managed-ledger-api.js';
-import type { RoutingParts } from '../local-owner.js';
-import type { RoutedConsumer } from '../routed-consumer.js';
-import type { DeliveryWriter, Progress } from './delivery-writer.js';
+import { codecOf, isPlainBatch } from '../../../common/codecs/decompress.ts';
+import type { Delivery } from '../../../common/contract/topic.ts';
+import type { MemoryAccount } from '../../../common/memory/fair-budget.ts';
+import { isSmall, type Unpacked, unpack } from '../../../common/payloads/unpack.ts';
+import { positionText } from '../../../storage/managed-ledger-api.ts';
+import type { RoutingParts } from '../local-owner.ts';
+import type { RoutedConsumer } from '../routed-consumer.ts';
+import type { DeliveryWriter, Progress } from './delivery-writer.ts';
 
 /** What takes about a millisecond to write as JSON: so many properties, or messages of a batch. */
 const valuesAtOnceMax = 500;

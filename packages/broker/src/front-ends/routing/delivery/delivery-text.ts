@@ -1,8 +1,8 @@
 import type { KeyValue } from '@daybook/proto';
-import { isoTime } from '../../../common/codecs/iso-time.js';
-import { encryptionContext } from '../../shared/encryption.js';
-import { jsonText, octets } from '../../shared/octet-texts.js';
-import type { DeliveredMessage } from './delivery-writer.js';
+import { isoTime } from '../../../common/codecs/iso-time.ts';
+import { encryptionContext } from '../../shared/encryption.ts';
+import { jsonText, octets } from '../../shared/octet-texts.ts';
+import type { DeliveredMessage } from './delivery-writer.ts';
 /** The order of the members is Pulsar's; `payload` is the second one, with its name. */
 export function deliveryText(message: DeliveredMessage, payload: string): string {
   const { messageId, properties, publishTimeMs, redeliveryCount, eventTimeMs, partitionKey, metadata } = message;

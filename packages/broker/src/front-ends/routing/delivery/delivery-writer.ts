@@ -1,6 +1,6 @@
 import { type BatchedMessage, type KeyValue, type MessageMetadata, messageIdText, type StoredMessage, type TopicName } from '@daybook/proto';
-import type { Delivery } from '../../../common/contract/topic.js';
-import type { Batch } from '../../../common/payloads/unpack.js';
+import type { Delivery } from '../../../common/contract/topic.ts';
+import type { Batch } from '../../../common/payloads/unpack.ts';
 
 /** A larger payload is encoded anew for each consumer, and so is a later message of a batch. */
 const sharedBytesMax = 256 * 1024;

@@ -1,12 +1,12 @@
 import type { TopicName } from '@daybook/proto';
 import { messageIdForms } from '@daybook/proto/browser';
-import { gapBefore, type HistoryMatch } from '../../../common/contract/history.js';
-import { positionText } from '../../../storage/managed-ledger-api.js';
-import { Refused } from '../../shared/error-mapping.js';
-import { type ClientMessageId, cursorText, parseMessageId } from '../../shared/message-id-text.js';
-import { type Cursors, cursorsAt, HistoryWalk } from './history-walk.js';
-import { countIn, identityMark, listIn } from './reader-start.js';
-import { numberOf, type RequestContext, StoredTopic } from './stored-topic.js';
+import { gapBefore, type HistoryMatch } from '../../../common/contract/history.ts';
+import { positionText } from '../../../storage/managed-ledger-api.ts';
+import { Refused } from '../../shared/error-mapping.ts';
+import { type ClientMessageId, cursorText, parseMessageId } from '../../shared/message-id-text.ts';
+import { type Cursors, cursorsAt, HistoryWalk } from './history-walk.ts';
+import { countIn, identityMark, listIn } from './reader-start.ts';
+import { numberOf, type RequestContext, StoredTopic } from './stored-topic.ts';
 
 const defaultCount = 50;
 

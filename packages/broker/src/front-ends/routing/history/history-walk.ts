@@ -1,8 +1,8 @@
-import type { TopicRef } from '../../../common/contract/calls.js';
-import { gapAfter, type HistoryMatch, historyLimits, type Selection } from '../../../common/contract/history.js';
-import type { ScanCursor } from '../../../common/contract/scan.js';
-import { ancestorsOf, descendantsOf } from '../../../common/rules/segment-layout.js';
-import { numberOf, type StoredTopic } from './stored-topic.js';
+import type { TopicRef } from '../../../common/contract/calls.ts';
+import { gapAfter, type HistoryMatch, historyLimits, type Selection } from '../../../common/contract/history.ts';
+import type { ScanCursor } from '../../../common/contract/scan.ts';
+import { ancestorsOf, descendantsOf } from '../../../common/rules/segment-layout.ts';
+import { numberOf, type StoredTopic } from './stored-topic.ts';
 
 /** After every message of every log. */
 export const afterAll = { ledgerId: Number.MAX_SAFE_INTEGER, entryId: 0, index: 0 } as ScanCursor;

@@ -1,9 +1,9 @@
 import { encodeMessage, joinBatch, parseTopicName } from '@daybook/proto';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { historyLimits } from '../../../common/contract/history.js';
-import { scanLimits } from '../../../common/contract/scan.js';
-import { frontEndUnderTest, rest, TestClient } from '../../shared/testing/front-end-under-test.js';
+import { historyLimits } from '../../../common/contract/history.ts';
+import { scanLimits } from '../../../common/contract/scan.ts';
+import { frontEndUnderTest, rest, TestClient } from '../../shared/testing/front-end-under-test.ts';
 
 const namespace = 'persistent/public/default';
 const owner = await frontEndUnderTest(t);

@@ -1,8 +1,8 @@
 import { comparePositions, type Position } from '@daybook/proto';
-import { gapAfter, gapBefore, historyLimits } from '../../../common/contract/history.js';
-import type { ScanCursor } from '../../../common/contract/scan.js';
-import { type Cursors, cursorsAt, HistoryWalk, type Walked } from './history-walk.js';
-import { numberOf, type StoredTopic } from './stored-topic.js';
+import { gapAfter, gapBefore, historyLimits } from '../../../common/contract/history.ts';
+import type { ScanCursor } from '../../../common/contract/scan.ts';
+import { type Cursors, cursorsAt, HistoryWalk, type Walked } from './history-walk.ts';
+import { numberOf, type StoredTopic } from './stored-topic.ts';
 
 export interface LastMessages {
   /** The oldest is the first. */

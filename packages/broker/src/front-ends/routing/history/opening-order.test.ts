@@ -1,5 +1,5 @@
 import t from 'tap';
-import { OpeningOrder } from './opening-order.js';
+import { OpeningOrder } from './opening-order.ts';
 
 /** Ledger N is in partition N, and `1:5` names an entry. */
 function orderOf(...names: string[]) {

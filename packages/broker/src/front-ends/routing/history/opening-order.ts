@@ -1,6 +1,6 @@
 import { comparePositions, type Position, type TopicName } from '@daybook/proto';
 import type { Clock, Timer } from '@daybook/runtime';
-import type { Delivery } from '../../../common/contract/topic.js';
+import type { Delivery } from '../../../common/contract/topic.ts';
 
 /** The order is given up if its next message takes longer: it may have been deleted, or the client's window may be full. */
 const stallMaxMs = 5000;

@@ -1,14 +1,14 @@
 import { decodeMessageIdText, type TopicName } from '@daybook/proto';
-import { parseOffsetTime } from '../../../common/codecs/iso-time.js';
-import type { TopicRef } from '../../../common/contract/calls.js';
-import { gapBefore, historyLimits, idBefore } from '../../../common/contract/history.js';
-import type { InitialPosition, MessageIds, SeekTarget } from '../../../common/contract/topic.js';
-import { descendantsOf } from '../../../common/rules/segment-layout.js';
-import { Refused } from '../../shared/error-mapping.js';
-import { type ClientMessageId, parseMessageId } from '../../shared/message-id-text.js';
-import { lastMessages, oldestBefore } from './last-messages.js';
-import type { Order } from './opening-order.js';
-import { numberOf, type RequestContext, StoredTopic } from './stored-topic.js';
+import { parseOffsetTime } from '../../../common/codecs/iso-time.ts';
+import type { TopicRef } from '../../../common/contract/calls.ts';
+import { gapBefore, historyLimits, idBefore } from '../../../common/contract/history.ts';
+import type { InitialPosition, MessageIds, SeekTarget } from '../../../common/contract/topic.ts';
+import { descendantsOf } from '../../../common/rules/segment-layout.ts';
+import { Refused } from '../../shared/error-mapping.ts';
+import { type ClientMessageId, parseMessageId } from '../../shared/message-id-text.ts';
+import { lastMessages, oldestBefore } from './last-messages.ts';
+import type { Order } from './opening-order.ts';
+import { numberOf, type RequestContext, StoredTopic } from './stored-topic.ts';
 
 /** A `messageId` that defers to `last` or `startTime`. A broker that would ignore those refuses it. */
 const byOption = 'by-option';

@@ -1,18 +1,18 @@
 import type { TopicName } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
-import type { BrokerApi } from '../../../admin/broker-api.js';
-import type { BodyOf, ResultOf, TopicRef } from '../../../common/contract/calls.js';
-import { topicErrors } from '../../../common/contract/errors.js';
-import type { InboxCalls } from '../../../common/contract/history.js';
-import { type HistoryCalls, historyLimits } from '../../../common/contract/history.js';
-import type { Layout } from '../../../common/contract/scalable-topics.js';
-import type { Caller } from '../../../common/contract/topic.js';
-import { partitionRefs } from '../../../common/contract/topic-groups.js';
-import { completed } from '../../../common/rules/segment-layout.js';
-import { Refused } from '../../shared/error-mapping.js';
-import type { ClientMessageId } from '../../shared/message-id-text.js';
-import { findPartitioned } from '../../shared/scalable-for-client.js';
-import { topicIdentity } from '../topic-origin.js';
+import type { BrokerApi } from '../../../admin/broker-api.ts';
+import type { BodyOf, ResultOf, TopicRef } from '../../../common/contract/calls.ts';
+import { topicErrors } from '../../../common/contract/errors.ts';
+import type { InboxCalls } from '../../../common/contract/history.ts';
+import { type HistoryCalls, historyLimits } from '../../../common/contract/history.ts';
+import type { Layout } from '../../../common/contract/scalable-topics.ts';
+import type { Caller } from '../../../common/contract/topic.ts';
+import { partitionRefs } from '../../../common/contract/topic-groups.ts';
+import { completed } from '../../../common/rules/segment-layout.ts';
+import { Refused } from '../../shared/error-mapping.ts';
+import type { ClientMessageId } from '../../shared/message-id-text.ts';
+import { findPartitioned } from '../../shared/scalable-for-client.ts';
+import { topicIdentity } from '../topic-origin.ts';
 
 const callsAtOnceMax = 16;
 /** How long a call waits for a topic that is changing owners. Clients try again. */

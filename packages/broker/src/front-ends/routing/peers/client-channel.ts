@@ -1,8 +1,8 @@
-import type { Turn } from '../../shared/earlier-sessions.js';
-import { Refused } from '../../shared/error-mapping.js';
-import { type Attachment, type Ending, ownerLost } from '../topic-owner.js';
-import type { Channel, PeerConnection } from './peer-connection.js';
-import { type Body, type Handlers, type MessageName, type OpenChannel, type Result, serviceChannel } from './peer-messages.js';
+import type { Turn } from '../../shared/earlier-sessions.ts';
+import { Refused } from '../../shared/error-mapping.ts';
+import { type Attachment, type Ending, ownerLost } from '../topic-owner.ts';
+import type { Channel, PeerConnection } from './peer-connection.ts';
+import { type Body, type Handlers, type MessageName, type OpenChannel, type Result, serviceChannel } from './peer-messages.ts';
 
 const openTimeoutMs = 5000;
 

@@ -1,12 +1,12 @@
 import type { Socket } from 'node:net';
 import { decodePulsarFrame, encodePulsarFrame } from '@daybook/proto';
 import { DaybookError, type Timer } from '@daybook/runtime';
-import type { Delivery } from '../../../common/contract/topic.js';
-import { FairBudget } from '../../../common/memory/fair-budget.js';
-import { type FrameHandler, FrameSocket } from '../../../common/sockets/frame-socket.js';
-import { Refused } from '../../shared/error-mapping.js';
-import type { RoutingParts } from '../local-owner.js';
-import { ownerLost } from '../topic-owner.js';
+import type { Delivery } from '../../../common/contract/topic.ts';
+import { FairBudget } from '../../../common/memory/fair-budget.ts';
+import { type FrameHandler, FrameSocket } from '../../../common/sockets/frame-socket.ts';
+import { Refused } from '../../shared/error-mapping.ts';
+import type { RoutingParts } from '../local-owner.ts';
+import { ownerLost } from '../topic-owner.ts';
 import {
   type Body,
   fromWireError,
@@ -16,8 +16,8 @@ import {
   serviceChannel,
   toWireError,
   type WireError,
-} from './peer-messages.js';
-import { SharedDeliveriesOut } from './shared-deliveries.js';
+} from './peer-messages.ts';
+import { SharedDeliveriesOut } from './shared-deliveries.ts';
 
 const pingMs = 15_000;
 const silentPingsMax = 3;

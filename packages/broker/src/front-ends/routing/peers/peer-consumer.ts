@@ -1,13 +1,13 @@
 import type { Position } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
-import type { Failure } from '../../../common/contract/dead-letters.js';
-import type { Attempt, WorkerReport } from '../../../common/contract/jobs.js';
-import type { Delivery, MessageIds, NextAttempt, SeekTarget, SubscribeOptions, UndeliverableReport } from '../../../common/contract/topic.js';
-import { Prefetch } from '../prefetch.js';
-import type { ConsumerListener, PartitionConsumer, Question } from '../topic-owner.js';
-import type { ClientChannel } from './client-channel.js';
-import { FrameBatch } from './frame-batch.js';
-import { deliveryOf, deliveryWindowBytes, type Handlers, toWireId, type WireId } from './peer-messages.js';
+import type { Failure } from '../../../common/contract/dead-letters.ts';
+import type { Attempt, WorkerReport } from '../../../common/contract/jobs.ts';
+import type { Delivery, MessageIds, NextAttempt, SeekTarget, SubscribeOptions, UndeliverableReport } from '../../../common/contract/topic.ts';
+import { Prefetch } from '../prefetch.ts';
+import type { ConsumerListener, PartitionConsumer, Question } from '../topic-owner.ts';
+import type { ClientChannel } from './client-channel.ts';
+import { FrameBatch } from './frame-batch.ts';
+import { deliveryOf, deliveryWindowBytes, type Handlers, toWireId, type WireId } from './peer-messages.ts';
 
 /** A consumer of another broker's topic. `served-consumer.ts` is the other end. */
 export class PeerConsumer implements PartitionConsumer {

@@ -1,9 +1,9 @@
 import type { EntryId, LedgerId, Position } from '@daybook/proto';
 import { DaybookError, type Retry } from '@daybook/runtime';
-import type { CallRequest } from '../../../common/contract/calls.js';
-import type { Failure } from '../../../common/contract/dead-letters.js';
-import type { StoredId } from '../../../common/contract/idempotency.js';
-import type { Attempt, WorkerNotice, WorkerReport } from '../../../common/contract/jobs.js';
+import type { CallRequest } from '../../../common/contract/calls.ts';
+import type { Failure } from '../../../common/contract/dead-letters.ts';
+import type { StoredId } from '../../../common/contract/idempotency.ts';
+import type { Attempt, WorkerNotice, WorkerReport } from '../../../common/contract/jobs.ts';
 import type {
   Caller,
   Delivery,
@@ -13,13 +13,13 @@ import type {
   SeekTarget,
   SubscribeOptions,
   UndeliverableReport,
-} from '../../../common/contract/topic.js';
-import { EntryDelivery } from '../../../features/subscriptions/base/consumer.js';
-import type { StoredEntry } from '../../../storage/managed-ledger-api.js';
-import type { Turn } from '../../shared/earlier-sessions.js';
-import { Refused } from '../../shared/error-mapping.js';
-import type { PresenceReceipt, PresenceUpdate } from '../../shared/presence-update.js';
-import type { Ending, ProducerRequest, Question } from '../topic-owner.js';
+} from '../../../common/contract/topic.ts';
+import { EntryDelivery } from '../../../features/subscriptions/base/consumer.ts';
+import type { StoredEntry } from '../../../storage/managed-ledger-api.ts';
+import type { Turn } from '../../shared/earlier-sessions.ts';
+import { Refused } from '../../shared/error-mapping.ts';
+import type { PresenceReceipt, PresenceUpdate } from '../../shared/presence-update.ts';
+import type { Ending, ProducerRequest, Question } from '../topic-owner.ts';
 
 /** Brokers reach each other through their HTTP ports, which already have TLS and failure detection. */
 export const peerPath = '/ws/internal/peer';

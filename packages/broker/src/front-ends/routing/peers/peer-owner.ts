@@ -1,10 +1,10 @@
-import type { SubscribeOptions } from '../../../common/contract/topic.js';
-import type { Turn } from '../../shared/earlier-sessions.js';
-import type { Attachment, ConsumerListener, ProducerListener, ProducerRequest, TopicOwner } from '../topic-owner.js';
-import { ClientChannel } from './client-channel.js';
-import type { PeerConnection } from './peer-connection.js';
-import { PeerConsumer } from './peer-consumer.js';
-import { PeerProducer } from './peer-producer.js';
+import type { SubscribeOptions } from '../../../common/contract/topic.ts';
+import type { Turn } from '../../shared/earlier-sessions.ts';
+import type { Attachment, ConsumerListener, ProducerListener, ProducerRequest, TopicOwner } from '../topic-owner.ts';
+import { ClientChannel } from './client-channel.ts';
+import type { PeerConnection } from './peer-connection.ts';
+import { PeerConsumer } from './peer-consumer.ts';
+import { PeerProducer } from './peer-producer.ts';
 
 /** Attaches one client to the topics of another broker, with a channel for each. */
 export class PeerOwner implements TopicOwner {

@@ -1,10 +1,10 @@
-import type { MessageFacts } from '../../../common/contract/topic.js';
-import type { Ending, PartitionProducer, ProducerListener } from '../topic-owner.js';
-import { publishOverheadBytes } from '../topic-owner.js';
-import type { ClientChannel } from './client-channel.js';
-import { FrameBatch } from './frame-batch.js';
-import type { Body, Handlers } from './peer-messages.js';
-import { fromWireError } from './peer-messages.js';
+import type { MessageFacts } from '../../../common/contract/topic.ts';
+import type { Ending, PartitionProducer, ProducerListener } from '../topic-owner.ts';
+import { publishOverheadBytes } from '../topic-owner.ts';
+import type { ClientChannel } from './client-channel.ts';
+import { FrameBatch } from './frame-batch.ts';
+import type { Body, Handlers } from './peer-messages.ts';
+import { fromWireError } from './peer-messages.ts';
 
 /** Bounds what the owner buffers for a producer whose topic is blocked. */
 const inFlightBytesMax = 2 * 1024 * 1024;

@@ -1,16 +1,16 @@
 import type { Socket } from 'node:net';
 import { parseTopicName } from '@daybook/proto';
-import { topicErrors } from '../../../common/contract/errors.js';
-import type { EarlierSessions } from '../../shared/earlier-sessions.js';
-import { Refused } from '../../shared/error-mapping.js';
-import type { RoutingParts } from '../local-owner.js';
-import type { RoutesOptions } from '../routes.js';
-import { type Ending, ownerLost } from '../topic-owner.js';
-import { PeerConnection } from './peer-connection.js';
-import { type Handlers, type OpenChannel, serviceChannel } from './peer-messages.js';
-import type { ServedChannel, ServedSession } from './served-channel.js';
-import { ServedConsumer } from './served-consumer.js';
-import { ServedProducer } from './served-producer.js';
+import { topicErrors } from '../../../common/contract/errors.ts';
+import type { EarlierSessions } from '../../shared/earlier-sessions.ts';
+import { Refused } from '../../shared/error-mapping.ts';
+import type { RoutingParts } from '../local-owner.ts';
+import type { RoutesOptions } from '../routes.ts';
+import { type Ending, ownerLost } from '../topic-owner.ts';
+import { PeerConnection } from './peer-connection.ts';
+import { type Handlers, type OpenChannel, serviceChannel } from './peer-messages.ts';
+import type { ServedChannel, ServedSession } from './served-channel.ts';
+import { ServedConsumer } from './served-consumer.ts';
+import { ServedProducer } from './served-producer.ts';
 
 const replaced: Ending = { kind: 'serviceRestart', reason: 'a newer connection of this client has replaced this one' };
 

@@ -1,13 +1,13 @@
 import type { TopicName } from '@daybook/proto';
-import type { Turn } from '../../shared/earlier-sessions.js';
-import { Refused } from '../../shared/error-mapping.js';
-import type { Forwarder } from '../../shared/forward.js';
-import type { RoutingParts } from '../local-owner.js';
-import type { TopicOwner } from '../topic-owner.js';
-import { type CallOptions, PeerConnection } from './peer-connection.js';
-import { type Body, type Handlers, type MessageName, peerPath, type Result, serviceChannel } from './peer-messages.js';
-import { PeerOwner } from './peer-owner.js';
-import { SharedDeliveriesIn } from './shared-deliveries.js';
+import type { Turn } from '../../shared/earlier-sessions.ts';
+import { Refused } from '../../shared/error-mapping.ts';
+import type { Forwarder } from '../../shared/forward.ts';
+import type { RoutingParts } from '../local-owner.ts';
+import type { TopicOwner } from '../topic-owner.ts';
+import { type CallOptions, PeerConnection } from './peer-connection.ts';
+import { type Body, type Handlers, type MessageName, peerPath, type Result, serviceChannel } from './peer-messages.ts';
+import { PeerOwner } from './peer-owner.ts';
+import { SharedDeliveriesIn } from './shared-deliveries.ts';
 
 const callTimeoutMs = 60_000;
 

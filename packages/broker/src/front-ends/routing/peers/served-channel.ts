@@ -1,7 +1,7 @@
-import type { Delivery } from '../../../common/contract/topic.js';
-import type { Opening } from '../routes.js';
-import type { Ending } from '../topic-owner.js';
-import type { Body, Handlers, MessageName } from './peer-messages.js';
+import type { Delivery } from '../../../common/contract/topic.ts';
+import type { Opening } from '../routes.ts';
+import type { Ending } from '../topic-owner.ts';
+import type { Body, Handlers, MessageName } from './peer-messages.ts';
 
 /** The owner's end of a channel. */
 export interface ServedChannel {

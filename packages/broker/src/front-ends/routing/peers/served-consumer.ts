@@ -1,16 +1,16 @@
 import type { Position, TopicName } from '@daybook/proto';
-import type { WorkerNotice } from '../../../common/contract/jobs.js';
-import type { Delivery, InitialPosition, SubscribeOptions } from '../../../common/contract/topic.js';
-import { ClientOrigins } from '../client-origins.js';
-import type { ConsumerClient } from '../consumer-client.js';
-import type { TopicStart } from '../reader-position.js';
-import { RoutedConsumer } from '../routed-consumer.js';
-import type { Opening, RoutesOptions } from '../routes.js';
-import { isOrigin } from '../topic-origin.js';
-import type { Ending } from '../topic-owner.js';
-import { FrameBatch } from './frame-batch.js';
-import { deliveryWindowBytes, fromWireId, type Handlers, toWireDelivery } from './peer-messages.js';
-import type { ServedChannel, ServedSession } from './served-channel.js';
+import type { WorkerNotice } from '../../../common/contract/jobs.ts';
+import type { Delivery, InitialPosition, SubscribeOptions } from '../../../common/contract/topic.ts';
+import { ClientOrigins } from '../client-origins.ts';
+import type { ConsumerClient } from '../consumer-client.ts';
+import type { TopicStart } from '../reader-position.ts';
+import { RoutedConsumer } from '../routed-consumer.ts';
+import type { Opening, RoutesOptions } from '../routes.ts';
+import { isOrigin } from '../topic-origin.ts';
+import type { Ending } from '../topic-owner.ts';
+import { FrameBatch } from './frame-batch.ts';
+import { deliveryWindowBytes, fromWireId, type Handlers, toWireDelivery } from './peer-messages.ts';
+import type { ServedChannel, ServedSession } from './served-channel.ts';
 
 /** Consumes a topic of this broker for a client of another one. */
 export class ServedConsumer implements ServedSession, ConsumerClient {

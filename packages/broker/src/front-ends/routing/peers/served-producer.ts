@@ -1,11 +1,11 @@
 import { decodeMessage, type EntryId, type LedgerId, type StoredMessage } from '@daybook/proto';
-import type { StoredId } from '../../../common/contract/idempotency.js';
-import { type ProducerClient, RoutedProducer } from '../routed-producer.js';
-import type { Opening, RoutesOptions } from '../routes.js';
-import type { Ending, ProducerRequest } from '../topic-owner.js';
-import { FrameBatch } from './frame-batch.js';
-import { type Handlers, type Outcome, toWireError } from './peer-messages.js';
-import type { ServedChannel, ServedSession } from './served-channel.js';
+import type { StoredId } from '../../../common/contract/idempotency.ts';
+import { type ProducerClient, RoutedProducer } from '../routed-producer.ts';
+import type { Opening, RoutesOptions } from '../routes.ts';
+import type { Ending, ProducerRequest } from '../topic-owner.ts';
+import { FrameBatch } from './frame-batch.ts';
+import { type Handlers, type Outcome, toWireError } from './peer-messages.ts';
+import type { ServedChannel, ServedSession } from './served-channel.ts';
 
 /** Publishes to a topic of this broker for a client of another one. While the topic is blocked, entries wait here. */
 export class ServedProducer implements ServedSession, ProducerClient<number> {

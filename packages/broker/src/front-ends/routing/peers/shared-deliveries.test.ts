@@ -3,9 +3,9 @@ import { type Position, parseTopicName } from '@daybook/proto';
 import { RealClock } from '@daybook/runtime/real';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { EntryDelivery } from '../../../features/subscriptions/base/consumer.js';
-import { frontEndUnderTest, rest, TestClient } from '../../shared/testing/front-end-under-test.js';
-import { SharedDeliveriesIn, SharedDeliveriesOut } from './shared-deliveries.js';
+import { EntryDelivery } from '../../../features/subscriptions/base/consumer.ts';
+import { frontEndUnderTest, rest, TestClient } from '../../shared/testing/front-end-under-test.ts';
+import { SharedDeliveriesIn, SharedDeliveriesOut } from './shared-deliveries.ts';
 
 t.test('an entry is delivered in many frames → it crosses once while the other broker keeps it, and again afterwards', async (t) => {
   const incoming = new SharedDeliveriesIn();

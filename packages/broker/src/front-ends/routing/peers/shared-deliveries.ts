@@ -1,9 +1,9 @@
 import type { Clock } from '@daybook/runtime';
 import { flushAtEndOfTurn, Queue } from '@daybook/runtime/internal';
-import type { Delivery } from '../../../common/contract/topic.js';
-import { DecodedEntry } from '../../../features/subscriptions/base/decoded-entry.js';
-import type { StoredEntry } from '../../../storage/managed-ledger-api.js';
-import { deliveryOf, type SharedFrame, toWireDelivery, type WireDelivery } from './peer-messages.js';
+import type { Delivery } from '../../../common/contract/topic.ts';
+import { DecodedEntry } from '../../../features/subscriptions/base/decoded-entry.ts';
+import type { StoredEntry } from '../../../storage/managed-ledger-api.ts';
+import { deliveryOf, type SharedFrame, toWireDelivery, type WireDelivery } from './peer-messages.ts';
 
 // The entries that a topic's feed offers to many consumers cross a connection once. They get serial numbers, and the other broker keeps
 // the latest ones, because a large audience is served over several turns.

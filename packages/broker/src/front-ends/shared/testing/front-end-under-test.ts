@@ -7,12 +7,12 @@ import { type Clock, type Logger, silentLogger } from '@daybook/runtime';
 import { type CertificateFiles, RealClock, RealRandom } from '@daybook/runtime/real';
 import { freePort } from '@daybook/runtime/testing';
 import { WebSocket } from 'ws';
-import { type Broker, openBroker } from '../../../broker.js';
-import { type BrokerConfig, brokerConfigSchema } from '../../../common/config/config.js';
-import { type FrontEnd, type FrontEndOptions, startFrontEnd } from '../../../start-front-end.js';
-import { checkAnswer } from '../../http/testing/check-answer.js';
-import { Peers } from '../../routing/peers/peers.js';
-import { Forwarder } from '../forward.js';
+import { type Broker, openBroker } from '../../../broker.ts';
+import { type BrokerConfig, brokerConfigSchema } from '../../../common/config/config.ts';
+import { type FrontEnd, type FrontEndOptions, startFrontEnd } from '../../../start-front-end.ts';
+import { checkAnswer } from '../../http/testing/check-answer.ts';
+import { Peers } from '../../routing/peers/peers.ts';
+import { Forwarder } from '../forward.ts';
 
 const realClock = new RealClock();
 

@@ -4,7 +4,7 @@ import { createServer, type IncomingMessage, type RequestListener, type ServerRe
 import type { AddressInfo } from 'node:net';
 // biome-ignore lint/correctness/noUndeclaredDependencies: only tests import this file, and the repository's root declares their tools.
 import type { Configuration, JWK, default as Provider } from 'oidc-provider';
-import type { BrokerConfig } from '../../../common/config/config.js';
+import type { BrokerConfig } from '../../../common/config/config.ts';
 
 export interface ProviderOptions {
   /** Besides the loopback URI of `daybook login`. */

@@ -1,5 +1,5 @@
 import { RealClock } from '@daybook/runtime/real';
-import { rest, TestClient } from './front-end-under-test.js';
+import { rest, TestClient } from './front-end-under-test.ts';
 
 const namespace = 'shop/production';
 export const ordersTopic = `persistent://${namespace}/orders`;

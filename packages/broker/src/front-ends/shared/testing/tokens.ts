@@ -1,5 +1,5 @@
 import { type JWTPayload, SignJWT } from 'jose';
-import type { BrokerConfig } from '../../../common/config/config.js';
+import type { BrokerConfig } from '../../../common/config/config.ts';
 
 const secret = Buffer.alloc(32, 'of tests');
 

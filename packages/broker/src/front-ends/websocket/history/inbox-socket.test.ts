@@ -1,5 +1,5 @@
 import t from 'tap';
-import { frontEndUnderTest, rest, TestClient } from '../../shared/testing/front-end-under-test.js';
+import { frontEndUnderTest, rest, TestClient } from '../../shared/testing/front-end-under-test.ts';
 
 const topic = 'persistent/public/default/inbox';
 

@@ -1,9 +1,9 @@
-import { type PageRequest, readPage } from '../../routing/history/history-page.js';
-import { octets } from '../../shared/octet-texts.js';
-import { gapNotice } from '../answer-frames.js';
-import type { SessionParts } from '../session-parts.js';
-import type { ConsumerParameters } from '../session-request.js';
-import type { SessionHandler } from '../session-socket.js';
+import { type PageRequest, readPage } from '../../routing/history/history-page.ts';
+import { octets } from '../../shared/octet-texts.ts';
+import { gapNotice } from '../answer-frames.ts';
+import type { SessionParts } from '../session-parts.ts';
+import type { ConsumerParameters } from '../session-request.ts';
+import type { SessionHandler } from '../session-socket.ts';
 
 /** The client closes the session, so that a close cannot overtake the page. */
 const idle: SessionHandler = { isReady: true, message() {}, binaryMessage() {}, tooLargeMessage() {}, writable() {}, closed() {} };

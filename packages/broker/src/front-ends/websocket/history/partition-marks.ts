@@ -1,10 +1,10 @@
 import type { Clock } from '@daybook/runtime';
-import type { TopicRef } from '../../../common/contract/calls.js';
-import { type HistoryStep, type InboxSelection, inboxLimits, type UnreadChanges } from '../../../common/contract/history.js';
-import type { ScanCursor } from '../../../common/contract/scan.js';
-import { afterAll } from '../../routing/history/history-walk.js';
-import { numberOf, type StoredTopic } from '../../routing/history/stored-topic.js';
-import { idText } from '../../shared/message-id-text.js';
+import type { TopicRef } from '../../../common/contract/calls.ts';
+import { type HistoryStep, type InboxSelection, inboxLimits, type UnreadChanges } from '../../../common/contract/history.ts';
+import type { ScanCursor } from '../../../common/contract/scan.ts';
+import { afterAll } from '../../routing/history/history-walk.ts';
+import { numberOf, type StoredTopic } from '../../routing/history/stored-topic.ts';
+import { idText } from '../../shared/message-id-text.ts';
 
 /** The pause after a failure, and between two reads at an owner that cannot announce changes. */
 const pauseMs = 1000;

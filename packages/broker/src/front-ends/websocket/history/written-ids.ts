@@ -1,9 +1,9 @@
-import { gapBefore } from '../../../common/contract/history.js';
-import { lastBefore } from '../../routing/history/reader-start.js';
-import type { RoutedConsumer } from '../../routing/routed-consumer.js';
-import { Refused } from '../../shared/error-mapping.js';
-import type { ClientMessageId } from '../../shared/message-id-text.js';
-import type { Command } from '../command-frame.js';
+import { gapBefore } from '../../../common/contract/history.ts';
+import { lastBefore } from '../../routing/history/reader-start.ts';
+import type { RoutedConsumer } from '../../routing/routed-consumer.ts';
+import { Refused } from '../../shared/error-mapping.ts';
+import type { ClientMessageId } from '../../shared/message-id-text.ts';
+import type { Command } from '../command-frame.ts';
 
 const idsMax = 1000;
 

@@ -1,6 +1,6 @@
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { fastClock, frontEndUnderTest, rest, TestClient } from '../../shared/testing/front-end-under-test.js';
+import { fastClock, frontEndUnderTest, rest, TestClient } from '../../shared/testing/front-end-under-test.ts';
 
 const path = 'presence/persistent/public/default/room';
 

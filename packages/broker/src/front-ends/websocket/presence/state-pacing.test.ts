@@ -1,9 +1,9 @@
 import { EventQueue, SimClock, SimRandom } from '@daybook/runtime/sim';
 import t from 'tap';
-import { Accounts } from '../../../common/contract/accounts.js';
-import { PresenceRooms } from '../../presence/presence-rooms.js';
-import type { SessionHandler } from '../session-socket.js';
-import { openPresence, presencePath } from './presence-socket.js';
+import { Accounts } from '../../../common/contract/accounts.ts';
+import { PresenceRooms } from '../../presence/presence-rooms.ts';
+import type { SessionHandler } from '../session-socket.ts';
+import { openPresence, presencePath } from './presence-socket.ts';
 
 t.test("a user's states → 20 pass at once and then 10 a second, over all its topics, and another user's are not held", async (t) => {
   const queue = new EventQueue({ seed: 1 });

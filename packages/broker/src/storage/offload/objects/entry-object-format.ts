@@ -10,8 +10,8 @@
 import { comparePositions, type EntryId, type LedgerId, type Position } from '@daybook/proto';
 import { crc32c, invariant } from '@daybook/runtime';
 import { jsonShapeFault } from '@daybook/runtime/internal';
-import type { StoredEntry } from '../../managed-ledger-api.js';
-import { objectErrors } from './object-store.js';
+import type { StoredEntry } from '../../managed-ledger-api.ts';
+import { objectErrors } from './object-store.ts';
 
 const version = 1;
 export const objectHeader: Buffer = Buffer.from([...Buffer.from('DBEO'), 0, 0, 0, version]);

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { EntryObject, writeEntryObject } from './entry-object.js';
-import { MemoryObjectStore } from './testing/memory-store.js';
+import { EntryObject, writeEntryObject } from './entry-object.ts';
+import { MemoryObjectStore } from './testing/memory-store.ts';
 
 const entry = (ledgerId, entryId, payload) => ({ position: { ledgerId, entryId }, payload: Buffer.from(payload) });
 const sample = { description: { log: 'a' }, batches: [[entry(7, 0, 'x'), entry(7, 2, '')], [entry(9, 5, 'yz')]] };

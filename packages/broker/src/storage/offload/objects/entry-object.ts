@@ -1,7 +1,7 @@
 import { comparePositions, type Position } from '@daybook/proto';
 import { crc32c } from '@daybook/runtime';
 import { partitionPoint } from '@daybook/runtime/internal';
-import type { StoredEntry } from '../../managed-ledger-api.js';
+import type { StoredEntry } from '../../managed-ledger-api.ts';
 import {
   type Block,
   checkBlock,
@@ -14,8 +14,8 @@ import {
   type Trailer,
   trailerBytesOf,
   uncheckedBytes,
-} from './entry-object-format.js';
-import { type ListedObject, type ObjectStore, objectErrors } from './object-store.js';
+} from './entry-object-format.ts';
+import { type ListedObject, type ObjectStore, objectErrors } from './object-store.ts';
 
 const blockBytesDefault = 256 * 1024;
 /** Usually holds the whole trailer, so that opening takes one request. */

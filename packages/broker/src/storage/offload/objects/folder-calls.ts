@@ -1,7 +1,7 @@
 import { ByteBudget } from '@daybook/runtime';
 import { within } from '@daybook/runtime/internal';
 import { RealClock } from '@daybook/runtime/real';
-import { objectErrors } from './object-store.js';
+import { objectErrors } from './object-store.ts';
 
 /**
  * A call on a hung network mount keeps its thread of Node's pool until the server is back. The journal and DNS use the

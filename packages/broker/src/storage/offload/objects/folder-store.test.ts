@@ -5,7 +5,7 @@ import { closeSync, constants, openSync, readdirSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import t from 'tap';
-import { FolderStore } from './folder-store.js';
+import { FolderStore } from './folder-store.ts';
 
 t.test('a folder that hangs → calls time out or are cancelled, other files stay usable, and the store recovers', async (t) => {
   const folder = t.testdir({ share: {} });

@@ -2,8 +2,8 @@ import { randomUUID } from 'node:crypto';
 import { type FileHandle, mkdir, open, readdir, rename, rm, stat } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { makeFolderPrivate, privateFileMode, privateFolderMode } from '@daybook/runtime/internal';
-import { callFolder, cleanUpAfter } from './folder-calls.js';
-import { type ByteRange, type Chunks, checkKey, type ListedObject, type ObjectStore, objectErrors, type UnfinishedUpload } from './object-store.js';
+import { callFolder, cleanUpAfter } from './folder-calls.ts';
+import { type ByteRange, type Chunks, checkKey, type ListedObject, type ObjectStore, objectErrors, type UnfinishedUpload } from './object-store.ts';
 
 const uploadPath = /^(.*\/)?\.([^/]+)\.([0-9a-f-]{36})\.part$/s;
 /** Syncing as we go keeps one large flush from stalling a journal on the same disk. */

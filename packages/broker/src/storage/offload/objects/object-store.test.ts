@@ -1,7 +1,7 @@
 import t from 'tap';
-import { openObjectStore } from './open-store.js';
-import { objectStoreConformance } from './testing/conformance.js';
-import { MemoryObjectStore } from './testing/memory-store.js';
+import { openObjectStore } from './open-store.ts';
+import { objectStoreConformance } from './testing/conformance.ts';
+import { MemoryObjectStore } from './testing/memory-store.ts';
 
 // test/object-storage runs the same cases on S3.
 const stores = { memory: new MemoryObjectStore(), folder: await openObjectStore({ folder: `${t.testdir()}/new/folder` }) };

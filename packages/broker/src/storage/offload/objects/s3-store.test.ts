@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { until } from '@daybook/runtime/testing';
 import t, { type Test } from 'tap';
-import { type S3Options, S3Store } from './s3-store.js';
+import { type S3Options, S3Store } from './s3-store.ts';
 
 // Replies that MinIO cannot be made to give. test/object-storage has the cases that it can.
 for (const name of Object.keys(process.env)) if (name.startsWith('AWS_')) delete process.env[name];

@@ -16,8 +16,8 @@ import {
 import { Backoff } from '@daybook/runtime';
 import { RealClock, RealRandom } from '@daybook/runtime/real';
 import { loadConfig, NODE_REGION_CONFIG_FILE_OPTIONS, NODE_REGION_CONFIG_OPTIONS } from '@smithy/core/config';
-import { type ByteRange, type Chunks, checkKey, type ListedObject, type ObjectStore, objectErrors, type UnfinishedUpload } from './object-store.js';
-import { type Bucket, deleteVersions, keptVersion, VersionRefusal } from './s3-versions.js';
+import { type ByteRange, type Chunks, checkKey, type ListedObject, type ObjectStore, objectErrors, type UnfinishedUpload } from './object-store.ts';
+import { type Bucket, deleteVersions, keptVersion, VersionRefusal } from './s3-versions.ts';
 
 export interface S3Options {
   readonly bucket: string;

@@ -6,8 +6,8 @@ import { Client, type Message } from '@daybook/client';
 import { LedgerIds } from '@daybook/metadata';
 import { encodeMessage, joinBatch, type MessageMetadata, parseTopicName } from '@daybook/proto';
 import { RealClock } from '@daybook/runtime/real';
-import { BrokerCalls } from '../broker-calls.js';
-import type { Progress } from '../progress.js';
+import { BrokerCalls } from '../broker-calls.ts';
+import type { Progress } from '../progress.ts';
 
 export const topics = 'persistent/public/default';
 export const namespace = 'namespaces/public/default';

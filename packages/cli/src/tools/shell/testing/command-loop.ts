@@ -3,7 +3,7 @@
  * after each command both outputs get a line that ends it, standard output's with the exit code.
  */
 import { createInterface } from 'node:readline';
-import { main } from '../../../main.js';
+import { main } from '../../../main.ts';
 
 const endOfCommand = '<end of command>';
 

@@ -1,8 +1,8 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
-import { plainEnvironment } from '../../../testing/run-daybook.js';
+import { plainEnvironment } from '../../../testing/run-daybook.ts';
 
-const loop = fileURLToPath(new URL('./command-loop.js', import.meta.url));
+const loop = fileURLToPath(new URL('./command-loop.ts', import.meta.url));
 const endOfCommand = '<end of command>';
 
 export interface CommandResult {

@@ -2,7 +2,7 @@ import { bookieConfigSchema, bookieMetadata, openBookie } from '@daybook/bookie'
 import { MemoryTree, type MetadataStore } from '@daybook/metadata';
 import { silentLogger } from '@daybook/runtime';
 import { RealClock, RealDisk, RealRandom } from '@daybook/runtime/real';
-import { type ClusterSession, openClusterSession } from '../cluster-session.js';
+import { type ClusterSession, openClusterSession } from '../cluster-session.ts';
 
 export interface MemoryCluster {
   store: MetadataStore;

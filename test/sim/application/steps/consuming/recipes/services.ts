@@ -1,8 +1,8 @@
 import type { Client, Payload, SendOptions } from '@daybook/client';
-import type { Device } from '../../../machines/device.js';
-import { type Topic, Topics } from '../../../model/topics.js';
-import type { Tenant } from '../../../program.js';
-import type { World } from '../../../world.js';
+import type { Device } from '../../../machines/device.ts';
+import { type Topic, Topics } from '../../../model/topics.ts';
+import type { Tenant } from '../../../program.ts';
+import type { World } from '../../../world.ts';
 
 /* The recipes have topics of their own, and a service manager for their programs. */
 

@@ -1,12 +1,12 @@
 import type { Client, ClientError, Message, Producer } from '@daybook/client';
-import { defineCheck } from '../../../checks.js';
-import type { Device } from '../../../machines/device.js';
-import { signToken } from '../../../machines/tokens.js';
-import { aftermathMs } from '../../../model/consuming/subscription.js';
-import { type Topic, Topics } from '../../../model/topics.js';
-import type { StepKind, Tenant } from '../../../program.js';
-import type { World } from '../../../world.js';
-import { eventually, keepRunning, mayHaveLost, trySend } from './services.js';
+import { defineCheck } from '../../../checks.ts';
+import type { Device } from '../../../machines/device.ts';
+import { signToken } from '../../../machines/tokens.ts';
+import { aftermathMs } from '../../../model/consuming/subscription.ts';
+import { type Topic, Topics } from '../../../model/topics.ts';
+import type { StepKind, Tenant } from '../../../program.ts';
+import type { World } from '../../../world.ts';
+import { eventually, keepRunning, mayHaveLost, trySend } from './services.ts';
 
 const whole = defineCheck('answer-whole', 'jobs.md', 'Readers then get all parts, whenever they come, and their loops end.');
 const complete = defineCheck(

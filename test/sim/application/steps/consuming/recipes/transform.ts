@@ -1,9 +1,9 @@
 import type { Client, ConsumerMessage, ConsumerOptions } from '@daybook/client';
-import { defineCheck } from '../../../checks.js';
-import type { Device } from '../../../machines/device.js';
-import { Topics } from '../../../model/topics.js';
-import type { StepKind, Tenant } from '../../../program.js';
-import { eventually, keepRunning, mayHaveLost, trySend } from './services.js';
+import { defineCheck } from '../../../checks.ts';
+import type { Device } from '../../../machines/device.ts';
+import { Topics } from '../../../model/topics.ts';
+import type { StepKind, Tenant } from '../../../program.ts';
+import { eventually, keepRunning, mayHaveLost, trySend } from './services.ts';
 
 const exactlyOnce = defineCheck(
   'transform-once',

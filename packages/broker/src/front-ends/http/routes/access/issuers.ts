@@ -1,8 +1,8 @@
-import { isIssuerName, issuerPem, issuersMax } from '../../../../cluster/auth/tenant-issuers.js';
-import { Refused } from '../../../shared/error-mapping.js';
-import { does, type JsonSchema, type Routes, tells, text } from '../../route.js';
-import type { RouteContext } from '../base/route-context.js';
-import { requireTenant } from '../base/route-context.js';
+import { isIssuerName, issuerPem, issuersMax } from '../../../../cluster/auth/tenant-issuers.ts';
+import { Refused } from '../../../shared/error-mapping.ts';
+import { does, type JsonSchema, type Routes, tells, text } from '../../route.ts';
+import type { RouteContext } from '../base/route-context.ts';
+import { requireTenant } from '../base/route-context.ts';
 
 const keySchema: JsonSchema = {
   type: 'object',

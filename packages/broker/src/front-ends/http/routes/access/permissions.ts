@@ -1,14 +1,14 @@
 import { parseTopicName } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
-import { type Action, actions, Grants } from '../../../../cluster/policies/grants.js';
-import { Refused } from '../../../shared/error-mapping.js';
-import { noContent, Unreadable } from '../../answer.js';
-import { byRole } from '../../answer-schemas.js';
-import type { Call } from '../../call.js';
-import { namespacePath } from '../../call.js';
-import { does, doesIfMatch, type JsonSchema, names, type Routes, tells, text } from '../../route.js';
-import { type RouteContext, requireNamespace, requireTopic } from '../base/route-context.js';
-import { requireVersion, versionedAnswer } from '../base/versions.js';
+import { type Action, actions, Grants } from '../../../../cluster/policies/grants.ts';
+import { Refused } from '../../../shared/error-mapping.ts';
+import { noContent, Unreadable } from '../../answer.ts';
+import { byRole } from '../../answer-schemas.ts';
+import type { Call } from '../../call.ts';
+import { namespacePath } from '../../call.ts';
+import { does, doesIfMatch, type JsonSchema, names, type Routes, tells, text } from '../../route.ts';
+import { type RouteContext, requireNamespace, requireTopic } from '../base/route-context.ts';
+import { requireVersion, versionedAnswer } from '../base/versions.ts';
 
 const topics = ['persistent', 'scalable'].map((domain) => `/admin/v2/${domain}/:tenant/:namespace/:topic/permissions`);
 

@@ -1,9 +1,9 @@
-import { revocationShardOf } from '../../../../common/contract/users.js';
-import { Refused } from '../../../shared/error-mapping.js';
-import type { Call } from '../../call.js';
-import { does, names, type Routes, tells } from '../../route.js';
-import type { RouteContext } from '../base/route-context.js';
-import { requireNamespace, requireTenant } from '../base/route-context.js';
+import { revocationShardOf } from '../../../../common/contract/users.ts';
+import { Refused } from '../../../shared/error-mapping.ts';
+import type { Call } from '../../call.ts';
+import { does, names, type Routes, tells } from '../../route.ts';
+import type { RouteContext } from '../base/route-context.ts';
+import { requireNamespace, requireTenant } from '../base/route-context.ts';
 
 const nameLengthMax = 256;
 

@@ -1,6 +1,6 @@
-import { Refused } from '../../../shared/error-mapping.js';
-import { does, type JsonSchema, names, object, objectWith, query, type Routes, tells, text } from '../../route.js';
-import type { RouteContext } from '../base/route-context.js';
+import { Refused } from '../../../shared/error-mapping.ts';
+import { does, type JsonSchema, names, object, objectWith, query, type Routes, tells, text } from '../../route.ts';
+import type { RouteContext } from '../base/route-context.ts';
 
 const idLengthMax = 256;
 /** Until then no token can be good. */

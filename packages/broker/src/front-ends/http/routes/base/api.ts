@@ -1,7 +1,7 @@
-import { answerWith } from '../../answer.js';
-import { apiDocument, type DescribedRoute } from '../../api-document.js';
-import { apiPage } from '../../api-page.js';
-import { object, type Routes, tells } from '../../route.js';
+import { answerWith } from '../../answer.ts';
+import { apiDocument, type DescribedRoute } from '../../api-document.ts';
+import { apiPage } from '../../api-page.ts';
+import { object, type Routes, tells } from '../../route.ts';
 
 const page = { type: 'string', contentMediaType: 'text/html' };
 const pageHeaders = { 'content-type': 'text/html; charset=utf-8', 'content-security-policy': "default-src 'none'; style-src 'unsafe-inline'" };

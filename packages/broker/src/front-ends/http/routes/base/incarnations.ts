@@ -1,10 +1,10 @@
-import type { Deletion } from '../../../../admin/operations/cluster-admin.js';
-import { namespaceTag, topicTag } from '../../../../admin/operations/incarnation-tags.js';
-import type { Action } from '../../../../common/contract/admin-calls.js';
-import type { Call } from '../../call.js';
-import { namespacePath } from '../../call.js';
-import { flag, type JsonSchema, query, type RouteSchema, type Routes, tells, text } from '../../route.js';
-import type { RouteContext } from './route-context.js';
+import type { Deletion } from '../../../../admin/operations/cluster-admin.ts';
+import { namespaceTag, topicTag } from '../../../../admin/operations/incarnation-tags.ts';
+import type { Action } from '../../../../common/contract/admin-calls.ts';
+import type { Call } from '../../call.ts';
+import { namespacePath } from '../../call.ts';
+import { flag, type JsonSchema, query, type RouteSchema, type Routes, tells, text } from '../../route.ts';
+import type { RouteContext } from './route-context.ts';
 
 export const namespaceDeletionQuery: JsonSchema = query({ force: flag, incarnation: text });
 /** The query of a route that deletes a topic or subscription. */

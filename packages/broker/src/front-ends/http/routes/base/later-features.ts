@@ -1,5 +1,5 @@
-import { Refused } from '../../../shared/error-mapping.js';
-import { notSupported } from '../../answer.js';
+import { Refused } from '../../../shared/error-mapping.ts';
+import { notSupported } from '../../answer.ts';
 
 const noWorker = new Refused(409, 'Functions, sinks and sources are not supported by this version of Daybook');
 

@@ -1,24 +1,24 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { TopicName } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
-import type { BrokerApi } from '../../../../admin/broker-api.js';
-import type { Action, BrokerCalls, TopicCalls } from '../../../../common/contract/admin-calls.js';
-import type { TenantInfo } from '../../../../common/contract/broker.js';
-import { type BodyOf, type ResultOf, resultsOf, type TopicRef } from '../../../../common/contract/calls.js';
-import { isChangingHands, topicErrors } from '../../../../common/contract/errors.js';
-import { partitionRefs } from '../../../../common/contract/topic-groups.js';
-import type { Topic } from '../../../../topics/topic/topic.js';
-import type { PresenceRooms } from '../../../presence/presence-rooms.js';
-import type { ClientConnections } from '../../../shared/client-connections.js';
-import { Refused } from '../../../shared/error-mapping.js';
-import type { EventService } from '../../../shared/event-request.js';
-import { type Forwarder, onceMoreWithoutOwner } from '../../../shared/forward.js';
-import { atOwner } from '../../../shared/locate-topic.js';
-import { findPartitioned } from '../../../shared/scalable-for-client.js';
-import { type Answer, answerWith } from '../../answer.js';
-import type { Call } from '../../call.js';
-import type { MessagePublisher } from '../../message-publisher.js';
-import { type Routes, wrapping } from '../../route.js';
+import type { BrokerApi } from '../../../../admin/broker-api.ts';
+import type { Action, BrokerCalls, TopicCalls } from '../../../../common/contract/admin-calls.ts';
+import type { TenantInfo } from '../../../../common/contract/broker.ts';
+import { type BodyOf, type ResultOf, resultsOf, type TopicRef } from '../../../../common/contract/calls.ts';
+import { isChangingHands, topicErrors } from '../../../../common/contract/errors.ts';
+import { partitionRefs } from '../../../../common/contract/topic-groups.ts';
+import type { Topic } from '../../../../topics/topic/topic.ts';
+import type { PresenceRooms } from '../../../presence/presence-rooms.ts';
+import type { ClientConnections } from '../../../shared/client-connections.ts';
+import { Refused } from '../../../shared/error-mapping.ts';
+import type { EventService } from '../../../shared/event-request.ts';
+import { type Forwarder, onceMoreWithoutOwner } from '../../../shared/forward.ts';
+import { atOwner } from '../../../shared/locate-topic.ts';
+import { findPartitioned } from '../../../shared/scalable-for-client.ts';
+import { type Answer, answerWith } from '../../answer.ts';
+import type { Call } from '../../call.ts';
+import type { MessagePublisher } from '../../message-publisher.ts';
+import { type Routes, wrapping } from '../../route.ts';
 
 /** What routes work with. */
 export interface RouteContext {

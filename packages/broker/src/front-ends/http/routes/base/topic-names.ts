@@ -1,9 +1,9 @@
 import { parseTopicName, type TopicName } from '@daybook/proto';
 import { eachInSteps, inSlices } from '@daybook/runtime/internal';
-import { sortedNames, type TopicGroup } from '../../../../common/contract/topic-groups.js';
-import type { Work } from '../../../../common/contract/work.js';
-import type { Answer } from '../../answer.js';
-import { slicedJsonAnswer } from '../../sliced-json.js';
+import { sortedNames, type TopicGroup } from '../../../../common/contract/topic-groups.ts';
+import type { Work } from '../../../../common/contract/work.ts';
+import type { Answer } from '../../answer.ts';
+import { slicedJsonAnswer } from '../../sliced-json.ts';
 
 /** Those of the full names that pass a test, as a job for `inSlices`. */
 export function* namesWhere(names: readonly string[], isWanted: (name: TopicName) => boolean): Generator<void, TopicName[]> {

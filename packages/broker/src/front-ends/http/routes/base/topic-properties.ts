@@ -1,8 +1,8 @@
-import { Unreadable } from '../../answer.js';
-import type { Call } from '../../call.js';
-import { topicPath } from '../../call.js';
-import { atOwner, does, type JsonSchema, query, type Routes, tells, text } from '../../route.js';
-import { partitionsOf, type RouteContext, singleTopic } from './route-context.js';
+import { Unreadable } from '../../answer.ts';
+import type { Call } from '../../call.ts';
+import { topicPath } from '../../call.ts';
+import { atOwner, does, type JsonSchema, query, type Routes, tells, text } from '../../route.ts';
+import { partitionsOf, type RouteContext, singleTopic } from './route-context.ts';
 
 const path = `${topicPath}/properties`;
 

@@ -1,11 +1,11 @@
 import { createHash } from 'node:crypto';
 import { stringifyJson } from '@daybook/proto';
-import { type Policies, shownPolicies } from '../../../../cluster/policies/namespace-policies.js';
-import { policyTable } from '../../../../cluster/policies/policy-table.js';
-import { Refused } from '../../../shared/error-mapping.js';
-import { type Answer, jsonAnswer } from '../../answer.js';
-import type { Call } from '../../call.js';
-import type { RouteContext } from './route-context.js';
+import { type Policies, shownPolicies } from '../../../../cluster/policies/namespace-policies.ts';
+import { policyTable } from '../../../../cluster/policies/policy-table.ts';
+import { Refused } from '../../../shared/error-mapping.ts';
+import { type Answer, jsonAnswer } from '../../answer.ts';
+import type { Call } from '../../call.ts';
+import type { RouteContext } from './route-context.ts';
 
 function versionOf(state: unknown): string {
   return `"${createHash('sha256').update(stringifyJson(state)).digest('base64url').slice(0, 22)}"`;

@@ -1,9 +1,9 @@
-import { Refused } from '../../../shared/error-mapping.js';
-import type { Call } from '../../call.js';
-import { namespacePath } from '../../call.js';
-import { doesIfMatch, type JsonSchema, names, query, type Routes, tells, text } from '../../route.js';
-import type { RouteContext } from '../base/route-context.js';
-import { changeNamespacePolicies } from '../base/versions.js';
+import { Refused } from '../../../shared/error-mapping.ts';
+import type { Call } from '../../call.ts';
+import { namespacePath } from '../../call.ts';
+import { doesIfMatch, type JsonSchema, names, query, type Routes, tells, text } from '../../route.ts';
+import type { RouteContext } from '../base/route-context.ts';
+import { changeNamespacePolicies } from '../base/versions.ts';
 
 const one = `${namespacePath}/antiAffinity`;
 const field = 'antiAffinityGroup';

@@ -1,15 +1,15 @@
 import { batchMessagesMax, messageMetadataBytesMax, type Position, type TopicName } from '@daybook/proto';
 import { z } from 'zod';
-import { decodePage, decodePayloads, encodePage } from '../../../../admin/backup/page-format.js';
-import { backupErrors } from '../../../../common/contract/backups.js';
-import type { Rule } from '../../../../common/contract/gate.js';
-import { withReadMemory } from '../../../../common/memory/message-memory.js';
-import { recordName } from '../../../../features/subscriptions/books/stored-attempts.js';
-import { answerWith } from '../../answer.js';
-import type { Call } from '../../call.js';
-import type { Handler } from '../../route.js';
-import { atOwner, done, type RouteSchema, type Routes } from '../../route.js';
-import type { RouteContext } from '../base/route-context.js';
+import { decodePage, decodePayloads, encodePage } from '../../../../admin/backup/page-format.ts';
+import { backupErrors } from '../../../../common/contract/backups.ts';
+import type { Rule } from '../../../../common/contract/gate.ts';
+import { withReadMemory } from '../../../../common/memory/message-memory.ts';
+import { recordName } from '../../../../features/subscriptions/books/stored-attempts.ts';
+import { answerWith } from '../../answer.ts';
+import type { Call } from '../../call.ts';
+import type { Handler } from '../../route.ts';
+import { atOwner, done, type RouteSchema, type Routes } from '../../route.ts';
+import type { RouteContext } from '../base/route-context.ts';
 
 const root = '/admin/v2/backup';
 /** Only superusers send definitions and cursors. */

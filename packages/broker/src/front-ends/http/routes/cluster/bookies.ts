@@ -1,14 +1,14 @@
 import { type BookieRack, type BookieRacks, bookieRackOf, withBookieRack, withoutBookieRack } from '@daybook/metadata';
 import { rebalanceRateDefault } from '@daybook/metadata/internal';
 import { type BookieId, bookieId } from '@daybook/proto';
-import type { ClusterBookies } from '../../../../admin/bookies/bookie-operations.js';
-import type { ClusterErasure } from '../../../../admin/operations/erasure.js';
-import { Refused } from '../../../shared/error-mapping.js';
-import type { Call } from '../../call.js';
-import { isJsonObject } from '../../json-body.js';
-import { does, type JsonSchema, listOf, object, query, type Routes, tells, text } from '../../route.js';
-import type { RouteContext } from '../base/route-context.js';
-import { answerWaitMs } from '../base/route-context.js';
+import type { ClusterBookies } from '../../../../admin/bookies/bookie-operations.ts';
+import type { ClusterErasure } from '../../../../admin/operations/erasure.ts';
+import { Refused } from '../../../shared/error-mapping.ts';
+import type { Call } from '../../call.ts';
+import { isJsonObject } from '../../json-body.ts';
+import { does, type JsonSchema, listOf, object, query, type Routes, tells, text } from '../../route.ts';
+import type { RouteContext } from '../base/route-context.ts';
+import { answerWaitMs } from '../base/route-context.ts';
 
 const root = '/admin/v2/bookies';
 /** What it says is checked here, in Pulsar's words. */

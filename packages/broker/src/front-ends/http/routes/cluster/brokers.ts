@@ -1,13 +1,13 @@
 import type { BookieRegistry } from '@daybook/metadata';
 import type { Metrics } from '@daybook/runtime';
-import type { BrokerApi } from '../../../../admin/broker-api.js';
-import { clockHeader } from '../../../shared/broker-probes.js';
-import { Refused } from '../../../shared/error-mapping.js';
-import { type Answer, answerWith, notSupported, textAnswer } from '../../answer.js';
-import type { Call } from '../../call.js';
-import { does, done, names, notYet, object, oneOf, plainText, query, type RouteSchema, type Routes, tells, text } from '../../route.js';
-import type { RouteContext } from '../base/route-context.js';
-import { forwardTo } from '../base/route-context.js';
+import type { BrokerApi } from '../../../../admin/broker-api.ts';
+import { clockHeader } from '../../../shared/broker-probes.ts';
+import { Refused } from '../../../shared/error-mapping.ts';
+import { type Answer, answerWith, notSupported, textAnswer } from '../../answer.ts';
+import type { Call } from '../../call.ts';
+import { does, done, names, notYet, object, oneOf, plainText, query, type RouteSchema, type Routes, tells, text } from '../../route.ts';
+import type { RouteContext } from '../base/route-context.ts';
+import { forwardTo } from '../base/route-context.ts';
 
 const root = '/admin/v2/brokers';
 

@@ -1,16 +1,16 @@
 import { parseTopicName, partitionedTopicOf, type TopicName, topicHash } from '@daybook/proto';
 import { inSlices } from '@daybook/runtime/internal';
-import { passes } from '../../../../cluster/auth/passes.js';
-import { type Bundles, bundleOf, bundlesOf, checkBundle, splitBundle } from '../../../../cluster/policies/bundles.js';
-import type { NamespaceChange, NamespacePart } from '../../../../common/contract/admin-calls.js';
-import { resultsOf } from '../../../../common/contract/calls.js';
-import { Refused } from '../../../shared/error-mapping.js';
-import { requireSuperuser } from '../../admit.js';
-import type { Call } from '../../call.js';
-import { namespacePath } from '../../call.js';
-import { discards, does, flag, object, query, type Routes, tells, text } from '../../route.js';
-import { type RouteContext, requireNamespace } from '../base/route-context.js';
-import { namesWhere } from '../base/topic-names.js';
+import { passes } from '../../../../cluster/auth/passes.ts';
+import { type Bundles, bundleOf, bundlesOf, checkBundle, splitBundle } from '../../../../cluster/policies/bundles.ts';
+import type { NamespaceChange, NamespacePart } from '../../../../common/contract/admin-calls.ts';
+import { resultsOf } from '../../../../common/contract/calls.ts';
+import { Refused } from '../../../shared/error-mapping.ts';
+import { requireSuperuser } from '../../admit.ts';
+import type { Call } from '../../call.ts';
+import { namespacePath } from '../../call.ts';
+import { discards, does, flag, object, query, type Routes, tells, text } from '../../route.ts';
+import { type RouteContext, requireNamespace } from '../base/route-context.ts';
+import { namesWhere } from '../base/topic-names.ts';
 
 const ways = ['range_equally_divide', 'topic_count_equally_divide', 'specified_positions_divide', 'flow_or_qps_equally_divide'];
 

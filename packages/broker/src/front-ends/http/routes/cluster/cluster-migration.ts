@@ -1,11 +1,11 @@
-import type { MigrationTarget } from '../../../../common/contract/cluster-migration.js';
-import { checkClusterRecord } from '../../../../features/replication/remote/cluster-access.js';
-import { Refused } from '../../../shared/error-mapping.js';
-import type { Call } from '../../call.js';
-import { namespacePath } from '../../call.js';
-import { does, flag, type JsonSchema, object, query, type Routes, tells } from '../../route.js';
-import type { RouteContext } from '../base/route-context.js';
-import { requireCluster } from '../base/route-context.js';
+import type { MigrationTarget } from '../../../../common/contract/cluster-migration.ts';
+import { checkClusterRecord } from '../../../../features/replication/remote/cluster-access.ts';
+import { Refused } from '../../../shared/error-mapping.ts';
+import type { Call } from '../../call.ts';
+import { namespacePath } from '../../call.ts';
+import { does, flag, type JsonSchema, object, query, type Routes, tells } from '../../route.ts';
+import type { RouteContext } from '../base/route-context.ts';
+import { requireCluster } from '../base/route-context.ts';
 
 const urlFields = ['serviceUrl', 'serviceUrlTls', 'brokerServiceUrl', 'brokerServiceUrlTls'] as const;
 const targetSchema: JsonSchema = {

@@ -1,8 +1,8 @@
-import { columns, healthNamespace, isListed, mergePartitions } from '../../../../admin/diagnosis/topic-rows.js';
-import { topicErrors } from '../../../../common/contract/errors.js';
-import type { Call } from '../../call.js';
-import { flag, object, query, type Routes, tells, text } from '../../route.js';
-import { answerWaitMs, askBrokers, type RouteContext } from '../base/route-context.js';
+import { columns, healthNamespace, isListed, mergePartitions } from '../../../../admin/diagnosis/topic-rows.ts';
+import { topicErrors } from '../../../../common/contract/errors.ts';
+import type { Call } from '../../call.ts';
+import { flag, object, query, type Routes, tells, text } from '../../route.ts';
+import { answerWaitMs, askBrokers, type RouteContext } from '../base/route-context.ts';
 
 const root = '/admin/v2/broker-stats';
 

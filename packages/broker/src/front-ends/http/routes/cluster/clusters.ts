@@ -1,15 +1,15 @@
-import type { BrokerApi } from '../../../../admin/broker-api.js';
-import { isolationOf, isolationRule } from '../../../../cluster/ownership/isolation.js';
-import { withKeptFields, withoutClusterSecrets } from '../../../../cluster/policies/cluster-secrets.js';
-import { clusterDefaults } from '../../../../cluster/policies/directory.js';
-import type { StoredRecords } from '../../../../cluster/policies/named-records.js';
-import { checkClusterRecord } from '../../../../features/replication/remote/cluster-access.js';
-import { Refused } from '../../../shared/error-mapping.js';
-import { notSupported } from '../../answer.js';
-import type { Call } from '../../call.js';
-import { does, done, type JsonSchema, listOf, names, notYet, object, type Routes, tells } from '../../route.js';
-import type { RouteContext } from '../base/route-context.js';
-import { requireCluster } from '../base/route-context.js';
+import type { BrokerApi } from '../../../../admin/broker-api.ts';
+import { isolationOf, isolationRule } from '../../../../cluster/ownership/isolation.ts';
+import { withKeptFields, withoutClusterSecrets } from '../../../../cluster/policies/cluster-secrets.ts';
+import { clusterDefaults } from '../../../../cluster/policies/directory.ts';
+import type { StoredRecords } from '../../../../cluster/policies/named-records.ts';
+import { checkClusterRecord } from '../../../../features/replication/remote/cluster-access.ts';
+import { Refused } from '../../../shared/error-mapping.ts';
+import { notSupported } from '../../answer.ts';
+import type { Call } from '../../call.ts';
+import { does, done, type JsonSchema, listOf, names, notYet, object, type Routes, tells } from '../../route.ts';
+import type { RouteContext } from '../base/route-context.ts';
+import { requireCluster } from '../base/route-context.ts';
 
 const schemes: Record<string, string> = {
   serviceUrl: 'http:',

@@ -2,11 +2,11 @@ import { once } from 'node:events';
 import { Agent } from 'node:http';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { coordinatorOf, coordinatorsTopic } from '../../../../common/contract/transactions.js';
-import { RawClient } from '../../../binary/testing/raw-client.js';
-import { rest } from '../../../shared/testing/front-end-under-test.js';
-import { as, tokenOf } from '../../../shared/testing/tokens.js';
-import { twoBrokers } from '../../testing/two-brokers.js';
+import { coordinatorOf, coordinatorsTopic } from '../../../../common/contract/transactions.ts';
+import { RawClient } from '../../../binary/testing/raw-client.ts';
+import { rest } from '../../../shared/testing/front-end-under-test.ts';
+import { as, tokenOf } from '../../../shared/testing/tokens.ts';
+import { twoBrokers } from '../../testing/two-brokers.ts';
 
 const topic = 'persistent://acme/shop/orders';
 

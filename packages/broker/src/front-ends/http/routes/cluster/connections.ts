@@ -1,16 +1,16 @@
 import { parseTopicName, partitionedTopicOf } from '@daybook/proto';
 import { inSlices } from '@daybook/runtime/internal';
-import { wholeTopic } from '../../../../admin/diagnosis/subscription-list.js';
-import type { ClientCalls } from '../../../../common/contract/admin-calls.js';
-import { type BodyOf, resultsOf } from '../../../../common/contract/calls.js';
-import type { ConnectionList, ConnectionRow, ConnectionUse } from '../../../../common/contract/connections.js';
-import type { ListedConnection } from '../../../shared/client-connections.js';
-import { Refused } from '../../../shared/error-mapping.js';
-import { type Answer, noContent } from '../../answer.js';
-import type { Call } from '../../call.js';
-import { topicPath } from '../../call.js';
-import { does, integer, type JsonSchema, listOf, names, oneOf, query, type Routes, tells, text } from '../../route.js';
-import { askBrokers, forwardTo, type RouteContext, requireTopic } from '../base/route-context.js';
+import { wholeTopic } from '../../../../admin/diagnosis/subscription-list.ts';
+import type { ClientCalls } from '../../../../common/contract/admin-calls.ts';
+import { type BodyOf, resultsOf } from '../../../../common/contract/calls.ts';
+import type { ConnectionList, ConnectionRow, ConnectionUse } from '../../../../common/contract/connections.ts';
+import type { ListedConnection } from '../../../shared/client-connections.ts';
+import { Refused } from '../../../shared/error-mapping.ts';
+import { type Answer, noContent } from '../../answer.ts';
+import type { Call } from '../../call.ts';
+import { topicPath } from '../../call.ts';
+import { does, integer, type JsonSchema, listOf, names, oneOf, query, type Routes, tells, text } from '../../route.ts';
+import { askBrokers, forwardTo, type RouteContext, requireTopic } from '../base/route-context.ts';
 
 const listedMax = 500;
 const usesListedMax = 10;

@@ -1,6 +1,6 @@
-import { deletionHoldPath, holdStateOf, returnPeriodMs } from '../../../../common/rules/deletion-hold.js';
-import { flag, object, query, type Routes, tells } from '../../route.js';
-import type { RouteContext } from '../base/route-context.js';
+import { deletionHoldPath, holdStateOf, returnPeriodMs } from '../../../../common/rules/deletion-hold.ts';
+import { flag, object, query, type Routes, tells } from '../../route.ts';
+import type { RouteContext } from '../base/route-context.ts';
 
 /** The hold on automatic deletion that a reconciliation leaves. */
 export function addDeletionHoldRoutes(routes: Routes, { broker, clock }: RouteContext): void {

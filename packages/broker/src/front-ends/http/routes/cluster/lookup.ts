@@ -1,7 +1,7 @@
-import { lookUpTopic } from '../../../shared/lookups.js';
-import type { Call } from '../../call.js';
-import { object, plainText, query, type Routes, tells, text } from '../../route.js';
-import type { RouteContext } from '../base/route-context.js';
+import { lookUpTopic } from '../../../shared/lookups.ts';
+import type { Call } from '../../call.ts';
+import { object, plainText, query, type Routes, tells, text } from '../../route.ts';
+import type { RouteContext } from '../base/route-context.ts';
 
 const one = '/lookup/v2/topic/:domain/:tenant/:namespace/:topic';
 

@@ -1,11 +1,11 @@
-import { namespaceMetrics } from '../../../../admin/diagnosis/topic-rows.js';
-import type { TopicStats } from '../../../../common/contract/topic-stats.js';
-import { Refused } from '../../../shared/error-mapping.js';
-import type { Call } from '../../call.js';
-import { namespacePath } from '../../call.js';
-import { does, doesIfMatch, type JsonSchema, listOf, names, number, object, type Routes, tells } from '../../route.js';
-import { type RouteContext, requireNamespace } from '../base/route-context.js';
-import { changeNamespacePolicies } from '../base/versions.js';
+import { namespaceMetrics } from '../../../../admin/diagnosis/topic-rows.ts';
+import type { TopicStats } from '../../../../common/contract/topic-stats.ts';
+import { Refused } from '../../../shared/error-mapping.ts';
+import type { Call } from '../../call.ts';
+import { namespacePath } from '../../call.ts';
+import { does, doesIfMatch, type JsonSchema, listOf, names, number, object, type Routes, tells } from '../../route.ts';
+import { type RouteContext, requireNamespace } from '../base/route-context.ts';
+import { changeNamespacePolicies } from '../base/versions.ts';
 
 const quotaSchema: JsonSchema = {
   type: 'object',

@@ -1,20 +1,20 @@
 import type { TopicName } from '@daybook/proto';
 import { eachInSteps, inSlices } from '@daybook/runtime/internal';
-import { firstOf } from '../../../../admin/diagnosis/findings.js';
-import { overQuotaIn, rowOf, rowOrders, type SubscriptionRow, wholeSubscriptions } from '../../../../admin/diagnosis/subscription-list.js';
-import { lasting } from '../../../../admin/diagnosis/thresholds.js';
-import { sliceOwner } from '../../../../admin/diagnosis/topic-survey.js';
-import { sumOfHistories } from '../../../../admin/diagnosis/traffic-history.js';
-import type { Survey } from '../../../../common/contract/diagnosis.js';
-import { Refused } from '../../../shared/error-mapping.js';
-import type { Answer } from '../../answer.js';
-import type { Call } from '../../call.js';
-import { topicPath } from '../../call.js';
-import { flag, object, query, type Routes, tells, text } from '../../route.js';
-import { slicedJsonAnswer } from '../../sliced-json.js';
-import { askBrokers, partitionsOf, type RouteContext, requireTopic } from '../base/route-context.js';
-import { addProblemsRoute, listedCountOf } from './problems.js';
-import { surveyCluster } from './surveys.js';
+import { firstOf } from '../../../../admin/diagnosis/findings.ts';
+import { overQuotaIn, rowOf, rowOrders, type SubscriptionRow, wholeSubscriptions } from '../../../../admin/diagnosis/subscription-list.ts';
+import { lasting } from '../../../../admin/diagnosis/thresholds.ts';
+import { sliceOwner } from '../../../../admin/diagnosis/topic-survey.ts';
+import { sumOfHistories } from '../../../../admin/diagnosis/traffic-history.ts';
+import type { Survey } from '../../../../common/contract/diagnosis.ts';
+import { Refused } from '../../../shared/error-mapping.ts';
+import type { Answer } from '../../answer.ts';
+import type { Call } from '../../call.ts';
+import { topicPath } from '../../call.ts';
+import { flag, object, query, type Routes, tells, text } from '../../route.ts';
+import { slicedJsonAnswer } from '../../sliced-json.ts';
+import { askBrokers, partitionsOf, type RouteContext, requireTopic } from '../base/route-context.ts';
+import { addProblemsRoute, listedCountOf } from './problems.ts';
+import { surveyCluster } from './surveys.ts';
 
 const root = '/admin/v2/broker-stats/cluster';
 

@@ -1,20 +1,20 @@
 import { ledgerErrors } from '@daybook/ledger';
 import { ledgerId } from '@daybook/proto';
 import { messageIdForms, parseAnyMessageId } from '@daybook/proto/browser';
-import { explainLedger } from '../../../../admin/diagnosis/explain-ledger.js';
-import { explainMessage, isStored } from '../../../../admin/diagnosis/explain-message.js';
-import { passes } from '../../../../cluster/auth/passes.js';
-import { ageLimits } from '../../../../cluster/policies/ageing.js';
-import { effectivePolicies } from '../../../../cluster/policies/policy-table.js';
-import type { Reason } from '../../../../common/contract/explanation.js';
-import { holdIn, holdReasons } from '../../../../common/rules/deletion-hold.js';
-import { persistent } from '../../../../topics/topic/topic.js';
-import { Refused, statusOf } from '../../../shared/error-mapping.js';
-import { subscriptionReasons } from '../../answer-schemas.js';
-import type { Call } from '../../call.js';
-import { topicPath } from '../../call.js';
-import { atOwner, object, type Routes, tells } from '../../route.js';
-import { askPartitions, mergedAnswer, type PartitionResult, type RouteContext, requireNamespace, singleTopic } from '../base/route-context.js';
+import { explainLedger } from '../../../../admin/diagnosis/explain-ledger.ts';
+import { explainMessage, isStored } from '../../../../admin/diagnosis/explain-message.ts';
+import { passes } from '../../../../cluster/auth/passes.ts';
+import { ageLimits } from '../../../../cluster/policies/ageing.ts';
+import { effectivePolicies } from '../../../../cluster/policies/policy-table.ts';
+import type { Reason } from '../../../../common/contract/explanation.ts';
+import { holdIn, holdReasons } from '../../../../common/rules/deletion-hold.ts';
+import { persistent } from '../../../../topics/topic/topic.ts';
+import { Refused, statusOf } from '../../../shared/error-mapping.ts';
+import { subscriptionReasons } from '../../answer-schemas.ts';
+import type { Call } from '../../call.ts';
+import { topicPath } from '../../call.ts';
+import { atOwner, object, type Routes, tells } from '../../route.ts';
+import { askPartitions, mergedAnswer, type PartitionResult, type RouteContext, requireNamespace, singleTopic } from '../base/route-context.ts';
 
 /** Why nothing moves: computed when somebody asks, for a subscription, a topic or a ledger. */
 export function addExplainRoutes(routes: Routes, context: RouteContext): void {

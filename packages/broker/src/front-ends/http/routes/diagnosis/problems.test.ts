@@ -4,12 +4,12 @@ import { ownFeatureLevel, paths } from '@daybook/metadata';
 import { RealClock } from '@daybook/runtime/real';
 import { until } from '@daybook/runtime/testing';
 import t, { type Test } from 'tap';
-import type { SubscriptionRow } from '../../../../admin/diagnosis/subscription-list.js';
-import { Troubles } from '../../../../admin/diagnosis/testing/troubles.js';
-import { type ProblemReport, problemsPath } from '../../../../common/contract/diagnosis.js';
-import { Refused } from '../../../shared/error-mapping.js';
-import { frontEndUnderTest, rest, TestCluster, type UnderTestOptions } from '../../../shared/testing/front-end-under-test.js';
-import { as, withTokens } from '../../../shared/testing/tokens.js';
+import type { SubscriptionRow } from '../../../../admin/diagnosis/subscription-list.ts';
+import { Troubles } from '../../../../admin/diagnosis/testing/troubles.ts';
+import { type ProblemReport, problemsPath } from '../../../../common/contract/diagnosis.ts';
+import { Refused } from '../../../shared/error-mapping.ts';
+import { frontEndUnderTest, rest, TestCluster, type UnderTestOptions } from '../../../shared/testing/front-end-under-test.ts';
+import { as, withTokens } from '../../../shared/testing/tokens.ts';
 
 const listPath = '/admin/v2/broker-stats/cluster/subscriptions';
 const summaries = ({ problems }: ProblemReport): string[] => problems.map(({ summary }) => summary);

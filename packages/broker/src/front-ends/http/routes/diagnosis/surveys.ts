@@ -1,10 +1,10 @@
 import { within } from '@daybook/runtime/internal';
-import { type Viewer, viewerOf } from '../../../../admin/diagnosis/viewer.js';
-import { resultsOf } from '../../../../common/contract/calls.js';
-import type { Survey, SurveyRequest } from '../../../../common/contract/diagnosis.js';
-import { Refused } from '../../../shared/error-mapping.js';
-import type { Call } from '../../call.js';
-import { answerWaitMs, type RouteContext } from '../base/route-context.js';
+import { type Viewer, viewerOf } from '../../../../admin/diagnosis/viewer.ts';
+import { resultsOf } from '../../../../common/contract/calls.ts';
+import type { Survey, SurveyRequest } from '../../../../common/contract/diagnosis.ts';
+import { Refused } from '../../../shared/error-mapping.ts';
+import type { Call } from '../../call.ts';
+import { answerWaitMs, type RouteContext } from '../base/route-context.ts';
 
 const metadataWaitMs = 1500;
 

@@ -1,10 +1,10 @@
 import { type BatchedMessage, messageIdText } from '@daybook/proto';
-import { isoTime } from '../../../../common/codecs/iso-time.js';
-import type { ReadEntry } from '../../../../common/contract/topic.js';
-import { readUnpacked, type UnpackWork } from '../../../../common/payloads/unpack.js';
-import type { Topic } from '../../../../topics/topic/topic.js';
-import { persistent } from '../../../../topics/topic/topic.js';
-import { Refused } from '../../../shared/error-mapping.js';
+import { isoTime } from '../../../../common/codecs/iso-time.ts';
+import type { ReadEntry } from '../../../../common/contract/topic.ts';
+import { readUnpacked, type UnpackWork } from '../../../../common/payloads/unpack.ts';
+import type { Topic } from '../../../../topics/topic/topic.ts';
+import { persistent } from '../../../../topics/topic/topic.ts';
+import { Refused } from '../../../shared/error-mapping.ts';
 
 const entriesMax = 1_000;
 const bytesMax = 1024 * 1024;

@@ -1,9 +1,9 @@
-import { Refused } from '../../../shared/error-mapping.js';
-import { endId, eventHeaders, eventsType } from '../../../shared/event-request.js';
-import { type Answer, answerWith, noContent } from '../../answer.js';
-import type { Call } from '../../call.js';
-import { type JsonSchema, query, type RouteSchema, type Routes, text } from '../../route.js';
-import type { RouteContext } from '../base/route-context.js';
+import { Refused } from '../../../shared/error-mapping.ts';
+import { endId, eventHeaders, eventsType } from '../../../shared/event-request.ts';
+import { type Answer, answerWith, noContent } from '../../answer.ts';
+import type { Call } from '../../call.ts';
+import { type JsonSchema, query, type RouteSchema, type Routes, text } from '../../route.ts';
+import type { RouteContext } from '../base/route-context.ts';
 
 const idLengthMax = 8192;
 

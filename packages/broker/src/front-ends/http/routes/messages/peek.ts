@@ -1,19 +1,19 @@
 import { entryId, ledgerId } from '@daybook/proto';
-import { codecOf } from '../../../../common/codecs/decompress.js';
-import { isoTime } from '../../../../common/codecs/iso-time.js';
-import type { ReadEntry } from '../../../../common/contract/topic.js';
-import { withReadMemory } from '../../../../common/memory/message-memory.js';
-import { type UnpackWork, unpack } from '../../../../common/payloads/unpack.js';
-import type { Topic } from '../../../../topics/topic/topic.js';
-import { persistent } from '../../../../topics/topic/topic.js';
-import { Refused } from '../../../shared/error-mapping.js';
-import { type Answer, answerWith } from '../../answer.js';
-import type { Call } from '../../call.js';
-import { topicPath } from '../../call.js';
-import { atOwner, type JsonSchema, object, query, type Routes, tells } from '../../route.js';
-import { type RouteContext, singleTopic } from '../base/route-context.js';
-import { backlogPage } from './backlog-page.js';
-import { addScanRoutes } from './scan.js';
+import { codecOf } from '../../../../common/codecs/decompress.ts';
+import { isoTime } from '../../../../common/codecs/iso-time.ts';
+import type { ReadEntry } from '../../../../common/contract/topic.ts';
+import { withReadMemory } from '../../../../common/memory/message-memory.ts';
+import { type UnpackWork, unpack } from '../../../../common/payloads/unpack.ts';
+import type { Topic } from '../../../../topics/topic/topic.ts';
+import { persistent } from '../../../../topics/topic/topic.ts';
+import { Refused } from '../../../shared/error-mapping.ts';
+import { type Answer, answerWith } from '../../answer.ts';
+import type { Call } from '../../call.ts';
+import { topicPath } from '../../call.ts';
+import { atOwner, type JsonSchema, object, query, type Routes, tells } from '../../route.ts';
+import { type RouteContext, singleTopic } from '../base/route-context.ts';
+import { backlogPage } from './backlog-page.ts';
+import { addScanRoutes } from './scan.ts';
 
 export const rawMessage: JsonSchema = {
   type: 'string',

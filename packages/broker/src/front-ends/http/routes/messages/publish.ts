@@ -1,11 +1,11 @@
 import { partitionOf, type TopicName } from '@daybook/proto';
-import { Refused } from '../../../shared/error-mapping.js';
-import type { Call } from '../../call.js';
-import { type GivenMessages, givenMessages, withScalarsAsText } from '../../given-messages.js';
-import { jsonBodyText } from '../../json-body.js';
-import type { PublishAnswer } from '../../message-publisher.js';
-import { integer, type JsonSchema, listOf, query, type Routes, tells, text } from '../../route.js';
-import type { RouteContext } from '../base/route-context.js';
+import { Refused } from '../../../shared/error-mapping.ts';
+import type { Call } from '../../call.ts';
+import { type GivenMessages, givenMessages, withScalarsAsText } from '../../given-messages.ts';
+import { jsonBodyText } from '../../json-body.ts';
+import type { PublishAnswer } from '../../message-publisher.ts';
+import { integer, type JsonSchema, listOf, query, type Routes, tells, text } from '../../route.ts';
+import type { RouteContext } from '../base/route-context.ts';
 
 const result: JsonSchema = {
   type: 'object',

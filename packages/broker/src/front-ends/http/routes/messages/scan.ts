@@ -1,16 +1,16 @@
 import { comparePositions } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
-import type { TopicRef } from '../../../../common/contract/calls.js';
-import { type ScanConditions, type ScanCursor, type ScanRequest, type ScanResult, scanLimits } from '../../../../common/contract/scan.js';
-import { pathOf } from '../../../../common/workers/value-filter.js';
-import { Refused } from '../../../shared/error-mapping.js';
-import type { Answer } from '../../answer.js';
-import type { Call } from '../../call.js';
-import { topicPath } from '../../call.js';
-import { MergedScan, parseCursors, type ScanCursors } from '../../merged-scan.js';
-import { integer, type JsonSchema, listOf, object, oneOf, type Routes, tells, text } from '../../route.js';
-import { largeAnswer } from '../../sliced-json.js';
-import { patienceMs, type RouteContext, targetsOf } from '../base/route-context.js';
+import type { TopicRef } from '../../../../common/contract/calls.ts';
+import { type ScanConditions, type ScanCursor, type ScanRequest, type ScanResult, scanLimits } from '../../../../common/contract/scan.ts';
+import { pathOf } from '../../../../common/workers/value-filter.ts';
+import { Refused } from '../../../shared/error-mapping.ts';
+import type { Answer } from '../../answer.ts';
+import type { Call } from '../../call.ts';
+import { topicPath } from '../../call.ts';
+import { MergedScan, parseCursors, type ScanCursors } from '../../merged-scan.ts';
+import { integer, type JsonSchema, listOf, object, oneOf, type Routes, tells, text } from '../../route.ts';
+import { largeAnswer } from '../../sliced-json.ts';
+import { patienceMs, type RouteContext, targetsOf } from '../base/route-context.ts';
 
 const partitionsAtOnceMax = 8;
 const propertiesMax = 16;

@@ -1,7 +1,7 @@
 import type { TopicName } from '@daybook/proto';
-import { replicationErrors } from '../../../../features/replication/errors.js';
-import type { Call } from '../../call.js';
-import type { RouteContext } from '../base/route-context.js';
+import { replicationErrors } from '../../../../features/replication/errors.ts';
+import type { Call } from '../../call.ts';
+import type { RouteContext } from '../base/route-context.ts';
 
 const confirmationWaitMaxMs = 20_000;
 

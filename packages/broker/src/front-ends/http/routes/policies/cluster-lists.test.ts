@@ -1,8 +1,8 @@
 import { type Logger, silentLogger } from '@daybook/runtime';
 import t from 'tap';
-import { readDefinitions } from '../../../../admin/backup/definitions.js';
-import { frontEndUnderTest, rest } from '../../../shared/testing/front-end-under-test.js';
-import { play } from '../../testing/play.js';
+import { readDefinitions } from '../../../../admin/backup/definitions.ts';
+import { frontEndUnderTest, rest } from '../../../shared/testing/front-end-under-test.ts';
+import { play } from '../../testing/play.ts';
 
 const [ns, topic] = ['namespaces/public/default', 'persistent/public/default/t'];
 const plugin = 'org.apache.pulsar.client.impl.auth.AuthenticationToken';

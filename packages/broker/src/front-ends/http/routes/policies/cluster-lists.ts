@@ -1,13 +1,13 @@
-import { checkAllowedClusters, checkReplicationClusters } from '../../../../cluster/policies/namespace-policies.js';
-import { Refused } from '../../../shared/error-mapping.js';
-import { refuseOnScalable } from '../../../shared/scalable-for-client.js';
-import type { Call } from '../../call.js';
-import { namespacePath, topicPath } from '../../call.js';
-import { doesIfMatch, done, type JsonSchema, names, type Routes, tells } from '../../route.js';
-import { type RouteContext, requireNamespace } from '../base/route-context.js';
-import { changeNamespacePolicies } from '../base/versions.js';
-import { applyClusterLists } from './apply-cluster-lists.js';
-import { changeTopicPolicy, globalFlag } from './topic-policy-changes.js';
+import { checkAllowedClusters, checkReplicationClusters } from '../../../../cluster/policies/namespace-policies.ts';
+import { Refused } from '../../../shared/error-mapping.ts';
+import { refuseOnScalable } from '../../../shared/scalable-for-client.ts';
+import type { Call } from '../../call.ts';
+import { namespacePath, topicPath } from '../../call.ts';
+import { doesIfMatch, done, type JsonSchema, names, type Routes, tells } from '../../route.ts';
+import { type RouteContext, requireNamespace } from '../base/route-context.ts';
+import { changeNamespacePolicies } from '../base/versions.ts';
+import { applyClusterLists } from './apply-cluster-lists.ts';
+import { changeTopicPolicy, globalFlag } from './topic-policy-changes.ts';
 
 const body: JsonSchema = { ...names, description: 'the clusters must be an array of strings' };
 

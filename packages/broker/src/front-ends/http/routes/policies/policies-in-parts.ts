@@ -1,15 +1,15 @@
-import { checkedQuota, checkQuotaBelowRetention, type QuotaType, quotaTypes } from '../../../../cluster/policies/backlog-quota.js';
-import type { Policies } from '../../../../cluster/policies/namespace-policies.js';
-import { effectivePolicies, type Policy, policyTable } from '../../../../cluster/policies/policy-table.js';
-import { ownRatesField } from '../../../../cluster/policies/rates.js';
-import { entryKey } from '../../../../cluster/policies/topic-policies.js';
-import { Refused } from '../../../shared/error-mapping.js';
-import type { Call } from '../../call.js';
-import { namespacePath, topicPath } from '../../call.js';
-import { doesIfMatch, flag, type JsonSchema, query, type Routes, tells, text } from '../../route.js';
-import { askPartitions, mergedAnswer, type RouteContext, requireNamespace } from '../base/route-context.js';
-import { changeNamespacePolicies } from '../base/versions.js';
-import { askedPolicies, changeTopicPolicy, globalFlag, scopeFlags } from './topic-policy-changes.js';
+import { checkedQuota, checkQuotaBelowRetention, type QuotaType, quotaTypes } from '../../../../cluster/policies/backlog-quota.ts';
+import type { Policies } from '../../../../cluster/policies/namespace-policies.ts';
+import { effectivePolicies, type Policy, policyTable } from '../../../../cluster/policies/policy-table.ts';
+import { ownRatesField } from '../../../../cluster/policies/rates.ts';
+import { entryKey } from '../../../../cluster/policies/topic-policies.ts';
+import { Refused } from '../../../shared/error-mapping.ts';
+import type { Call } from '../../call.ts';
+import { namespacePath, topicPath } from '../../call.ts';
+import { doesIfMatch, flag, type JsonSchema, query, type Routes, tells, text } from '../../route.ts';
+import { askPartitions, mergedAnswer, type RouteContext, requireNamespace } from '../base/route-context.ts';
+import { changeNamespacePolicies } from '../base/versions.ts';
+import { askedPolicies, changeTopicPolicy, globalFlag, scopeFlags } from './topic-policy-changes.ts';
 
 const quotaField = 'backlog_quota_map';
 

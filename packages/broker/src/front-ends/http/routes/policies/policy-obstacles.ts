@@ -1,9 +1,9 @@
 import { parseBookieGroups } from '@daybook/ledger';
-import type { BrokerApi } from '../../../../admin/broker-api.js';
-import type { ExplainedPolicy } from '../../../../cluster/policies/explain-policies.js';
-import type { Policies } from '../../../../cluster/policies/namespace-policies.js';
-import { holdIn } from '../../../../common/rules/deletion-hold.js';
-import { Refused } from '../../../shared/error-mapping.js';
+import type { BrokerApi } from '../../../../admin/broker-api.ts';
+import type { ExplainedPolicy } from '../../../../cluster/policies/explain-policies.ts';
+import type { Policies } from '../../../../cluster/policies/namespace-policies.ts';
+import { holdIn } from '../../../../common/rules/deletion-hold.ts';
+import { Refused } from '../../../shared/error-mapping.ts';
 
 const deletingPolicies = ['retention', 'messageTTL', 'subscriptionExpirationTime', 'inactiveTopicPolicies'];
 

@@ -1,14 +1,14 @@
 import { isDeepStrictEqual } from 'node:util';
-import { inheritsExpiry } from '../../../../cluster/policies/deletion-rules.js';
-import { type ExplainedPolicy, explainPolicies } from '../../../../cluster/policies/explain-policies.js';
-import type { PolicyLevels } from '../../../../cluster/policies/policy-table.js';
-import { topicErrors } from '../../../../common/contract/errors.js';
-import type { Call } from '../../call.js';
-import { namespacePath, topicPath } from '../../call.js';
-import { atOwner, flag, listOf, object, query, type Routes, tells } from '../../route.js';
-import { askPartitions, type RouteContext, requireNamespace, singleTopic } from '../base/route-context.js';
-import { policyState, versionedAnswer } from '../base/versions.js';
-import { withObstacles } from './policy-obstacles.js';
+import { inheritsExpiry } from '../../../../cluster/policies/deletion-rules.ts';
+import { type ExplainedPolicy, explainPolicies } from '../../../../cluster/policies/explain-policies.ts';
+import type { PolicyLevels } from '../../../../cluster/policies/policy-table.ts';
+import { topicErrors } from '../../../../common/contract/errors.ts';
+import type { Call } from '../../call.ts';
+import { namespacePath, topicPath } from '../../call.ts';
+import { atOwner, flag, listOf, object, query, type Routes, tells } from '../../route.ts';
+import { askPartitions, type RouteContext, requireNamespace, singleTopic } from '../base/route-context.ts';
+import { policyState, versionedAnswer } from '../base/versions.ts';
+import { withObstacles } from './policy-obstacles.ts';
 
 /** Whether the call's topic holds dead letters, and so ignores an expiry that it would inherit from these levels. */
 export async function isExemptFromExpiry(context: RouteContext, call: Call, levels: PolicyLevels): Promise<boolean> {

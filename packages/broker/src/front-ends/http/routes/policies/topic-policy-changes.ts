@@ -1,12 +1,12 @@
 import { within } from '@daybook/runtime/internal';
-import type { Policies } from '../../../../cluster/policies/namespace-policies.js';
-import { globalKey, policyScopes, resolvedPolicies, withPolicy } from '../../../../cluster/policies/topic-policies.js';
-import { Refused } from '../../../shared/error-mapping.js';
-import type { Call } from '../../call.js';
-import { flag, type JsonSchema, query } from '../../route.js';
-import { askPartitions, type PartitionResult, partitionsOf, type RouteContext } from '../base/route-context.js';
-import { requireVersion } from '../base/versions.js';
-import { applyClusterLists } from './apply-cluster-lists.js';
+import type { Policies } from '../../../../cluster/policies/namespace-policies.ts';
+import { globalKey, policyScopes, resolvedPolicies, withPolicy } from '../../../../cluster/policies/topic-policies.ts';
+import { Refused } from '../../../shared/error-mapping.ts';
+import type { Call } from '../../call.ts';
+import { flag, type JsonSchema, query } from '../../route.ts';
+import { askPartitions, type PartitionResult, partitionsOf, type RouteContext } from '../base/route-context.ts';
+import { requireVersion } from '../base/versions.ts';
+import { applyClusterLists } from './apply-cluster-lists.ts';
 
 /** A broker that does not confirm a change within this time learns of it from its metadata watch. */
 const confirmationWaitMaxMs = 2000;

@@ -1,11 +1,11 @@
 import { anyMessageIdText, messageIdForms, parseAnyMessageId } from '@daybook/proto/browser';
-import type { RedriveRequest, RedriveStatus } from '../../../../common/contract/dead-letters.js';
-import { Refused } from '../../../shared/error-mapping.js';
-import { requireSuperuser } from '../../admit.js';
-import type { Call } from '../../call.js';
-import { topicPath } from '../../call.js';
-import { integer, type JsonSchema, names, objectWith, type Routes, tells, text } from '../../route.js';
-import { askPartitions, type RouteContext } from '../base/route-context.js';
+import type { RedriveRequest, RedriveStatus } from '../../../../common/contract/dead-letters.ts';
+import { Refused } from '../../../shared/error-mapping.ts';
+import { requireSuperuser } from '../../admit.ts';
+import type { Call } from '../../call.ts';
+import { topicPath } from '../../call.ts';
+import { integer, type JsonSchema, names, objectWith, type Routes, tells, text } from '../../route.ts';
+import { askPartitions, type RouteContext } from '../base/route-context.ts';
 
 const messageIdsMax = 100;
 /** A partitioned topic has the first of these that any partition has. */

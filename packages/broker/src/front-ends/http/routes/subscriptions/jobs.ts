@@ -1,16 +1,16 @@
 import { type AnyMessageId, anyMessageIdText, messageIdForms, parseAnyMessageId } from '@daybook/proto/browser';
-import { parseOffsetTime } from '../../../../common/codecs/iso-time.js';
-import type { TopicRef } from '../../../../common/contract/calls.js';
-import { topicErrors } from '../../../../common/contract/errors.js';
-import { type CancelledJob, type JobList, type JobState, jobStates, type ListedJob } from '../../../../common/contract/jobs.js';
-import { Refused } from '../../../shared/error-mapping.js';
-import { findPartitioned } from '../../../shared/scalable-for-client.js';
-import { jsonAnswer } from '../../answer.js';
-import { cancelledJob, jobList } from '../../answer-schemas.js';
-import type { Call } from '../../call.js';
-import { topicPath } from '../../call.js';
-import { query, type Routes, tells, text } from '../../route.js';
-import { askPartitions, type RouteContext, targetsOf } from '../base/route-context.js';
+import { parseOffsetTime } from '../../../../common/codecs/iso-time.ts';
+import type { TopicRef } from '../../../../common/contract/calls.ts';
+import { topicErrors } from '../../../../common/contract/errors.ts';
+import { type CancelledJob, type JobList, type JobState, jobStates, type ListedJob } from '../../../../common/contract/jobs.ts';
+import { Refused } from '../../../shared/error-mapping.ts';
+import { findPartitioned } from '../../../shared/scalable-for-client.ts';
+import { jsonAnswer } from '../../answer.ts';
+import { cancelledJob, jobList } from '../../answer-schemas.ts';
+import type { Call } from '../../call.ts';
+import { topicPath } from '../../call.ts';
+import { query, type Routes, tells, text } from '../../route.ts';
+import { askPartitions, type RouteContext, targetsOf } from '../base/route-context.ts';
 
 const pageSize = { usual: 100, max: 1000 };
 

@@ -1,12 +1,12 @@
-import { passes } from '../../../../cluster/auth/passes.js';
-import { Grants } from '../../../../cluster/policies/grants.js';
-import { authErrors } from '../../../../common/contract/auth-errors.js';
-import type { Outcome, TopicRef } from '../../../../common/contract/calls.js';
-import { topicErrors } from '../../../../common/contract/errors.js';
-import { rolesOf } from '../../../../common/contract/gate.js';
-import type { Call } from '../../call.js';
-import { type Handler, type Routes, wrapping } from '../../route.js';
-import { partitionsOf, type RouteContext } from '../base/route-context.js';
+import { passes } from '../../../../cluster/auth/passes.ts';
+import { Grants } from '../../../../cluster/policies/grants.ts';
+import { authErrors } from '../../../../common/contract/auth-errors.ts';
+import type { Outcome, TopicRef } from '../../../../common/contract/calls.ts';
+import { topicErrors } from '../../../../common/contract/errors.ts';
+import { rolesOf } from '../../../../common/contract/gate.ts';
+import type { Call } from '../../call.ts';
+import { type Handler, type Routes, wrapping } from '../../route.ts';
+import { partitionsOf, type RouteContext } from '../base/route-context.ts';
 
 /**
  * The permission `consume` covers every subscription of a topic. These routes let a role change only the subscriptions that it

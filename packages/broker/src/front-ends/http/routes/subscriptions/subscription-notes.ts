@@ -1,8 +1,8 @@
-import type { Call } from '../../call.js';
-import { topicPath } from '../../call.js';
-import { discards, does, flag, type JsonSchema, query, type Routes, tells } from '../../route.js';
-import { applyTo, askPartitions, mergedAnswer, type RouteContext } from '../base/route-context.js';
-import { propertiesOf, propertiesSchema } from '../base/topic-properties.js';
+import type { Call } from '../../call.ts';
+import { topicPath } from '../../call.ts';
+import { discards, does, flag, type JsonSchema, query, type Routes, tells } from '../../route.ts';
+import { applyTo, askPartitions, mergedAnswer, type RouteContext } from '../base/route-context.ts';
+import { propertiesOf, propertiesSchema } from '../base/topic-properties.ts';
 
 const flags: JsonSchema = { type: 'object', additionalProperties: { type: 'boolean' }, description: 'true or false, by topic' };
 

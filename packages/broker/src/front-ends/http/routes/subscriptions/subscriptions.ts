@@ -1,19 +1,19 @@
 import { entryId, ledgerId, type Position } from '@daybook/proto';
 import { messageIdForms, parseAnyMessageId } from '@daybook/proto/browser';
-import { topicErrors } from '../../../../common/contract/errors.js';
-import { idBefore } from '../../../../common/contract/history.js';
-import type { BacklogAnalysis, InitialPosition, MessageIds, SeekTarget } from '../../../../common/contract/topic.js';
-import { persistent } from '../../../../topics/topic/topic.js';
-import { hasGapFrom } from '../../../routing/history/reader-start.js';
-import { Refused } from '../../../shared/error-mapping.js';
-import { type Answer, noContent, notSupported, Unreadable } from '../../answer.js';
-import type { Call } from '../../call.js';
-import { topicPath } from '../../call.js';
-import { isJsonObject, type JsonValue } from '../../json-body.js';
-import { atOwner, discards, does, flag, type JsonSchema, names, notYet, object, query, type Routes, tells, text } from '../../route.js';
-import { deletionQuery, unsubscribeAction } from '../base/incarnations.js';
-import { applyTo, askPartitions, mergedAnswer, type RouteContext, singleTopic } from '../base/route-context.js';
-import { propertiesSchema, textsOf } from '../base/topic-properties.js';
+import { topicErrors } from '../../../../common/contract/errors.ts';
+import { idBefore } from '../../../../common/contract/history.ts';
+import type { BacklogAnalysis, InitialPosition, MessageIds, SeekTarget } from '../../../../common/contract/topic.ts';
+import { persistent } from '../../../../topics/topic/topic.ts';
+import { hasGapFrom } from '../../../routing/history/reader-start.ts';
+import { Refused } from '../../../shared/error-mapping.ts';
+import { type Answer, noContent, notSupported, Unreadable } from '../../answer.ts';
+import type { Call } from '../../call.ts';
+import { topicPath } from '../../call.ts';
+import { isJsonObject, type JsonValue } from '../../json-body.ts';
+import { atOwner, discards, does, flag, type JsonSchema, names, notYet, object, query, type Routes, tells, text } from '../../route.ts';
+import { deletionQuery, unsubscribeAction } from '../base/incarnations.ts';
+import { applyTo, askPartitions, mergedAnswer, type RouteContext, singleTopic } from '../base/route-context.ts';
+import { propertiesSchema, textsOf } from '../base/topic-properties.ts';
 
 const one = `${topicPath}/subscription/:subscription`;
 

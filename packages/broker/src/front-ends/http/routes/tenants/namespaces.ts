@@ -1,17 +1,17 @@
-import { passes } from '../../../../cluster/auth/passes.js';
-import { directoryErrors } from '../../../../cluster/policies/errors.js';
-import { policyTable } from '../../../../cluster/policies/policy-table.js';
-import { Refused } from '../../../shared/error-mapping.js';
-import { lookUpTopics } from '../../../shared/lookups.js';
-import { requireSuperuser } from '../../admit.js';
-import type { Call } from '../../call.js';
-import { namespacePath } from '../../call.js';
-import { discards, does, type JsonSchema, names, notYet, object, oneOf, plainText, query, type Routes, tells, text } from '../../route.js';
-import { deletionOf, namespaceDeletionQuery } from '../base/incarnations.js';
-import { checkForceAllowed, type RouteContext, requireNamespace, requireTenant } from '../base/route-context.js';
-import { namesAnswer } from '../base/topic-names.js';
-import { addClusterListRoutes } from '../policies/cluster-lists.js';
-import { requireBookiesFor } from '../policies/policy-obstacles.js';
+import { passes } from '../../../../cluster/auth/passes.ts';
+import { directoryErrors } from '../../../../cluster/policies/errors.ts';
+import { policyTable } from '../../../../cluster/policies/policy-table.ts';
+import { Refused } from '../../../shared/error-mapping.ts';
+import { lookUpTopics } from '../../../shared/lookups.ts';
+import { requireSuperuser } from '../../admit.ts';
+import type { Call } from '../../call.ts';
+import { namespacePath } from '../../call.ts';
+import { discards, does, type JsonSchema, names, notYet, object, oneOf, plainText, query, type Routes, tells, text } from '../../route.ts';
+import { deletionOf, namespaceDeletionQuery } from '../base/incarnations.ts';
+import { checkForceAllowed, type RouteContext, requireNamespace, requireTenant } from '../base/route-context.ts';
+import { namesAnswer } from '../base/topic-names.ts';
+import { addClusterListRoutes } from '../policies/cluster-lists.ts';
+import { requireBookiesFor } from '../policies/policy-obstacles.ts';
 
 /** What the other fields may say is the directory's business. */
 const policiesSchema: JsonSchema = {

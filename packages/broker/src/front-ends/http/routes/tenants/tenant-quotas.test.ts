@@ -3,9 +3,9 @@
 import { MessageEncoder, parseTopicName } from '@daybook/proto';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { RawClient } from '../../../binary/testing/raw-client.js';
-import { frontEndUnderTest, rest, TestClient, TestCluster } from '../../../shared/testing/front-end-under-test.js';
-import { as, tokenOf, withTokens } from '../../../shared/testing/tokens.js';
+import { RawClient } from '../../../binary/testing/raw-client.ts';
+import { frontEndUnderTest, rest, TestClient, TestCluster } from '../../../shared/testing/front-end-under-test.ts';
+import { as, tokenOf, withTokens } from '../../../shared/testing/tokens.ts';
 
 const shop = 'persistent/acme/shop';
 const tenant = { adminRoles: ['admin'], allowedClusters: ['standalone'] };

@@ -1,11 +1,11 @@
-import { resultsOf } from '../../../../common/contract/calls.js';
-import { type QuotaValues, quotaNames, quotaUnits, sumOfUsage } from '../../../../common/contract/quotas.js';
-import { Refused } from '../../../shared/error-mapping.js';
-import { noContent } from '../../answer.js';
-import type { Call } from '../../call.js';
-import { doesIfMatch, type JsonSchema, objectWith, type Routes, tells } from '../../route.js';
-import type { RouteContext } from '../base/route-context.js';
-import { requireVersion, versionedAnswer } from '../base/versions.js';
+import { resultsOf } from '../../../../common/contract/calls.ts';
+import { type QuotaValues, quotaNames, quotaUnits, sumOfUsage } from '../../../../common/contract/quotas.ts';
+import { Refused } from '../../../shared/error-mapping.ts';
+import { noContent } from '../../answer.ts';
+import type { Call } from '../../call.ts';
+import { doesIfMatch, type JsonSchema, objectWith, type Routes, tells } from '../../route.ts';
+import type { RouteContext } from '../base/route-context.ts';
+import { requireVersion, versionedAnswer } from '../base/versions.ts';
 
 const tenantPath = '/admin/v2/tenants/:tenant';
 const valueText = `a whole number from 0 to ${Number.MAX_SAFE_INTEGER}`;

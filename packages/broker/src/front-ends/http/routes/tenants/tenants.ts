@@ -1,10 +1,10 @@
-import { checkClustersExist } from '../../../../cluster/policies/directory.js';
-import type { TenantInfo } from '../../../../common/contract/broker.js';
-import { Refused } from '../../../shared/error-mapping.js';
-import type { Call } from '../../call.js';
-import { discards, does, doesIfMatch, force, type JsonSchema, names, type Routes, tells } from '../../route.js';
-import { checkForceAllowed, type RouteContext, requireTenant } from '../base/route-context.js';
-import { requireVersion, versionedAnswer } from '../base/versions.js';
+import { checkClustersExist } from '../../../../cluster/policies/directory.ts';
+import type { TenantInfo } from '../../../../common/contract/broker.ts';
+import { Refused } from '../../../shared/error-mapping.ts';
+import type { Call } from '../../call.ts';
+import { discards, does, doesIfMatch, force, type JsonSchema, names, type Routes, tells } from '../../route.ts';
+import { checkForceAllowed, type RouteContext, requireTenant } from '../base/route-context.ts';
+import { requireVersion, versionedAnswer } from '../base/versions.ts';
 
 const tenantSchema: JsonSchema = {
   type: ['object', 'null'],

@@ -1,11 +1,11 @@
-import { passes } from '../../../../cluster/auth/passes.js';
-import { isSystemTopic } from '../../../../cluster/policies/names.js';
-import { Refused } from '../../../shared/error-mapping.js';
-import { parseTopicEpochs } from '../../../shared/topic-epochs.js';
-import type { Call } from '../../call.js';
-import { topicPath } from '../../call.js';
-import { does, query, type Routes, text } from '../../route.js';
-import type { RouteContext } from '../base/route-context.js';
+import { passes } from '../../../../cluster/auth/passes.ts';
+import { isSystemTopic } from '../../../../cluster/policies/names.ts';
+import { Refused } from '../../../shared/error-mapping.ts';
+import { parseTopicEpochs } from '../../../shared/topic-epochs.ts';
+import type { Call } from '../../call.ts';
+import { topicPath } from '../../call.ts';
+import { does, query, type Routes, text } from '../../route.ts';
+import type { RouteContext } from '../base/route-context.ts';
 
 export function addExclusiveTerminationRoute(routes: Routes, context: RouteContext): void {
   routes.add(

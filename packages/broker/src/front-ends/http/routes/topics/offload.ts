@@ -1,14 +1,14 @@
 import { messageIdForms, parseAnyMessageId } from '@daybook/proto/browser';
 import { OneAtATime } from '@daybook/runtime/internal';
-import { passes } from '../../../../cluster/auth/passes.js';
-import type { OffloadRequest, OffloadStatus } from '../../../../storage/offload/offload-api.js';
-import { Refused } from '../../../shared/error-mapping.js';
-import { offloadStatus } from '../../answer-schemas.js';
-import type { Call } from '../../call.js';
-import { namespacePath, topicPath } from '../../call.js';
-import { does, object, query, type Routes, tells } from '../../route.js';
-import { largeAnswer } from '../../sliced-json.js';
-import { askPartitions, type RouteContext, requireNamespace } from '../base/route-context.js';
+import { passes } from '../../../../cluster/auth/passes.ts';
+import type { OffloadRequest, OffloadStatus } from '../../../../storage/offload/offload-api.ts';
+import { Refused } from '../../../shared/error-mapping.ts';
+import { offloadStatus } from '../../answer-schemas.ts';
+import type { Call } from '../../call.ts';
+import { namespacePath, topicPath } from '../../call.ts';
+import { does, object, query, type Routes, tells } from '../../route.ts';
+import { largeAnswer } from '../../sliced-json.ts';
+import { askPartitions, type RouteContext, requireNamespace } from '../base/route-context.ts';
 
 const path = `${topicPath}/offload`;
 const keepBytes = {

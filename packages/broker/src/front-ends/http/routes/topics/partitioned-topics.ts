@@ -1,17 +1,17 @@
 import { hasPartitionMark } from '@daybook/proto';
 import { inSlices } from '@daybook/runtime/internal';
-import { isSystemTopic } from '../../../../cluster/policies/names.js';
-import type { StatsOptions } from '../../../../common/contract/admin-calls.js';
-import { topicErrors } from '../../../../common/contract/errors.js';
-import { Refused } from '../../../shared/error-mapping.js';
-import { checkClassicTopic, lookUpPartitions } from '../../../shared/lookups.js';
-import { Unreadable } from '../../answer.js';
-import { partitionedStats, partitionsInfo, shownMessageId } from '../../answer-schemas.js';
-import type { Call } from '../../call.js';
-import { isJsonObject } from '../../json-body.js';
-import { atOwner, discards, does, flag, type JsonSchema, names, object, query, type Routes, tells } from '../../route.js';
-import { largeAnswer } from '../../sliced-json.js';
-import { deletionOf, deletionQuery } from '../base/incarnations.js';
+import { isSystemTopic } from '../../../../cluster/policies/names.ts';
+import type { StatsOptions } from '../../../../common/contract/admin-calls.ts';
+import { topicErrors } from '../../../../common/contract/errors.ts';
+import { Refused } from '../../../shared/error-mapping.ts';
+import { checkClassicTopic, lookUpPartitions } from '../../../shared/lookups.ts';
+import { Unreadable } from '../../answer.ts';
+import { partitionedStats, partitionsInfo, shownMessageId } from '../../answer-schemas.ts';
+import type { Call } from '../../call.ts';
+import { isJsonObject } from '../../json-body.ts';
+import { atOwner, discards, does, flag, type JsonSchema, names, object, query, type Routes, tells } from '../../route.ts';
+import { largeAnswer } from '../../sliced-json.ts';
+import { deletionOf, deletionQuery } from '../base/incarnations.ts';
 import {
   askPartitions,
   type PartitionResult,
@@ -19,8 +19,8 @@ import {
   type RouteContext,
   requireNamespace,
   requireUnreplicated,
-} from '../base/route-context.js';
-import { togetherOf } from './partitioned-stats.js';
+} from '../base/route-context.ts';
+import { togetherOf } from './partitioned-stats.ts';
 
 const namespace = '/admin/v2/persistent/:tenant/:namespace';
 const one = `${namespace}/:topic`;

@@ -1,7 +1,7 @@
-import type { Room } from '../../../presence/room.js';
-import { topicPath } from '../../call.js';
-import { integer, type JsonSchema, listOf, objectWith, query, type Routes, tells, text } from '../../route.js';
-import { patienceMs, type RouteContext } from '../base/route-context.js';
+import type { Room } from '../../../presence/room.ts';
+import { topicPath } from '../../call.ts';
+import { integer, type JsonSchema, listOf, objectWith, query, type Routes, tells, text } from '../../route.ts';
+import { patienceMs, type RouteContext } from '../base/route-context.ts';
 
 const listedMax = 1000;
 

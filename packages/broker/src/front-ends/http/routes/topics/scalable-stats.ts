@@ -1,9 +1,9 @@
 import type { TopicName } from '@daybook/proto';
 import { segmentText } from '@daybook/proto/internal';
-import { isoTime } from '../../../../common/codecs/iso-time.js';
-import type { Layout } from '../../../../common/contract/scalable-topics.js';
-import type { TopicStats } from '../../../../common/contract/topic-stats.js';
-import { groupedBy } from '../../../../common/rules/grouped-by.js';
+import { isoTime } from '../../../../common/codecs/iso-time.ts';
+import type { Layout } from '../../../../common/contract/scalable-topics.ts';
+import type { TopicStats } from '../../../../common/contract/topic-stats.ts';
+import { groupedBy } from '../../../../common/rules/grouped-by.ts';
 
 export interface SegmentedStats {
   readonly name: TopicName;

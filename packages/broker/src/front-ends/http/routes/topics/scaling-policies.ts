@@ -1,8 +1,8 @@
-import { checkedOverrides, type ScalingOverrides, scalingPolicyField } from '../../../../common/config/scaling-policy.js';
-import { scalableErrors } from '../../../../common/contract/scalable-topics.js';
-import type { Call } from '../../call.js';
-import { does, flag, object, query, type Routes, tells } from '../../route.js';
-import { type RouteContext, requireNamespace } from '../base/route-context.js';
+import { checkedOverrides, type ScalingOverrides, scalingPolicyField } from '../../../../common/config/scaling-policy.ts';
+import { scalableErrors } from '../../../../common/contract/scalable-topics.ts';
+import type { Call } from '../../call.ts';
+import { does, flag, object, query, type Routes, tells } from '../../route.ts';
+import { type RouteContext, requireNamespace } from '../base/route-context.ts';
 
 const body = object('a scaling policy must be a JSON object, such as {"minSegments": 2}');
 

@@ -1,14 +1,14 @@
-import { schemaStrategy } from '../../../../cluster/policies/schema-strategy.js';
-import type { Schema, SchemaStrategy, StoredSchema } from '../../../../common/contract/schemas.js';
-import { schemaErrors } from '../../../../common/schemas/errors.js';
-import { inWorker } from '../../../../common/workers/in-worker.js';
-import { Refused } from '../../../shared/error-mapping.js';
-import { jsonAnswer } from '../../answer.js';
-import type { Call } from '../../call.js';
-import { withoutNullDefinition } from '../../given-messages.js';
-import { force, type JsonSchema, listOf, objectWith, type Routes, tells } from '../../route.js';
-import { largeAnswer } from '../../sliced-json.js';
-import { partitionsOf, type RouteContext } from '../base/route-context.js';
+import { schemaStrategy } from '../../../../cluster/policies/schema-strategy.ts';
+import type { Schema, SchemaStrategy, StoredSchema } from '../../../../common/contract/schemas.ts';
+import { schemaErrors } from '../../../../common/schemas/errors.ts';
+import { inWorker } from '../../../../common/workers/in-worker.ts';
+import { Refused } from '../../../shared/error-mapping.ts';
+import { jsonAnswer } from '../../answer.ts';
+import type { Call } from '../../call.ts';
+import { withoutNullDefinition } from '../../given-messages.ts';
+import { force, type JsonSchema, listOf, objectWith, type Routes, tells } from '../../route.ts';
+import { largeAnswer } from '../../sliced-json.ts';
+import { partitionsOf, type RouteContext } from '../base/route-context.ts';
 
 const one = '/admin/v2/schemas/:tenant/:namespace/:topic';
 

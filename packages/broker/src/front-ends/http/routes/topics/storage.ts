@@ -1,13 +1,13 @@
-import type { Topic } from '../../../../topics/topic/topic.js';
-import { Refused } from '../../../shared/error-mapping.js';
-import type { Answer } from '../../answer.js';
-import { messageId, shownMessageId } from '../../answer-schemas.js';
-import type { Call } from '../../call.js';
-import { topicPath } from '../../call.js';
-import { atOwner, discards, type JsonSchema, notYet, oneOf, query, type Routes, tells } from '../../route.js';
-import { applyTo, askPartitions, type RouteContext, singleTopic } from '../base/route-context.js';
-import { messageAnswer, rawMessage, reading } from '../messages/peek.js';
-import { addOffloadRoutes } from './offload.js';
+import type { Topic } from '../../../../topics/topic/topic.ts';
+import { Refused } from '../../../shared/error-mapping.ts';
+import type { Answer } from '../../answer.ts';
+import { messageId, shownMessageId } from '../../answer-schemas.ts';
+import type { Call } from '../../call.ts';
+import { topicPath } from '../../call.ts';
+import { atOwner, discards, type JsonSchema, notYet, oneOf, query, type Routes, tells } from '../../route.ts';
+import { applyTo, askPartitions, type RouteContext, singleTopic } from '../base/route-context.ts';
+import { messageAnswer, rawMessage, reading } from '../messages/peek.ts';
+import { addOffloadRoutes } from './offload.ts';
 
 const wholeNumber: JsonSchema = { type: 'string', pattern: '^-?\\d{1,19}$', title: 'whole number' };
 

@@ -1,7 +1,7 @@
 import { managedLedgerName } from '@daybook/proto';
-import { topicPath } from '../../call.js';
-import { atOwner, object, type Routes, tells } from '../../route.js';
-import { type RouteContext, singleTopic } from '../base/route-context.js';
+import { topicPath } from '../../call.ts';
+import { atOwner, object, type Routes, tells } from '../../route.ts';
+import { type RouteContext, singleTopic } from '../base/route-context.ts';
 
 /** Pulsar's estimate for a topic that is not loaded. Daybook loads the topic, so the numbers are exact. */
 export function addTopicBacklogRoute(routes: Routes, context: RouteContext): void {

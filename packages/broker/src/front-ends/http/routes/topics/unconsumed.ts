@@ -1,6 +1,6 @@
-import { topicPath } from '../../call.js';
-import { type JsonSchema, objectWith, type Routes, tells } from '../../route.js';
-import { askPartitions, type RouteContext } from '../base/route-context.js';
+import { topicPath } from '../../call.ts';
+import { type JsonSchema, objectWith, type Routes, tells } from '../../route.ts';
+import { askPartitions, type RouteContext } from '../base/route-context.ts';
 
 const countSchema: JsonSchema = objectWith({ topic: { type: 'string' }, count: { type: 'integer' } }, { missing: ['topic'] });
 

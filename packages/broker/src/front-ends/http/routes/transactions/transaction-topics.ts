@@ -1,14 +1,14 @@
 import type { TopicName } from '@daybook/proto';
 import { entryId, ledgerId } from '@daybook/proto';
-import { internalStatsJson } from '../../../../admin/diagnosis/internal-stats.js';
-import type { ParticipantReport, TransactionCallBody, TransactionId } from '../../../../common/contract/transactions.js';
-import { transactionIdParts } from '../../../../common/contract/transactions.js';
-import { positionText } from '../../../../storage/managed-ledger-api.js';
-import { Refused } from '../../../shared/error-mapping.js';
-import type { Call } from '../../call.js';
-import type { Handler, JsonSchema, RouteSchema, Routes } from '../../route.js';
-import { atOwner, object, tells } from '../../route.js';
-import { type RouteContext, singleTopic } from '../base/route-context.js';
+import { internalStatsJson } from '../../../../admin/diagnosis/internal-stats.ts';
+import type { ParticipantReport, TransactionCallBody, TransactionId } from '../../../../common/contract/transactions.ts';
+import { transactionIdParts } from '../../../../common/contract/transactions.ts';
+import { positionText } from '../../../../storage/managed-ledger-api.ts';
+import { Refused } from '../../../shared/error-mapping.ts';
+import type { Call } from '../../call.ts';
+import type { Handler, JsonSchema, RouteSchema, Routes } from '../../route.ts';
+import { atOwner, object, tells } from '../../route.ts';
+import { type RouteContext, singleTopic } from '../base/route-context.ts';
 
 export const transactionsRoot = '/admin/v3/transactions';
 const wholeNumber: JsonSchema = { type: 'string', pattern: '^\\d{1,15}$', title: 'whole number' };

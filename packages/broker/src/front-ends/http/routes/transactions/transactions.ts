@@ -1,16 +1,16 @@
 import type { TopicName } from '@daybook/proto';
 import { parseTopicName, partitionOf } from '@daybook/proto';
 import { within } from '@daybook/runtime/internal';
-import type { BrokerApi } from '../../../../admin/broker-api.js';
-import type { CoordinatorReport, TransactionId, TransactionReport, Transactions } from '../../../../common/contract/transactions.js';
-import { coordinatorOf, coordinatorsTopic, transactionErrors, transactionIdParts } from '../../../../common/contract/transactions.js';
-import { Refused } from '../../../shared/error-mapping.js';
-import type { Call } from '../../call.js';
-import type { JsonSchema, Routes } from '../../route.js';
-import { does, listOf, object, tells } from '../../route.js';
-import type { RouteContext } from '../base/route-context.js';
-import { answerWaitMs } from '../base/route-context.js';
-import { inBufferStats, inPendingAckStats, numbers, stateLogStats, transactionInPath, transactionsRoot } from './transaction-topics.js';
+import type { BrokerApi } from '../../../../admin/broker-api.ts';
+import type { CoordinatorReport, TransactionId, TransactionReport, Transactions } from '../../../../common/contract/transactions.ts';
+import { coordinatorOf, coordinatorsTopic, transactionErrors, transactionIdParts } from '../../../../common/contract/transactions.ts';
+import { Refused } from '../../../shared/error-mapping.ts';
+import type { Call } from '../../call.ts';
+import type { JsonSchema, Routes } from '../../route.ts';
+import { does, listOf, object, tells } from '../../route.ts';
+import type { RouteContext } from '../base/route-context.ts';
+import { answerWaitMs } from '../base/route-context.ts';
+import { inBufferStats, inPendingAckStats, numbers, stateLogStats, transactionInPath, transactionsRoot } from './transaction-topics.ts';
 
 const listedMax = 1000;
 const querystring: JsonSchema = numbers('coordinatorId');

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { type ObjectStore, purgeObject } from '../object-store.js';
+import { type ObjectStore, purgeObject } from '../object-store.ts';
 
 /** More than one part of a multipart upload. */
 const large = (): Buffer => Buffer.alloc(9 * 1024 * 1024, 'a prime length...');

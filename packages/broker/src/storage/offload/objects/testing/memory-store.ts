@@ -1,4 +1,4 @@
-import { type ByteRange, type Chunks, checkKey, type ListedObject, type ObjectStore, objectErrors, type UnfinishedUpload } from '../object-store.js';
+import { type ByteRange, type Chunks, checkKey, type ListedObject, type ObjectStore, objectErrors, type UnfinishedUpload } from '../object-store.ts';
 
 /** A `put` is `begin`, one `part` per chunk, then `complete`. A `probe` is a `get` of one byte. */
 export type ObjectOperation = 'begin' | 'part' | 'complete' | 'get' | 'probe' | 'list' | 'delete' | 'abort';
