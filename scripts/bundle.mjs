@@ -42,7 +42,7 @@ const settings = {
   bundle: true,
   platform: 'node',
   format: 'esm',
-  target: 'node20',
+  target: 'node26',
   // ws takes it when somebody installed it.
   external: ['bufferutil'],
   // The default entry of jsonc-parser is UMD, whose imports esbuild cannot follow.
@@ -107,7 +107,7 @@ await build({
   plugins: [...rewrites, onlyCommand('./commands/admin/command.ts')],
 });
 
-// Node.js 20 caches the bytecode of scripts, but not of modules (packages/cli/bin/code-cache.js).
+// A script's bytecode can be recorded after a start, with every function that ran (packages/cli/bin/code-cache.js).
 await build({
   ...settings,
   entryPoints: { standalone: 'packages/cli/src/index.ts' },

@@ -11,13 +11,11 @@ const fileSeconds = Number(process.env.TAP_TIMEOUT) || 600;
 const silenceMsMax = (fileSeconds + 20) * 1000;
 const errorLinesMax = 40;
 
-/** Tests run much code briefly, on busy cores. Fewer collections and later optimization save a third of their CPU time. */
+/** Tests run much code briefly, on busy cores. Fewer collections save CPU time. */
 const nodeFlags = [
   '--min-semi-space-size=64',
   '--max-semi-space-size=64',
   '--single-threaded-gc',
-  // Later releases have a cheaper compiler tier instead of this flag.
-  ...(process.versions.node.startsWith('20.') ? ['--interrupt-budget=1000000'] : []),
 ];
 
 /** Other `DAYBOOK_` variables would configure the servers under test. */

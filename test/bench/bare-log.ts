@@ -44,7 +44,7 @@ export class Intake {
       onBytes(slab.subarray(at - count, at));
     };
     const options = { handle: (accepted as Socket & { _handle: unknown })._handle, onread: { buffer, callback } };
-    const socket = new Socket(options as SocketConstructorOpts);
+    const socket = new Socket(options as unknown as SocketConstructorOpts);
     return socket.on('error', () => socket.destroy());
   }
 }

@@ -60,7 +60,7 @@ export async function buildRelease(release: string): Promise<string> {
     const outbase = join(folder, 'src');
     const files = existsSync(outbase) ? readdirSync(outbase, { recursive: true, encoding: 'utf8' }) : [];
     const entryPoints = files.filter((file) => /(?<!\.test|\.d)\.ts$/.test(file)).map((file) => join(outbase, file));
-    await build({ entryPoints, outbase, outdir: join(folder, 'dist'), platform: 'node', target: 'node20', logLevel: 'error' });
+    await build({ entryPoints, outbase, outdir: join(folder, 'dist'), platform: 'node', target: 'node26', logLevel: 'error' });
     // From 0.6.0 on, the client exports a bundle, whose entry points have the names of their sources.
     if (name === 'client') symlinkSync('dist', join(folder, 'bundle'));
   }

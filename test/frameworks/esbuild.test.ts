@@ -21,8 +21,7 @@ await Promise.all([
 // A bundle is deployed without them.
 rmSync(join(folder, 'node_modules'), { recursive: true });
 
-const hasWebSocket = 'WebSocket' in globalThis;
-for (const file of ['whole.cjs', ...(hasWebSocket ? ['whole.mjs', 'program.js'] : [])]) {
+for (const file of ['whole.cjs', 'whole.mjs', 'program.js']) {
   t.test(`esbuild for Node.js, ${file} → sends and reads`, async (t) => t.equal(await run(process.execPath, [`out/${file}`]), roundTripResult));
 }
 

@@ -111,7 +111,7 @@ const nodeOptions = [
   '--min-semi-space-size=64',
   // Simulated disks and messages are buffers that come and go.
   '--heap-growing-percent=300',
-  ...bufferAccountingFlags(),
+  ...bufferAccountingFlags,
 ];
 
 async function reportOf({ world, only, program, shrinks }: Options, seed: number, print?: (line: string) => void): Promise<SeedReport> {

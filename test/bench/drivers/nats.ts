@@ -62,7 +62,7 @@ export class NatsDriver implements Driver {
     await once(socket, 'connect');
     socket.write(`CONNECT {"verbose":false}\r\nSUB ${subject} 1\r\n`);
     let rest: Buffer = Buffer.alloc(0);
-    return socket.on('data', (bytes) => {
+    return socket.on('data', (bytes: Buffer) => {
       rest = parse(rest.length === 0 ? bytes : Buffer.concat([rest, bytes]), socket, onMessage);
     });
   }

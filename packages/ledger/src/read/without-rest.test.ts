@@ -2,7 +2,7 @@ import { readPartBytesMax } from '@daybook/proto';
 import t from 'tap';
 import { withoutRest } from './without-rest.ts';
 
-/** A small copy lies in a pool that many share: 8 KiB or, from Node 26 on, 64 KiB and a little. */
+/** A small copy lies in a pool that many share, of a little over 64 KiB. */
 const poolBytes = Buffer.allocUnsafe(1).buffer.byteLength;
 
 t.test('payload that is kept: view into something small, or into little else than itself → as it is; else a copy', async (t) => {

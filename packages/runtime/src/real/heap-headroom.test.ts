@@ -36,13 +36,9 @@ t.test('heap headroom: what is live grows → a smaller share after the next mar
   t.equal(live.length, 100_000);
 });
 
-t.test('heap headroom: versions of Node → flags that each of them has', (t) => {
-  t.same(bufferAccountingFlags(20), []);
-  t.same(bufferAccountingFlags(22), []);
-  t.equal(bufferAccountingFlags(24).length, 1);
-  t.equal(bufferAccountingFlags(26).length, 2);
-  t.same(bufferAccountingFlags(99), [], 'nothing is asked of a version that nobody has looked at');
-  t.end();
+t.test('heap headroom: this version of Node.js → it has each flag for buffers', async (t) => {
+  const { status, stderr } = spawnSync(process.execPath, [...bufferAccountingFlags, '--eval', ''], { encoding: 'utf8', timeout: 60_000 });
+  t.same({ status, stderr }, { status: 0, stderr: '' });
 });
 
 t.test('heap headroom: idle after large buffers came and went → their memory is given back; what is still used stays', async (t) => {

@@ -16,18 +16,10 @@ export function growingPercent(liveBytes: number, headroomBytes: number): number
 }
 
 /**
- * What makes V8 count buffers into the heap that {@link growingPercent} is about. Up to Node 22 it does so by itself. From Node 24 on (V8 13.6) they have a limit of
- * their own of 64 MiB, and all is marked whenever so much has passed through; from Node 25 on they may grow by 30 per cent at most even then. Of a
- * version that is not known here nothing is asked: V8 complains about a flag that it does not have.
+ * These flags make V8 count buffers into the heap that {@link growingPercent} is about. By default, buffers have a limit of their own of 64 MiB, which grows
+ * by 30 per cent at most, and V8 marks the whole heap whenever so much has passed through. V8 prints a complaint if a later version drops a flag.
  */
-export function bufferAccountingFlags(nodeMajor = Number.parseInt(process.versions.node, 10)): readonly string[] {
-  if (nodeMajor < 24 || nodeMajor > nodeMajorMax) return [];
-  const counted = '--external-memory-accounted-in-global-limit';
-  return nodeMajor === 24 ? [counted] : [counted, '--external-memory-max-growing-factor=100'];
-}
-
-/** The newest that was looked at. */
-const nodeMajorMax = 26;
+export const bufferAccountingFlags: readonly string[] = ['--external-memory-accounted-in-global-limit', '--external-memory-max-growing-factor=100'];
 
 /**
  * Lets V8's heap grow by so many bytes (default 48 MiB), or by more if it is large, before all of it is marked again. V8 takes buffers that come and go (what sockets and files deliver,
@@ -36,7 +28,7 @@ const nodeMajorMax = 26;
  */
 export function keepHeapHeadroom(headroomBytes: number = headroomBytesDefault, setFlags: (flags: string) => void = setFlagsFromString): void {
   const adjust = (): void => setFlags(`--heap-growing-percent=${growingPercent(getHeapStatistics().used_heap_size, headroomBytes)}`);
-  for (const flag of bufferAccountingFlags()) setFlags(flag);
+  for (const flag of bufferAccountingFlags) setFlags(flag);
   // A collection during a lull finds no messages alive. Dropping their hidden classes would deoptimize the whole publish path.
   setFlags('--retain-maps-for-n-gc=100');
   // After one stall, V8 would take messages for long-lived and keep allocating them in the old generation.

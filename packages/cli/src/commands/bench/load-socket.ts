@@ -66,7 +66,7 @@ export class LoadSocket {
     };
     this.#socket.on('error', (error) => lost(error.message));
     this.#socket.on('close', () => lost('the broker closed the connection'));
-    this.#socket.on('data', (chunk) => {
+    this.#socket.on('data', (chunk: Buffer) => {
       try {
         this.#parser.push(chunk);
       } catch (error) {
