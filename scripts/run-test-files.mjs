@@ -12,11 +12,7 @@ const silenceMsMax = (fileSeconds + 20) * 1000;
 const errorLinesMax = 40;
 
 /** Tests run much code briefly, on busy cores. Fewer collections save CPU time. */
-const nodeFlags = [
-  '--min-semi-space-size=64',
-  '--max-semi-space-size=64',
-  '--single-threaded-gc',
-];
+const nodeFlags = ['--min-semi-space-size=64', '--max-semi-space-size=64', '--single-threaded-gc'];
 
 /** Other `DAYBOOK_` variables would configure the servers under test. */
 const inheritedVariables = ['DAYBOOK_JAVA', 'DAYBOOK_KILL_ROUNDS', 'DAYBOOK_ZOOKEEPER_CLASSPATH', 'DAYBOOK_WITHOUT_ZOOKEEPER'];

@@ -34,7 +34,7 @@ const scratch = Buffer.allocUnsafeSlow(2 * 1024 * 1024);
 /** Writes the receipt of the SEND in `bytes` to `scratch`, and returns its end. All fields of a producer's SEND are varints. */
 function writeReceipt(bytes: Buffer, start: number, end: number, receiptAt: number): number {
   let to = receiptAt + bodyAt;
-  for (let at = start + bodyAt; at < end; ) {
+  for (let at = start + bodyAt; at < end;) {
     const tag = bytes[at++] as number;
     const from = at;
     while ((bytes[at++] as number) >= 0x80);

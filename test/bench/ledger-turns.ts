@@ -184,7 +184,7 @@ async function paced(bytes: number, rate: number, seconds: number, quorum: reado
       failed: reject,
     });
   });
-  for (let entry = 0; entry < total; ) {
+  for (let entry = 0; entry < total;) {
     const nowMs = performance.now();
     while (entry < total && dueMs(entry) <= nowMs && !writer.isFull) {
       writer.push(payload);

@@ -70,7 +70,7 @@ try {
   addSide('Apache', '', theirs);
   addSide('Daybook', '/daybook', ours.running);
   console.log('warm-up');
-  for (const side of sides) for (let entries = 0; entries < warmUpEntries; ) entries += seconds * (await turn(side, entries === 0 ? 1024 : 100));
+  for (const side of sides) for (let entries = 0; entries < warmUpEntries;) entries += seconds * (await turn(side, entries === 0 ? 1024 : 100));
   console.log('measurement');
   for (const bytes of [100, 1024]) {
     const rates = sides.map((): number[] => []);

@@ -88,7 +88,7 @@ export async function isFullyReplicated({ ledgers, bookies }: Session, ledgerId:
     const length = (segments[index + 1]?.firstEntryId ?? lastEntryId + 1) - firstEntryId;
     const entryIds = Array.from({ length }, (_, offset) => entryId(firstEntryId + offset));
     for (const bookieId of ensemble) {
-      for (let done = 0; done < length; ) {
+      for (let done = 0; done < length;) {
         const reply = await bookies.get(bookieId)?.service.read({ ledgerId, entryIds: entryIds.slice(done, done + 500), bytesMax: 1024 * 1024 });
         if (reply?.code !== 'OK') return false;
         done += reply.entries.length;

@@ -169,7 +169,7 @@ export class BookieLoad {
     ledger: WrittenLedger,
     { first, last, mayBeAway }: { first: number; last: number; mayBeAway: boolean },
   ): Promise<string[]> {
-    for (let next = first; next <= last; ) {
+    for (let next = first; next <= last;) {
       const entryIds = Array.from({ length: Math.min(500, last - next + 1) }, (_, i) => (next + i) as EntryId);
       const { code, entries } = await service.read({ ledgerId: ledger.ledgerId, entryIds, bytesMax: 1 << 20 });
       if (ledger.isDeleted || (mayBeAway && (code === 'UNAVAILABLE' || code === 'TIMEOUT'))) return [];

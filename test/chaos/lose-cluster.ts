@@ -99,7 +99,7 @@ async function check(client: Client, { confirmedCount, consumed }: History): Pro
     const numbers: number[] = [];
     for (const partition of [0, 1, 2]) {
       const consumer = await client.consumer(`orders-partition-${partition}`, name, { prefetchCount: 10_000 });
-      for (let text = ''; text !== 'end'; ) {
+      for (let text = ''; text !== 'end';) {
         ({ text } = (await consumer.receive({ timeoutMs: 30_000 })) ?? assert.fail(`${name} stalls`));
         if (text !== 'end') numbers.push(Number(text));
       }

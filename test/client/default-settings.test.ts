@@ -80,7 +80,7 @@ class Run {
   consume(name, share = 0.7) {
     const due = this.due.get(name);
     return this.connected(name, { filter: '' }, async (consumer) => {
-      for (const awaited = new Set(due); awaited.size > 0; ) {
+      for (const awaited = new Set(due); awaited.size > 0;) {
         const message = await consumer.receive({ timeoutMs: 10_000 });
         this.check(message !== undefined, `${name} never got ${[...awaited]}`);
         if (!awaited.delete(message.text) || !this.random.chance(share)) continue;

@@ -38,7 +38,7 @@ export class Comparison {
   async judge(program: Program, { recorded, repeats = 3 }: { recorded?: Recording; repeats?: number } = {}): Promise<Verdict> {
     let recording = recorded ?? this.#cache.get(program) ?? (await this.#record(program, timings[0], []));
     let believed: Difference | undefined;
-    for (let seen = 0, doubts = 0; ; ) {
+    for (let seen = 0, doubts = 0; ;) {
       const { quietMs, patienceMs } = timings[seen] ?? timings[2];
       const expected = recording.observations;
       const observations = await this.#interpreter.run(this.#daybook, program, { quietMs: quietMs / 2, patienceMs, expected, isReference: false });

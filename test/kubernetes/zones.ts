@@ -69,7 +69,7 @@ export class Application {
       this.published.push({ number, messageId, atMs: performance.now() });
     };
     this.#sending = (async () => {
-      for (let next = 0; !this.#isStopped; ) {
+      for (let next = 0; !this.#isStopped;) {
         const sends = Array.from({ length: count }, () => send(next++).catch((error) => this.errors.push(String(error))));
         await Promise.all([...sends, pause(100)]);
       }

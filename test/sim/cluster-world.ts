@@ -108,7 +108,7 @@ async function awaitCollection(world: World): Promise<void> {
       const ledgerIds = [...(bookie?.ledgerIds() ?? [])].filter((ledgerId) => isGarbage(world, name, ledgerId));
       return ledgerIds.length === 0 ? [] : [`ledgers ${ledgerIds.join(', ')} on ${name}`];
     });
-  for (const endMs = world.queue.nowMs + collectedMs; world.queue.nowMs < endMs && !world.isOver; ) {
+  for (const endMs = world.queue.nowMs + collectedMs; world.queue.nowMs < endMs && !world.isOver;) {
     if (left().length === 0) return;
     await world.runUntil(() => false, 1_000);
   }
@@ -130,7 +130,7 @@ async function awaitRepair(world: World, repair: Repair, losses: Losses): Promis
     ...[...repair.locks].map((ledgerId) => `ledger ${ledgerId} is locked`),
     ...repair.missing('write quorum', () => -1),
   ];
-  for (const endMs = world.queue.nowMs + repairedMs; world.queue.nowMs < endMs && !world.isOver; ) {
+  for (const endMs = world.queue.nowMs + repairedMs; world.queue.nowMs < endMs && !world.isOver;) {
     if (open().length === 0) return;
     // Some entries are there although nobody was told.
     if (repair.missing('write quorum', () => -1).length > 0) for (const bookie of world.bookies) void world.inspect(bookie);

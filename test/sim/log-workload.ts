@@ -221,7 +221,7 @@ async function readAll(world: World, run: ClientRun, { log: served, cursor }: { 
   try {
     const { beforeFirst } = log;
     const entries: StoredEntry[] = [];
-    for (let after = beforeFirst; ; ) {
+    for (let after = beforeFirst; ;) {
       const some = await log.read(after, { entriesMax: 50, bytesMax: 32 * 1024 });
       if (some.length === 0) break;
       tellRead(world, run, log, some);

@@ -59,7 +59,7 @@ async function setUp() {
     read: (name: string) =>
       inLog(name, async (log) => {
         const texts = [];
-        for (let after = log.beforeFirst; ; ) {
+        for (let after = log.beforeFirst; ;) {
           const [entry] = await log.read(after, { entriesMax: 1, bytesMax: 1000 });
           if (entry === undefined) return texts;
           texts.push(String(entry.payload));

@@ -212,7 +212,7 @@ function readerScript(world: World, promises: Promises, options: ManagedLedger['
     const readAll = async (name: string): Promise<true> => {
       const log = await run.logs.open(name, options);
       log.keepAfter = log.beforeFirst;
-      for (let after = log.cursors.get('subscription')?.markDelete ?? log.beforeFirst; ; ) {
+      for (let after = log.cursors.get('subscription')?.markDelete ?? log.beforeFirst; ;) {
         const entries = await log.read(after, { entriesMax: 50, bytesMax: 32_768 });
         if (entries.length === 0) return true;
         for (const { position, payload } of entries) {

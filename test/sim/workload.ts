@@ -198,7 +198,7 @@ export async function lookAt(world: World, run: ClientRun, ledgerId: number, wit
 
 async function readAll(world: World, run: ClientRun, reader: LedgerReader): Promise<void> {
   const last = reader.lastAddConfirmed;
-  for (let next = 0; next <= last; ) {
+  for (let next = 0; next <= last;) {
     const entries = await reader.readBatch(next as EntryId, last, 16 * 1024);
     for (const { entryId, payload } of entries) {
       if (entryId !== next) world.history.violate('I14', `${run.name} asked for entry ${next} of ledger ${reader.ledgerId} and got ${entryId}`);

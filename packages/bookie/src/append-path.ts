@@ -199,7 +199,7 @@ export class AppendPath {
     const durable = this.undurable.without(ledgerId, [all]);
     if (!storage.states.has(ledgerId) || durable[0]?.first !== all.first || durable[0].last !== all.last) return false;
     try {
-      for (let next = 0; next < count; ) {
+      for (let next = 0; next < count;) {
         const found = await storage.read(ledgerId, ids.slice(next), bytes.length);
         if (found.is !== 'entries' || found.entries.length === 0) return false;
         for (const entry of found.entries) {

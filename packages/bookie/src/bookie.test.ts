@@ -41,7 +41,7 @@ t.test('bookie: many entries → logs are sealed, journal files recycled, everyt
   await sim.flush();
   const check = async () => {
     for (const ledger of [1, 2, 3]) {
-      for (let first = 0; first < 480; ) {
+      for (let first = 0; first < 480;) {
         const reply = await sim.read(ledger, range(first, Math.min(50, 480 - first)), 3000);
         t.equal(reply.code, 'OK');
         for (const entry of reply.entries) if (!entry.equals(entryOf(ledger, first++, 100))) t.fail(`entry ${first} of ${ledger}`);

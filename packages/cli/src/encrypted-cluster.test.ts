@@ -87,7 +87,7 @@ t.test(
     const autorecovery = new Daybook(['autorecovery', '--http-port', '0'], servers);
     t.teardown(() => Promise.all([bookie.end('SIGKILL'), autorecovery.end('SIGKILL')]));
     let waiting: string | undefined;
-    for (const endMs = Date.now() + 30_000; waiting === undefined && Date.now() < endMs; )
+    for (const endMs = Date.now() + 30_000; waiting === undefined && Date.now() < endMs;)
       waiting = await ask(`https://127.0.0.1:${httpPort}/readyz`).catch(() => undefined);
     t.match(waiting, /waiting for the metadata store/);
 

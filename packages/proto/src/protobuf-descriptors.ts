@@ -94,7 +94,7 @@ function textOf(message: Buffer, field: number): string {
 /** 0 if the field is absent. */
 function numberOf(message: Buffer, field: number): number {
   let value = 0;
-  for (const reader = new WireReader(message); reader.next(); ) {
+  for (const reader = new WireReader(message); reader.next();) {
     if (reader.field === field) value = reader.int32();
     else reader.skip();
   }
@@ -104,7 +104,7 @@ function numberOf(message: Buffer, field: number): number {
 /** The values of a repeated string or message field. */
 function valuesOf(message: Buffer, field: number): Buffer[] {
   const values: Buffer[] = [];
-  for (const reader = new WireReader(message); reader.next(); ) {
+  for (const reader = new WireReader(message); reader.next();) {
     if (reader.field === field) values.push(reader.bytes() as Buffer);
     else reader.skip();
   }

@@ -159,7 +159,7 @@ class ManyTopics {
     const client = new Client({ url: this.#cluster.httpUrl, timeoutMs: waitMaxMs });
     const consumer = client.consumer({ pattern: 'persistent://public/default/topic-.*' }, 'bench');
     const seen = new Set<string>();
-    for (const deadlineMs = performance.now() + waitMaxMs; seen.size < this.roundsCount * this.#count; ) {
+    for (const deadlineMs = performance.now() + waitMaxMs; seen.size < this.roundsCount * this.#count;) {
       if (performance.now() > deadlineMs) throw new Error(`only ${seen.size} of ${this.roundsCount * this.#count} messages arrived`);
       const message = await consumer.receive();
       if (message !== undefined) seen.add(`${message.topic} ${message.text}`);

@@ -51,7 +51,7 @@ export class Copies {
     for (const { bookieId, index, first, last } of placesOf(metadata)) {
       const entryIds = range(first, last).filter((entryId) => storesEntry(metadata, index, entryId)) as EntryId[];
       const service = this.#service(bookieId);
-      for (let next = 0; next < entryIds.length; ) {
+      for (let next = 0; next < entryIds.length;) {
         const wanted = entryIds.slice(next, next + 500);
         const reply = await service?.read({ ledgerId, entryIds: wanted, bytesMax: 1 << 20 });
         if (reply?.code !== 'OK') {

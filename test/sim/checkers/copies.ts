@@ -45,7 +45,7 @@ async function entriesOf(service: BookieService, ledgerId: number): Promise<Map<
   const entries = new Map<number, Buffer>();
   const { runs } = await service.listEntries(ledgerId as LedgerId);
   for (const { first, last } of runs) {
-    for (let next = first as number; next <= last; ) {
+    for (let next = first as number; next <= last;) {
       const entryIds = Array.from({ length: last - next + 1 }, (_, i) => (next + i) as EntryId);
       const reply = await service.read({ ledgerId: ledgerId as LedgerId, entryIds, bytesMax: 64 * 1024 });
       if (reply.entries.length === 0) {

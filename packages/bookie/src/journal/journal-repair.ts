@@ -40,7 +40,7 @@ async function keepCopy(disk: Disk, from: string, to: string): Promise<void> {
   const target = await disk.open(to);
   try {
     const bytes = Buffer.alloc(1 << 20);
-    for (let at = 0; ; ) {
+    for (let at = 0; ;) {
       const read = await source.readAt(at, bytes);
       if (read === 0) break;
       await target.writeAt(at, bytes.subarray(0, read));

@@ -6,7 +6,7 @@ const windowBytes = 1 << 20;
 
 /** The record at `offset` with `end` as an offset in the file, or undefined when there is none. */
 export async function readRecord(window: FileWindow, fileId: number, offset: number): Promise<JournalRecord | undefined> {
-  for (let needed = 32; offset + needed <= window.fileBytes; ) {
+  for (let needed = 32; offset + needed <= window.fileBytes;) {
     const bytes = await window.at(offset, needed);
     const result = decodeRecord(bytes, 0, { fileId, bytesOffset: offset });
     if (result.is === 'record') return { ...result.record, end: offset + result.record.end };
@@ -105,7 +105,7 @@ export async function hasCommit(disk: Disk, path: string, commit: JournalMark, m
 
 /** Whether a commit has an unreadable record and no successor, so that replay would take it for a torn write. */
 async function appearsTorn(window: FileWindow, { fileId, offset }: JournalMark): Promise<boolean> {
-  for (let at = offset; ; ) {
+  for (let at = offset; ;) {
     const record = await readRecord(window, fileId, at);
     if (record === undefined) return (await findCommitAfter(window, fileId, at)) === undefined;
     at = record.end;

@@ -62,7 +62,7 @@ export class LimboExit {
   async #run(stop: AbortSignal): Promise<void> {
     const { clock, logger, settleMs } = this.#options;
     await clock.sleep(settleMs, stop);
-    for (let isOver = false; !isOver && !stop.aborted; ) {
+    for (let isOver = false; !isOver && !stop.aborted;) {
       try {
         isOver = await this.#step(stop);
       } catch (error) {

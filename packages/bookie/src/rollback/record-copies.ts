@@ -102,7 +102,7 @@ function encode(progress: Progress, copies: Copies): Buffer {
 }
 
 function* linesOf(bytes: Buffer): Generator<Line> {
-  for (let start = 0; start < bytes.length; ) {
+  for (let start = 0; start < bytes.length;) {
     const lineBreak = bytes.indexOf('\n', start);
     const line = bytes.subarray(start, lineBreak < 0 ? bytes.length : lineBreak);
     const json = line.subarray(9);

@@ -32,7 +32,7 @@ const batchesFrame = (firstSequence: number, ...batches: Buffer[]) => frameOf({ 
 const batchBytes = (first: number, bytes: number) => makeBatch({ ledger: 1, first, count: 1, bytes }).bytes;
 
 async function until(isSo: () => boolean): Promise<void> {
-  for (const signal = AbortSignal.timeout(30_000); !isSo(); ) await nextTurn(undefined, { signal });
+  for (const signal = AbortSignal.timeout(30_000); !isSo();) await nextTurn(undefined, { signal });
 }
 
 async function world(t: Test, { copiesBatches = true, ...options }: Partial<BookieServerOptions & BookieService> = {}) {

@@ -175,7 +175,7 @@ async function readThrough(disk: Disk, path: string, bytes: number): Promise<voi
   const file = await disk.open(path, { mode: 'read' });
   try {
     const target = Buffer.allocUnsafe(1 << 20);
-    for (let at = 0; at < bytes; ) {
+    for (let at = 0; at < bytes;) {
       const read = await file.readAt(at, target);
       if (read === 0) return;
       at += read;

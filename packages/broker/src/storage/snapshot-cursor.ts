@@ -165,7 +165,7 @@ export class SnapshotCursor {
     this.#assertRunning();
     if (this.#cursor === undefined) await this.#create();
     this.#state.restore(this.#cursor?.properties ?? new Map());
-    for (let after = this.#cursor?.markDelete ?? log.lastConfirmed; comparePositions(after, log.lastConfirmed) < 0; ) {
+    for (let after = this.#cursor?.markDelete ?? log.lastConfirmed; comparePositions(after, log.lastConfirmed) < 0;) {
       const upTo = log.lastConfirmed;
       for await (const entry of entriesOf(log, after, upTo)) {
         this.#assertRunning();

@@ -198,7 +198,7 @@ class Life implements Surroundings {
 
   async #runUntil(done: () => boolean, withinMs: number): Promise<boolean> {
     const { queue } = this.#world;
-    for (const endMs = queue.nowMs + withinMs; queue.nowMs < endMs; ) {
+    for (const endMs = queue.nowMs + withinMs; queue.nowMs < endMs;) {
       if (done()) return true;
       await queue.run({ untilMs: Math.min(endMs, queue.nowMs + 500), eventsMax: 1_000_000 });
       this.#stop();

@@ -52,7 +52,7 @@ t.test('daybook consume: a new subscription on a topic with messages → says th
   ] as const) {
     const consumer = new Daybook(['consume', 'orders', '-s', name, '-p', position, '-u', url]);
     const stats = async () => JSON.stringify(await (await fetch(`${url}/admin/v2/persistent/public/default/orders/stats`)).json());
-    for (const endMs = Date.now() + 20_000; !/"consumers":\[\{/.test(await stats()) && Date.now() < endMs; );
+    for (const endMs = Date.now() + 20_000; !/"consumers":\[\{/.test(await stats()) && Date.now() < endMs;);
     t.match((await consumer.end('SIGINT')).errors, says, `${name} ${position}`);
   }
 });
@@ -63,7 +63,7 @@ t.test('daybook consume: the broker goes away and comes back → both are said, 
   const consumer = new Daybook(['consume', 'orders', '-s', 's', '-u', url]);
   t.teardown(() => consumer.end('SIGKILL'));
   const stats = async () => (await fetch(`${url}/admin/v2/persistent/public/default/orders/stats`)).text();
-  for (const endMs = Date.now() + 20_000; !/"consumers":\[\{/.test(await stats()) && Date.now() < endMs; );
+  for (const endMs = Date.now() + 20_000; !/"consumers":\[\{/.test(await stats()) && Date.now() < endMs;);
   await runDaybook(['produce', 'orders', '-q', '-u', url, '-m', 'before']);
   await consumer.printed(/(before)/);
   await server.end();

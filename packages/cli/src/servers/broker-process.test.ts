@@ -24,7 +24,7 @@ t.test(
     const get = (path: string) => fetch(`http://127.0.0.1:${port}${path}`, { headers: { connection: 'close' } });
     t.equal((await get('/readyz')).status, 200);
     const ended = broker.end('SIGTERM');
-    for (const endMs = Date.now() + 2_500; (await get('/readyz')).status !== 503 && Date.now() < endMs; );
+    for (const endMs = Date.now() + 2_500; (await get('/readyz')).status !== 503 && Date.now() < endMs;);
     t.equal((await get('/readyz')).status, 503);
     t.equal((await get('/admin/v2/tenants')).status, 200, 'it still serves');
     void broker.end('SIGTERM');
@@ -67,7 +67,7 @@ for (const how of ['killed', 'hanging'] as const) {
       const acknowledge = async (probe: string, isDone: (answer: string) => boolean) => {
         (await consumer.receive())?.ack();
         const path = `http://${address}/admin/v2/persistent/public/default/orders/${probe}`;
-        for (const endMs = Date.now() + 10_000; !isDone(await (await fetch(path)).text()); ) if (Date.now() > endMs) throw new Error(`${path} stays`);
+        for (const endMs = Date.now() + 10_000; !isDone(await (await fetch(path)).text());) if (Date.now() > endMs) throw new Error(`${path} stays`);
       };
       // The first one exceeds a burst of changes, and makes the subscription's ledger, which takes the next one without any metadata.
       await acknowledge('internalStats', (answer) => /"cursorLedger":\d/.test(answer));

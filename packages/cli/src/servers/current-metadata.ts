@@ -81,7 +81,7 @@ export async function serveAcrossRollbacks(
 ): Promise<void> {
   const deadlineMs = clock.monoMs() + startTimeoutMs;
   // Until the first start has succeeded, a signal ends the process at once.
-  for (let end = ended; ; ) {
+  for (let end = ended; ;) {
     const lifecycle = new Lifecycle();
     let halt: Error | undefined;
     let service: Service | undefined;

@@ -32,7 +32,7 @@ t.test(
     t.teardown(() => Promise.all(processes.map((process) => process.end('SIGKILL'))));
     for (const port of Object.values(ports)) {
       let ready: [number, string] | undefined;
-      for (const endMs = Date.now() + 30_000; ready === undefined && Date.now() < endMs; )
+      for (const endMs = Date.now() + 30_000; ready === undefined && Date.now() < endMs;)
         ready = await textOf(port, '/readyz').catch(() => undefined);
       t.match(ready, [503, /waiting for the metadata store at zk:/]);
       t.same(await textOf(port, '/healthz'), [200, 'ok\n']);

@@ -15,16 +15,7 @@
  * | `CLOSED` | Closed by this program, or permanently by the broker. |
  */
 export type ClientErrorCode =
-  | 'BAD_ARGUMENT'
-  | 'UNREACHABLE'
-  | 'NO_TOKEN'
-  | 'INTERRUPTED'
-  | 'REFUSED'
-  | 'TIMEOUT'
-  | 'SEND_FAILED'
-  | 'QUEUE_FULL'
-  | 'BAD_VALUE'
-  | 'CLOSED';
+  'BAD_ARGUMENT' | 'UNREACHABLE' | 'NO_TOKEN' | 'INTERRUPTED' | 'REFUSED' | 'TIMEOUT' | 'SEND_FAILED' | 'QUEUE_FULL' | 'BAD_VALUE' | 'CLOSED';
 
 /** The error type of this library. `message` gives the cause and remedy; programs should match on `code`. */
 export class ClientError extends Error {

@@ -187,7 +187,7 @@ export class Connection {
   }
 
   async #keepOpen(): Promise<void> {
-    for (let tokenAgeMsMax = 0; this.#end === undefined; ) {
+    for (let tokenAgeMsMax = 0; this.#end === undefined;) {
       const url = this.#multiplexer.nextUrl(this.#failuresCount);
       const { error, wasOpen = false, spreadMs = 0 } = await this.#attempt(url, tokenAgeMsMax);
       if (this.#end !== undefined) return;

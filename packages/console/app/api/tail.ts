@@ -43,7 +43,7 @@ export function useTail({ topic, filter }: Scan, from: string | undefined, isOn:
 type Update = (change: (before: Tail) => Tail) => void;
 
 async function follow(search: Pick<Scan, 'topic' | 'filter'>, place: Place, update: Update, stop: AbortSignal): Promise<void> {
-  for (let pagesBehind = 0; !stop.aborted; ) {
+  for (let pagesBehind = 0; !stop.aborted;) {
     const startMs = performance.now();
     const skips = pagesBehind >= pagesBehindMax;
     const asked = skips

@@ -88,7 +88,7 @@ class ApacheBookie implements BookieService {
   async read({ ledgerId, entryIds, bytesMax, fenceWithKey }: ReadRequest): Promise<ReadReply> {
     const entries: Buffer[] = [];
     let bytes = 0;
-    for (let window = 1; window > 0 && entries.length < entryIds.length; ) {
+    for (let window = 1; window > 0 && entries.length < entryIds.length;) {
       const ids = entryIds.slice(entries.length, entries.length + window);
       for (const { code, entry } of await Promise.all(ids.map((id) => this.#readEntry(ledgerId, id, fenceWithKey)))) {
         if (entry === undefined) return { code: entries.length > 0 ? 'OK' : code, entries };
@@ -176,7 +176,7 @@ class ApacheBookie implements BookieService {
 
   async #poll({ ledgerId, after, timeoutMs, withEntry }: AwaitLacRequest, stop: AbortSignal | undefined): Promise<AwaitLacReply> {
     const { clock } = this.#o;
-    for (const deadlineMs = clock.monoMs() + timeoutMs; ; ) {
+    for (const deadlineMs = clock.monoMs() + timeoutMs; ;) {
       const startMs = clock.monoMs();
       const timeOut = Math.max(0, Math.ceil(Math.min(pollMsMax, deadlineMs - startMs)));
       const readRequest = { ledgerId, entryId: lastEntryId, previousLAC: after, timeOut, flag: bookkeeper.readFlag.ENTRY_PIGGYBACK };

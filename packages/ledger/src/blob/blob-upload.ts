@@ -101,7 +101,7 @@ export class LedgerBlobUpload implements BlobUpload {
   /** Fills chunks from a piece of the source. */
   async #add(bytes: Uint8Array): Promise<void> {
     const { chunkBytes } = this.#stored.record;
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       this.#chunk ??= Buffer.allocUnsafe(chunkBytes);
       const part = bytes.subarray(at, at + chunkBytes - this.#chunkFill);
       this.#chunk.set(part, this.#chunkFill);

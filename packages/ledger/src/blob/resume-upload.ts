@@ -42,7 +42,7 @@ function wholeChunks(reader: LedgerReader, chunkBytes: number): number {
 
 async function checksumOf(reader: LedgerReader, range: { from: number; until: number }, before: number): Promise<number> {
   let sum = before;
-  for (let next = range.from; next < range.until; ) {
+  for (let next = range.from; next < range.until;) {
     const entries = await reader.readBatch(next as EntryId, (range.until - 1) as EntryId, readBytes);
     for (const { payload } of entries) sum = crc32c(payload, sum);
     next += entries.length;

@@ -224,7 +224,7 @@ export function improveEnsemble(
   const moves: Move[] = [];
   const members = [...from.members];
   const candidates = [...from.candidates];
-  for (let least = shortfall(sizes, members, wanted); least > 0; ) {
+  for (let least = shortfall(sizes, members, wanted); least > 0;) {
     let best: { index: number; place: number } | undefined;
     for (const [place, { location }] of candidates.entries()) {
       for (let index = 0; index < members.length; index++) {

@@ -96,7 +96,7 @@ class CopySender {
   }
 
   async send(entries: readonly Buffer[]): Promise<void> {
-    for (let from = 0; from < entries.length; ) {
+    for (let from = 0; from < entries.length;) {
       let bytes = 0;
       let to = from;
       while (to < entries.length && to - from < entriesCountMax && (to === from || bytes + (entries[to] as Buffer).length <= batchBytesDefault)) {

@@ -178,7 +178,7 @@ class LedgerCheck {
   async #probed(whole: EntryRun, member: MemberHealth): Promise<MemberHealth> {
     if (this.#metadata.namesNoDigest === true) return { ...member, state: 'unknown', code: 'BAD_REQUEST' };
     const ids = this.#sample(whole, member, this.#options.unlistedReadPercent);
-    for (let place = 0; place < ids.length; ) {
+    for (let place = 0; place < ids.length;) {
       const { code, goodCount } = await this.#read(member.bookieId, ids.slice(place, place + readEntriesMax));
       place += goodCount;
       if (goodCount > 0) continue;
@@ -208,7 +208,7 @@ class LedgerCheck {
     const bad: number[] = [];
     let isDamaged = false;
     let silence: BookieCode | undefined;
-    for (let place = 0; place < ids.length && silence === undefined; ) {
+    for (let place = 0; place < ids.length && silence === undefined;) {
       const { code, goodCount } = await this.#read(listed.bookieId, ids.slice(place, place + readEntriesMax));
       place += goodCount;
       if (goodCount > 0) continue;

@@ -36,7 +36,7 @@ export class RepairQueue {
 
   /** Locks ledgers until their weights reach `room`, which is positive. The result is empty only if a whole new pass has found no free one. */
   async take(room: number, isSkipped: (id: LedgerId) => boolean = () => false): Promise<WeighedWork[]> {
-    for (let isNewPass = false; ; ) {
+    for (let isNewPass = false; ;) {
       if (this.#candidates.length > 0) {
         const works = await this.#lock(this.#next(room));
         if (works.length > 0) return works;

@@ -164,7 +164,7 @@ export class UnderReplication {
 
   /** Removes an empty branch and the empty keys above it; whoever puts another mark there makes them again. */
   async #prune(branch: string): Promise<void> {
-    for (let path = branch; path !== paths.underreplicatedLedgers && (await this.#removeEmpty(path)); ) path = parentOf(path);
+    for (let path = branch; path !== paths.underreplicatedLedgers && (await this.#removeEmpty(path));) path = parentOf(path);
   }
 
   async #removeEmpty(path: string): Promise<boolean> {

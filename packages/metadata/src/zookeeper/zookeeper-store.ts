@@ -195,7 +195,7 @@ export class ZooKeeperStore implements MetadataStore {
       if (isChanged) changedCount++;
     };
     const changeAll = async (): Promise<void> => {
-      for (let level = [...new Set(tops)]; level.length > 0; ) {
+      for (let level = [...new Set(tops)]; level.length > 0;) {
         const below: string[] = [];
         await forEachOf(level, changesAtOnceMax, async (path) => {
           await change(path);

@@ -106,7 +106,7 @@ export function decodeV2Response(frame: Buffer): V2Response {
     if (frame[5] === opcodes.read) return { kind: 'read', ...head, body: frame.length > 28 ? frame.subarray(28) : undefined };
     if (frame[5] !== opcodes.batchRead) throw new Malformed(`unknown opcode ${frame[5]}`);
     const entries: Buffer[] = [];
-    for (let at = need(frame, 36); at < frame.length; ) {
+    for (let at = need(frame, 36); at < frame.length;) {
       const start = need(frame, at + 4);
       at = need(frame, start + frame.readUInt32BE(at));
       entries.push(frame.subarray(start, at));

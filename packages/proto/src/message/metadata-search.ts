@@ -24,13 +24,13 @@ export function mentionsAny(bytes: Uint8Array, from: number, to: number, texts: 
 /** Whether a message of an uncompressed batch may have a property with one of these keys. A corrupt batch is searched whole. */
 export function batchMentionsAny(payload: Buffer, keys: readonly Buffer[]): boolean {
   try {
-    for (let offset = 0; offset < payload.length; ) {
+    for (let offset = 0; offset < payload.length;) {
       const start = offset + 4;
       const end = start <= payload.length ? start + readUint32(payload, offset) : start;
       if (end > payload.length) throw new Malformed('its batch is truncated');
       let payloadBytes = -1;
       let hasProperties = false;
-      for (const reader = new WireReader(payload, start, end); reader.next(); ) {
+      for (const reader = new WireReader(payload, start, end); reader.next();) {
         hasProperties ||= reader.field === propertiesField;
         if (reader.field === payloadSizeField) payloadBytes = reader.int32();
         else reader.skip();

@@ -60,7 +60,7 @@ function writeFieldHead(target: Buffer, at: number, field: number, length: numbe
 /** Returns the end of what it has written. */
 function copyLastingFields(metadata: Buffer, head: Buffer): number {
   let at = headBytes;
-  for (const reader = new WireReader(metadata); reader.next(); ) {
+  for (const reader = new WireReader(metadata); reader.next();) {
     const { field } = reader;
     const bytes = reader.skip();
     if (field === fields.schemaVersion || field === fields.transactionLeastBits || field === fields.transactionMostBits) continue;

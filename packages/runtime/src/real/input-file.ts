@@ -44,7 +44,7 @@ function readUpTo(file: string, bytesMax: number): Buffer {
   const descriptor = openSync(file, 'r');
   try {
     const [chunk, chunks] = [Buffer.allocUnsafe(chunkBytes), [] as Buffer[]];
-    for (let bytes = 0; bytes <= bytesMax; ) {
+    for (let bytes = 0; bytes <= bytesMax;) {
       const count = readSync(descriptor, chunk);
       if (count === 0) return Buffer.concat(chunks);
       chunks.push(Buffer.from(chunk.subarray(0, count)));

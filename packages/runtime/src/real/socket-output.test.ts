@@ -23,7 +23,7 @@ t.test('short texts fill the connection → all arrive once and in order, with w
   const { client, socket } = await pair(t);
   const output = new TextOutput(socket);
   const sent: string[] = [];
-  for (let fullCount = 0; fullCount < 20; ) {
+  for (let fullCount = 0; fullCount < 20;) {
     sent.push(`${sent.length},`.repeat(1999));
     if (sent.length % 50 === 0) socket.write(sent.at(-1) as string);
     else if (!output.write(sent.at(-1) as string, 'latin1')) fullCount++;

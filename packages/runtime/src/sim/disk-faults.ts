@@ -35,19 +35,7 @@ export const noDiskFaults: SimDiskFaults = {
 };
 
 export type DiskOperationKind =
-  | 'open'
-  | 'read'
-  | 'write'
-  | 'sync'
-  | 'truncate'
-  | 'bytes'
-  | 'rename'
-  | 'remove'
-  | 'make-directory'
-  | 'list'
-  | 'sync-directory'
-  | 'usage'
-  | 'lock';
+  'open' | 'read' | 'write' | 'sync' | 'truncate' | 'bytes' | 'rename' | 'remove' | 'make-directory' | 'list' | 'sync-directory' | 'usage' | 'lock';
 
 /** What a hook is told about an operation. */
 export interface DiskOperation {

@@ -81,7 +81,7 @@ function isZero(part: Uint8Array): boolean {
 }
 
 function eachPage(position: number, count: number, visit: (page: number, from: number, done: number, length: number) => void): void {
-  for (let done = 0; done < count; ) {
+  for (let done = 0; done < count;) {
     const page = Math.floor((position + done) / pageBytes);
     const from = position + done - page * pageBytes;
     const length = Math.min(pageBytes - from, count - done);

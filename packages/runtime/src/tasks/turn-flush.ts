@@ -24,7 +24,7 @@ function startQueue(clock: Clock, tasks: (() => void)[]): void {
 function runPasses(clock: Clock, tasks: (() => void)[]): void {
   let doneCount = 0;
   try {
-    for (let pass = 0; pass < passesMax; pass++) for (const end = tasks.length; doneCount < end; ) (tasks[doneCount++] as () => void)();
+    for (let pass = 0; pass < passesMax; pass++) for (const end = tasks.length; doneCount < end;) (tasks[doneCount++] as () => void)();
   } finally {
     if (doneCount === tasks.length) queues.delete(clock);
     else {

@@ -103,7 +103,7 @@ export function* chunksOf(runs: readonly Run[], limits: { chunkBytesMax: number;
   let chunk: Chunk | undefined;
   for (const run of runs) {
     const positionOf = (index: number): number => run.positions[run.at + index] as number;
-    for (let from = 0; from < run.count; ) {
+    for (let from = 0; from < run.count;) {
       const start = positionOf(from);
       if (chunk !== undefined) {
         const isFull = chunk.entries >= chunkEntriesMax || positionOf(from + 1) - chunk.start > chunkBytesMax;

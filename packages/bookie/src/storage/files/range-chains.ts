@@ -85,7 +85,7 @@ export class RangeChains {
   lastId(head: number): number {
     if (head === none) return none;
     let max = this.#last[head] as number;
-    for (let node = head; node !== none && (this.#depth[node] as number) < 0; ) {
+    for (let node = head; node !== none && (this.#depth[node] as number) < 0;) {
       node = this.#previous[node] as number;
       if (node !== none) max = Math.max(max, this.#last[node] as number);
     }
@@ -101,7 +101,7 @@ export class RangeChains {
 
   /** Gives the nodes of a chain back. */
   free(head: number): void {
-    for (let node = head; node !== none; ) {
+    for (let node = head; node !== none;) {
       const previous = this.#previous[node] as number;
       this.#previous[node] = this.#free;
       this.#free = node;

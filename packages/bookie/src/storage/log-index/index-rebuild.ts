@@ -115,7 +115,7 @@ class LogScan {
     // A current index outranks the records, because a misdirected write can leave an intact record in the wrong place.
     const isIndexCurrent = isIndexIntact || this.#known.at(-1)?.end === logBytes;
     let knownAt = 0;
-    for (let at = logHeaderBytes; at < logBytes; ) {
+    for (let at = logHeaderBytes; at < logBytes;) {
       while (knownAt < this.#known.length && (this.#known[knownAt] as Found).position < at) knownAt++;
       const known = this.#known[knownAt];
       const indexed = known?.position === at ? known : undefined;

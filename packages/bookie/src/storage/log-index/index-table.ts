@@ -70,7 +70,7 @@ class BlockBuilder {
   }
 
   add(run: Run): void {
-    for (let from = 0; from < run.count; ) {
+    for (let from = 0; from < run.count;) {
       const roomFor = (blockBytesAim - this.#used - runHeaderBytes) / 4 - 1;
       if (roomFor < Math.min(run.count - from, 16)) {
         this.endBlock();

@@ -60,7 +60,7 @@ export async function listTopics({ broker: { directory, topics } }: DefinitionPa
 
 export async function readDefinitions({ store, broker: { clusterName, directory } }: DefinitionParts): Promise<Definitions> {
   const records: [string, string][] = [];
-  for (let level = roots; level.length > 0; ) {
+  for (let level = roots; level.length > 0;) {
     const below: string[] = [];
     await forEachOf(level, recordsAtOnceMax, async (path) => {
       const [found, children] = await Promise.all([readRecord(store, path), store.children(path)]);

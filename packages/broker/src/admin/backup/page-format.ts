@@ -21,7 +21,7 @@ export function encodePayloads(payloads: readonly Buffer[]): Buffer {
 
 export function decodePayloads(body: Buffer): Buffer[] {
   const payloads: Buffer[] = [];
-  for (let offset = 0; offset < body.length; ) {
+  for (let offset = 0; offset < body.length;) {
     const start = offset + 4;
     offset = start > body.length ? start : start + body.readUInt32BE(offset);
     if (offset > body.length) throw backupErrors.INVALID('the entries are truncated');

@@ -100,7 +100,7 @@ async function writeLedger({ log, transactions }: PersistentTopic, ledgerId: Led
 /** The entries from `from` up to, but without, `to`. */
 function wordsOf(ledgerId: LedgerId, from: number, to: number): AbortedWord[] {
   const words: AbortedWord[] = [];
-  for (let id = from; id < to; ) {
+  for (let id = from; id < to;) {
     const count = Math.min(32 - (id % 32), to - id);
     words.push([ledgerId, Math.floor(id / 32), (-1 >>> (32 - count)) << (id % 32)]);
     id += count;

@@ -100,7 +100,7 @@ export class ClusterErasure {
   async #lead(request: ErasureRequest): Promise<void> {
     const { clock, stop } = this.#parts;
     const work = this.#turns.run('lead', async () => (this.#latestId === request.id ? this.#deleteAll(request.id) : []));
-    for (let parts: ErasurePart[] | undefined; parts === undefined; ) {
+    for (let parts: ErasurePart[] | undefined; parts === undefined;) {
       parts = await within(clock, renewalMs, work);
       if (stop.aborted || this.#latestId !== request.id) return;
       await this.#records.update({ ...request, updatedAtMs: Math.floor(clock.wallMs()), parts });

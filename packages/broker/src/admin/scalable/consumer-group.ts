@@ -97,7 +97,7 @@ export class ConsumerGroup {
     if (names.length === 0) return new Map();
     const seats = this.assignable(layout).map((segment, index) => ({ segment, owners: [names[index % names.length] as string] }));
     const surplus = this.kind === 'STREAM' ? names.slice(seats.length).reverse() : [];
-    for (let open = seats; surplus.length > 0 && open.length > 0; ) {
+    for (let open = seats; surplus.length > 0 && open.length > 0;) {
       open = open.filter(({ segment, owners }) => owners.length < segment.bucketsCount);
       for (const { owners } of open.slice(0, surplus.length)) owners.push(surplus.pop() as string);
     }

@@ -14,7 +14,7 @@ export interface Group {
 export function keepApart({ members, domainOf }: Group): ReadonlyMap<string, readonly string[]> {
   const usesCount = new Map<string, number>();
   const taken = new Map<string, Set<string>>([...members.keys()].map((name) => [name, new Set()]));
-  for (let isOver = false; !isOver; ) {
+  for (let isOver = false; !isOver;) {
     isOver = true;
     for (const [name, own] of taken) {
       const domains = [...new Set((members.get(name) ?? []).map(domainOf))];

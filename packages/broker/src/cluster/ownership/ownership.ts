@@ -97,7 +97,7 @@ export class Ownership {
     const place = await placeOf(`${name.namespaceName}/${this.bundleOf(name)}`);
     const choose = (among: readonly string[]): string | undefined =>
       place !== undefined && among.includes(place) ? place : chooseBroker(among, path);
-    for (let left = candidates; left.length > 0 && candidates.length > 1; ) {
+    for (let left = candidates; left.length > 0 && candidates.length > 1;) {
       const chosen = choose(left) as string;
       if (!(await this.#parts.isEnding?.(chosen))) return chosen;
       left = left.filter((other) => other !== chosen);

@@ -30,7 +30,7 @@ export function bundleOf(name: TopicName, { boundaries, numBundles }: Bundles): 
   const hash = topicHash(name);
   let low = 0;
   // The last boundary that is not above the hash.
-  for (let high = numBundles - 1; low < high; ) {
+  for (let high = numBundles - 1; low < high;) {
     const middle = Math.ceil((low + high) / 2);
     if (Number(boundaries[middle]) <= hash) low = middle;
     else high = middle - 1;

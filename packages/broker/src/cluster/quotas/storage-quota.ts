@@ -96,7 +96,7 @@ export class StorageQuota {
 
   async #run(): Promise<void> {
     const { clock, stop } = this.#parts;
-    for (let tookMs = 0; ; ) {
+    for (let tookMs = 0; ;) {
       await clock.sleep(Math.max(urgentSurveyMs, 4 * tookMs), stop);
       await this.#wakeUp.sleep(surveyMs);
       if (stop.aborted) return;

@@ -25,8 +25,7 @@ export interface Registration {
 
 /** `lost`: this controller does not know the registration, so the consumer's broker has to register it again. */
 export type MemberState =
-  | { readonly is: 'assigned'; readonly version: number; readonly assignment: Assignment }
-  | { readonly is: 'unchanged' | 'lost' | 'topic-deleted' };
+  { readonly is: 'assigned'; readonly version: number; readonly assignment: Assignment } | { readonly is: 'unchanged' | 'lost' | 'topic-deleted' };
 
 /** What a topic's controller does for the broker that a consumer is connected to. Each call may be repeated. */
 export interface GroupCalls {

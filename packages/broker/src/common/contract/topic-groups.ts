@@ -62,7 +62,7 @@ function* namesIn(groups: readonly TopicGroup[]): Generator<string> {
 
 function* merged(one: readonly string[], other: readonly string[]): Generator<void, string[]> {
   const all: string[] = [];
-  for (let i = 0, k = 0; i < one.length || k < other.length; ) {
+  for (let i = 0, k = 0; i < one.length || k < other.length;) {
     const isOneNext = k === other.length || (i < one.length && (one[i] as string) <= (other[k] as string));
     if (all.push((isOneNext ? one[i++] : other[k++]) as string) % (4 * namesPerStep) === 0) yield;
   }

@@ -167,7 +167,7 @@ export class Redrive {
     await this.#moveAll(mover, mover.inFlight, job, stop);
     job.skipped = 0;
     const selection = new LetterSelection(job.request.messageIds, source);
-    for (let after = source.markDelete; !stop.aborted; ) {
+    for (let after = source.markDelete; !stop.aborted;) {
       const read = await log.read(after, { entriesMax: lettersAtOnceMax, bytesMax: letterBytesMax });
       const entries = read.filter(({ position }) => comparePositions(position, job.upTo) <= 0);
       const last = entries.at(-1);
@@ -192,7 +192,7 @@ export class Redrive {
   /** The unacknowledged messages of an entry, a few at a time. */
   async *#lettersOf({ position, payload }: StoredEntry, source: Cursor): AsyncGenerator<Letter[]> {
     const message = decodeMessage(payload);
-    for (let from = 0; ; ) {
+    for (let from = 0; ;) {
       const indexes = source.unacknowledgedPart(position, message.metadata.messagesInBatch ?? 1, { from, countMax: 10 * lettersAtOnceMax });
       if (indexes.length === 0) return;
       const letters = await lettersIn(this.#work, position, message, { indexes, bytesMax: letterBytesMax });
@@ -218,7 +218,7 @@ export class Redrive {
   async #moveAll(mover: MessageMover, moves: readonly Move[], job: Job, stop: AbortSignal): Promise<void> {
     for (const full of new Set(moves.map(({ target }) => target.full))) {
       const left = moves.filter(({ target }) => target.full === full);
-      for (let countMax = lettersAtOnceMax; left.length > 0 && !stop.aborted; ) {
+      for (let countMax = lettersAtOnceMax; left.length > 0 && !stop.aborted;) {
         try {
           left.splice(0, await mover.move(left.slice(0, countMax)));
           this.#failure = undefined;

@@ -185,7 +185,7 @@ export class ReplicatedSubscriptions implements MarkerListener {
     this.#searches.set(subscription, search);
     if (isRunning) return;
     try {
-      for (let done: typeof search | undefined; done !== this.#searches.get(subscription); ) {
+      for (let done: typeof search | undefined; done !== this.#searches.get(subscription);) {
         done = this.#searches.get(subscription);
         await done?.();
       }

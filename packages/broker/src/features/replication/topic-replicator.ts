@@ -198,7 +198,7 @@ export class TopicReplicator implements Replicator, SessionOwner {
   async #keepConnected(): Promise<void> {
     const { host, topic, log } = this.#parts;
     const { signal } = this.#stop;
-    for (let isInTurn = false; !signal.aborted; ) {
+    for (let isInTurn = false; !signal.aborted;) {
       const session = new OutboundSession(host, topic, this.remoteCluster, this);
       this.#session = session;
       try {

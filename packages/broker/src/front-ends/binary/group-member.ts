@@ -107,7 +107,7 @@ export class GroupMember extends PushedSession<Command<'SCALABLE_TOPIC_SUBSCRIBE
   }
 
   async #poll(name: TopicName, firstVersion: number): Promise<void> {
-    for (let version = firstVersion; !this.closed.aborted; ) {
+    for (let version = firstVersion; !this.closed.aborted;) {
       const state = await this.#nextState(name, version).catch((): MemberState => ({ is: 'lost' }));
       if (state.is === 'assigned') {
         version = state.version;

@@ -145,7 +145,7 @@ t.test('peer: a throttled partition and a client that does not read → others o
   for (let i = 0; i < 150; i++) free.send({ payload, key: otherKey });
   await free.take(150, 30_000);
   const readAll = async (client: TestClient) => {
-    for (let count = 0; count < 150; ) if ((await client.take(1, 30_000))[0]?.key === otherKey) count++;
+    for (let count = 0; count < 150;) if ((await client.take(1, 30_000))[0]?.key === otherKey) count++;
   };
   await readAll(reading);
   t.ok(throttled.frames.length < 100);

@@ -290,7 +290,7 @@ export class SegmentedProducer<Tag> implements Partition<Tag> {
   async #untilGranted(segmentId: number, member: Member<Tag>): Promise<void> {
     const { broker, topic } = this.#options;
     try {
-      for (let seenCount = -1; ; ) {
+      for (let seenCount = -1; ;) {
         await this.#until(() => member.producer.isAttached || member.ending !== undefined || this.#changesCount !== seenCount);
         if (this.#isClosed || member.producer.isAttached) return;
         seenCount = this.#changesCount;

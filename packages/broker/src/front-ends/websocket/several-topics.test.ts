@@ -66,7 +66,7 @@ t.test('a pattern that starts at the latest message → a topic that is younger 
   await backdate('old', -120_000);
   // These bookies count their ledgers outside the metadata store.
   const newest = (await broker.topics.load(parseTopicName('old'), { create: false })).lastPosition.ledgerId;
-  for (const ids = new LedgerIds(store); (await ids.nextMin()) <= newest; ) await ids.next();
+  for (const ids = new LedgerIds(store); (await ids.nextMin()) <= newest;) await ids.next();
   (await open('order-.*')).socket.terminate();
   await rest(base, 'PUT', `${namespace}/order-3/partitions`, '2');
   await rest(base, 'PUT', '/admin/v2/scalable/public/default/order-4');

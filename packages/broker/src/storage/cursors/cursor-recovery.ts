@@ -62,7 +62,7 @@ export async function recoverCursor(context: Pick<LogContext, 'ledgers' | 'logge
 }
 
 async function readState(context: Pick<LogContext, 'ledgers' | 'logger'>, cursor: CursorToRecover): Promise<Stored> {
-  for (let { info } = cursor; ; ) {
+  for (let { info } = cursor; ;) {
     const { cursorLedgerId: ledgerId } = info;
     const { markDelete, individuallyDeleted: ranges, batchDeletions: batches, properties } = info;
     const inline: Stored = { markDelete, ranges, words: [], batches, properties, records: new CursorRecords() };
@@ -127,7 +127,7 @@ async function readCursorLedger(context: Pick<LogContext, 'ledgers'>, ledgerId: 
   }
   try {
     // From the end to the front: the newest state that is whole counts.
-    for (let last = (isPeek ? await newestReadable(reader) : reader.lastAddConfirmed) as number; last >= 0; ) {
+    for (let last = (isPeek ? await newestReadable(reader) : reader.lastAddConfirmed) as number; last >= 0;) {
       const parts = await readParts(reader, last);
       last -= parts.read.length;
       if (!parts.isWhole) continue;
@@ -166,7 +166,7 @@ async function readPart(reader: LedgerReader, entry: number): Promise<CursorStat
 /** `before` is the entry before the state. */
 async function readRecords(reader: LedgerReader, state: CursorPosition, before: number): Promise<CursorRecords> {
   const records = new CursorRecords();
-  for (let next = state.recordsFrom ?? before + 1; next <= before; ) {
+  for (let next = state.recordsFrom ?? before + 1; next <= before;) {
     const entries = await reader.readUnconfirmed(next as EntryId, before as EntryId, recordsReadBytesMax);
     if (entries.length === 0) throw ledgerErrors.READ_FAILED(reader.ledgerId, next, 'the read returned no entries');
     for (const { payload } of entries) records.apply(decodeCursorPosition(payload).records ?? '[]');

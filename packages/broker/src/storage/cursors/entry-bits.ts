@@ -70,7 +70,7 @@ export class EntryBits {
 
   /** Sets all of `first`..`last`. */
   addRange(first: number, last: number): void {
-    for (let id = first; id <= last; ) {
+    for (let id = first; id <= last;) {
       const bit = id % bitsPerChunk;
       if (bit === 0 && id + bitsPerChunk - 1 <= last) {
         const index = id / bitsPerChunk;

@@ -135,7 +135,7 @@ export class LedgerMover {
 
   async *#readBookies(ledgerId: LedgerId, entries: number, stop: AbortSignal): AsyncGenerator<{ batch: StoredEntry[]; bytes: number }> {
     const { readers, tier } = this.#context;
-    for (let next = 0; next < entries; ) {
+    for (let next = 0; next < entries;) {
       if (stop.aborted) throw managedLedgerErrors.CLOSED(this.#log.name);
       const last = (Math.min(entries, next + readEntriesMax) - 1) as EntryId;
       const batch = await readers.read({ ledgerId, entryId: next as EntryId }, last, readBytesMax);

@@ -39,7 +39,7 @@ t.test('read-ahead: an unreadable entry lies ahead → those before it are still
 
 t.test('read-ahead: many readers → bounded memory, which is freed when they stop', async (t) => {
   const { read, cache, time } = fixture();
-  for (const ledgerId of range(0, 500)) for (let first = 0; first < 100; ) first += (await read(ledgerId, first)).length;
+  for (const ledgerId of range(0, 500)) for (let first = 0; first < 100;) first += (await read(ledgerId, first)).length;
   t.ok(cache.bytes > 0 && cache.bytes <= 32 * 1024 * 1024);
   time.ms = 6000;
   cache.sweep();

@@ -96,7 +96,7 @@ export class TailIndex {
       if (bytes > bytesMax) break;
     }
     const out: StoredEntry[] = [];
-    for (let at = index; at < end; ) {
+    for (let at = index; at < end;) {
       // Adjacent payloads share one copy.
       const slab = this.#slabAt(at);
       const start = this.#offsetAt(at);
@@ -117,7 +117,7 @@ export class TailIndex {
     // The slabs must not stay reachable until the array is compacted.
     for (const end = this.#head + count; this.#head < end; this.#head++) this.#cells[this.#head * cellsPerEntry] = 0;
     this.#count -= count;
-    for (let left = count; left > 0; ) {
+    for (let left = count; left > 0;) {
       const run = this.#runs.first as Run;
       const dropped = Math.min(left, run.count);
       run.firstEntryId += dropped;

@@ -51,7 +51,7 @@ export class RecordLog {
   async read(first: Position, index: number): Promise<Buffer | undefined> {
     const { log } = await this.#open();
     let position = first;
-    for (let left = index; ; ) {
+    for (let left = index; ;) {
       const ledger = log.ledger(position.ledgerId);
       if (ledger === undefined) return undefined;
       if (position.entryId + left < ledger.entries) {

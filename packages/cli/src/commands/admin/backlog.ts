@@ -32,7 +32,7 @@ async function backlogOf(topic: string, subscription: string, options: Connectio
 }
 
 async function* messagesOf({ admin, subscription }: Backlog, topic: string, count: number): AsyncGenerator<Peeked, undefined> {
-  for (let start: string | undefined = 'start=1'; start !== undefined; ) {
+  for (let start: string | undefined = 'start=1'; start !== undefined;) {
     const page = (await admin.call('GET', `${pathOf(topic, subscription)}/peek?${start}&count=${count}`)) as {
       messages: Peeked[];
       next?: number;

@@ -69,7 +69,7 @@ async function list(name: string, options: Options): Promise<void> {
 async function redrive(name: string, options: Options): Promise<void> {
   const progress = new ProgressLine(() => performance.now());
   let state = await request('POST', name, options, { subscription: options.subscription, allowOtherTenants: options.allowOtherTenants });
-  for (let heardMs = performance.now(); options.wait !== false && state.status === 'RUNNING'; ) {
+  for (let heardMs = performance.now(); options.wait !== false && state.status === 'RUNNING';) {
     await sleep(250);
     try {
       state = await request('GET', name, options);

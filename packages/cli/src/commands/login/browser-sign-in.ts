@@ -23,7 +23,7 @@ export async function signInWithBrowser(provider: Provider, show: (url: string) 
     let attempt = await beginSignIn(provider, redirectUri);
     show(attempt.url);
     openBrowser(attempt.url);
-    for (let session: Session | undefined; ; ) {
+    for (let session: Session | undefined; ;) {
       const { query, response } = await redirectTo(server, attempt.state);
       try {
         session = await completeSignIn(attempt, new URL(`${redirectUri}?${query}`));

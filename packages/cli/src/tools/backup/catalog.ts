@@ -98,7 +98,7 @@ export function segmentKeysOf({ topics }: Summary): string[] {
 /** Groups backups by cluster. The groups, and the backups in each, are newest first. */
 export function byCluster(backups: readonly Summary[]): [Summary, ...Summary[]][] {
   const groups: [Summary, ...Summary[]][] = [];
-  for (let [newest, ...rest] = backups; newest !== undefined; ) {
+  for (let [newest, ...rest] = backups; newest !== undefined;) {
     const older = new Set(ofCluster(newest, [newest, ...rest]).slice(1));
     groups.push([newest, ...older]);
     [newest, ...rest] = rest.filter((backup) => !older.has(backup));

@@ -25,7 +25,7 @@ export class JsonRecords {
   *add(line: Buffer): Generator<Buffer> {
     // UTF-16 without a byte order mark would otherwise be reported as a syntax error.
     if (++this.#linesCount === 1 && line.includes(0)) throw notText();
-    for (let at = 0; at < line.length; ) {
+    for (let at = 0; at < line.length;) {
       if (this.#depth === 0) this.line = this.#linesCount;
       if (this.#depth === 0 && line[at] !== openBrace) {
         at = this.#skipSeparator(line, at);

@@ -32,7 +32,7 @@ export async function restoreTopic(restore: TopicRestore): Promise<void> {
   const counted = new Set<string>();
   const countOnce = ({ key, bytes }: { key: string; bytes: number }): void => void (counted.has(key) || (counted.add(key) && count(bytes)));
   let from: Position | undefined = await send(restore, origin, [], false);
-  for (let restartsCount = 0; from !== undefined; ) {
+  for (let restartsCount = 0; from !== undefined;) {
     const next: Position | undefined = await sendFrom(restore, from, countOnce);
     restartsCount = next !== undefined && comparePositions(next, from) <= 0 ? restartsCount + 1 : 0;
     if (restartsCount > restartsMax) throw backupErrors.LOAD_CONFLICT(topic.name, "it is closed again and again: see the broker's log");

@@ -226,7 +226,7 @@ class Backup {
         yield entries;
       }
     }
-    for (let { after } = range; entries !== undefined; ) {
+    for (let { after } = range; entries !== undefined;) {
       const label = { backup: this.#id, topic: name, kind, clusterId: this.#clusterId, created, after, last: after, lastChecksum: 0 };
       const written = await repository.write(`data/${this.#id}-${this.#objectsCount++}`, { description: label, batches: oneSegment(label) });
       segments.push({ ...written, kind, last: label.last, lastChecksum: label.lastChecksum });

@@ -48,7 +48,7 @@ export class TopicSource {
   async *pages(topic: string, range: EntryRange, uncommitted: readonly Position[] = []): AsyncGenerator<EntryPage> {
     const { created, upTo, isCompacted } = range;
     const hidden = new Set(uncommitted.map(positionText));
-    for (let { after } = range; comparePositions(after, upTo) < 0; ) {
+    for (let { after } = range; comparePositions(after, upTo) < 0;) {
       const query = new URLSearchParams({ created, after: positionText(after), upTo: positionText(upTo), isCompacted: String(isCompacted) });
       const page = await this.#calls.bytes('GET', `backup/${topicPath(topic)}/entries?${query}`).catch((error: Error) => {
         if (!error.message.includes(topic)) error.message = `cannot read ${topic}: ${error.message}`;

@@ -151,7 +151,7 @@ export class LogCopy {
       if (!abandonsTransactions) throw cliErrors.NOT_DONE(`${text}: --abandon-transactions cuts over without them`);
       this.#parts.warn(`${text}, so they are not copied`);
     }
-    for (let isStored = false; !isStored; ) {
+    for (let isStored = false; !isStored;) {
       this.#cursorNames = undefined;
       await this.follow(redirects);
       if (this.isOpen) return;

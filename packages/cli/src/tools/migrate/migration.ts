@@ -48,7 +48,7 @@ const surveyOf = (owner: string): string => `survey ${owner}`;
 
 /** Until a pass is quick, or hardly quicker than the one before. */
 async function repeatWhileSlow(pass: () => Promise<void>): Promise<void> {
-  for (let [tookMs, beforeMs] = [Number.MAX_VALUE, Number.POSITIVE_INFINITY]; tookMs > caughtUpMs && tookMs < beforeMs; ) {
+  for (let [tookMs, beforeMs] = [Number.MAX_VALUE, Number.POSITIVE_INFINITY]; tookMs > caughtUpMs && tookMs < beforeMs;) {
     const startMs = performance.now();
     await pass();
     [tookMs, beforeMs] = [performance.now() - startMs, tookMs * 0.8];
@@ -190,7 +190,7 @@ export class Migration {
   }
 
   async #completeSurvey(isThorough: boolean): Promise<void> {
-    for (const before = this.#survey; !(await this.#resurvey(isThorough && this.#survey === before)); ) await sleep(roundEveryMs);
+    for (const before = this.#survey; !(await this.#resurvey(isThorough && this.#survey === before));) await sleep(roundEveryMs);
   }
 
   async #catchUp(): Promise<void> {

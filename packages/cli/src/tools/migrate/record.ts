@@ -135,7 +135,7 @@ export class MigrationRecord {
 
   /** `change` runs again after a conflict with another run. */
   async update<K extends Kind>(kind: K, name: string, change: (part: Parts[K]) => Parts[K]): Promise<void> {
-    for (const key = keyOf(kind, name); ; ) {
+    for (const key = keyOf(kind, name); ;) {
       const part = change(this.get(kind, name));
       const [expected, text] = [this.#texts.get(key) ?? '', JSON.stringify(part) === '{}' ? '' : JSON.stringify({ name, part })];
       if (text === expected || (await this.#replace(key, expected, text)) === text) return;

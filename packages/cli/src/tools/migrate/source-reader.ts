@@ -37,7 +37,7 @@ const trafficBytesMin = 1024;
  * The range ends only with its last message or a later one, or when the source reports that it has none. Silence never ends it.
  */
 export async function* readSource(sides: Sides, range: SourceRange): AsyncGenerator<SourceEntry[]> {
-  for (let { after } = range, silenceMs = firstSilenceMs; isAfter(range.upTo, after); ) {
+  for (let { after } = range, silenceMs = firstSilenceMs; isAfter(range.upTo, after);) {
     const connection = await sides.client.connectionFor(range.topic);
     const reader = new SourceReader(sides, connection, { ...range, after }, silenceMs);
     silenceMs *= 2;

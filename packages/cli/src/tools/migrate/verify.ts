@@ -26,7 +26,7 @@ async function* targetEntries(
 ): AsyncGenerator<readonly StoredEntry[], undefined> {
   const { topic, upTo, isCompacted } = range;
   if (isCompacted && !hasView) return;
-  for (let after = isCompacted ? range.after : later(range.after, lastTrimmed ?? range.after); isAfter(upTo, after); ) {
+  for (let after = isCompacted ? range.after : later(range.after, lastTrimmed ?? range.after); isAfter(upTo, after);) {
     const query = new URLSearchParams({ created, after: positionText(after), upTo: positionText(upTo), isCompacted: String(isCompacted) });
     const { entries, reached } = decodePage(await target.calls.bytes('GET', `backup/${topicPath(topic)}/entries?${query}`));
     if (entries.length > 0) yield entries;

@@ -70,7 +70,7 @@ export async function listLedgers(options: ListLedgersOptions): Promise<void> {
 
 /** Those that a running bookie knows. */
 async function listLiveLedgers(address: string, options: OutputOptions): Promise<void> {
-  for (let from: number | undefined = 0; from !== undefined; ) {
+  for (let from: number | undefined = 0; from !== undefined;) {
     const answer: { ledgers: number[]; next?: number } = await askBookie(address, `/api/v1/bookie/ledgers?from=${from}`);
     for (const id of answer.ledgers) printLedger(ledgerId(id), undefined, options);
     from = answer.next;

@@ -85,7 +85,7 @@ async function readPage({ records, ledgers }: ClusterSession, { query }: AdminRe
   const last = Math.min(wantedLast, reader.lastAddConfirmed, first + entriesPerPage - 1);
   const out: Record<string, string> = {};
   let bytes = 0;
-  for (let next = first; next <= last && bytes < readBytesMax; ) {
+  for (let next = first; next <= last && bytes < readBytesMax;) {
     for (const { entryId: entry, payload } of await reader.readBatch(entryId(next), entryId(last), readBytesMax - bytes)) {
       // BookKeeper's form: the payload as text. What is none is told apart by its prefix.
       out[String(entry)] = isPlainText(payload) ? payload.toString('utf8') : `base64:${payload.toString('base64')}`;

@@ -38,7 +38,7 @@ export async function readLedger(id: number, options: ReadLedgerOptions): Promis
 
 async function printEntries(reader: LedgerReader, options: ReadLedgerOptions): Promise<void> {
   const last = entryId(options.lastentryid ?? reader.lastAddConfirmed);
-  for (let next = entryId(options.firstentryid); next <= last; ) {
+  for (let next = entryId(options.firstentryid); next <= last;) {
     for (const { entryId: id, payload } of await reader.readBatch(next, last, readBytesMax)) {
       printEntry({ ledgerId: reader.ledgerId, entryId: id }, payload, options);
       next = entryId(id + 1);
@@ -107,7 +107,7 @@ export async function simpleTest(options: SimpleTestOptions): Promise<void> {
 /** How many entries are what was written. */
 async function readBack(reader: LedgerReader, payloadOf: (index: number) => Buffer): Promise<number> {
   let equal = 0;
-  for (let next = entryId(0); next <= reader.lastAddConfirmed; ) {
+  for (let next = entryId(0); next <= reader.lastAddConfirmed;) {
     for (const { entryId: id, payload } of await reader.readBatch(next, reader.lastAddConfirmed, readBytesMax)) {
       if (payload.equals(payloadOf(id))) equal++;
       next = entryId(id + 1);

@@ -87,7 +87,7 @@ export function read(id: number, options: ReadOptions): Promise<void> {
 const readBytesMax = 1024 * 1024;
 
 async function printEntries(reader: LedgerReader, first: EntryId, last: EntryId, asJson: boolean): Promise<void> {
-  for (let next = first; next <= last; ) {
+  for (let next = first; next <= last;) {
     const entries = await reader.readBatch(next, last, readBytesMax);
     for (const { entryId: id, payload } of entries) {
       printLine(

@@ -27,7 +27,7 @@ interface Line {
 /** All messages that the topic's log holds, each partition's in their order. */
 export async function storedIn(world: World, { path }: Topic): Promise<Stored[]> {
   const stored: Stored[] = [];
-  for (let cursor: string | undefined, isAtEnd = false; !isAtEnd; ) {
+  for (let cursor: string | undefined, isAtEnd = false; !isAtEnd;) {
     const page = (await world.persist(() => world.admin.post(`${path}/scan`, { count: 1000, format: 'export', cursor }))) as Page;
     for (const message of page.messages) {
       const lines = message.lines.map((line) => JSON.parse(line) as Line);

@@ -37,7 +37,7 @@ async function iterate(loop: Loop): Promise<void> {
 }
 
 async function poll(loop: Loop, receive: (waitMs: number) => Promise<ConsumerMessage | undefined>): Promise<void> {
-  for (let waitMs = 5; !loop.isClosing(); ) {
+  for (let waitMs = 5; !loop.isClosing();) {
     const message = await receive(waitMs);
     if (message !== undefined) await settle(loop, message);
     waitMs = message === undefined ? Math.min(2 * waitMs, 5000) : 5;
@@ -57,7 +57,7 @@ function receiveUntilAborted({ consumer, device }: Loop, waitMs: number): Promis
 async function acknowledgeCumulatively({ consumer, handle, subscription, isClosing }: Loop): Promise<void> {
   while (!isClosing()) {
     const taken = new Map<ConsumerMessage, Attempt | undefined>();
-    for (let message = await consumer.receive({ timeoutMs: Number.POSITIVE_INFINITY }); message !== undefined; ) {
+    for (let message = await consumer.receive({ timeoutMs: Number.POSITIVE_INFINITY }); message !== undefined;) {
       const attempt = await handle(message);
       taken.set(message, attempt && Object.assign(attempt, { outcome: 'open' }));
       message = taken.size < 3 ? await consumer.receive({ timeoutMs: 50 }) : undefined;

@@ -162,7 +162,7 @@ class Profiles implements Part {
     const world = this.#world;
     const reader = await world.operator.reader(name, { startAfter: 'earliest', isCompacted: true });
     const names: string[] = [];
-    for (let isAtEnd = false; !isAtEnd; ) {
+    for (let isAtEnd = false; !isAtEnd;) {
       const message = await reader.receive({ timeoutMs: 2000 });
       if (message !== undefined) names.push(message.text);
       else isAtEnd = world.isCalm(world.nowMs - 15_000);

@@ -161,7 +161,7 @@ class Reader {
   /** The bytes up to the tag that ends the group. */
   #group(): Buffer {
     const start = this.#offset;
-    for (let openCount = 1; ; ) {
+    for (let openCount = 1; ;) {
       const end = this.#offset;
       const wireType = Number(this.#varint() & 7n);
       spend(this.#budget, 1);

@@ -97,7 +97,7 @@ export class DelayedMessages {
   take(nowMs: number, countMax: number): Position[] {
     const nowTick = Math.floor(nowMs / delayTickMs);
     const due: Position[] = [];
-    for (let seen = 0; seen < countMax; ) {
+    for (let seen = 0; seen < countMax;) {
       const first = this.#firstBucket();
       if (first === undefined || first.startTick > nowTick) break;
       const { level, number, positions } = first;

@@ -43,7 +43,7 @@ export function verdictOn(filter: MessageFilter, entry: DecodedEntry): Verdict |
 /** Judges the first entries, at least one. */
 export async function screen(work: Work, filter: MessageFilter, entries: readonly StoredEntry[], redacts: Redaction): Promise<ScreenedEntry[]> {
   const screened: ScreenedEntry[] = [];
-  for (let bytes = 0; screened.length < entries.length && bytes < screenedBytesMax; ) {
+  for (let bytes = 0; screened.length < entries.length && bytes < screenedBytesMax;) {
     const entry = new DecodedEntry(entries[screened.length] as StoredEntry);
     const verdict = verdictOn(filter, entry);
     const one = verdict === undefined ? await screenBatch(work, filter, entry, redacts) : new ScreenedEntry(entry, verdict);

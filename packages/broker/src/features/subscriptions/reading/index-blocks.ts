@@ -146,7 +146,7 @@ export class IndexBlocks {
     if (entries[0]?.position.ledgerId !== block.first.ledgerId) return this.#seal(block);
     this.indexedCount += entries.length;
     const isShort = entries.length <= entriesPerStep && entries.reduce((sum, { payload }) => sum + payload.length, 0) <= readLimits.bytesMax / 8;
-    for (let at = 0; at < entries.length; ) {
+    for (let at = 0; at < entries.length;) {
       const steps = this.#addSingles(block, entries, at);
       const first = isShort ? steps.next() : undefined;
       at = first?.done ? first.value : await inSlices(this.#work.clock, this.#work.owner, steps);

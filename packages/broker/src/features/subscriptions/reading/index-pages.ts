@@ -94,7 +94,7 @@ export function* offsetsWith(
   { from, to, step }: { from: number; to: number; step: 1 | -1 },
 ): Generator<number, void> {
   const walks = lists.map((hashes) => hashes.map((hash) => ({ hash, offset: from - step })));
-  for (let wanted = from; step * wanted <= step * to; ) {
+  for (let wanted = from; step * wanted <= step * to;) {
     let furthest = step * wanted;
     for (const list of walks) {
       let nearest = Number.POSITIVE_INFINITY;

@@ -19,7 +19,7 @@ export interface IndexedLog {
  * about as long as all before it, so a caller that stops early has read little.
  */
 export async function* walkLog({ log, index }: IndexedLog, search: BoundedSearch, firstCount = 16): AsyncGenerator<Found> {
-  for (let left = search, size = firstCount; log.countBetween(left.after, left.upTo) > 0; ) {
+  for (let left = search, size = firstCount; log.countBetween(left.after, left.upTo) > 0;) {
     const found = await index.search(left, { ...windowLimits, entriesMax: Math.min(size, windowLimits.entriesMax) });
     yield found;
     size += found.entries.length;

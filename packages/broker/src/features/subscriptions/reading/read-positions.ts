@@ -61,7 +61,7 @@ async function readRun(log: ManagedLedger, run: readonly Position[], bytesMax: n
   const [low, high] = first.entryId <= last.entryId ? [first, last] : [last, first];
   const span: StoredEntry[] = [];
   const size = high.entryId - low.entryId + 1;
-  for (let bytes = 0; size > 1 && span.length < size && bytes < bytesMax; ) {
+  for (let bytes = 0; size > 1 && span.length < size && bytes < bytesMax;) {
     const limits = { entriesMax: size - span.length, bytesMax };
     const more = await log.read(span.at(-1)?.position ?? justBefore(low), limits).catch((): StoredEntry[] => []);
     if (more[0]?.position.ledgerId !== low.ledgerId) break;

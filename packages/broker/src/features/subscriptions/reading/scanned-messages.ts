@@ -134,7 +134,7 @@ export class MessageReader {
   }
 
   async *#entriesAt(positions: readonly Position[]): AsyncGenerator<StoredEntry> {
-    for (let at = 0; at < positions.length; ) {
+    for (let at = 0; at < positions.length;) {
       const { entries, count } = await readPositions(this.#log, positions.slice(at, at + windowLimits.entriesMax), windowLimits);
       yield* entries;
       at += count;

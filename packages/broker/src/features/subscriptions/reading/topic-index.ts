@@ -99,7 +99,7 @@ export class TopicIndex {
   /** Whether an entry after this position was trimmed that may have matched. Only what is in memory can rule that out. */
   hasMissed(filter: Search['filter'] | undefined, after: Position): boolean {
     const hashes = hashesOf(filter);
-    for (let at = after; precedesTrimmed(this.#log, at); ) {
+    for (let at = after; precedesTrimmed(this.#log, at);) {
       const block = hashes.length === 0 ? undefined : this.#blocks.following(at);
       const lists = block && listsFor(block, hashes);
       if (block === undefined || lists === undefined || block.missingFor(lists).length > 0) return true;
@@ -141,7 +141,7 @@ export class TopicIndex {
   async #index(position: Position, end: Position): Promise<void> {
     const log = this.#log;
     await this.#loading;
-    for (let at = position, buildsCount = 0; log.countBetween(at, end) > 0 && buildsCount < searchMax.builds && !this.#isStopped; ) {
+    for (let at = position, buildsCount = 0; log.countBetween(at, end) > 0 && buildsCount < searchMax.builds && !this.#isStopped;) {
       const block = this.#blocks.covering(log.next(at));
       if (block !== undefined) [at, buildsCount] = [block.last, 0];
       else buildsCount += (await this.#tryBuild(log.next(at))) ? 1 : searchMax.builds;

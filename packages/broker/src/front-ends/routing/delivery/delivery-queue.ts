@@ -143,7 +143,7 @@ export class DeliveryQueue {
     let unpacking: Promise<void> | undefined;
     this.#isUntried = false;
     this.#isBusy = true;
-    for (let valuesLeft = valuesAtOnceMax; valuesLeft > 0 && unpacking === undefined && this.#canSend; ) {
+    for (let valuesLeft = valuesAtOnceMax; valuesLeft > 0 && unpacking === undefined && this.#canSend;) {
       const written = this.#writeNext(this.#unsent[0] as Unsent, valuesLeft);
       if (typeof written === 'number') valuesLeft -= written;
       else unpacking = written;

@@ -78,7 +78,7 @@ export class HistoryWalk {
   async take(count: number): Promise<Walked[]> {
     const taken: Walked[] = [];
     const extra = Number(this.#withValues);
-    for (let bytes = 0; taken.length < count + extra; ) {
+    for (let bytes = 0; taken.length < count + extra;) {
       const walk = await this.#newest(count + extra - taken.length);
       if (walk === undefined || taken.length === count || bytes >= historyLimits.pageBytes) break;
       const match = await this.#complete(walk, walk.matches.pop() as HistoryMatch);

@@ -18,9 +18,7 @@ const noStarts: ReadonlyMap<number, InitialPosition> = new Map();
 
 /** A start that only the topic's owners can turn into positions. */
 export type StartSearch =
-  | { readonly last: number }
-  | { readonly to: SearchedTarget }
-  | { readonly ids: readonly ClientMessageId[]; readonly identity?: string | undefined };
+  { readonly last: number } | { readonly to: SearchedTarget } | { readonly ids: readonly ClientMessageId[]; readonly identity?: string | undefined };
 type SearchedTarget = 'earliest' | { readonly publishTimeMs: number };
 
 export interface ReaderStart {

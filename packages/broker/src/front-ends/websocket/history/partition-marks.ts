@@ -53,7 +53,7 @@ export class PartitionMarks {
 
   async #follow(): Promise<void> {
     const { clock, topic, ref, inbox, hasUnreadCounts } = this.#parts;
-    for (let hasFailed = false; !this.#isClosed; ) {
+    for (let hasFailed = false; !this.#isClosed;) {
       const hasChanges: boolean | undefined =
         hasUnreadCounts() && !hasFailed ? await topic.call(ref, 'awaitUnreadChanges', inbox).catch(() => undefined) : undefined;
       if (hasChanges === undefined && !this.#isClosed) await clock.sleep(pauseMs);

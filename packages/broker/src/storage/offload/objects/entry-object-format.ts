@@ -147,7 +147,7 @@ export function checkBlock(key: string, block: Block, bytes: Buffer): void {
 /** The entries of a checked block from entry id `from` on; at least one if there is any. Payloads are views of `bytes`. */
 export function decodeBlock({ first }: Block, bytes: Buffer, { from = 0, entriesMax = Infinity, bytesMax = Infinity } = {}): StoredEntry[] {
   const entries: StoredEntry[] = [];
-  for (let offset = 0, takenBytes = 0; offset < bytes.length; ) {
+  for (let offset = 0, takenBytes = 0; offset < bytes.length;) {
     const entryId = (first.entryId + bytes.readUInt32BE(offset)) as EntryId;
     const start = offset + entryHeaderBytes;
     offset = start + bytes.readUInt32BE(offset + 4);

@@ -138,7 +138,7 @@ export class EntryObject {
   }
 
   async *#scan(stop: AbortSignal | undefined): AsyncGenerator<[Block, Buffer]> {
-    for (let index = 0; index < this.blocks.length; ) {
+    for (let index = 0; index < this.blocks.length;) {
       for (const bytes of await this.fetch(this.span(index, scanBytesMax), stop)) yield [this.blocks[index++] as Block, bytes];
     }
   }

@@ -172,7 +172,7 @@ export class S3Store implements ObjectStore {
   }
 
   async *unfinishedUploads(prefix: string, stop?: AbortSignal): AsyncGenerator<UnfinishedUpload> {
-    for (let markers = {}; ; ) {
+    for (let markers = {}; ;) {
       const command = new ListMultipartUploadsCommand({ Bucket: this.#bucket, Prefix: prefix, ...markers });
       const page = await this.#request(`list the uploads of ${prefix}`, stop, (options) => this.#client.send(command, options));
       for (const { Key = '', UploadId = '' } of page.Uploads ?? []) yield { key: Key, id: UploadId };
@@ -212,7 +212,7 @@ export class S3Store implements ObjectStore {
   /** Within each attempt, the SDK makes up to three quick ones of its own. */
   async #request<T>(action: string, stop: AbortSignal | undefined, send: Send<T>, timeoutMs = this.#timeoutMs): Promise<T> {
     const backoff = new Backoff({ random, delayMsMin: 500, delayMsMax: 10_000 });
-    for (let giveUpAtMs: number | undefined; ; ) {
+    for (let giveUpAtMs: number | undefined; ;) {
       const request = new AbortController();
       const cancel = (): void => request.abort('cancelled');
       const timer = setTimeout(() => request.abort(`no response within ${timeoutMs} ms`), timeoutMs);
@@ -254,7 +254,7 @@ async function* partsOf(chunks: Chunks): AsyncGenerator<{ body: Buffer; md5: str
   let filled = 0;
   let hash = createHash('md5');
   for await (const chunk of chunks) {
-    for (let offset = 0; offset < chunk.length; ) {
+    for (let offset = 0; offset < chunk.length;) {
       if (filled === partBytes) {
         yield { body, md5: hash.digest('base64'), isLast: false };
         hash = createHash('md5');

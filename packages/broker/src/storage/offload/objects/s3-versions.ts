@@ -46,7 +46,7 @@ export async function keptVersion(bucket: Bucket, prefix: string, isUnwanted: (k
 /** The objects whose latest version is a delete marker, with all their versions. */
 async function* deletedObjects(bucket: Bucket, prefix: string): AsyncGenerator<[string, Version[]]> {
   const open = new Map<string, Version[]>();
-  for (let markers = {}, isLast = false; !isLast; ) {
+  for (let markers = {}, isLast = false; !isLast;) {
     const command = new ListObjectVersionsCommand({ Bucket: bucket.name, Prefix: prefix, ...markers });
     const page = await bucket.request(`list the versions of ${prefix}`, (options) => bucket.client.send(command, options).catch(asRefusal));
     if (page instanceof VersionRefusal) throw page;
