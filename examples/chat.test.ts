@@ -23,7 +23,8 @@ t.test('chat: two users see history, each other, mentions and the headline, and 
   const url = await listen(server, 0);
   t.teardown(() => server.close());
   const open = await openBrowser(t);
-  const [ann, bob] = [await open(`${url}?name=ann`), await open(`${url}?name=bob`)];
+  const ann = await open(`${url}?name=ann`);
+  const bob = await open(`${url}?name=bob`);
   const lines = old.map((text) => `carol: ${text}`);
 
   await shows(ann, '#room li', ...lines.slice(5));

@@ -87,18 +87,31 @@ class KeyValueNode {
 
 async function answer(node: KeyValueNode, request: IncomingMessage, response: ServerResponse): Promise<void> {
   const path = request.url ?? '/';
-  if (path === '/state') return void response.end(JSON.stringify(node.state));
+  if (path === '/state') {
+    response.end(JSON.stringify(node.state));
+    return;
+  }
   const key = /^\/keys\/(.+)$/.exec(path)?.[1];
-  if (key === undefined) return void response.writeHead(404).end('try /state or /keys/NAME\n');
-  if (!node.isPrimary) return void response.writeHead(503).end('this node is a standby\n');
+  if (key === undefined) {
+    response.writeHead(404).end('try /state or /keys/NAME\n');
+    return;
+  }
+  if (!node.isPrimary) {
+    response.writeHead(503).end('this node is a standby\n');
+    return;
+  }
   if (request.method === 'PUT') {
     let value = '';
     for await (const piece of request) {
       value += piece;
-      if (value.length > valueBytesMax) return void response.writeHead(413).end('the value is too long\n');
+      if (value.length > valueBytesMax) {
+        response.writeHead(413).end('the value is too long\n');
+        return;
+      }
     }
     await node.put({ key, value });
-    return void response.end();
+    response.end();
+    return;
   }
   const value = node.get(key);
   if (value === undefined) response.writeHead(404).end();

@@ -59,7 +59,8 @@ t.test('shop: orders are paid and shipped once each, whatever comes twice, fails
   void startPayments(newClient(), bank);
   daybook.failNext('delivery', { times: 4 });
   daybook.failNext('broker', { topic: 'orders' });
-  const [grace, rich] = [await order('Grace', 500), await order('Karl', 50_000)];
+  const grace = await order('Grace', 500);
+  const rich = await order('Karl', 50_000);
   isBankThere = true;
   await daybook.advance('1 minute');
   for (const id of [early, grace]) await becomes(id, 'shipped');

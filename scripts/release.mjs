@@ -78,7 +78,8 @@ function sbomOf(workspace, folder, licenceFiles) {
  */
 async function buildRelease(scratch, isTrial) {
   const helm = findHelm();
-  const [source, files] = [join(scratch, 'source'), join(scratch, 'files')];
+  const source = join(scratch, 'source');
+  const files = join(scratch, 'files');
   for (const folder of [source, files]) mkdirSync(folder);
   outputOf(root, 'git', 'archive', '--output', `${source}.tar`, 'HEAD');
   outputOf(source, 'tar', '-xf', `${source}.tar`);

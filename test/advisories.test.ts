@@ -15,7 +15,10 @@ let answer: [status: number, body: string];
 let asked: unknown;
 const registry = createServer(async (request, response) => {
   const body = await buffer(request);
-  if (request.url !== '/-/npm/v1/security/advisories/bulk') return void response.writeHead(404).end('{}');
+  if (request.url !== '/-/npm/v1/security/advisories/bulk') {
+    response.writeHead(404).end('{}');
+    return;
+  }
   asked = JSON.parse(String(request.headers['content-encoding'] === 'gzip' ? gunzipSync(body) : body));
   response.writeHead(answer[0], { 'content-type': 'application/json' }).end(answer[1]);
 });

@@ -75,7 +75,8 @@ class Comparison {
     const [ours, theirs] = this.sides as [Side, Side | undefined];
     console.log(`\n| What | ${ours.name} | ${theirs?.name ?? 'nobody'} | ours / theirs |\n|---|---|---|---|`);
     for (const [what, { unit, bySide }] of this.figures) {
-      const [own, other] = [bySide.get(ours) ?? [], theirs === undefined ? [] : (bySide.get(theirs) ?? [])];
+      const own = bySide.get(ours) ?? [];
+      const other = theirs === undefined ? [] : (bySide.get(theirs) ?? []);
       const ratio = own.length > 0 && other.length > 0 ? (middle(own) / middle(other)).toFixed(2) : '';
       console.log(`| ${what} | ${cell(own, unit)} | ${cell(other, unit)} | ${ratio} |`);
     }

@@ -58,7 +58,10 @@ function commandHandler(socket: Socket): (frame: PulsarFrame) => void {
   const permitsOf = new Map<bigint, number>();
   let entryId = 0;
   return (frame) => {
-    if (frame.type !== 'FLOW') return void socket.write(responseTo(frame));
+    if (frame.type !== 'FLOW') {
+      socket.write(responseTo(frame));
+      return;
+    }
     const { consumerId, messagePermits } = frame.command;
     let permits = (permitsOf.get(consumerId) ?? 0) + messagePermits;
     socket.cork();

@@ -32,7 +32,10 @@ function serve(_request: unknown, socket: Duplex): void {
     pendingBytes += bytes.length;
     const receipts = receiptFrame.repeat(Math.floor(pendingBytes / frameBytes));
     pendingBytes %= frameBytes;
-    if (append === undefined) return void socket.write(receipts, 'latin1');
+    if (append === undefined) {
+      socket.write(receipts, 'latin1');
+      return;
+    }
     receivedBytes += bytes.length;
     waiting.push({ socket, receipts, endBytes: receivedBytes });
     append(bytes);

@@ -39,7 +39,8 @@ export type OpenQueue = (service: Service, name: string) => Promise<JobQueue>;
 
 /** The worker is the one of the recipe for work queues: no batches, no prefetch, and an acknowledgement timeout. */
 export const daybookQueue: OpenQueue = async ({ httpUrl: url }, name) => {
-  const [adding, working] = [new Client({ url, timeoutMs }), new Client({ url, timeoutMs })];
+  const adding = new Client({ url, timeoutMs });
+  const working = new Client({ url, timeoutMs });
   const producer = await adding.producer(name, { isBatching: false });
   return {
     add: (job, { delayMs, key } = {}) => producer.send(job, { ...(delayMs && { deliverAfterMs: delayMs }), ...(key && { key }) }),

@@ -36,7 +36,8 @@ function rowsOf(page: string, section: string): string[][] {
 
 /** The README's table: the servers' CPU in the page's tables `production` and `live`. Undefined until both have their peer. */
 export function summaryOf(page: string): string | undefined {
-  const [[header = [], ...production], [liveHeader = [], ...live]] = [rowsOf(page, 'production'), rowsOf(page, 'live')];
+  const [header = [], ...production] = rowsOf(page, 'production');
+  const [liveHeader = [], ...live] = rowsOf(page, 'live');
   if (!header.includes(ratioTitle) || liveHeader[2] !== 'Centrifugo') return undefined;
   const marked = (ratio = ''): string => (Number(ratio) > 1 ? `**${ratio}** (worse)` : ratio);
   const table = [

@@ -14,7 +14,9 @@ export interface Production {
 
 /** Writes a certificate and its key into `folder`. Requests without a token, which set the benchmark up, count as the superuser's. */
 export function productionIn(folder: string): Production {
-  const [certificate, key, secret] = [join(folder, 'certificate.pem'), join(folder, 'key.pem'), randomBytes(32)];
+  const certificate = join(folder, 'certificate.pem');
+  const key = join(folder, 'key.pem');
+  const secret = randomBytes(32);
   const subject = ['-subj', '/CN=127.0.0.1', '-addext', 'subjectAltName=IP:127.0.0.1'];
   execFileSync('openssl', ['req', '-x509', '-newkey', 'rsa:2048', '-nodes', ...subject, '-keyout', key, '-out', certificate], { stdio: 'ignore' });
   const signed = [{ alg: 'HS256' }, { sub: 'admin' }].map((part) => Buffer.from(JSON.stringify(part)).toString('base64url')).join('.');

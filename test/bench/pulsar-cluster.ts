@@ -14,7 +14,9 @@ const smallJvm = ['PULSAR_MEM=-Xms128m -Xmx512m', 'PULSAR_GC=-XX:+UseG1GC'];
 /** ZooKeeper, three bookies and one broker (E3 Qw3 Qa2) from Pulsar's distribution. `settings` go to the bookies and the broker. */
 export function startPulsarCluster(settings: readonly string[]): Promise<Service> {
   return startGroup('Pulsar', async (folder, spawn) => {
-    const [zooKeeperPort, httpPort, binaryPort] = [await freePort(), await freePort(), await freePort()];
+    const zooKeeperPort = await freePort();
+    const httpPort = await freePort();
+    const binaryPort = await freePort();
     const zooKeeper = `127.0.0.1:${zooKeeperPort}`;
     const httpUrl = `http://127.0.0.1:${httpPort}`;
     const serviceUrl = `pulsar://127.0.0.1:${binaryPort}`;

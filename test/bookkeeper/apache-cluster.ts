@@ -70,7 +70,9 @@ export class ApacheCluster extends ChaosCluster {
   }
 
   kill(role: ClusterMember['role'], index: number): void {
-    const [broker, bookie, zooKeeper] = [this.brokers[index], this.bookies[index]?.server, this.#zooKeeper];
+    const broker = this.brokers[index];
+    const bookie = this.bookies[index]?.server;
+    const zooKeeper = this.#zooKeeper;
     const killed = { broker: broker?.process, bookie, zookeeper: zooKeeper }[role]?.kill9();
     this.#log(`${role} ${index + 1} is killed`);
     this.#restarts.push(async () => {

@@ -116,7 +116,8 @@ async function migration(session: Session, striped: LedgerId): Promise<void> {
   await until('six bookies', 30_000, () => session.registry.list().length === 6);
   await step('one ensemble mixes both kinds', async () => session.ledgers.delete(await checkRecovery(session, { ensembleSize: 6 })));
   await step('a writable Apache bookie cannot leave, and the reason is reported', async () => {
-    const [departures, id] = [new Departures(session.store, clock), bookieId(String(apacheIds[0]))];
+    const departures = new Departures(session.store, clock);
+    const id = bookieId(String(apacheIds[0]));
     await departures.begin(id, 'operator');
     await until('the reason', 30_000, async () => /still writable/.test((await departures.read(id))?.progress?.heldUpBy ?? ''));
   });

@@ -63,7 +63,8 @@ const bookie = await openBookie({
 bookie.garbageCollector.suspend(['major']);
 const records = createLedgerRecords(store);
 const host = '127.0.0.1';
-const [port, httpPort] = [await freePort(), await freePort()];
+const port = await freePort();
+const httpPort = await freePort();
 await startBookieServer({ service: bookie.service, identity: bookie.identity, clock, logger, host, port });
 await startBookieHttp({
   host,

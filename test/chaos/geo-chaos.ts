@@ -84,7 +84,8 @@ class GeoRun {
 
   async run(): Promise<GeoChaosResult> {
     const { seconds } = this.#options;
-    const [startMs, result] = [performance.now(), this.#result];
+    const startMs = performance.now();
+    const result = this.#result;
     const killUntil = async (share: number, killsMin: number): Promise<void> => {
       while (performance.now() < startMs + share * seconds * 1_000 || result.killsCount < killsMin) {
         await pause(Math.random() * seconds * 25);

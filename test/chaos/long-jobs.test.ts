@@ -22,8 +22,11 @@ t.test(
     await admin.put('persistent/public/default/jobs/partitions', 4);
     await clients[0].producer('jobs', { isBatching: false }).sendAll(Array.from({ length: jobsCount }, (_, index) => `${index}`));
 
-    const [begun, errors] = [[], []];
-    let [extendedCount, finishedCount, isDue] = [0, 0, false];
+    const begun = [];
+    const errors = [];
+    let extendedCount = 0;
+    let finishedCount = 0;
+    let isDue = false;
     const handler = async (job) => {
       begun.push(job.text);
       job.signal.addEventListener('abort', () => errors.push(job.signal.reason));

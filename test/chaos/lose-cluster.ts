@@ -16,7 +16,8 @@ export async function daybook(...words: string[]): Promise<string> {
 }
 
 export async function withStandalone(use: (url: string, client: Client) => Promise<void>): Promise<void> {
-  const [folder, port] = [temporaryFolder(), await freePort()];
+  const folder = temporaryFolder();
+  const port = await freePort();
   const url = `http://127.0.0.1:${port}`;
   const server = new DaybookProcess(['standalone', '--port', String(port), '--data', folder.path, '--set', 'brokerServicePort=0']);
   const client = new Client(url);
@@ -54,7 +55,8 @@ async function backUpUnderLoad(client: Client, backUp: () => Promise<void>): Pro
   await client.admin.put(`${topic}/partitions`, 3);
   for (const name of ['idle', 'paused', 'busy']) await client.admin.put(`${topic}/subscription/${name}`);
   const producer = client.producer('orders');
-  let [sentCount, isRunning] = [0, true];
+  let sentCount = 0;
+  let isRunning = true;
   const producing = (async () => {
     for (; isRunning; await pause(10)) {
       const numbers = Array.from({ length: 20 }, (_, index) => sentCount + index);

@@ -120,7 +120,8 @@ async function test(folder: string): Promise<number> {
   } catch (error) {
     return skip(error);
   }
-  let [passed, failed] = [0, 0];
+  let passed = 0;
+  let failed = 0;
   try {
     await cutRepeatedly(disk, (line) => {
       passed++;

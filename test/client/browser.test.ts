@@ -12,7 +12,8 @@ t.test(
   { skip: withoutChromium },
   async (t) => {
     const { base } = await frontEndUnderTest(t, { config: { ...withTokens, brokerDeduplicationEnabled: true } });
-    const [proxy, silent] = [await TcpProxy.start(() => Number(base.split(':')[1])), await TcpProxy.start(() => Number(base.split(':')[1]))];
+    const proxy = await TcpProxy.start(() => Number(base.split(':')[1]));
+    const silent = await TcpProxy.start(() => Number(base.split(':')[1]));
     t.teardown(() => Promise.all([proxy.close(), silent.close()]));
     const { page, close } = await openPage('@daybook/client');
     t.teardown(close);

@@ -10,7 +10,11 @@ import { chromium, type Page } from 'playwright-core';
 export async function openPage(module: string): Promise<{ page: Page; close(): Promise<void> }> {
   const { outputFiles } = await build({
     stdin: { contents: `export * from '${module}';`, resolveDir: fileURLToPath(new URL('.', import.meta.url)) },
-    ...{ bundle: true, write: false, platform: 'browser', format: 'iife', globalName: 'daybook' },
+    bundle: true,
+    write: false,
+    platform: 'browser',
+    format: 'iife',
+    globalName: 'daybook',
   });
   const server = createServer((_request, response) => {
     response.setHeader('content-type', 'text/html');

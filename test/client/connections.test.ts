@@ -8,7 +8,8 @@ import { TcpProxy } from '../chaos/tcp-proxy.ts';
 
 t.test('a broker is gone, another one is there → producer, consumer and reader fail over; nothing is lost, nothing doubled', async (t) => {
   const options = { cluster: new TestCluster(), config: { brokerDeduplicationEnabled: true } };
-  const [one, other] = [await frontEndUnderTest(t, options), await frontEndUnderTest(t, options)];
+  const one = await frontEndUnderTest(t, options);
+  const other = await frontEndUnderTest(t, options);
   const proxies = await Promise.all([one, other].map(({ base }) => TcpProxy.start(() => Number(base.split(':')[1]))));
   t.teardown(() => Promise.all(proxies.map((proxy) => proxy.close())));
   const events: ConnectionEvent[] = [];
@@ -89,7 +90,8 @@ t.test('readers at the end of topics, whose connections break before anything ca
   const [{ base }] = [await frontEndUnderTest(t, options), await frontEndUnderTest(t, options)];
   const proxy = await TcpProxy.start(() => Number(base.split(':')[1]));
   t.teardown(() => proxy.close());
-  const [client, behindProxy] = [new Client(`http://${base}`), new Client(`http://127.0.0.1:${proxy.port}`)];
+  const client = new Client(`http://${base}`);
+  const behindProxy = new Client(`http://127.0.0.1:${proxy.port}`);
   t.teardown(() => Promise.all([client, behindProxy].map((one) => one.close({ timeoutMs: 100 }))));
   for (const [topic, count] of Object.entries({ many: 8, one: 2, empty: 3 })) {
     await client.admin.put(`persistent/public/default/${topic}/partitions`, count);

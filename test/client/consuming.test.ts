@@ -129,7 +129,8 @@ t.test('acknowledged up to here, given back, paused', async (t) => {
 t.test('few messages at a time → others get the rest; each is fetched when somebody asks', async (t) => {
   const { client } = await started(t);
   const options = { type: 'Shared', start: 'earliest', prefetchCount: 0 } as const;
-  const [slow, quick] = [client.consumer('t', 's', options), client.consumer('t', 's', options)];
+  const slow = client.consumer('t', 's', options);
+  const quick = client.consumer('t', 's', options);
   await Promise.all([slow.ready(), quick.ready()]);
   await client.producer('t', { isBatching: false }).sendAll(Array.from({ length: 20 }, (_, i) => String(i)));
   const one = await slow.receive();

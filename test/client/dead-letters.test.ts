@@ -41,7 +41,9 @@ t.test('a large dead letter lands on another broker, under strict policies → k
   socket.once('open', () => socket.send(JSON.stringify({ ...sent, payload: btoa(text) })));
   await failAll(client, 1, 'public/strict/dead');
   const factsOf = ([message]: readonly ConsumerMessage[]) => ({
-    ...{ key: message.key, properties: message.properties, eventTime: message.eventTime },
+    key: message.key,
+    properties: message.properties,
+    eventTime: message.eventTime,
     version: message.schemaVersion,
     isWhole: message.text === text,
   });

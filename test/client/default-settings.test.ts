@@ -53,7 +53,8 @@ class Run {
   async publish() {
     const producer = this.client.producer('t');
     for (let left = 1 + below(this.random, 4); left > 0; left--) {
-      const [text, key] = [`m${this.messages.length}`, this.pick(keys)];
+      const text = `m${this.messages.length}`;
+      const key = this.pick(keys);
       await producer.send(text, { key });
       this.messages.push({ text, keptUntil: Number.POSITIVE_INFINITY });
       for (const texts of this.due.values()) texts.add(text);

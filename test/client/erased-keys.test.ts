@@ -6,7 +6,8 @@ import { namespace, topics, twoBrokers } from './two-brokers.ts';
 
 const scalable = 'scalable/public/default/profiles';
 const users = Array.from({ length: 12 }, (_, index) => `user${index}`);
-const [erased, kept] = [users.slice(0, 8), users.slice(8)];
+const erased = users.slice(0, 8);
+const kept = users.slice(8);
 const noRetention = { retentionTimeInMinutes: 0, retentionSizeInMB: 0 };
 
 /** Each shape's first request creates the topic. The others move keys away from their values. */

@@ -86,7 +86,8 @@ for (const [shape, create] of Object.entries(shapes)) {
     t.same(textsOf(await pages(ann, shape, { count: 5, filter: "NOT key = 'bob'" })), ofKey(all, 'ann'), 'and its own');
     t.same(await ann.history(shape, { filter: "key = 'cid'" }), { messages: [], before: undefined });
 
-    const [reader, idle] = [await ann.reader(shape, { last: 28, prefetchCount: 6 }), await ann.reader(shape, { last: 3 })];
+    const reader = await ann.reader(shape, { last: 28, prefetchCount: 6 });
+    const idle = await ann.reader(shape, { last: 3 });
     const first = [await reader.receive(), await reader.receive()];
     await producer.send('live', { key: 'bob' });
     cut();

@@ -138,7 +138,8 @@ t.test('the TTL expires a delayed notification before it is due → no tab shows
   await admin.put(`${topics}/expired`);
   await admin.post(`${topics}/expired/retention`, { retentionTimeInMinutes: 60, retentionSizeInMB: -1 });
   await admin.post(`${topics}/expired/messageTTL?messageTTL=1`);
-  const [producer, ann] = [root.producer('expired'), clientOf(await userToken('ann', ofShared('expired')))];
+  const producer = root.producer('expired');
+  const ann = clientOf(await userToken('ann', ofShared('expired')));
   const live = await ann.inbox('expired');
   await producer.send('never', { key: 'ann', deliverAfterMs: 1300 });
   await producer.send('now', { key: 'ann' });

@@ -109,7 +109,8 @@ for (const [shape, isBatching] of [
     async (t) => {
       const { client, move, other } = await setUp(t, shape);
       for (const key of ['big', 'small']) await client.producer('t', { isBatching }).sendAll(numbers(key === 'big' ? 200 : 5), { key });
-      const [running, done] = [{ big: 0, small: 0 }, []];
+      const running = { big: 0, small: 0 };
+      const done = [];
       let runningMax = 0;
       const handler = async ({ key, text }) => {
         runningMax = Math.max(runningMax, ++running[key]);
@@ -140,7 +141,8 @@ t.test('isPrioritized, with topics on another broker → the later topic waits u
 t.test('a job that times out or is cancelled → its signal fires, and its return acknowledges nothing', async (t) => {
   const { client } = await setUp(t);
   const id = await client.producer('t').send('job');
-  const [counts, reasons] = [[], []];
+  const counts = [];
+  const reasons = [];
   void client.consumer('t', 's', { type: 'Shared', ackTimeoutMs: 1000 }).run(async (job) => {
     counts.push(job.redeliveryCount);
     await aborted(job);

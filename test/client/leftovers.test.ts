@@ -22,7 +22,8 @@ t.test('a tenant that has used many features is deleted -> no metadata key has i
   for (const local of ['plain', 'parts', 'segments']) {
     const topic = `persistent://visitor/n/${local}`;
     await admin.post(`schemas/visitor/n/${local}/schema`, { type: 'STRING', schema: '', properties: {} });
-    const [consumer, producer] = [await client.consumer(topic, 's'), await client.producer(topic)];
+    const consumer = await client.consumer(topic, 's');
+    const producer = await client.producer(topic);
     await producer.send('x', { key: 'k' });
     const message = await consumer.receive({ timeoutMs: 20_000 });
     await client.transaction(async (transaction) => {

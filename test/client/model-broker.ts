@@ -90,7 +90,10 @@ export class ModelBroker implements Endpoint {
     let at = start === 'earliest' ? 0 : start === 'latest' ? this.log.length - 1 : Number(decodeMessageIdText(start).entryId);
     if (query.get('tellStart') === 'true') peer.send(`{"start":"${idOf(at)}"}#${id}`);
     const feed = () => {
-      if (!isOpen()) return void this.#readers.delete(feed);
+      if (!isOpen()) {
+        this.#readers.delete(feed);
+        return;
+      }
       while (at < this.log.length - 1) {
         const { key, text } = this.log[++at] as Stored;
         const list = JSON.stringify([{ messageId: idOf(at), key, size: text.length, publishTime: '2027-01-01T00:00:00Z' }]);

@@ -116,7 +116,8 @@ export class NetworkModel {
 
   /** Lets time pass, or only until `isDone`. Returns how much has passed. */
   async run(durationMs: number, isDone = () => false): Promise<number> {
-    const [begunMs, endMs] = [this.nowMs, this.nowMs + durationMs];
+    const begunMs = this.nowMs;
+    const endMs = this.nowMs + durationMs;
     for (;;) {
       // The second turn runs what the client has put off to the end of the first.
       await turn().then(turn);

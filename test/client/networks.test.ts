@@ -238,7 +238,8 @@ t.test('a handle is closed at any moment while it connects → no event afterwar
 scenario(
   'a listener that always throws → the errors are logged, and the reader goes on',
   async ({ model, broker, clientOf }) => {
-    const [logged, { error }] = [[], console];
+    const logged = [];
+    const { error } = console;
     console.error = (_, thrown) => logged.push(thrown.message);
     const onConnection = ({ kind }) => {
       throw new Error(kind);
@@ -322,7 +323,9 @@ t.test('random faults → every message once and in order, a right table, and no
     const pick = <T>(choices: readonly T[]): T => choices[model.random.u32() % choices.length];
     broker.isPreviousRelease = seed % 4 === 0;
     const client = clientOf({ isMultiplexed: seed % 5 > 0, connectTimeoutMs: Number.POSITIVE_INFINITY, timeoutMs: 1000 * minuteMs });
-    const [texts, producer, table] = [collect(client.reader('t', { startAfter: 'earliest' })), client.producer('t'), client.tableView('t')];
+    const texts = collect(client.reader('t', { startAfter: 'earliest' }));
+    const producer = client.producer('t');
+    const table = client.tableView('t');
     const faults = [
       () => model.cut(),
       () => model.silence(),

@@ -10,13 +10,15 @@ t.test('client.producer(topic).send() in a loop → one producer, in order, and 
   t.equal(await countOf('replies'), 1);
   t.same(textsOf(await read(40, 'replies')), [...numbers(20), ...numbers(20)]);
 
-  const [closed, rested] = [client.producer('replies'), client.producer('replies')];
+  const closed = client.producer('replies');
+  const rested = client.producer('replies');
   const sent = [closed.send('a'), rested.send('b')];
   await closed.close();
   await Promise.all(sent);
   await t.rejects(closed.send('c'), { code: 'CLOSED' });
 
-  const [kept, awaited] = [client.producer('kept'), client.producer('awaited')];
+  const kept = client.producer('kept');
+  const awaited = client.producer('awaited');
   await kept.send('once');
   await kept.send('again');
   await (await awaited).send('once');

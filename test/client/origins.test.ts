@@ -13,7 +13,8 @@ const named = (prefix: string, count: number): string[] => numbers(count).map((n
 
 /** Two clusters of the same name, which hand out the same message ids. `roaming` is a client whose address leads to either. */
 async function setUp(t: Test, options: Partial<ClientOptions> = {}) {
-  const [east, west] = [await twoBrokers(t), await twoBrokers(t)];
+  const east = await twoBrokers(t);
+  const west = await twoBrokers(t);
   for (const { first } of [east, west]) await initialiseCluster(first.store, new RealRandom());
   let target = east;
   const proxy = await TcpProxy.start(() => Number(target.first.base.split(':')[1]));

@@ -60,12 +60,19 @@ t.test('bundled for a browser → under 31 KiB with Brotli, and without any part
   const bundleOf = async (exports: string) => {
     const { outputFiles } = await build({
       stdin: { contents: `export ${exports} from '@daybook/client';`, resolveDir: join(root, 'test') },
-      ...{ bundle: true, minify: true, write: false, platform: 'browser', format: 'esm', logLevel: 'silent' },
+      bundle: true,
+      minify: true,
+      write: false,
+      platform: 'browser',
+      format: 'esm',
+      logLevel: 'silent',
     });
     return outputFiles[0].text;
   };
-  const [client, all] = [await bundleOf('{ Client }'), await bundleOf('*')];
-  const [brotliBytes, gzipBytes] = [brotliCompressSync(client).length, gzipSync(client).length];
+  const client = await bundleOf('{ Client }');
+  const all = await bundleOf('*');
+  const brotliBytes = brotliCompressSync(client).length;
+  const gzipBytes = gzipSync(client).length;
   t.ok(brotliBytes > 0 && brotliBytes < 31 * kibibyte, `${brotliBytes} bytes with Brotli, ${gzipBytes} with gzip`);
   t.ok(gzipSync(all).length < 36 * kibibyte, 'with all exports');
   t.notMatch(all, /node:|require\("/);

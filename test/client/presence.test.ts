@@ -89,7 +89,8 @@ t.test('a filter in the permission, or a private namespace → the member sees o
   const { admin, root, clientOf } = await securedBrokers(t);
   const service = await root.presence('room');
   const join = async (user: string) => clientOf(await userToken(user, reading('key = $role'))).presence('room', { state: user });
-  const [ann, bob] = [await join('ann'), await join('bob')];
+  const ann = await join('ann');
+  const bob = await join('bob');
   await admin.post(`${namespace}/permissions/reader`, ['consume']);
   await admin.post(`${namespace}/subscriptionAuthMode`, 'Private');
   const reader = await clientOf(await tokenOf('reader')).presence('room');
@@ -137,7 +138,8 @@ t.test('without authentication → each handle is a member, and nothing is writt
   const puts = [first, second].map(({ store }) => t.capture(store, 'put', store.put));
   const other = new Client(`http://${second.base}`);
   t.teardown(() => other.close());
-  const [one, two] = [await client.presence('room'), await other.presence('room')];
+  const one = await client.presence('room');
+  const two = await other.presence('room');
   await until(() => one.count === 2 && two.count === 2);
   t.match(one.user, /^anonymous-/);
   t.throws(() => client.presence('room', { state: 'ü'.repeat(512) }), { code: 'BAD_ARGUMENT' });

@@ -23,7 +23,8 @@ async function broker(t: Test) {
 
 t.setTimeout(120_000);
 t.test('React hooks in strict mode', { skip: withoutChromium, timeout: 120_000 }, async (t) => {
-  const [first, second] = [await broker(t), await broker(t)];
+  const first = await broker(t);
+  const second = await broker(t);
   const { client } = first;
   let { port } = first;
   const proxy = await TcpProxy.start(() => port);
@@ -43,7 +44,8 @@ t.test('React hooks in strict mode', { skip: withoutChromium, timeout: 120_000 }
     entryPoints: [inRepository('test/client/fixtures/hook-page.js')],
     absWorkingDir: inRepository('examples'),
     alias: { react: 'react', 'react-dom': 'react-dom' },
-    ...{ bundle: true, write: false },
+    bundle: true,
+    write: false,
   });
   await page.evaluate(outputFiles[0].text);
   const call = (name: string, argument?: unknown) => page.evaluate(`${name}(${JSON.stringify(argument) ?? ''})`);

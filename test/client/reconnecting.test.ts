@@ -51,7 +51,8 @@ for (const partitions of [0, 3]) {
     const consumer = proxied.consumer('t', 's');
     await consumer.ready();
     await client.producer('t', { isBatching: false }).sendAll(numbers(4), { key: 'k' });
-    const [first, second] = [await consumer.receive(), await consumer.receive()];
+    const first = await consumer.receive();
+    const second = await consumer.receive();
     first.ack();
     await until(async () => (await admin.get(`${topics}/t/${partitions ? 'partitioned-' : ''}stats`)).subscriptions.s.msgBacklog === 3);
     await admin.post(`${topics}/t/subscription/s/resetcursor/1`);

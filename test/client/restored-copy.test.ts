@@ -9,10 +9,12 @@ import { TcpProxy } from '../chaos/tcp-proxy.ts';
 import { take, textsOf, topics } from './two-brokers.ts';
 
 t.test('a reader keeps its position across a restart, but not in an older copy of the data that reuses its ids', async (t) => {
-  const [port, folder] = [await freePort(), temporaryFolder()];
+  const port = await freePort();
+  const folder = temporaryFolder();
   const url = `http://127.0.0.1:${port}`;
   const proxy = await TcpProxy.start(() => port);
-  const [client, proxied] = [new Client(url), new Client(`http://127.0.0.1:${proxy.port}`)];
+  const client = new Client(url);
+  const proxied = new Client(`http://127.0.0.1:${proxy.port}`);
   let server: DaybookProcess | undefined;
   t.teardown(async () => {
     await Promise.all([client.close({ timeoutMs: 100 }), proxied.close({ timeoutMs: 100 }), proxy.close(), server?.kill9()]);

@@ -44,7 +44,8 @@ t.test('splits and merges under traffic on two brokers: keys stay in order, and 
   const producer = client.producer(topic);
   await producer.send('first 0', { key: 'first' });
   await admin.put(`${path}/subscriptions/late`);
-  let [sentCount, isChanging] = [1, true];
+  let sentCount = 1;
+  let isChanging = true;
   const overSocket = async () => {
     for (let number = 0; isChanging; number++, sentCount += 20)
       await Promise.all(Array.from({ length: 20 }, (_, key) => producer.send(`k${key} ${number}`, { key: `k${key}` })));

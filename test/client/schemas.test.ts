@@ -87,7 +87,8 @@ t.test('a schema of zod → values have its type, and are checked on both sides'
 t.test('a producer that may not add schemas → sends where its schema is there', async (t) => {
   const { base } = await frontEndUnderTest(t, { config: withTokens });
   const clientOf = async (role: string) => new Client({ url: `http://${base}`, token: await tokenOf(role) });
-  const [root, service] = [await clientOf('root'), await clientOf('service')];
+  const root = await clientOf('root');
+  const service = await clientOf('service');
   t.teardown(() => Promise.all([root.close({ timeoutMs: 100 }), service.close({ timeoutMs: 100 })]));
   await root.admin.post('namespaces/public/default/permissions/service', ['produce']);
   const send = () => service.producer('orders', { schema: order }).send({ id: 1, items: [] });

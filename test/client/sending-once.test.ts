@@ -18,7 +18,8 @@ const shapes = {
 async function start(t, shape = shapes.plain) {
   const cluster = await TwoBrokers.start();
   const proxy = await TcpProxy.start(() => cluster.brokers[0].frontEnd.port);
-  const [client, proxied] = [new Client(cluster.urls), new Client(`http://127.0.0.1:${proxy.port}`)];
+  const client = new Client(cluster.urls);
+  const proxied = new Client(`http://127.0.0.1:${proxy.port}`);
   t.teardown(async () => {
     await Promise.all([client, proxied].map((one) => one.close({ timeoutMs: 100 })));
     await proxy.close();

@@ -123,7 +123,8 @@ t.test('a token expires or is revoked → the stream ends, and no log shows the 
   const { near, admin } = await securedBrokers(t, {}, { logger });
   const daybook = { permissions: [{ topic: 't', actions: ['consume'] }] };
   const exp = Math.ceil(Date.now() / 1000);
-  const [expiring, revoked] = [await tokenOf('ann', { daybook, exp: exp + 2 }), await tokenOf('bob', { daybook, jti: 'one', exp: exp + 600 })];
+  const expiring = await tokenOf('ann', { daybook, exp: exp + 2 });
+  const revoked = await tokenOf('bob', { daybook, jti: 'one', exp: exp + 600 });
   const streams = [await listen(t, near.base, `t?token=${expiring}`), await listen(t, near.base, `t?token=${revoked}`)];
   await admin.put('tokens/revoked/one');
   t.match(await streams[1]?.all(), [{ event: 'closed', data: { reason: /revoked/ } }]);

@@ -255,7 +255,7 @@ t.test("a key stays deleted after partitions were added, although its producer's
   await admin.put(`${plain}/subscription/s`);
   const name = parseTopicName('orders-partition-0');
   const [owner] = cluster.brokers.flatMap(({ broker }) => broker.topics.loadedAs(name) ?? []);
-  const metadata = { ...{ producerName: 'p', sequenceId: 0n, publishTimeMs: Date.now() + minuteMs, partitionKey: 'b' }, ...noLists };
+  const metadata = { producerName: 'p', sequenceId: 0n, publishTimeMs: Date.now() + minuteMs, partitionKey: 'b', ...noLists };
   const producer = await owner.addProducer({ caller: { role: undefined, address: '' } }, { published() {}, publishFailed() {}, ended() {} });
   producer.publish(encodeMessage({ metadata, payload: Buffer.from('1') }), metadata);
   await until(() => owner.lastPosition.entryId === 0);

@@ -37,7 +37,8 @@ t.test('batches move between partitioned topics on two brokers exactly once, and
   const inputs = Array.from({ length: 40 }, (_, index) => `m${index}`);
   const consumer = await client.consumer('in', 's', { type: 'Shared', retryDelayMs: 0, deadLetters: { maxRetries: 2 } });
   const results = await client.consumer('out', 's');
-  const [source, target] = [client.producer('in'), client.producer('out')];
+  const source = client.producer('in');
+  const target = client.producer('out');
   await client.transaction((tx) => [...inputs, 'poison'].map((text, index) => tx.send(source, text, { key: `k${index >> 2}` })));
   void consumer.run(
     (message) =>
@@ -156,7 +157,9 @@ t.test('limits, conflicts and bad frames are refused one by one', async (t) => {
   for (const frame of ['{', 'null', { type: 'commit' }, { type: 'abort', txnId: '€' }, { type: 'begin', timeoutMs: 1e12 }])
     t.match(await ask(control, frame), { status: 400 });
   for (const txnId of ['0:99', '7:0', 'x']) t.match(await ask(producer, { payload: '', txnId }), { errorMsg: /not found|not a transaction id/ });
-  const [one, other, third] = [await ask(control, { type: 'begin' }), await ask(control, { type: 'begin' }), await ask(control, { type: 'begin' })];
+  const one = await ask(control, { type: 'begin' });
+  const other = await ask(control, { type: 'begin' });
+  const third = await ask(control, { type: 'begin' });
   t.match(third, { code: 'TRANSACTION_TOO_MANY' });
   const { messageId } = await ask(producer, { payload: '' });
   await consumer.take(1);

@@ -66,7 +66,8 @@ t.test('half a surrogate pair in a JSON payload or an error → the value is kep
 
 t.test('half a surrogate pair over WebSocket or REST → refused; escaped pairs and backslashes → stored', async (t) => {
   const { client, post, open } = await started(t);
-  const [publish, command] = [await open(`/ws/v2/producer/${topics}/t`), await open('/ws/v2/multiplex')];
+  const publish = await open(`/ws/v2/producer/${topics}/t`);
+  const command = await open('/ws/v2/multiplex');
   for (const text of halves) {
     for (const options of optionsWith(text)) {
       const list = Buffer.from(JSON.stringify([{ size: 0, ...options }]));

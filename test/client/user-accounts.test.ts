@@ -8,7 +8,8 @@ const permissions = [
   { topic: 'room', actions: ['consume'] },
   { topic: 'inbox', actions: ['consume'], subscriptions: ['{role}'], filter: 'key = $role' },
 ];
-const [ann, bob] = [clientOf(await userToken('ann', permissions)), clientOf(await userToken('bob', permissions))];
+const ann = clientOf(await userToken('ann', permissions));
+const bob = clientOf(await userToken('bob', permissions));
 
 /** The jobs of one account run one after another, so this holds back all that is charged to it meanwhile. */
 async function whileBusy(owner: string, work: () => Promise<unknown>): Promise<void> {

@@ -105,7 +105,9 @@ t.test("a topic is revoked for a user → that topic's handles end on every brok
   const { near, far, root, admin, clientOf } = await securedBrokers(t);
   const tokenFor = (user: string) => userToken(user, [{ topic: 'room-*', actions: both, subscriptions: ['{role}', '{role}.jobs'] }]);
   const token = await tokenFor('ann');
-  const [tab, farTab, bob] = [clientOf(token), clientOf(token, { url: `http://${far.base}` }), clientOf(await tokenFor('bob'))];
+  const tab = clientOf(token);
+  const farTab = clientOf(token, { url: `http://${far.base}` });
+  const bob = clientOf(await tokenFor('bob'));
   const lost: string[] = [];
   await admin.put(`${topics}/room-other`);
   const other = await tab.reader('room-other');

@@ -139,9 +139,11 @@ for (const partitionsCount of [0, 2])
       if (partitionsCount > 0) await admin.put(`${topics}/t/partitions`, partitionsCount);
       const tokenWith = (keys: string, iat?: number, user = 'u') =>
         tokenOf(user, { iat, daybook: { permissions: [{ topic: 't', actions: both, subscriptions: ['s'], filter: `key IN (${keys})` }] } });
-      const [old, newer] = [await tokenWith("'red'", 100), await tokenWith("'red', 'blue'", 200)];
+      const old = await tokenWith("'red'", 100);
+      const newer = await tokenWith("'red', 'blue'", 200);
       const open = (token: string | (() => string), more = {}) => clientOf(token, more).consumer('t', 's', { type: 'Shared' });
-      let [current, connectionsCount] = [old, 0];
+      let current = old;
+      let connectionsCount = 0;
       const renewing = await open(() => current, { onConnection: ({ kind }) => kind === 'connected' && connectionsCount++ });
       const fixed = await open(old);
       const unordered = [tokenWith("'blue'"), tokenWith("'blue'", 300, 'other')];

@@ -12,7 +12,8 @@ t.test('REST errors: `code` is an integer for Pulsar’s Go admin client and a s
 
 t.test('DELETE permissions → revokes the grants of that level only', async (t) => {
   const { admin } = new Client(`http://${(await frontEndUnderTest(t)).base}`);
-  const [namespace, topic] = ['namespaces/public/default/permissions', 'persistent/public/default/orders/permissions'];
+  const namespace = 'namespaces/public/default/permissions';
+  const topic = 'persistent/public/default/orders/permissions';
   await admin.put('persistent/public/default/orders');
   await t.resolves(admin.delete(topic));
   await admin.post(`${namespace}/clerk`, ['consume']);

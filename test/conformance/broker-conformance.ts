@@ -121,10 +121,8 @@ export async function brokerConformance(t: Test, { run, first, second }: Brokers
     const topic = newTopic();
     const only = await consumer(topic, 'exclusive');
     t.equal(await statusOf(consumer(topic, 'exclusive', '', first)), 409);
-    const [one, other] = [
-      await consumer(topic, 'shared', '?subscriptionType=Shared', first),
-      await consumer(topic, 'shared', '?subscriptionType=Shared'),
-    ];
+    const one = await consumer(topic, 'shared', '?subscriptionType=Shared', first);
+    const other = await consumer(topic, 'shared', '?subscriptionType=Shared');
     const sending = await producer(topic);
     await publish(sending, texts(20));
     const shares = [await one.during(1_000), await other.during(0)];

@@ -8,7 +8,9 @@ import { ChildProgram, temporaryFolder } from '../chaos/processes.ts';
 const daybook = fileURLToPath(new URL('../../packages/cli/bin/daybook.js', import.meta.url));
 
 t.test('a server without spare descriptors refuses connections on each port, and keeps storing', async (t) => {
-  const [port, binaryPort, folder] = [await freePort(), await freePort(), temporaryFolder()];
+  const port = await freePort();
+  const binaryPort = await freePort();
+  const folder = temporaryFolder();
   const words = ['standalone', '--data', folder.path, '--port', `${port}`, '--set', `brokerServicePort=${binaryPort}`];
   const server = new ChildProgram('sh', ['-c', 'ulimit -n 1024; exec "$@"', 'sh', process.execPath, daybook, ...words]);
   t.teardown(() => server.kill9().then(folder.remove));

@@ -99,14 +99,16 @@ const saveInPage = `async (name, form) => {
 
 /** Every value of every policy, on a namespace and on a topic. */
 export async function testPolicyForms(t: Test, stage: Stage): Promise<void> {
-  const [namespace, topic] = ['namespaces/public/forms', 'public/topic-forms/one'];
+  const namespace = 'namespaces/public/forms';
+  const topic = 'public/topic-forms/one';
   for (const path of [namespace, 'namespaces/public/topic-forms', pathOf(topic)]) await stage.call('PUT', path);
   const settable = policyTable.filter(({ kind, isRefused }) => kind !== undefined && !isRefused);
   for (const level of ['namespace', 'topic'] as const) {
     await (level === 'topic' ? stage.openTopic(topic, 'policies') : stage.go('policies/public%2Fforms'));
     const path = level === 'topic' ? pathOf(topic) : namespace;
     for (const policy of settable) {
-      const [name, kind] = [policy[level], policy.kind as Kind];
+      const name = policy[level];
+      const kind = policy.kind as Kind;
       if (name === undefined) continue;
       const values = valuesOf(kind, name);
       t.not(values.length, 0, `${name} has valid values`);

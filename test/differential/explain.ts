@@ -13,9 +13,11 @@ export function explain(difference: Difference): DeliberateDifference[] | undefi
     if (row !== undefined) used.add(row);
     return row !== undefined;
   };
-  const [pulsar, daybook] = [sequences(difference.pulsar), sequences(difference.daybook)];
+  const pulsar = sequences(difference.pulsar);
+  const daybook = sequences(difference.daybook);
   const isExplained = Object.keys({ ...pulsar, ...daybook }).every((key) => {
-    const [fromPulsar = [], fromDaybook = []] = [pulsar[key], daybook[key]];
+    const fromPulsar = pulsar[key] ?? [];
+    const fromDaybook = daybook[key] ?? [];
     if (isDeepStrictEqual(fromPulsar, fromDaybook)) return true;
     const receiver = history.receiver(key.split(' ')[0] as string);
     if (receiver === undefined) return excuses((row) => row.call?.(history));
@@ -33,10 +35,12 @@ type Rule = 'onlyFromPulsar' | 'onlyFromDaybook' | 'higherRedeliveryCount';
 
 /** Whether two sequences are equal, in order, but for excused deliveries. A message that both deliver equally often is never excused. */
 function align(pulsar: string[], daybook: string[], isExcused: (delivery: string, rule: Rule) => boolean): boolean {
-  const [left, right] = [[...pulsar], [...daybook]];
+  const left = [...pulsar];
+  const right = [...daybook];
   const occurrences = (all: string[], delivery: string): number => all.filter((other) => labelOf(other) === labelOf(delivery)).length;
   while (left.length + right.length > 0) {
-    const [one = '', other = ''] = [left[0], right[0]];
+    const one = left[0] ?? '';
+    const other = right[0] ?? '';
     if (one === other || (uncounted(one) === uncounted(other) && countOf(other) > countOf(one) && isExcused(one, 'higherRedeliveryCount'))) {
       left.shift();
       right.shift();

@@ -158,7 +158,9 @@ const checks: Record<string, () => Promise<void>> = {
   },
 
   async 'kill -9 of the source stores no duplicate, and a source that was rolled back loses nothing'() {
-    const [first, second, third] = [texts('first', 3000), texts('second', 5), texts('third', 10)];
+    const first = texts('first', 3000);
+    const second = texts('second', 5);
+    const third = texts('third', 10);
     const copy = `${daybook.folder}-copy`;
     const restart = async (meanwhile: () => void): Promise<void> => {
       await daybook.process.kill9();

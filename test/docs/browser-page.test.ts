@@ -77,7 +77,9 @@ t.test('docs/browser.md: two users, two tabs and a broker kill', { skip: without
   const old = Array.from({ length: 30 }, (_, index) => `${index}`);
   await admin.producer('acme/chat/room-lobby').sendAll(old, { key: 'carol' });
   const lines = old.map((text) => `carol: ${text}`);
-  const [laptop, phone, bob] = [await open('alice'), await open('alice'), await open('bob')];
+  const laptop = await open('alice');
+  const phone = await open('alice');
+  const bob = await open('bob');
   const tabs = [laptop, phone, bob];
   for (const tab of tabs) await Promise.all([tab.shows('#here', 'alice, bob'), tab.shows('#room li', ...lines.slice(10)), tab.shows('#unread', '0')]);
   for (const { page } of tabs) await page.click('#older');

@@ -32,10 +32,12 @@ for (const [kind, words] of Object.entries(servers)) {
     { skip: kind === 'cluster' && withoutZooKeeper },
     async (t) => {
       t.setTimeout(180_000);
-      const [folder, port] = [mkdtempSync(join(tmpdir(), 'daybook-erasure-')), await freePort()];
+      const folder = mkdtempSync(join(tmpdir(), 'daybook-erasure-'));
+      const port = await freePort();
       const settings = ['managedLedgerOffloadDriver=filesystem', `fileSystemURI=${folder}/archive`].flatMap((one) => ['--set', one]);
       const server = spawn(join(bin, 'daybook'), [kind, ...words, '--port', `${port}`, '--data', `${folder}/data`, ...settings]);
-      const [url, ended] = [`http://127.0.0.1:${port}`, once(server, 'close')];
+      const url = `http://127.0.0.1:${port}`;
+      const ended = once(server, 'close');
       const client = new Client(url);
       t.teardown(async () => {
         await client.close({ timeoutMs: 100 });

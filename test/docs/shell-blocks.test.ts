@@ -80,7 +80,9 @@ for (const page of new Set(blocks.map((block) => block.page))) {
       for (const name of ['node_modules', 'deploy']) symlinkSync(join(root, name), join(folder, name));
       // An answer of 400 or more is a failure.
       writeFileSync(join(folder, '.curlrc'), 'fail-with-body\nsilent\nshow-error\n');
-      const [port, clusterPort, tlsPort] = [await freePort('127.0.0.1', 2), await freePort('127.0.0.1', 2), await freePort()];
+      const port = await freePort('127.0.0.1', 2);
+      const clusterPort = await freePort('127.0.0.1', 2);
+      const tlsPort = await freePort();
       const commands = places
         .reduce((text, [place, here]) => text.replaceAll(place, here), scripts.join('\n'))
         .replaceAll('8080', String(port))
@@ -90,11 +92,17 @@ for (const page of new Set(blocks.map((block) => block.page))) {
       const others = Object.entries(process.env).filter(([name]) => !name.startsWith('DAYBOOK_') || name === 'DAYBOOK_ZOOKEEPER_CLASSPATH');
       const environment = {
         ...Object.fromEntries(others),
-        ...{ PATH: `${root}/node_modules/.bin:${process.env.PATH}`, CURL_HOME: folder, PORT: String(port) },
-        ...{ DAYBOOK_URL: `http://127.0.0.1:${port}`, DAYBOOK_CONTEXTS: join(folder, 'contexts.json') },
+        PATH: `${root}/node_modules/.bin:${process.env.PATH}`,
+        CURL_HOME: folder,
+        PORT: String(port),
+        DAYBOOK_URL: `http://127.0.0.1:${port}`,
+        DAYBOOK_CONTEXTS: join(folder, 'contexts.json'),
       };
       const shell = spawn('bash', ['-c', `${prelude}\n${commands}`], {
-        ...{ cwd: folder, env: environment, detached: true, stdio: ['ignore', 'pipe', 'pipe'] },
+        cwd: folder,
+        env: environment,
+        detached: true,
+        stdio: ['ignore', 'pipe', 'pipe'],
       });
       /** The shell, and the servers it has started. */
       const end = (signal: NodeJS.Signals) => {

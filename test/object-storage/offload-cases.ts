@@ -55,7 +55,8 @@ export function offloadRoundTrip(to: ObjectStoreOptions): Promise<void> {
     const { client } = broker;
     await broker.call('PUT', 'parts/partitions', 3);
     for (const topic of ['parts', 'plain']) await broker.call('PUT', `${topic}/subscription/s`, 'earliest');
-    const [parts, plain] = [client.producer('parts'), client.producer('plain')];
+    const parts = client.producer('parts');
+    const plain = client.producer('plain');
     const many = Array.from({ length: 500 }, (_, index) => `m${index}`).sort();
     await Promise.all(many.map((text, index) => parts.send(text, { key: `k${index >> 5}` })));
     await plain.send('old', { key: 'a' });

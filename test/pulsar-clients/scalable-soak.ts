@@ -10,8 +10,12 @@ const keysCount = 200;
 /** Messages a second of the Java producer. The WebSocket producer sends a fifth as many. */
 const rates = { high: 1000, low: 50 };
 const policy = {
-  ...{ maxSegments: 8, splitMsgRateInThreshold: 120, mergeMsgRateInThreshold: 80 },
-  ...{ splitCooldownSeconds: 2, mergeCooldownSeconds: 2, mergeWindowSeconds: 2 },
+  maxSegments: 8,
+  splitMsgRateInThreshold: 120,
+  mergeMsgRateInThreshold: 80,
+  splitCooldownSeconds: 2,
+  mergeCooldownSeconds: 2,
+  mergeWindowSeconds: 2,
   // The burst after each kill can cause a split and a merge, and deduplication keeps their ancestors from being pruned.
   maxDagDepth: 1000,
 };

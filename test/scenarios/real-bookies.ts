@@ -62,7 +62,11 @@ export class RealBookies {
       limits: { journalPrefillBytes: 64 * 1024, limboSettleMs: 1_000 },
       dataDirectory: '/data',
       metadata: bookieMetadata(this.#tree.openSession({ clock, random }), { clock, random, logger: silentLogger, onFailure }),
-      ...{ clock, disk, random, logger: silentLogger, onFatal: onFailure },
+      clock,
+      disk,
+      random,
+      logger: silentLogger,
+      onFatal: onFailure,
     });
     machine.bookie = await this.run(opening);
     await this.run(machine.bookie.register({ address: `${name}:3181`, httpAddress: '' }));

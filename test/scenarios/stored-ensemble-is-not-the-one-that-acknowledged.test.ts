@@ -8,7 +8,10 @@ t.test('#4651 #4097 a bookie acknowledges and dies; while its successor is writt
   const [dies, slow, slower] = ensemble.map((name) => world.cluster.bookie(name));
   for (const bookie of world.cluster.bookies.values()) bookie.delayMs = 30;
   if (dies === undefined || slow === undefined || slower === undefined) throw new Error('three bookies');
-  [dies.delayMs, slow.delayMs, slower.delayMs, records.delayMs] = [1, 100, 2_000, 200];
+  dies.delayMs = 1;
+  slow.delayMs = 100;
+  slower.delayMs = 2_000;
+  records.delayMs = 200;
   pushAll(writer, ['entry 0']);
   await world.runFor(20); // One has it.
   world.cluster.kill(dies.bookieId);

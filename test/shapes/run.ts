@@ -96,7 +96,8 @@ class Interpreter {
   }
 
   async #act(step: Step): Promise<unknown> {
-    const [model, subject] = [this.#model, this.#subject];
+    const model = this.#model;
+    const subject = this.#subject;
     const { client, name: topic } = subject;
     switch (step.op) {
       case 'publish':
@@ -173,7 +174,8 @@ class Interpreter {
   }
 
   async #change(change: Change): Promise<void> {
-    const [model, subject] = [this.#model, this.#subject];
+    const model = this.#model;
+    const subject = this.#subject;
     if (model.isTerminated && ['split', 'merge', 'convert'].includes(change.op)) return;
     if (subject.grows(change)) model.growthsCount++;
     const redelivers = subject.redelivers(change);
@@ -184,7 +186,9 @@ class Interpreter {
   }
 
   async #publish({ messages, via, during }: StepOf<'publish'>): Promise<void> {
-    const [model, subject, { clock }] = [this.#model, this.#subject, this.#cluster];
+    const model = this.#model;
+    const subject = this.#subject;
+    const { clock } = this.#cluster;
     // A transaction fails if its broker does, a REST request is not deduplicated, and new partitions reorder keys.
     const change = during && !subject.grows(during) && (via === undefined || during.op === 'split' || during.op === 'merge') ? during : undefined;
     clock.jump(2);
@@ -289,7 +293,8 @@ class Interpreter {
 
   async #seek(step: StepOf<'seek'>): Promise<void> {
     const { name, to, pick, via } = step;
-    const [model, subject] = [this.#model, this.#subject];
+    const model = this.#model;
+    const subject = this.#subject;
     const backlog = model.subscriptions.get(name);
     if (backlog === undefined) return;
     const end = { index: model.messages.length, timeMs: this.#cluster.clock.wallMs(), messageId: undefined };
@@ -326,7 +331,8 @@ class Interpreter {
 
   /** Fails every message that is due, until it has become a dead letter. */
   async #deadLetter({ name }: { name: string }): Promise<void> {
-    const [model, { client, name: topic }] = [this.#model, this.#subject];
+    const model = this.#model;
+    const { client, name: topic } = this.#subject;
     const backlog = model.subscriptions.get(name);
     if (backlog === undefined) return;
     await this.#disconnect(name);
@@ -392,7 +398,8 @@ class Interpreter {
 
   /** A day passes, and then as many minutes as periodic work needs. */
   async #advance(): Promise<void> {
-    const [model, { clock }] = [this.#model, this.#cluster];
+    const model = this.#model;
+    const { clock } = this.#cluster;
     await eventually(() => this.#statsFault());
     // Requests in flight time out, which can disconnect clients.
     for (const backlog of model.subscriptions.values()) backlog.allowCopies();

@@ -235,7 +235,8 @@ async function runInProcesses(given: Options, summary: Summary): Promise<void> {
 
 /** Every order of events, as far as time allows. */
 function runTiny({ seeds, seconds = 60, called }: Options): void {
-  let [runs, failed] = [0, 0];
+  let runs = 0;
+  let failed = 0;
   for (const { name, exploration, seconds: took } of runTinyCases({ runsMax: seeds, seconds, nowMs: () => Date.now() })) {
     const { states, isExhausted, violation, depthMax } = exploration;
     runs += exploration.runs;

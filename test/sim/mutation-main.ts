@@ -86,7 +86,8 @@ async function main(): Promise<void> {
     ...applicationDefects.map((defect) => inBrokers(defect, 'application')),
     ...tinyDefects.map(inTinyWorld),
   ].filter(({ name }) => name.includes(values.only));
-  let [passed, failed] = [0, 0];
+  let passed = 0;
+  let failed = 0;
   for (const search of searches) {
     const startMs = cpuMs();
     const endMs = startMs + Number(values.seconds) * 1000;

@@ -237,7 +237,8 @@ export class Nemesis {
 
   #flicker(): void {
     const { clients, bookies, network } = this.#world;
-    const [client, bookie] = [this.#any(clients)?.name as string, this.#any(bookies)?.name as string];
+    const client = this.#any(clients)?.name as string;
+    const bookie = this.#any(bookies)?.name as string;
     network.cut(client, bookie);
     network.cut(bookie, client);
     this.#later(this.#random.between(20, 1_500), () => {

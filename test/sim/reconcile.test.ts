@@ -49,7 +49,12 @@ async function setUp() {
     world.tree.rollBack(snapshot, (task) => world.queue.schedule(world.sessionTimeoutMs, task, 'restored sessions expire'));
   };
   return {
-    ...{ world, wait, inClient, inLog, publish, replaceMetadata },
+    world,
+    wait,
+    inClient,
+    inLog,
+    publish,
+    replaceMetadata,
     snapshot: () => wait(12_000).then(() => world.tree.snapshot()),
     async restore(snapshot) {
       await wait(12_000);

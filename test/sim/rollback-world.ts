@@ -216,7 +216,8 @@ function readerScript(world: World, promises: Promises, options: ManagedLedger['
         const entries = await log.read(after, { entriesMax: 50, bytesMax: 32_768 });
         if (entries.length === 0) return true;
         for (const { position, payload } of entries) {
-          const [key, text] = [keyOf(position), payload.toString()];
+          const key = keyOf(position);
+          const text = payload.toString();
           if ((promises.textAt.get(key) ?? text) !== text) world.history.violate('reuse', `${key} holds ${text}, not ${promises.textAt.get(key)}`);
           if (promises.owed.get(key)?.log === name) promises.owed.delete(key);
           after = position;

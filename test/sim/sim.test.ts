@@ -22,7 +22,8 @@ t.test('simulator: some seeds of the world of ledgers → nothing is violated', 
 t.test('simulator: the same seed twice → the same trace; other seeds → others', async (t) => {
   const hashes = new Set<string>();
   for (const seed of [5, 6]) {
-    const [first, second] = [await runSeed({ world: 'ledger', seed }), await runSeed({ world: 'ledger', seed })];
+    const first = await runSeed({ world: 'ledger', seed });
+    const second = await runSeed({ world: 'ledger', seed });
     t.equal(seedReport(first, second).violation, undefined);
     hashes.add(first.hash);
   }

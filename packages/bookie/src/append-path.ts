@@ -157,7 +157,8 @@ export class AppendPath {
     const newest = this.#held.at(-1);
     if (newest === undefined) {
       bypass.journalLedger(ledgerId);
-      return void journals.afterQueued(task);
+      journals.afterQueued(task);
+      return;
     }
     newest.waiters ??= [];
     if (newest.waiters.push(task) > 1) return;

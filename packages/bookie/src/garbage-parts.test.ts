@@ -5,7 +5,8 @@ import { SimLedgers } from './testing/sim-ledgers.ts';
 
 /** Fills several entry logs with two ledgers, deletes the larger, and counts the logs that are compacted within a minute. */
 async function compactedCount(settings: object): Promise<number> {
-  const [ledgers, model] = [new SimLedgers(), new BookieModel()];
+  const ledgers = new SimLedgers();
+  const model = new BookieModel();
   const sim = new SimBookie({
     limits: { logBytesMax: 12 * 1024, gcLedgerAgeMsMin: 0 },
     config: { bookieId: 'bookie-1', gcWaitTime: 1000, minorCompactionInterval: 0, majorCompactionInterval: 0, ...settings },

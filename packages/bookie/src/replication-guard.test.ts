@@ -23,7 +23,8 @@ function world() {
 
 t.test('replication guard: held → nobody else gets the lock; released, also twice → gone', async (t) => {
   const { open, complete, guardOf } = world();
-  const [mine, other] = [open(), open()];
+  const mine = open();
+  const other = open();
   const held = await guardOf(mine)();
   t.match((await complete(other.get(paths.replicationLock(ledger))))?.value.toString(), /^bookieId: "garbage collection of b1"\n$/);
   const guardOther = guardOf(other, bookieId('b2'));

@@ -55,7 +55,8 @@ t.test('broker: an entry that is too large for any ledger → refused alone; the
   const world = new ClusterWorld();
   const { broker } = await world.broker('a:8080');
   const topic = await world.complete(broker.topics.load(orders, { create: true }));
-  const [large, small] = [await world.producer(topic), await world.producer(topic)];
+  const large = await world.producer(topic);
+  const small = await world.producer(topic);
   const largest = Buffer.alloc(large.producer.payloadBytesMax, 'x');
   for (let i = 0; i < 3; i++) {
     small.publish('before');

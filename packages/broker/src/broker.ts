@@ -206,7 +206,15 @@ class RunningBroker implements Broker {
     const forget = this.#forget.bind(this);
     const ledgerOptions = parts.hasOneBookie ? () => limits.ledgers : ledgerOptionsBy(limits.ledgers);
     this.partitionedTopics = new StoredPartitions({
-      ...{ store, clock, random, forget, ledgers: this.logs, ledgerOptions, policies, tombstones, logger },
+      store,
+      clock,
+      random,
+      forget,
+      ledgers: this.logs,
+      ledgerOptions,
+      policies,
+      tombstones,
+      logger,
       admit: (...creation) => this.topics.creation.admit(...creation),
       accountOf: (tenant) => this.quotas.account(tenant),
       siblingKeys: new SiblingKeys(this, { clock, windowMs: limits.deduplication.idempotencyWindowMs }),
@@ -230,12 +238,23 @@ class RunningBroker implements Broker {
   #newTopics(limits: ReturnType<typeof brokerLimits>, shared: SharedWithTopics): ServedTopics {
     const { config, brokerId, clock, random, logger, store, liveBrokers } = this.#parts;
     return new ServedTopics({
-      ...{ transactions: this.transactions, replication: this.replication, partitioned: this.partitionedTopics, schemas: this.schemas },
-      ...{ cluster: this.cluster, countLimits: this.#countLimits, quotas: this.quotas },
+      transactions: this.transactions,
+      replication: this.replication,
+      partitioned: this.partitionedTopics,
+      schemas: this.schemas,
+      cluster: this.cluster,
+      countLimits: this.#countLimits,
+      quotas: this.quotas,
       audit: this.#audit,
       accounts: this.accounts,
       consumesIn: (namespaceName, role) => this.gate.consumesIn(namespaceName, role),
-      ...{ brokerId, clock, random, logger, store, liveBrokers, ...shared },
+      brokerId,
+      clock,
+      random,
+      logger,
+      store,
+      liveBrokers,
+      ...shared,
       redrives: this.directory.redrives,
       ledgers: this.logs,
       ownership: this.#ownership,

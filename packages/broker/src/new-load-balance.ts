@@ -10,7 +10,9 @@ import { bundleLoads } from './topics/metrics/topic-metrics.ts';
 export function newLoadBalance({ store, clock, logger, config, liveBrokers }: BrokerContext, broker: BrokerApi, isolation: Isolation): LoadBalance {
   const { brokerId, directory, topics } = broker;
   return new LoadBalance({
-    ...{ brokerId, clock, logger },
+    brokerId,
+    clock,
+    logger,
     loads: config.loadBalancerEnabled ? new StoredRecords(store, paths.brokerLoads) : undefined,
     places: directory.bundlePlaces,
     failureDomains: directory.failureDomains(config.clusterName),

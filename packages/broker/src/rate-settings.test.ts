@@ -19,7 +19,8 @@ async function secondsWith(config: Partial<BrokerConfig>) {
   await world.complete(broker.directory.createCluster('b', {}));
   await world.complete(broker.directory.createTenant('geo', { adminRoles: [], allowedClusters: ['a', 'b'] }));
   await world.complete(broker.directory.createNamespace('geo/shop', { replication_clusters: ['a', 'b'] }));
-  const [producers, consumers] = [[], []];
+  const producers = [];
+  const consumers = [];
   for (const name of ['geo/shop/orders', 'local']) {
     const topic = await world.complete(broker.topics.load(topicName(name), { create: true }));
     for (const subscription of ['first', 'second']) consumers.push(await world.consumer(topic, { subscription }));

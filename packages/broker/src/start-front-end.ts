@@ -118,7 +118,9 @@ export async function startFrontEnd(options: FrontEndOptions): Promise<FrontEnd>
   const app = createHttpServer({
     addRoutes: (routes) => addRoutes(routes, { ...parts, ...settings, publisher, presence, events }, options.metrics),
     ...parts,
-    ...{ bodyBytesMax: limits.bodyBytesMax, memory: broker.memory, gate },
+    bodyBytesMax: limits.bodyBytesMax,
+    memory: broker.memory,
+    gate,
     upgrade(request, socket, head) {
       clients.remove(socket);
       const isRelay = request.url === relayPath && options.binary !== undefined;

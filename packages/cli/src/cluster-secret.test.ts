@@ -95,7 +95,8 @@ t.test(
 );
 
 t.test('a cluster member on a network address → needs the credentials, or --allow-anonymous', async (t) => {
-  const [secret, credentials] = ['clusterSecret=the secret of this cluster', 'metadataCredentials=daybook:password'];
+  const secret = 'clusterSecret=the secret of this cluster';
+  const credentials = 'metadataCredentials=daybook:password';
   const tokens = ['authenticationEnabled=true', `tokenSecretKey=data:;base64,${'a'.repeat(64)}`];
   for (const [role, settings, missing] of [
     ['bookie', [], 'clusterSecret and metadataCredentials'],

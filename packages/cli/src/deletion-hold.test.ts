@@ -18,7 +18,8 @@ async function standalone(t: Test) {
   const folder = temporaryFolder(t);
   const [data, keys, copy] = ['data', 'keys', 'copy'].map((name) => join(folder, name)) as [string, string, string];
   await runDaybook(['tokens', 'init', '--folder', keys]);
-  const [port, token] = [await freePort(), readFileSync(join(keys, 'admin.token'), 'utf8').trim()];
+  const port = await freePort();
+  const token = readFileSync(join(keys, 'admin.token'), 'utf8').trim();
   const url = `http://127.0.0.1:${port}`;
   const clientOf = (own: string) => {
     const client = new Client({ url, token: own, timeoutMs: 20_000 });
@@ -192,7 +193,9 @@ t.test('older metadata without the latest revocations → they are in force agai
       user,
       permissions: [{ topic: 'room', actions: ['consume'] }],
     });
-  const [first, second, good] = [await world.roleToken('app'), await world.roleToken('app'), await world.roleToken('app')];
+  const first = await world.roleToken('app');
+  const second = await world.roleToken('app');
+  const good = await world.roleToken('app');
   await world.run(async ({ admin }) => {
     await admin.put(`${topics}/room`);
     await admin.post('namespaces/public/default/permissions/app', ['consume']);

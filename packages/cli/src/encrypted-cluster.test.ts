@@ -31,7 +31,8 @@ async function startZooKeeper(t: Test, authority: Authority, securePort: number,
 }
 
 t.test('metadata in a ZooKeeper with TLS: who trusts it is served; whoever cannot be is told why', { skip: withoutZooKeeper }, async (t) => {
-  const [authority, strangers] = [new Authority(t), new Authority(t)];
+  const authority = new Authority(t);
+  const strangers = new Authority(t);
   for (const each of [authority, strangers]) each.sign('own');
   const port = await chosenPort('127.0.0.1', 0);
   // It asks for a certificate, but needs none.
@@ -67,7 +68,8 @@ t.test(
   async (t) => {
     const authority = new Authority(t);
     authority.sign('member', 'DNS:bookie.example');
-    const [zookeeperPort, httpPort] = [await chosenPort('127.0.0.1', 0), await chosenPort('127.0.0.1', 0)];
+    const zookeeperPort = await chosenPort('127.0.0.1', 0);
+    const httpPort = await chosenPort('127.0.0.1', 0);
     const tools = {
       DAYBOOK_METADATA: `zk://localhost:${zookeeperPort}/daybook`,
       DAYBOOK_METADATA_TLS_CERTIFICATE_FILE_PATH: authority.file('member.pem'),

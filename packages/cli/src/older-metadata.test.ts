@@ -73,7 +73,9 @@ t.test('ZooKeeper is rolled back under running processes', { skip: withoutZooKee
   const zookeeper = await ZooKeeperServer.start();
   t.teardown(() => zookeeper.stop());
   const metadata = `zk://${zookeeper.address}/daybook`;
-  const [port, httpPort, backup] = [await freePort(), await freePort(), temporaryFolder(t)];
+  const port = await freePort();
+  const httpPort = await freePort();
+  const backup = temporaryFolder(t);
   const common = ['--metadata', metadata, ...set({ metadataSessionTimeoutMs: 4_000 })];
   const broker = start(t, ['broker', ...common, '--port', `${port}`, ...set({ brokerServicePort: -1 }), ...smallLedgers, ...oneReplica]);
   const readiness = () => textOf(`http://127.0.0.1:${port}/readyz`);
@@ -156,7 +158,8 @@ t.test('ZooKeeper is rolled back under running processes', { skip: withoutZooKee
 
 for (const way of ['the command', 'acceptOlderMetadata']) {
   t.test(`standalone loses the tail of its metadata, and recovers with ${way}`, { timeout: 120_000 }, async (t) => {
-    const [data, port] = [temporaryFolder(t), await freePort()];
+    const data = temporaryFolder(t);
+    const port = await freePort();
     const words = [
       'standalone',
       '--data',
@@ -235,7 +238,8 @@ for (const way of ['the command', 'acceptOlderMetadata']) {
 }
 
 t.test('the metadata predates all transactions → aborted and open ones stay hidden, and the open one times out', { timeout: 120_000 }, async (t) => {
-  const [data, port] = [temporaryFolder(t), await freePort()];
+  const data = temporaryFolder(t);
+  const port = await freePort();
   const words = ['standalone', '--data', data, '--port', `${port}`, ...set({ brokerServicePort: -1 }), ...noRetention];
   const first = start(t, words);
   await first.printed(/is ready/);

@@ -20,7 +20,8 @@ t.test('renew: which token is used, and whether the refresh token survives', asy
     [{ alg: 'RS256' }, { iss: issuer, sub: '7', iat, exp: iat + 600, ...claims }, 'signature']
       .map((part) => Buffer.from(JSON.stringify(part)).toString('base64url'))
       .join('.');
-  const [access, id] = [jwt({ aud: ['other', 'api'], email: 'a' }), jwt({ aud: 'daybook', email: 'a' })];
+  const access = jwt({ aud: ['other', 'api'], email: 'a' });
+  const id = jwt({ aud: 'daybook', email: 'a' });
   const granted = (tokens: object): typeof answer => [200, { token_type: 'Bearer', ...tokens }];
   for (const [name, given, expected] of [
     ['no rotation', granted({ access_token: access, id_token: id }), [access, 'r1']],

@@ -72,7 +72,9 @@ const backdatedSecondsMax = 300;
 /** Starts the authorization code flow with PKCE. */
 export function beginSignIn(provider: Provider, redirectUri: string, { asksConsent = false } = {}): Promise<Attempt> {
   return atProvider(provider, async (configuration) => {
-    const [state, nonce, codeVerifier] = [randomState(), randomNonce(), randomPKCECodeVerifier()];
+    const state = randomState();
+    const nonce = randomNonce();
+    const codeVerifier = randomPKCECodeVerifier();
     const { href: url } = buildAuthorizationUrl(configuration, {
       redirect_uri: redirectUri,
       state,

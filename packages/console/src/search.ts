@@ -22,9 +22,14 @@ export const filterNames = ['key', 'property', 'field', 'since', 'until'] as con
 /** The search that the query of an address describes. */
 export function searchIn(query: URLSearchParams): Search {
   const textOf = (name: string): string => query.get(name) ?? '';
-  const [text, key, start, from] = [textOf('search').trim(), textOf('key'), textOf('start'), textOf('position').trim()];
-  const [property, field] = [pairIn(textOf('property')), pairIn(textOf('field'))];
-  const [sinceMs, untilMs] = [timeIn(textOf('since')), timeIn(textOf('until'))];
+  const text = textOf('search').trim();
+  const key = textOf('key');
+  const start = textOf('start');
+  const from = textOf('position').trim();
+  const property = pairIn(textOf('property'));
+  const field = pairIn(textOf('field'));
+  const sinceMs = timeIn(textOf('since'));
+  const untilMs = timeIn(textOf('until'));
   const filter = {
     ...(text !== '' && { text }),
     ...(key !== '' && { key }),

@@ -42,7 +42,8 @@ async function open(t: Test, address: string, options: Partial<ZooKeeperOptions>
 
 function testReads(t: Test, { leader, follower, laggard, link }: Ensemble): void {
   t.test('a lagging follower → reads include writes completed elsewhere', async (t) => {
-    const [writer, reader] = [await open(t, `${leader.address}/lag`), await open(t, `${laggard.address}/lag`)];
+    const writer = await open(t, `${leader.address}/lag`);
+    const reader = await open(t, `${laggard.address}/lag`);
     await writer.put('/old', value, 'absent');
     t.ok(await reader.get('/old'));
     const resume = link.stall();
@@ -102,7 +103,8 @@ function testSessions(t: Test, { leader, follower }: Ensemble): void {
 
   t.test('clusters with different credentials under one parent → each can use its own root only', async (t) => {
     const at = (path: string, name: string): Promise<ZooKeeperStore> => open(t, `${leader.address}${path}`, { credentials: `${name}:secret` });
-    const [blue, green] = [await at('/shared/blue', 'blue'), await at('/shared/green', 'green')];
+    const blue = await at('/shared/blue', 'blue');
+    const green = await at('/shared/green', 'green');
     for (const store of [blue, green]) t.equal((await store.put('/a/b/c', value, 'absent')).version, 0);
     for (const path of ['/shared/blue', '/shared/blue/missing/deeper']) await t.rejects(at(path, 'green'), { code: 'METADATA_NOT_ALLOWED' }, path);
     await (await at('/shared/blue/guest', 'blue')).setOpen(true);

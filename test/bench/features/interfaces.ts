@@ -42,7 +42,9 @@ export interface Operations {
 type Value = { id: number; due: number; text: string };
 type Outgoing = { value: Value; key: string; deliverAt?: number };
 
-const [inFlight, lanesCount, text] = [1000, 20, 'x'.repeat(200)];
+const inFlight = 1000;
+const lanesCount = 20;
+const text = 'x'.repeat(200);
 export const record = {
   type: 'record',
   name: 'Item',
@@ -106,7 +108,8 @@ function library({ main }: Site): Operations {
       return [...view.values()].map((value) => (value as Value).id);
     }),
     transact: withClient((client, { topic, count }) => {
-      const [input, output] = [client.consumer(topic, 's', { type: 'Shared' }), client.producer(`${topic}-out`)];
+      const input = client.consumer(topic, 's', { type: 'Shared' });
+      const output = client.producer(`${topic}-out`);
       return each(count, lanesCount, async () => {
         const one = (await input.receive()) ?? assert.fail('the input has ended');
         await client.transaction((tx) => Promise.all([tx.send(output, one.payload), tx.ack(one)]));
@@ -196,7 +199,8 @@ function webSocket(site: Site): Operations {
     read: using((open, job) => take(open, reader(job) + (job.filter ? `&filter=${encodeURIComponent(job.filter)}` : ''), job.count)),
     table: using((open, job) => take(open, `${reader(job)}&readCompacted=true`, job.count)),
     transact: using(async (open, job) => {
-      const [coordinator, output] = [await open('transactions'), await open(`producer/${topicPath(job.topic)}-out`)];
+      const coordinator = await open('transactions');
+      const output = await open(`producer/${topicPath(job.topic)}-out`);
       const move = async ({ messageId, payload }: Frame, input: Socket): Promise<unknown> => {
         const { txnId } = await coordinator.ask({ type: 'begin', timeoutMs: 60_000 });
         await Promise.all([output.ask({ payload, txnId }), input.ask({ messageId, txnId })]);

@@ -164,7 +164,8 @@ async function emptyBookie(turn: Turn, move: (bookie: string) => Promise<unknown
   await site.admin('PUT', `${path}/unload`);
   const ledger = async (): Promise<string> =>
     (await site.admin<{ ledgers: { metadata: string }[] }>('GET', `${path}/internalStats?metadata=true`)).ledgers[0]?.metadata ?? '';
-  const [{ bookies }, before] = [await site.admin<{ bookies: { bookieId: string }[] }>('GET', 'bookies/all'), await ledger()];
+  const { bookies } = await site.admin<{ bookies: { bookieId: string }[] }>('GET', 'bookies/all');
+  const before = await ledger();
   const bookie = bookies.find(({ bookieId }) => before.includes(bookieId))?.bookieId ?? assert.fail(`no bookie in ${before}`);
   await timed(() => move(bookie));
   await site.admin('PUT', `${path}/unload`);
@@ -210,7 +211,8 @@ export const workloads: readonly Workload[] = [
     pulsar: stock,
     async run(turn) {
       const { site, via, api, topic, count, timed } = turn;
-      const [job, consumer] = [{ topic, count, isDelayed: true }, via === 'REST' ? interfaces.WebSocket(site) : api];
+      const job = { topic, count, isDelayed: true };
+      const consumer = via === 'REST' ? interfaces.WebSocket(site) : api;
       await subscribe(turn, topic);
       expectIds((await timed(() => Promise.all([consumer.consume(job), api.send(job)])))[0], count);
     },
@@ -283,7 +285,8 @@ export const workloads: readonly Workload[] = [
     count: 20_000,
     daybook: ['Library', 'WebSocket', 'REST'],
     async run(turn) {
-      const [topic, expected] = [await shared(turn, backlog), range(turn.count).filter((id) => `${id % keysCount}`.startsWith('19'))];
+      const topic = await shared(turn, backlog);
+      const expected = range(turn.count).filter((id) => `${id % keysCount}`.startsWith('19'));
       assert.deepEqual(await turn.timed(() => turn.api.read({ topic, count: expected.length, filter: "key STARTS WITH 'k19'" })), expected);
     },
   },
@@ -293,11 +296,9 @@ export const workloads: readonly Workload[] = [
     daybook: ['REST'],
     async run(turn) {
       type Page = { messages: unknown[]; cursor?: string; stoppedBy?: string };
-      const [path, found, filter] = [
-        `${topicPath(await shared(turn, backlog))}/scan`,
-        [] as unknown[],
-        { field: { path: 'id', value: `${turn.count - 1}` } },
-      ];
+      const path = `${topicPath(await shared(turn, backlog))}/scan`;
+      const found = [] as unknown[];
+      const filter = { field: { path: 'id', value: `${turn.count - 1}` } };
       await turn.timed(async () => {
         for (let page: Page = { messages: [] }; page.stoppedBy !== 'end'; found.push(...page.messages))
           page = await turn.site.admin('POST', path, { cursor: page.cursor, filter });

@@ -72,7 +72,8 @@ async function delivered(count: number): Promise<void> {
 
 /** Sends on schedule, whether or not the users keep up. */
 async function stream(rate: number, count: number, audienceAt: (index: number) => Audience): Promise<void> {
-  const [startMs, sends] = [performance.now(), [] as Promise<unknown>[]];
+  const startMs = performance.now();
+  const sends = [] as Promise<unknown>[];
   let dueCount = 0;
   while (sends.length < count) {
     const waitMs = startMs + (sends.length * 1000) / rate - performance.now();

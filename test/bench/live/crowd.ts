@@ -52,7 +52,8 @@ const sockets: Socket[] = [];
 subscribe('net.client.socket', (event) => sockets.push((event as { socket: Socket }).socket));
 
 await pause(1000);
-const [beforeMs, startMs] = [server.cpuMs(), performance.now()];
+const beforeMs = server.cpuMs();
+const startMs = performance.now();
 const members: Awaited<ReturnType<Join>>[] = [];
 await forEachOf(Array(membersCount).keys(), 50, async (index) => {
   // In a scattered order of names.

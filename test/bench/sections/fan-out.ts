@@ -32,7 +32,8 @@ async function connectAll(count: number, open: (index: number) => Promise<WebSoc
 async function deliveryCost(run: Run, service: Service, broadcast: Broadcast, count: number): Promise<string[]> {
   const writer = await broadcast.writer();
   const emptyMiB = service.peakMiB();
-  let [missingCount, complete] = [0, (): void => {}];
+  let missingCount = 0;
+  let complete = (): void => {};
   const sockets = await connectAll(count, () => broadcast.reader(() => --missingCount === 0 && complete()));
   const costsUs: number[] = [];
   for (let turn = -1; turn < run.turns; turn++) {
@@ -82,7 +83,8 @@ export async function fanOut(run: Run): Promise<Report> {
 async function ownMessages({ httpUrl, cpuMs }: Service, count: number): Promise<string> {
   const broadcast = daybookBroadcast(httpUrl, 'app/live/own', { isMultiplexed: true, token: tokenOf('root') });
   const writer = await broadcast.writer();
-  let [rightCount, wrongCount] = [0, 0];
+  let rightCount = 0;
+  let wrongCount = 0;
   const token = (index: number): string => tokenOf(`${index}`, { topic: 'app/live/own', filter: 'key = $role' });
   const sockets = await connectAll(count, (index) =>
     broadcast.reader((number) => (number === index ? rightCount++ : wrongCount++), { token: token(index) }),
@@ -103,7 +105,8 @@ async function reconnectStorm({ httpUrl }: Service, count: number): Promise<stri
   const broadcast = daybookBroadcast(httpUrl, 'app/live/storm', { isMultiplexed: true, token: tokenOf('root') });
   const writer = await broadcast.writer();
   const users = Array.from({ length: count }, (_, index) => ({ token: tokenOf(`${index}`, { topic: 'app/live/storm' }), place: {}, next: 0 }));
-  let [sentCount, gapsCount] = [0, 0];
+  let sentCount = 0;
+  let gapsCount = 0;
   const open = (index: number): Promise<WebSocket> => {
     const user = users[index] as (typeof users)[number];
     const received = (number: number): void => {
@@ -122,7 +125,8 @@ async function reconnectStorm({ httpUrl }: Service, count: number): Promise<stri
   await allHaveAll();
   const probe = new Worker(new URL('../latency-probe.ts', import.meta.url), { workerData: { url: httpUrl, token: tokenOf('root') } });
   await once(probe, 'message');
-  const [startMs, sending] = [performance.now(), setInterval(() => writer.send(sentCount++), 500)];
+  const startMs = performance.now();
+  const sending = setInterval(() => writer.send(sentCount++), 500);
   for (const socket of sockets) socket.removeAllListeners('message').terminate();
   sockets = await Promise.all(users.map((_, index) => open(index)));
   clearInterval(sending);
@@ -164,7 +168,8 @@ export async function users(run: Run): Promise<Report> {
   const table = [['Event', 'Users', 'Result']];
   for (const [name, size, start, measure] of events) {
     if (!run.rows.test(name)) continue;
-    const [count, service] = [Math.ceil(size * run.scale), await start()];
+    const count = Math.ceil(size * run.scale);
+    const service = await start();
     try {
       const { admin } = new Client({ url: service.httpUrl, token: tokenOf('root') });
       await admin.put('tenants/app', { allowedClusters: (await admin.get('clusters')) as string[] });

@@ -29,13 +29,16 @@ function commandsCpuMs(): number {
 
 async function measure(site: Site, { workload, via }: Row, count: number): Promise<Cost> {
   const counters = (): Cost => {
-    const [{ user, system }, commandsUs] = [process.cpuUsage(), commandsCpuMs() * 1000];
+    const { user, system } = process.cpuUsage();
+    const commandsUs = commandsCpuMs() * 1000;
     const serverUs = preciseCpuMs(site.services.flatMap((service) => service.pids())) * 1000 + (workload.isCommandCounted ? commandsUs : 0);
     return { serverUs, clientUs: user + system + commandsUs, elapsedUs: performance.now() * 1000 };
   };
   let cost: Cost | undefined;
   const timed: Turn['timed'] = async (work) => {
-    const [before, result, after] = [counters(), await work(), counters()];
+    const before = counters();
+    const result = await work();
+    const after = counters();
     const perItem = (field: keyof Cost): number => (after[field] - before[field]) / count;
     cost = { serverUs: perItem('serverUs'), clientUs: perItem('clientUs'), elapsedUs: perItem('elapsedUs') };
     return result;
@@ -69,7 +72,8 @@ async function measureOn(run: Run, product: Product, shape: Shape, rows: readonl
         if (row.workload.hasPeer) await site.addPeer();
         // The warm-up has the tenfold size, except where it would mostly wait or start JVMs.
         if (shape !== 'cluster') await measure(site, row, row.via === 'CLI' && product === 'pulsar' ? count : 10 * count);
-        const [small, large] = [await measure(site, row, count), await measure(site, row, 10 * count)];
+        const small = await measure(site, row, count);
+        const large = await measure(site, row, 10 * count);
         const both = (field: keyof Cost): string => `${figure(small[field])} and ${figure(large[field])}`;
         row[product] = { small, large };
         progress([

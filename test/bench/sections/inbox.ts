@@ -18,7 +18,9 @@ async function fill({ serviceUrl }: Server, client: Client, count: number): Prom
   const sendToQuiet = (): Promise<string[]> =>
     Promise.all(Array.from({ length: quietCount }, (_, user) => producer.send('x', { key: `quiet${user}` })));
   const ids = await sendToQuiet();
-  const [payload, usersCount, encoder] = [Buffer.alloc(100, 'x'), Math.ceil(count / messagesPerUser), new MessageEncoder('filler')];
+  const payload = Buffer.alloc(100, 'x');
+  const usersCount = Math.ceil(count / messagesPerUser);
+  const encoder = new MessageEncoder('filler');
   const connection = await BinaryConnection.open(serviceUrl);
   await connection.ask('PRODUCER', { topic: 'persistent://public/default/inbox', producerId: 1n, requestId: 1n, producerName: 'filler' });
   const send = (sequenceId: number): Promise<void> => {

@@ -61,7 +61,8 @@ async function runAll(...worker: Parameters<typeof startWorker>): Promise<void> 
 
 async function timed({ service }: Turn, count: number, work: () => Promise<void>): Promise<Figures> {
   await pause(settleMs);
-  const [cpuMs, startMs] = [service.cpuMs(), performance.now()];
+  const cpuMs = service.cpuMs();
+  const startMs = performance.now();
   await work();
   const elapsedMs = performance.now() - startMs;
   await pause(settleMs);

@@ -31,7 +31,8 @@ export async function tail(run: Run): Promise<Report> {
     await steadyLatencies(driverOf(server, 'warm-up'), run.rate, () => pause(run.javaWarmUpSeconds * 1000));
   }
   const results = await alternate(run, servers, async ({ server, topic }) => {
-    const [deleted, kept] = [driverOf(server, `${topic}-deleted`), driverOf(server, `${topic}-kept`)];
+    const deleted = driverOf(server, `${topic}-deleted`);
+    const kept = driverOf(server, `${topic}-kept`);
     await deleted.create();
     await kept.create({ isSubscribed: true });
     const loads = [await flood(deleted, { inFlight: 950 }), await flood(kept, { inFlight: 50 })];

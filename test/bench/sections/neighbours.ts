@@ -77,7 +77,8 @@ export async function neighbours(run: Run): Promise<Report> {
   const settings = ['authenticationEnabled=true', 'authorizationEnabled=false', 'anonymousUserRole=guest', `basicAuthConf=${passwords}`];
   const all = Object.keys(workloads);
   const rows: [string, string[]][] = [['Nothing', []], ...all.map((name): [string, string[]] => [name, [name]]), ['All together', all]];
-  const [hasDaybook, hasPulsar] = [run.systems.includes('daybook'), run.systems.includes('pulsar')];
+  const hasDaybook = run.systems.includes('daybook');
+  const hasPulsar = run.systems.includes('pulsar');
   const table = [['The other tenant runs', ...(hasDaybook ? daybookColumns : []), ...(hasPulsar ? pulsarColumns : [])]];
   for (const [title, names] of rows.filter(([title]) => run.rows.test(title))) {
     const row = [title];

@@ -30,7 +30,9 @@ async function zooKeeperRequests({ zooKeeperPort }: Service): Promise<number> {
 
 async function costOf(service: Service, work: () => Promise<unknown>): Promise<{ ms: number; cpuMs: number; requests: number }> {
   await untilQuiet();
-  const [requests, cpuMs, startMs] = [await zooKeeperRequests(service), service.cpuMs(), performance.now()];
+  const requests = await zooKeeperRequests(service);
+  const cpuMs = service.cpuMs();
+  const startMs = performance.now();
   await work();
   return { ms: performance.now() - startMs, cpuMs: service.cpuMs() - cpuMs, requests: (await zooKeeperRequests(service)) - requests };
 }
@@ -141,7 +143,8 @@ class ManyTopics {
     const client = new Client({ url: [...new Set([url, this.#cluster.httpUrl])], timeoutMs: waitMaxMs });
     const producers = Array.from({ length: waitingClientsCount }, (_, index) => client.producer(`waiting-${index}`));
     await Promise.all(producers.map((producer) => producer.send('first')));
-    let [isOver, longestMs] = [false, 0];
+    let isOver = false;
+    let longestMs = 0;
     const loops = producers.map(async (producer, index) => {
       for (await pause(10 * index); !isOver; await pause(500)) {
         const startMs = performance.now();
@@ -216,7 +219,8 @@ export async function failover(run: Run): Promise<Report> {
     await measure('Add a broker, until it serves a waiting client', () => many.longestPauseDuring(cluster.httpUrl, addBroker, 'x'.repeat(64 * 1024)));
     if (third !== undefined) await pause(10_000).then(() => many.publishToEach());
     await measure('Shut down that broker', async () => {
-      const [program, url] = [third, `http://127.0.0.1:${port}`];
+      const program = third;
+      const url = `http://127.0.0.1:${port}`;
       if (program === undefined) return undefined;
       const loadedCount = await loadedCountAt(url);
       return `${await many.longestPauseDuring(url, () => program.stop().then(() => pause(2000)))}, ${figure(loadedCount)} topics`;

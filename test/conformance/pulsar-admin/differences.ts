@@ -79,11 +79,13 @@ function comparable(text: string): string {
 
 /** `asked`: only what Pulsar's answer has is looked at, as a program does that knows Pulsar. */
 export function differencesOf(command: string, pulsar: string, daybook: string, asked: 'all' | 'asked' = 'all'): Difference[] {
-  const [theirs, ours] = [document(pulsar), document(daybook)];
+  const theirs = document(pulsar);
+  const ours = document(daybook);
   if (typeof theirs !== 'object' || typeof ours !== 'object') {
     return comparable(pulsar) === comparable(daybook) ? [] : [{ command, at: '', pulsar: comparable(pulsar), daybook: comparable(daybook) }];
   }
-  const [want, got] = [leaves(theirs), leaves(ours)];
+  const want = leaves(theirs);
+  const got = leaves(ours);
   const places = asked === 'all' ? new Set([...want.keys(), ...got.keys()]) : new Set(want.keys());
   return [...places]
     .filter((at) => want.get(at) !== got.get(at))

@@ -12,7 +12,8 @@ import { localCluster, productionSpread } from '../zones.ts';
 
 /** Of the local cluster. The tests run there too, so it stands for the world outside the release. */
 const controlPlane = '10.97.0.1';
-const [remoteClusterPort, otherPort] = [6650, 7000];
+const remoteClusterPort = 6650;
+const otherPort = 7000;
 
 export const policyValues: Values = { ...productionSpread, 'networkPolicy.enabled': 'true', 'networkPolicy.apiServerCidrs[0]': `${controlPlane}/32` };
 

@@ -95,7 +95,8 @@ export class Cluster {
   async #open(topic: string, subscription: string | undefined): Promise<Session> {
     const connection = await this.#client.connectionFor(topic);
     const frames: PulsarFrame[] = [];
-    let [wake, end] = [(): void => {}, (_error: Error): void => {}];
+    let wake = (): void => {};
+    let end = (_error: Error): void => {};
     const ended = new Promise<never>((_, reject) => (end = reject));
     const frame = (one: PulsarFrame): void => {
       if (one.type === 'TOPIC_MIGRATED') end(new Redirected(`${topic} has moved`));

@@ -65,7 +65,10 @@ export class Link {
     const { hook } = this;
     await hook(line, 'before');
     // The request of a command that was killed before it must not arrive.
-    if (request.socket.destroyed || hook !== this.hook) return void response.destroy();
+    if (request.socket.destroyed || hook !== this.hook) {
+      response.destroy();
+      return;
+    }
     const sent = { method, headers: { 'content-type': headers['content-type'] ?? 'application/json' }, signal: AbortSignal.timeout(120_000) };
     const answer = await fetch(base + url, { ...sent, ...(body.length > 0 && { body }) });
     const bytes = Buffer.from(await answer.arrayBuffer());

@@ -99,7 +99,8 @@ class SeededMigration {
     this.#killed = killed;
     this.#random = new SimRandom(seed);
     this.#namespace = `seeds/n${seed}`;
-    [this.#pulsar, this.#daybook] = [new Cluster(servers.pulsar), new Cluster(servers.daybook)];
+    this.#pulsar = new Cluster(servers.pulsar);
+    this.#daybook = new Cluster(servers.daybook);
     this.#model = new SourceModel({ pulsar: this.#pulsar, namespace: this.#namespace, random: this.#random, note: (text) => this.#note(text) });
     this.#isManual = below(this.#random, 5) === 0;
   }
@@ -178,7 +179,8 @@ class SeededMigration {
   /** Returns the exit code, or null after the kill. A run without a kill is not disturbed. */
   async #migrate(mode: string, killAt?: StepName): Promise<number | null> {
     const [source, target] = this.#links as [Link, Link];
-    const [killWhen, skippedCount] = [this.#chance(2) ? 'before' : 'after', this.#chance(3) ? 1 : 0];
+    const killWhen = this.#chance(2) ? 'before' : 'after';
+    const skippedCount = this.#chance(3) ? 1 : 0;
     let seenCount = 0;
     this.#changesLeft = changesPerRunMax;
     const hookOf =
@@ -191,7 +193,8 @@ class SeededMigration {
           await command.kill9();
         } else if (when === 'before') await this.#beforeRequest(side, request, killAt !== undefined);
       };
-    [source.hook, target.hook] = [hookOf(source), hookOf(target)];
+    source.hook = hookOf(source);
+    target.hook = hookOf(target);
     source.bytesPerSecond = killAt !== undefined && this.#chance(4) ? 100_000 : Number.POSITIVE_INFINITY;
     const urls = ['--from', source.httpUrl, '--from-service-url', source.serviceUrl, '--url', target.httpUrl];
     this.#note(`migrate ${mode}, to be killed at: ${killAt}`);

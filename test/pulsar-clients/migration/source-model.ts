@@ -78,7 +78,8 @@ export class SourceModel {
 
   async publish(topic: ModelTopic): Promise<void> {
     for (let count = 1 + below(this.#random, 3); count > 0; count--) {
-      const [log, text] = [this.pick(logsOf(topic)) as string, `m${this.#serial++}`];
+      const log = this.pick(logsOf(topic)) as string;
+      const text = `m${this.#serial++}`;
       await this.#pulsar.publish(log, text, below(this.#random, 12) === 0 ? 300_000 : 0);
       this.#note(`published ${text} to ${log}`);
       this.publishedCount++;

@@ -25,7 +25,8 @@ export function coverageReport(reached: ReadonlySet<string>, isWhole: boolean): 
   const lines: string[] = [];
   const cut = (list: string[], max: number): string[] =>
     isWhole || list.length <= max ? list : [...list.slice(0, max), `and ${list.length - max} more`];
-  let [count, missedCount] = [0, 0];
+  let count = 0;
+  let missedCount = 0;
   for (const feature of kinds.filter(({ role }) => role === 'feature'))
     for (const label of (feature.variants ?? [undefined]).map((variant) => labelOf(feature.name, variant))) {
       const missed = kinds

@@ -14,7 +14,10 @@ for (const { name, plant } of applicationDefects)
     for (const finder of programs) {
       const undo = plant();
       const failed = await failedChecks(finder).finally(undo);
-      if (failed.includes(check)) return void t.same(await failedChecks(finder), [], 'it passes without the defect');
+      if (failed.includes(check)) {
+        t.same(await failedChecks(finder), [], 'it passes without the defect');
+        return;
+      }
     }
     t.fail(`${check} has not failed`);
   });

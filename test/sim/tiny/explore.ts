@@ -109,7 +109,8 @@ function nextOf(forks: Fork[], runs: number): Start | undefined {
 
 /** 53 bits of a text: among a million states, two that differ are taken for the same with a chance of 1 in 20,000. */
 function digestOf(text: string): number {
-  let [low, high] = [0x811c9dc5, 0x9e3779b9];
+  let low = 0x811c9dc5;
+  let high = 0x9e3779b9;
   for (let i = 0; i < text.length; i++) {
     const code = text.charCodeAt(i);
     low = Math.imul(low ^ code, 0x01000193);

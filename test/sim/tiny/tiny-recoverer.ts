@@ -150,7 +150,10 @@ export class TinyRecoverer {
       nowMs: 0,
     });
     this.#replies = [];
-    if (!isProven) return void this.#ask();
+    if (!isProven) {
+      this.#ask();
+      return;
+    }
     this.absent.add(this.#next);
     this.#phase = 'close';
   }

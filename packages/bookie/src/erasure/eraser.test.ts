@@ -14,7 +14,9 @@ const dayMs = 24 * 3_600_000;
 
 /** Ledger 2 is deleted. It has a hundredth of every entry log, and is in recycled journal files and in the write cache. */
 async function scene({ seed = 1, limits = {} } = {}) {
-  const [ledgers, model, tree] = [new SimLedgers(), new BookieModel(), new MemoryTree()];
+  const ledgers = new SimLedgers();
+  const model = new BookieModel();
+  const tree = new MemoryTree();
   const recordsAt = (clock) => new ErasureRecords(tree.openSession({ clock, sessionTimeoutMs: 1e12 }));
   const sim = new SimBookie({
     seed,

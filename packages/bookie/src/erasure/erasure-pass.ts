@@ -75,12 +75,18 @@ export class ErasurePass {
     await clock.sleep(ledgerAgeMsMin + 1, stop);
     if (isCancelled()) return;
     const refusal = await garbageCollector.collect();
-    if (refusal !== undefined) return void this.#obstacles.push(`deletion is on hold: ${refusal}`);
+    if (refusal !== undefined) {
+      this.#obstacles.push(`deletion is on hold: ${refusal}`);
+      return;
+    }
     const keptCount = storage.states.keptIds().length;
     if (keptCount > 0) this.#obstacles.push(`${keptCount} ledgers that older metadata lacks are kept: run \`daybook shell unknownledgers list\``);
     if (!isCancelled()) await this.#eraseJournals();
     const survey = isCancelled() ? undefined : await this.#sealAndSurvey();
-    if (survey === undefined) return void this.#obstacles.push(`the open entry logs cannot be sealed: ${garbageCollector.status().lastError}`);
+    if (survey === undefined) {
+      this.#obstacles.push(`the open entry logs cannot be sealed: ${garbageCollector.status().lastError}`);
+      return;
+    }
     const why = await this.#rewrite(await this.#dirtyOf(survey));
     if (isCancelled()) return;
     await storage.publishLogs();

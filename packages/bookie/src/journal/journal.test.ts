@@ -455,7 +455,8 @@ t.test(
 );
 
 t.test('journal: small commits → zeros are written in single steps, and reach the configured lead', async (t) => {
-  const [mib, stepBytes] = [1024 * 1024, 128 * 1024];
+  const mib = 1024 * 1024;
+  const stepBytes = 128 * 1024;
   const world = new World();
   const journal = await world.open(undefined, { fileBytesMax: 8 * mib, prefillBytes: mib });
   const steps = [];

@@ -148,7 +148,10 @@ export class Journal {
   /** Runs `task` once the records that are queued now have been answered; at once if there are none. */
   afterQueued(task: () => void): void {
     const newest = this.#newest;
-    if (newest === undefined) return void task();
+    if (newest === undefined) {
+      task();
+      return;
+    }
     newest.followers ??= [];
     newest.followers.push(task);
   }

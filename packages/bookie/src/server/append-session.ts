@@ -101,7 +101,10 @@ export class AppendSession {
     this.#nextSequence += batches.length;
     for (const [i, bytes] of batches.entries()) {
       this.#appendOne(firstSequence + i, bytes, hasCrc32cDigests);
-      if (this.#malformedCount > malformedCountMax) return void this.#refuse(`more than ${malformedCountMax} malformed batches`);
+      if (this.#malformedCount > malformedCountMax) {
+        this.#refuse(`more than ${malformedCountMax} malformed batches`);
+        return;
+      }
     }
     const { budget, bytesMax, channel } = this.#options;
     if (this.#isPaused || (this.#outstandingBytes < bytesMax && !budget.isFull && this.#isWritable)) return;

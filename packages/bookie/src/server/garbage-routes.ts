@@ -34,7 +34,8 @@ export function garbageRoutes(garbage: GarbageControl, logger: Logger): AdminRou
       GET: () => ({ is_in_force_gc: garbage.status().isForceGcRunning }),
       PUT: ({ body }) => {
         const fields = objectBody(body, ['forceMajor', 'forceMinor']);
-        const [major, minor] = [booleanField(fields, 'forceMajor'), booleanField(fields, 'forceMinor')];
+        const major = booleanField(fields, 'forceMajor');
+        const minor = booleanField(fields, 'forceMinor');
         tasks.run('garbage collection', () => garbage.force({ ...(major !== undefined && { major }), ...(minor !== undefined && { minor }) }));
         return { is_in_force_gc: garbage.status().isForceGcRunning };
       },
@@ -78,7 +79,8 @@ export function garbageRoutes(garbage: GarbageControl, logger: Logger): AdminRou
 }
 
 function chosenKinds(body: unknown, word: 'suspend' | 'resume'): Kind[] {
-  const [majorName, minorName] = [`${word}Major`, `${word}Minor`];
+  const majorName = `${word}Major`;
+  const minorName = `${word}Minor`;
   const fields = objectBody(body, [majorName, minorName]);
   const kinds: Kind[] = [];
   if (booleanField(fields, majorName) === true) kinds.push('major');

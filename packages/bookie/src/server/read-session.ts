@@ -120,7 +120,10 @@ export class ReadSession {
       return buffer;
     };
     // A request meant for other disks is answered without a look at these (rule "a request names the disks it means").
-    if (!isSameIdentity(expected, identity)) return void queueMicrotask(() => this.#reply(asked, { code: 'UNAVAILABLE', entries: [] }));
+    if (!isSameIdentity(expected, identity)) {
+      queueMicrotask(() => this.#reply(asked, { code: 'UNAVAILABLE', entries: [] }));
+      return;
+    }
     const { ledgerId, fenceWithKey: masterKey } = request;
     const isFence = asked.isFence === true && masterKey !== undefined;
     const reply = isFence ? service.fence({ ledgerId, masterKey }).then(asEntry) : service.read(request, allocate);

@@ -106,7 +106,8 @@ for (const copiesBatches of [true, false]) {
     const { received, open } = await world(t, { copiesBatches });
     const streams = [open(streamOpening('append'), hello), open(streamOpening('append'), hello)];
     const sent = Array.from({ length: 60 }, (_, index) => Buffer.from(batchBytes(index, index === 30 ? 2_000_000 : 150_000 + index)));
-    const [unanswered, deferred] = [3, 17];
+    const unanswered = 3;
+    const deferred = 17;
     sent[deferred]![1] = 2;
     for (const [index, bytes] of sent.entries()) {
       streams[index % 2]?.socket.write(batchesFrame(index >> 1, bytes));
@@ -225,7 +226,9 @@ t.test('a client that stops within a frame is disconnected, unlike an idle one o
   const second = batchesFrame(1, batchBytes(1, 10));
   const begin = (firstBytes, secondBytes) =>
     open(Buffer.concat([streamOpening('append'), hello, batchesFrame(0, batchBytes(0, firstBytes)), second.subarray(0, secondBytes)])).socket;
-  const [stalled, idle, paused] = [begin(10, 20), begin(10, 0), begin(2000, 20)];
+  const stalled = begin(10, 20);
+  const idle = begin(10, 0);
+  const paused = begin(2000, 20);
   await until(() => received.length === 3);
   await queue.runFor(60_000);
   await until(() => stalled.closed);

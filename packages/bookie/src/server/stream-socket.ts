@@ -159,7 +159,10 @@ class StreamConnection {
   #append(batch: AppendBatch, done: (code: BookieCode) => void): void {
     const { service } = this.#shared;
     const block = this.#block;
-    if (block === undefined) return void service.append(batch, done);
+    if (block === undefined) {
+      service.append(batch, done);
+      return;
+    }
     block.retain();
     batch.memory = block;
     service.append(batch, (code) => {

@@ -112,7 +112,9 @@ t.test('a flush that outlasts the flush interval → the entries that arrived me
 
 t.test('a flush succeeds after a full disk, and nothing else changes → a checkpoint with the current marks follows', async (t) => {
   const queue = new EventQueue({ seed: 1 });
-  let [current, unfinished, isFull] = [1, undefined, true];
+  let current = 1;
+  let unfinished = undefined;
+  let isFull = true;
   const covered = [];
   const storage = {
     get hasUnfinishedFlush() {
@@ -143,7 +145,8 @@ t.test('a flush succeeds after a full disk, and nothing else changes → a check
   });
   loop.noteChange();
   await queue.runFor(12_500);
-  [current, isFull] = [2, false];
+  current = 2;
+  isFull = false;
   await queue.runFor(1000);
   t.same(covered, [1, 2]);
   await queue.runFor(60_000);

@@ -293,7 +293,8 @@ t.test('log: properties → kept beside the ledgers, after a kill -9 too; fenced
 
 t.test('log: taken over by another broker → the first one stops answering for good, nothing it acknowledged is missing', async () => {
   const world = new LogWorld();
-  const [one, two] = [world.broker(), world.broker()];
+  const one = world.broker();
+  const two = world.broker();
   const mine = await world.settle(one.logs.open(name, smallOptions));
   await world.settle(mine.openCursor('keep', mine.beforeFirst));
   const answers = new Answers(mine);
@@ -344,7 +345,8 @@ t.test('log: fenced by recovery without a change of the list → compare-and-set
 t.test('log: two brokers open it at the same moment → one of them has it', async () => {
   for (let seed = 1; seed <= 8; seed++) {
     const world = new LogWorld({ seed });
-    const [one, two] = [world.broker(), world.broker()];
+    const one = world.broker();
+    const two = world.broker();
     const outcomes = await world.settle(Promise.allSettled([one.logs.open(name, smallOptions), two.logs.open(name, smallOptions)]));
     const answers = outcomes.map((outcome) => (outcome.status === 'fulfilled' ? new Answers(outcome.value) : undefined));
     for (const outcome of outcomes) {

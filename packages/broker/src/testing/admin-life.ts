@@ -179,8 +179,14 @@ class AdminLife {
         if (countsWrites && writesCount === metadata.writesCount) return held;
         writesCount = metadata.writesCount;
         if (--stepsLeft !== 0) return held;
-        if (fault === 'unload') return void broker.topics.handover.unload(name.namespaceName, undefined, testCaller).catch(() => {});
-        if (fault === 'kill') return void victim.crash();
+        if (fault === 'unload') {
+          void broker.topics.handover.unload(name.namespaceName, undefined, testCaller).catch(() => {});
+          return;
+        }
+        if (fault === 'kill') {
+          victim.crash();
+          return;
+        }
         held = hold();
         clock.pause();
         // Its session lasts, so only leases and incarnations stop it.

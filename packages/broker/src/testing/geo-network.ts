@@ -75,7 +75,8 @@ export class GeoNetwork {
     const unreachable = topicErrors.UNAVAILABLE(request.topic.full, `${target.name} does not respond`);
     await clock.sleep(4 * this.#delayMs);
     const found = source.isIsolated || target.isIsolated ? undefined : await target.topic(request.topic);
-    let [isBroken, isClosed] = [false, false];
+    let isBroken = false;
+    let isClosed = false;
     let producer: TopicProducer | undefined;
     const fail = (): void => {
       if (!isClosed) listener.failed(unreachable, false);
@@ -87,7 +88,8 @@ export class GeoNetwork {
       if (isBroken) clock.after(timeoutMs, fail);
       return !isBroken;
     };
-    const [outward, back] = [new Pipe(found?.owner.clock ?? clock, this.#delayMs), new Pipe(clock, this.#delayMs)];
+    const outward = new Pipe(found?.owner.clock ?? clock, this.#delayMs);
+    const back = new Pipe(clock, this.#delayMs);
     const respond = (task: () => void): void => void (isUp() && back.send(() => isClosed || task()));
     const end = (): void => {
       producer?.close();

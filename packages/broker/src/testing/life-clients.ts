@@ -57,7 +57,10 @@ export async function attach<T>(
     const { brokerId } = await any.broker.owner(name);
     const broker = around.live().find((one) => one.broker.brokerId === brokerId);
     // Nobody listens there.
-    if (broker === undefined) return void (await any.broker.brokers.strikeOff(brokerId));
+    if (broker === undefined) {
+      await any.broker.brokers.strikeOff(brokerId);
+      return;
+    }
     const topic = await broker.broker.topics.load(name, { create: true });
     const at = { broker, tenure: around.tenureOf(broker) };
     const made = await open(topic, at);
@@ -293,7 +296,10 @@ class LifeConsumer implements ConsumerSession, Holder {
     const { model } = this.#parts;
     if (this.isGone) return;
     // Messages may come before the subscription says that it is there.
-    if (this.consumer === undefined) return void clock.after(10, () => this.#answer(answer));
+    if (this.consumer === undefined) {
+      clock.after(10, () => this.#answer(answer));
+      return;
+    }
     const givesBack = model.deadLetters === undefined ? 0.1 : 0.7;
     if (phase === 'working' && random.chance(givesBack)) {
       model.givenBack(text);

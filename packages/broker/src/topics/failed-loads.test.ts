@@ -14,7 +14,10 @@ t.test('a load fails at any metadata read, and the session is then lost → the 
     let stepsLeft = step;
     store.get = (path) => (--stepsLeft === 0 ? Promise.reject(metadataErrors.UNAVAILABLE('test')) : get(path));
     await world.complete(broker.topics.load(name, { create: true }).catch(() => {}));
-    if (stepsLeft > 0) return void t.ok(step > 3);
+    if (stepsLeft > 0) {
+      t.ok(step > 3);
+      return;
+    }
     store.expire();
     await world.settle(15_000);
     await t.resolves(world.complete(createSubscriptionIn(broker.topics, name, 's', 'earliest')), `step ${step}`);

@@ -53,7 +53,8 @@ t.test('end of topic: true for whoever holds all that is left, false while other
   const world = await TopicWorld.open();
   await world.publish('a', 'b', 'c');
   const one = { kind: 'window', size: 1 } as const;
-  const [x, y] = [await world.consumer({ flow: one }), await world.consumer({ flow: one })];
+  const x = await world.consumer({ flow: one });
+  const y = await world.consumer({ flow: one });
   const reader = await world.consumer({ subscription: 'r', isDurable: false, type: 'Exclusive', flow: one });
   const ends = () => [x, y, reader].map(({ consumer }) => consumer.isEndOfTopic());
   x.ack(...x.texts);

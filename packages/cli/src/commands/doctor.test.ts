@@ -13,7 +13,8 @@ import { Daybook, runDaybook, temporaryFolder } from '../testing/run-daybook.ts'
 const doctor = (url: string, ...words: string[]) => runDaybook(['doctor', '--url', url, ...words]);
 
 t.test('doctor on a standalone → its exit code follows the worst problem, also after kill -9, and names stay text', async (t) => {
-  const [data, port] = [temporaryFolder(t), await freePort()];
+  const data = temporaryFolder(t);
+  const port = await freePort();
   const url = `http://127.0.0.1:${port}`;
   const start = async (): Promise<Daybook> => {
     const server = new Daybook(['standalone', '--data', data, '--port', String(port), '--set', `brokerServicePort=${await freePort()}`]);

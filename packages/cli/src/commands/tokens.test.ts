@@ -57,7 +57,8 @@ t.test(
   'daybook standalone: the token of an admin is a text in a file, as the Helm chart makes it → good for everything; a short one → refused',
   async (t) => {
     const folder = temporaryFolder(t);
-    const [key, token] = [`file:${folder}/key`, `file:${folder}/token`];
+    const key = `file:${folder}/key`;
+    const token = `file:${folder}/token`;
     writeFileSync(`${folder}/key`, 'k'.repeat(64));
     writeFileSync(`${folder}/token`, 'too short');
     const environment = {

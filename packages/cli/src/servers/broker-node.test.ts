@@ -35,7 +35,10 @@ function start(clock: Clock, flags: Record<string, unknown>, onAppend = (_: { de
     config: loadConfig({ schema: brokerConfigSchema, flags: { brokerServicePort: '0', ...flags } }),
     store: new MemoryTree().openSession({ clock }),
     registry: cluster.registry,
-    ...{ connect, host, port: 0, brokerId: `${host}:0` },
+    connect,
+    host,
+    port: 0,
+    brokerId: `${host}:0`,
   });
 }
 
@@ -43,7 +46,8 @@ t.test('webServicePortTls and brokerServicePortTls → each serves its protocol 
   const authority = new Authority(t);
   authority.sign('broker');
   const ca = readFileSync(authority.file('ca.pem'));
-  const [webPort, binaryPort] = [await freePort(), await freePort()];
+  const webPort = await freePort();
+  const binaryPort = await freePort();
   const node = await start(new RealClock(), {
     ...withTokens,
     tlsCertificateFilePath: authority.file('broker.pem'),
@@ -53,7 +57,8 @@ t.test('webServicePortTls and brokerServicePortTls → each serves its protocol 
   });
   t.teardown(() => node.close());
   const token = await tokenOf('root');
-  const [path, headers] = ['/admin/v2/tenants', { authorization: `Bearer ${token}` }];
+  const path = '/admin/v2/tenants';
+  const headers = { authorization: `Bearer ${token}` };
 
   const statusOf = (request: object) =>
     new Promise((resolve, reject) =>

@@ -39,7 +39,8 @@ for (const how of ['killed', 'hanging'] as const) {
     async (t) => {
       const zookeeper = await ZooKeeperServer.start();
       t.teardown(() => zookeeper.stop());
-      const [url, folder] = [`zk://${zookeeper.address}/daybook`, temporaryFolder(t)];
+      const url = `zk://${zookeeper.address}/daybook`;
+      const folder = temporaryFolder(t);
       const start = (...words: string[]) => {
         const daybook = new Daybook([...words, '--metadata', url, '--port', '0', '--set', 'metadataSessionTimeoutMs=4000']);
         t.teardown(() => daybook.end('SIGKILL'));

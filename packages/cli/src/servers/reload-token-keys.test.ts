@@ -45,8 +45,10 @@ for (const [setting, newKey] of [
   ['tokenPublicKey', keyPair],
 ] as const) {
   t.test(`${setting}: two brokers rotate at different times → no valid token is refused, and the old key's connections end`, async (t) => {
-    const [old, next] = [newKey(), newKey()];
-    const [oldToken, nextToken] = [await signedBy(old.signing), await signedBy(next.signing)];
+    const old = newKey();
+    const next = newKey();
+    const oldToken = await signedBy(old.signing);
+    const nextToken = await signedBy(next.signing);
     const cluster = new TestCluster();
     const warnings: unknown[] = [];
     const start = async () => {

@@ -26,7 +26,8 @@ export function reloadTokenKeys({ config, started, gate, clock, logger }: Reload
   const apply = (found: Found): void => {
     try {
       if (found instanceof Error) throw found;
-      const [tokenSecretKey, tokenPublicKey] = [found[0]?.keys ?? started.tokenSecretKey, found[1]?.keys ?? started.tokenPublicKey];
+      const tokenSecretKey = found[0]?.keys ?? started.tokenSecretKey;
+      const tokenPublicKey = found[1]?.keys ?? started.tokenPublicKey;
       gate.replaceTokenKeys?.({ ...started, tokenSecretKey, tokenPublicKey });
       logger.info({ files: found.flatMap((one) => one?.files ?? []).join(',') }, 'token keys loaded');
     } catch (error) {

@@ -35,7 +35,10 @@ export async function mockApiServer(t: { teardown(end: () => unknown): void }, r
   const server = createServer({ cert: fixture('crt'), key: fixture('key') }, (request, response) => {
     void text(request).then((body) => {
       const answer = respond({ method: request.method ?? '', url: request.url ?? '', body });
-      if (answer === undefined) return void request.socket.destroy();
+      if (answer === undefined) {
+        request.socket.destroy();
+        return;
+      }
       if (answer.retryAfter !== undefined) response.setHeader('retry-after', answer.retryAfter);
       response.writeHead(request.headers.authorization === 'Bearer the-token' ? answer.status : 401).end(JSON.stringify(answer.object ?? {}));
     });

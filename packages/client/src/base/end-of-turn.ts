@@ -3,7 +3,10 @@ const { setImmediate } = globalThis as { setImmediate?: (task: () => void) => vo
 /** A hidden tab delays timers by a second or a minute, but not messages. */
 function afterMessage(task: () => void): void {
   // jsdom has neither this class nor `setImmediate`.
-  if (typeof MessageChannel !== 'function') return void setTimeout(task);
+  if (typeof MessageChannel !== 'function') {
+    setTimeout(task);
+    return;
+  }
   const { port1, port2 } = new MessageChannel();
   port1.addEventListener('message', () => {
     port1.close();

@@ -45,7 +45,8 @@ export class HandleStatus {
 
   /** `closed` and `failed` are final. */
   enter(state: HandleState, error?: ClientError): void {
-    const [before, codeBefore] = [this.state, this.error?.code];
+    const before = this.state;
+    const codeBefore = this.error?.code;
     if (before === 'closed' || before === 'failed') return;
     this.state = before === 'connecting' && state === 'reconnecting' ? before : state;
     this.error = error;

@@ -142,7 +142,8 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
 
   /** Yields messages until the consumer is closed. Acknowledge each one, or it is redelivered. Leaving the loop leaves the consumer open. */
   async *messages(): AsyncGenerator<ConsumerMessage<T>, void, undefined> {
-    const [loop, claim] = [{ turn: this.#brokers.turnsCount }, this.#claimOf(true)];
+    const loop = { turn: this.#brokers.turnsCount };
+    const claim = this.#claimOf(true);
     this.#loops.add(loop);
     try {
       for (let message = await this.#take(undefined, claim); message !== undefined; message = await this.#take(undefined, claim)) {
@@ -172,7 +173,8 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
     const { concurrency = 1, onError = (error, { id }) => this.#printError(error, id) } = options;
     // Shared subscriptions promise no order.
     const isSerial = concurrency > 1 && this.#options.type !== 'Shared';
-    const [loop, claim] = [{ turn: 0 }, this.#claimOf(true, isSerial)];
+    const loop = { turn: 0 };
+    const claim = this.#claimOf(true, isSerial);
     this.#loops.add(loop);
     await runHandlers({
       concurrency,
@@ -319,7 +321,10 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
   #opened(socket: Socket): void {
     this.#permits.reset();
     const { pendingSeek } = this.#changes;
-    if (pendingSeek === undefined) return void this.#flush();
+    if (pendingSeek === undefined) {
+      this.#flush();
+      return;
+    }
     this.#resetAll();
     socket.send(pendingSeek);
   }

@@ -272,7 +272,8 @@ export class HeldJobs {
     if (this.#begun.length + this.#updates.length === 0 && !isForced) return;
     const running = this.#begun.filter((job) => this.#open.get(job.id) === job && !job.isReserved).map((job) => this.#running(job));
     const attempts = [...this.#updates, ...running];
-    [this.#begun, this.#updates] = [[], []];
+    this.#begun = [];
+    this.#updates = [];
     if (attempts.length > 0 || isForced) this.#send({ report: 'update' }, attempts);
   }
 

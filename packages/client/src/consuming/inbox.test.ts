@@ -4,7 +4,8 @@ import { Inbox } from './inbox.ts';
 t.test('inbox: takes from the front and the middle, between arrivals → each message once, in order', async (t) => {
   const inbox = new Inbox();
   const model = [];
-  const [taken, expected] = [[], []];
+  const taken = [];
+  const expected = [];
   for (let round = 0; round < 600; round++) {
     for (const id of round < 300 ? [2 * round, 2 * round + 1] : []) {
       inbox.put({ id });

@@ -169,7 +169,8 @@ export class Presence<T = unknown> extends Handle<PresenceEvents> {
   #send(): void {
     const { socket } = this.#connection;
     if (socket === undefined || this.#sent !== undefined || this.#unsent === undefined) return;
-    [this.#sent, this.#unsent] = [this.#unsent, undefined];
+    this.#sent = this.#unsent;
+    this.#unsent = undefined;
     socket.send(`{"state":${this.#state}}`);
   }
 
@@ -179,14 +180,16 @@ export class Presence<T = unknown> extends Handle<PresenceEvents> {
     if (result !== undefined) {
       this.#sent?.resolve();
       this.#sent = undefined;
-      return void this.#send();
+      this.#send();
+      return;
     }
     if (user !== undefined) {
       this.user = user;
       this.#isNamed = true;
       this.#missing = new Set(settleMs > 0 && performance.now() - this.#lostAtMs < absenceMsMax ? this.members.keys() : []);
       if (this.#missing.size > 0) this.#timer = setTimeout(() => this.#show(true), settleMs);
-      return void this.#connection.release();
+      this.#connection.release();
+      return;
     }
     if (members !== undefined) this.#told.clear();
     for (const name of left) {

@@ -40,7 +40,8 @@ export class ReadMarks {
 
   /** Returns whether the count or a mark may have changed. */
   apply({ from, to, unread, removed = [], delayed = {}, count = unread.length, ttlMs }: MarksFrame): boolean {
-    const [countBefore, aheadCount] = [this.count, this.#ahead.size];
+    const countBefore = this.count;
+    const aheadCount = this.#ahead.size;
     const starts = new Map(placesIn(from).map((place) => [place.partition, place]));
     for (const end of placesIn(to)) {
       this.#ranges.set(end.partition, { from: starts.get(end.partition), to: end });

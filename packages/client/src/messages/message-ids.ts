@@ -33,7 +33,10 @@ let lastPartition = -1;
 
 /** For an id in base64. */
 export function partitionIn(id: string): number {
-  if (id !== lastId) [lastId, lastPartition] = [id, fieldsOf(id)[3] ?? -1];
+  if (id !== lastId) {
+    lastId = id;
+    lastPartition = fieldsOf(id)[3] ?? -1;
+  }
   return lastPartition;
 }
 
@@ -70,7 +73,8 @@ export function comparePlaces(a: Place, b: Place): number {
  * is newer. Throws `BAD_ARGUMENT` if they name different partitions, which have no common order.
  */
 export function compareIds(a: string, b: string): number {
-  const [one, other] = [placeOf(a), placeOf(b)];
+  const one = placeOf(a);
+  const other = placeOf(b);
   if (one.partition >= 0 && other.partition >= 0 && one.partition !== other.partition)
     throw badArgument(`${a} and ${b} are from different partitions: compare the messages' publishTime instead`);
   return comparePlaces(one, other);

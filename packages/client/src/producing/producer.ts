@@ -176,7 +176,8 @@ export class Producer<T = Payload> extends Handle {
       const willRetry = this.#isUnproven && this.#hasSent && status.error?.status === topicDeleted;
       if (!willRetry) this.#status.enter(status.state, status.error);
     };
-    const [release, stop] = [this.#shared.hold(), status.on('state', follow)];
+    const release = this.#shared.hold();
+    const stop = status.on('state', follow);
     this.#release = () => {
       stop();
       release();

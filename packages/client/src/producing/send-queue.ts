@@ -354,7 +354,8 @@ export class SendQueue<T = Payload> {
    */
   #resends(): string | undefined {
     const sent = this.#frames.filter(({ sentCount, senders }) => sentCount > 0 && senders.length > 0);
-    const [first, last] = [sent[0], sent.at(-1)];
+    const first = sent[0];
+    const last = sent.at(-1);
     if (first === undefined || last === undefined || this.#sequenceIds.hasOwn) return undefined;
     return `${first.firstSequenceId}.${last.firstSequenceId + last.senders.length - 1}.${Math.ceil(performance.now() - first.sealedAtMs)}`;
   }

@@ -95,7 +95,10 @@ export class Channel implements Socket {
 
   close(): void {
     if (this.#state === 'closing' || this.#state === 'ended') return;
-    if (this.#state !== 'open' || this.#attaching !== undefined) return void this.#giveUp('close', { code: 1000, reason: '' });
+    if (this.#state !== 'open' || this.#attaching !== undefined) {
+      this.#giveUp('close', { code: 1000, reason: '' });
+      return;
+    }
     this.#state = 'closing';
     this.#timer = setTimeout(() => this.#giveUp('abort', { code: abnormal, reason: '' }), closeMs);
     this.#waiting.push(null);
@@ -110,7 +113,10 @@ export class Channel implements Socket {
       this.#flush();
     } else {
       this.#state = 'open';
-      if (!origins) return void this.#opened(undefined);
+      if (!origins) {
+        this.#opened(undefined);
+        return;
+      }
       this.#attaching = { origins: [], early: [] };
       for (const command of this.#commands ?? []) this.send(command);
     }
@@ -118,7 +124,10 @@ export class Channel implements Socket {
 
   /** A part of a binary frame. */
   receivedPiece(piece: Uint8Array, isLast: boolean): void {
-    if (isLast && this.#pieces.length === 0) return void this.received(piece);
+    if (isLast && this.#pieces.length === 0) {
+      this.received(piece);
+      return;
+    }
     this.#pieces.push(piece);
     if (!isLast) return;
     const frame = new Uint8Array(this.#pieces.reduce((sum, { length }) => sum + length, 0));
@@ -132,13 +141,19 @@ export class Channel implements Socket {
 
   received(data: string | Uint8Array): void {
     const attaching = this.#attaching;
-    if (attaching === undefined) return void this.#user.message(data);
+    if (attaching === undefined) {
+      this.#user.message(data);
+      return;
+    }
     const notice = originNoticeIn(data);
     if (notice !== undefined) attaching.origins.push(notice.origin);
     else if (typeof data !== 'string' || !/^\{"(attached|refused)"/.test(data)) attaching.early.push(data);
     else {
       const { refused, isReset } = JSON.parse(data) as { refused?: Refusal; isReset: boolean };
-      if (refused !== undefined) return void this.end(refused);
+      if (refused !== undefined) {
+        this.end(refused);
+        return;
+      }
       this.#attaching = undefined;
       this.#opened({ origins: attaching.origins, isReset });
       for (const early of attaching.early) this.#user.message(early);
@@ -154,7 +169,10 @@ export class Channel implements Socket {
     this.#count(-this.#unconfirmedBytes);
     clearTimeout(this.#timer);
     this.#host.ended(this);
-    if (wasOpen || 'status' in ending) return void this.#user.ended(ending, spreadMs);
+    if (wasOpen || 'status' in ending) {
+      this.#user.ended(ending, spreadMs);
+      return;
+    }
     const text = `the connection was lost during the handshake (${ending.reason || ending.code})`;
     this.#user.ended(new ClientError(ending.code === abnormal ? 'UNREACHABLE' : 'INTERRUPTED', text), spreadMs);
   }

@@ -301,7 +301,10 @@ export class Connection {
     this.#brokers.worked(url);
     this.#origins.attached(attachment);
     if (attachment?.isReset) {
-      if (receiver?.position !== undefined) return void this.#readAgain(url);
+      if (receiver?.position !== undefined) {
+        this.#readAgain(url);
+        return;
+      }
       receiver?.forgetIds();
       socket.send('{"type":"confirmReset"}');
     }
@@ -314,9 +317,15 @@ export class Connection {
   #received(data: string | Uint8Array, url: string): void {
     const isReader = this.#user.receiver?.position !== undefined;
     if (isReader && this.#socket === undefined) return;
-    if (data === gapNotice) return void this.#tell('gap', url);
+    if (data === gapNotice) {
+      this.#tell('gap', url);
+      return;
+    }
     const notice = originNoticeIn(data);
-    if (notice === undefined) return void this.#user.message(data);
+    if (notice === undefined) {
+      this.#user.message(data);
+      return;
+    }
     this.#origins.add(notice.origin);
     if (!notice.isReset) return;
     // A consumer also gets a reset notice for the partition.

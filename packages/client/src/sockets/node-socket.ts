@@ -1,4 +1,5 @@
 import type { Socket } from 'node:net';
+import type { ClientOptions } from 'ws';
 import type { ClientError } from '../base/errors.ts';
 import { foreignResponse, type Refusal, reasonIn } from '../base/refusal.ts';
 
@@ -33,12 +34,16 @@ export async function nodeOpener(): Promise<(url: string, token: string | undefi
   const { WebSocket } = await import('ws');
   if (WebSocket === undefined) throw new Error('its version for browsers was loaded');
   return (url, token, { refused, heard }) => {
-    const socket = new WebSocket(url.replace(/^http/, 'ws'), {
+    // The types of ws lack closeTimeout.
+    const options: ClientOptions & { closeTimeout: number } = {
       headers: token === undefined ? {} : { authorization: `Bearer ${token}` },
-      ...{ perMessageDeflate: false, maxPayload: 256 * 1024 * 1024, closeTimeout: closeMs },
+      perMessageDeflate: false,
+      maxPayload: 256 * 1024 * 1024,
+      closeTimeout: closeMs,
       // Masks keep scripts of web pages from fooling caches on the way. Programs need none, and all zeros cost nothing.
       generateMask: (mask) => void mask.fill(0),
-    });
+    };
+    const socket = new WebSocket(url.replace(/^http/, 'ws'), options);
     socket.on('unexpected-response', (_request, response) => {
       let body = '';
       response.setEncoding('utf8');

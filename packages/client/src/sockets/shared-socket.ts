@@ -116,7 +116,10 @@ export class SharedSocket implements ChannelHost {
     const { token, channels = [] } = this.#shown ?? {};
     this.#shown = undefined;
     // This refusal has no code of its own.
-    if (reason.includes('is authenticated as')) return void this.#retire(otherUser);
+    if (reason.includes('is authenticated as')) {
+      this.#retire(otherUser);
+      return;
+    }
     if (isAccepted) this.#token = token;
     // The token before it may not grant their topics.
     const later = !isAccepted && this.#wantedToken === token ? this.#unopened.splice(0) : undefined;
@@ -167,8 +170,14 @@ export class SharedSocket implements ChannelHost {
 
   #notified(notice: Notice): void {
     const { authenticated, reason = '', opened, nowMs, spreadMs = this.#spreadMs } = notice;
-    if (notice.probe) return void this.send('{"probed":true}');
-    if (authenticated !== undefined) return void this.#answered(authenticated, reason);
+    if (notice.probe) {
+      this.send('{"probed":true}');
+      return;
+    }
+    if (authenticated !== undefined) {
+      this.#answered(authenticated, reason);
+      return;
+    }
     this.#spreadMs = spreadMs;
     if (opened !== undefined && this.#clockOffsetMs === undefined) {
       this.#clockOffsetMs = (nowMs ?? Date.now()) - performance.now();

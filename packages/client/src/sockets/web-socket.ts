@@ -67,7 +67,10 @@ export class WatchedWebSocket {
   /** Sends what was handed over, then says goodbye. */
   close(): void {
     if (this.#isEnded) return;
-    if (this.heartbeat === undefined) return void this.#fail('closed');
+    if (this.heartbeat === undefined) {
+      this.#fail('closed');
+      return;
+    }
     this.heartbeat.stop();
     this.#timer = setTimeout(() => this.#end({ code: abnormal, reason: '' }), closeMs);
     this.#plain?.close(1000);

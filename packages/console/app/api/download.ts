@@ -18,7 +18,11 @@ export interface Download {
 export async function download(start: Scan, countMax: number, signal: AbortSignal): Promise<Download> {
   const { topic } = start;
   const messages: string[][] = [];
-  let [{ cursor }, bytes, scannedCount, unreadableCount, isComplete] = [start, 0, 0, 0, false];
+  let { cursor } = start;
+  let bytes = 0;
+  let scannedCount = 0;
+  let unreadableCount = 0;
+  let isComplete = false;
   while (!isComplete && messages.length < countMax && bytes < downloadLimits.bytes && scannedCount < downloadLimits.scannedMessages) {
     const count = Math.min(pageLengthMax, countMax - messages.length);
     const page: ScanPage<{ lines: string[] }> = await scan({ ...start, cursor, count, format: 'export' }, signal);

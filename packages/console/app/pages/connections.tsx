@@ -26,7 +26,8 @@ const root = '/admin/v2/connections';
 
 export function ConnectionsPage() {
   const { query } = useRoute();
-  const [filter, protocol] = [query.get('filter') ?? '', query.get('protocol') ?? ''];
+  const filter = query.get('filter') ?? '';
+  const protocol = query.get('protocol') ?? '';
   const asked = new URLSearchParams({ filter, ...(protocol !== '' && { protocol }) });
   const { data, error } = useLive<{ total: number; connections: Connection[]; silent: string[] }>(`${root}?${asked}`);
   const action: Column<Connection>[] = useMayChange() ? [{ name: 'Action', isNumber: true, cell: (one) => <Disconnect {...one} /> }] : [];

@@ -62,7 +62,8 @@ function rowsOf(data: TopicRows | undefined, filter: string): Row[] {
 function sorted(rows: Row[], field: ColumnName, isDescending: boolean): Row[] {
   const sign = isDescending ? -1 : 1;
   return rows.sort((a, b) => {
-    const [left = -1, right = -1] = [a[field], b[field]];
+    const left = a[field] ?? -1;
+    const right = b[field] ?? -1;
     return left === right ? (a.topic < b.topic ? -1 : 1) : left < right ? -sign : sign;
   });
 }

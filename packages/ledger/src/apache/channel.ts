@@ -101,7 +101,10 @@ export class Channel {
     this.#use(socket);
     socket.once('connect', () => {
       // An Apache bookie that offers TLS accepts plain connections too, unless it sets onlySecureClientsAllowed.
-      if (!bookie.isEncrypted || certificates === undefined) return void this.#confirmIdentity(socket);
+      if (!bookie.isEncrypted || certificates === undefined) {
+        void this.#confirmIdentity(socket);
+        return;
+      }
       this.#state = 'requesting TLS';
       socket.write(frameOf(startTlsId, { operation: 'START_TLS', body: { startTLSRequest: {} } }));
     });

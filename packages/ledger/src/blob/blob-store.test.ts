@@ -135,7 +135,8 @@ t.test('blob store: the source fails → nothing is left; no source is read fast
 
 t.test('blob store: put again → readers get the old one or the new one, never a mix; the old one goes', async (t) => {
   const world = new LogWorld();
-  const [one, two] = [blobsOf(world.node()), blobsOf(world.node())];
+  const one = blobsOf(world.node());
+  const two = blobsOf(world.node());
   const versions = Array.from({ length: 6 }, (_, i) => content(500 + i * 10, i));
   await world.run(one.put('a', pieces(versions[0] as Buffer)));
   const seen = new Set<number>();

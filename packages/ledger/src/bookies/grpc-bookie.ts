@@ -336,7 +336,8 @@ class GrpcBookie implements BookieService {
   }
 
   #openAppends(events: AppendTransportEvents): AppendTransport {
-    const [socket, fallBack] = [this.#socketFor('append'), () => this.#openGrpcAppends(events)];
+    const socket = this.#socketFor('append');
+    const fallBack = () => this.#openGrpcAppends(events);
     if (socket === undefined) return fallBack();
     const { reply: received, drained, ended } = events;
     const decode = bookieServiceDefinition.append.responseDeserialize;
@@ -344,7 +345,8 @@ class GrpcBookie implements BookieService {
   }
 
   #openReads(events: ReadTransportEvents): ReadTransport {
-    const [socket, fallBack] = [this.#socketFor('read'), () => this.#openGrpcReads(events)];
+    const socket = this.#socketFor('read');
+    const fallBack = () => this.#openGrpcReads(events);
     if (socket === undefined) return fallBack();
     const { requestSerialize, responseDeserialize: decode } = bookieServiceDefinition.streamedRead;
     const encode = (request: NumberedRead) => [streamFrame(requestSerialize(request))];

@@ -110,7 +110,10 @@ export class StreamSocket<Request, Reply> implements Stream<Request> {
   #closed(): void {
     this.#connecting.cancel();
     if (this.#isCancelled) return;
-    if (this.#waiting === undefined) return void this.#options.ended();
+    if (this.#waiting === undefined) {
+      this.#options.ended();
+      return;
+    }
     this.#fallback = this.#options.fallBack();
     this.#sendWaiting();
   }

@@ -103,7 +103,8 @@ t.test('journal: format again → the old segments are gone, ledgers included', 
 
 t.test('journal: a segment in progress is there → no other can be started, in this process or another', async (t) => {
   const world = new LogWorld();
-  const [one, two] = [journalOf(world.node()), journalOf(world.node())];
+  const one = journalOf(world.node());
+  const two = journalOf(world.node());
   await world.run(one.format());
   await world.run(one.startLogSegment(1));
   for (const journal of [one, two]) {
@@ -176,7 +177,8 @@ t.test('journal: finalize what is not in progress, with another end, or another 
 
 t.test('journal: select streams with the one in progress → what is visible, without fencing its writer', async (t) => {
   const world = new LogWorld();
-  const [active, standby] = [journalOf(world.node(), { transmissionThresholdBytes: 1 }), journalOf(world.node())];
+  const active = journalOf(world.node(), { transmissionThresholdBytes: 1 });
+  const standby = journalOf(world.node());
   await world.run(active.format());
   await finalized(world, active, 1, 10);
   const output = await world.run(active.startLogSegment(11));
@@ -196,7 +198,8 @@ t.test('journal: select streams with the one in progress → what is visible, wi
 t.test('journal: an empty segment in progress → no stream of it; recovery removes it, and its transaction may come again', async (t) => {
   const world = new LogWorld();
   const node = world.node();
-  const [active, standby] = [journalOf(node), journalOf(world.node())];
+  const active = journalOf(node);
+  const standby = journalOf(world.node());
   await world.run(active.format());
   await finalized(world, active, 1, 10);
   await world.run(active.startLogSegment(11));
@@ -214,7 +217,8 @@ t.test(
   'journal: the active node dies → the standby recovers, finds every acknowledged edit and goes on; the old one, still alive, is fenced',
   async (t) => {
     const world = new LogWorld();
-    const [active, standby] = [journalOf(world.node(), { transmissionThresholdBytes: 1 }), journalOf(world.node())];
+    const active = journalOf(world.node(), { transmissionThresholdBytes: 1 });
+    const standby = journalOf(world.node());
     await world.run(active.format());
     const output = await written(world, active, 1, 100);
     await world.run(standby.recoverUnfinalizedSegments());

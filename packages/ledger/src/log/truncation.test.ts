@@ -182,7 +182,8 @@ t.test('log: reader that waits at the end of a segment → goes on when it is co
   const writer = await world.run(log.openWriter());
   await world.run(writer.write(1, Buffer.from('1')));
   await world.run(writer.commit());
-  const [waiting, late] = [await world.run(log.openReader()), await world.run(log.openReader())];
+  const waiting = await world.run(log.openReader());
+  const late = await world.run(log.openReader());
   for (const reader of [waiting, late]) t.equal((await world.run(reader.read())).length, 1);
   const next = waiting.read({ waitMs: 60_000 });
   await world.run(late.read());

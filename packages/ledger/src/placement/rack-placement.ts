@@ -230,7 +230,10 @@ export function improveEnsemble(
       for (let index = 0; index < members.length; index++) {
         if (moves.some((move) => move.index === index)) continue;
         const left = shortfall(sizes, members.with(index, location), wanted);
-        if (left < least) [least, best] = [left, { index, place }];
+        if (left < least) {
+          least = left;
+          best = { index, place };
+        }
       }
     }
     if (best === undefined) break;

@@ -20,7 +20,8 @@ t.test('an intact closed ledger keeps its record, and an open one ends where it 
 t.test('entries on bookies that the record does not name are found', async (t) => {
   const world = new RepairWorld();
   const ledgerId = await world.ledger({ count: 20, quorum: [2, 2, 2] });
-  const [closed, holders] = [await world.metadata(ledgerId), await world.ensemble(ledgerId)];
+  const closed = await world.metadata(ledgerId);
+  const holders = await world.ensemble(ledgerId);
   const ensemble = ['b1', 'b2', 'b3', 'b4'].filter((name) => !holders.includes(name)) as BookieId[];
   const { record } = await survey(world, ledgerId, { ...closed, state: 'OPEN', segments: [{ firstEntryId: 0 as EntryId, ensemble }] });
   t.equal(record?.lastEntryId, 19);
@@ -30,7 +31,8 @@ t.test('entries on bookies that the record does not name are found', async (t) =
 t.test('a gap before an acknowledged entry makes a ledger incomplete instead of shorter', async (t) => {
   const world = new RepairWorld();
   const ledgerId = await world.ledger({ count: 20 });
-  const [closed, [first, ...others]] = [await world.metadata(ledgerId), await world.ensemble(ledgerId)];
+  const closed = await world.metadata(ledgerId);
+  const [first, ...others] = await world.ensemble(ledgerId);
   for (const name of others) world.cluster.bookie(name).forget(ledgerId, 5);
   t.match(await survey(world, ledgerId, closed), { record: { lastEntryId: 19 }, needsRepair: true });
   world.cluster.bookie(first as string).forget(ledgerId, 5);

@@ -42,7 +42,10 @@ export class RepairQueue {
         if (works.length > 0) return works;
       } else if (this.#pass !== undefined) await this.#readAhead(this.#pass, isSkipped);
       else if (isNewPass) return [];
-      else [this.#pass, isNewPass] = [this.#marks.shuffled(), true];
+      else {
+        this.#pass = this.#marks.shuffled();
+        isNewPass = true;
+      }
     }
   }
 

@@ -69,7 +69,8 @@ for (const [title, writersCount, perWriter, hasStream] of [
       await (hasStream ? stream(world, other, { count: 16_000, gapMs: 0.25 }) : world.runFor(2000));
       return count;
     };
-    const [paced, immediate] = [await appendsWith(true), await appendsWith(false)];
+    const paced = await appendsWith(true);
+    const immediate = await appendsWith(false);
     t.ok(immediate > 200 && paced > 0.95 * immediate, `${paced} against ${immediate}`);
   });
 }

@@ -131,7 +131,8 @@ t.test('bookie registry: failing reads -> the last list stays, read again until 
 t.test('bookie registry: listing suddenly empty -> kept until it has been empty for a while', async (tt) => {
   const { queue, clock, open, settle } = setup();
   const registry = await createBookieRegistry(open(), { clock });
-  const [one, two] = [open(), open()];
+  const one = open();
+  const two = open();
   await registerBookie(one, b(1), { clock });
   await registerBookie(two, b(2), { clock });
   await settle();
@@ -239,7 +240,8 @@ t.test(
   'bookie registration: removed by somebody while the bookie lives -> back at once, writable or read-only as it is; closed -> gone for good',
   async (tt) => {
     const { clock, open, settle } = setup();
-    const [store, operator] = [open(), open()];
+    const store = open();
+    const operator = open();
     const registry = await createBookieRegistry(operator, { clock });
     const bookie = await registerBookie(store, b(1), { clock });
     for (const isWritable of [true, false, true]) {

@@ -77,7 +77,8 @@ t.test('ledger records: bytes that are no record -> METADATA_CORRUPT', async (tt
 });
 
 t.test('ledger records: lost replies and requests -> every answer agrees with the store', async (tt) => {
-  let [settled, unknown] = [0, 0];
+  let settled = 0;
+  let unknown = 0;
   for (let seed = 1; seed <= 200; seed++) {
     const { records, others, store } = setup(seed);
     const id = await others.nextLedgerId();
@@ -226,7 +227,8 @@ t.test('ledger ids: what comes next is told beforehand; a skip -> above the id f
 t.test('advanceLedgerIds raises the ids of running allocators, once', async (t) => {
   const queue = new EventQueue({ seed: 1 });
   const tree = new MemoryTree();
-  const [one, other] = [tree.openSession({ clock: new SimClock(queue) }), tree.openSession({ clock: new SimClock(queue) })];
+  const one = tree.openSession({ clock: new SimClock(queue) });
+  const other = tree.openSession({ clock: new SimClock(queue) });
   const ids = new LedgerIds(other);
   const nextAfter = (minimum: number) => queue.complete(advanceLedgerIds(one, minimum).then(() => ids.next()));
   t.equal(await nextAfter(0), 0);

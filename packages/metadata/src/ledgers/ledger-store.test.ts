@@ -16,7 +16,8 @@ async function cluster() {
 }
 
 t.test("ledgers go to BookKeeper's store, and topics to the broker's", async (tt) => {
-  const [own, theirs] = [empty(), await cluster()];
+  const own = empty();
+  const theirs = await cluster();
   const store = await combine(own, theirs);
   for (const path of [paths.ledger(1), paths.managedLedger('a')]) await store.put(path, Buffer.from('x'), 'absent');
   tt.strictSame(await own.children('/'), ['daybook', 'managed-ledgers']);
@@ -26,7 +27,9 @@ t.test("ledgers go to BookKeeper's store, and topics to the broker's", async (tt
 });
 
 t.test('brokers stay with their first BookKeeper cluster', async (tt) => {
-  const [own, theirs, selfContained] = [empty(), await cluster(), await cluster()];
+  const own = empty();
+  const theirs = await cluster();
+  const selfContained = await cluster();
   const other = { code: 'CLUSTER_OTHER_LEDGERS' };
   await tt.rejects(combine(own, empty()), { code: 'CLUSTER_NO_BOOKKEEPER' });
   await combine(own, theirs);

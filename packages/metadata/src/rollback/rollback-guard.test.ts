@@ -17,7 +17,8 @@ async function setUp() {
   const queue = new EventQueue({ seed: 1 });
   const clock = new SimClock(queue);
   const tree = new MemoryTree();
-  const [session, other] = [tree.openSession({ clock }), tree.openSession({ clock })];
+  const session = tree.openSession({ clock });
+  const other = tree.openSession({ clock });
   const guard = new RollbackGuard(session, clock);
   for (let i = 0; i < 3; i++) await queue.complete(new LedgerIds(guard).next());
   return { queue, clock, tree, session, other, guard };

@@ -189,7 +189,8 @@ export class RollbackGuard implements MetadataStore {
   }
 
   async #check(): Promise<void> {
-    const [doubts, floor] = [this.#doubts, this.#nextLedgerId];
+    const doubts = this.#doubts;
+    const floor = this.#nextLedgerId;
     const ids = new LedgerIds(this.#store);
     let [rollback, next] = await Promise.all([readRollback(this.#store), ids.nextMin()]);
     if (rollback !== undefined) return this.#stop(rollback.why, { isDeclared: true });

@@ -10,7 +10,8 @@ function world() {
   const queue = new EventQueue({ seed: 1 });
   const clock = new SimClock(queue);
   const tree = new MemoryTree();
-  const [store, holder] = [tree.openSession({ clock, sessionTimeoutMs }), tree.openSession({ clock, sessionTimeoutMs })];
+  const store = tree.openSession({ clock, sessionTimeoutMs });
+  const holder = tree.openSession({ clock, sessionTimeoutMs });
   const stop = new AbortController();
   const hold = (session = holder) => queue.complete(session.put(path, Buffer.from('x'), 'absent', { ephemeral: true }));
   const wait = () => queue.complete(outlastEarlierSession(store, path, { clock, stop: stop.signal }));

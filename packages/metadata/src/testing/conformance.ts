@@ -343,7 +343,8 @@ async function testWatches(check: Check): Promise<void> {
     second.watch('/live/a', () => value.called());
     second.watch('/live', () => parent.called());
     await second.get('/live/a');
-    const [values, parents] = [value.count, parent.count];
+    const values = value.count;
+    const parents = parent.count;
     await endFirst();
     await value.atLeast(values + 1);
     await parent.atLeast(parents + 1);

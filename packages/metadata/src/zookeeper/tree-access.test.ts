@@ -12,7 +12,8 @@ const clock = new RealClock();
 const logger = { info: () => {}, warn: () => {} };
 const value = Buffer.from('x');
 const refused = { code: 'METADATA_NOT_ALLOWED' };
-const [first, second] = ['daybook:first', 'daybook:second'];
+const first = 'daybook:first';
+const second = 'daybook:second';
 
 /** An open tree with a cluster in it. */
 async function openTree(t: Test, url: string) {
@@ -43,7 +44,9 @@ t.test('an open tree', { skip: withoutZooKeeper }, async (t) => {
     const older = await connect(first);
     await older.put(paths.broker('old:8080'), value, 'absent', { ephemeral: true });
     await stranger.put(`${paths.cookies}/b1`, value, 'absent');
-    const [own, without, other] = [await member(first), await member(), await member(second)];
+    const own = await member(first);
+    const without = await member();
+    const other = await member(second);
     await blockedBy(own, /^broker old:8080 has no/);
     await older.close();
     await blockedBy(own, /^a member has no/);

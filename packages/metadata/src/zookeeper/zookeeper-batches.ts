@@ -82,7 +82,8 @@ export class ZooKeeperBatches {
   lose(): void {
     this.#lossesCount++;
     for (const { reject } of [...this.#writes, ...[...this.#reads.values()].flat()]) reject(new ZooKeeperFailure('CONNECTION_LOSS'));
-    [this.#writes, this.#reads] = [[], new Map()];
+    this.#writes = [];
+    this.#reads = new Map();
   }
 
   #start(): void {
@@ -92,8 +93,11 @@ export class ZooKeeperBatches {
   }
 
   async #round(): Promise<void> {
-    const [writes, reads, lossesCount] = [this.#writes, [...this.#reads.values()], this.#lossesCount];
-    [this.#writes, this.#reads] = [[], new Map()];
+    const writes = this.#writes;
+    const reads = [...this.#reads.values()];
+    const lossesCount = this.#lossesCount;
+    this.#writes = [];
+    this.#reads = new Map();
     const isBusy = writes.length + reads.length >= busyCallsMin;
     const send: SendRequest = (...request) =>
       lossesCount === this.#lossesCount ? this.#send(...request) : Promise.reject(new ZooKeeperFailure('CONNECTION_LOSS'));
@@ -132,7 +136,8 @@ function* batchesOf(writes: readonly Call[]): Generator<Call[]> {
     const own = call.operations.reduce((sum, one) => sum + operationBytes + 3 * one.path.length + ('value' in one ? one.value.length : 0), 0);
     if (batch.length === writesPerRequestMax || (batch.length > 0 && bytes + own > writeBytesMax)) {
       yield batch;
-      [batch, bytes] = [[], 0];
+      batch = [];
+      bytes = 0;
     }
     batch.push(call);
     bytes += own;
@@ -151,11 +156,15 @@ async function sendWrites(send: SendRequest, batch: readonly Call[], splitsLeft:
     outcome instanceof Error ? outcome instanceof ZooKeeperFailure && !outcome.isLoss : outcome.some(({ errorCode }) => errorCode !== undefined);
   if (isRefused && batch.length > 1) {
     const at = outcome instanceof Error || splitsLeft === 0 || batch.length < splitCallsMin ? -1 : callAtFault(batch, outcome);
-    if (at < 0) return void (await Promise.all(batch.map((call) => sendWrites(send, [call]))));
+    if (at < 0) {
+      await Promise.all(batch.map((call) => sendWrites(send, [call])));
+      return;
+    }
     // These may be refused and repeated too, so nothing is sent behind them yet.
     if (at > 0) await sendWrites(send, batch.slice(0, at), 0);
     const parts = [batch.slice(at, at + 1), batch.slice(at + 1)].filter(({ length }) => length > 0);
-    return void (await Promise.all(parts.map((part) => sendWrites(send, part, splitsLeft - 1))));
+    await Promise.all(parts.map((part) => sendWrites(send, part, splitsLeft - 1)));
+    return;
   }
   for (const call of batch) {
     if (outcome instanceof Error) call.reject(outcome);

@@ -138,7 +138,8 @@ async function testCredentials(server: ZooKeeperServer): Promise<void> {
     const proxy = await TcpProxy.start(server.port);
     const open = (options: object) => openZooKeeperStore({ url: `zk://${server.address}/protected/tree`, clock, ...options });
     const own = await open({ credentials, url: `zk://127.0.0.1:${proxy.port}/protected/tree` });
-    const [friend, nobody] = [await open({ credentials }), await open({})];
+    const friend = await open({ credentials });
+    const nobody = await open({});
     await own.put('/a/b', bytes('x'), 'absent');
     await own.put('/live', bytes('x'), 'absent', { ephemeral: true });
     const refused = { code: 'METADATA_NOT_ALLOWED', message: /metadataCredentials/ };
@@ -161,7 +162,8 @@ async function testCredentials(server: ZooKeeperServer): Promise<void> {
     const open = (options: object) => openZooKeeperStore({ url: `zk://${server.address}/taken-over`, clock, ...options });
     const nobody = await open({});
     for (let i = 0; i < 100; i++) await nobody.put(`/ledgers/${i}/x`, bytes('x'), 'absent');
-    const [running, tool] = [await open({ credentials }), await open({ credentials })];
+    const running = await open({ credentials });
+    const tool = await open({ credentials });
     await running.put('/before', bytes('x'), 'absent');
     tt.ok(await nobody.get('/before'), 'others may be without credentials yet');
     const proxy = await TcpProxy.start(server.port);

@@ -114,7 +114,9 @@ const anyReply = wireCodec<StoredReply, AppendReply>(
 );
 
 const acknowledgementTag = 0x12;
-const [firstTag, lastTag, codeTag] = [0x08, 0x10, 0x18];
+const firstTag = 0x08;
+const lastTag = 0x10;
+const codeTag = 0x18;
 
 /** Nearly every reply is one range of stored batches, which has a fast path. */
 export const appendReply: WireCodec<AppendReply> = {

@@ -10,6 +10,7 @@ export function clusterProof(secret: string, { bookieId, incarnation }: BookieId
 }
 
 export function isClusterProof(shown: string, secret: string, identity: BookieIdentity): boolean {
-  const [given, expected] = [Buffer.from(shown), Buffer.from(clusterProof(secret, identity))];
+  const given = Buffer.from(shown);
+  const expected = Buffer.from(clusterProof(secret, identity));
   return given.length === expected.length && timingSafeEqual(given, expected);
 }

@@ -56,8 +56,10 @@ export function decodeAvailability(encoded: Uint8Array): Runs {
   const runs: { first: EntryId; last: EntryId }[] = [];
   let count = 0;
   for (let at = headerBytes; at < bytes.length; at += groupBytes) {
-    const [first, last] = [readInt64(bytes, at), readInt64(bytes, at + 8)];
-    const [size, period] = [bytes.readInt32BE(at + 16), bytes.readInt32BE(at + 20)];
+    const first = readInt64(bytes, at);
+    const last = readInt64(bytes, at + 8);
+    const size = bytes.readInt32BE(at + 16);
+    const period = bytes.readInt32BE(at + 20);
     const isOrdered = first > (runs.at(-1)?.last ?? -1) && last >= first && (last === first || period >= size);
     if (size < 1 || !isOrdered || !Number.isSafeInteger(last + size)) throw malformed('the groups overlap or do not ascend');
     const step = Math.max(period, 1);

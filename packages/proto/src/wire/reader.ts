@@ -185,7 +185,10 @@ export class WireReader {
 
   #varint(): void {
     const first = this.#position < this.#end ? (this.#bytes[this.#position] as number) : 0x80;
-    if (first >= 0x80) return void this.#longVarint();
+    if (first >= 0x80) {
+      this.#longVarint();
+      return;
+    }
     this.#low = first;
     this.#high = 0;
     this.#position++;

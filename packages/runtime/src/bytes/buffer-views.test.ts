@@ -10,7 +10,8 @@ t.test('a view equals that of subarray, for changing sources and any bounds', as
   const bound = fc.integer({ min: -5, max: 60 });
   fc.assert(
     fc.property(fc.constantFrom(...sources), bound, bound, (source, start, end) => {
-      const [view, expected] = [views.of(source, start, end), source.subarray(start, end)];
+      const view = views.of(source, start, end);
+      const expected = source.subarray(start, end);
       assert.ok(Buffer.isBuffer(view) && view.buffer === source.buffer);
       assert.deepEqual([view.byteOffset, view.length], [expected.byteOffset, expected.length]);
     }),

@@ -6,7 +6,9 @@ export interface JsonShape {
 
 /** Measures a JSON text without building it, which takes a small fraction of the time and no memory. It does not validate. */
 function jsonShapeOf(json: Uint8Array): JsonShape {
-  let [valuesCount, depth, depthMax] = [0, 0, 0];
+  let valuesCount = 0;
+  let depth = 0;
+  let depthMax = 0;
   let isInString = false;
   for (let i = 0; i < json.length; i++) {
     const byte = json[i];

@@ -7,7 +7,8 @@ t.test('queue: any bursts of operations → the same as an array', async () => {
   const burst = fc.tuple(fc.constantFrom('push', 'push', 'shift', 'shift', 'takeAll'), fc.nat(200));
   fc.assert(
     fc.property(fc.array(fc.integer({ max: 0 })), fc.array(burst), (items, bursts) => {
-      const [queue, model] = [new Queue(items), [...items]];
+      const queue = new Queue(items);
+      const model = [...items];
       let next = 1;
       for (const [operation, count] of bursts) {
         for (let i = 0; i < count; i++, next++) {

@@ -62,7 +62,10 @@ export class Queue<T> {
   pop(): T | undefined {
     const rest = this.#rest;
     if (rest === undefined) return this.shift();
-    if (--this.#length === 1) [this.#rest, this.#head] = [undefined, 0];
+    if (--this.#length === 1) {
+      this.#rest = undefined;
+      this.#head = 0;
+    }
     return rest.pop();
   }
 

@@ -28,12 +28,14 @@ t.test('direct and cached transfers at any offset and of any length → the same
   const wrong: string[] = [];
   for (let round = 0; round < 60; round++) {
     const lengthMax = round % 20 === 19 ? 17 * 1024 * 1024 : 40_000;
-    const [at, source] = [round % 2 === 0 ? model.length : nearBlock(model.length), Buffer.alloc(nearBlock(lengthMax), random.bytes(251))];
+    const at = round % 2 === 0 ? model.length : nearBlock(model.length);
+    const source = Buffer.alloc(nearBlock(lengthMax), random.bytes(251));
     await writer.writeAt(at, source, { isDirect: upTo(3) > 0 });
     model = Buffer.concat([model.subarray(0, at), source, model.subarray(at + source.length)]);
     // More reads at once than there are aligned buffers.
     const reads = Array.from({ length: 10 }, async (_, index) => {
-      const [from, target] = [nearBlock(model.length + 5000), Buffer.alloc(nearBlock(lengthMax))];
+      const from = nearBlock(model.length + 5000);
+      const target = Buffer.alloc(nearBlock(lengthMax));
       const count = await reader.readAt(from, target, { isDirect: index > 0 });
       if (!target.subarray(0, count).equals(model.subarray(from, from + target.length))) wrong.push(`${round}: ${target.length} at ${from}`);
     });

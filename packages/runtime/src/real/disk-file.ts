@@ -101,11 +101,18 @@ class RealDiskFile implements DiskFile {
         next();
       };
       const next = (): void => {
-        const [at, left] = [position + written, source.length - written];
-        if (left === 0) return void (this.#syncAfterWrite ? fdatasync(this.#handle, end) : end(null));
+        const at = position + written;
+        const left = source.length - written;
+        if (left === 0) {
+          this.#syncAfterWrite ? fdatasync(this.#handle, end) : end(null);
+          return;
+        }
         const unalignedBytes = (directBlockBytes - (at % directBlockBytes)) % directBlockBytes;
         isDirect &&= left >= unalignedBytes + directBlockBytes;
-        if (isDirect && unalignedBytes === 0) return void this.#directFile().write(at, source.subarray(written)).then(advance, end);
+        if (isDirect && unalignedBytes === 0) {
+          void this.#directFile().write(at, source.subarray(written)).then(advance, end);
+          return;
+        }
         write(this.#handle, source, written, isDirect ? unalignedBytes : left, at, (error, count) => {
           if (error !== null || count === 0) end(error ?? new Error('the system wrote nothing'));
           else advance(count);

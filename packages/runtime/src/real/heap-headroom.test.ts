@@ -134,7 +134,8 @@ t.test('heap headroom: buffers pass through a small heap → it is marked less o
     t.equal(stderr, '');
     return Number.parseInt(stdout, 10);
   };
-  const [plain, kept] = [markings(false), markings(true)];
+  const plain = markings(false);
+  const kept = markings(true);
   // The number depends on how much time the background threads get.
   t.ok(plain > 2, `${plain} times without it`);
   t.ok(kept < plain, `${kept} times with it, ${plain} without`);

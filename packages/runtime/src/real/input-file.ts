@@ -43,7 +43,8 @@ export function readInputFile(file: string, bytesMax = inputBytesMax): Buffer {
 function readUpTo(file: string, bytesMax: number): Buffer {
   const descriptor = openSync(file, 'r');
   try {
-    const [chunk, chunks] = [Buffer.allocUnsafe(chunkBytes), [] as Buffer[]];
+    const chunk = Buffer.allocUnsafe(chunkBytes);
+    const chunks = [] as Buffer[];
     for (let bytes = 0; bytes <= bytesMax;) {
       const count = readSync(descriptor, chunk);
       if (count === 0) return Buffer.concat(chunks);

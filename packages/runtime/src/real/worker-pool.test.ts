@@ -32,14 +32,16 @@ t.test('worker pool: bytes, coded errors and a crash → each reaches its caller
   t.same(await pool.run('a', 'echo', bytes.subarray(1)), bytes.subarray(1));
   t.equal(bytes.length, 100_000, "the caller's buffer is not moved");
   await t.rejects(pool.run('a', 'refuse'), { name: 'DaybookError', code: 'X_NO', retry: 'later', message: 'no' });
-  const [crash, after] = [pool.run('a', 'crash'), pool.run('a', 'echo', 7)];
+  const crash = pool.run('a', 'crash');
+  const after = pool.run('a', 'echo', 7);
   await t.rejects(crash, /crashed/);
   t.equal(await after, 7);
 });
 
 t.test('worker pool: owners with many tasks → each takes one thread, and another owner goes before their next task', async (t) => {
   const pool = poolOf();
-  const [first, rest] = [gate(), gate()];
+  const first = gate();
+  const rest = gate();
   const busy = [first, rest, rest].map((one) => pool.run('a', 'wait', one));
   t.equal(await pool.run('b', 'echo', 1), 1);
   busy.push(pool.run('b', 'wait', rest));
@@ -51,7 +53,8 @@ t.test('worker pool: owners with many tasks → each takes one thread, and anoth
 });
 
 t.test('worker pool: a low priority, and deadlines that allow for it', { skip: process.platform !== 'linux' }, async (t) => {
-  const [pool, own] = [poolOf(), getPriority()];
+  const pool = poolOf();
+  const own = getPriority();
   t.same([await pool.run('a', 'priority'), getPriority()], [Math.min(19, own + 10), own]);
   t.equal(await pool.run('a', 'stalledOnce', new Int32Array(new SharedArrayBuffer(8))), 'repeated');
   await t.rejects(pool.run('a', 'endless'), /timed out/);

@@ -134,7 +134,8 @@ export class SimDisk implements Disk {
   }
 
   rename(from: string, to: string): Promise<void> {
-    const [source, target] = [absolute(from), absolute(to)];
+    const source = absolute(from);
+    const target = absolute(to);
     const apply = () => {
       const { names } = this.#platter;
       if (names.file(source) === undefined) throw diskErrors.NOT_FOUND(from);

@@ -16,7 +16,8 @@ function world() {
   const names = new StoredNames();
   names.makeDirectory('/d1');
   names.makeDirectory('/d2');
-  const [a, b] = [new StoredFile(), new StoredFile()];
+  const a = new StoredFile();
+  const b = new StoredFile();
   names.create('/d1/x', a);
   names.syncDirectory('/d1', names.changes());
   return {

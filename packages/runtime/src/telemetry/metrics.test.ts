@@ -35,7 +35,8 @@ t.test('Metrics.computedGauge → computed at each scrape, values that are gone 
 });
 
 t.test('Metrics: two nodes in one process → apart; one name twice → one family; with other labels → broken invariant', async (t) => {
-  const [first, second] = [new Metrics(), new Metrics()];
+  const first = new Metrics();
+  const second = new Metrics();
   const options = { name: 'daybook_x_total', help: 'X.', labels: ['a'] as const };
   t.equal(first.counter(options), first.counter(options));
   first.counter(options).with({ a: '1' }).add(5);
@@ -50,7 +51,8 @@ t.test('Metrics: processMetrics → those of the process', async (t) => {
 });
 
 t.test('Metrics: a histogram without labels renders the same lines as prom-client does with labels', async (t) => {
-  const [plain, labelled] = [new Metrics(), new Metrics()];
+  const plain = new Metrics();
+  const labelled = new Metrics();
   const options = { name: 'daybook_x_seconds', help: 'X.', buckets: [0, 0.00025, 1, 2.5] };
   const histograms = [plain.histogram(options).with({}), labelled.histogram({ ...options, labels: ['a'] }).with({ a: '1' })];
   t.match(await plain.text(), /^daybook_x_seconds_count 0$/m);

@@ -2,7 +2,8 @@ import { getBOMEncoding } from '@exodus/bytes/encoding-lite.js';
 import { textErrors } from './errors.ts';
 
 const lineBytesMax = 64 * 1024 * 1024;
-const [lf, cr] = [0x0a, 0x0d];
+const lf = 0x0a;
+const cr = 0x0d;
 
 /**
  * Splits a stream at LF or CRLF, or at CR if it has no LF at all. A leading byte order mark is dropped, and UTF-16 with

@@ -180,7 +180,8 @@ export class Device implements Host {
 
   #networkGlobals(isBrowser: boolean): object {
     const simulated = { createConnection: this.#connectFor, closeTimeout: neverMs, perMessageDeflate: false };
-    const [webSockets, inPage] = [this.#webSockets, this.#inPage];
+    const webSockets = this.#webSockets;
+    const inPage = this.#inPage;
     class NodeWebSocket extends WebSocket {
       constructor(url: string, options: object) {
         super(url, { ...options, ...simulated });

@@ -126,7 +126,10 @@ export class SimSocket extends Duplex {
   }
 
   #received(bytes: Buffer): void {
-    if (this.destroyed) return void this.#send((peer) => peer.#reset());
+    if (this.destroyed) {
+      this.#send((peer) => peer.#reset());
+      return;
+    }
     this.bytesRead += bytes.length;
     this.#restartIdleTimer();
     this.push(bytes);
@@ -185,7 +188,8 @@ export class Network {
   connect(from: Host, address: string, port: number): SimSocket {
     const local = { address: from.address, port: this.#nextPort++ };
     const socket = new SimSocket(this, from, local.port, { address, port }, false);
-    const [server, to] = [this.#servers.get(`${address}:${port}`), this.#hosts.get(address)];
+    const server = this.#servers.get(`${address}:${port}`);
+    const to = this.#hosts.get(address);
     this.sockets.add(socket);
     if (server === undefined || to === undefined || from.clock.state === 'stopped') {
       const refusal = Object.assign(new Error(`connect ECONNREFUSED ${address}:${port}`), { code: 'ECONNREFUSED', syscall: 'connect' });
@@ -193,7 +197,8 @@ export class Network {
       return socket;
     }
     const accepted = new SimSocket(this, to, port, local, (server as Server & { allowHalfOpen: boolean }).allowHalfOpen);
-    [socket.peer, accepted.peer] = [accepted, socket];
+    socket.peer = accepted;
+    accepted.peer = socket;
     this.sockets.add(accepted);
     this.deliver(accepted, 0, () => (this.#servers.get(`${address}:${port}`) === server ? server.emit('connection', accepted) : accepted.break()));
     this.deliver(socket, 0, () => socket.emit('connect'));

@@ -94,7 +94,8 @@ export class PulsarConsumer {
 
   async #read(link: Link, topic: string): Promise<void> {
     const { subscription, type: subType = 'Exclusive', prefetchCount = 1000 } = this.#target;
-    const [{ connection }, address] = [link, this.#nextAddress()];
+    const { connection } = link;
+    const address = this.#nextAddress();
     await connection.connect(address, topic);
     await connection.lookUp(address, topic);
     const rest = { consumerName: this.#device.name, initialPosition: 'Earliest' } as const;

@@ -10,7 +10,8 @@ export function countWork({ cluster }: World): () => Work {
   const work = { entriesRead: 0, bytesWritten: 0 };
   const bookies = [...cluster.bookies.bookies.values()];
   for (const bookie of bookies) {
-    const [read, store] = [bookie.read.bind(bookie), bookie.store.bind(bookie)];
+    const read = bookie.read.bind(bookie);
+    const store = bookie.store.bind(bookie);
     bookie.read = (request) => {
       const reply = read(request);
       work.entriesRead += reply.entries.length;

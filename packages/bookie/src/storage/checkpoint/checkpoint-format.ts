@@ -119,8 +119,11 @@ export function decodeCheckpoint(bytes: Buffer, path: string): Checkpoint | unde
   const logs: LogExtent[] = [];
   for (let at = headerBytes; at < logsEnd; at += rowBytes) {
     const flags = readId(bytes, at + 24);
-    const [isSealed, isCompacted] = [(flags & sealedFlag) !== 0, (flags & compactedFlag) !== 0];
-    const [logId, logBytes, indexBytes] = [readId(bytes, at), readId(bytes, at + 8), readId(bytes, at + 16)];
+    const isSealed = (flags & sealedFlag) !== 0;
+    const isCompacted = (flags & compactedFlag) !== 0;
+    const logId = readId(bytes, at);
+    const logBytes = readId(bytes, at + 8);
+    const indexBytes = readId(bytes, at + 16);
     const givenUpBytes = Math.floor(flags / givenUpUnit);
     logs.push({ logId, logBytes, indexBytes, isSealed, isCompacted, ...(givenUpBytes > 0 && { givenUpBytes }) });
   }

@@ -119,7 +119,8 @@ export function decodeLedgerStates(bytes: Buffer, path: string): LedgerStateSnap
     const flags = bytes.readUInt32BE(at + 8);
     if ((flags & deletedFlag) !== 0) snapshot.deleted.push({ ledgerId, deletedAtMs: readId(bytes, at + 12) });
     else {
-      const [isFenced, isKept] = [(flags & fencedFlag) !== 0, (flags & keptFlag) !== 0];
+      const isFenced = (flags & fencedFlag) !== 0;
+      const isKept = (flags & keptFlag) !== 0;
       snapshot.states.push({ ledgerId, isFenced, isKept, masterKey: bytes.subarray(at + 12, at + rowBytes) });
     }
   }

@@ -179,7 +179,8 @@ export class GarbageCollector {
         await clock.sleep(pauseMs, stop);
         if (stop.aborted) return;
         while (this.#round !== undefined) await this.#round;
-        const [startMs, deletedBefore] = [clock.monoMs(), deletedLedgers?.deletedCount];
+        const startMs = clock.monoMs();
+        const deletedBefore = deletedLedgers?.deletedCount;
         await this.#begin('forced');
         pauseMs = Math.max(movePauseMsMin, (clock.monoMs() - startMs) * hurryPauseFactor);
         if (deletedLedgers?.deletedCount === deletedBefore) continue;

@@ -15,10 +15,8 @@ const entryAt = (text) => ({
     metadata: { producerName: 'p', sequenceId: 0n, publishTimeMs: 1, partitionKey: text, ...lists },
   }),
 });
-const [inView, inLog] = [
-  ['0:7', '1:3'],
-  ['2:0', '2:1', '2:40', '3:1', '5:0', '5:1'],
-];
+const inView = ['0:7', '1:3'];
+const inLog = ['2:0', '2:1', '2:40', '3:1', '5:0', '5:1'];
 const all = [...inView, ...inLog];
 
 /** As the command does it, with one entry per request. */

@@ -53,7 +53,8 @@ export async function restoreEntries(work: Work, topic: PersistentTopic, page: E
 
 function checked({ log }: PersistentTopic, { reached, entries }: EntryPage): Placed[] {
   const current = log.ledgers().at(-1)?.ledgerId as LedgerId;
-  let [previous, gapsCount] = [reached, 0];
+  let previous = reached;
+  let gapsCount = 0;
   return entries.map(({ position, payload }) => {
     const { ledgerId, entryId } = position;
     if (comparePositions(position, previous) <= 0 || ledgerId < 0 || entryId < 0 || ledgerId >= current)

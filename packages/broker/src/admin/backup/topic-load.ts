@@ -162,7 +162,8 @@ async function restoreCursor({ log, compaction }: PersistentTopic, state: Cursor
     await cursor.reset(mark);
   }
   for (const range of state.acknowledged) {
-    const [after, upTo] = [positionOf(range[0]), positionOf(range[1])];
+    const after = positionOf(range[0]);
+    const upTo = positionOf(range[1]);
     if (!precedesTrimmed(log, after)) acknowledgeRange(log, cursor, { after, upTo });
     // Trimmed ledgers have no known length, and a saved range lies in one ledger.
     else for (let id = after.entryId + 1; id <= upTo.entryId; id++) cursor.acknowledge({ ledgerId: upTo.ledgerId, entryId: id as EntryId });

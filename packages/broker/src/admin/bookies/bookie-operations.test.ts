@@ -41,7 +41,8 @@ async function setUp(t) {
 t.test('closed and open ledgers → their bytes are counted on each bookie that holds them', async (t) => {
   const { call, ledgers } = await setUp(t);
   const options = { ensembleSize: 3, writeQuorumSize: 3, ackQuorumSize: 3, password: new Uint8Array() };
-  const [closed, open] = [await ledgers.create(options), await ledgers.create(options)];
+  const closed = await ledgers.create(options);
+  const open = await ledgers.create(options);
   await closed.append(Buffer.alloc(300_000));
   await closed.close();
   // Readers learn of an entry of an open ledger with the next one.

@@ -102,7 +102,12 @@ export class ClusterBookies {
       };
     });
     return {
-      ...{ ...state, bookies, rebalance, scaling, obstacle: obstacle?.message, isStandalone: this.#parts.hasOneBookie === true },
+      ...state,
+      bookies,
+      rebalance,
+      scaling,
+      obstacle: obstacle?.message,
+      isStandalone: this.#parts.hasOneBookie === true,
       survey: survey && { atMs: survey.atMs, ledgersCount: survey.ledgersCount, unmeasuredCount: survey.unmeasuredCount },
       surveyError: this.#surveyError,
     };

@@ -207,7 +207,8 @@ export class BrokerDiagnosis {
     const { topics } = this.#parts;
     const backlogs = new Map<string, number>();
     // Both lists are taken in one turn, so that a topic is in one of them.
-    const [idle, served] = [topics.idleBacklogs.topics(), topics.served()];
+    const idle = topics.idleBacklogs.topics();
+    const served = topics.served();
     yield* eachInSteps(idle, 500, ({ name, subscriptions }) => isWanted(name) && backlogs.set(name.full, totalBacklog(subscriptions)));
     yield* eachInSteps(served, 200, (topic) => {
       if (!isWanted(topic.name)) return;

@@ -83,7 +83,11 @@ export function troubleOf(
 }
 
 export function rowOf(whole: WholeSubscription, hasLasted: HasLasted, overQuota?: ReadonlySet<string>): SubscriptionRow {
-  let [backlog, consumers, rateIn, ackRate, drainMs] = [0, 0, 0, 0, 0];
+  let backlog = 0;
+  let consumers = 0;
+  let rateIn = 0;
+  let ackRate = 0;
+  let drainMs = 0;
   let ageMs: number | undefined;
   for (const part of whole.parts) {
     backlog += part.backlog;

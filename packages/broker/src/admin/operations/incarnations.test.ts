@@ -38,7 +38,10 @@ async function atEveryStep(t, { prepare = async () => {}, work, meanwhile, isInt
     const release = stall(former, () => --stepsLeft === 0);
     work(former.broker, world).catch(ignore);
     await world.settle(2000);
-    if (stepsLeft > 0) return void t.ok(step > 1);
+    if (stepsLeft > 0) {
+      t.ok(step > 1);
+      return;
+    }
     await world.complete(next.broker.brokers.strikeOff('a:8080'));
     await world.complete(meanwhile(next.broker, world));
     release();
@@ -77,7 +80,8 @@ t.test('a split stalls while its topic is recreated → no new segment is sealed
 
 t.test('the rollback of a creation stalls while the topic is recreated → the new topic stays', async (t) => {
   const world = new ClusterWorld();
-  const [next, former] = [await world.broker('b:8080'), await world.broker('a:8080')];
+  const next = await world.broker('b:8080');
+  const former = await world.broker('a:8080');
   const setDeleted = (deleted) => changeRecord(next.store, paths.namespace(name.namespaceName), (record) => ({ ...record, deleted }));
   const releaseCreation = stall(former, () => world.tree.tree.get(paths.partitionedTopic(name)) !== undefined);
   const creation = t.rejects(former.broker.partitionedTopics.create(name, 2, new Map()), { code: 'TOPIC_NAMESPACE_NOT_FOUND' });
@@ -184,7 +188,8 @@ t.test('a record has lost the key of its incarnation → it can still be changed
 
 t.test('two brokers finish the deletion of a topic with grants → the slower one ends without an error', async (t) => {
   const world = new ClusterWorld();
-  const [next, former] = [await world.broker('b:8080'), await world.broker('a:8080')];
+  const next = await world.broker('b:8080');
+  const former = await world.broker('a:8080');
   const grant = () =>
     next.broker.directory.updateNamespace(name.namespaceName, (policies) => ({
       ...policies,

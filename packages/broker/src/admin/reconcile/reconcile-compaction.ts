@@ -63,7 +63,8 @@ async function furthestView(run: LedgerActions, bySlot: readonly (readonly Found
   );
   for (const ledger of ledgers.filter((one) => entriesCountOf(one) > 0)) {
     const slot = bySlot[0]?.some(({ ledgerId }) => ledgerId === ledger.ledgerId) ? 0 : 1;
-    const [first, last] = [await positionAt(ledger, 0), await positionAt(ledger, entriesCountOf(ledger) - 1)];
+    const first = await positionAt(ledger, 0);
+    const last = await positionAt(ledger, entriesCountOf(ledger) - 1);
     if (first === undefined || last === undefined) continue;
     const view = views.at(-1);
     if (view?.slot === slot && comparePositions(first, view.upTo) > 0) {

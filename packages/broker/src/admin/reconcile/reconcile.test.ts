@@ -55,7 +55,11 @@ async function rolledBack({ isUnlisted = false, name = orders } = {}) {
   const report = (bookieId: string, more: { ledgerId: LedgerId }[] = []) =>
     publishReport(store, bookieId as BookieId, { ledgerIdMax: 3, ledgers: [...(isUnlisted ? [] : [{ ledgerId: ledgerId(2), record }]), ...more] });
   return {
-    ...{ cluster, store, tree, clock, report },
+    cluster,
+    store,
+    tree,
+    clock,
+    report,
     reportAll: () => Promise.all(['b1', 'b2', 'b3'].map((bookieId) => report(bookieId))),
     run: (request?: ReconcileRequest) => queue.complete(reconcile({ store, registry, bookies, clock, random }, request)),
     read: () => queue.complete(publishAndRead('d')),

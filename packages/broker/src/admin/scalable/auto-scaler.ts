@@ -59,7 +59,8 @@ export class AutoScaler {
   /** The broker of each segment asks for this, so it does nothing more than once in an interval unless `isUrgent`. Never rejects. */
   async evaluate(name: TopicName, { isUrgent = false } = {}): Promise<void> {
     const { clock, config, logger } = this.#parts;
-    const [nowMs, intervalMs] = [clock.monoMs(), config.scalableTopicAutoScaleIntervalSeconds * 1000];
+    const nowMs = clock.monoMs();
+    const intervalMs = config.scalableTopicAutoScaleIntervalSeconds * 1000;
     for (const [full, one] of this.#watched) if (!one.isRunning && nowMs - one.evaluatedMs > 5 * intervalMs) this.#watched.delete(full);
     const watched: Watched = this.#watched.get(name.full) ?? { evaluatedMs: Number.NEGATIVE_INFINITY, isRunning: false, samples: new Map() };
     const isDue = nowMs - watched.evaluatedMs >= 0.9 * intervalMs;

@@ -193,7 +193,10 @@ export class ClusterScalableTopics {
     if (request.service === 'group') return this.groups.serve(request);
     const { name, body, incarnation } = request;
     const topic = parseTopicName(request.topic);
-    if (name === 'evaluate') return void this.autoScaler.evaluate(topic);
+    if (name === 'evaluate') {
+      void this.autoScaler.evaluate(topic);
+      return undefined;
+    }
     if (name === 'remove') return this.#remove(topic);
     const segment = (await this.#parts.broker.topics.loadExisting({ name: topic, incarnation })) as PersistentTopic;
     // After its change has ended, this would bring back subscriptions that have been deleted since.

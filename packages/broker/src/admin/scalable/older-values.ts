@@ -55,7 +55,10 @@ function pagesOf(keys: DeletedKeys): DeletedKeys[] {
   const pages: DeletedKeys[number][][] = [];
   let bytes = keyBytesPerQuestion;
   for (const one of keys) {
-    if (bytes >= keyBytesPerQuestion) [pages[pages.length], bytes] = [[], 0];
+    if (bytes >= keyBytesPerQuestion) {
+      pages[pages.length] = [];
+      bytes = 0;
+    }
     pages.at(-1)?.push(one);
     bytes += 2 * one[0].length + 32;
   }

@@ -66,8 +66,14 @@ export class LogScan {
     const startsAfterDeleted = (isForward && isTrimmedAt(log, given, after)) || undefined;
     const reader = new MessageReader(this.#parts, work);
     const result = (stoppedBy: ScanResult['stoppedBy'], next: ScanCursor): ScanResult => ({
-      ...{ matches: this.#matches, stoppedBy, cursor: next, end, heldBy, startsAfterDeleted },
-      ...{ scannedCount: reader.cost.messages, unreadableCount: this.#unreadableCount },
+      matches: this.#matches,
+      stoppedBy,
+      cursor: next,
+      end,
+      heldBy,
+      startsAfterDeleted,
+      scannedCount: reader.cost.messages,
+      unreadableCount: this.#unreadableCount,
     });
     let stoppedBy: ScanResult['stoppedBy'] = 'end';
     for await (const step of reader.steps({ direction, from: cursor, after, upTo, terms: this.#selection })) {

@@ -18,7 +18,8 @@ export class FailedAttempts {
   }
 
   add(address: string): void {
-    const [nowMs, found] = [this.#clock.monoMs(), this.#byAddress.peek(address)];
+    const nowMs = this.#clock.monoMs();
+    const found = this.#byAddress.peek(address);
     if (found !== undefined && nowMs < found.endMs) found.count++;
     else if (this.#perMinuteMax > 0) this.#byAddress.set(address, { count: 1, endMs: nowMs + minuteMs });
   }

@@ -4,7 +4,8 @@ import { jwtVerify } from 'jose';
 import t from 'tap';
 import { readOrdinaryToken, type VerifiedSignatures } from './ordinary-tokens.ts';
 
-const [secret, other] = [Buffer.alloc(64, 'secret'), Buffer.alloc(64, 'other')];
+const secret = Buffer.alloc(64, 'secret');
+const other = Buffer.alloc(64, 'other');
 const algorithms = ['HS256', 'HS384', 'HS512'];
 const keys = [
   { key: other, algorithms: ['HS256'], id: 'other' },

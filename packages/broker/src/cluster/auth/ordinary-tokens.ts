@@ -24,7 +24,8 @@ export function readOrdinaryToken(token: string, keys: readonly TokenKey[], nowM
   if (typeof alg !== 'string' || !/^[EH]S\d+$/.test(alg) || crit !== undefined || b64 !== undefined) return undefined;
   const payload = objectIn(claims);
   if (payload === undefined || !isCurrent(payload, Math.floor(nowMs / 1000))) return undefined;
-  const [hash, signed] = [`sha${alg.slice(2)}`, Buffer.from(`${header}.${claims}`, 'latin1')];
+  const hash = `sha${alg.slice(2)}`;
+  const signed = Buffer.from(`${header}.${claims}`, 'latin1');
   const byHmac = ({ key }: TokenKey): boolean => {
     const expected = Buffer.from(createHmac(hash, key).update(signed).digest('base64url'), 'latin1');
     return expected.length === signature.length && timingSafeEqual(expected, Buffer.from(signature, 'latin1'));

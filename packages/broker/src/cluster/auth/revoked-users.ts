@@ -49,7 +49,8 @@ export class RevokedUsers {
 
   /** A cached revocation is read again, because a user who has just been let back in must not be refused. */
   hasTopic(topic: TopicName, user: string): false | Promise<boolean> {
-    const [shard, entry] = [revocationShardOf(topic.tenant, user), entryOf(user, topic)];
+    const shard = revocationShardOf(topic.tenant, user);
+    const entry = entryOf(user, topic);
     const isCached = namesIn(this.#live.known(shard))?.has(entry);
     if (isCached === false) return false;
     const isStored = this.list(shard).then((entries) => entries.includes(entry));

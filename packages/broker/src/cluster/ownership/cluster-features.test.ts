@@ -10,7 +10,9 @@ t.test('cluster features: members join and leave → the lowest level among them
   const store = new MemoryTree().openSession({ clock, random: queue.random });
   const bookies = [];
   const features = new ClusterFeatures({
-    ...{ store, clock, logger: { info() {}, debug() {} } },
+    store,
+    clock,
+    logger: { info() {}, debug() {} },
     registry: { list: () => bookies, onChange: () => ({ stop() {} }) },
   });
   const levelAfter = (change: Promise<unknown>) => queue.complete(change.then(() => clock.sleep(2_000)).then(() => features.level));

@@ -104,7 +104,10 @@ for (const [loss, lose] of Object.entries(losses)) {
       for (let step = 1; ; step++) {
         const world = new ClusterWorld();
         const state = await world.complete(overtake(world, step, lose, work));
-        if (state === undefined) return void t.ok(step > 1);
+        if (state === undefined) {
+          t.ok(step > 1);
+          return;
+        }
         t.same(state, intact, `step ${step}`);
       }
     });

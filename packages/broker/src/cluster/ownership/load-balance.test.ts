@@ -61,7 +61,11 @@ class World {
   broker(brokerId: string, own: Record<string, number | number[]>): LoadBalance {
     const isolation = new Isolation(this.rules, { monoMs: () => 0 });
     return new LoadBalance({
-      ...{ brokerId, logger: silentLogger, loads: this.loads, places: this.places, failureDomains: this.domains },
+      brokerId,
+      logger: silentLogger,
+      loads: this.loads,
+      places: this.places,
+      failureDomains: this.domains,
       liveBrokers: async () => this.live,
       allowed: (name, brokerIds) => isolation.allowed(name, brokerIds),
       antiAffinityGroups: async () => this.groups,
@@ -76,7 +80,8 @@ class World {
 t.test('load balance: reports, a decision, and the broker that obeys; one that is gone or has not reported decides nothing', async (t) => {
   const world = new World();
   const { loads, places, live, unloaded } = world;
-  const [a, b] = [world.broker('a:1', { 'p/n/x': 4_500, 'p/n/y': 3_000 }), world.broker('b:1', {})];
+  const a = world.broker('a:1', { 'p/n/x': 4_500, 'p/n/y': 3_000 });
+  const b = world.broker('b:1', {});
   await a.look();
   await b.look();
   await b.decide();

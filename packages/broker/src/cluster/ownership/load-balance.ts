@@ -89,7 +89,8 @@ export class LoadBalance {
   async tick(isLeader: boolean): Promise<void> {
     const live = await this.#parts.liveBrokers();
     const ticks = live.every((brokerId) => this.#live.includes(brokerId)) ? this.#ticksSinceJoin + 1 : 0;
-    [this.#live, this.#ticksSinceJoin] = [live, ticks];
+    this.#live = live;
+    this.#ticksSinceJoin = ticks;
     if (ticks <= afterJoinTicks || ticks % reportEveryTicks === 0) await this.look();
     if (isLeader && ticks % decideEveryTicks === afterJoinTicks / 2) await this.decide();
   }

@@ -41,7 +41,8 @@ class World {
 
 t.test('ownership: asked → the claim that exists, else the same choice on every broker; nothing is claimed by asking', async (t) => {
   const world = new World();
-  const [a, b] = [world.broker('a:1'), world.broker('b:1')];
+  const a = world.broker('a:1');
+  const b = world.broker('b:1');
   const first = await a.ownership.owner(name);
   t.equal((await b.ownership.owner(name)).brokerId, first.brokerId);
   t.same(await a.store.children('/namespace/public/default'), []);
@@ -231,7 +232,8 @@ t.test(
       LiveBrokers,
     ];
     const liveBrokers = () => a.list();
-    const [ofA, ofB] = [ownershipOf('a:1', stores[0], { liveBrokers }), ownershipOf('b:1', stores[1], { liveBrokers })];
+    const ofA = ownershipOf('a:1', stores[0], { liveBrokers });
+    const ofB = ownershipOf('b:1', stores[1], { liveBrokers });
     await a.register({});
     await c.register({});
     await c.announceEnd();
@@ -253,7 +255,8 @@ t.test(
 
 t.test('ownership: the key of a bundle is removed → put again; another broker was faster → the bundle is given up', async (t) => {
   const world = new World();
-  const [a, b] = [world.broker('a:1'), world.broker('b:1')];
+  const a = world.broker('a:1');
+  const b = world.broker('b:1');
   const { bundle: path } = await a.ownership.claim(name);
   await b.store.delete(path, 'any');
   await world.queue.runFor(10);
@@ -331,7 +334,8 @@ t.test('ownership: more bundles than a session may hold as ephemeral keys → th
     return { all: found.filter(Boolean).length, ephemeral: found.filter((one) => one?.ownEphemeral).length };
   };
   world.live = ['a:1', 'b:1'];
-  const [a, b] = [start('a:1'), start('b:1')];
+  const a = start('a:1');
+  const b = start('b:1');
   const ofA = await claimAll(a);
   t.same(await keysOf(a, ofA), { all: 200, ephemeral: 22 });
   await t.rejects(b.ownership.claim(topics[99]), { code: 'TOPIC_OWNED_ELSEWHERE' });

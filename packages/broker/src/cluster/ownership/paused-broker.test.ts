@@ -132,7 +132,10 @@ for (const [what, scenario] of Object.entries(scenarios)) {
       const world = new ClusterWorld();
       world.config = { forceDeleteNamespaceAllowed: true };
       const isIntact = await world.complete(pauseAt(world, step, scenario));
-      if (isIntact === undefined) return void t.ok(step > 3);
+      if (isIntact === undefined) {
+        t.ok(step > 3);
+        return;
+      }
       t.ok(isIntact, `step ${step}`);
     }
   });

@@ -123,7 +123,8 @@ export class CountLimits {
   async #usage(limit: CountLimit, requests: readonly Request[]): Promise<{ used: number; countedAtMs: number }> {
     const { store, clock } = this.#parts;
     const known = limit.revision === undefined ? undefined : (await readRecord(store, paths.record(paths.limitCounts, limit.key)))?.record;
-    const [used, countedAtMs] = [Number(known?.used), Number(known?.countedAtMs)];
+    const used = Number(known?.used);
+    const countedAtMs = Number(known?.countedAtMs);
     const isValid = known?.revision === limit.revision && Math.abs(clock.wallMs() - countedAtMs) < reuseMaxMs;
     if (isValid && requests.every(({ amount }) => used + amount() <= limit.max)) return { used, countedAtMs };
     return { used: await limit.count(), countedAtMs: clock.wallMs() };

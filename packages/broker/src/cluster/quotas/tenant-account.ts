@@ -73,7 +73,8 @@ export class TenantAccount {
     const { clock, reports, topics } = this.#parts;
     const { quotas } = this;
     const others = reports.ofOthers(this.tenant);
-    const [publishing, dispatching] = [others.filter((one) => one.isPublishing), others.filter((one) => one.isDispatching)];
+    const publishing = others.filter((one) => one.isPublishing);
+    const dispatching = others.filter((one) => one.isDispatching);
     this.publish.divide({ messages: quotas.publishRateInMsgs, bytes: quotas.publishRateInBytes }, publishing.length);
     this.dispatch.divide({ messages: quotas.dispatchRateInMsgs, bytes: quotas.dispatchRateInBytes }, dispatching.length);
     this.#prepareReport({

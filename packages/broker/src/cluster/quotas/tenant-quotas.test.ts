@@ -34,7 +34,14 @@ async function setUp(quotas: object, config: object = {}) {
   await run(any().directory.createNamespace('acme/shop', {}));
   await setQuotas(quotas);
   return {
-    ...{ world, metrics, running, run, any, ownerOf, load, setQuotas },
+    world,
+    metrics,
+    running,
+    run,
+    any,
+    ownerOf,
+    load,
+    setQuotas,
     /** How often each error code, or `done`, came of so many concurrent attempts. */
     async tally(count: number, attempt: (index: number) => Promise<unknown>) {
       const outcomes = {};
@@ -151,7 +158,8 @@ t.test('maxStoredBytes refuses messages on every broker and after a restart, unt
   const { world, run, load, onBoth, ownerOf, usage, restart, metrics } = await setUp({ maxStoredBytes: 50_000 });
   const topics = await onBoth();
   for (const topic of topics) await run(topic.createSubscription('s', 'earliest'));
-  const [first, second] = [await world.producer(topics[0]), await world.producer(topics[1])];
+  const first = await world.producer(topics[0]);
+  const second = await world.producer(topics[1]);
   await world.publish(first, ...numbers(30).map(() => kilobyte));
   await run((await run(ownerOf(topics[0].name))).topics.unload(topics[0].name));
   await world.settle(3000);

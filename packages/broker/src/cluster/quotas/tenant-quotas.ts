@@ -203,7 +203,8 @@ export class TenantQuotas {
     account.update();
     const usage = sumOfUsage([stored, account.reportedUsage]);
     return limited.flatMap((quota) => {
-      const [limit = 0, used] = [quotas[quota], usage[quota]];
+      const limit = quotas[quota] ?? 0;
+      const used = usage[quota];
       const isStorage = quota === 'maxStoredBytes';
       const text = `${quotaReachedText(tenant, quota, limit)}: ${isStorage ? 'producers get errors' : 'new ones are refused'}`;
       return used < limit ? [] : [{ code: 'tenant-quota', text, wayOut: waysOut[quota], quota, limit, used }];

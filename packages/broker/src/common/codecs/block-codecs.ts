@@ -76,7 +76,8 @@ export function decodeSnappy(payload: Buffer, size: number): Buffer {
   while (block.number(1) >= 0x80);
   while (block.hasInput) {
     const tag = block.number(1);
-    const [kind, rest] = [tag & 3, tag >> 2];
+    const kind = tag & 3;
+    const rest = tag >> 2;
     if (kind === 0) block.literal((rest < 60 ? rest : block.number(rest - 59)) + 1);
     else if (kind === 1) block.repeat(((rest >> 3) << 8) + block.number(1), (rest & 7) + 4);
     else block.repeat(block.number(kind === 2 ? 2 : 4), rest + 1);

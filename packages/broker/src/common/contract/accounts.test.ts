@@ -12,7 +12,8 @@ function world() {
 
 t.test('a loop of changes → slows that user after a burst, and nobody else', async (t) => {
   const { queue, users } = world();
-  const [busy, other] = [identityOf('busy'), identityOf('other')];
+  const busy = identityOf('busy');
+  const other = identityOf('other');
   let count = 0;
   for (; queue.nowMs < 10_000; count++) {
     const debtMs = users.charge(busy);

@@ -60,7 +60,8 @@ export class Account implements Work {
 
   /** One second's worth passes at once. The message that uses it up is the last one. */
   published(messagesCount: number, bytes: number, { messagesPerSecond, bytesPerSecond }: UserLimits): void {
-    const [nowMs, messageMs] = [this.clock.monoMs(), 1000 / messagesPerSecond];
+    const nowMs = this.clock.monoMs();
+    const messageMs = 1000 / messagesPerSecond;
     this.#messages.charge(nowMs, messagesCount * messageMs, 1000 - messageMs);
     this.#bytes.charge(nowMs, (1000 * bytes) / bytesPerSecond, 1000);
   }
@@ -108,7 +109,8 @@ export class Accounts {
 
   /** Takes `count` slots or none, until it is stopped. `AUTH_USER_BUSY` also finds the user's dead connections, so that a retry gets their slots. */
   occupy(client: Client, kind: keyof Account['held'], count: number = 1): Watch {
-    const [{ user }, account] = [client, this.ofUser(client)];
+    const { user } = client;
+    const account = this.ofUser(client);
     if (user === undefined || account === undefined) return allOf([]);
     const { held, owner } = account;
     if (held[kind] + count > user.limits[kind]) {

@@ -27,7 +27,8 @@ t.test('inflow: any messages, pauses and readings → the rates of a window that
   const step = fc.record({ pauseMs: fc.constantFrom(0, 0.25, 700, 9999.5, 25_000, 80_000), count: fc.nat(3), isRead: fc.boolean() });
   fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
-      const [inflow, model] = [new Inflow(), new RateWindow()];
+      const inflow = new Inflow();
+      const model = new RateWindow();
       let nowMs = 0;
       for (const { pauseMs, count, isRead } of steps) {
         nowMs += pauseMs;

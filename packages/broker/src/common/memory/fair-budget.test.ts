@@ -9,7 +9,8 @@ function world() {
   const queue = new EventQueue({ seed: 1 });
   const clock = new SimClock(queue);
   const budget = new FairBudget(clock, 64 * mebibyte);
-  const [granted, evicted] = [[], []];
+  const granted = [];
+  const evicted = [];
   const client = (tenant, name, { bytesPerMs = 0, isPaused = false } = {}) => {
     const account = budget.account(tenant, {
       movedBytes: () => clock.monoMs() * bytesPerMs,

@@ -274,7 +274,10 @@ class Account implements MemoryAccount {
   sample(): void {
     const movedBytes = this.holder?.movedBytes() ?? 0;
     if (this.idleChecks !== undefined && movedBytes - this.#movedBytes < progressBytes) this.idleChecks++;
-    else [this.idleChecks, this.#movedBytes] = [0, movedBytes];
+    else {
+      this.idleChecks = 0;
+      this.#movedBytes = movedBytes;
+    }
   }
 
   evict(): void {

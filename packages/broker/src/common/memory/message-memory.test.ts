@@ -7,13 +7,15 @@ import { RawClient } from '../../front-ends/binary/testing/raw-client.ts';
 import { fastClock, frontEndUnderTest, TestClient } from '../../front-ends/shared/testing/front-end-under-test.ts';
 
 const large = `{"payload":"${'A'.repeat(4_000_000)}","context":"large"}`;
-const [acme, other] = ['persistent/acme/shop/t', 'persistent/public/default/t'];
+const acme = 'persistent/acme/shop/t';
+const other = 'persistent/public/default/t';
 const upgrade = (path) =>
   `GET /ws/v2/${path} HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n`;
 
 /** No timer of a quarter second or more fires until `run`, so nobody is evicted before. Then time passes quickly. */
 function stoppedClock() {
-  const [fast, running] = [fastClock(20), new AbortController()];
+  const fast = fastClock(20);
+  const running = new AbortController();
   setMaxListeners(0, running.signal);
   const after = (delayMs, task) => {
     if (delayMs < 250 || running.signal.aborted) return fast.after(delayMs, task);

@@ -122,7 +122,10 @@ export class ChunkJoiner {
     // Chunks of abandoned attempts are settled along with the message, since nothing else would ever acknowledge them.
     const positions = earlier.map(({ position }) => position).filter((position) => comparePositions(position, entry.position) < 0);
     const payload = joined(earlier.slice(0, positions.length), chunk);
-    if (payload === undefined) return void this.#lost([...positions, entry.position]);
+    if (payload === undefined) {
+      this.#lost([...positions, entry.position]);
+      return undefined;
+    }
     this.#leading.set(positionText(entry.position), { last: entry.position, positions });
     return { entry, redeliveryCount, messagesCount: 1, acknowledgedIndexes: [], message: { ...message, metadata, payload } };
   }

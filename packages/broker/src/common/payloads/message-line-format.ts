@@ -106,7 +106,9 @@ const encryptionKey: Kind<EncryptionKey> = {
   write: ({ key, value, metadata }) => ({ key, value: base64.write(value), metadata: properties.write(metadata) }),
   read: (json) => {
     if (!isObject(json)) return undefined;
-    const [key, value, metadata] = [text.read(json.key), base64.read(json.value), properties.read(json.metadata ?? {})];
+    const key = text.read(json.key);
+    const value = base64.read(json.value);
+    const metadata = properties.read(json.metadata ?? {});
     return key === undefined ? undefined : value && metadata && { key, value, metadata };
   },
 };
@@ -223,7 +225,8 @@ export function decodeMessageLine(line: Json): LineMessage {
       throw new LineFault(`unknown field ${JSON.stringify(name.slice(0, 60))}: remove it or, to publish each line as a payload, use daybook produce`);
     if (known !== undefined && line[name] != null) metadata[known.field] = read(name, known.kind);
   }
-  const [asText, asBytes] = [read('text', text), read('base64', base64)];
+  const asText = read('text', text);
+  const asBytes = read('base64', base64);
   if ((asText === undefined) === (asBytes === undefined)) throw new LineFault('a message needs exactly one of "text" and "base64"');
   return { partition: read('partition', partition), metadata, payload: (asBytes as Buffer | undefined) ?? Buffer.from(asText ?? '') };
 }

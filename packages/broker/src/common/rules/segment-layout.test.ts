@@ -48,7 +48,8 @@ t.test('a segment is readable once all its ancestors are drained, also behind an
 t.test('a layout remembers the latest publish time of all pruned segments', async (t) => {
   let layout = newLayout(1, 0);
   for (let round = 0; round < 100; round++) {
-    const [left, right] = [3 * round + 1, 3 * round + 2];
+    const left = 3 * round + 1;
+    const right = 3 * round + 2;
     layout = after(layout, split(3 * round), merge(left, right));
     for (const id of [3 * round, left, right]) layout = pruned(layout, id, { publishTimeMaxMs: id === 0 ? 5000 : 10 });
   }

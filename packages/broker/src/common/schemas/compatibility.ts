@@ -70,17 +70,20 @@ export async function objectionTo(schema: Schema, versions: readonly Schema[], s
 async function problemOf({ reader, writer }: { reader: Schema; writer: Schema }): Promise<string | undefined> {
   const { type } = reader;
   if (type !== writer.type) return `${writer.type} cannot be read as ${type}`;
-  const [readJson, writtenJson] = [jsonSchemaIn(reader), jsonSchemaIn(writer)];
+  const readJson = jsonSchemaIn(reader);
+  const writtenJson = jsonSchemaIn(writer);
   if (readJson && writtenJson) return readJson.id === writtenJson.id ? undefined : 'the JSON Schemas have different ids';
   // As in Pulsar, a topic may change between the two forms.
   if (readJson || writtenJson) return undefined;
   if (withAvro.has(type)) return readingProblem({ reader: parseAvro(reader.data), writer: parseAvro(writer.data) });
   if (type === 'PROTOBUF_NATIVE') {
-    const [read, written] = [rootMessageOf(reader), rootMessageOf(writer)];
+    const read = rootMessageOf(reader);
+    const written = rootMessageOf(writer);
     return read === written ? undefined : `the message ${written} cannot be read as ${read}`;
   }
   if (type !== 'KEY_VALUE') return undefined;
-  const [read, written] = [partsOf(reader), partsOf(writer)];
+  const read = partsOf(reader);
+  const written = partsOf(writer);
   return (await problemOf({ reader: read.key, writer: written.key })) ?? (await problemOf({ reader: read.value, writer: written.value }));
 }
 

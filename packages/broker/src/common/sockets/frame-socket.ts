@@ -190,7 +190,9 @@ export class FrameSocket {
 
   #flush(): void {
     this.#trimOutput();
-    const [frames, bytes, responseBytes] = [this.#output, this.#turnBytes, this.#turnResponseBytes];
+    const frames = this.#output;
+    const bytes = this.#turnBytes;
+    const responseBytes = this.#turnResponseBytes;
     this.#output = [];
     this.#turnBytes = 0;
     this.#turnResponseBytes = 0;

@@ -114,7 +114,8 @@ t.test('seek, reset and a new subscription → reach the trimmed part of the vie
 
 t.test('a Failover standby → continues where the active consumer stopped', async (t) => {
   const world = await withTrimmedKeys();
-  const [active, standby] = [await world.consumer({ ...compacted, type: 'Failover' }), await world.consumer({ ...compacted, type: 'Failover' })];
+  const active = await world.consumer({ ...compacted, type: 'Failover' });
+  const standby = await world.consumer({ ...compacted, type: 'Failover' });
   t.same(await texts(world, standby), []);
   active.consumer.acknowledge([(await receive(world, active))[2].id], { isCumulative: true });
   active.consumer.close();
@@ -123,7 +124,8 @@ t.test('a Failover standby → continues where the active consumer stopped', asy
 
 t.test('a compaction during a read → ends nobody, and tombstones reach those who may have seen their keys', async (t) => {
   const world = await withTrimmedKeys();
-  const [connected, offline] = [await reader(world), await world.consumer(compacted)];
+  const connected = await reader(world);
+  const offline = await world.consumer(compacted);
   const [seen] = await receive(world, connected, 1);
   offline.consumer.acknowledge([(await receive(world, offline, 1))[0].id]);
   offline.consumer.close();
@@ -230,7 +232,9 @@ t.test('random publishing, compaction, trimming, acknowledgements and failures �
     const world = await TopicWorld.open({ orderedTrackedMax: seed % 3 === 0 ? 2 : undefined }, seed);
     const random = world.queue.random.fork('test');
     const pick = (count) => random.u32() % count;
-    const [truth, table, acknowledged] = [new Map(), new Map(), new Set()];
+    const truth = new Map();
+    const table = new Map();
+    const acknowledged = new Set();
     const apply = (map, text) => (text.endsWith('=') ? map.delete(text.split('=')[0]) : map.set(...text.split('=')));
     let serial = 0;
     const message = () => `k${pick(6)}=${pick(4) === 0 ? '' : serial++}`;
@@ -260,7 +264,8 @@ t.test('random publishing, compaction, trimming, acknowledgements and failures �
       await world.complete(session.consumer.persistAcknowledgements());
       t.equal(session.ended_, undefined);
       await interrupt();
-      [session, held] = [await world.consumer(compacted), []];
+      session = await world.consumer(compacted);
+      held = [];
     };
     const steps = [
       ...[publish, publish, publish, () => compact(world), () => trim(world), () => take(1 + pick(3)), () => take(1 + pick(3))],

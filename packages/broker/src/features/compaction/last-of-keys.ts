@@ -111,7 +111,10 @@ export class LastOfKeys {
     const { message, isReadable } = await this.#keeping.visit(this.#work, compacted, (one) => {
       const isLast = this.#isLast(one) && (one.isTombstone || !replaced?.has(one.key as string));
       visitedCount++;
-      if ((isLast && (!one.isTombstone || this.#hasUnknownKeys)) || this.#deletesOlderValue(one)) return void kept.push(one.index);
+      if ((isLast && (!one.isTombstone || this.#hasUnknownKeys)) || this.#deletesOlderValue(one)) {
+        kept.push(one.index);
+        return;
+      }
       if (!isOld[one.index]) this.removedCount++;
       if ((isLast && isRecent) || this.#mayDeleteOlderValue(one, isRecent, isOld[one.index] === 1)) tombstoneIndexes.push(one.index);
     });
@@ -149,7 +152,9 @@ export class LastOfKeys {
 
 /** Those of the keys whose last message among the entries is a value stored at their time or earlier. An unreadable batch may have any key. */
 export async function keysWithValues(work: Work, entries: AsyncIterable<CompactedEntry>, keys: DeletedKeys): Promise<string[]> {
-  const [deletedMs, found, numbering] = [new Map(keys.map(([key, storedAtMs]) => [key, storedAtMs])), new Set<string>(), new Numbering()];
+  const deletedMs = new Map(keys.map(([key, storedAtMs]) => [key, storedAtMs]));
+  const found = new Set<string>();
+  const numbering = new Numbering();
   for await (const entry of entries) {
     const { message, isReadable } = await numbering.visit(work, entry, ({ key, isTombstone }) => {
       if (key === undefined || !deletedMs.has(key)) return;

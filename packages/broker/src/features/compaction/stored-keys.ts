@@ -37,7 +37,8 @@ export async function keyPage(work: Work, log: ManagedLedger, view: CompactedVie
   const entries = isInView ? entriesOfView(view, own?.after) : entriesOfLog(log, own?.after ?? log.beforeFirst, lastStable(log));
   const numbering = new Numbering();
   const keys: StoredMessageKey[] = [];
-  let [keyBytes, entryBytes] = [0, 0];
+  let keyBytes = 0;
+  let entryBytes = 0;
   for await (const one of entries) {
     const { message } = await numbering.visit(work, one, ({ key, isTombstone, isLeadingChunk }) => {
       if (key === undefined || isLeadingChunk) return;
@@ -65,7 +66,8 @@ export class StoredValues {
   deleted: StoredValue | undefined;
 
   static async in(work: Work, entries: AsyncIterable<CompactedEntry>): Promise<StoredValues> {
-    const [values, numbering] = [new StoredValues(), new Numbering()];
+    const values = new StoredValues();
+    const numbering = new Numbering();
     let keyBytes = 0;
     for await (const one of entries) {
       const value = { position: one.entry.position, storedAtMs: one.entry.stamp?.storedAtMs ?? 0 };
@@ -89,7 +91,8 @@ export class StoredValues {
 
 /** The keys that have a value in the view, each with the time when that was stored. */
 export async function liveKeys(work: Work, view: CompactedView): Promise<Map<string, number>> {
-  const [keys, numbering] = [new Map<string, number>(), new Numbering()];
+  const keys = new Map<string, number>();
+  const numbering = new Numbering();
   for await (const one of entriesOfView(view))
     await numbering.visit(work, one, ({ key, isTombstone }) => {
       if (key !== undefined && !isTombstone) keys.set(key, one.entry.stamp?.storedAtMs ?? 0);

@@ -13,7 +13,8 @@ async function setUp() {
   world.hasDefaultTimeouts = true;
   const { topics } = (await world.broker('one:8080')).broker;
   const load = (name) => world.complete(topics.load(topicName(name), { create: true }));
-  const [source, dead] = [await load('source'), await load('source-s-DLQ')];
+  const source = await load('source');
+  const dead = await load('source-s-DLQ');
   const session = await world.consumer(source, { negativeAckDelayMs: 0, deadLetters: { maxRedeliverCount: 0, topic: dead.name } });
   await world.publish(await world.producer(source), encodeMessage(message));
   await world.settle();

@@ -159,7 +159,11 @@ export class Redrive {
     const { host, name, log } = this.#parts;
     const source = this.#sourceOf(job.request);
     const mover = new MessageMover({
-      ...{ sender: { topicName: name.full }, letterbox: host.letterbox, log, cursor: this.#cursor, stop },
+      sender: { topicName: name.full },
+      letterbox: host.letterbox,
+      log,
+      cursor: this.#cursor,
+      stop,
       work: this.#work,
       isWanted: (position) => !source.isAcknowledged(position),
       moved: (positions) => this.#acknowledge(positions),

@@ -97,8 +97,15 @@ export class OutboundSession implements RemoteListener {
       }
       const { type: markerType, payload } = waiting.marker;
       const metadata = {
-        ...{ producerName: 'pulsar.marker', sequenceId: 0n, publishTimeMs: Math.floor(clock.wallMs()), markerType },
-        ...{ replicatedFrom: clusterName, replicateTo: [this.#cluster], properties: [], encryptionKeys: [], compactedBatchIndexes: [] },
+        producerName: 'pulsar.marker',
+        sequenceId: 0n,
+        publishTimeMs: Math.floor(clock.wallMs()),
+        markerType,
+        replicatedFrom: clusterName,
+        replicateTo: [this.#cluster],
+        properties: [],
+        encryptionKeys: [],
+        compactedBatchIndexes: [],
       };
       this.#sentMarkers.push({ entriesBefore: this.#confirmedCount + this.entries.length, done: waiting.done });
       this.producer?.send({ parts: [encodeMessage({ metadata, payload })], position: undefined, messagesCount: 1, isChunk: false });
@@ -106,7 +113,10 @@ export class OutboundSession implements RemoteListener {
   }
 
   confirmed(isKnownPosition: boolean): void {
-    if (this.#isMarkerOldest) return void this.#sentMarkers.shift()?.done(true);
+    if (this.#isMarkerOldest) {
+      this.#sentMarkers.shift()?.done(true);
+      return;
+    }
     const entry = this.entries.shift();
     if (entry === undefined) return;
     this.#confirmedCount++;

@@ -41,7 +41,10 @@ export class RemoteTopics {
     const { directory, partitionedTopics, settings } = this.#parts.broker;
     const whole = partitionedTopicOf(name);
     const topic = await partitionedTopics.find(whole);
-    if (topic?.layout !== undefined) return void (await this.segmentsFor(cluster, partitionOf(whole, topic.layout.nextSegmentId)));
+    if (topic?.layout !== undefined) {
+      await this.segmentsFor(cluster, partitionOf(whole, topic.layout.nextSegmentId));
+      return;
+    }
     if (topic === undefined || topic.isDeleting || !(await settings.isEnabled('createTopicToRemoteClusterForReplication'))) return;
     const record = await directory.cluster(cluster);
     if (record === undefined) throw remoteErrors.CLUSTER_INVALID(cluster, 'it does not exist');

@@ -121,7 +121,10 @@ export class ReplicatedSubscriptions implements MarkerListener {
     for (const cluster of this.#responding) if (!replicators.get(cluster)?.isConnected) this.#responding.delete(cluster);
     const replicated = replicators.size === 0 ? [] : this.#replicated();
     if (replicated.length > 0 || this.#taker.owesResponses) this.wake();
-    if (replicated.length === 0) return void this.#taker.reset();
+    if (replicated.length === 0) {
+      this.#taker.reset();
+      return;
+    }
     this.#snapshots ??= new StoredSnapshots(this.#parts);
     if (!this.#snapshots.isReady) return;
     // Every second tick, also if a timer fires a little early.

@@ -66,7 +66,10 @@ export class SnapshotTaker {
   /** Starts a snapshot if a message was stored or replicated since the last one, here or remotely, or that one seems lost. */
   request(intervalMs: number): void {
     const { clock, random, replicators } = this.#parts;
-    if (![...replicators.values()].every(({ isConnected }) => isConnected)) return void this.reset();
+    if (![...replicators.values()].every(({ isConnected }) => isConnected)) {
+      this.reset();
+      return;
+    }
     const nowMs = clock.monoMs();
     const progress = this.#progress;
     const last = this.#last;
@@ -98,7 +101,10 @@ export class SnapshotTaker {
     this.#askedSinceMs.delete(answer.cluster);
     const step = this.#requests.answered(id, answer);
     if (step === undefined) return undefined;
-    if ('nextRoundId' in step) return void this.#sendRequests(step.nextRoundId);
+    if ('nextRoundId' in step) {
+      this.#sendRequests(step.nextRoundId);
+      return undefined;
+    }
     if (this.#last !== undefined && id.startsWith(this.#last.id)) this.#last.isComplete = true;
     const { clock, log } = this.#parts;
     return { takenMs: clock.wallMs(), local: log.lastConfirmed, remotes: step.remotes };
@@ -110,7 +116,10 @@ export class SnapshotTaker {
     const replicator = replicators.get(cluster);
     this.#unanswered.delete(cluster);
     if (replicator === undefined) return;
-    if (!replicator.isConnected || this.#responsesWaitingCount >= responsesWaitingMax) return void this.#unanswered.set(cluster, snapshotId);
+    if (!replicator.isConnected || this.#responsesWaitingCount >= responsesWaitingMax) {
+      this.#unanswered.set(cluster, snapshotId);
+      return;
+    }
     if (replicators.size > 1 && !snapshotId.startsWith(repeatPrefix)) this.#hasRemoteProgress = true;
     const position = lastStable(log);
     const response: SubscriptionMarker = {

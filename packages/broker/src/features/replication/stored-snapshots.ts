@@ -32,7 +32,10 @@ export class StoredSnapshots {
   }
 
   add(snapshot: Snapshot, keptFrom: Position | undefined): void {
-    if (this.#stateLog === undefined || this.#hasFailed) return void this.history.apply({ snapshot, keptFrom });
+    if (this.#stateLog === undefined || this.#hasFailed) {
+      this.history.apply({ snapshot, keptFrom });
+      return;
+    }
     this.#stateLog.add({ snapshot, keptFrom });
     void this.#stateLog.flush();
   }

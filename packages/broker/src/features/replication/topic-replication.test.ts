@@ -39,7 +39,8 @@ t.test('partitions, batches and chunks, set through a second broker → nothing 
   await a.publish('parts-partition-0', batch, ...chunks);
   await a.publish('parts-partition-1', 'second');
   for (const index of [0, 1]) await a.reaches(`parts-partition-${index}`, 'b');
-  const [sent, received] = [(await a.stored('parts-partition-0')).slice(1), await b.stored('parts-partition-0')];
+  const sent = (await a.stored('parts-partition-0')).slice(1);
+  const received = await b.stored('parts-partition-0');
   t.same(
     received.map(({ metadata: { replicatedFrom, ...metadata } }) => ({ ...metadata, properties: [] })),
     sent.map(({ metadata }) => metadata),
@@ -131,7 +132,8 @@ t.test('TLS and tokens: each wrong setting is the cause shown, without the secre
     authenticationPlugin: 'org.apache.pulsar.client.impl.auth.AuthenticationToken',
     authenticationParameters,
   });
-  const [token, stranger] = [await tokenOf('root'), await tokenOf('stranger')];
+  const token = await tokenOf('root');
+  const stranger = await tokenOf('stranger');
   writeFileSync(authority.file('token'), `${token}\n`);
   const certified = { brokerClientCertificateFilePath: authority.file('root.pem'), brokerClientKeyFilePath: authority.file('root.key') };
   await a.replicateTo('b');

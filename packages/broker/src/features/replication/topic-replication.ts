@@ -269,8 +269,10 @@ export class TopicReplication implements TopicFeature {
   async #drop(replicator: TopicReplicator, postponed: Set<string>): Promise<void> {
     const { remoteCluster: cluster, cursor } = replicator;
     const stored = await this.#host.storedRemotes(this.#topic.name, this.#log.properties);
-    if (this.#isClosed || this.#policies.remotes?.includes(cluster) !== false || stored?.includes(cluster) !== false)
-      return void postponed.add(cluster);
+    if (this.#isClosed || this.#policies.remotes?.includes(cluster) !== false || stored?.includes(cluster) !== false) {
+      postponed.add(cluster);
+      return;
+    }
     const { backlog } = cursor;
     replicator.close();
     this.#replicators.delete(cluster);

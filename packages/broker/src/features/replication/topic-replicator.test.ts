@@ -26,7 +26,11 @@ async function setUp({ config = {}, remotes = ['b'], bucket = undefined } = {}) 
   Object.assign(world, { remoteLink: remote, bucket, config: { clusterName: 'a', ...config } });
   const first = await world.broker('one:8080', {}, metrics);
   const site = {
-    ...{ world, remote, metrics, first, broker: first.broker },
+    world,
+    remote,
+    metrics,
+    first,
+    broker: first.broker,
     topic: await world.complete(first.broker.topics.load(name, { create: true })),
     get replicator() {
       return site.topic.replication.replicators.get('b');
@@ -224,7 +228,8 @@ t.test('transactions: only committed messages cross, as ordinary ones', async (t
   const { world, broker, remote } = site;
   const call = (method, body) => world.complete(broker.transactions.call(coordinatorOf('0:0'), method, body));
   await world.complete(broker.transactions.coordinatorsCount());
-  const [kept, undone] = [await call('begin', {}), await call('begin', {})];
+  const kept = await call('begin', {});
+  const undone = await call('begin', {});
   await site.publish('m0', inTransaction(entry('m1'), transactionIdParts(kept)), inTransaction(entry('no'), transactionIdParts(undone)), 'm2');
   t.same([remote.texts, site.status.cause.code], [['m0'], 'open-transaction']);
   await call('end', { id: undone, outcome: 'aborted' });

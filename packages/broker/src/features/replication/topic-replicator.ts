@@ -163,7 +163,8 @@ export class TopicReplicator implements Replicator, SessionOwner {
       const fields = { topic: topic.full, cluster: this.remoteCluster, position: positionText(entry.position) };
       host.logger.warn(fields, 'the remote cluster took a new entry for a duplicate: sending it under a new producer name');
       this.#incarnation.renew();
-      return void this.#endSession();
+      this.#endSession();
+      return;
     }
     this.sent.add(recentMonoMs(host.clock), entry.messagesCount, entry.bytes);
     this.#oldestMs = entry.storedAtMs;

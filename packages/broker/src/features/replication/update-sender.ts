@@ -61,7 +61,8 @@ export class UpdateSender {
     const { log, snapshotIntervalMs } = this.#parts;
     const { markDelete } = this.#subscription.cursor;
     const hasPassed = (position: Position): boolean => this.#subscription.hasPassed(position);
-    const [passed, next] = [history.newestPassed(hasPassed), history.oldestAhead(hasPassed)];
+    const passed = history.newestPassed(hasPassed);
+    const next = history.oldestAhead(hasPassed);
     const isAtStart = log.lastTrimmed === undefined && log.countBetween(log.beforeFirst, markDelete) === 0;
     const isBeyondPassed = passed === undefined ? !isAtStart : log.countBetween(passed.local, markDelete) > 0;
     const isWide = passed === undefined || (next?.takenMs ?? 0) - passed.takenMs > gapIntervalsMin * snapshotIntervalMs;
@@ -93,7 +94,10 @@ export class UpdateSender {
   #sendTo(replicator: Replicator, { passed, next, unconsumed }: Progress): void {
     const { remoteCluster: cluster, isConnected } = replicator;
     // A cluster that has crashed may have lost the last update after confirming it.
-    if (!isConnected) return void this.#sent.delete(cluster);
+    if (!isConnected) {
+      this.#sent.delete(cluster);
+      return;
+    }
     const { name, cursor, replicationRole } = this.#subscription;
     const positionIn = (snapshot: Snapshot | undefined): ClusterPosition | undefined =>
       snapshot?.remotes.find((remote) => remote.cluster === cluster);

@@ -56,7 +56,8 @@ t.test('random publishes, transactions, reconnects and unloads → each filter g
     const world = await keeping(seed);
     const random = world.queue.random.fork('test');
     const clients = testFilters.map((filter, index) => new Client(world, filter, index + seed));
-    const [all, aborted] = [[], new Set<string>()];
+    const all = [];
+    const aborted = new Set<string>();
     const visibility = { heldFrom: undefined, aborted: { has: (position) => aborted.has(positionText(position)), after: () => [] } };
     const append = async (count: number) => {
       const entries = range(count).map(() => randomEntry(random));
@@ -84,7 +85,8 @@ t.test('random publishes, transactions, reconnects and unloads → each filter g
     await append(200);
     for (const client of clients) await client.connect();
     for (let round = 0; round < 60; round++) {
-      const [action, client] = [below(random, 20), clients[below(random, clients.length)]];
+      const action = below(random, 20);
+      const client = clients[below(random, clients.length)];
       if (action < 6) await append(1 + below(random, 60));
       else if (action < 13) client.acknowledge();
       else if (action < 16) await client.connect();
@@ -138,7 +140,8 @@ t.test('a reader that resumes before trimmed messages is told of a gap only if i
   await world.complete(world.log.roll());
   await world.complete(world.log.trim({ isForced: true }));
   await publish(world, [single(keyed('quiet')), single(keyed('busy'))]);
-  const [quiet, busy] = [await reader('quiet', after(start)), await reader('busy', after(start))];
+  const quiet = await reader('quiet', after(start));
+  const busy = await reader('busy', after(start));
   t.same([quiet.gapsCount, quiet.deliveries.length, busy.gapsCount, busy.deliveries.length], [0, 1, 1, 1]);
 });
 

@@ -256,12 +256,18 @@ export class Subscription implements ConsumerOwner, ListedSubscription {
   acknowledgeUpTo(consumer: Consumer, position: MessageIds): void {
     if (this.#isClosed || !this.#isOwn(position)) return;
     const held = consumer.worker && this.#progress.heldUpTo(consumer, position);
-    if (held !== undefined) return void this.acknowledge(consumer, held);
+    if (held !== undefined) {
+      this.acknowledge(consumer, held);
+      return;
+    }
     const apply = (): void => {
       const count = this.#passDelivered(position);
       if (count > 0) this.#countAcknowledged(count, consumer.traffics);
     };
-    if (!this.cursor.isDurable || !UnreadCumulativeAcks.mayHaveChunks(this.#parts, this.#loop.reader.position, position)) return void apply();
+    if (!this.cursor.isDurable || !UnreadCumulativeAcks.mayHaveChunks(this.#parts, this.#loop.reader.position, position)) {
+      apply();
+      return;
+    }
     this.#unreadAcks ??= new UnreadCumulativeAcks(this.#parts, this.#deliveries);
     this.#unreadAcks.add(position, apply);
   }

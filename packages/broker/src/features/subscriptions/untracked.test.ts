@@ -28,7 +28,8 @@ for (const type of ['Exclusive', 'Failover'] as const) {
 t.test('Exclusive with key ranges → gets the keys of its ranges, and leaves the others to the next consumer', async (t) => {
   const world = await TopicWorld.open();
   await world.publishMessages(...[...'abcdefgh'].map((key) => ({ key, text: key })));
-  const [low, high] = [[{ first: 0, last: 32_767 }], [{ first: 32_768, last: 65_535 }]];
+  const low = [{ first: 0, last: 32_767 }];
+  const high = [{ first: 32_768, last: 65_535 }];
   const reader = await world.consumer({ type: 'Exclusive', subscription: 'r', isDurable: false, keyRanges: low });
   reader.ack(...reader.texts);
   t.same([reader.texts.join(''), reader.consumer.hasPassed(world.topic.lastPosition)], ['abde', true], 'as in Pulsar 4.0.8');

@@ -62,7 +62,9 @@ t.test('permissions, here of the anonymous role → checked on every request, an
 t.test('a token expires → the connection lives on only with a new one for the same role', async (t) => {
   const { open } = await started(t);
   const token = by('token', await tokenOf('root', { exp: Math.ceil(Date.now() / 1000) + 3 }));
-  const [renewing, changing, old] = [open(), open(), open()];
+  const renewing = open();
+  const changing = open();
+  const old = open();
   await Promise.all([renewing, changing, old].map((client) => client.connect({ ...token, featureFlags: { supportsAuthRefresh: client !== old } })));
   for (const [client, role] of [
     [renewing, 'root'],

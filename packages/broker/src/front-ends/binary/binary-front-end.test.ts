@@ -68,7 +68,8 @@ t.test('protocol violations → close that connection only', async (t) => {
 
 t.test('a consumer that never reads → bounded memory, and it gets everything once it does', async (t) => {
   const { open, broker } = await started(t);
-  const [sender, stuck] = [await open(), await open()];
+  const sender = await open();
+  const stuck = await open();
   await stuck.ask('SUBSCRIBE', consumer);
   stuck.send('FLOW', { consumerId: 1n, messagePermits: 1_000_000 });
   stuck.socket.pause();
@@ -109,7 +110,8 @@ t.test('a silent client → is pinged, then disconnected', async (t) => {
 
 t.test('a silent client → loses its exclusive place to a newcomer', async (t) => {
   const { open } = await started(t);
-  const [silent, newcomer] = [await open(), await open()];
+  const silent = await open();
+  const newcomer = await open();
   await silent.ask('SUBSCRIBE', consumer);
   t.match(await newcomer.ask('SUBSCRIBE', consumer), { type: 'SUCCESS' });
   await silent.closed;

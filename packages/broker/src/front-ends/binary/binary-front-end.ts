@@ -92,7 +92,10 @@ export class BinaryFrontEnd {
   }
 
   #add(arrival: Arrival): void {
-    if (this.#isClosed) return void arrival.socket.destroy();
+    if (this.#isClosed) {
+      arrival.socket.destroy();
+      return;
+    }
     const connection = new Connection(this.#parts, arrival);
     this.#connections.add(connection);
     arrival.socket.once('close', () => this.#connections.delete(connection));

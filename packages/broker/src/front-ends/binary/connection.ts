@@ -221,7 +221,10 @@ export class Connection implements Peer, FrameHandler {
     if ((command.originalPrincipal || command.originalAuthData) && identity.role !== undefined)
       throw new Rejection('AuthorizationError', 'Proxy roles are not supported: connect to a broker');
     const onward = isRelayed ? undefined : await openRelay(this.parts, command, identity, this.caller);
-    if (this.#state === 'closed') return void onward?.destroy();
+    if (this.#state === 'closed') {
+      onward?.destroy();
+      return;
+    }
     if (onward !== undefined) {
       this.#state = 'relayed';
       this.#relay = relay(socket, this.socket.detach(), onward, this.parts.clock);

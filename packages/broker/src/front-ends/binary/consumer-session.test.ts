@@ -159,7 +159,8 @@ t.test('a seek on a non-durable subscription → moves all consumers, and reconn
   for (const hasPrefetched of [true, false]) {
     const { ids, subscribe } = await started(t, batchOf(1), batchOf(1));
     const transient = { subscription: 'live', durable: false, startMessageId: ids[1] };
-    const [seeker, other] = [await subscribe(transient), await subscribe(transient)];
+    const seeker = await subscribe(transient);
+    const other = await subscribe(transient);
     if (hasPrefetched) await flow(other);
     t.equal((await seeker.ask('SEEK', { consumerId: 1n, requestId: 2n, messageId: { ledgerId: -1, entryId: -1 } })).type, 'CLOSE_CONSUMER');
     if (hasPrefetched) {

@@ -425,7 +425,10 @@ async function subscribeOptions(peer: Peer, topic: Topic, command: Command<'SUBS
   if (rollbackS > 0) initial = await topic.storage.startOf({ publishTimeMs: peer.parts.clock.wallMs() - rollbackS * 1000 });
   else if (!isDurable && startMessageId !== undefined) initial = startAt({ ...startMessageId, ackSet: undefined });
   return {
-    ...{ subscription: command.subscription, type, isDurable, initial },
+    subscription: command.subscription,
+    type,
+    isDurable,
+    initial,
     ...(entryBuckets === undefined ? { keyRanges } : { entryBuckets }),
     consumerName: command.consumerName || undefined,
     priorityLevel: command.priorityLevel ?? 0,

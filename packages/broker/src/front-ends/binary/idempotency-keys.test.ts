@@ -84,7 +84,8 @@ t.test('the first key of a topic follows many compressed batches → its repeat 
 
 t.test('large compressed batches → a key holds up to 1 MiB and is refused above, where a batch without keys is stored', async (t) => {
   const { send } = await setUp(t);
-  const [large, tooLarge] = ['x'.repeat(500_000), 'x'.repeat(2_000_000)];
+  const large = 'x'.repeat(500_000);
+  const tooLarge = 'x'.repeat(2_000_000);
   const id = await send(batch(['k1', large], 'ZLIB'));
   t.equal(await send(single('k1')), id);
   t.match(await send(batch(['k2', tooLarge], 'ZLIB')), /cannot be read in a batch of more than 1048576 bytes/);

@@ -32,7 +32,8 @@ async function started(t: Test, options: UnderTestOptions = {}) {
 t.test('replication markers → confirmed in their turn, never delivered, and unknown to deduplication', async (t) => {
   const { open, errors } = await started(t, { config: { brokerDeduplicationEnabled: true } });
   for (const topic of ['t', 'non-persistent://public/default/t']) {
-    const [client, reader] = [await open(), await open()];
+    const client = await open();
+    const reader = await open();
     await reader.ask('SUBSCRIBE', { ...consumer, topic });
     reader.send('FLOW', { consumerId: 1n, messagePermits: 10 });
     await reader.ask('PING', {});
@@ -50,7 +51,8 @@ t.test('replication markers → confirmed in their turn, never delivered, and un
 
 t.test('a producer that is closed before it joins its topic → fences no other producer', async (t) => {
   const { open } = await started(t);
-  const [holder, client] = [await open(), await open()];
+  const holder = await open();
+  const client = await open();
   await holder.ask('PRODUCER', { ...producer, producerName: 'p' });
   client.socket.cork();
   client.send('PRODUCER', { ...producer, producerAccessMode: 'ExclusiveWithFencing' });
@@ -145,7 +147,8 @@ t.test('frames of many sizes from several connections, which share their input m
   const { open, errors } = await started(t);
   const sizes = [10, 40_000, 65_500, 3, 130_000, 131_000, 700, 1_100_000, 33_000, 130_500];
   const run = async (topic: string, id: number) => {
-    const [client, reader] = [await open(), await open()];
+    const client = await open();
+    const reader = await open();
     const schema = {
       name: '',
       type: 'AVRO',

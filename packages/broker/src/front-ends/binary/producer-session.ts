@@ -135,7 +135,10 @@ export class BinaryProducer implements ProducerSession {
   send(command: Command<'SEND'>, given: Buffer): void {
     const producer = this.#producer;
     if (producer === undefined || this.#whenDrained !== undefined) return;
-    if (this.#sealed !== undefined) return void this.#refuseAsSealed(command);
+    if (this.#sealed !== undefined) {
+      this.#refuseAsSealed(command);
+      return;
+    }
     let failure: Failure | undefined;
     let answered = command;
     try {
@@ -143,12 +146,24 @@ export class BinaryProducer implements ProducerSession {
       producer.publish(entry, facts);
       if (this.#isNamedReplicator && this.#peer.expectsSourcePositions) answered = withReplicatorIds(command, facts);
     } catch (error) {
-      if (this.#isSealedBy(error)) return void this.#refuseAsSealed(command);
+      if (this.#isSealedBy(error)) {
+        this.#refuseAsSealed(command);
+        return;
+      }
       auditRefusal(this.#peer, 'send', error, { topic: this.#topic });
-      if (reportedOnReconnect.some((row) => row.is(error))) return void this.#dismiss();
+      if (reportedOnReconnect.some((row) => row.is(error))) {
+        this.#dismiss();
+        return;
+      }
       failure = this.#sendFailure(error);
-      if (this.#isNamedReplicator) return void this.#stopReplicator(command, failure);
-      if (this.#defers(failure)) return void this.#dismiss();
+      if (this.#isNamedReplicator) {
+        this.#stopReplicator(command, failure);
+        return;
+      }
+      if (this.#defers(failure)) {
+        this.#dismiss();
+        return;
+      }
     }
     this.#pending.push({ command: answered, failure });
     if (failure !== undefined) this.#respond(undefined, 0);
@@ -194,8 +209,10 @@ export class BinaryProducer implements ProducerSession {
     const isSealed = this.#isSealedBy(error);
     if (!isSealed) auditRefusal(this.#peer, 'send', error, { topic: this.#topic });
     const oldest = this.#pending.first;
-    if (oldest === undefined || this.#isNamedReplicator || !(isSealed || isTransactionRefusal(error) || topicErrors.MESSAGE_INVALID.is(error)))
-      return void this.ended();
+    if (oldest === undefined || this.#isNamedReplicator || !(isSealed || isTransactionRefusal(error) || topicErrors.MESSAGE_INVALID.is(error))) {
+      this.ended();
+      return;
+    }
     oldest.failure = this.#sendFailure(error);
     // The sends behind a refused transaction have not reached the topic yet.
     if (this.#defers(oldest.failure)) this.ended();

@@ -67,7 +67,8 @@ t.test('authorisation → a registered cluster, and a superuser or one of its ro
     await client.ask('CLOSE_PRODUCER', producer);
   }
   t.has(await (await open('ungranted')).ask('PRODUCER', producer), { command: { error: 'AuthorizationError' } });
-  const [replicator, plain] = [await open('from-a'), await open('app')];
+  const replicator = await open('from-a');
+  const plain = await open('app');
   for (const client of [replicator, plain]) await client.ask('PRODUCER', producer);
   t.equal((await replicator.ask('SEND', send, replicatedEntry('7:0'))).type, 'SEND_RECEIPT');
   await admin('POST', 'clusters/a', { replicatorRoles: ['app'] });

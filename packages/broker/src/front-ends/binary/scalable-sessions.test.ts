@@ -79,7 +79,9 @@ t.test('no client gets around the layout', async (t) => {
 
 t.test('sealing: the layout waits until the producer has handled its receipts, and later sends get SEND_ERROR', async (t) => {
   const { owner, other, connect, call } = await shop(t);
-  const [producer, session, late] = [await connect(owner), await connect(other), await connect(owner)];
+  const producer = await connect(owner);
+  const session = await connect(other);
+  const late = await connect(owner);
   await session.ask('SCALABLE_TOPIC_LOOKUP');
   await producer.ask('PRODUCER', { topic: root });
   t.match(await producer.ask('SEND', { sequenceId: 0n }, entry()), { messageId: { entryId: 0 } });
@@ -103,7 +105,8 @@ t.test('sealing: the layout waits until the producer has handled its receipts, a
 
 t.test('sealing: producers learn of it only once the new layout is stored', async (t) => {
   const { owner, other, connect, call } = await shop(t);
-  const [producer, late] = [await connect(owner), await connect(owner)];
+  const producer = await connect(owner);
+  const late = await connect(owner);
   // The controller would repair the layout.
   for (const { broker } of [owner, other]) t.capture(broker.scalableTopics.autoScaler, 'evaluate');
   await producer.ask('PRODUCER', { topic: root });
@@ -127,7 +130,9 @@ t.test('sealing: producers learn of it only once the new layout is stored', asyn
 
 t.test('stream consumers on two brokers: children follow the drained parent, and a name outlasts its connection', async (t) => {
   const { owner, other, connect, call } = await shop(t, { scalableTopicAutoScaleEnabled: false });
-  const [a, b, data] = [await connect(other), await connect(owner), await connect(owner)];
+  const a = await connect(other);
+  const b = await connect(owner);
+  const data = await connect(owner);
   t.match(await a.join('a'), { assignment: { segments: [{ segmentTopic: root, bucketRanges: undefined }] } });
   t.match(await b.join('a'), { error: 'ConsumerBusy' });
   t.match(await b.join('b', { consumerType: 'CHECKPOINT' }), { error: 'ConsumerBusy' });
@@ -152,7 +157,8 @@ t.test('stream consumers on two brokers: children follow the drained parent, and
 
 t.test('a stream consumer whose last acknowledgement was lost → it is told to reopen the sealed segment, and reaches the children', async (t) => {
   const { owner, other, connect, call } = await shop(t, { scalableTopicAutoScaleEnabled: false });
-  const [member, data] = [await connect(other), await connect(owner)];
+  const member = await connect(other);
+  const data = await connect(owner);
   await member.join('a');
   await call('PUT', `${route}/subscriptions/s`);
   await data.ask('PRODUCER', { topic: root });
@@ -204,7 +210,8 @@ async function moveController(from, to) {
 t.test('a controller moves → its members keep their connections and segments, and follow the next one', async (t) => {
   const { owner, other, connect, call } = await shop(t, { scalableTopicAutoScaleEnabled: false, scalableTopicConsumerSessionGracePeriodSeconds: 4 });
   await call('POST', `${route}/split/0`);
-  const [a, b] = [await connect(owner), await connect(other)];
+  const a = await connect(owner);
+  const b = await connect(other);
   await a.join('a', { consumerType: 'CHECKPOINT' });
   await b.join('b', { consumerType: 'CHECKPOINT' });
   await a.next();
@@ -263,7 +270,9 @@ for (const [obstacle, cause] of Object.entries(obstacles)) {
 t.test('watches of a namespace and of the coordinators; a revocation ends every session', async (t) => {
   const { other, connect, call } = await shop(t);
   await call('POST', 'namespaces/acme/shop/permissions/reader', ['consume']);
-  const [watch, layout, member] = [await connect(other, 'reader'), await connect(other, 'reader'), await connect(other, 'reader')];
+  const watch = await connect(other, 'reader');
+  const layout = await connect(other, 'reader');
+  const member = await connect(other, 'reader');
   const filter = { namespace: 'acme/shop', propertyFilters: [{ key: 'team', value: 'red' }] };
   t.match(await (await connect(other, 'stranger')).ask('WATCH_SCALABLE_TOPICS', filter), { error: 'AuthorizationError' });
   t.same((await watch.ask('WATCH_SCALABLE_TOPICS', filter)).snapshot.topics, undefined);
@@ -284,7 +293,9 @@ t.test('watches of a namespace and of the coordinators; a revocation ends every 
 
 t.test('a bucket moves to a new consumer only after its entries are acknowledged', async (t) => {
   const { owner, connect } = await shop(t);
-  const [producer, a, b] = [await connect(owner), await connect(owner), await connect(owner)];
+  const producer = await connect(owner);
+  const a = await connect(owner);
+  const b = await connect(owner);
   const subscribe = ({ ask }, middle, end = 65_535) => {
     const hashRanges = [
       { start: 0, end: middle },
@@ -319,7 +330,8 @@ t.test('migration: refused for classic clients and replicated topics, and the ol
   await call('PUT', 'clusters/far', { serviceUrl: `http://${owner.base}`, brokerServiceUrl: owner.frontEnd.binary.urls.brokerServiceUrl });
   await call('POST', 'tenants/acme', { adminRoles: ['admin'], allowedClusters: ['standalone', 'far'] });
   await owner.broker.partitionedTopics.setPolicy(parseTopicName('acme/shop/geo'), 'replication_clusters', ['standalone', 'far']);
-  const [classic, session] = [await connect(owner), await connect(owner)];
+  const classic = await connect(owner);
+  const session = await connect(owner);
   const partition = { topic: 'persistent://acme/shop/old-partition-1' };
   await classic.ask('PRODUCER', partition);
   await session.ask('SCALABLE_TOPIC_LOOKUP', { topic: 'acme/shop/old' });

@@ -12,7 +12,8 @@ t.test('transactions belong to their role, store a resend once, and refuse late 
     await client.connect({ authMethodName: 'token', authData: Buffer.from(await tokenOf(role)) });
     return client;
   };
-  const [owner, stranger] = [await connect('root'), await connect('stranger')];
+  const owner = await connect('root');
+  const stranger = await connect('stranger');
   const ask = async (client, type, command) => (await client.ask(type, { requestId: 1n, ...command })).command;
   t.match(await ask(stranger, 'PARTITIONED_METADATA', { topic: 'persistent://pulsar/system/transaction_coordinator_assign' }), { partitions: 1 });
   const id = await ask(owner, 'NEW_TXN', {});

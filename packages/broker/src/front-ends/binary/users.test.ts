@@ -48,7 +48,8 @@ async function publish(client: RawClient, entry: Buffer) {
 
 t.test("a compressed batch with others' messages → no byte of them reaches the user", async (t) => {
   const { connect } = await setUp(t);
-  const [root, alice] = [await connect('root'), await connect('alice')];
+  const root = await connect('root');
+  const alice = await connect('alice');
   await alice.ask('SUBSCRIBE', { ...subscribe, subscription: 'alice', subscriptionProperties: [{ key: 'daybook.filter', value: 'key EXISTS' }] });
   await publish(root, batchOf(['bob', 'bob']));
   await publish(root, batchOf(['bob', 'alice'], { encryptionKeys: [{ key: 'k', value: Buffer.from('bob'), metadata: [] }] }));
@@ -67,7 +68,8 @@ t.test("a compressed batch with others' messages → no byte of them reaches the
 t.test("stampSender and a user's compressed batch → its name and producer, whatever it claims", async (t) => {
   const { connect, call } = await setUp(t);
   await call('POST', 'namespaces/public/default/stampSender', 'true');
-  const [root, alice] = [await connect('root'), await connect('alice')];
+  const root = await connect('root');
+  const alice = await connect('alice');
   await root.ask('SUBSCRIBE', { ...subscribe, subscription: 's' });
   t.match(await publish(alice, batchOf(['a', 'b'])), { type: 'SEND_RECEIPT' });
   const message = decodeMessage((await root.ask('FLOW', { consumerId: 1n, messagePermits: 10 })).payload);
@@ -82,7 +84,8 @@ t.test("stampSender and a user's compressed batch → its name and producer, wha
 
 t.test('a claimed sender without stampSender → removed from small and large batches, in order', async (t) => {
   const { connect } = await setUp(t);
-  const [reader, root] = [await connect('root'), await connect('root')];
+  const reader = await connect('root');
+  const root = await connect('root');
   await reader.ask('SUBSCRIBE', { ...subscribe, subscription: 's' });
   await root.ask('PRODUCER', { ...ids, topic });
   const batches = [['large'.padEnd(100_000), 'b'], ['c']];
@@ -123,7 +126,8 @@ t.test('a user over the binary protocol → readers, but no listing, statistics,
 
 t.test("a topic of a client's dead-letter producer → a user's pattern allows neither consuming nor producing", async (t) => {
   const { connect, call } = await setUp(t);
-  const [root, alice] = [await connect('root'), await connect('alice')];
+  const root = await connect('root');
+  const alice = await connect('alice');
   const [letters, room] = ['room-failed', 'room-1'].map((name) => `persistent://public/default/${name}`);
   await call('PUT', 'persistent/public/default/room-1');
   await root.ask('PRODUCER', { ...ids, topic: letters, producerName: 'room-1-worker-abc-DLQ' });

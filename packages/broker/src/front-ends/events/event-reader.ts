@@ -147,7 +147,10 @@ export class EventReader extends DeliveryWriter implements ConsumerClient {
 
   #drained(): void {
     this.#sendPassed();
-    if (!this.#isAtEnd) return void this.consumer.writable();
+    if (!this.#isAtEnd) {
+      this.consumer.writable();
+      return;
+    }
     if (!this.#queue.isEmpty || this.#idsMax === 0) return;
     this.#stream.send(`event: end\nid: ${endId}\ndata: {}\n\n`);
     this.#stream.end();

@@ -121,7 +121,10 @@ export class EventStream implements UserConnection {
       this.#unwritten = this.#unwritten.slice(pieceBytes);
     }
     this.#charge(this.#unwritten.length + (this.#isFull ? response.writableLength : 0));
-    if (this.isEnded) return void this.#finish(response);
+    if (this.isEnded) {
+      this.#finish(response);
+      return;
+    }
     if (this.#unwritten !== '') return;
     this.reader?.written();
     if (!this.#isWriteRefused) return;

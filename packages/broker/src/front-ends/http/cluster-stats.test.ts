@@ -12,7 +12,8 @@ const stats = '/admin/v2/broker-stats/cluster';
 
 t.test('two brokers, each with topics → any of them tells of all; one falls silent → the rest is told, with its name', async (t) => {
   const cluster = new TestCluster();
-  const [first, second] = [await frontEndUnderTest(t, { cluster }), await frontEndUnderTest(t, { cluster })];
+  const first = await frontEndUnderTest(t, { cluster });
+  const second = await frontEndUnderTest(t, { cluster });
   // By its hash each bundle may go to either: then one of them might have nothing.
   for (const [index, { broker }] of [first, second].entries()) {
     const bundle = ['0x00000000_0x40000000', '0x40000000_0x80000000'][index];
@@ -88,7 +89,8 @@ t.test('files of the console → with types, kept by browsers when they cannot c
   });
   const script = /src="\.([^"]+\.js)"/.exec(page.text)?.[1] ?? '';
   t.match(Object.fromEntries((await get(script)).headers), { 'content-type': /^text\/javascript/, 'cache-control': /immutable/ });
-  const [plain, compressed] = [await get(script), await get(script, { 'accept-encoding': 'gzip' })];
+  const plain = await get(script);
+  const compressed = await get(script, { 'accept-encoding': 'gzip' });
   t.ok(Number(compressed.headers.get('content-length')) < Number(plain.headers.get('content-length')) / 2);
   t.equal((await get('/console/../package.json')).status, 404);
   t.equal((await get('/console/assets/none.js')).status, 404);

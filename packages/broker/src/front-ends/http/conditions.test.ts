@@ -78,7 +78,8 @@ t.test('If-Match on any policy that can be set → checked; on a bundle, whose p
 t.test('concurrent changes with one ETag → exactly one is saved', async (t) => {
   const { base, owner } = await withTopics(t);
   const ttl = (topic) => [`${topics}/${topic}/policies/explain`, 'POST', `${topics}/${topic}/messageTTL`, (value) => value];
-  const [quotas, namespace] = ['/admin/v2/tenants/public/quotas', '/admin/v2/namespaces/public/default'];
+  const quotas = '/admin/v2/tenants/public/quotas';
+  const namespace = '/admin/v2/namespaces/public/default';
   for (const [read, method, write, bodyOf] of [
     ...['plain', 'parts', 'parts-partition-1', 'segments'].map(ttl),
     [quotas, 'PUT', quotas, (maxTopics) => ({ maxTopics })],

@@ -22,7 +22,8 @@ t.test("a topic's messages in the console", { skip: withoutChromium, timeout: 20
   };
 
   t.test('bidirectional controls → escaped wherever they are shown, and unchanged in requests', async (t) => {
-    const [topic, subscription] = ['names\u2067', 'billing\u202e'];
+    const topic = 'names\u2067';
+    const subscription = 'billing\u202e';
     for (const name of ['audit', subscription]) await subscribe(topic, name);
     await publish(pathOf(topic), [{ payload: 'first' }, { payload: '{"a":"\u202e"}', key: '\u202b', properties: { '\u061c': '\u200f' } }]);
     await rest(base, 'POST', `/admin/v2/${pathOf(topic)}/subscription/${encodeURIComponent(subscription)}/skip_all`);

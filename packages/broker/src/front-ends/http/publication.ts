@@ -88,7 +88,8 @@ export class Publication implements ProducerClient<number> {
     const fault = key === undefined ? undefined : idempotencyKeyFault(key);
     if (fault !== undefined) return fault;
     const digest = key === undefined ? undefined : idempotencyDigest(this.#caller, key);
-    const [sequenceId, publishTimeMs] = [partition.nextSequenceId(message.ownSequenceId), this.#options.clock.wallMs()];
+    const sequenceId = partition.nextSequenceId(message.ownSequenceId);
+    const publishTimeMs = this.#options.clock.wallMs();
     const facts = {
       producerName: producer.producerName,
       sequenceId,

@@ -97,7 +97,8 @@ t.test('HTTP: values are written as the schema of the topic has them', async (t)
 
 t.test('HTTP: a partitioned topic on two brokers gets each message once, those of a key in one partition', async (t) => {
   const cluster = new TestCluster();
-  const [{ base }, { base: second }] = [await frontEndUnderTest(t, { cluster }), await frontEndUnderTest(t, { cluster })];
+  const { base } = await frontEndUnderTest(t, { cluster });
+  const { base: second } = await frontEndUnderTest(t, { cluster });
   await rest(base, 'PUT', '/admin/v2/persistent/public/default/p/partitions', '8');
   const messages = Array.from({ length: 40 }, (_, index) => ({ payload: `m${index}`, ...(index < 20 && { key: 'same' }) }));
   const { json } = await publish(base, 'persistent/public/default/p', { messages });

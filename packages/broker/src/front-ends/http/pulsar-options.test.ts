@@ -87,7 +87,8 @@ t.test('a boolean setting in capitals → obeyed', async (t) => {
 
 t.test('forced deletion of a namespace and a tenant → refused until allowed, then deletes topics in use on both brokers', async (t) => {
   const cluster = new TestCluster();
-  const [{ base }, second] = [await frontEndUnderTest(t, { cluster }), await frontEndUnderTest(t, { cluster })];
+  const { base } = await frontEndUnderTest(t, { cluster });
+  const second = await frontEndUnderTest(t, { cluster });
   await play(t, base, [
     ['PUT', '/admin/v2/tenants/a', '{"allowedClusters":["standalone"]}', 204],
     ['PUT', '/admin/v2/namespaces/a/one', '{}', 204],

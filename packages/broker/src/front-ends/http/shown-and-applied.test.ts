@@ -41,7 +41,9 @@ t.test("a replay from another topic's message, older or newer → refused, and n
     await call('POST', `${live}/${topic}/subscription/s/skip_all`);
     return (await call('GET', `${live}/${topic}/lastMessageId`)).ledgerId;
   };
-  const [older, own, newer] = [await ledgerOf('older'), await ledgerOf('own'), await ledgerOf('newer')];
+  const older = await ledgerOf('older');
+  const own = await ledgerOf('own');
+  const newer = await ledgerOf('newer');
   const replay = (id) => rest(base, 'POST', `/admin/v2/${live}/own/subscription/s/replay?messageId=${id}`);
   const backlog = async () => (await call('GET', `${live}/own/stats`)).subscriptions.s.msgBacklog;
   await call('PUT', `${live}/own/unload`);

@@ -98,7 +98,11 @@ t.test('every route × everybody → nobody gets in where they do not belong, no
       addRoutes(doors, { broker, clock, forwarder: new Forwarder(broker, clock) } as RouteContext, undefined);
     },
     connections: { opened: () => undefined, refusalOf: async () => undefined },
-    ...{ clock, random: new RealRandom(), logger: silentLogger, bodyBytesMax: 1000, gate: broker.gate },
+    clock,
+    random: new RealRandom(),
+    logger: silentLogger,
+    bodyBytesMax: 1000,
+    gate: broker.gate,
     access: new Access({ brokerId: 'x:1', allowedOrigins: [], allowedHosts: [], boundAddress: () => '127.0.0.1' }),
     upgrade: (_request, socket) => socket.destroy(),
   });

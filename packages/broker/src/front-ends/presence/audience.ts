@@ -104,8 +104,10 @@ export class Audience {
       this.#timer = undefined;
       return;
     }
-    [this.#isCountChanged, this.#lastCount] = [false, this.roster.count];
-    const [frame, due] = [this.roster.takeChanges(), new Set(this.#watchers)];
+    this.#isCountChanged = false;
+    this.#lastCount = this.roster.count;
+    const frame = this.roster.takeChanges();
+    const due = new Set(this.#watchers);
     const pauseMs = Math.max(pauseMsMin, due.size / framesPerMs, (due.size * frame.length) / bytesPerMs);
     this.#round = { frame, due };
     await inSlices(this.#clock, this.#payer, eachInSteps(due, watchersPerStep, this.#sendRound));

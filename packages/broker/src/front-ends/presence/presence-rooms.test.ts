@@ -61,7 +61,8 @@ class Tab implements PresenceSession {
 
 function cluster(seed = 1) {
   const queue = new EventQueue({ seed });
-  const [clock, random] = [new SimClock(queue), new SimRandom(seed)];
+  const clock = new SimClock(queue);
+  const random = new SimRandom(seed);
   const brokers = new Map<string, PresenceRooms>();
   const network = { lossRate: 0, cutOff: new Set<string>(), updates: [] as (PresenceUpdate & { to: string })[] };
   const travel = async (from: string, to: string): Promise<void> => {
@@ -91,7 +92,8 @@ function cluster(seed = 1) {
 
 t.test('a connection breaks → its tab stays for 10 s, and a return to any broker changes nothing', async (t) => {
   const { join, pass } = cluster();
-  const [watcher, ann] = [await join('a', 'w'), await join('b', 'ann')];
+  const watcher = await join('a', 'w');
+  const ann = await join('b', 'ann');
   t.equal(ann.text, '2: ann=0 w=0', 'the first snapshot has the members of other brokers');
   const bob = await join('b', 'bob');
   await pass(1);
@@ -161,7 +163,8 @@ t.test('a crowd joins and watches → a bounded list, an exact count and a linea
     t.same([watcher.count, [...watcher.members.keys()].sort()], [count - 29, Array.from({ length: 100 }, (_, at) => String(10_031 + at))]);
     return crowd.reduce((sum, { framesCount }) => sum + framesCount, 0) / count;
   };
-  const [small, large] = [await framesEach(1000), await framesEach(10_000)];
+  const small = await framesEach(1000);
+  const large = await framesEach(10_000);
   t.ok(large < 1.5 * small && large < 10, `${small} and ${large} frames for each member`);
 });
 
@@ -171,7 +174,8 @@ t.test('a member changes all the time → watchers get a frame every 50 ms, a cr
     [400, 200],
   ] as const) {
     const { join, pass } = cluster();
-    const [watcher, ann] = [await join('a', '0-watcher'), await join('a', '0-ann')];
+    const watcher = await join('a', '0-watcher');
+    const ann = await join('a', '0-ann');
     for (let index = 2; index < watchersCount; index++) await join('a', `user-${index}`, { isCounting: true });
     await pass(5000);
     const { framesCount } = watcher;
@@ -188,7 +192,8 @@ t.test('a member changes all the time → watchers get a frame every 50 ms, a cr
 
 t.test('a watcher does not read → nothing waits for it, and it gets one snapshot later', async (t) => {
   const { join, pass } = cluster();
-  const [watcher, ann] = [await join('a', 'w'), await join('a', 'ann')];
+  const watcher = await join('a', 'w');
+  const ann = await join('a', 'ann');
   await pass(100);
   const { framesCount } = watcher;
   watcher.isWritable = false;
@@ -215,7 +220,9 @@ t.test('random joins, moves and departures while updates get lost → all broker
     const halfOpen: Tab[] = [];
     network.lossRate = seed % 2 ? 0.2 : 0;
     for (let number = 1; number < 80; number++) {
-      const [user, id, step] = [`user-${pick(3)}`, `tab-${pick(2)}`, pick(6)];
+      const user = `user-${pick(3)}`;
+      const id = `tab-${pick(2)}`;
+      const step = pick(6);
       const tab = open.get(id + user);
       if (step < 2 && tab !== undefined) halfOpen.push(tab);
       if (step < 2) open.set(id + user, await join('abc'[pick(3)] as string, user, { id, number, state: number }));

@@ -152,7 +152,9 @@ export class PresenceRooms {
     if (known !== undefined) return known;
     const { broker, clock, random, peers } = this.#parts;
     const link = new Link({
-      ...{ from: broker.brokerId, clock, random },
+      from: broker.brokerId,
+      clock,
+      random,
       call: (update) => peers.call(brokerId, 'presence', update, { timeoutMs: callTimeoutMs }),
       answered: (topic) => this.#answered(brokerId, topic),
     });
@@ -166,7 +168,10 @@ export class PresenceRooms {
     const { broker, clock } = this.#parts;
     if (this.#isClosed) return;
     this.#timer = clock.after(beatMs, () => {
-      if (this.#rooms.size > 0 || [...this.#links.values()].some(({ state }) => state === 'sending')) return void this.#beat();
+      if (this.#rooms.size > 0 || [...this.#links.values()].some(({ state }) => state === 'sending')) {
+        void this.#beat();
+        return;
+      }
       this.#links.clear();
       this.#linked = undefined;
     });

@@ -75,7 +75,9 @@ export class Room {
   join(tab: Tab, session: PresenceSession): void {
     const { roster } = this.audience;
     const { tabsCount, membersCount } = presenceLimits;
-    const [known, earlier, count] = [roster.tabOf(tab.user, tab.id), this.#seats.get(keyOf(tab)), roster.tabsCountOf(tab.user)];
+    const known = roster.tabOf(tab.user, tab.id);
+    const earlier = this.#seats.get(keyOf(tab));
+    const count = roster.tabsCountOf(tab.user);
     if (Math.max(known?.number ?? 0, earlier?.tab.number ?? 0) > tab.number) throw new Refused(409, replacedReason);
     if (known === undefined && count >= tabsCount) throw new Refused(429, `a user may have at most ${tabsCount} connections to a topic's presence`);
     if (count === 0 && roster.count >= membersCount) throw new Refused(429, `a topic's presence may have at most ${membersCount} members`);

@@ -116,7 +116,8 @@ export class Roster {
     for (const { tab } of member.tabs.values()) if (latest === undefined || isLater(tab, latest)) latest = tab;
     const state = latest?.state ?? '';
     if (state === member.state) return;
-    const [index, isNew] = [this.#indexOf(user), member.state === ''];
+    const index = this.#indexOf(user);
+    const isNew = member.state === '';
     member.state = state;
     member.octets = octets(`{"user":${JSON.stringify(user)},"state":${state}}`);
     if (isNew) {

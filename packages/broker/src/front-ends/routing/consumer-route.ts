@@ -105,7 +105,10 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
   }
 
   attached(consumer: PartitionConsumer, consumerName?: string): void {
-    if (this.#leaving.aborted) return void consumer.close({ isClean: true });
+    if (this.#leaving.aborted) {
+      consumer.close({ isClean: true });
+      return;
+    }
     this.consumer = consumer;
     this.#consumerName ??= consumerName;
     this.#runWaiting(consumer);
@@ -249,7 +252,10 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
   }
 
   #whenAttached(task: (consumer: PartitionConsumer | undefined) => void): void {
-    if (this.consumer !== undefined || this.#leaving.aborted) return void task(this.consumer);
+    if (this.consumer !== undefined || this.#leaving.aborted) {
+      task(this.consumer);
+      return;
+    }
     this.#waiting ??= [];
     this.#waiting.push(task);
   }

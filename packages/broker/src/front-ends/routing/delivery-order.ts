@@ -32,11 +32,15 @@ export class DeliveryOrder {
     const fresh = deliveries.find((delivery) => before === undefined || compare(firstOf(delivery), before) > 0);
     const final = deliveries.at(-1);
     if (final === undefined) return;
-    const [first, last] = [fresh && firstOf(fresh), lastOf(final)];
+    const first = fresh && firstOf(fresh);
+    const last = lastOf(final);
     highest.set(partition, later(before, last));
     const previous = runs.at(-1);
     if (previous?.partition !== partition) runs.push({ partition, first, last });
-    else [previous.first, previous.last] = [previous.first ?? first, later(previous.last, last)];
+    else {
+      previous.first ??= first;
+      previous.last = later(previous.last, last);
+    }
     if (runs.length > runsMax) for (const run of runs.splice(0, runsMax / 2)) older.set(run.partition, later(older.get(run.partition), run.last));
   }
 

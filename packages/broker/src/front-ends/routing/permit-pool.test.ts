@@ -6,7 +6,8 @@ import { Prefetch } from './prefetch.ts';
 /** Two subscriptions of one topic stand in for a local partition L and a remote one R, which is 2 ms away. */
 async function partitions(...others) {
   const world = await TopicWorld.open();
-  const [local, remote] = [{}, {}];
+  const local = {};
+  const remote = {};
   const wake = () => {
     for (const { consumer } of [remote, local]) consumer.writable();
   };

@@ -63,7 +63,10 @@ export class Prefetch {
   }
 
   add(deliveries: readonly Delivery[]): void {
-    if (this.#pool === undefined) return void this.#listener.deliver(deliveries);
+    if (this.#pool === undefined) {
+      this.#listener.deliver(deliveries);
+      return;
+    }
     this.#isExpecting = false;
     this.#kept.push(...deliveries);
     this.release();
@@ -92,7 +95,10 @@ export class Prefetch {
       }
     }
     if (this.#options.worker === undefined) return;
-    if (!this.isEmpty) return void this.#giveBackSoon();
+    if (!this.isEmpty) {
+      this.#giveBackSoon();
+      return;
+    }
     this.close();
     this.#lend(hadSome);
   }

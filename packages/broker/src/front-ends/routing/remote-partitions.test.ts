@@ -15,7 +15,8 @@ const namespace = 'namespaces/public/default';
 const base64 = (text: string) => Buffer.from(text).toString('base64');
 const textOf = ({ payload }: Record<string, unknown>) => Buffer.from(String(payload), 'base64').toString();
 /** Their hashes choose the partitions 0 and 1. */
-const [key, otherKey] = ['b', 'a'];
+const key = 'b';
+const otherKey = 'a';
 const messages = (...texts: string[]) => texts.map((text) => ({ payload: base64(text), key }));
 
 /** Clients connect to `near`, and `far` owns both partitions. */
@@ -137,9 +138,11 @@ t.test("authentication → the client's own permissions and address count, until
 t.test('peer: a throttled partition and a client that does not read → others on the connection continue', async (t) => {
   const { admin, open, stats } = await twoBrokers(t);
   await admin('POST', `${topic}-partition-0/publishRate`, { publishThrottlingRateInMsg: 1, publishThrottlingRateInByte: -1 });
-  const [stalled, reading] = [await open(`consumer/${topic}/stalled`), await open(`consumer/${topic}/reading`)];
+  const stalled = await open(`consumer/${topic}/stalled`);
+  const reading = await open(`consumer/${topic}/reading`);
   stalled.socket.pause();
-  const [throttled, free] = [await open(`producer/${topic}`), await open(`producer/${topic}`)];
+  const throttled = await open(`producer/${topic}`);
+  const free = await open(`producer/${topic}`);
   const payload = base64('x'.repeat(200_000));
   for (let i = 0; i < 100; i++) throttled.send({ payload: payload.slice(0, 40_000), key });
   for (let i = 0; i < 150; i++) free.send({ payload, key: otherKey });

@@ -86,7 +86,8 @@ t.test('one permit follows each acknowledgement → local partitions take turns'
 
 t.test('a persistent topic has only a delayed message → a non-persistent one can use the permit', async (t) => {
   const { world, consumer, topics, received } = await local(['a', 'non-persistent://public/default/n'], { type: 'Shared' });
-  const [delaying, transient] = [await world.producer(topics[0]), await world.producer(topics[1])];
+  const delaying = await world.producer(topics[0]);
+  const transient = await world.producer(topics[1]);
   const metadata = { producerName: 'p', sequenceId: 0n, publishTimeMs: 1, properties: [], deliverAtMs: world.clock.wallMs() + 60_000 };
   delaying.producer.publish(encodeMessage({ metadata, payload: Buffer.from('x') }));
   await world.settle();

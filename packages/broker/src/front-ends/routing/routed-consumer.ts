@@ -216,8 +216,14 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
   permit(count: number): void {
     if (this.#pool === undefined || count === 0) return;
     this.#pool.add(count);
-    if (this.#sources === undefined) return void this.#routes.all[0]?.consumer?.permit(count);
-    if (this.#priorities !== undefined) return void this.#priorities.restart();
+    if (this.#sources === undefined) {
+      this.#routes.all[0]?.consumer?.permit(count);
+      return;
+    }
+    if (this.#priorities !== undefined) {
+      this.#priorities.restart();
+      return;
+    }
     const { all } = this.#routes;
     // A non-persistent topic drops a message that finds no permit.
     const reserved = all.every(({ topic }) => topic.domain === 'persistent') ? this.#pool.reserveForNext(all) : undefined;
@@ -238,7 +244,10 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
     for (const segments of this.#topics?.scalable ?? [])
       for (const id of segments.isPartial ? ids : [])
         if (this.#sources?.sourceOf(id) === undefined) segments.keepIfWaiting(id.partition ?? -1, { id, isCumulative });
-    if (!isCumulative) return void this.#settle(ids, acknowledgeOn);
+    if (!isCumulative) {
+      this.#settle(ids, acknowledgeOn);
+      return;
+    }
     this.#settle(ids, (route, own) => {
       route.acknowledgeUpTo(own);
       for (const id of options?.isPartitionOnly ? [] : own)
@@ -288,7 +297,10 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
   /** See `TopicConsumer.retry`. */
   async retry(id: ClientMessageId, delayMs?: number, failure?: Failure): Promise<NextAttempt | undefined> {
     const route = this.#sources === undefined ? this.#routes.all[0] : this.#sources.sourceOf(id);
-    if (route === undefined) return void this.negativeAcknowledge([id], delayMs, failure);
+    if (route === undefined) {
+      this.negativeAcknowledge([id], delayMs, failure);
+      return undefined;
+    }
     return route.call((consumer) => consumer.retry?.(id, delayMs, failure));
   }
 
@@ -491,7 +503,10 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
   reachedEnd(): void {
     if (this.#isClosed || this.#routes.all.findLast(({ isAtEnd }) => !isAtEnd)) return;
     this.#endWatch?.stop();
-    if (this.#options.spread === undefined) return void this.client.reachedEnd?.();
+    if (this.#options.spread === undefined) {
+      this.client.reachedEnd?.();
+      return;
+    }
     this.#endWatch = whenAtEnd(this.#options, this.#routes, () => {
       this.#opening?.end();
       this.client.reachedEnd?.();
@@ -527,7 +542,10 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
 
   #settle(ids: readonly ClientMessageId[], act: typeof acknowledgeOn): void {
     const { all } = this.#routes;
-    if (this.#sources === undefined) return void act(all[0] as ConsumerRoute, ids);
+    if (this.#sources === undefined) {
+      act(all[0] as ConsumerRoute, ids);
+      return;
+    }
     for (const id of ids) {
       for (const route of this.#sources.settle(id, all)) {
         act(route, [id]);

@@ -142,7 +142,10 @@ class ProducerRoute<Tag> implements Route, Partition<Tag>, ProducerListener<Tag>
   }
 
   attached(producer: PartitionProducer<Tag>): void {
-    if (this.#leaving.signal.aborted) return void producer.close();
+    if (this.#leaving.signal.aborted) {
+      producer.close();
+      return;
+    }
     const { producerName, topicEpoch } = producer;
     this.#request = { ...this.#request, producerName: producerName || undefined, topicEpoch };
     this.producer = producer;
@@ -182,7 +185,10 @@ class ProducerRoute<Tag> implements Route, Partition<Tag>, ProducerListener<Tag>
 
   failed(tag: Tag, error: Error): void {
     const { client, routes, isConverted } = this.#shared;
-    if (isConverted === undefined || !topicErrors.TERMINATED.is(error)) return void client.failed(tag, error);
+    if (isConverted === undefined || !topicErrors.TERMINATED.is(error)) {
+      client.failed(tag, error);
+      return;
+    }
     // A conversion seals the partitions, which is no reason to fail a message.
     isConverted().then(
       (isSealed) => (isSealed ? routes.lost(this, converted) : client.failed(tag, error)),

@@ -153,9 +153,13 @@ export class Routes<R extends Route> {
     const topics = this.#options.spread?.topics;
     if (isTopicDeleted && this.#user.isSegment?.(route.topic)) {
       this.#remove(route);
-      return void this.#changed();
+      this.#changed();
+      return;
     }
-    if (this.all.length === 1 && !(isTopicDeleted && topics?.isOpen)) return void this.#end(ending);
+    if (this.all.length === 1 && !(isTopicDeleted && topics?.isOpen)) {
+      this.#end(ending);
+      return;
+    }
     this.#remove(route);
     // The topic may exist again by now, or its broker may not have heard of it yet.
     if (isTopicDeleted) void this.#refreshLater();
@@ -213,7 +217,10 @@ export class Routes<R extends Route> {
   }
 
   #notAdded(route: R, error: unknown): void {
-    if (this.#user.needsEveryTopic) return void this.fail(error);
+    if (this.#user.needsEveryTopic) {
+      this.fail(error);
+      return;
+    }
     this.#remove(route);
     this.#refreshFailed(error);
   }

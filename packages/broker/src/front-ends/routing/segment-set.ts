@@ -211,7 +211,8 @@ export class SegmentSet {
       const { passed, drained } = await this.#progressIn(layout);
       if (mustWait && passed.size > 0 && (await broker.partitionedTopics.find(this.name))?.growthFence !== topic.growthFence) continue;
       if (rewindsCount !== this.#rewindsCount) continue;
-      [this.#passed, this.#drained] = [passed, drained];
+      this.#passed = passed;
+      this.#drained = drained;
       return layout;
     }
   }
@@ -252,7 +253,9 @@ export class SegmentSet {
   }
 
   async #progressIn(layout: Layout): Promise<{ passed: Set<number>; drained: Set<number> }> {
-    const [passed, drained, inspected] = [new Set<number>(), new Set<number>(), new Set<number>()];
+    const passed = new Set<number>();
+    const drained = new Set<number>();
+    const inspected = new Set<number>();
     for (;;) {
       const candidates = this.#isOrdered ? readableSegments(layout, (id) => passed.has(id)) : layout.segments;
       const sealed = candidates.filter(({ segmentId, state }) => state === 'SEALED' && !inspected.has(segmentId) && inspected.add(segmentId));

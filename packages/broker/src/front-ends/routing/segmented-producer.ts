@@ -86,8 +86,10 @@ export class SegmentedProducer<Tag> implements Partition<Tag> {
     this.#watch = broker.partitionedTopics.watch(topic, () => this.#changed());
     try {
       // Such a client waits with an open socket.
-      if (this.#request.accessMode === 'WaitForExclusive') [this.#isSwitching, this.#isChanged] = [true, true];
-      else
+      if (this.#request.accessMode === 'WaitForExclusive') {
+        this.#isSwitching = true;
+        this.#isChanged = true;
+      } else
         for (const deadlineMs = clock.monoMs() + how.patienceMs; !(await this.#follow(how)); await clock.sleep(retryMs))
           if (clock.monoMs() > deadlineMs || how.isOver?.()) throw topicErrors.UNAVAILABLE(topic.full, 'a split or merge has not finished');
     } catch (error) {
@@ -152,8 +154,10 @@ export class SegmentedProducer<Tag> implements Partition<Tag> {
     const hash = router.hashOf(routingKeyOf(facts), facts.sequenceId);
     const segmentId = router.segmentIdOf(hash);
     const hasIdempotencyKey = facts.idempotencyDigest !== undefined;
-    if (!hasIdempotencyKey && router.isInSealedSegment(hash, facts.partitionKey, facts.highestSequenceId ?? facts.sequenceId))
-      return void this.#client.stored(publish.tag, -1 as LedgerId, noEntry, segmentId);
+    if (!hasIdempotencyKey && router.isInSealedSegment(hash, facts.partitionKey, facts.highestSequenceId ?? facts.sequenceId)) {
+      this.#client.stored(publish.tag, -1 as LedgerId, noEntry, segmentId);
+      return;
+    }
     const member = this.#members.get(segmentId) as Member<Tag>;
     const { producer } = member.producer.partition(0);
     // A segment of this broker refuses during the call, so the common case needs no copy.
@@ -180,11 +184,19 @@ export class SegmentedProducer<Tag> implements Partition<Tag> {
       try {
         if (await this.#follow({ create: false, patienceMs })) continue;
       } catch (error) {
-        if (topicErrors.NOT_FOUND.is(error)) return void this.#end(topicDeleted(topic));
-        if (topicErrors.PRODUCER_FENCED.is(error)) return void this.#end({ kind: 'fenced', reason: (error as Error).message });
+        if (topicErrors.NOT_FOUND.is(error)) {
+          this.#end(topicDeleted(topic));
+          return;
+        }
+        if (topicErrors.PRODUCER_FENCED.is(error)) {
+          this.#end({ kind: 'fenced', reason: (error as Error).message });
+          return;
+        }
         // Without a change, the segments go on serving while the metadata cannot be read.
-        if (this.#isSwitching || !(error instanceof DaybookError))
-          return void this.#end({ kind: 'serviceRestart', reason: (error as Error).message });
+        if (this.#isSwitching || !(error instanceof DaybookError)) {
+          this.#end({ kind: 'serviceRestart', reason: (error as Error).message });
+          return;
+        }
       }
       this.#isChanged = true;
       await clock.sleep(retryMs);
@@ -213,7 +225,8 @@ export class SegmentedProducer<Tag> implements Partition<Tag> {
     // A producer that has moved meanwhile cannot take the refused entries yet.
     if (this.#isClosed || [...this.#members.values()].some(({ producer }) => !producer.isAttached)) return false;
     if (this.#router.sealedSequenceIdMax > this.#knownSequenceIdMax) this.#knownSequenceIdMax = this.#router.sealedSequenceIdMax;
-    [this.#isSwitching, this.#isAdmitted] = [false, true];
+    this.#isSwitching = false;
+    this.#isAdmitted = true;
     this.#deadline?.cancel();
     this.#deadline = undefined;
     for (const publish of this.#refused.splice(0).sort((a, b) => a.serial - b.serial))
@@ -271,7 +284,10 @@ export class SegmentedProducer<Tag> implements Partition<Tag> {
     };
     await member.producer.open(how);
     await this.#untilGranted(segmentId, member);
-    if (this.#isClosed) return void member.producer.close();
+    if (this.#isClosed) {
+      member.producer.close();
+      return;
+    }
     this.#members.set(segmentId, member);
     const partition = member.producer.partition(0);
     if (isLock && partition.producer.topicEpoch !== this.#epoch) {
@@ -329,7 +345,10 @@ export class SegmentedProducer<Tag> implements Partition<Tag> {
       },
       ended: (ending) => {
         // The outcome of publishes in flight is unknown, so the client has to resend them.
-        if (memberOf().inFlightCount > 0) return void this.#end(ending);
+        if (memberOf().inFlightCount > 0) {
+          this.#end(ending);
+          return;
+        }
         memberOf().ending = ending;
         this.#startDeadline();
         this.#changed();

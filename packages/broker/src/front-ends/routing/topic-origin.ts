@@ -92,7 +92,8 @@ export class TopicOrigin {
   get #prefixes(): Prefixes {
     const created = this.#topic.storage.log.properties.get(createdKey);
     if (created === this.#created && this.#knownPrefixes !== undefined) return this.#knownPrefixes;
-    const [key, ofLog] = [originKey(this.#topic.name), hash(JSON.stringify([this.#cluster, created]), 11)];
+    const key = originKey(this.#topic.name);
+    const ofLog = hash(JSON.stringify([this.#cluster, created]), 11);
     this.#created = created;
     this.#knownPrefixes = { current: `${key}~${this.#identity}${ofLog.slice(identityLength)}.`, previous: `${key}~${ofLog}.` };
     return this.#knownPrefixes;

@@ -39,7 +39,8 @@ export class TopicPriorities {
   }
 
   viewOf(route: Ranked): CreditPool {
-    const [pool, rank] = [this.#pool, this.#rankOf(route)];
+    const pool = this.#pool;
+    const rank = this.#rankOf(route);
     const isOpen = (): boolean => rank <= this.#openRank;
     return {
       needsBacklog: true,
@@ -50,7 +51,8 @@ export class TopicPriorities {
         pool.take(count);
         if (rank > this.#openRank) return;
         // The topic may have more, which goes before the later topics' messages.
-        [this.#openRank, this.#openedMs] = [rank, this.#clock.monoMs()];
+        this.#openRank = rank;
+        this.#openedMs = this.#clock.monoMs();
         this.#checkSoon();
       },
     };
@@ -61,7 +63,8 @@ export class TopicPriorities {
   }
 
   #open(rank: number): void {
-    [this.#openRank, this.#openedMs] = [rank, this.#clock.monoMs()];
+    this.#openRank = rank;
+    this.#openedMs = this.#clock.monoMs();
     for (const route of this.#routes()) if (this.#rankOf(route) === rank) route.consumer?.writable();
     this.#check();
   }

@@ -35,7 +35,8 @@ export class WakeRotation {
   #step(all: readonly Wakeable[], wokenCount: number): void {
     this.#timer?.cancel();
     this.#timer = undefined;
-    const [first, step] = [this.#nextIndex, ++this.#stepsCount];
+    const first = this.#nextIndex;
+    const step = ++this.#stepsCount;
     // The first topic of a step can take all the room. With steps of one size, some topics would never be first.
     const backlogsMax = backlogsPerStepMin + ((mixed(step) >>> 0) % backlogsPerStepMin);
     let count = 0;

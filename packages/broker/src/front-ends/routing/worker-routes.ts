@@ -34,7 +34,10 @@ export class WorkerRoutes {
 
   /** A partition that is not attached yet asks for its jobs when it is. */
   report({ kind, attempts, serial, from }: ClientReport): void {
-    if (from !== undefined) return void this.#named(from)?.report({ kind, attempts, serial });
+    if (from !== undefined) {
+      this.#named(from)?.report({ kind, attempts, serial });
+      return;
+    }
     const isForAll = kind === 'leave' || attempts.length === 0;
     const byRoute = new Map<ConsumerRoute | undefined, Attempt[]>(isForAll ? this.#all.map((route) => [route, []]) : []);
     for (const attempt of attempts) {

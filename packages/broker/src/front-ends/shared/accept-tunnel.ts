@@ -24,7 +24,10 @@ export async function acceptTunnel(
   }
   // Tells the limits that this is a broker.
   await connections.refusalOf(request);
-  if (!socket.readable) return void socket.destroy();
+  if (!socket.readable) {
+    socket.destroy();
+    return;
+  }
   const life = broker.brokers.whenGone(caller.through, () => socket.destroy());
   socket.once('close', () => life.stop());
   socket.write('HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n');

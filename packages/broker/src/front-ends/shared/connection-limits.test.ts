@@ -23,7 +23,8 @@ t.test('more connections than an address may have → each refused with the reas
   const far = await frontEndUnderTest(t, { config: withTokens, cluster: near.cluster, limits, metrics: new Metrics(), tls });
   await far.broker.topics.create(parseTopicName('t'), new Map());
   const headers = await as('root');
-  const [first, second] = [await TestClient.open(far.base, producer, headers), await TestClient.open(far.base, producer, headers)];
+  const first = await TestClient.open(far.base, producer, headers);
+  const second = await TestClient.open(far.base, producer, headers);
 
   const reason = /127\.0\.0\.1 has reached its limit of 2 connections.*brokerMaxConnectionsPerIp/;
   const refusal = { status: 503, json: { reason } };

@@ -45,7 +45,9 @@ export class ConnectionLimits {
       collect: (set) => set(this.#admitted.size, {}),
     });
     metrics?.computedGauge({
-      ...{ name: 'pulsar_active_connections', help: 'Open connections of clients and brokers.', labels: ['cluster'] },
+      name: 'pulsar_active_connections',
+      help: 'Open connections of clients and brokers.',
+      labels: ['cluster'],
       collect: (set) => set(this.#admitted.size, { cluster: options.clusterName ?? '' }),
     });
     metrics?.computedCounter({

@@ -9,7 +9,8 @@ const paths = ['producer/persistent/public/default/t?producerName=p', 'consumer/
 
 t.test('a client comes back while its old connection is taken for alive → it gets its place, on whichever broker; nobody else does', async (t) => {
   const options = { cluster: new TestCluster(), config: withTokens };
-  const [a, b] = [await frontEndUnderTest(t, options), await frontEndUnderTest(t, options)];
+  const a = await frontEndUnderTest(t, options);
+  const b = await frontEndUnderTest(t, options);
   const headers = await as('root');
   for (const partitions of [0, 4]) {
     if (partitions > 0) {

@@ -177,7 +177,10 @@ export class Forwarder {
    */
   async upgrade(request: IncomingMessage, socket: Socket, head: Buffer, { brokerId, waitMaxMs, identity, caller }: ForwardedUpgrade): Promise<void> {
     const headers = { ...(await this.#onward({ headers: request.headers, identity }, brokerId)), ...clientHeaders(caller) };
-    if (!socket.readable) return void socket.destroy();
+    if (!socket.readable) {
+      socket.destroy();
+      return;
+    }
     const onward = httpRequest({ ...addressOf(brokerId), method: 'GET', path: request.url, headers, agent: false, ...this.#broker.toBrokers });
     this.#limitHandshake(onward, brokerId, waitMaxMs);
     // The owner must learn at once that the client has left. After the upgrade, this has no effect.

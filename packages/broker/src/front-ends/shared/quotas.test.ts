@@ -110,10 +110,8 @@ t.test('dispatch rate of one subscription over REST → holds for it alone, unti
   const p = await TestClient.open(base, 'producer/persistent/public/default/t');
   for (let i = 0; i < 5; i++) p.send({ payload: 'AAAA' });
   await p.take(5);
-  const [slow, quick] = [
-    await TestClient.open(base, 'consumer/persistent/public/default/t/slow'),
-    await TestClient.open(base, 'consumer/persistent/public/default/t/quick'),
-  ];
+  const slow = await TestClient.open(base, 'consumer/persistent/public/default/t/slow');
+  const quick = await TestClient.open(base, 'consumer/persistent/public/default/t/quick');
   await quick.take(5);
   await slow.take(2);
   t.match((await rest(base, 'GET', `${topic}/subscription/slow/explain`)).json, { reasons: [{ code: 'rate-limit', level: 'Subscription' }] });

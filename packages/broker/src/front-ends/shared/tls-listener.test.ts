@@ -117,7 +117,8 @@ t.test(
       const config = { ...withTokens, anonymousUserRole: 'guest' };
       return frontEndUnderTest(t, { config, cluster, certificates, logger, tls: { port, ...files, isCertificateRequired: true } });
     };
-    const [near, far] = [await start(), await start()];
+    const near = await start();
+    const far = await start();
     // All that is not encrypted ends here.
     far.frontEnd.server.on('connection', (socket: Socket) => socket instanceof TLSSocket || socket.destroy());
     await far.broker.topics.create(parseTopicName('t'), new Map());

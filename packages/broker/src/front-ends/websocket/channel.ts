@@ -119,8 +119,14 @@ export class Channel implements ClientSession {
   /** The input's buffer is good until the call returns. */
   received(input: ChannelInput): void {
     this.wasClosedByClient ||= input.kind === 'close';
-    if (input.kind === 'close' && this.#handler === undefined) return void this.#closeNow(1000, '');
-    if (this.#waiting === undefined && this.#isReady) return void this.#process(input);
+    if (input.kind === 'close' && this.#handler === undefined) {
+      this.#closeNow(1000, '');
+      return;
+    }
+    if (this.#waiting === undefined && this.#isReady) {
+      this.#process(input);
+      return;
+    }
     this.#waiting ??= new Queue();
     this.#waiting.push('data' in input ? { ...input, data: Buffer.from(input.data) } : input);
     this.#host.queued(memoryOf(input));

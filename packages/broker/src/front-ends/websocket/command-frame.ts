@@ -190,7 +190,9 @@ function acknowledgement(kind: 'acknowledge' | 'acknowledge-up-to', members: Map
 function negativeAcknowledgement(members: Map<string, LiteralJson>): Command {
   const plain = withPositions('negative-acknowledge', members);
   if (plain.kind !== 'negative-acknowledge') return plain;
-  const [delay, reason, isFinal] = [members.get('delayMs') ?? null, members.get('reason') ?? '', members.get('isFinal') ?? false];
+  const delay = members.get('delayMs') ?? null;
+  const reason = members.get('reason') ?? '';
+  const isFinal = members.get('isFinal') ?? false;
   if (typeof reason !== 'string' || typeof isFinal !== 'boolean') return malformed('reason must be a string, and isFinal a boolean');
   const command = reason === '' && !isFinal ? plain : { ...plain, failure: { reason: cutReason(reason), isFinal } };
   if (delay === null) return command;
@@ -210,7 +212,9 @@ function retry(members: Map<string, LiteralJson>): Command {
 
 /** The message is named by `id`, because earlier releases and Pulsar take an unknown command with a `messageId` for an acknowledgement. */
 function extension(members: Map<string, LiteralJson>): Command {
-  const [text, timeout, context] = [members.get('id'), members.get('timeoutMs'), members.get('context')];
+  const text = members.get('id');
+  const timeout = members.get('timeoutMs');
+  const context = members.get('context');
   if (typeof context !== 'string') return malformed('extendAckTimeout requires a context');
   const id = messageId(text);
   if (id.kind !== 'position') return { kind: 'refused', context, reason: 'id must be the id of a delivered message' };

@@ -104,9 +104,15 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
   }
 
   message(data: Buffer): void {
-    if (data.length > smallMessageBytes) return void this.tooLargeMessage({ bytes: data.length });
+    if (data.length > smallMessageBytes) {
+      this.tooLargeMessage({ bytes: data.length });
+      return;
+    }
     const read = this.#options.subscribe.isReader ? readReaderCommand : readCommand;
-    if (this.#hasForeignIds) return void this.#obeyWithoutIds(read(data));
+    if (this.#hasForeignIds) {
+      this.#obeyWithoutIds(read(data));
+      return;
+    }
     const acknowledged = scanAcknowledgements(data);
     if (acknowledged !== undefined) this.#consumer.acknowledge(acknowledged);
     else this.#obey(read(data));
@@ -199,7 +205,10 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
   }
 
   #obey(command: Command): void {
-    if (hasWrittenIds(command)) return void this.#completeAndObey(command);
+    if (hasWrittenIds(command)) {
+      void this.#completeAndObey(command);
+      return;
+    }
     const consumer = this.#consumer;
     switch (command.kind) {
       case 'acknowledge':
@@ -316,7 +325,10 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
   /** The consumer can go on only if none of its topics has deleted the subscription. */
   #unsubscribeFailed(error: unknown, context: string | undefined): void {
     const status = statusOf(error) ?? 500;
-    if (context === undefined || status >= 500 || this.#consumer.isPartlyUnsubscribed) return void this.#commandFailed('unsubscribe', error);
+    if (context === undefined || status >= 500 || this.#consumer.isPartlyUnsubscribed) {
+      this.#commandFailed('unsubscribe', error);
+      return;
+    }
     const { code, message } = error as Refused;
     this.#session.send(octets(JSON.stringify({ result: 'error', status, code, errorMsg: `unsubscribe failed: ${message}`, context })));
   }

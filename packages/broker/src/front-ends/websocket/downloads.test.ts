@@ -58,7 +58,8 @@ for (const [bytesPerSecond, roundTripMs] of [
 ])
   t.test(`downloads at ${bytesPerSecond} B/s and ${roundTripMs} ms → the link stays busy, and other channels wait little`, async (t) => {
     const { queue, memory, arrived, channel } = link(bytesPerSecond, roundTripMs);
-    const [bulk, live] = [channel(1), channel(2)];
+    const bulk = channel(1);
+    const live = channel(2);
     const frames = [1, 2, 3, 4].map((seed) => octetsOf(bytesPerSecond * 5, seed));
     for (const frame of frames) bulk.send(frame);
     bulk.send('after them', true);
@@ -77,7 +78,9 @@ for (const [bytesPerSecond, roundTripMs] of [
 
 t.test('downloads: a channel with much waiting → only it has no room, until that is sent or dropped', async (t) => {
   const { queue, memory, downloads, channel } = link(1_000_000, 10);
-  const [one, other, idle] = [channel(1), channel(2), channel(3)];
+  const one = channel(1);
+  const other = channel(2);
+  const idle = channel(3);
   for (const each of [one, other]) each.send(octetsOf(5_000_000, 1));
   t.same(
     [one, other, idle].map((each) => downloads.hasRoomFor(each)),

@@ -37,7 +37,10 @@ export class FrameWriter extends DeliveryWriter {
     const frames = this.#isBinary && deliveries.length === 1 ? sharedEncodings(deliveries[0] as Delivery) : undefined;
     const slot = this.slotOf(0) + 2;
     const known = frames?.[slot];
-    if (known !== undefined) return void this.#session.sendBinary(known);
+    if (known !== undefined) {
+      this.#session.sendBinary(known);
+      return;
+    }
     for (const delivery of deliveries) this.write(topic, delivery, delivery.message as StoredMessage);
     const frame = this.flush();
     if (frames !== undefined && frame !== undefined) frames[slot] = flattened(frame);
@@ -69,7 +72,10 @@ export class FrameWriter extends DeliveryWriter {
   }
 
   protected send(text: string, payload: string): void {
-    if (!this.#isBinary) return void this.#session.send(text);
+    if (!this.#isBinary) {
+      this.#session.send(text);
+      return;
+    }
     this.#members = this.#membersCount++ === 0 ? text : `${this.#members},${text}`;
     this.#payloads += payload;
     if (this.#payloads.length >= frameBytes || this.#membersCount >= frameMessages) this.flush();

@@ -38,7 +38,8 @@ t.test('keep-alive: a client of which anything is heard now and then → pinged 
 
 t.test('keep-alive: a silent client → out after two unanswered pings; one not read by us is not blamed', async (t) => {
   const { queue, keepAlive } = world();
-  const [silent, held] = [new FakeSocket(), new FakeSocket()];
+  const silent = new FakeSocket();
+  const held = new FakeSocket();
   held.isNotReadByUs = true;
   keepAlive.watch(silent);
   keepAlive.watch(held);

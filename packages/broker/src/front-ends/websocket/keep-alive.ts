@@ -66,7 +66,10 @@ export class KeepAlive {
 
   #tick(watched: Watched): void {
     watched.look(this.#clock.monoMs());
-    if (watched.silentCount >= 2 + Math.floor(watched.readingMs / this.#periodMs)) return void watched.giveUp();
+    if (watched.silentCount >= 2 + Math.floor(watched.readingMs / this.#periodMs)) {
+      watched.giveUp();
+      return;
+    }
     const { usesTextPings, sentBytes, readBytes } = watched.socket;
     if (watched.silentCount++ > 0 || !usesTextPings || sentBytes - readBytes >= unconfirmedBytesMin) watched.socket.ping();
   }

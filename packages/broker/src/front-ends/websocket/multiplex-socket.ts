@@ -98,7 +98,10 @@ export class MultiplexSocket implements SessionHandler, ChannelHost {
 
   tooLargeMessage({ bytes: frameBytes, end, isText }: TooLargeMessage): void {
     const trailer = isText ? textTrailerOf(end) : { at: end.length - trailerBytes, id: end.readUInt32BE(end.length - trailerBytes) };
-    if (trailer === undefined) return void this.#unreadable(end, frameBytes);
+    if (trailer === undefined) {
+      this.#unreadable(end, frameBytes);
+      return;
+    }
     const bytes = frameBytes - (end.length - trailer.at);
     this.#toChannel(trailer.id, { kind: 'too-large', message: { bytes, end: end.subarray(0, trailer.at), isText }, bytes });
   }
@@ -144,7 +147,10 @@ export class MultiplexSocket implements SessionHandler, ChannelHost {
   }
 
   #control(frame: Buffer): void {
-    if (frame.length > controlBytesMax) return void this.#unreadable(frame, frame.length);
+    if (frame.length > controlBytesMax) {
+      this.#unreadable(frame, frame.length);
+      return;
+    }
     const { open, path, origins, close, abort, probed } = membersOf(frame);
     const id = open ?? close ?? abort;
     if (probed === true) this.downloads?.probed();

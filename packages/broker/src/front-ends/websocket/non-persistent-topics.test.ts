@@ -5,7 +5,8 @@ const path = 'non-persistent/public/default/n';
 
 t.test('non-persistent: to whoever has room now; the rest is dropped and counted, and publishing never waits', async (t) => {
   const cluster = new TestCluster();
-  const [a, b] = [await frontEndUnderTest(t, { cluster }), await frontEndUnderTest(t, { cluster })];
+  const a = await frontEndUnderTest(t, { cluster });
+  const b = await frontEndUnderTest(t, { cluster });
   const producer = await TestClient.open(a.base, `producer/${path}`);
   producer.send({ payload: 'MA==' });
   t.match(await producer.take(1), [{ result: 'ok', messageId: 'CAAQADAA' }]);

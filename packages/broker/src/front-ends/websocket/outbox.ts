@@ -105,7 +105,10 @@ export class Outbox {
     const frames = this.#turn;
     this.#turn = '';
     if (this.#sink.destroyed) return;
-    if (frames === '') return void this.#sent();
+    if (frames === '') {
+      this.#sent();
+      return;
+    }
     if (!this.#isFull && frames.length <= pieceBytes) this.#write(frames);
     else {
       this.#waiting.push(frames);

@@ -10,7 +10,8 @@ async function twoBrokers(t: Test, partitions = 12): Promise<{ a: UnderTest; b: 
   const cluster = new TestCluster();
   // Many bundles, so that both brokers get some of the partitions, whatever their ports.
   const options = { cluster, config: { defaultNumberOfNamespaceBundles: 256 } };
-  const [a, b] = [await frontEndUnderTest(t, options), await frontEndUnderTest(t, options)];
+  const a = await frontEndUnderTest(t, options);
+  const b = await frontEndUnderTest(t, options);
   t.equal((await rest(a.base, 'PUT', `${admin}/partitions`, String(partitions))).status, 204);
   return { a, b };
 }

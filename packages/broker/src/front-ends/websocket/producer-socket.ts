@@ -204,7 +204,10 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
 
   /** Several messages of one frame: those that may share an entry do, and one that is refused concerns no other. */
   #publishList(list: readonly ListedMessage[] | PublishRefusal): void {
-    if ('code' in list) return void this.#answers.refuseList(list);
+    if ('code' in list) {
+      this.#answers.refuseList(list);
+      return;
+    }
     const answer = new ListAnswer(
       list.map(({ context }) => context),
       this.#options.parameters.hasBatchReceipts,

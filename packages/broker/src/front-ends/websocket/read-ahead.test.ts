@@ -9,7 +9,8 @@ async function receives(socket: WebSocket, event: 'pong' | 'message', text: stri
 
 t.test('rate-limited producers, local, forwarded and partitioned → pings are answered', { timeout: 60_000 }, async (t) => {
   const cluster = new TestCluster();
-  const [first, second] = [await frontEndUnderTest(t, { cluster }), await frontEndUnderTest(t, { cluster })];
+  const first = await frontEndUnderTest(t, { cluster });
+  const second = await frontEndUnderTest(t, { cluster });
   await rest(
     first.base,
     'POST',

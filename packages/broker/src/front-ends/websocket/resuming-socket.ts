@@ -32,11 +32,20 @@ export class ResumingSocket implements SessionHandler {
   }
 
   message(data: Buffer): void {
-    if (this.#attached !== undefined) return void this.#attached.message(data);
+    if (this.#attached !== undefined) {
+      this.#attached.message(data);
+      return;
+    }
     const { session } = this.#parts;
     const part = partIn(data);
-    if (part === undefined || this.#query === undefined) return void this.#refuse(new Refused(400, 'expected a resume command'));
-    if (this.#query.length + part.query.length > queryBytesMax) return void this.#refuse(new Refused(400, 'the resume commands are too large'));
+    if (part === undefined || this.#query === undefined) {
+      this.#refuse(new Refused(400, 'expected a resume command'));
+      return;
+    }
+    if (this.#query.length + part.query.length > queryBytesMax) {
+      this.#refuse(new Refused(400, 'the resume commands are too large'));
+      return;
+    }
     session.memory.take(part.query.length);
     this.#query += part.query;
     if (!part.isLast) return;

@@ -153,7 +153,8 @@ export function topicOf([domain, tenant, namespace, local]: readonly string[]): 
 
 /** `/ws/v3/consumer/{subscription}?topics=T1,T2` or `?topicsPattern=...`: names as they are, short or in full. */
 function severalTopics([subscription, ...more]: readonly string[], { query }: RequestTarget, caller: Caller): SessionRequest {
-  const [topics, pattern] = [query.get('topics'), query.get('topicsPattern')];
+  const topics = query.get('topics');
+  const pattern = query.get('topicsPattern');
   if ((topics === undefined) === (pattern === undefined)) {
     throw new InvalidParameter(topics === undefined ? 'Should set topics or topicsPattern' : 'Topics must be null when use topicsPattern');
   }
@@ -280,7 +281,8 @@ function consumerParameters(query: Query, source: Source, caller: Caller): Consu
 }
 
 function jobParameters(query: Query, type: SubscriptionType): Pick<SubscribeOptions, 'worker' | 'heldPerKeyMax' | 'isPrioritized'> {
-  const [worker, isPrioritized] = [query.get('worker'), bool(query, 'prioritizeTopics')];
+  const worker = query.get('worker');
+  const isPrioritized = bool(query, 'prioritizeTopics');
   if ((worker !== undefined || isPrioritized) && !bool(query, 'pullMode'))
     throw new InvalidParameter('worker and prioritizeTopics require pullMode=true');
   if (worker !== undefined && !/^\w{16,64}$/.test(worker)) throw new InvalidParameter('worker must have 16 to 64 letters or digits');

@@ -15,7 +15,8 @@ async function publish(base: string, topic: string, words: string): Promise<void
 
 t.test('a list of topics → one socket for all, plain and partitioned, at two brokers; acknowledgements find their way', async (t) => {
   const cluster = new TestCluster();
-  const [a, b] = [await frontEndUnderTest(t, { cluster }), await frontEndUnderTest(t, { cluster })];
+  const a = await frontEndUnderTest(t, { cluster });
+  const b = await frontEndUnderTest(t, { cluster });
   await rest(a.base, 'PUT', `${namespace}/p/partitions`, '3');
   const topics = ['x', 'public/default/y', 'persistent://public/default/p'].map(encodeURIComponent).join(',');
   const consumer = await TestClient.open(a.base, `../v3/consumer/s?topics=${topics}&subscriptionType=Shared&topicNames=true`);

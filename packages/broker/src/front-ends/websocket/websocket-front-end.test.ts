@@ -150,7 +150,8 @@ t.test('upgrade: a name or place that is taken → 409, and free again at once a
 t.test('upgrade: a broken handshake → refused, nothing is left attached', async (t) => {
   const { base, broker, frontEnd } = await frontEndUnderTest(t);
   const upgrade = 'Connection: Upgrade\r\nUpgrade: websocket\r\n';
-  const [key, version] = ['Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n', 'Sec-WebSocket-Version: 13\r\n'];
+  const key = 'Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n';
+  const version = 'Sec-WebSocket-Version: 13\r\n';
   const cases: [string, RegExp][] = [
     [upgrade + version, /Sec-WebSocket-Key/],
     [`${upgrade}${version}Sec-WebSocket-Key: short\r\n`, /Sec-WebSocket-Key/],

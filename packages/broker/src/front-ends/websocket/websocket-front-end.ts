@@ -163,7 +163,11 @@ export class WebSocketFrontEnd implements SessionHost {
     const { broker, forwarder, limits } = this.#options;
     const { brokerToken } = credentialsOf(request);
     await this.#opener.open({
-      ...{ url: request.url ?? '', identity, caller, tracksOrigins: tracksOrigins(request), isFromBroker: await broker.gate.isBroker(brokerToken) },
+      url: request.url ?? '',
+      identity,
+      caller,
+      tracksOrigins: tracksOrigins(request),
+      isFromBroker: await broker.gate.isBroker(brokerToken),
       sessionFor: (tenant) => new SessionSocket(this, socket, caller, tenant),
       hasLeft: () => !socket.readable || this.#isClosing,
       onLeft: (left) => {

@@ -20,7 +20,9 @@ t.test('acknowledgements are taken back and copied → each cursor agrees with a
     const cursors = ['a', 'b'].map((name) => log.openTransientCursor(name, log.beforeFirst));
     const models = [new Set(), new Set()];
     for (const { kind, on, part } of steps) {
-      const [cursor, model, position] = [cursors[on], models[on], positions[part.entry]];
+      const cursor = cursors[on];
+      const model = models[on];
+      const position = positions[part.entry];
       const messages = (part.some ?? indexes).map((index) => part.entry * size + index);
       if (kind === 'ack') cursor.acknowledgePart(position, part.some ?? indexes, size);
       if (kind === 'upTo') cursor.acknowledgeUpTo(position);

@@ -45,7 +45,8 @@ export class CursorRecords {
       length += key.length + lengthOf(key, value);
       if (length < listLengthMax) continue;
       lists.push(JSON.stringify(list));
-      [list, length] = [[], 0];
+      list = [];
+      length = 0;
     }
     this.#changed = undefined;
     return list.length === 0 ? lists : [...lists, JSON.stringify(list)];

@@ -59,10 +59,8 @@ t.test('cursor recovery: ledger gone because the owner before moved on meanwhile
   const world = new LogWorld({ delayMs: 0 });
   const { client: ledgers } = world.bookies.connect();
   const { acks, entries } = stateOf(10, 3);
-  const [left, right] = [
-    await world.settle(createLedger({ ledgers, store: {} }, smallOptions, { name: 'log', cursor: 's' })),
-    await newLedgerWith(world, entries),
-  ];
+  const left = await world.settle(createLedger({ ledgers, store: {} }, smallOptions, { name: 'log', cursor: 's' }));
+  const right = await newLedgerWith(world, entries);
   await world.settle(ledgers.delete(left.ledgerId));
   const record = (writer: { ledgerId: LedgerId }) => ({ ...newCursorInfo(position(200, 1), 0), cursorLedgerId: writer.ledgerId });
   const current = async () => record(right);

@@ -242,7 +242,10 @@ export class LogCursor implements Cursor {
   }
 
   acknowledgeUnread(after: Position, upTo: Position): void {
-    if (comparePositions(this.markDelete, after) >= 0) return void this.acknowledgeUpTo(upTo);
+    if (comparePositions(this.markDelete, after) >= 0) {
+      this.acknowledgeUpTo(upTo);
+      return;
+    }
     for (let first = this.#chain.next(after); comparePositions(first, upTo) <= 0;) {
       const last =
         first.ledgerId === upTo.ledgerId ? upTo : this.#chain.previous({ ledgerId: (first.ledgerId + 1) as LedgerId, entryId: 0 as EntryId });

@@ -121,7 +121,8 @@ export class ObjectReads {
   }
 
   #readAhead(object: EntryObject, index: number): void {
-    const [here, behind] = [blockKey(object, index), blockKey(object, index - 1)];
+    const here = blockKey(object, index);
+    const behind = blockKey(object, index - 1);
     if (this.#readers.has(here)) return;
     const reader = this.#readers.get(behind);
     if (this.#readers.delete(behind)) this.#blocks.delete(behind);

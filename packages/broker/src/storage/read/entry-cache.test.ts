@@ -41,7 +41,8 @@ t.test('tail cache: entries of several ledgers → runs from any of them, within
 t.test('entry cache: more than its bytes → the oldest go, of all logs; views already given stay right', async () => {
   const clock = new SimClock(new EventQueue({ seed: 1 }));
   const cache = new EntryCache({ clock, bytesMax: 4 * 64 * 1024, ageMaxMs: 1000 });
-  const [one, two] = [new PayloadQueue(), new PayloadQueue()];
+  const one = new PayloadQueue();
+  const two = new PayloadQueue();
   put(cache, one, 0, Buffer.alloc(1000, 1));
   const [kept] = one.tail.read(ledgerId, 0 as EntryId, everything) ?? [];
   for (let i = 0; i < 400; i++) put(cache, two, i, Buffer.alloc(1000, 2));

@@ -86,7 +86,8 @@ export class MessageCounts {
     const ordinal = this.#chain.ordinal(position);
     const start = ordinal - position.entryId - 1;
     const index = this.#indexFrom(ordinal);
-    let [low, high] = [this.#points[index - 1], this.#points[index]];
+    let low = this.#points[index - 1];
+    let high = this.#points[index];
     if (low === undefined || low.ordinal <= start) low = { ordinal: start, messagesCount: 0 };
     if (high === undefined || high.ordinal > start + ledger.entries) high = { ordinal: start + ledger.entries, messagesCount: messagesIn(ledger) };
     return before + low.messagesCount + ((high.messagesCount - low.messagesCount) * (ordinal - low.ordinal)) / (high.ordinal - low.ordinal);

@@ -73,7 +73,11 @@ function pathOf({ full }: TopicName): string {
 
 function entryOf({ payloadBytes = 1, properties = {}, deliverAtMs, isEncrypted, hasSchema }: Message): Buffer {
   const metadata: MessageMetadata = {
-    ...{ producerName: 'p', sequenceId: 0n, publishTimeMs: Date.now(), replicateTo: [], compactedBatchIndexes: [] },
+    producerName: 'p',
+    sequenceId: 0n,
+    publishTimeMs: Date.now(),
+    replicateTo: [],
+    compactedBatchIndexes: [],
     properties: Object.entries(properties).map(([key, value]) => ({ key, value })),
     encryptionKeys: isEncrypted ? keys : [],
     ...(deliverAtMs !== undefined && { deliverAtMs }),

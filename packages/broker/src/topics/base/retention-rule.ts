@@ -81,7 +81,8 @@ function keptByDefault(log: ManagedLedger, { ageMs, bytes }: Retention, nowMs: n
 
 /** Ledgers go in order, so a few messages that were passed over must not fill the disks with the consumed ones behind them. */
 function givesWay(log: ManagedLedger, { after, upTo, isRequested }: Pass, released: Position): boolean {
-  const [fromStart, fromEnd] = [log.bytesAfter(latestOf(log.beforeFirst, after)), log.bytesAfter(upTo)];
+  const fromStart = log.bytesAfter(latestOf(log.beforeFirst, after));
+  const fromEnd = log.bytesAfter(upTo);
   return isRequested || fromEnd - log.bytesAfter(released) > fromStart - fromEnd;
 }
 

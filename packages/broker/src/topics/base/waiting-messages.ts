@@ -119,7 +119,8 @@ export class WaitingMessages {
   /** Call it before a user's filtered subscription is deleted. The backlog of the last one waits again. */
   async userLeaving(search: FilterSearch, cursor: Cursor, isLast: boolean): Promise<void> {
     const { log } = this.#parts;
-    const [stored, filter] = [log.cursors.get(waitingCursor), storedFilter(cursor)];
+    const stored = log.cursors.get(waitingCursor);
+    const filter = storedFilter(cursor);
     if (cursor.backlog === 0 || filter === undefined) return;
     if (!isLast) await this.skipping(cursor, log.lastConfirmed);
     else if (stored !== undefined) await giveBack(search, { from: cursor, to: stored }, filter);
@@ -156,7 +157,10 @@ export class WaitingMessages {
   #release(change: (cursor: Cursor) => void): void {
     const { log, logger } = this.#parts;
     const stored = log.cursors.get(waitingCursor);
-    if (stored !== undefined) return void change(stored);
+    if (stored !== undefined) {
+      change(stored);
+      return;
+    }
     this.#open(log.beforeFirst).then(
       (cursor) => cursor && change(cursor),
       (error: unknown) => logger.info({ log: log.name, error }, 'cannot store which messages have stopped waiting'),

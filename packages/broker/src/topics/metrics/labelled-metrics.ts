@@ -17,7 +17,9 @@ export function addLabelledMetrics(metrics: Metrics, topics: ServedTopics, optio
   });
   const ofTopic = (name: string, help: string, kind: Kind, measure: (topic: RankedTopic) => number | undefined): void => {
     metrics[kind]({
-      ...{ name: `daybook_topic_${name}`, help, labels: ['topic'] },
+      name: `daybook_topic_${name}`,
+      help,
+      labels: ['topic'],
       collect: (set, scrape) => {
         for (const one of select(scrape).reported) {
           const value = measure(one);
@@ -39,7 +41,9 @@ export function addLabelledMetrics(metrics: Metrics, topics: ServedTopics, optio
 function addSubscriptionMetrics(metrics: Metrics, select: Selection): void {
   const add = (name: string, help: string, ofLoaded: (one: ListedSubscription) => number): void => {
     metrics[name.endsWith('_total') ? 'computedCounter' : 'computedGauge']({
-      ...{ name: `daybook_subscription_${name}`, help, labels: ['topic', 'subscription'] },
+      name: `daybook_subscription_${name}`,
+      help,
+      labels: ['topic', 'subscription'],
       collect: (set, scrape) => {
         for (const { topic, loaded, idle } of select(scrape).reported) {
           for (const one of loaded?.subscriptions.listAll() ?? []) set(ofLoaded(one), { topic, subscription: one.name });

@@ -60,7 +60,9 @@ export function addPulsarMetrics(metrics: Metrics, topics: ServedTopics, select:
   type SetValue = (value: number | undefined, labels: Labels<string>) => void;
   const add = (name: string, help: string, collect: (page: Page, set: SetValue) => void): void => {
     metrics.computedGauge({
-      ...{ name: `pulsar_${name}`, help, labels: ['cluster'] as string[] },
+      name: `pulsar_${name}`,
+      help,
+      labels: ['cluster'] as string[],
       collect: async (set, scrape) => {
         if (!pages.has(scrape)) pages.set(scrape, read(scrape));
         const page = (await pages.get(scrape)) as Page;

@@ -260,8 +260,10 @@ export class StoredPartitions implements PartitionedTopics {
         this.#followed.follow(name.full, (record) => {
           layout = (record.layout as Layout | undefined) ?? layout;
           // The followed record may be older than the one read above. Each operation raises the fence.
-          if (Number(record.growthFence ?? -1) >= growthFence)
-            [operationId, growthFence] = [record.operation as string | undefined, Number(record.growthFence)];
+          if (Number(record.growthFence ?? -1) >= growthFence) {
+            operationId = record.operation as string | undefined;
+            growthFence = Number(record.growthFence);
+          }
           // A partition that outlives its topic's record keeps the last policies.
           if (record.partitions !== undefined) listener(policiesOfRecord(record), isOutdated(record));
           if (record.layout !== undefined || record.operation !== undefined) this.#parts.saw?.(name, topicOfRecord(record));

@@ -33,7 +33,9 @@ t.test('exclusive access: one producer has the topic → others are refused, or 
   await t.rejects(join(world, 'Exclusive'), { code: 'TOPIC_PRODUCER_FENCED', message: 'Topic has an existing exclusive producer: first' });
   await t.rejects(join(world, 'Shared'), { code: 'TOPIC_TAKEN', message: 'Topic has an existing exclusive producer: first' });
   const leaving = new AbortController();
-  const [a, b, c] = [wait(world), wait(world, leaving.signal), wait(world)];
+  const a = wait(world);
+  const b = wait(world, leaving.signal);
+  const c = wait(world);
   await world.settle();
   t.match(world.topic.stats(), { waitingPublishers: 3, publishers: [{ accessMode: 'Exclusive' }] });
   leaving.abort();
@@ -50,7 +52,8 @@ t.test('exclusive access: one producer has the topic → others are refused, or 
 
 t.test('exclusive access: others share the topic → it waits for the last of them, and nobody new joins', async (t) => {
   const world = await TopicWorld.open();
-  const [a, b] = [await join(world, 'Shared'), await join(world, 'Shared')];
+  const a = await join(world, 'Shared');
+  const b = await join(world, 'Shared');
   const waiting = wait(world);
   await world.settle();
   await t.rejects(join(world, 'Shared'), { code: 'TOPIC_TAKEN' });

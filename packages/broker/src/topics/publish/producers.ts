@@ -197,7 +197,10 @@ export class Producer implements TopicProducer {
       facts = factsIn(checked);
     }
     const admission = this.#admission(facts);
-    if (admission === undefined && pending === undefined && this.#admissions?.isEmpty !== false) return void this.append(entry, facts);
+    if (admission === undefined && pending === undefined && this.#admissions?.isEmpty !== false) {
+      this.append(entry, facts);
+      return;
+    }
     this.#admissions ??= new AdmissionQueue(this);
     this.#admissions.add(entry, admission, pending);
   }

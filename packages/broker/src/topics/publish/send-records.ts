@@ -171,8 +171,10 @@ export class SendRecords implements SnapshotState {
         this.#unrecorded = undefined;
       }
       if (this.#doubtfulAfter === undefined) return;
-      const [after, upTo] = [this.#doubtfulAfter, log.lastConfirmed];
-      const [wasInDoubt, failuresCount] = [log.hasAppendsInDoubt, this.#failuresCount];
+      const after = this.#doubtfulAfter;
+      const upTo = log.lastConfirmed;
+      const wasInDoubt = log.hasAppendsInDoubt;
+      const failuresCount = this.#failuresCount;
       for await (const entry of entriesOf(log, after, upTo)) this.replay(entry);
       this.#doubtfulAfter = wasInDoubt || failuresCount !== this.#failuresCount ? upTo : undefined;
     };

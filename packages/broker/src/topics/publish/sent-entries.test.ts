@@ -13,11 +13,17 @@ t.test('any entries of a producer → the records name exactly the entries of th
   fc.assert(
     fc.property(fc.array(entry, { maxLength: 40 }), fc.nat(60), fc.nat(40_000), (entries, from, length) => {
       const sent = new SentEntries('p');
-      const [first, last] = [10 ** 15 + from, 10 ** 15 + from + length];
+      const first = 10 ** 15 + from;
+      const last = 10 ** 15 + from + length;
       const expected = [];
-      let [ledgerId, entryId, id] = [5, 0, 10 ** 15];
+      let ledgerId = 5;
+      let entryId = 0;
+      let id = 10 ** 15;
       for (const { skipsId, skipsEntry, rolls, distances } of entries) {
-        if (rolls) [ledgerId, entryId] = [ledgerId + 1, 0];
+        if (rolls) {
+          ledgerId = ledgerId + 1;
+          entryId = 0;
+        }
         entryId += skipsEntry;
         const ids = distances.map((distance) => id + skipsId + distance);
         const batched = ids.map((one) => ({ sequenceId: BigInt(one) }));
@@ -25,7 +31,8 @@ t.test('any entries of a producer → the records name exactly the entries of th
         sent.published(Buffer.alloc(0), { sequenceId: batched[0].sequenceId, ...batch });
         sent.stored(ledgerId, entryId, 1);
         if (ids[0] <= last && ids.at(-1) >= first) expected.push([ledgerId, entryId, ids.map((one) => one - first)]);
-        [entryId, id] = [entryId + 1, ids.at(-1) + 1];
+        entryId = entryId + 1;
+        id = ids.at(-1) + 1;
       }
       return JSON.stringify(sent.take().flatMap(([, record]) => [...sendsIn(record, first, last)])) === JSON.stringify(expected);
     }),

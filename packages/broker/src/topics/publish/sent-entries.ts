@@ -151,12 +151,19 @@ class StepEncoder {
 
 /** The entries of a record that hold any sequence id from `firstWanted` to `lastWanted`. */
 export function* sendsIn(record: string, firstWanted: number, lastWanted: number): Generator<StoredSends> {
-  let [ledgerId, entryId, firstId, stride] = [0, 0, 0, 0];
+  let ledgerId = 0;
+  let entryId = 0;
+  let firstId = 0;
+  let stride = 0;
   let shape: Shape = 1;
   for (const step of JSON.parse(record) as Step[]) {
     const isNumber = typeof step === 'number';
-    if (!isNumber) [ledgerId, entryId, stride, shape] = [ledgerId + step[0], entryId + step[1] - 1, step[2], step[3]];
-    else if (step > 0) stride = step;
+    if (!isNumber) {
+      ledgerId = ledgerId + step[0];
+      entryId = entryId + step[1] - 1;
+      stride = step[2];
+      shape = step[3];
+    } else if (step > 0) stride = step;
     for (let left = isNumber && step < 0 ? -step : 1; left > 0; left--) {
       entryId++;
       firstId += stride;

@@ -69,7 +69,10 @@ t.test('the next leader completes a deletion that was interrupted at any write',
     await world.settle(5.5 * minuteMs);
     leader.metadata.diesAtWrite = leader.metadata.writesCount + write;
     await world.settle(minuteMs);
-    if (!leader.metadata.isDead) return void t.ok(write > 5);
+    if (!leader.metadata.isDead) {
+      t.ok(write > 5);
+      return;
+    }
     const next = await world.broker('c:1');
     await world.settle(7 * minuteMs);
     t.same(await world.complete(remains(next)), [], `write ${write}`);

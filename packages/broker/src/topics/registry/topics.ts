@@ -145,7 +145,9 @@ export class ServedTopics implements Topics {
       load: async (name) => this.#entries.has(name.full) || this.#open({ name, creation: 'never', isPreload: true }),
     });
     this.handover = new Handover({
-      ...{ ownership: parts.ownership, idleBacklogs: this.idleBacklogs, unloadIf: this.#unloadIf.bind(this) },
+      ownership: parts.ownership,
+      idleBacklogs: this.idleBacklogs,
+      unloadIf: this.#unloadIf.bind(this),
       isLoaded: (name) => this.isLoaded(name),
       unused: () => this.served().flatMap(({ name, connectionsCount }) => (connectionsCount === 0 ? name : [])),
       // A topic that is being opened may not know its bundle yet.

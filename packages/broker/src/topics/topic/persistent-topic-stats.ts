@@ -117,9 +117,12 @@ function withInbound(outbound: TopicStats['replication'], replicators: ReadonlyM
     const known = both.get(cluster) ?? noReplicationStats;
     both.set(cluster, {
       ...known,
-      ...{ msgRateIn: known.msgRateIn + msgRateIn, msgThroughputIn: known.msgThroughputIn + msgThroughputIn },
-      ...{ msgInCount: known.msgInCount + inflow.messagesCount, bytesInCount: known.bytesInCount + inflow.bytesCount },
-      ...{ inboundConnection: caller.address, inboundConnectedSince: isoTime(connectedSinceMs) },
+      msgRateIn: known.msgRateIn + msgRateIn,
+      msgThroughputIn: known.msgThroughputIn + msgThroughputIn,
+      msgInCount: known.msgInCount + inflow.messagesCount,
+      bytesInCount: known.bytesInCount + inflow.bytesCount,
+      inboundConnection: caller.address,
+      inboundConnectedSince: isoTime(connectedSinceMs),
     });
   }
   return Object.fromEntries(both);

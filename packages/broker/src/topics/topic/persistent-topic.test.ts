@@ -6,7 +6,8 @@ const session = { published: () => {}, publishFailed: () => {}, ended: () => {} 
 
 t.test('topic: several producers at once → each gets its own answers, in order', async (t) => {
   const world = await TopicWorld.open();
-  const [a, b] = [await world.producer('a'), await world.producer('b')];
+  const a = await world.producer('a');
+  const b = await world.producer('b');
   for (let i = 0; i < 50; i++) {
     a.publish('a');
     if (i % 3 === 0) b.publish('b');

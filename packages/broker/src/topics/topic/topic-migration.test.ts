@@ -22,7 +22,9 @@ t.test('producers move once replication has caught up, consumers once they have 
   const { a, b } = await testClusters(t, ['a', 'b']);
   await a.replicateTo('b');
   await a.admin('POST', 'clusters/b', { ...b.record, brokerServiceUrl: undefined });
-  const [producer, consumer, reader] = [await clientOf(t, a), await clientOf(t, a), await clientOf(t, a)];
+  const producer = await clientOf(t, a);
+  const consumer = await clientOf(t, a);
+  const reader = await clientOf(t, a);
   const open = () => producer.ask('PRODUCER', { topic, producerId: 1n, requestId: 1n });
   await open();
   const subscribe = { topic, subType: 'Exclusive', consumerId: 2n, requestId: 1n } as const;

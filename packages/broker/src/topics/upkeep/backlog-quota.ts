@@ -39,7 +39,8 @@ export function sizeExcess({ bytes: limit, bytesAction: action }: BacklogLimits,
 /** Undefined unless the oldest unacknowledged message is old enough to stop producers. */
 export function ageExcess({ ageMs, ageAction: action }: BacklogLimits, oldestAgeMs: number): Excess | undefined {
   if (oldestAgeMs < ageMs || action === 'consumer_backlog_eviction') return undefined;
-  const [used, limit] = [Math.floor(oldestAgeMs / 1000), ageMs / 1000];
+  const used = Math.floor(oldestAgeMs / 1000);
+  const limit = ageMs / 1000;
   return { action, type: 'message_age', limit, used, detail: `the oldest unacknowledged message is ${used} s old, and the limit is ${limit} s` };
 }
 
@@ -144,7 +145,8 @@ export class BacklogQuota {
   async #verify(cursor: Cursor, isEvicted: CursorChoice): Promise<void> {
     const { log } = this.#parts;
     const { bytes, bytesAction } = this.limits;
-    const [from, share] = [cursor.markDelete, backlogShare(log, cursor)];
+    const from = cursor.markDelete;
+    const share = backlogShare(log, cursor);
     const storedBytes = share * (await log.measureBytesAfter(from));
     if (bytesAction !== 'consumer_backlog_eviction' || storedBytes === 0 || storedBytes + log.pendingBytes < bytes) return;
     const leftBytes = Math.max(0, Math.floor(bytes * leftByEviction) - log.pendingBytes);

@@ -187,7 +187,8 @@ export class IdleBacklogs {
   /** The topic is not loaded here any more. Never rejects. */
   async read(name: TopicName): Promise<void> {
     // A pass in progress may have skipped it.
-    const [counts, next] = [this.#counts ?? this.#next, this.#next];
+    const counts = this.#counts ?? this.#next;
+    const next = this.#next;
     if (counts === undefined) return;
     try {
       if ((await this.#parts.ownership.own([name])).length === 0) return;

@@ -154,7 +154,10 @@ async function skipEntry({ admin, topics, subscription }: Backlog, id: AnyMessag
     const { ledgers, lastConfirmedEntry } = (await admin.get(`${topicPath(topic)}/internalStats`)) as InternalStats;
     const [lastLedger, lastEntry = -1] = lastConfirmedEntry.split(':').map(Number);
     const entries = ledger === lastLedger ? lastEntry + 1 : (ledgers.find(({ ledgerId }) => ledgerId === ledger)?.entries ?? 0);
-    if (entry < entries) return void (await admin.call('POST', `${pathOf(topic, subscription)}/skip/${encodeURIComponent(anyMessageIdText(id))}`));
+    if (entry < entries) {
+      await admin.call('POST', `${pathOf(topic, subscription)}/skip/${encodeURIComponent(anyMessageIdText(id))}`);
+      return;
+    }
   }
   throw cliErrors.NOT_DONE(`nothing was skipped: the topic has no entry ${ledger}:${entry}`);
 }

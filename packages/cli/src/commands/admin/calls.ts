@@ -303,16 +303,28 @@ export const groups: Readonly<Record<string, { description: string; calls: reado
     description: 'Diagnose a stalled topic, subscription or ledger.',
     calls: [
       {
-        ...{ name: 'topic', arguments: ['<topic>'], description: 'show what blocks producers and subscriptions' },
-        ...{ method: 'GET', path: (t) => `${topic(t ?? '')}/explain`, text: explanationText },
+        name: 'topic',
+        arguments: ['<topic>'],
+        description: 'show what blocks producers and subscriptions',
+        method: 'GET',
+        path: (t) => `${topic(t ?? '')}/explain`,
+        text: explanationText,
       },
       {
-        ...{ name: 'subscription', arguments: ['<topic>', '<subscription>'], description: 'show why a subscription receives no messages' },
-        ...{ method: 'GET', path: (t, s) => `${topic(t ?? '')}/subscription/${encode(s ?? '')}/explain`, text: explanationText },
+        name: 'subscription',
+        arguments: ['<topic>', '<subscription>'],
+        description: 'show why a subscription receives no messages',
+        method: 'GET',
+        path: (t, s) => `${topic(t ?? '')}/subscription/${encode(s ?? '')}/explain`,
+        text: explanationText,
       },
       {
-        ...{ name: 'ledger', arguments: ['<ledger>'], description: 'show whether a ledger is readable and writable, and which bookies are down' },
-        ...{ method: 'GET', path: (l) => `ledgers/${encode(l ?? '')}/explain`, text: explanationText },
+        name: 'ledger',
+        arguments: ['<ledger>'],
+        description: 'show whether a ledger is readable and writable, and which bookies are down',
+        method: 'GET',
+        path: (l) => `ledgers/${encode(l ?? '')}/explain`,
+        text: explanationText,
       },
     ],
   },
@@ -391,7 +403,11 @@ interface TopicStats {
 function subscriptionsText({ subscriptions }: TopicStats): string {
   const rows = Object.entries(subscriptions).map(
     ([subscription, { type, msgBacklog, backlogMessages = msgBacklog, unackedMessages, consumers, reason }]) => ({
-      ...{ subscription, type, backlog: backlogMessages, unacknowledged: unackedMessages, consumers: consumers.length },
+      subscription,
+      type,
+      backlog: backlogMessages,
+      unacknowledged: unackedMessages,
+      consumers: consumers.length,
       'waits for': reason,
     }),
   );

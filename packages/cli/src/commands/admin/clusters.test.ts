@@ -7,7 +7,10 @@ t.test('options of a cluster → the fields of its record; other fields stay, an
   t.match(plain, { serviceUrl: 'http://b:1', brokerClientTlsEnabled: false, authenticationParameters: 'token:abc', replicatorRoles: ['x', 'y'] });
   t.equal(apply(plain, { remoteToken: 'file:/t' }).authenticationParameters, 'file:/t');
   t.same(apply(plain, { serviceUrl: 'https://b:3', brokerUrl: 'pulsar+ssl://b:4', remoteToken: '', remoteCa: '/ca', replicatorRoles: '' }), {
-    ...{ serviceUrlTls: 'https://b:3', brokerServiceUrlTls: 'pulsar+ssl://b:4', brokerClientTlsEnabled: true },
-    ...{ brokerClientTrustCertsFilePath: '/ca', replicatorRoles: [] },
+    serviceUrlTls: 'https://b:3',
+    brokerServiceUrlTls: 'pulsar+ssl://b:4',
+    brokerClientTlsEnabled: true,
+    brokerClientTrustCertsFilePath: '/ca',
+    replicatorRoles: [],
   });
 });

@@ -22,7 +22,10 @@ export function rebalanceCommand(): Command {
     .addHelpText('after', '\nAutorecovery continues if this command is interrupted. Run it again to follow progress.')
     .action(async (options: RebalanceOptions) => {
       const { admin } = clientOf(options);
-      if (options.stop === true) return void (await admin.call('DELETE', rebalancePath));
+      if (options.stop === true) {
+        await admin.call('DELETE', rebalancePath);
+        return;
+      }
       const before = (await admin.call('GET', rebalancePath)) as RebalancingAnswer;
       if (before.state !== 'running' || before.bytesPerSecond !== options.rate)
         await admin.call('PUT', `${rebalancePath}?bytesPerSecond=${options.rate}`);

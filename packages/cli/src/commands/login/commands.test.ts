@@ -55,7 +55,8 @@ t.test('daybook login, with opaque access tokens: commands use and renew the ID 
   t.match(await run(...list), { code: 1, errors: /cannot be renewed now.*HTTP 503/ });
   provider.isAvailable = true;
   const keyOf = () => decodeProtectedHeader(stored()[0].session.token).kid;
-  const [oldKey, oldToken] = [keyOf(), stored()[0].session.token];
+  const oldKey = keyOf();
+  const oldToken = stored()[0].session.token;
   provider.rotateKey(1);
   t.match(await run(...list), works, 'the sign-in outlasts an outage and a rotation of keys');
   t.not(keyOf(), oldKey);

@@ -31,12 +31,20 @@ async function installKeycloak(): Promise<void> {
 async function startKeycloak(t: Test, origin: string): Promise<string> {
   await installKeycloak();
   const client = {
-    ...{ clientId: 'daybook', publicClient: true, redirectUris: [`${origin}/console/`, 'http://127.0.0.1/callback'], webOrigins: [origin] },
+    clientId: 'daybook',
+    publicClient: true,
+    redirectUris: [`${origin}/console/`, 'http://127.0.0.1/callback'],
+    webOrigins: [origin],
     attributes: { 'pkce.code.challenge.method': 'S256', 'oauth2.device.authorization.grant.enabled': 'true' },
   };
   const user = {
-    ...{ username: account.username, enabled: true, email: 'root@daybook.test', firstName: 'A', lastName: 'B' },
-    ...{ credentials: [{ type: 'password', value: account.password }], realmRoles: ['offline_access'] },
+    username: account.username,
+    enabled: true,
+    email: 'root@daybook.test',
+    firstName: 'A',
+    lastName: 'B',
+    credentials: [{ type: 'password', value: account.password }],
+    realmRoles: ['offline_access'],
   };
   const realm = { realm: 'company', enabled: true, accessTokenLifespan: 20, revokeRefreshToken: true, clients: [client], users: [user] };
   writeFileSync(`${home}/data/import/company-realm.json`, JSON.stringify(realm));

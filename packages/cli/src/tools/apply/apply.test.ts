@@ -286,7 +286,8 @@ t.test('--prune deletes what its plan shows, and no successor of that name', asy
   for (const [name, shape] of Object.entries({ plain: {}, partitioned: { partitions: 2 }, scalable: { segments: 2 } })) {
     const withTopic = (subscriptions: object) => file({ topics: { [name]: { ...shape, subscriptions } } });
     const whole = withTopic({ s: {} });
-    const [withoutSubscription, withoutTopic] = [withTopic({}), file({ topics: {} })];
+    const withoutSubscription = withTopic({});
+    const withoutTopic = file({ topics: {} });
     for (const [planned, removed] of [
       [withoutSubscription, withoutSubscription],
       [withoutSubscription, withoutTopic],

@@ -35,7 +35,8 @@ function pick(map: Json, key: string): Json {
 export function lossOf(slot: Slot, { before, after }: Record<'before' | 'after', PolicyLevels>, mayHoldDeadLetters: boolean): string | undefined {
   // Dead letters do not inherit expiry, but only the broker knows for certain whether a topic has that exemption.
   for (const isExempt of mayHoldDeadLetters ? [false, true] : [false]) {
-    const [old, next] = [keptUnder(slot, before, isExempt), keptUnder(slot, after, isExempt)];
+    const old = keptUnder(slot, before, isExempt);
+    const next = keptUnder(slot, after, isExempt);
     const loss = Object.keys(old).find((how) => Number(next[how]) < Number(old[how]));
     if (loss !== undefined) return loss;
   }

@@ -146,7 +146,8 @@ function namespaceOf(given: Value, tenant: string, name: string): DeclaredNamesp
 
 function topicOf(given: Value): DeclaredTopic {
   const keys = given.entries(['partitions', 'segments', 'policies', 'grants', 'schema', 'subscriptions']);
-  const [partitions, segments] = [keys.get('partitions'), keys.get('segments')];
+  const partitions = keys.get('partitions');
+  const segments = keys.get('segments');
   if (partitions !== undefined) segments?.fail('a topic has either partitions or segments');
   const count = segments === undefined ? partitions && wholeNumber(partitions, 0) : wholeNumber(segments, 1);
   const shape: Shape = count ? { kind: segments === undefined ? 'partitioned' : 'scalable', count } : { kind: 'plain', count: 1 };

@@ -29,7 +29,9 @@ function invalid(name: string, lines: LineCounter, offset: number, cause: string
 
 /** The lexer keeps nothing, so this takes no memory. */
 function checkSize(text: string, name: string): void {
-  let [valuesCount, separatorsCount, tokensCount] = [0, 0, 0];
+  let valuesCount = 0;
+  let separatorsCount = 0;
+  let tokensCount = 0;
   for (const token of new Lexer().lex(text)) {
     const type = CST.tokenType(token);
     if (values.has(type)) valuesCount++;

@@ -60,7 +60,8 @@ async function planTenant(draft: Draft, name: string, declared: Declared<Declare
 function planIssuers(draft: Draft, tenant: string, { issuers }: DeclaredTenant, present: ReadonlyMap<string, string>): void {
   let count = present.size;
   for (const { key, line, before, after } of draft.changes(issuers, present)) {
-    const [text, path] = [`issuer ${key} of tenant ${tenant}`, `tenants/${tenant}/issuers/${key}`];
+    const text = `issuer ${key} of tenant ${tenant}`;
+    const path = `tenants/${tenant}/issuers/${key}`;
     if (after === undefined) draft.add('deletions', { line, sign: '-', text, request: ['DELETE', path] });
     else if (before !== undefined) draft.refuse(line, `${text} exists with another key: declare the new key under a new name`);
     else if (++count > issuersMax) draft.refuse(line, `a tenant may have at most ${issuersMax} issuers`);
@@ -72,7 +73,8 @@ type Counter = (addedCount: number, line: number) => void;
 
 /** Refuses the first addition beyond a limit. Deletions run last, so they make no room. */
 function counterOf(draft: Draft, subject: string, usedCount: number, limit: unknown): Counter {
-  let [count, isRefused] = [usedCount, false];
+  let count = usedCount;
+  let isRefused = false;
   return (addedCount, line) => {
     count += addedCount;
     if (isRefused || addedCount === 0 || !(Number(limit) > 0 && count > Number(limit))) return;

@@ -145,9 +145,12 @@ export class StateReader {
 
     const isWhole = ofTenant === undefined || (this.#prunes && (declared === undefined ? ofTenant.namespaces : declared.topics) !== undefined);
     const wanted = entriesOf(declared?.topics);
-    const [topics, schemas] = [new Map<string, TopicState>(), new Map<string, Schema[]>()];
+    const topics = new Map<string, TopicState>();
+    const schemas = new Map<string, Schema[]>();
     await forEachOf(new Set([...wanted.keys(), ...(isWhole ? kinds.keys() : [])]), topicsAtOnceMax, async (local) => {
-      const [topic, kind, own] = [topicNameOf('persistent', tenant, namespace, local), kinds.get(local), wanted.get(local)?.value];
+      const topic = topicNameOf('persistent', tenant, namespace, local);
+      const kind = kinds.get(local);
+      const own = wanted.get(local)?.value;
       if (kind !== undefined) topics.set(local, await this.#topic(topic, kind, own));
       if (ofTenant === undefined || own?.schema !== undefined) schemas.set(local, await this.#schemas(topic));
     });
@@ -161,7 +164,10 @@ export class StateReader {
       grants: listsOf(grants.namespace_auth),
       subscriptionRoles: listsOf(grants.subscription_auth_roles),
       topicGrants: new Map(Object.entries(grants.destination_auth).map(([topic, byRole]) => [topic, listsOf(byRole)])),
-      ...{ topicNames: sorted([...kinds.keys(), ...strays.map(({ local }) => local)]), topicsCount: stored.length, topics, schemas },
+      topicNames: sorted([...kinds.keys(), ...strays.map(({ local }) => local)]),
+      topicsCount: stored.length,
+      topics,
+      schemas,
     };
   }
 
@@ -210,7 +216,9 @@ export class StateReader {
 
   /** The explanation mixes local and global policies, hides defaults and ignores partitions, so it only selects what to read. */
   async #topicPolicies(path: string, declared: Section<unknown>): Promise<Pick<TopicState, 'policies' | 'globalPolicies' | 'unevenPolicies'>> {
-    const [policies, globalPolicies, unevenPolicies] = [new Map<string, unknown>(), new Map<string, unknown>(), new Set<string>()];
+    const policies = new Map<string, unknown>();
+    const globalPolicies = new Map<string, unknown>();
+    const unevenPolicies = new Set<string>();
     const named = new Set(Array.from(entriesOf(declared).keys(), (key) => slots.topic.get(key)?.name));
     for (const { name, topic, namespace, value } of await this.#explain('topic', path)) {
       const hidesDefault = value === false && namespace === true;

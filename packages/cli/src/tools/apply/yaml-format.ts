@@ -122,7 +122,8 @@ export function parseSource(text: string, name: string): Value {
   const yaml = isJson ? strictJson(text, name).replaceAll('\t', ' ') : normalizeLines(text);
   const lines = new LineCounter();
   const document = parseYaml(yaml, name, lines);
-  const [anchors, targets] = [new Map<string, Node>(), new Map<unknown, Node | undefined>()];
+  const anchors = new Map<string, Node>();
+  const targets = new Map<unknown, Node | undefined>();
   visit(document, {
     Node(_key, node) {
       if (isAlias(node)) targets.set(node, anchors.get(node.source));

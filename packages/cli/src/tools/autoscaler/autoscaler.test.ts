@@ -49,7 +49,8 @@ async function cluster(t: Test, count: number) {
 
 t.test('autoscaler: disks fill → scales once, steers writes away and rebalances; switched off, it leaves nothing behind', async (t) => {
   const { world, scale, usedShares, add, start, record, facts } = await cluster(t, 3);
-  const [leader, follower] = [await start('apply'), await start('apply')];
+  const leader = await start('apply');
+  const follower = await start('apply');
   usedShares.fill(0.75);
   await world.runFor(30_000);
   t.match(await record(), { replicas: 6, reason: /waiting for new bookies/, decisions: { length: 1, 0: { from: 3, to: 6 } } });

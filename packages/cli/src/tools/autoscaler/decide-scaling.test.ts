@@ -101,7 +101,9 @@ t.test('scaling: the rest of a verdict → days until full, the cap, crowded and
 /** A cluster in three zones whose new bookies take five minutes to start. Its data is spread evenly within each zone. */
 function simulate(phases: readonly { minutes: number; gbPerHour: number }[]) {
   let history: Sample[] = [];
-  let [replicas, zoneGb, atMs] = [3, 10, 0];
+  let replicas = 3;
+  let zoneGb = 10;
+  let atMs = 0;
   const startsMs = [0, 0, 0];
   const changes: { atMs: number; isUp: boolean; zoneGb: number }[] = [];
   let fullest = 0;

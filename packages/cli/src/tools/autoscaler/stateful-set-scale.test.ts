@@ -20,7 +20,8 @@ t.test('scale: somebody else scales between the read and the write → the write
     return { status: 200 };
   });
   const read = statefulSetScale(kubernetesApi(options), 'set');
-  const [first, second] = [await read(), await read()];
+  const first = await read();
+  const second = await read();
   t.equal(first.replicas, 0, 'the API server omits a count of 0');
   t.equal(await first.set(6), undefined);
   t.match(await second.set(3), { status: 409 });

@@ -77,7 +77,8 @@ function stepBetween(
 ): { durationMs: number; grownBytes: number; writtenBytes: number } {
   const step = { durationMs: after.atMs - before.atMs, grownBytes: 0, writtenBytes: 0 };
   for (const { ordinal } of bookies) {
-    const [from, to] = [before.bookies[ordinal]?.disk, after.bookies[ordinal]?.disk];
+    const from = before.bookies[ordinal]?.disk;
+    const to = after.bookies[ordinal]?.disk;
     if (from === undefined || to === undefined) continue;
     step.grownBytes += to.usedBytes - from.usedBytes;
     step.writtenBytes += Math.max(0, to.writtenBytes - from.writtenBytes);

@@ -16,7 +16,8 @@ import { takeBackup } from './take-backup.ts';
 import { batch, entry, namespace, openTransaction, silent, site, take, topics, until, variedEntries } from './testing/site.ts';
 
 async function setUp(t, config = {}, token = undefined) {
-  const [from, to] = [await site(t, config, token), await site(t, { ...config, clusterName: 'other' }, token)];
+  const from = await site(t, config, token);
+  const to = await site(t, { ...config, clusterName: 'other' }, token);
   const store = new MemoryObjectStore();
   const parts = { repository: new Repository(store, 'some/prefix'), progress: silent };
   const backUp = (options = {}) => takeBackup({ ...parts, calls: from.calls, ...options });

@@ -44,7 +44,9 @@ async function siteWith(t, text) {
 
 for (const kind of ['backUp', 'backUpAnonymously'] as const) {
   t.test(`${kind}: a replacement cluster neither expires nor hides the backups of the lost one`, async (t) => {
-    const [lost, replacement, place] = [await siteWith(t, 'real'), await site(t), location()];
+    const lost = await siteWith(t, 'real');
+    const replacement = await site(t);
+    const place = location();
     await place[kind](lost);
     const { id } = await place[kind](lost);
     t.match(await place.expire(replacement, 1), { deletedCount: 0, foreignCount: 2 });
@@ -61,7 +63,9 @@ for (const kind of ['backUp', 'backUpAnonymously'] as const) {
 }
 
 t.test('backups without topics displace no other, and are restored only by their id', async (t) => {
-  const [from, to, place] = [await siteWith(t, 'real'), await site(t), location()];
+  const from = await siteWith(t, 'real');
+  const to = await site(t);
+  const place = location();
   const real = await place.backUp(from);
   await from.admin.delete(`${topics}/orders`);
   t.equal((await place.expire(from, 1)).deletedCount, 0);
@@ -74,10 +78,13 @@ t.test('backups without topics displace no other, and are restored only by their
 });
 
 t.test("one topic is not taken unasked from another cluster's backup, or from one made after it was recreated", async (t) => {
-  const [live, other, place] = [await siteWith(t, 'live'), await site(t), location()];
+  const live = await siteWith(t, 'live');
+  const other = await site(t);
+  const place = location();
   const only = (topic) => ({ scope: { namespace: 'public/default', topic: `persistent://public/default/${topic}` } });
   for (const topic of ['theirs', 'orders']) await other.publish(topic, [entry('x')]);
-  const [{ id }, foreign] = [await place.backUp(live), await place.backUp(other)];
+  const { id } = await place.backUp(live);
+  const foreign = await place.backUp(other);
   await t.rejects(place.restore(live, only('theirs')), new RegExp(`another cluster, such as ${foreign.id}`));
   await live.admin.delete(`${topics}/orders`);
   await live.admin.put(`${topics}/orders`);
@@ -88,8 +95,10 @@ t.test("one topic is not taken unasked from another cluster's backup, or from on
 });
 
 t.test('expiry continues past a damaged manifest, and keeps the data that it may use', async (t) => {
-  const [from, place] = [await siteWith(t, 'real'), location()];
-  const [first, damaged] = [await place.backUp(from), await place.backUp(from, { isFull: true })];
+  const from = await siteWith(t, 'real');
+  const place = location();
+  const first = await place.backUp(from);
+  const damaged = await place.backUp(from, { isFull: true });
   const key = `manifests/${damaged.id}`;
   const whole = place.store.objects.get(key) as Buffer;
   place.store.objects.set(key, Buffer.from(whole).fill(0, 20, 21));
@@ -106,7 +115,10 @@ t.test('expiry continues past a damaged manifest, and keeps the data that it may
 });
 
 t.test('an interrupted backup is continued, and only by its own cluster', async (t) => {
-  const [from, other, to, place] = [await site(t), await siteWith(t, 'other'), await site(t), location()];
+  const from = await site(t);
+  const other = await siteWith(t, 'other');
+  const to = await site(t);
+  const place = location();
   const large = Array.from({ length: 6 }, (_, index) => entry(Buffer.alloc(1_500_000, index)));
   await from.admin.put(`${topics}/orders/subscription/s`);
   await from.publish('orders', large);
@@ -145,7 +157,8 @@ t.test('the cluster records its last backup, and notices a location that has los
 });
 
 t.test('an oversized manifest is refused unread', async (t) => {
-  const [{ url }, folder] = [await site(t), temporaryFolder(t)];
+  const { url } = await site(t);
+  const folder = temporaryFolder(t);
   const options = { url, retryFor: 0, quiet: true };
   await backup(folder, options);
   truncateSync(join(folder, 'manifests', readdirSync(join(folder, 'manifests'))[0] as string), 2 ** 30);

@@ -83,6 +83,9 @@ async function joiningFault(last: LineMessage, { places, bytes, payloads }: Inco
   // Encryption makes each chunk longer.
   if (places.length > 1 && totalChunkBytes !== bytes && !metadata.encryptionKeys?.length)
     return `the chunks have ${bytes} bytes, but "totalChunkSize" is ${totalChunkBytes ?? 'missing'}`;
-  if (bytes > plainBytesMax) return void noteTooLarge(note);
+  if (bytes > plainBytesMax) {
+    noteTooLarge(note);
+    return undefined;
+  }
   return payloads && unpackingFault({ ...last, metadata, payload: Buffer.concat(payloads) }, note);
 }

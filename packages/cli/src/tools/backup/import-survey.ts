@@ -68,7 +68,10 @@ export class ImportSurvey {
   }
 
   async #addControl({ export: header, schema, end }: ExportLine): Promise<void> {
-    if (header !== undefined) [this.hasHeader, this.partitions] = [true, header.partitions];
+    if (header !== undefined) {
+      this.hasHeader = true;
+      this.partitions = header.partitions;
+    }
     this.#hasEnd = end !== undefined;
     if (end !== undefined && end.messages !== this.linesCount)
       throw new LineFault(`expected ${end.messages} messages, found ${this.linesCount}: if you edited the file, remove its first and last lines`);

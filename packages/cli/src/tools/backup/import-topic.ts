@@ -143,7 +143,8 @@ async function writeMessages(
 ): Promise<void> {
   const targets = loads.map(([topic, status]) => ({ writer: new TopicWriter(calls, topic, status), nowMs: status.startedMs }));
   const hash = createHash('sha256');
-  let [index, pendingBytes] = [0, 0];
+  let index = 0;
+  let pendingBytes = 0;
   const flush = async (): Promise<void> => {
     await forEachOf(targets, topicsAtOnceMax, ({ writer }) => writer.flush());
     pendingBytes = 0;
@@ -152,7 +153,10 @@ async function writeMessages(
   await readExport(file, ({ bytes, message: given }) => {
     hash.update(bytes);
     if (given === undefined) return undefined;
-    if (survey.leftOut.has(index)) return void index++;
+    if (survey.leftOut.has(index)) {
+      index++;
+      return;
+    }
     const message = payloads.encoded(given, () => {});
     const { metadata } = message;
     const version = versions.get(versionNumber(metadata.schemaVersion) ?? -1);
@@ -162,7 +166,10 @@ async function writeMessages(
     const isHashed = metadata.partitionKey !== undefined && (routesByKey || message.kafkaTopic !== undefined);
     const route = segments?.indexOf(key ?? index) ?? (isHashed ? undefined : message.partition) ?? (key === undefined ? index : javaStringHash(key));
     // Its segment has had all its messages, and was pruned since.
-    if (route < 0) return void index++;
+    if (route < 0) {
+      index++;
+      return;
+    }
     const { writer, nowMs } = targets[route % targets.length] as (typeof targets)[number];
     // The partitions of one producer repeat uuids.
     if (metadata.uuid !== undefined && message.partition !== undefined && (segments !== undefined || message.partition !== route % targets.length))

@@ -10,7 +10,8 @@ import { takeBackup } from './take-backup.ts';
 import { batch, entry, namespace, openTransaction, silent, site, take, topics, variedEntries } from './testing/site.ts';
 
 async function setUp(t) {
-  const [from, to] = [await site(t), await site(t)];
+  const from = await site(t);
+  const to = await site(t);
   const parts = { repository: new Repository(new MemoryObjectStore()), progress: silent };
   const backUp = (options = {}) => takeBackup({ ...parts, calls: from.calls, ...options });
   const restore = (options = {}) => restoreBackup({ ...parts, calls: to.calls, ...options });
@@ -191,7 +192,8 @@ t.test('a namespace is restored into another cluster whose own ledgers have the 
   await to.moveAndTrim('own');
   await backUp();
   await restore({ scope: { namespace: 'shop/eu' } });
-  const [own, restored] = [await read(to, 1, 'own'), await read(to, 1, 'shop/eu/a')];
+  const own = await read(to, 1, 'own');
+  const restored = await read(to, 1, 'shop/eu/a');
   t.same([own[0].replace('own', 'restored')], restored);
   t.same(restored, await read(from, 1, 'shop/eu/a'));
   for (const path of ['tenants/shop', 'namespaces/shop/eu', 'non-persistent/shop/eu/live/partitions'])

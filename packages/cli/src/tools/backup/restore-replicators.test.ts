@@ -6,7 +6,8 @@ import { takeBackup } from './take-backup.ts';
 import { entry, namespace, silent, site, topics, until } from './testing/site.ts';
 
 t.test('a restored replicator sends its backlog without a client, and does not become a subscription', async (t) => {
-  const [from, to] = [await site(t), await site(t)];
+  const from = await site(t);
+  const to = await site(t);
   const remote = await site(t, { clusterName: 'b' }, undefined, { binary: { port: 0 } });
   const parts = { repository: new Repository(new MemoryObjectStore()), progress: silent };
   await remote.admin.put(`${topics}/orders/subscription/s`);

@@ -49,11 +49,14 @@ async function sendFrom(
   count: (segment: { key: string; bytes: number }) => void,
 ): Promise<Position | undefined> {
   const { repository, topic } = restore;
-  let [after, pending, pendingBytes] = [from, [] as StoredEntry[], 0];
+  let after = from;
+  let pending = [] as StoredEntry[];
+  let pendingBytes = 0;
   const flush = async (isLast: boolean): Promise<Position | undefined> => {
     const reached = await send(restore, after, pending, isLast);
     after = pending.at(-1)?.position ?? after;
-    [pending, pendingBytes] = [[], 0];
+    pending = [];
+    pendingBytes = 0;
     return comparePositions(reached, after) < 0 ? reached : undefined;
   };
   for (const segment of topic.segments) {

@@ -10,7 +10,8 @@ import { silent, site } from './testing/site.ts';
 const path = 'scalable/public/default/orders';
 
 t.test('a scalable topic that splits during its backup is restored without a gap, and exported as one log', async (t) => {
-  const [from, to] = [await site(t), await site(t, { clusterName: 'other' })];
+  const from = await site(t);
+  const to = await site(t, { clusterName: 'other' });
   await from.admin.put(path);
   await from.admin.put(`${path}/subscriptions/s`);
   await from.admin.post(`${path}/autoScalePolicy`, { maxSegments: 7 });

@@ -124,7 +124,8 @@ class Backup {
   async #unlessDamaged<T>(reading: Promise<T>): Promise<T | undefined> {
     return reading.catch((error: Error) => {
       if (!isDamage(error)) throw error;
-      return void this.#parts.progress.warn(`the previous backup is damaged, so its messages are copied again: ${error.message}`);
+      this.#parts.progress.warn(`the previous backup is damaged, so its messages are copied again: ${error.message}`);
+      return undefined;
     });
   }
 

@@ -17,10 +17,17 @@ t.test("Pulsar's own defaults → no policy", async (t) => {
 
 t.test('settings that differ → policies, where the namespace has none', async (t) => {
   const pulsar = {
-    ...{ defaultRetentionTimeInMinutes: '-1', defaultRetentionSizeInMB: '-1', ttlDurationDefaultInSeconds: '60' },
-    ...{ allowAutoTopicCreation: 'false', allowAutoTopicCreationType: 'non-partitioned', defaultNumPartitions: '1' },
-    ...{ dispatchThrottlingRatePerTopicInMsg: '5', schemaCompatibilityStrategy: 'BACKWARD' },
-    ...{ backlogQuotaDefaultLimitGB: '1.0', backlogQuotaDefaultLimitSecond: '-1', backlogQuotaDefaultRetentionPolicy: 'producer_exception' },
+    defaultRetentionTimeInMinutes: '-1',
+    defaultRetentionSizeInMB: '-1',
+    ttlDurationDefaultInSeconds: '60',
+    allowAutoTopicCreation: 'false',
+    allowAutoTopicCreationType: 'non-partitioned',
+    defaultNumPartitions: '1',
+    dispatchThrottlingRatePerTopicInMsg: '5',
+    schemaCompatibilityStrategy: 'BACKWARD',
+    backlogQuotaDefaultLimitGB: '1.0',
+    backlogQuotaDefaultLimitSecond: '-1',
+    backlogQuotaDefaultRetentionPolicy: 'producer_exception',
   };
   t.match(copied(pulsar, { message_ttl_in_seconds: 7 }), {
     retention: { retentionTimeInMinutes: -1, retentionSizeInMB: -1 },

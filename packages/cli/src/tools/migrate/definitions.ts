@@ -100,7 +100,8 @@ export class Definitions {
     survey.settingsCount += source.byName.size;
     survey.leftOut.push(...source.leftOut.map((line) => `${owner}: ${line}`));
     for (const { name, request, ...values } of differences(source, target ?? new Settings(), applied, this.#overwrites)) {
-      const [from, to] = [valueText(values.target), valueText(values.source)];
+      const from = valueText(values.target);
+      const to = valueText(values.source);
       if (request === undefined) survey.kept.push(`${owner}: ${name} is ${from} on Daybook, and ${to} on Pulsar`);
       else steps.push(this.#send(request));
       if (request !== undefined && target !== undefined) survey.changed.push(`${owner}: ${name} changes from ${from} to ${to}`);
@@ -165,7 +166,8 @@ export class Definitions {
     if (topics.size > 0) await revisions.refresh();
     await forEachOf(topics, requestsAtOnceMax, async ([topic, partitions]) => {
       survey.topics.set(topic, partitions);
-      const [applied, revision] = [this.#applied.get(topic), revisions.of(topic)];
+      const applied = this.#applied.get(topic);
+      const revision = revisions.of(topic);
       if (isThorough || applied?.partitions !== partitions || (revision !== undefined && revision !== applied.revision))
         await survey.isolating(topic, () => this.#surveyTopic(survey, { topic, partitions, existing: existing.get(topic), revision }));
     });

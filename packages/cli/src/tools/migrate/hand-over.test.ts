@@ -11,7 +11,8 @@ const copy = { topic: 'persistent://public/default/jobs' };
 
 /** The topic `jobs` is open on the target. Of its two messages, the subscription `copied` has acknowledged the first. */
 async function setUp(t) {
-  const [from, to] = [await site(t, {}, undefined, { binary: { port: 0 } }), await site(t)];
+  const from = await site(t, {}, undefined, { binary: { port: 0 } });
+  const to = await site(t);
   await from.calls.json('PUT', `${topics}/jobs/subscription/copied`, origin);
   await from.publish('jobs', [entry('one'), entry('two')]);
   await from.calls.json('POST', `${topics}/jobs/subscription/copied/skip/1`);

@@ -7,7 +7,8 @@ import { connectSides } from './sides.ts';
 const topic = 'persistent://public/default/orders';
 
 async function setUp(t) {
-  const [from, to] = [await site(t, { clusterName: 'old' }, undefined, { binary: { port: 0 } }), await site(t, { clusterName: 'new' })];
+  const from = await site(t, { clusterName: 'old' }, undefined, { binary: { port: 0 } });
+  const to = await site(t, { clusterName: 'new' });
   await from.calls.json('PUT', `${topics}/orders/subscription/behind`);
   const options = { from: from.url, fromServiceUrl: from.frontEnd.binary.urls.brokerServiceUrl, url: to.url, retryFor: 10 };
   const start = async (isMarked) => {

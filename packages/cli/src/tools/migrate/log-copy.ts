@@ -122,7 +122,11 @@ export class LogCopy {
     for (const request of this.#part.restore ?? []) await sides.target.calls.json(...request);
     await this.#set({ restore: undefined });
     this.#reached = await this.#send([], origin);
-    if (this.wasSkipped) [this.#skipped, this.#verified, this.#isViewVerified] = [this.#reached, this.#reached, this.#viewEnd !== undefined];
+    if (this.wasSkipped) {
+      this.#skipped = this.#reached;
+      this.#verified = this.#reached;
+      this.#isViewVerified = this.#viewEnd !== undefined;
+    }
   }
 
   /** Copies and verifies what the source has now. `isMarked`: its namespace is marked as migrated. */
@@ -177,7 +181,8 @@ export class LogCopy {
         isTerminated: this.#part.isTerminated === true,
       });
       // A client can create a missing topic on the source while the mark is lifted.
-      [this.isOpen, this.isFinal] = [true, redirects && !log.isAbsent];
+      this.isOpen = true;
+      this.isFinal = redirects && !log.isAbsent;
     });
     if (this.log?.isCompacted) await target.calls.json('PUT', `${topicPath(this.topic)}/compaction`).catch(ignoring(409));
   }
@@ -352,7 +357,10 @@ export class LogCopy {
     // A partition's settings are stored with its topic.
     const restore = this.topic === wholeName(this.topic) ? await settingRequests(target, this.topic, subscriptions) : undefined;
     await this.#set({ restore });
-    [this.#reached, this.#verified, this.#skipped, this.#isViewVerified] = [undefined, origin, origin, false];
+    this.#reached = undefined;
+    this.#verified = origin;
+    this.#skipped = origin;
+    this.#isViewVerified = false;
     await target.calls.onTopic('DELETE', this.topic, `restore/${id}`);
     await this.begin();
     if (this.isOpen) throw cliErrors.NOT_DONE(`another run has opened ${this.topic}`);
@@ -378,12 +386,15 @@ export class LogCopy {
 
   async #verify(upTo: Position): Promise<void> {
     const { sides, tally } = this.#parts;
-    const [topic, reached, viewEnd] = [this.topic, this.#reached as Position, this.#viewEnd ?? origin];
+    const topic = this.topic;
+    const reached = this.#reached as Position;
+    const viewEnd = this.#viewEnd ?? origin;
     const subscriptions = this.#cursors(this.log as SourceLog, reached).filter(({ name }) => name !== deduplicationCursor);
     const acknowledged = subscriptions.reduce((first, { markDelete }) => earlier(first, markDelete), this.#skipped);
     const needed = later(acknowledged, this.#part.verified ?? origin);
     if (isAfter(this.#skipped, needed)) {
-      [this.#skipped, this.#verified] = [needed, needed];
+      this.#skipped = needed;
+      this.#verified = needed;
       this.#isViewVerified &&= !isAfter(viewEnd, needed);
     }
     try {

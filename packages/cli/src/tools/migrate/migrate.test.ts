@@ -24,7 +24,8 @@ const keepsAll = { retentionTimeInMinutes: -1, retentionSizeInMB: -1 };
 const binary = { port: 0 };
 
 async function setUp(t) {
-  const [from, to] = [await site(t, { clusterName: 'old' }, undefined, { binary }), await site(t, { clusterName: 'new' })];
+  const from = await site(t, { clusterName: 'old' }, undefined, { binary });
+  const to = await site(t, { clusterName: 'new' });
   await from.calls.json('POST', `${namespace}/retention`, keepsAll);
   const printed: string[] = [];
   const output = { tell: () => {}, warn: (text) => printed.push(text), print: (text) => printed.push(text) };
@@ -92,7 +93,9 @@ t.test('entries keep their bytes and ids, and subscriptions their acknowledgemen
 
 t.test('definitions are copied, and a plan changes nothing', async (t) => {
   const { from, to, migrate } = await setUp(t);
-  const [shop, orders, schema] = ['namespaces/shop/eu', 'persistent/shop/eu/orders', 'schemas/shop/eu/orders'];
+  const shop = 'namespaces/shop/eu';
+  const orders = 'persistent/shop/eu/orders';
+  const schema = 'schemas/shop/eu/orders';
   const rate = { dispatchThrottlingRateInMsg: 5000, dispatchThrottlingRateInByte: -1, relativeToPublishRate: false, ratePeriodInSecond: 1 };
   const requests = [
     ['PUT', 'tenants/shop', { adminRoles: ['owner'], allowedClusters: ['old'] }],
@@ -443,7 +446,8 @@ t.test('producers that have not followed a cut-over are reported', async (t) => 
 });
 
 t.test('the command uses tokens and TLS, and prints neither secrets nor control characters', async (t) => {
-  const [authority, token] = [new Authority(t), await tokenOf('root')];
+  const authority = new Authority(t);
+  const token = await tokenOf('root');
   authority.sign('broker');
   const tls = { port: 0, certificateFile: authority.file('broker.pem'), keyFile: authority.file('broker.key') };
   const from = await site(t, withTokens, token, { tls, binary: { port: undefined, tls } });

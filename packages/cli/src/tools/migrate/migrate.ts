@@ -40,7 +40,8 @@ export async function runMigration(given: MigrateOptions, output: Output): Promi
   try {
     const resumed = resumedOptions(sides.record, given);
     const options = { ...given, ...resumed };
-    const [selection, redirect] = [new Selection(options), new Redirect(sides, options)];
+    const selection = new Selection(options);
+    const redirect = new Redirect(sides, options);
     if (options.abort)
       return output.print(
         `Deleted the unfinished copies of ${counted(await abortMigration(sides, selection, redirect), 'topic')}. Tenants, namespaces and their policies stay on Daybook.`,

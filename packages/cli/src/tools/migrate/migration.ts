@@ -51,7 +51,8 @@ async function repeatWhileSlow(pass: () => Promise<void>): Promise<void> {
   for (let [tookMs, beforeMs] = [Number.MAX_VALUE, Number.POSITIVE_INFINITY]; tookMs > caughtUpMs && tookMs < beforeMs;) {
     const startMs = performance.now();
     await pass();
-    [tookMs, beforeMs] = [performance.now() - startMs, tookMs * 0.8];
+    beforeMs = tookMs * 0.8;
+    tookMs = performance.now() - startMs;
   }
 }
 
@@ -173,7 +174,8 @@ export class Migration {
     await this.#definitions.apply(survey);
     for (const owner of this.#survey?.errors.keys() ?? []) if (!survey.errors.has(owner)) this.#attempts.succeeded(surveyOf(owner));
     for (const [owner, error] of survey.errors) this.#attempts.failed(surveyOf(owner), error);
-    [this.#survey, this.#surveyedMs] = [survey, performance.now()];
+    this.#survey = survey;
+    this.#surveyedMs = performance.now();
     const isGivenUp = (owner: string): boolean => this.#attempts.failures.has(surveyOf(owner));
     // The source may have a successor of a deleted copy.
     return [...survey.errors.keys(), ...survey.deletions.map(({ owner }) => owner)].every(isGivenUp);

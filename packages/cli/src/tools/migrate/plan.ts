@@ -134,7 +134,8 @@ export async function planText(parts: PlanParts): Promise<string> {
       leftOut.push(`${topic}: transactions in progress cannot move. Stop the clients that use transactions before the cut-over`);
   });
   const sum = (of: (copy: LogCopy) => number): number => pending.reduce((total, copy) => total + of(copy), 0);
-  const [entriesCount, bytes] = [sum(({ counts }) => counts.total), sum(({ log }) => log?.bytes ?? 0)];
+  const entriesCount = sum(({ counts }) => counts.total);
+  const bytes = sum(({ log }) => log?.bytes ?? 0);
   const settings = counted(survey.settingsCount, 'policy, grant or property', 'policies, grants and properties');
   const begun = new Set(pending.map(({ namespace }) => namespace).filter((namespace) => survey.marked.has(namespace)));
   const copied = [

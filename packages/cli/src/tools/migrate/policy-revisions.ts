@@ -36,7 +36,8 @@ export class PolicyRevisions {
   }
 
   async #read(): Promise<boolean> {
-    const [sides, topic] = [this.#sides, this.#topic];
+    const sides = this.#sides;
+    const topic = this.#topic;
     const log = await inspectLog(sides.source.calls, topic);
     if (log.isAbsent) return false;
     const upTo = later(log.start, log.last);

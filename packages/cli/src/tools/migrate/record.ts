@@ -137,7 +137,8 @@ export class MigrationRecord {
   async update<K extends Kind>(kind: K, name: string, change: (part: Parts[K]) => Parts[K]): Promise<void> {
     for (const key = keyOf(kind, name); ;) {
       const part = change(this.get(kind, name));
-      const [expected, text] = [this.#texts.get(key) ?? '', JSON.stringify(part) === '{}' ? '' : JSON.stringify({ name, part })];
+      const expected = this.#texts.get(key) ?? '';
+      const text = JSON.stringify(part) === '{}' ? '' : JSON.stringify({ name, part });
       if (text === expected || (await this.#replace(key, expected, text)) === text) return;
     }
   }

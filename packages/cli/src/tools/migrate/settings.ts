@@ -154,7 +154,8 @@ export async function topicSettings(
     ...subscriptions.map((name) => ({ policy: ratePolicy, route: `${encodeURIComponent(name)}/dispatchRate` })),
   ];
   await forEachOf(mayHavePolicies ? routes : [], readsAtOnceMax, async ({ policy, route }) => {
-    const [local, global] = [await read(route), await read(`${route}?isGlobal=true`)];
+    const local = await read(route);
+    const global = await read(`${route}?isGlobal=true`);
     settings.addPolicy(policy, local, { path, route, cluster });
     // Some of Pulsar's routes ignore the parameter.
     if (!isDeepStrictEqual(local, global)) settings.addPolicy(policy, global, { path, route, cluster, scope: 'isGlobal=true' });
@@ -178,7 +179,8 @@ export interface Difference {
 /** The target keeps a value of its own, unless `overwrites`. A value whose digest is among `applied` came from the source, and follows it. */
 export function differences(source: Settings, target: Settings, applied: ReadonlySet<string>, overwrites: boolean): Difference[] {
   return [...new Set([...source.byName.keys(), ...target.byName.keys()])].sort().flatMap((name) => {
-    const [wanted, present] = [source.byName.get(name), target.byName.get(name)];
+    const wanted = source.byName.get(name);
+    const present = target.byName.get(name);
     if (isDeepStrictEqual(wanted?.value, present?.value)) return [];
     const follows = overwrites || present === undefined || applied.has(settingDigest(name, present.value));
     return [{ name, source: wanted?.value, target: present?.value, request: follows ? (wanted?.set ?? present?.unset) : undefined }];

@@ -12,7 +12,8 @@ async function mockCluster(t, name) {
 }
 
 t.test('stalled requests share one warning, and still complete', async (t) => {
-  const [from, url] = [await mockCluster(t, 'old'), await mockCluster(t, 'new')];
+  const from = await mockCluster(t, 'old');
+  const url = await mockCluster(t, 'new');
   const warnings = [];
   const { source } = await connectSides({ from, url, fromServiceUrl: from.replace('http', 'pulsar'), retryFor: 0 }, (text) => warnings.push(text));
   mock.timers.enable({ apis: ['setTimeout'] });

@@ -44,7 +44,8 @@ export async function* readSource(sides: Sides, range: SourceRange): AsyncGenera
     try {
       await reader.open();
       for (let page = await reader.next(); page.length > 0; page = await reader.next()) {
-        [after, silenceMs] = [(page.at(-1) as SourceEntry).position, firstSilenceMs];
+        after = (page.at(-1) as SourceEntry).position;
+        silenceMs = firstSilenceMs;
         yield page;
       }
     } finally {
@@ -134,13 +135,19 @@ class SourceReader implements ConnectionListener {
       if (await this.#arrival()) continue;
       if (this.#queue.length > 0) break;
       // The next reader learns whether the rest was trimmed or has expired. On a slow link, an entry may still be arriving.
-      if (this.#connection.receivedBytes - receivedBytes < trafficBytesMin) [this.isInterrupted, this.#isAtEnd] = [true, true];
+      if (this.#connection.receivedBytes - receivedBytes < trafficBytesMin) {
+        this.isInterrupted = true;
+        this.#isAtEnd = true;
+      }
     }
     if (this.#hasGap && !this.#range.isCompacted && (await this.#wasMoved())) {
-      [this.isInterrupted, this.#isAtEnd, this.#queue] = [true, true, []];
+      this.isInterrupted = true;
+      this.#isAtEnd = true;
+      this.#queue = [];
       return [];
     }
-    let [count, bytes] = [0, 0];
+    let count = 0;
+    let bytes = 0;
     while (count < this.#queue.length && bytes < requestBytes) bytes += (this.#queue[count++] as SourceEntry).payload.length + entryOverheadBytes;
     this.#queuedBytes -= bytes;
     if (this.#queuedBytes < requestBytes) this.#addPermits();

@@ -51,7 +51,8 @@ export async function verifyRange(sides: Sides, range: SourceRange, tally: Tally
   // The target's own ledgers have higher ids, so its trimming proves nothing about entries beyond the copy.
   const trimmedUpTo = start.isLoading ? origin : earlier(start.lastTrimmed ?? origin, sides.record.get('log', topic).end ?? origin);
   const pages = targetEntries(sides, range, start);
-  let [copies, index] = [[] as readonly StoredEntry[], 0];
+  let copies = [] as readonly StoredEntry[];
+  let index = 0;
   const differs = (position: Position, how: string): Error => cliErrors.COPY_DIFFERS(topic, `entry ${positionText(position)} ${how}`);
   let sourceStart = origin;
   const onlyOnTarget = async ({ position }: StoredEntry): Promise<void> => {
@@ -62,7 +63,10 @@ export async function verifyRange(sides: Sides, range: SourceRange, tally: Tally
   /** Passes the copies before `position`, which have no original. */
   const skipTo = async (position: Position | undefined): Promise<void> => {
     for (; ; index++) {
-      if (index >= copies.length) [copies, index] = [(await pages.next()).value ?? [], 0];
+      if (index >= copies.length) {
+        copies = (await pages.next()).value ?? [];
+        index = 0;
+      }
       const copy = copies[index];
       if (copy === undefined || (position !== undefined && !isAfter(position, copy.position))) return;
       await onlyOnTarget(copy);

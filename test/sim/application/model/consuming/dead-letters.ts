@@ -69,7 +69,8 @@ function checkLetter(subscription: Subscription, topic: Topic, sent: Sent, { key
   const { cause } = attempts.at(-1) ?? {};
   if (cause !== undefined && isPlain && isSpent) {
     const text = (): string => `the dead letter ${sent.name} has the FAILURE_REASON "${properties.FAILURE_REASON}", without its cause`;
-    return void subscription.check(namesCause, properties.FAILURE_REASON?.includes(cause) === true, text);
+    subscription.check(namesCause, properties.FAILURE_REASON?.includes(cause) === true, text);
+    return;
   }
   const reason = attempts.at(-1)?.reason?.replace(/(?<=^.{999})..+/, '…');
   const hasReason = !isPlain || !isSpent || properties.FAILURE_REASON === reason;

@@ -102,7 +102,8 @@ function checkRetry(subscription: Subscription, { member, sent, topic }: Attempt
     if (!subscription.check(givesUp, !isSpent, () => `${got} again after ${failures.length} failures, the last one ${last.outcome}`)) return;
   }
   if (last !== before.at(-1)) return;
-  const [waitedMs, delayMs] = [world.nowMs - last.endedMs, retryDelayMs(subscription, failures)];
+  const waitedMs = world.nowMs - last.endedMs;
+  const delayMs = retryDelayMs(subscription, failures);
   subscription.check(backoff, waitedMs >= delayMs - 2, () => `${got} again after ${Math.round(waitedMs)} ms instead of ${delayMs} ms`);
 }
 

@@ -67,7 +67,8 @@ export class Accounts {
 
   /** Adds a second issuer, switches to it, and removes the first. */
   async rotate(tenant: Tenant): Promise<void> {
-    const [old, added] = [await this.#issuerOf(tenant), await this.#addIssuer(tenant)];
+    const old = await this.#issuerOf(tenant);
+    const added = await this.#addIssuer(tenant);
     this.#issuers.set(tenant, Promise.resolve(added));
     await this.#world.admin.delete(`tenants/${tenant}/issuers/${old}`).catch(() => {});
   }

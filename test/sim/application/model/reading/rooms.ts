@@ -51,7 +51,8 @@ export class Rooms {
   }
 
   changed(viewer: Member, { joined, left, changed, count }: PresenceChange): void {
-    const [world, { known, handle, session, name }] = [this.#world, viewer];
+    const world = this.#world;
+    const { known, handle, session, name } = viewer;
     const { members } = handle;
     const names = [...members.keys()];
     const text = (...lists: string[][]): string => lists.map((list) => `[${list.toSorted()}]`).join(' ');

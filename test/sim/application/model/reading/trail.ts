@@ -116,7 +116,8 @@ export class Trail {
 
   /** `isEager` says that the program takes each message at once. */
   show(leg: Leg, message: Shown, isEager: boolean): void {
-    const [world, seen] = [this.#world, this.inspect(leg, message)];
+    const world = this.#world;
+    const seen = this.inspect(leg, message);
     if (seen === undefined) return;
     this.seen.push(seen);
     const sinceMs = Math.max(
@@ -131,7 +132,8 @@ export class Trail {
 
   /** Checks what can be said of one message by itself. */
   inspect({ session, fromMs }: Leg, { id, text, key, properties }: Shown): Seen | undefined {
-    const [world, sent] = [this.#world, this.topic.find(text)];
+    const world = this.#world;
+    const sent = this.topic.find(text);
     const got = `${this.name} on ${session.device.name} got ${text.slice(0, 12)}`;
     world.note(`${got} with key ${key} and id ${id}`);
     world.check(isGenuine, sent !== undefined && sent.outcome !== 'refused', () => `${got}, which was not stored in ${this.topic.name}`);

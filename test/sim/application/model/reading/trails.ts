@@ -47,7 +47,8 @@ export class Trails implements Part {
     const world = this.#world;
     await world.until(() => hasStopped() || Number.isFinite(trail.readyMs), catchUpMs);
     if (hasStopped()) return;
-    const [before, nowMs] = [trail.completeMs, world.nowMs];
+    const before = trail.completeMs;
+    const nowMs = world.nowMs;
     trail.completeMs = nowMs;
     world.check(callsEnd, Number.isFinite(trail.readyMs), () => `${trail.name} never became ready`);
     await world.until(() => hasStopped() || new Verdict(world, trail).isComplete, catchUpMs);
@@ -65,7 +66,8 @@ export class Trails implements Part {
   async finish(): Promise<void> {
     await Promise.all(this.stops.map((stop) => stop()));
     await this.#world.part(Sessions).closeAll();
-    const [gaps, resets] = [new Map<Notice, string | undefined>(), new Map<Notice, string | undefined>()];
+    const gaps = new Map<Notice, string | undefined>();
+    const resets = new Map<Notice, string | undefined>();
     const mayForget = mayForgetTrimmed(this.#world.program);
     // A notice does not name its reader, and is put down to the first one that it may concern. A filter is the likelier cause of a gap.
     for (const trail of this.all.toSorted((one, other) => Number(one.filter === undefined) - Number(other.filter === undefined))) {

@@ -56,7 +56,8 @@ export class Verdict {
     );
     const resetsMs = trail.notices('reset').map(({ atMs }) => atMs);
     for (const { sent, atMs } of trail.seen) {
-      const [index, entry] = [resetsMs.filter((resetMs) => resetMs <= atMs).length, this.#entries.get(sent)];
+      const index = resetsMs.filter((resetMs) => resetMs <= atMs).length;
+      const entry = this.#entries.get(sent);
       while (this.#runs.length <= index) this.#runs.push([]);
       if (entry !== undefined && !trail.isHeld(sent)) this.#runs[index]?.push(entry);
     }
@@ -72,7 +73,8 @@ export class Verdict {
 
   /** The messages that it should have had by now, or should have had a notice of. */
   get missing(): Entry[] {
-    const [trail, first = []] = [this.#trail, this.#runs[0]];
+    const trail = this.#trail;
+    const first = this.#runs[0] ?? [];
     const last = this.#runs.at(-1) ?? [];
     return this.unseen.filter((entry) => {
       if (!Number.isFinite(entry.storedMs) || !trail.selects(entry.sent)) return false;
@@ -90,7 +92,9 @@ export class Verdict {
   }
 
   check(): void {
-    const [world, trail, [first = []]] = [this.#world, this.#trail, this.#runs];
+    const world = this.#world;
+    const trail = this.#trail;
+    const [first = []] = this.#runs;
     const [lost] = this.missing;
     const lossCheck = lost && trail.mayBeGone(lost.sent) ? tellsGap : lost && lost.sent.begunMs > trail.readyMs ? noLoss : undefined;
     this.#check(
@@ -151,7 +155,8 @@ export class Verdict {
 
   /** No notice is due for a message that was deleted before the reader had a position. */
   #isExcused(entry: Entry, isBehindSeen: boolean): boolean {
-    const [trail, { sent }] = [this.#trail, entry];
+    const trail = this.#trail;
+    const { sent } = entry;
     const { start, topic, openedMs, readyMs } = trail;
     const hasGap = trail.notices('gap').length > 0;
     if (!trail.mayBeGone(sent)) return hasGap && sent.isChunked === true;

@@ -78,7 +78,8 @@ export class Sends {
 
   begin(topic: Topic, { producer, role, isChunked = false }: Origin, outgoing: Outgoing): Call {
     const { key, color = 'red', bytes = 0, delayMs } = outgoing;
-    const [name, begunMs] = [this.#world.part(Topics).nextMessageName(), this.#world.nowMs];
+    const name = this.#world.part(Topics).nextMessageName();
+    const begunMs = this.#world.nowMs;
     const dueMs = delayMs === undefined ? undefined : begunMs + delayMs;
     const sent: Sent = { name, key, properties: { color }, producer, begunMs, dueMs, isChunked, outcome: 'pending' };
     const call: Call = { ...outgoing, topic, role, sent, text: name.padEnd(bytes, ' .') };

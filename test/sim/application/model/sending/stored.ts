@@ -37,7 +37,8 @@ export async function storedIn(world: World, { path }: Topic): Promise<Stored[]>
       const text = lines.map((line) => line.text ?? '').join('');
       stored.push({ name: /^m\d+/.exec(text)?.[0] ?? text, id, key, properties, text });
     }
-    [cursor, isAtEnd] = [page.cursor, page.stoppedBy === 'end'];
+    cursor = page.cursor;
+    isAtEnd = page.stoppedBy === 'end';
   }
   return stored;
 }

@@ -49,7 +49,8 @@ function behindDelays(type: NonNullable<ConsumerOptions['type']>, count: number)
 function blocking(type: NonNullable<ConsumerOptions['type']>): (stage: Stage) => Promise<void> {
   return async (stage) => {
     const { world } = stage;
-    const [device, jobsCount] = [world.device('stage'), 80];
+    const device = world.device('stage');
+    const jobsCount = 80;
     await sendMany(stage, jobsCount, 'job', { key: 'ann' });
     let count = 0;
     void stage.consumer({ type }).run(async () => {

@@ -71,7 +71,9 @@ async function eachState(stage: Stage): Promise<void> {
     await producer.send('job');
     return (await consumer.receive()) as ConsumerMessage;
   };
-  const [done, failed, running] = [await take(), await take(), await take()];
+  const done = await take();
+  const failed = await take();
+  const running = await take();
   done.ack();
   failed.nack({ delayMs: 5000 });
   await world.clock.sleep(1000);

@@ -18,7 +18,9 @@ async function sendMany({ client, topic }: Stage, count: number, key: string, na
 async function limited(stage: Stage): Promise<void> {
   const { world } = stage;
   const jobsCount = 80;
-  let [runningCount, mostCount, doneCount] = [0, 0, 0];
+  let runningCount = 0;
+  let mostCount = 0;
+  let doneCount = 0;
   const handle = async (): Promise<void> => {
     mostCount = Math.max(mostCount, ++runningCount);
     await world.clock.sleep(jobMs);
@@ -56,7 +58,8 @@ function prioritized(isUrgent: boolean): (stage: Stage) => Promise<void> {
     const { client, topic, world } = stage;
     const names = [topic.name, `${topic.name}-other`];
     const [urgent, bulk] = (isUrgent ? names : names.toReversed()) as [string, string];
-    const [bulkJobs, urgentJobs] = [client.producer(bulk, { isBatching: false }), client.producer(urgent, { isBatching: false })];
+    const bulkJobs = client.producer(bulk, { isBatching: false });
+    const urgentJobs = client.producer(urgent, { isBatching: false });
     for (const key of ['ann', 'bob', 'cy']) await Promise.all([bulkJobs.send('bulk', { key }), urgentJobs.send('urgent', { key })]);
     const consumer = client.consumer([urgent, bulk], 'billing', { type: 'Shared', start: 'earliest', isPrioritized: true });
     const texts: string[] = [];

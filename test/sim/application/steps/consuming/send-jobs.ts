@@ -36,7 +36,9 @@ export const sendJobs: StepKind<SendJobs> = {
     clients.set(device, client);
     const producer = client.producer(topic.name, { isBatching: false });
     const sendOne = async (key: string): Promise<void> => {
-      const [name, properties, begunMs] = [world.part(Topics).nextMessageName(), { color: 'red', job: 'yes' }, world.nowMs];
+      const name = world.part(Topics).nextMessageName();
+      const properties = { color: 'red', job: 'yes' };
+      const begunMs = world.nowMs;
       const dueMs = deliverAfterMs && begunMs + deliverAfterMs;
       const sent: Sent = { name, key, properties, producer: `${device.address} at ${begunMs}`, begunMs, dueMs, outcome: 'pending' };
       topic.sent.push(sent);

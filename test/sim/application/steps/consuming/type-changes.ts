@@ -35,7 +35,8 @@ function change(before: Type, after: Type): (stage: Stage) => Promise<void> {
     );
     const receiveAll = async (): Promise<string[]> => {
       const texts = await stage.drain(next);
-      const [ann, bob] = [texts.filter((text) => text.startsWith('ann')), texts.filter((text) => text.startsWith('bob'))];
+      const ann = texts.filter((text) => text.startsWith('ann'));
+      const bob = texts.filter((text) => text.startsWith('bob'));
       // A failure under `Shared` does not hold back its key.
       if (before === 'Shared') bob.sort();
       return after === 'Shared' ? texts.sort() : [...ann, ...bob];

@@ -68,9 +68,11 @@ export class Worker {
     const intake = { concurrency, prefetchCount: prefetchCount ?? (isChoosy ? 0 : undefined) };
     this.member = { name, style: args.service.style, openedMs: world.nowMs, ...intake, resumedMs: 0, pausedMs: 0 };
     subscription.members.push(this.member);
-    const [token, options] = [world.serviceToken(args.tenant), { ...settings, name, ...(prefetchCount !== undefined && { prefetchCount }) }];
+    const token = world.serviceToken(args.tenant);
+    const options = { ...settings, name, ...(prefetchCount !== undefined && { prefetchCount }) };
     if (args.service.style === 'binary') {
-      const [addresses, topic] = [world.brokers.map(({ address }) => address), `persistent://${topicsOf(args)}`];
+      const addresses = world.brokers.map(({ address }) => address);
+      const topic = `persistent://${topicsOf(args)}`;
       // Its loop only receives and acknowledges, and it is only closed.
       this.consumer = new PulsarConsumer(this.device, { ...options, addresses, token, topic, subscription: subscription.name }) as never;
       this.client = this.consumer as never;
@@ -148,7 +150,8 @@ export class Worker {
     if (!device.isAlive) return new Promise(() => {});
     const known = identify(subscription, member, message);
     if (known === undefined) return undefined;
-    const [begunMs, never] = [world.nowMs, Number.POSITIVE_INFINITY];
+    const begunMs = world.nowMs;
+    const never = Number.POSITIVE_INFINITY;
     const leaseEndMs = begunMs + (settings.ackTimeoutMs ?? never);
     const attempt: Attempt = { ...known, member, id: message.id, begunMs, leaseEndMs, endedMs: never, outcome: 'running' };
     const state = this.#closedMs < begunMs ? 'closed' : member.resumedMs > begunMs ? 'paused' : undefined;

@@ -23,7 +23,8 @@ async function firstPartition({ world, topic: { shape, name } }: Stage): Promise
 function seekBack(offsetMs: number): (stage: Stage) => Promise<void> {
   return async (stage) => {
     const { world, client, topic } = stage;
-    const [device, address] = [world.device('stageProducer'), world.brokers[0]?.address as string];
+    const device = world.device('stageProducer');
+    const address = world.brokers[0]?.address as string;
     const producer = new PulsarProducer(device, world.serviceToken(topic.tenant));
     const partition = await firstPartition(stage);
     device.clock.jumpWall(offsetMs);

@@ -18,7 +18,9 @@ const listsFirst = defineCheck(
 const usersCount = 104;
 
 async function gather(world: World, tenant: Tenant): Promise<void> {
-  const [device, accounts, topic] = [world.device('tabsOfCrowd'), world.part(Accounts), `${tenant}/shop/hall`];
+  const device = world.device('tabsOfCrowd');
+  const accounts = world.part(Accounts);
+  const topic = `${tenant}/shop/hall`;
   const names = Array.from({ length: usersCount }, (_, index) => `user${1000 + index}`);
   const clientOf = (user: string): Client => {
     accounts.of(tenant, user).rights = 'all';
@@ -76,7 +78,9 @@ export const churn: StepKind<Churn> = {
     openMs: pick([0, 1, 3, 10, 60]),
   }),
   async run(world, args) {
-    const [session, topic, begunMs] = [world.part(Sessions).of(args), world.part(Topics).of(args.tenant), world.nowMs];
+    const session = world.part(Sessions).of(args);
+    const topic = world.part(Topics).of(args.tenant);
+    const begunMs = world.nowMs;
     // An inbox or a member would change what the other steps expect of their topic.
     const name = args.variant === 'reader' ? topic.name : `${args.tenant}/shop/side`;
     for (let index = 0; index < args.count && !session.isOver; index++) {

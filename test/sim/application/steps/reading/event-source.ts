@@ -63,7 +63,8 @@ export class StandardEventSource {
 
   #dispatch(block: string, openedMs: number): void {
     const fields = new Map(block.split('\n').map((line) => /^([^:]*):? ?(.*)$/s.exec(line)?.slice(1) as [string, string]));
-    const [id, data] = [fields.get('id'), fields.get('data')];
+    const id = fields.get('id');
+    const data = fields.get('data');
     this.#retryMs = Number(fields.get('retry') ?? this.#retryMs);
     if (data !== undefined || !this.#listener.ignoresBareIds) this.#lastEventId = id ?? this.#lastEventId;
     if (id !== undefined) this.#listener.positioned(openedMs);

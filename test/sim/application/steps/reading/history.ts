@@ -28,7 +28,8 @@ interface Browse extends Who, Paging {
 
 /** Puts older pages in front of the trail. It is true if they have reached the oldest message. */
 export async function pageBack(world: World, session: Session, trail: Trail, paging: Paging, pagesMax: number, before?: string): Promise<boolean> {
-  const [{ topic, filter }, { count = 50, restMs }] = [trail, paging];
+  const { topic, filter } = trail;
+  const { count = 50, restMs } = paging;
   const leg = trail.begin(session, `history of ${topic.name}`);
   const options = { ...(paging.count && { count }), ...(filter && { filter }) };
   let page: HistoryPage | undefined;

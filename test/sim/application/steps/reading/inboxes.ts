@@ -62,7 +62,10 @@ export class InboxView {
   }
 
   async markAllRead(): Promise<void> {
-    const [world, session, { filter, topic }, begunMs] = [this.#world, this.#session, this.trail, this.#world.nowMs];
+    const world = this.#world;
+    const session = this.#session;
+    const { filter, topic } = this.trail;
+    const begunMs = this.#world.nowMs;
     let endedMs = Number.POSITIVE_INFINITY;
     const passes = (sent: Sent): boolean => matches(filter, sent) && topic.sent.includes(sent);
     const covers = (sent: Sent): boolean => passes(sent) && world.part(Logs).dueByMs(sent) < begunMs && session.mustShow(sent.key, begunMs);
@@ -95,7 +98,10 @@ export class InboxView {
   }
 
   async #read(way: Way): Promise<void> {
-    const [world, session, inbox, { trail }] = [this.#world, this.#session, this.#inbox, this];
+    const world = this.#world;
+    const session = this.#session;
+    const inbox = this.#inbox;
+    const { trail } = this;
     const leg = trail.begin(session, `reader of ${trail.topic.name}`);
     const ready = (): void => {
       trail.ready();
@@ -115,7 +121,9 @@ export class InboxView {
   }
 
   #redraw(): void {
-    const [world, session, { trail }] = [this.#world, this.#session, this];
+    const world = this.#world;
+    const session = this.#session;
+    const { trail } = this;
     this.#drawnAsRead = trail.seen.filter((one) => this.#inbox.isRead(one));
     const remark = session.hasSameRights ? '' : ', after a change of rights';
     const wrong = this.#drawnAsRead.find(({ sent }) => session.hasOneUser && !world.part(Marks).mayBeRead(session, trail.topic, sent));
@@ -135,7 +143,9 @@ export class InboxView {
   }
 
   async #call<T>(what: string, call: () => Promise<T>): Promise<T | 'failed'> {
-    const [world, session, { trail }] = [this.#world, this.#session, this];
+    const world = this.#world;
+    const session = this.#session;
+    const { trail } = this;
     try {
       const result = await world.whileAlive(session.device, call());
       world.note(`${trail.name}.${what}() gives ${result}`);
@@ -149,9 +159,11 @@ export class InboxView {
 
   /** The model only has a range after an expiry or a deletion. What the broker has sent by itself must be what it answers. */
   async #checkCount(): Promise<void> {
-    const [world, { trail }] = [this.#world, this];
+    const world = this.#world;
+    const { trail } = this;
     const isSteady = (): boolean => trail.topic.ageLimits.size === 0 && trail.topic.sent.every((sent) => !trail.isHeld(sent));
-    const [sent, isCalm] = [this.#badge, world.isCalm(world.nowMs - aftermathMs)];
+    const sent = this.#badge;
+    const isCalm = world.isCalm(world.nowMs - aftermathMs);
     const asked = await this.unread();
     const holds = asked === 'failed' || asked === sent || !isCalm || !isSteady() || world.part(Marks).hasOpenCalls;
     world.check(tellsChanges, holds, () => `${trail.name} was sent the count ${sent}, but unread() is ${asked}`);
@@ -159,7 +171,9 @@ export class InboxView {
 
   /** Also one that precedes the `last` notifications appears, and none appears twice. */
   async #checkDelayed(byMs: number): Promise<void> {
-    const [world, session, { trail }] = [this.#world, this.#session, this];
+    const world = this.#world;
+    const session = this.#session;
+    const { trail } = this;
     const timesShown = (sent: Sent): number => trail.seen.filter((one) => one.sent === sent).length;
     const delayed = trail.notices('reset').length === 0 ? trail.topic.sent.filter((sent) => trail.isHeld(sent) && trail.selects(sent)) : [];
     const isOwed = (sent: Sent): boolean =>
@@ -171,7 +185,9 @@ export class InboxView {
   }
 
   async #stop(): Promise<void> {
-    const [world, session, { trail }] = [this.#world, this.#session, this];
+    const world = this.#world;
+    const session = this.#session;
+    const { trail } = this;
     await world.part(Trails).catchUp(trail, () => this.isOver);
     const nowMs = world.nowMs;
     const marked = trail.seen.filter(({ sent }) => world.part(Marks).wasRead(session, sent, nowMs) && !trail.topic.mayBeGone(sent));

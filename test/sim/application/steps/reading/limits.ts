@@ -51,7 +51,8 @@ export const exceed: StepKind<{ readonly tenant: Tenant; readonly topic: string;
   async run(world, { tenant, topic, call }) {
     // Late metadata would make a thousand partitions take minutes.
     if (world.program.metadataLagMaxMs) return;
-    const [{ client }, name] = [world.part(Sessions).of({ tenant, device: 'feedServer' }), `${tenant}/shop/huge`];
+    const { client } = world.part(Sessions).of({ tenant, device: 'feedServer' });
+    const name = `${tenant}/shop/huge`;
     await topics[topic]?.(world, client, name);
     const result = await calls[call]?.(client, name).catch(({ code }: ClientError) => code);
     world.check(isRightOrRefused, result === 1 || result === 'REFUSED', () => `the ${call} of a topic with ${topic} gave ${result}, and not 1`);

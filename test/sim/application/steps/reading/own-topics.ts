@@ -27,7 +27,8 @@ export async function fill(world: World, topic: Topic, { count, bytes = 0, isBat
   const producer = client.producer(topic.name, { isBatching });
   const origin = { producer: `filling ${topic.sent.length}`, begunMs: world.nowMs, dueMs: undefined };
   const sendOne = async (index: number): Promise<void> => {
-    const [name, key] = [world.part(Topics).nextMessageName(), keyOf?.(index) ?? (keys[index % keys.length] as string)];
+    const name = world.part(Topics).nextMessageName();
+    const key = keyOf?.(index) ?? (keys[index % keys.length] as string);
     const properties = index % 5 === 0 ? {} : { color: index % 2 === 0 ? 'red' : 'blue' };
     const sent: Sent = { ...origin, name, key, properties, outcome: 'pending' };
     topic.sent.push(sent);
@@ -51,15 +52,20 @@ function drawView(draft: Draft, among: readonly View['variant'][]): View {
 }
 
 async function openView(world: World, topic: Topic, view: View): Promise<void> {
-  const [from, { name, filter, variant }] = [{ ...view, variant: view.start }, view];
-  if (variant === 'event source') return void new Stream(world, topic, from);
+  const from = { ...view, variant: view.start };
+  const { name, filter, variant } = view;
+  if (variant === 'event source') {
+    new Stream(world, topic, from);
+    return;
+  }
   if (variant === 'inbox') {
     const inbox = new InboxView(world, topic, { ...view, last: 3, way: 'loop' });
     await world.until(() => inbox.trail.seen.length > 0, 5000);
     return view.number % 2 === 0 ? inbox.markAllRead() : inbox.markRead(0);
   }
   const [start, options] = variant === 'reader' ? startOf(world, topic, from) : [{ kind: 'earliest' } as const, {}];
-  const [trail, session] = [world.part(Trails).add(name, topic, start, filter), world.part(Sessions).of(view)];
+  const trail = world.part(Trails).add(name, topic, start, filter);
+  const session = world.part(Sessions).of(view);
   if (variant === 'reader') void new Reading(world, session, trail, options, { way: 'loop', restMs: 0 });
   else await browse(world, session, trail, { count: view.number % 2 === 0 ? 1000 : 100, restMs: 0 }, 30);
 }

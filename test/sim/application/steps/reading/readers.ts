@@ -58,7 +58,9 @@ export class Reading {
   }
 
   async #read(): Promise<void> {
-    const [world, reader, { trail, session }] = [this.#world, this.#reader, this];
+    const world = this.#world;
+    const reader = this.#reader;
+    const { trail, session } = this;
     const leg = trail.begin(session, `reader of ${trail.topic.name}`);
     const save = (): void => {
       trail.ready();
@@ -87,7 +89,8 @@ export class Reading {
   }
 
   async #rest(): Promise<void> {
-    const [{ restMs }, { ending }] = [this.habits, this.#world.part(Trails)];
+    const { restMs } = this.habits;
+    const { ending } = this.#world.part(Trails);
     if (restMs !== 0) await (restMs < 0 ? ending : Promise.race([ending, this.session.device.clock.sleep(restMs)]));
   }
 }

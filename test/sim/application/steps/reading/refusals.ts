@@ -70,8 +70,11 @@ export const misuse: StepKind<{ readonly tenant: Tenant; readonly device: string
   draw: ({ tenant, pick }) => ({ tenant, device: pick(['web1', 'tabAnn1', 'tabCy1']), what: pick(Object.keys(refusals)) }),
   async run(world: World, args) {
     const { check, error, call } = refusals[args.what] as Refusal;
-    const [session, topics, begunMs] = [world.part(Sessions).of(args), world.part(Topics), world.nowMs];
-    const [topic, other] = [topics.of(args.tenant), topics.of(args.tenant === 'acme' ? 'beta' : 'acme')];
+    const session = world.part(Sessions).of(args);
+    const topics = world.part(Topics);
+    const begunMs = world.nowMs;
+    const topic = topics.of(args.tenant);
+    const other = topics.of(args.tenant === 'acme' ? 'beta' : 'acme');
     // This server grants whatever a page asks for, although its issuer has no say in the other tenant.
     const token = async (): Promise<string> => (await world.part(Accounts).issue(args.tenant, 'cy', [other.name], 900)).text;
     const client = check === guardsTopics && session.user === 'cy' ? session.device.client({ token }) : session.client;

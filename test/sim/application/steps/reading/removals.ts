@@ -37,7 +37,8 @@ export const revokeTopic: StepKind<Removal> = {
   }),
   async run(world, { tenant, name, isMultiplexed, openMs, awayMs }) {
     const { name: topic } = await world.part(Topics).add(tenant, name);
-    const [user, device] = [`dan-${name}`, world.device(`tabDan-${name}`)];
+    const user = `dan-${name}`;
+    const device = world.device(`tabDan-${name}`);
     const token = userToken(user, { topic: `${tenant}/shop/room*`, actions: ['produce', 'consume'], subscriptions: ['{role}', '{role}.jobs'] });
     const client = device.client({ token, isMultiplexed });
     const isCalm = (): boolean => device.isAlive && world.isCalm(begunMs - aftermathMs);

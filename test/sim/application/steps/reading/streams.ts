@@ -49,7 +49,9 @@ export class Stream {
   }
 
   async #open(): Promise<void> {
-    const [world, session, trail] = [this.#world, this.#session, this.#trail];
+    const world = this.#world;
+    const session = this.#session;
+    const trail = this.#trail;
     const leg = trail.begin(session, trail.name);
     const token = await session.token([trail.topic.name]);
     if (this.#isStopped) return;
@@ -75,7 +77,9 @@ export class Stream {
   }
 
   #failed(leg: Leg, status: number | undefined): void {
-    const [world, session, trail] = [this.#world, this.#session, this.#trail];
+    const world = this.#world;
+    const session = this.#session;
+    const trail = this.#trail;
     session.notice('failed', leg.of, `${status ?? ''}`);
     if (this.#args.ignoresBareIds) this.#noteRestart();
     const wasDeleted = trail.topic.deletionsMs.some((atMs) => atMs > trail.openedMs - aftermathMs);

@@ -83,7 +83,10 @@ export const clearRows: StepKind<{ readonly tenant: Tenant; readonly isRecreated
     }));
     const incarnation = (): Promise<string> => world.persist(() => world.admin.get(`${topic.path}/incarnation`)).then(JSON.stringify);
     writes.push(...tombstones);
-    if (!isRecreated) return void (await request(world, () => world.admin.delete(`${topic.path}/truncate`)));
+    if (!isRecreated) {
+      await request(world, () => world.admin.delete(`${topic.path}/truncate`));
+      return;
+    }
     const before = await incarnation();
     await world.fault(() => replace(world, topic));
     if ((await incarnation()) !== before) for (const tombstone of tombstones) tombstone.confirmedMs = world.nowMs;

@@ -55,7 +55,8 @@ class Mirror {
     this.#session = world.part(Sessions).of(args);
     this.#name = args.name;
     this.#openedMs = world.nowMs;
-    const [{ client }, schema] = [this.#session, { parse: Number }];
+    const { client } = this.#session;
+    const schema = { parse: Number };
     if (args.variant === 'table view') {
       this.#table = client.tableView(rows.topic.name, { schema });
       this.#handle = this.#table;
@@ -119,7 +120,10 @@ class Mirror {
   }
 
   #apply(key: string, value: number | undefined): void {
-    const [world, session, rows, newest] = [this.#world, this.#session, this.#rows, this.#newest.get(key)];
+    const world = this.#world;
+    const session = this.#session;
+    const rows = this.#rows;
+    const newest = this.#newest.get(key);
     const got = `${this.#name} on ${session.device.name} got ${key} = ${value}`;
     const write = rows.writes.find((one) => one.key === key && one.value === value);
     world.note(got);
@@ -155,13 +159,16 @@ class Mirror {
       // It has ended, and its changes will report why.
       return `${this.#name} has ended`;
     }
-    const [keys, values] = [[...table.keys()], [...table.values()]];
+    const keys = [...table.keys()];
+    const values = [...table.values()];
     const isMap = keys.length === table.size && [...table].every(([key, value], at) => table.has(key) && key === keys[at] && value === values[at]);
     return isMap ? this.#fault((key) => table.get(key), byMs) : `${this.#name} has the keys ${keys} and the values ${values}`;
   }
 
   async #stop(): Promise<void> {
-    const [world, table, byMs] = [this.#world, this.#table, this.#world.nowMs];
+    const world = this.#world;
+    const table = this.#table;
+    const byMs = this.#world.nowMs;
     const hasGap = (): boolean => this.#session.notices.some(({ kind, of }) => kind === 'gap' && of === `reader of ${this.#rows.topic.name}`);
     const isExcused = (): boolean =>
       this.#isOver || (table === undefined && (this.#rows.topic.hasGrown || this.#rows.topic.deletionsMs.length > 0 || hasGap()));

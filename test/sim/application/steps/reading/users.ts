@@ -73,7 +73,8 @@ const revoke = incident({
   choices: ['3', '20'],
   text: (seconds) => `A user is revoked for ${seconds} s`,
   async strike(world, { tenant, user }, seconds) {
-    const [{ revocations }, never] = [world.part(Accounts).of(tenant, user as string), Number.POSITIVE_INFINITY];
+    const { revocations } = world.part(Accounts).of(tenant, user as string);
+    const never = Number.POSITIVE_INFINITY;
     if (revocations.some(({ liftedMs }) => liftedMs === never)) return;
     const revocation = { begunMs: world.nowMs, confirmedMs: never, liftingMs: never, liftedMs: never };
     const path = `tenants/${tenant}/revokedUsers/${user}`;

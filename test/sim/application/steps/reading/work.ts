@@ -91,9 +91,11 @@ const jobs: Record<string, Job> = {
 
 /** Counts at the bookies. */
 async function workOf(world: World, call: () => Promise<unknown>): Promise<{ entries: number; bytes: number }> {
-  const [work, bookies] = [{ entries: 0, bytes: 0 }, [...world.cluster.bookies.bookies.values()]];
+  const work = { entries: 0, bytes: 0 };
+  const bookies = [...world.cluster.bookies.bookies.values()];
   for (const bookie of bookies) {
-    const [read, store] = [bookie.read.bind(bookie), bookie.store.bind(bookie)];
+    const read = bookie.read.bind(bookie);
+    const store = bookie.store.bind(bookie);
     bookie.read = (request) => {
       const reply = read(request);
       work.entries += reply.entries.length;
@@ -112,7 +114,8 @@ async function workOf(world: World, call: () => Promise<unknown>): Promise<{ ent
   return work;
 }
 
-const [fewCount, manyCount] = [300, 2100];
+const fewCount = 300;
+const manyCount = 2100;
 
 async function compare(world: World, tenant: Tenant, name: string): Promise<void> {
   const topic = await world.part(Topics).add(tenant, 'chronicle');
@@ -127,7 +130,8 @@ async function compare(world: World, tenant: Tenant, name: string): Promise<void
     await world.clock.sleep(2000);
     return workOf(world, call);
   };
-  const [few, many] = [await measure(fewCount), await measure(manyCount)];
+  const few = await measure(fewCount);
+  const many = await measure(manyCount);
   const text = `${name} takes ${JSON.stringify(few)} with ${fewCount} messages, and ${JSON.stringify(many)} with ${manyCount}`;
   world.note(text);
   world.check(costsLittle, many.entries <= 2 * few.entries + 300, () => `more entries are read: ${text}`);

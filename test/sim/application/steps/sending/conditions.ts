@@ -47,7 +47,9 @@ export const changeIfMatch: StepKind<Change> = {
     pauseMs: pick([0, 0.1, 3, 200]),
   }),
   async run(world, { tenant, variant, number, pauseMs }) {
-    const [topic, subject, begunMs] = [world.part(Topics).of(tenant), subjects[variant] as Subject, world.nowMs];
+    const topic = world.part(Topics).of(tenant);
+    const subject = subjects[variant] as Subject;
+    const begunMs = world.nowMs;
     const tag = (await call(world, number, subject(topic, number)[0], {}))?.headers.get('etag');
     if (!tag) return;
     const change = async (own: number, afterMs: number): Promise<number | undefined> => {

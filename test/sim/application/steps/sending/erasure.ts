@@ -78,7 +78,10 @@ class Profiles implements Part {
   async #perform({ tenant, variant, key }: Profile): Promise<void> {
     const world = this.#world;
     const topic = this.#topics.get(tenant) ?? (await this.#create(tenant));
-    if (variant === 'compact') return void (await request(world, () => world.admin.put(`${topic.path}/compaction`)));
+    if (variant === 'compact') {
+      await request(world, () => world.admin.put(`${topic.path}/compaction`));
+      return;
+    }
     if (variant === 'erase') return this.#erase();
     const earlier = this.#values.filter((value) => value.topic === topic && value.key === key);
     for (const value of earlier) value.isReplaced = true;

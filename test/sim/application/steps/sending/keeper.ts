@@ -65,7 +65,8 @@ export class Keeper {
   }
 
   async audit(): Promise<void> {
-    const [world, model] = [this.#world, this.#model];
+    const world = this.#world;
+    const model = this.#model;
     const overdue = model.messages.filter((message) => model.mustGo(message, world.nowMs));
     const mustBeDeleted = model.isTerminated && overdue.length === model.messages.length;
     const lateIn = (names: string[] | undefined): string[] => overdue.flatMap(({ name }) => (names?.includes(name) ? name : []));
@@ -100,7 +101,9 @@ export class Keeper {
   }
 
   async #release(operation: 'consume' | 'skip' | 'unsubscribe', name: string): Promise<void> {
-    const [world, model, path] = [this.#world, this.#model, `${this.#topic.path}/subscription/${name}`];
+    const world = this.#world;
+    const model = this.#model;
+    const path = `${this.#topic.path}/subscription/${name}`;
     if (!model.backlogs.has(name)) return;
     if (operation === 'consume') return this.#consume(name);
     await (operation === 'skip' ? world.admin.post(`${path}/skip_all`) : world.admin.delete(`${path}?force=true`));
@@ -115,7 +118,9 @@ export class Keeper {
   }
 
   async #configure(operation: 'ttl' | 'retention' | 'evict' | 'terminate'): Promise<void> {
-    const [world, model, { path, shape }] = [this.#world, this.#model, this.#topic];
+    const world = this.#world;
+    const model = this.#model;
+    const { path, shape } = this.#topic;
     if (operation === 'ttl') {
       await world.admin.post(`${path}/messageTTL`, limitMs / 1000);
       model.hasTtl = true;
@@ -136,7 +141,8 @@ export class Keeper {
 
   /** Each partition has its own quota, and a key may have moved. */
   async #exceedQuota(key: string): Promise<void> {
-    const [world, { path, shape }] = [this.#world, this.#topic];
+    const world = this.#world;
+    const { path, shape } = this.#topic;
     if (shape !== 'plain' || !this.#model.hasBacklog(key, world.nowMs)) return;
     await world.admin.post(`${path}/backlogQuota`, { limitSize: 1, policy: 'producer_exception' });
     await world.clock.sleep(1000);
@@ -147,7 +153,8 @@ export class Keeper {
   }
 
   async #fillDisks(): Promise<void> {
-    const [world, model] = [this.#world, this.#model];
+    const world = this.#world;
+    const model = this.#model;
     // Only closed ledgers are freed.
     await world.admin.put(`${this.#topic.path}/unload`);
     await this.#storedNames();
@@ -168,7 +175,8 @@ export class Keeper {
   }
 
   async #consume(subscription: string): Promise<void> {
-    const [world, model] = [this.#world, this.#model];
+    const world = this.#world;
+    const model = this.#model;
     const backlog = model.backlogs.get(subscription) ?? [];
     const expired = backlog.filter((message) => model.hasExpired(message, world.nowMs));
     if (expired.length > 0) await world.clock.sleep(limitsApplyMs);
@@ -183,7 +191,8 @@ export class Keeper {
   }
 
   async #receive(subscription: string, options: object, consumes: boolean): Promise<string[]> {
-    const [world, { name: topic, tenant }] = [this.#world, this.#topic];
+    const world = this.#world;
+    const { name: topic, tenant } = this.#topic;
     const permission = { topic, actions: ['consume'], subscriptions: ['{role}'], filter: 'key = $role' };
     const token = isUser(subscription) ? userToken(subscription, permission) : world.serviceToken(tenant);
     const client = world.device('operator').client({ token });

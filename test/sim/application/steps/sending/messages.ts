@@ -62,7 +62,9 @@ function publishing(name: string, ways: readonly Way[], change: (draft: Draft, w
 }
 
 async function publish(world: World, { tenant, variant, number, messages, ...args }: Publish): Promise<void> {
-  const [senders, topic, device] = [world.part(Senders), world.part(Topics).of(tenant), world.device(args.device)];
+  const senders = world.part(Senders);
+  const topic = world.part(Topics).of(tenant);
+  const device = world.device(args.device);
   if (variant === 'library') return senders.byLibrary(topic, device, messages);
   if (variant === 'rest') return senders.byRest(topic, device, number, messages);
   if (variant !== 'deliverAt') return senders.byBinary(topic, device, number, variant, messages);

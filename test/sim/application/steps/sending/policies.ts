@@ -180,7 +180,8 @@ export async function replace(world: World, topic: Topic): Promise<void> {
   const { shape, path, name, namespacePath } = topic;
   // A client that reconnects would create a plain topic.
   if (shape !== 'plain') await request(world, () => admin.post(`${namespacePath}/autoTopicCreation`, { allowAutoTopicCreation: false }));
-  const [end, begunMs] = [world.part(Sends).limit(topic), world.nowMs];
+  const end = world.part(Sends).limit(topic);
+  const begunMs = world.nowMs;
   topic.deletionsMs.push(begunMs);
   const paths = { plain: path, partitioned: `${path}/partitions`, scalable: `scalable/${name}` };
   if (await request(world, () => admin.delete(`${paths[shape]}?force=true`))) world.part(Audit).emptied(topic, begunMs);

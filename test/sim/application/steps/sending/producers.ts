@@ -44,7 +44,9 @@ const sendAndEnd: StepKind<Ended> = {
     return { ...drawSender(draft), variant: pick(endings), options, messages: drawMessages(draft), ...rest };
   },
   async run(world, { tenant, variant, options, isMultiplexed, isAwaited, messages, afterMs, ...args }) {
-    const [senders, topic, device] = [world.part(Senders), world.part(Topics).of(tenant), world.device(args.device)];
+    const senders = world.part(Senders);
+    const topic = world.part(Topics).of(tenant);
+    const device = world.device(args.device);
     const client = device.client({ token: world.serviceToken(tenant), isMultiplexed });
     const producer = client.producer(topic.name, options);
     const name = `${producer.name} of ${device.address} at ${world.nowMs} ${topic.sent.length}`;
@@ -93,7 +95,9 @@ const sendAll: StepKind<SendAll> = {
     count: draft.pick([1, 3, 3, 20, 20, 120]),
   }),
   async run(world, { tenant, variant, message, count, ...args }) {
-    const [senders, topic, device] = [world.part(Senders), world.part(Topics).of(tenant), world.device(args.device)];
+    const senders = world.part(Senders);
+    const topic = world.part(Topics).of(tenant);
+    const device = world.device(args.device);
     const name = `list ${topic.sent.length}`;
     const calls = Array.from({ length: count }, () => senders.begin(topic, name, message));
     async function* slowly(): AsyncGenerator<string> {

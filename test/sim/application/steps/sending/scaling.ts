@@ -53,7 +53,8 @@ class Scaling implements Part {
 
   async finish(): Promise<void> {
     if (this.drained === undefined) return;
-    const [world, { topic, atMs, sealed }] = [this.#world, this.drained];
+    const world = this.#world;
+    const { topic, atMs, sealed } = this.drained;
     const isPruned = async (): Promise<boolean> => !(await segmentsOf(world, topic, 'SEALED')).some((id) => sealed.includes(id));
     if (world.nowMs - atMs > prunedAfterMs)
       world.check(sealedArePruned, await within(world, 15, isPruned), () => `${topic.name} keeps some of the segments ${sealed}`);

@@ -59,9 +59,13 @@ export const transact: StepKind<Transact> = {
     workMs: draft.pick([0, 0, 50, 1500]),
   }),
   async run(world, { tenant, variant, messages, workMs, ...args }) {
-    const [senders, sends, topic, device] = [world.part(Senders), world.part(Sends), world.part(Topics).of(tenant), world.device(args.device)];
+    const senders = world.part(Senders);
+    const sends = world.part(Sends);
+    const topic = world.part(Topics).of(tenant);
+    const device = world.device(args.device);
     const client = senders.clientOf(device, tenant);
-    const [name, begunMs] = [`transaction ${topic.sent.length}`, world.nowMs];
+    const name = `transaction ${topic.sent.length}`;
+    const begunMs = world.nowMs;
     const calls = messages.map((message) => senders.begin(topic, name, message));
     const ids: string[] = [];
     const release = sends.hold(topic);

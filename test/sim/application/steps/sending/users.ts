@@ -52,7 +52,9 @@ const userSend: StepKind<OfUser & { readonly variant: string; readonly messages:
   },
   async run(world, args) {
     const { tenant, user, variant, messages } = args;
-    const [senders, topic, writer] = [world.part(Senders), world.part(Topics).of(tenant), world.part(Writers).of(args)];
+    const senders = world.part(Senders);
+    const topic = world.part(Topics).of(tenant);
+    const writer = world.part(Writers).of(args);
     const isForeign = variant.startsWith('with');
     const device = world.device(`tab-${tenant}-${user}${isForeign ? '-foreign' : ''}`);
     const token = userToken(user, { topic: isForeign ? 'other/shop/*' : topic.name, actions: ['produce'], publishKeys });

@@ -12,7 +12,10 @@ const steps = fc.array(fc.record({ rolls: fc.integer({ min: 0, max: 40 }).map((n
 function logOf(list: { rolls: boolean; gap: number; lateMs: number }[], ledgerId: number, startMs: number, salt: number): SourceEntry[] {
   let entryId = -1;
   return list.map(({ rolls, gap, lateMs }, index) => {
-    if (rolls) [ledgerId, entryId] = [ledgerId + 1, -1];
+    if (rolls) {
+      ledgerId = ledgerId + 1;
+      entryId = -1;
+    }
     entryId += 1 + gap;
     return { ledgerId, entryId, checksum: salt + index, publishTimeMs: startMs + index - lateMs };
   });

@@ -106,7 +106,8 @@ export class SourcePositions implements SnapshotState {
 function sourceEntry(entry: Uint8Array, facts: MessageFacts): SourceEntry | undefined {
   const position = facts.replicatedFrom === undefined ? undefined : sourcePositionOf(facts);
   if (position === undefined) return undefined;
-  const [ledgerId, entryId] = [Number(position[0]), Number(position[1])];
+  const ledgerId = Number(position[0]);
+  const entryId = Number(position[1]);
   if (!Number.isSafeInteger(ledgerId) || !Number.isSafeInteger(entryId)) return undefined;
   return { ledgerId, entryId, checksum: messageChecksum(entry), publishTimeMs: facts.publishTimeMs };
 }

@@ -157,7 +157,8 @@ t.test('topics share a connection until one stalls it: that one moves to another
   const broker = await scriptedBroker(t, { SEND: () => {} });
   const { open, clock } = await linkTo(t, broker.url);
   const topics = [parseTopicName('stalled'), parseTopicName('healthy')];
-  const [stalled, healthy] = [await open(topics[0]), await open(topics[1])];
+  const stalled = await open(topics[0]);
+  const healthy = await open(topics[1]);
   t.equal(stalled.producer.description, healthy.producer.description);
   await stalled.send(1, 0);
   clock.pass(30_000);

@@ -284,7 +284,8 @@ class BinaryProducer implements RemoteProducer, ConnectionListener {
         : Number(sequenceId) === position.ledgerId && Number(highestSequenceId) === position.entryId;
     if (!isExpected) {
       const why = `it sent the receipt ${sequenceId}:${highestSequenceId} out of turn`;
-      return void this.#fail(remoteErrors.UNREACHABLE(this.#connection.address, why), false);
+      this.#fail(remoteErrors.UNREACHABLE(this.#connection.address, why), false);
+      return;
     }
     this.#unconfirmed.shift();
     this.#progressMs = this.#watch.clock.monoMs();

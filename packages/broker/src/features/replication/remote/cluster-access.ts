@@ -79,7 +79,8 @@ function settingsOf(cluster: string, record: ClusterRecord): Settings {
     return typeof value === 'boolean' ? value : refuse(`${field} must be true or false`);
   };
   const urls = (plainField: string, plainScheme: string, tlsScheme: string): string[] => {
-    const [plain, secure] = [text(plainField), text(`${plainField}Tls`)];
+    const plain = text(plainField);
+    const secure = text(`${plainField}Tls`);
     const isTls = flag('brokerClientTlsEnabled') || plain === undefined;
     if (isTls && secure === undefined) return plain === undefined ? [] : refuse(`brokerClientTlsEnabled needs ${plainField}Tls`);
     const [field, scheme, list] = isTls ? [`${plainField}Tls`, tlsScheme, secure] : [plainField, plainScheme, plain];

@@ -54,7 +54,8 @@ export function refusalIn({ url, status, text: body }: RemoteResponse, action: s
 }
 
 async function callServer(clock: Clock, access: ClusterAccess, firstUrl: string, request: RemoteRequest): Promise<RemoteResponse> {
-  let [url, path] = [firstUrl, `/admin/v2/${request.path}`];
+  let url = firstUrl;
+  let path = `/admin/v2/${request.path}`;
   for (let redirectsCount = 0; ; redirectsCount++) {
     const { status, headers, body } = await exchange(clock, access, url, { ...request, path });
     if (status !== 307) return { url, status, text: body.toString() };
@@ -62,7 +63,8 @@ async function callServer(clock: Clock, access: ClusterAccess, firstUrl: string,
     // The token must not leave TLS.
     const next = target && serverUrl(target.origin, url.slice(0, url.indexOf(':')));
     if (!target || !next || redirectsCount === redirectsMax) throw remoteErrors.UNREACHABLE(url, 'its redirect cannot be followed');
-    [url, path] = [next, target.pathname + target.search];
+    url = next;
+    path = target.pathname + target.search;
   }
 }
 

@@ -78,7 +78,10 @@ export class SegmentProducers implements RemoteProducer {
     const isDone = position === undefined || (this.#storedAhead.size > 0 && this.#storedAhead.delete(positionText(position)));
     const send: Send = { position, state: isDone ? 'stored' : this.#failure === undefined ? 'sent' : 'failed' };
     this.#sends.push(send);
-    if (send.state !== 'sent') return void queueMicrotask(() => this.#report());
+    if (send.state !== 'sent') {
+      queueMicrotask(() => this.#report());
+      return;
+    }
     const hash = key === undefined ? 0 : wholeMurmur3(Buffer.from(key)) >>> 16;
     const target = this.#targets.find(({ hashRange }) => hash <= hashRange.end) ?? (this.#targets.at(-1) as Target);
     target.unconfirmed.push(send);

@@ -184,7 +184,8 @@ export class Books {
   /** Gives the held leading chunks the deadline and the redelivery count of the last one, so that all return together. */
   alignChunks({ leading, last }: ChunkGroup): void {
     const { pending, redelivery } = this;
-    const [deadlineMs, count] = [pending.deadlineOf(last), redelivery.countOf(last)];
+    const deadlineMs = pending.deadlineOf(last);
+    const count = redelivery.countOf(last);
     for (const chunk of leading) {
       const holder = pending.holderOf(chunk);
       if (holder === undefined) continue;
@@ -240,7 +241,8 @@ export class Books {
 
   /** The messages of a batch that nobody holds and that wait for no time, ascending. */
   *freeIndexes(position: Position, size: number): Generator<number> {
-    const [split, leaving] = [this.#split, this.#leaving.get(position)];
+    const split = this.#split;
+    const leaving = this.#leaving.get(position);
     const open = split?.batches.get(position)?.open ?? indexesExcept(size, this.#cursor.acknowledgedPart(position, size));
     const isFree = (key: Position): boolean =>
       !split?.messages.pending.has(key) && (!split?.messages.redelivery.has(key) || split.messages.redelivery.isReady(key));
@@ -326,7 +328,10 @@ export class Books {
 
   /** A transaction has reserved this ready message, so it is not delivered until {@link restore}. */
   park(position: Position, index?: number): void {
-    if (index !== undefined) return void this.#split?.messages.redelivery.take(messageKey(position, index));
+    if (index !== undefined) {
+      this.#split?.messages.redelivery.take(messageKey(position, index));
+      return;
+    }
     this.#parked ??= new PositionMap();
     this.#parked.set(position, true);
   }

@@ -52,7 +52,10 @@ export class Holds {
 
   #restore(ref: MessageRef, { count = 0, key }: AttemptsRecord): void {
     const level = this.#cursor.isAcknowledged(ref) ? undefined : this.#books.enter(ref);
-    if (level === undefined) return void this.#books.attempts.forgetMessage(ref, ref.batch?.index ?? -1);
+    if (level === undefined) {
+      this.#books.attempts.forgetMessage(ref, ref.batch?.index ?? -1);
+      return;
+    }
     if (count > 0) level.redelivery.setCount(keyOf(ref), count);
     if (key !== undefined) this.#books.lanes.block(key, refText(ref), ref);
     this.defer(ref);
@@ -83,7 +86,8 @@ export class Holds {
         : this.#books.enter(ref);
     if (level === undefined) return false;
     const own = keyOf(ref);
-    const [holder, knownCount] = [level.pending.holderOf(own), level.redelivery.countOf(own)];
+    const holder = level.pending.holderOf(own);
+    const knownCount = level.redelivery.countOf(own);
     if (holder !== undefined) return holder === consumer && count === knownCount;
     if (count < knownCount || this.#books.dispatcher?.admits?.(position, consumer, key) === false) return false;
     level.withdraw(own);

@@ -207,7 +207,10 @@ export class KeyLanes {
   }
 
   #update(lane: Lane): void {
-    if (this.#isOpen(lane, 0)) return void this.#open.set(lane, true);
+    if (this.#isOpen(lane, 0)) {
+      this.#open.set(lane, true);
+      return;
+    }
     this.#open.delete(lane);
     if (lane.heldCount === 0 && !hasWaiting(lane) && !lane.blocks?.size) this.#lanes.delete(lane.key);
   }

@@ -88,7 +88,10 @@ export class Unacked {
   retry(position: Position, consumer: Consumer, { delayMs, reason }: Rejection): NextAttempt | undefined {
     if (this.pending.holderOf(position) !== consumer) return undefined;
     const count = this.redelivery.countOf(position);
-    if (count >= (consumer.deadLetters?.maxRedeliverCount ?? Number.POSITIVE_INFINITY)) return void this.returnNow(position, reason);
+    if (count >= (consumer.deadLetters?.maxRedeliverCount ?? Number.POSITIVE_INFINITY)) {
+      this.returnNow(position, reason);
+      return undefined;
+    }
     this.redelivery.setCount(position, count + 1);
     this.#failed(position, reason);
     return { redeliveryCount: count + 1, delayMs: delayMs ?? consumer.negativeAckDelayMs(count) };

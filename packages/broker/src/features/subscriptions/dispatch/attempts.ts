@@ -105,7 +105,8 @@ export class Attempts implements AttemptReports {
     const books = this.#books;
     const jobOf = (ref: MessageRef): KnownJob => {
       const { pending, redelivery } = books.levelOf(ref);
-      const [holder, deadlineMs] = [pending.holderOf(keyOf(ref)) ?? books.pending.holderOf(ref), pending.deadlineOf(keyOf(ref))];
+      const holder = pending.holderOf(keyOf(ref)) ?? books.pending.holderOf(ref);
+      const deadlineMs = pending.deadlineOf(keyOf(ref));
       const { untilMs = 0, isExtended } = books.attempts.get(ref) ?? {};
       const isDeferred = holder === undefined && untilMs > clock.wallMs();
       return {
@@ -157,8 +158,10 @@ export class Attempts implements AttemptReports {
     const { workers } = this.#loop;
     const { count, key, failure } = attempt;
     const ref = this.#begin(consumer, attempt);
-    if (ref === undefined)
-      return void workers.lose(consumer, attempt.ref, count, this.#parts.cursor.isAcknowledged(attempt.ref) ? 'cancelled' : 'taken');
+    if (ref === undefined) {
+      workers.lose(consumer, attempt.ref, count, this.#parts.cursor.isAcknowledged(attempt.ref) ? 'cancelled' : 'taken');
+      return;
+    }
     if (failure === undefined) return;
     const isFinal = failure.isFinal || count >= (consumer.deadLetters?.maxRedeliverCount ?? Number.POSITIVE_INFINITY);
     this.giveBack(consumer, [idsOf(ref)], failure.delayMs, { reason: failure.reason, isFinal });

@@ -69,17 +69,25 @@ export class Deliveries {
       delivery.acknowledgedIndexes = this.#parts.cursor.acknowledgedPart(position, size);
       delivery.messagesCount = size - delivery.acknowledgedIndexes.length;
       // All were acknowledged while the size of the batch was unknown.
-      if (delivery.messagesCount <= 0) return void this.#settlement.settle(position);
+      if (delivery.messagesCount <= 0) {
+        this.#settlement.settle(position);
+        return;
+      }
       if (this.#books.waitForLetters(position, size)) return;
       if (
         this.#books.isSplit(position) ||
         (delivery.admitted !== undefined && !delivery.admitted.has(-1)) ||
         this.#isReserved(position) ||
         needsSplitting(delivery, consumer, this.#books.isSuspect(position, consumer))
-      )
-        return void this.#giveMessages(consumer, delivery, size, touched);
+      ) {
+        this.#giveMessages(consumer, delivery, size, touched);
+        return;
+      }
     }
-    if (this.#isReserved(position)) return void this.#books.park(position);
+    if (this.#isReserved(position)) {
+      this.#books.park(position);
+      return;
+    }
     const isLeading = message !== undefined && isLeadingChunk(message.metadata);
     const group = message && this.note(entry, message.metadata);
     if (this.#divertEntry(delivery, group, consumer)) return;
@@ -93,7 +101,10 @@ export class Deliveries {
       return;
     }
     // The ack timeout starts when the message is complete.
-    if (isLeading) return void this.#books.give(delivery, this.#books.pending.open(consumer, undefined));
+    if (isLeading) {
+      this.#books.give(delivery, this.#books.pending.open(consumer, undefined));
+      return;
+    }
     if (this.#books.isSuspect(position, consumer)) isolate(consumer, delivery);
     if (delivery.admitted !== undefined) this.#books.lanes.took(position, delivery.admitted.get(-1));
     turn.handout ??= this.#handoutFor(consumer);

@@ -210,7 +210,10 @@ export class DispatchLoop implements TailReader {
     this.reader.compacted = consumer?.readsView
       ? new CompactedReads(this.#parts, { settle: (id) => void this.#settlement.settle(id), outrun: () => this.#outrun() })
       : undefined;
-    if (consumer !== undefined) [consumer.hasUntracked, consumer.filteredCount] = [false, 0];
+    if (consumer !== undefined) {
+      consumer.hasUntracked = false;
+      consumer.filteredCount = 0;
+    }
     this.readAgainFrom(this.#parts.cursor.markDelete);
   }
 
@@ -404,7 +407,10 @@ export class DispatchLoop implements TailReader {
 
   #received(entries: readonly StoredEntry[], run: RedeliveryRun | undefined, upTo?: Position): void {
     if (this.followActiveConsumer()) return;
-    if (this.#wouldOvertake(run) || this.workers.holdsDeliveries || (entries.length > 0 && this.workers.store())) return void this.#flush([]);
+    if (this.#wouldOvertake(run) || this.workers.holdsDeliveries || (entries.length > 0 && this.workers.store())) {
+      this.#flush([]);
+      return;
+    }
     const touched: Consumer[] = [];
     this.#deliveries.splitCount = 0;
     if (run === undefined) this.#handOut.newEntries(entries, touched, upTo);

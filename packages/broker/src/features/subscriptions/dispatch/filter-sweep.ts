@@ -94,7 +94,10 @@ export class FilterSweep implements TailReader {
   #continue(): void {
     const { log, host } = this.#parts;
     if (this.#isClosed) return;
-    if (comparePositions(this.#position, lastStable(log)) < 0) return void this.dropped();
+    if (comparePositions(this.#position, lastStable(log)) < 0) {
+      this.dropped();
+      return;
+    }
     this.#follower = host.feed.follow(this, this.#position);
     if (this.#follower === undefined) this.#waiting = log.onAppended(this.#position, () => queueMicrotask(() => this.#pause()));
   }

@@ -32,7 +32,8 @@ t.test('message mover: batched messages → each counts once against the bytes o
 });
 
 t.test('a long queue for two topics → each keeps its order, and a move examines only the front', async (t) => {
-  const [count, moved] = [40_000, [] as number[]];
+  const count = 40_000;
+  const moved = [] as number[];
   let looksCount = 0;
   const targets = ['even', 'odd'].map((name) => ({
     get full() {

@@ -25,7 +25,8 @@ export class Progress {
 
   /** What a worker's cumulative acknowledgement covers while earlier messages may be withheld from it. Undefined if it covers all. */
   heldUpTo(consumer: Consumer, last: MessageIds): MessageIds[] | undefined {
-    const [books, loop] = [this.#books, this.#loop];
+    const books = this.#books;
+    const loop = this.#loop;
     const isComplete = loop.delayed.nextDueMs === undefined && !books.lanes.isActive && books.waitingCount + books.redelivery.readyCount === 0;
     if (isComplete && comparePositions(last, loop.reader.position) <= 0) return undefined;
     return books.refsHeldBy(consumer).flatMap((ref) => (comparePositions(ref, last) < 0 && books.takesSlot(ref) ? idsOf(ref) : []));
@@ -33,7 +34,8 @@ export class Progress {
 
   /** For a terminated topic, as is the next one. */
   isAtEnd(consumer: Consumer): boolean {
-    const [books, loop] = [this.#books, this.#loop];
+    const books = this.#books;
+    const loop = this.#loop;
     if (!consumer.needsRewind || consumer !== books.dispatcher?.activeConsumer)
       return !loop.isInView && this.#parts.cursor.backlog <= books.entriesHeldBy(consumer);
     return this.#hasReadAll && books.redelivery.count === 0 && !books.lanes.isWaiting;
@@ -68,7 +70,9 @@ export class Progress {
   }
 
   #obstacles(earlierCount: number): Obstacle[] {
-    const [books, loop, deliveries] = [this.#books, this.#loop, this.#deliveries];
+    const books = this.#books;
+    const loop = this.#loop;
+    const deliveries = this.#deliveries;
     const consumers = books.dispatcher?.consumers ?? [];
     const dueMs = books.nextRedeliveryMs;
     const {

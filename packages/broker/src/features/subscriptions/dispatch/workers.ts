@@ -180,7 +180,8 @@ export class Workers {
     this.unblock(worker);
     if (consumer.heldCount === 0) {
       this.#books.holds.takeBack(consumer, { isFailure: false });
-      return void this.#dropRecord(worker.id);
+      this.#dropRecord(worker.id);
+      return;
     }
     worker.isAbsent = true;
     this.#absent.set(consumer, { dueMs: this.#parts.clock.monoMs() + returnMsOf(consumer, isClean ? 'interrupted' : 'cut'), isCut: !isClean });

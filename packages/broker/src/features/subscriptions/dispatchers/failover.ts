@@ -57,7 +57,8 @@ export class FailoverDispatcher implements Dispatcher {
   }
 
   #become(consumers: readonly Consumer[]): void {
-    const [known, before] = [this.#consumers, this.#active];
+    const known = this.#consumers;
+    const before = this.#active;
     this.#consumers = consumers;
     this.#active = this.#choose();
     for (const one of consumers) if (this.#active !== before || !known.includes(one)) one.session.activeChanged?.(one === this.#active);

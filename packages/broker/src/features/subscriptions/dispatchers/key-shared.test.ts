@@ -35,7 +35,8 @@ t.test('Key_Shared: several consumers → each key has one, and every consumer s
 
 t.test('Key_Shared: messages without a key → spread over all consumers', async (t) => {
   const world = await TopicWorld.open();
-  const [a, b] = [await world.consumer({ type }), await world.consumer({ type })];
+  const a = await world.consumer({ type });
+  const b = await world.consumer({ type });
   await world.publishMessages(...names('m', 200).map((text) => ({ text })));
   t.ok(a.texts.length > 50 && b.texts.length > 50, `${a.texts.length} and ${b.texts.length}`);
 });

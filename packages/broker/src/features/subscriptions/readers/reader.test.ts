@@ -115,7 +115,10 @@ t.test('any history → a reader gets what a non-durable subscription gets', asy
         const place = isExact && [stats.msgBacklog, stats.backlogMessages, stats.reason, one.consumer.markDelete.entryId];
         return JSON.stringify([seen(one), stats?.unackedMessages, stats?.msgOutCounter, place]);
       });
-      if (views[0] !== views[1]) return void t.equal(views[0], views[1], `seed ${seed}, step ${step}`);
+      if (views[0] !== views[1]) {
+        t.equal(views[0], views[1], `seed ${seed}, step ${step}`);
+        return;
+      }
     }
     deliveredCount += pairs.reduce((sum, [one]) => sum + one.deliveries.length, 0);
   }

@@ -3,7 +3,8 @@ import t from 'tap';
 import { blankStamp, LedgerStamp, stampIn } from '../../../storage/entry-stamp.ts';
 import { logName, TopicWorld } from '../testing/topic-world.ts';
 
-const [minute, day] = [60_000, 24 * 60 * 60 * 1000];
+const minute = 60_000;
+const day = 24 * 60 * 60 * 1000;
 const metadata = { producerName: 'p', sequenceId: 0n, publishTimeMs: 1, properties: [], encryptionKeys: [], replicateTo: [] };
 const batchOf = (size) =>
   encodeMessage({

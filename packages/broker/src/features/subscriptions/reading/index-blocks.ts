@@ -51,7 +51,8 @@ export class IndexBlocks {
   adopt(stored: readonly IndexBlock[]): void {
     for (const block of stored) {
       const at = this.#countUpTo(block.first);
-      const [before, next] = [this.#blocks[at - 1], this.#blocks[at]];
+      const before = this.#blocks[at - 1];
+      const next = this.#blocks[at];
       const overlaps = (before !== undefined && (before.has(block.first) || before.count === 0)) || (next !== undefined && block.has(next.first));
       if (!overlaps) this.#blocks.splice(at, 0, block);
     }

@@ -80,10 +80,12 @@ export class Page {
   }
 
   #resize(capacity: number): void {
-    const [hashes, offsets] = [new Int32Array(capacity), new Uint16Array(capacity)];
+    const hashes = new Int32Array(capacity);
+    const offsets = new Uint16Array(capacity);
     hashes.set(this.#hashes.subarray(0, this.#count));
     offsets.set(this.#offsets.subarray(0, this.#count));
-    [this.#hashes, this.#offsets] = [hashes, offsets];
+    this.#hashes = hashes;
+    this.#offsets = offsets;
   }
 }
 

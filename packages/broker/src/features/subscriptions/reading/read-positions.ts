@@ -17,7 +17,8 @@ export async function readPositions(
 ): Promise<{ entries: StoredEntry[]; count: number }> {
   const runs = runsOf(positions, Math.max(1, log.totalBytes / Math.max(1, log.entriesCount)), bytesMax);
   const entries: StoredEntry[] = [];
-  let [count, bytes] = [0, 0];
+  let count = 0;
+  let bytes = 0;
   /** False if not all of the run was taken. */
   const take = (read: readonly (StoredEntry | undefined)[], run: readonly Position[]): boolean => {
     for (const entry of read) {
@@ -57,7 +58,8 @@ function runsOf(positions: readonly Position[], entryBytes: number, bytesMax: nu
 
 /** The entries of the run's first positions, at least of one. */
 async function readRun(log: ManagedLedger, run: readonly Position[], bytesMax: number): Promise<(StoredEntry | undefined)[]> {
-  const [first, last] = [run[0] as Position, run.at(-1) as Position];
+  const first = run[0] as Position;
+  const last = run.at(-1) as Position;
   const [low, high] = first.entryId <= last.entryId ? [first, last] : [last, first];
   const span: StoredEntry[] = [];
   const size = high.entryId - low.entryId + 1;

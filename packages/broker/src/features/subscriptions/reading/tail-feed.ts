@@ -73,7 +73,8 @@ export class TailFeed {
     const end = lastStable(log);
     if (log.terminatedAt !== undefined || comparePositions(position, end) < 0) return undefined;
     if (this.#isEmpty && !this.#isRunning) {
-      [this.#position, this.#ordinal] = [end, log.ordinal(end)];
+      this.#position = end;
+      this.#ordinal = log.ordinal(end);
       this.#watchAppends();
     }
     const follower = { reader, terms: reader.terms, position, ordinal: log.ordinal(position) };
@@ -88,7 +89,10 @@ export class TailFeed {
 
   /** Removes a follower without advancing its position. */
   leave(follower: Follower): void {
-    if (!this.#indexed.delete(follower)) return void this.#unindexed.delete(follower);
+    if (!this.#indexed.delete(follower)) {
+      this.#unindexed.delete(follower);
+      return;
+    }
     this.#index.delete(follower, follower.terms ?? []);
     this.#skipping.delete(follower);
   }
@@ -182,7 +186,8 @@ export class TailFeed {
 
   /** For each entry, the followers that may want it. */
   async #candidatesOf(entries: readonly DecodedEntry[]): Promise<Set<ReadonlySet<Follower>>[]> {
-    const [index, everyone] = [this.#index, this.#indexed];
+    const index = this.#index;
+    const everyone = this.#indexed;
     const all: Set<ReadonlySet<Follower>>[] = [];
     for (const entry of entries) {
       const { message } = entry;
@@ -206,7 +211,10 @@ export class TailFeed {
       const last = offered.at(-1)?.position as Position;
       if (comparePositions(follower.position, last) >= 0) return;
       const isBehind = comparePositions(follower.position, offered[0]?.position as Position) < 0;
-      if (isLarge || !isBehind || !follower.reader.take(offered)) return void this.drop(follower);
+      if (isLarge || !isBehind || !follower.reader.take(offered)) {
+        this.drop(follower);
+        return;
+      }
       follower.position = last;
       follower.ordinal += offered.length;
     };

@@ -28,7 +28,8 @@ class Indexed {
   async open() {
     this.broker = this.world.broker();
     const log = await this.world.settle(this.broker.logs.open(name, smallOptions));
-    const [read, readOne] = [log.read.bind(log), log.readOne.bind(log)];
+    const read = log.read.bind(log);
+    const readOne = log.readOne.bind(log);
     log.read = async (after, limits) => {
       const entries = await read(after, limits);
       this.readCount += entries.length;
@@ -87,7 +88,8 @@ class Indexed {
 
   /** The number of entries that a search for this key reads. Its result is checked. */
   async costOf(key: string) {
-    const [filter, before] = [parseFilter(`key = '${key}'`), this.readCount];
+    const filter = parseFilter(`key = '${key}'`);
+    const before = this.readCount;
     assert.deepEqual(await this.world.settle(this.find(filter)), this.scan(filter, this.log.beforeFirst));
     return this.readCount - before;
   }
@@ -97,7 +99,8 @@ async function compareWithScan(indexed: Indexed, random): Promise<void> {
   const text = testFilters[below(random, testFilters.length)];
   const filter = parseFilter(text);
   const somewhere = () => indexed.all[below(random, indexed.all.length)].position;
-  const [after, upTo] = [below(random, 3) === 0 ? beforeAll : somewhere(), below(random, 3) === 0 ? somewhere() : indexed.log.lastConfirmed];
+  const after = below(random, 3) === 0 ? beforeAll : somewhere();
+  const upTo = below(random, 3) === 0 ? somewhere() : indexed.log.lastConfirmed;
   const limits = { entriesMax: [3, 50, 1000][below(random, 3)], bytesMax: [2000, 1e6][below(random, 2)] };
   const { beforeFirst } = indexed.log;
   const found = await indexed.find(filter, { after, upTo, isBackward: below(random, 2) === 0, limits });
@@ -270,7 +273,8 @@ t.test('a trim is a gap only for a filter that has lost a match, or whose loss i
 t.test("one user's searches take turns with those of another", async (t) => {
   const { world, broker, index } = await inbox();
   const order = [];
-  const [accounts, filter] = [new Accounts(broker.clock), parseFilter("key STARTS WITH 'x'")];
+  const accounts = new Accounts(broker.clock);
+  const filter = parseFilter("key STARTS WITH 'x'");
   const search = (user: string) =>
     index.search({ filter, after: beforeAll, user: accounts.named(user) }, { entriesMax: 500, bytesMax: 1e6 }).then(() => order.push(user));
   await world.settle(Promise.all([...range(50).map(() => search('busy')), search('other')]));

@@ -143,8 +143,10 @@ export class TopicIndex {
     await this.#loading;
     for (let at = position, buildsCount = 0; log.countBetween(at, end) > 0 && buildsCount < searchMax.builds && !this.#isStopped;) {
       const block = this.#blocks.covering(log.next(at));
-      if (block !== undefined) [at, buildsCount] = [block.last, 0];
-      else buildsCount += (await this.#tryBuild(log.next(at))) ? 1 : searchMax.builds;
+      if (block !== undefined) {
+        at = block.last;
+        buildsCount = 0;
+      } else buildsCount += (await this.#tryBuild(log.next(at))) ? 1 : searchMax.builds;
     }
   }
 
@@ -179,7 +181,8 @@ export class TopicIndex {
   async #walkIndex(walk: Walk, hashes: Hashes): Promise<number> {
     const termsCount = hashes.reduce((sum, { length }) => sum + length, 0);
     const indexedMax = this.#blocks.indexedCount + searchMax.indexed;
-    let [lookupsCount, buildsCount] = [0, 0];
+    let lookupsCount = 0;
+    let buildsCount = 0;
     for (let next = walk.next; next !== undefined && termsCount > 0 && lookupsCount < searchMax.lookups && !this.#isStopped; next = walk.next) {
       const block = this.#blocks.covering(next);
       if (block === undefined) {

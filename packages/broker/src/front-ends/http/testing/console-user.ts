@@ -36,7 +36,10 @@ export async function consoleUser(
       });
   };
   return {
-    ...{ page, dialog, go, see },
+    page,
+    dialog,
+    go,
+    see,
     open: (topic, tab = 'subscriptions') => go(`topic/${encodeURIComponent(`persistent://acme/shop/${topic}`)}/${tab}`),
     press: (name, inside = page) => inside.getByRole('button', { name, exact: true }).first().click(),
     submit: async (text) => {

@@ -53,7 +53,8 @@ t.test('a page in text frames, and a reader that starts after its cursor', async
 
 t.test('a partition is divided at a time that its clock has not reached → its next message lies after that time', async (t) => {
   await publish('behind', ['a']);
-  const [topic, storedAtMs] = [{ name: parseTopicName('behind') }, Date.now() + 30_000];
+  const topic = { name: parseTopicName('behind') };
+  const storedAtMs = Date.now() + 30_000;
   const divide = () => owner.broker.cluster.at(topic, { caller: { role: undefined, address: '' } }).call('topic', 'gapAt', { storedAtMs });
   const gap = await divide();
   await publish('behind', ['b']);

@@ -44,10 +44,16 @@ export class OpeningOrder {
   }
 
   deliver(topic: TopicName, deliveries: readonly Delivery[]): void {
-    if (this.#due.length === 0 && this.#findFirst === undefined) return void this.#client.deliver(topic, deliveries);
+    if (this.#due.length === 0 && this.#findFirst === undefined) {
+      this.#client.deliver(topic, deliveries);
+      return;
+    }
     const { partition = -1 } = topic;
     if (this.#held.get(partition)?.deliveries.push(...deliveries) === undefined) this.#held.set(partition, { topic, deliveries: [...deliveries] });
-    if (this.#findFirst === undefined) return void this.#advance();
+    if (this.#findFirst === undefined) {
+      this.#advance();
+      return;
+    }
     if (this.#timer !== undefined) return;
     this.#timer = this.#clock.after(stallMaxMs, () => this.end());
     const found = (first?: Due): void => {
@@ -62,7 +68,10 @@ export class OpeningOrder {
   #advance(): void {
     const { length } = this.#due;
     this.#release();
-    if (this.#due.length === 0) return void this.end();
+    if (this.#due.length === 0) {
+      this.end();
+      return;
+    }
     if (this.#due.length === length && this.#timer !== undefined) return;
     this.#timer?.cancel();
     this.#timer = this.#clock.after(stallMaxMs, () => this.end());

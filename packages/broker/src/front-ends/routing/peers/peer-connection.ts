@@ -152,7 +152,10 @@ export class PeerConnection implements FrameHandler {
   }
 
   #ping(): void {
-    if (++this.#silentPings > silentPingsMax) return void this.#socket.destroy();
+    if (++this.#silentPings > silentPingsMax) {
+      this.#socket.destroy();
+      return;
+    }
     this.#frames.send(encodePulsarFrame('PING', {}), 'delivery');
     this.#timer = this.#parts.clock.after(pingMs, () => this.#ping());
   }

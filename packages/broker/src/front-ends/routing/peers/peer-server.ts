@@ -34,7 +34,10 @@ export class PeerServer {
 
   /** The other side has been authenticated as a broker. */
   accept(socket: Socket): void {
-    if (this.#isClosed) return void socket.destroy();
+    if (this.#isClosed) {
+      socket.destroy();
+      return;
+    }
     const connection = new PeerConnection(this.#parts, socket);
     const handlers: Handlers = {
       ...this.#services,

@@ -83,7 +83,10 @@ export class ServedConsumer implements ServedSession, ConsumerClient {
   deliver(_topic: TopicName, deliveries: readonly Delivery[]): void {
     for (const { entry } of deliveries) this.#unconsumedBytes += entry.payload.length;
     const areShared = deliveries.every(({ encodings, isSuspect }) => encodings !== undefined && !isSuspect);
-    if (areShared) return void this.#channel.deliverShared(deliveries);
+    if (areShared) {
+      this.#channel.deliverShared(deliveries);
+      return;
+    }
     for (const delivery of deliveries) this.#deliveries.add(delivery, delivery.entry.payload.length);
     this.#deliveries.flush();
   }

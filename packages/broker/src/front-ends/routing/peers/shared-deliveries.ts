@@ -50,7 +50,8 @@ export class SharedDeliveriesOut {
 
   /** Has to precede any other message of the connection. */
   flush(): void {
-    const [entries, groups] = [this.#entries, this.#groups];
+    const entries = this.#entries;
+    const groups = this.#groups;
     if (groups.length === 0) return;
     this.#entries = [];
     this.#groups = [];

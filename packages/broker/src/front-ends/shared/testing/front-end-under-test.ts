@@ -79,7 +79,12 @@ export async function frontEndUnderTest(t: { teardown(end: () => unknown): void 
   const topology = await createBookieTopology(store);
   const ledgers = cluster.bookies.connect({ topology }).client;
   const broker = await openBroker({
-    ...{ clock: brokerClock, random, store, ledgers, registry: cluster.bookies.registry, logger: given.logger ?? logger },
+    clock: brokerClock,
+    random,
+    store,
+    ledgers,
+    registry: cluster.bookies.registry,
+    logger: given.logger ?? logger,
     config: brokerConfigSchema.parse(config ?? {}),
     brokerId: `127.0.0.1:${port}`,
     version: '0.0.0-test',

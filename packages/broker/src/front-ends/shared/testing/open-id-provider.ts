@@ -54,8 +54,11 @@ export async function startOpenIdProvider(t: { teardown(end: () => unknown): voi
   const controls: TestProvider = {
     issuer,
     config: {
-      ...{ authenticationEnabled: true, superUserRoles: ['root'], openIDClientId: clientId },
-      ...{ openIDAllowedTokenIssuers: [issuer], openIDAllowedAudiences: [options.hasJwtAccessTokens ? audience : clientId] },
+      authenticationEnabled: true,
+      superUserRoles: ['root'],
+      openIDClientId: clientId,
+      openIDAllowedTokenIssuers: [issuer],
+      openIDAllowedAudiences: [options.hasJwtAccessTokens ? audience : clientId],
     },
     events: [],
     isAvailable: true,
@@ -141,7 +144,8 @@ export async function visit(start: string, typed: Readonly<Record<string, string
     const next = response.headers.get('location') ?? action;
     if (next === undefined) return page;
     const fields = Array.from(page.matchAll(/name="(\w+)" value="([^"]*)"/g), ([, name = '', value = '']): [string, string] => [name, value]);
-    [url, body] = [new URL(next, url).href, action === undefined ? null : new URLSearchParams({ ...Object.fromEntries(fields), ...typed })];
+    url = new URL(next, url).href;
+    body = action === undefined ? null : new URLSearchParams({ ...Object.fromEntries(fields), ...typed });
   }
   throw new Error(`${start} redirects without end`);
 }

@@ -39,7 +39,9 @@ t.test('states come faster than allowed → they wait, and all are answered', as
 t.test('a socket is closed, cut or silent → the closed one leaves at once, and the others by themselves', async (t) => {
   const { base } = await frontEndUnderTest(t, { clock: fastClock(40) });
   const open = () => TestClient.open(base, path);
-  const [closed, cut, silent] = [await open(), await open(), await open()];
+  const closed = await open();
+  const cut = await open();
+  const silent = await open();
   t.teardown(() => silent.socket.terminate());
   const count = async () => ((await rest(base, 'GET', '/admin/v2/persistent/public/default/room/presence')).json as { count: number }).count;
   t.equal(await count(), 3);

@@ -72,7 +72,9 @@ function tabOf({ clock, random }: Parts, { role, user }: Identity, query: Readon
     .slice(0, 16);
   const name = user?.name ?? role ?? `anonymous-${id}`;
   if (name.length > nameLengthMax) throw new Refused(400, `presence needs a role of at most ${nameLengthMax} characters`);
-  const [given, ageMs = '0', setAtMs] = [query.get('state'), query.get('ageMs'), query.get('setAtMs')];
+  const given = query.get('state');
+  const ageMs = query.get('ageMs') ?? '0';
+  const setAtMs = query.get('setAtMs');
   if (!/^\d{1,12}$/.test(ageMs)) throw new InvalidParameter('ageMs must be a whole number of at most 12 digits');
   if (setAtMs !== undefined && !/^-?\d{1,15}$/.test(setAtMs)) throw new InvalidParameter('setAtMs must be a whole number of at most 15 digits');
   const atMs = setAtMs === undefined ? clock.wallMs() - Number(ageMs) : Math.min(Number(setAtMs), clock.wallMs());

@@ -158,7 +158,10 @@ export const variedEntries: readonly Buffer[] = [
   entry('delayed', { deliverAtMs: 2 ** 43 }),
   ...[0, 1].map((chunkId) => entry(`chunk${chunkId}`, { uuid: 'u', chunkId, chunksCount: 2, totalChunkBytes: 12, uncompressedBytes: 12 })),
   entry('sealed', {
-    ...{ messagesInBatch: 3, compression: 'LZ4', uncompressedBytes: 99, encryptionParameter: Buffer.from('iv') },
+    messagesInBatch: 3,
+    compression: 'LZ4',
+    uncompressedBytes: 99,
+    encryptionParameter: Buffer.from('iv'),
     encryptionKeys: [{ key: 'rsa', value: Buffer.from('key'), metadata: [{ key: 'v', value: '1' }] }],
   }),
   batch('a=1', '2'),

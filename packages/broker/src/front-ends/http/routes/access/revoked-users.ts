@@ -23,7 +23,8 @@ export function addRevokedUserRoutes(routes: Routes, { broker }: RouteContext): 
     await broker.revocationCopies.update(call.tenant());
   };
   const setTopic = async (call: Call): Promise<void> => {
-    const [user, topic] = [await userOf(call), call.topic()];
+    const user = await userOf(call);
+    const topic = call.topic();
     const refusal = broker.features.refusal('revokedTopics');
     if (refusal !== undefined) throw refusal;
     if (topic.local.includes('*')) throw new Refused(400, 'Name one topic, and not a pattern');

@@ -124,6 +124,7 @@ async function whereToSplit(call: Call, context: RouteContext, { way, bundle }: 
   }
   const [lower = 0, upper = 0] = bundle.split('_').map(Number);
   const hashes = way === 'range_equally_divide' ? [] : (await topicsIn(context, call, bundle)).map(topicHash).sort((a, b) => a - b);
-  const [left, right] = [hashes[Math.floor(hashes.length / 2) - 1], hashes[Math.floor(hashes.length / 2)]];
+  const left = hashes[Math.floor(hashes.length / 2) - 1];
+  const right = hashes[Math.floor(hashes.length / 2)];
   return [left === undefined || right === undefined ? Math.ceil((lower + upper) / 2) : Math.ceil((left + right) / 2)];
 }

@@ -68,7 +68,8 @@ export function addClusterRoutes(routes: Routes, { broker }: RouteContext): void
       await directory.createCluster(name, checked(name, clusterData(call)));
     })
     .post('', tells("Replaces a cluster's record; omitted credentials and roles stay", done, { body: clusterSchema }), async (call) => {
-      const [name, data] = [call.cluster(), clusterData(call)];
+      const name = call.cluster();
+      const data = clusterData(call);
       await directory.updateCluster(name, checked(name, withKeptFields(data, await requireCluster(broker, call))));
     })
     .delete('', does('Deletes an unused cluster'), (call) => directory.deleteCluster(call.parameter('cluster')))

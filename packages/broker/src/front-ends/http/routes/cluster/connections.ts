@@ -23,8 +23,16 @@ const use: JsonSchema = {
 const row: JsonSchema = {
   type: 'object',
   properties: {
-    ...{ id: text, broker: text, protocol: text, address: text, role: text, clientVersion: text, through: text },
-    ...{ sinceMs: integer, usesCount: integer, uses: listOf(use) },
+    id: text,
+    broker: text,
+    protocol: text,
+    address: text,
+    role: text,
+    clientVersion: text,
+    through: text,
+    sinceMs: integer,
+    usesCount: integer,
+    uses: listOf(use),
   },
 };
 const listSchema: JsonSchema = { type: 'object', properties: { total: integer, connections: listOf(row), silent: names } };
@@ -115,7 +123,8 @@ async function disconnect(context: RouteContext, call: Call): Promise<Answer> {
 
 /** A consumer may be connected to any broker, whichever owns the topic. */
 async function disconnectConsumers({ broker }: RouteContext, call: Call): Promise<void> {
-  const [name, subscription] = [call.topic(), call.subscription()];
+  const name = call.topic();
+  const subscription = call.subscription();
   if (name.domain === 'persistent') await requireTopic(broker, name);
   resultsOf(await broker.cluster.everywhere(call).call('disconnectConsumers', { topic: name.full, subscription }));
 }

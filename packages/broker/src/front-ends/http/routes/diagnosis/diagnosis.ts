@@ -48,7 +48,9 @@ async function listSubscriptions(context: RouteContext, call: Call): Promise<Ans
   const { sort = 'backlog', filter = '' } = call.query;
   if (!Object.hasOwn(rowOrders, sort)) throw new Refused(400, `sort must be one of ${Object.keys(rowOrders).join(', ')}`);
   const order = rowOrders[sort as keyof typeof rowOrders];
-  const [countMax, sign, wanted] = [listedCountOf(call), call.flag('reverse') ? -1 : 1, filter.toLowerCase()];
+  const countMax = listedCountOf(call);
+  const sign = call.flag('reverse') ? -1 : 1;
+  const wanted = filter.toLowerCase();
   const { surveys, incomplete } = await surveyCluster(context, call, 'list');
   function* list(all: readonly Survey[]): Generator<void, Answer> {
     const rows: SubscriptionRow[] = [];

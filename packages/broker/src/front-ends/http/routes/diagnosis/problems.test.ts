@@ -98,7 +98,9 @@ t.test('the other remedies → each removes its problem or its cause', async (t)
 
   await troubles.call('PUT', 'persistent/shop/live/clicks/partitions', 8);
   const open = (through: Troubles, name: string) => through.open(`consumer/persistent/shop/live/clicks/${name}?subscriptionType=Shared`);
-  const [near, far, spared] = [await open(troubles, 'stuck'), await open(other, 'stuck'), await open(other, 'spared')];
+  const near = await open(troubles, 'stuck');
+  const far = await open(other, 'stuck');
+  const spared = await open(other, 'spared');
   await troubles.call('DELETE', 'persistent/shop/live/clicks/subscription/stuck/connections');
   await Promise.all([near.end(), far.end(), spared.settled()]);
   t.equal(spared.closed, undefined, 'only the consumers of that subscription are disconnected, on both brokers');

@@ -66,7 +66,8 @@ export function listedCountOf(call: Call): number {
 
 async function diagnose(context: RouteContext, call: Call): Promise<ProblemReport> {
   const { clock } = context;
-  const [countMax, minAgeS] = [listedCountOf(call), call.wholeNumber('minAgeSeconds', 365 * 86_400)];
+  const countMax = listedCountOf(call);
+  const minAgeS = call.wholeNumber('minAgeSeconds', 365 * 86_400);
   const viewer = await viewerOfCall(context, call);
   const judging = { viewer, hasLasted: lasting(minAgeS === undefined ? undefined : minAgeS * 1000) };
   const attempt = async (source: string, checking: Promise<Checked>): Promise<Checked> => {

@@ -62,7 +62,10 @@ function addUnacknowledged(
     });
   return readUnpacked(work, message, function* (unpacked) {
     const batch = unpacked?.batch;
-    if (batch === undefined) return void add(unpacked?.message ?? message, -1, 0);
+    if (batch === undefined) {
+      add(unpacked?.message ?? message, -1, 0);
+      return;
+    }
     const acknowledged = topic.storage.acknowledgedInBatch(subscription, position, batch.length);
     let { values, bytes } = batchLimits;
     for (let index = 0, skippedCount = 0; index < batch.length; index++) {

@@ -21,7 +21,9 @@ const words = (name: string): JsonSchema => ({
   description: `${name} must be a string of at most 4,096 characters`,
 });
 const whole = (name: string, minimum: number, maximum: number): JsonSchema => ({
-  ...{ type: 'integer', minimum, maximum },
+  type: 'integer',
+  minimum,
+  maximum,
   description: `${name} must be a whole number from ${minimum} to ${maximum}`,
 });
 const timeMs = (name: string): JsonSchema => ({ type: 'integer', description: `${name} must be whole milliseconds since 1970` });
@@ -39,7 +41,9 @@ const options = {
   filter: closed('filter', {
     key: words('key'),
     properties: {
-      ...{ type: 'object', maxProperties: propertiesMax, additionalProperties: { type: ['string', 'null'] } },
+      type: 'object',
+      maxProperties: propertiesMax,
+      additionalProperties: { type: ['string', 'null'] },
       description: `properties must be an object of at most ${propertiesMax} strings, or nulls for any value`,
     },
     sinceMs: timeMs('sinceMs'),
@@ -54,7 +58,10 @@ const pageSchema: JsonSchema = {
   properties: {
     messages: listOf(object('as peek returns it, with decoded; or {lines} in the format export')),
     stoppedBy: { enum: ['count', 'scan-limit', 'end'] },
-    ...{ cursor: text, end: text, scannedCount: integer, unreadableCount: integer },
+    cursor: text,
+    end: text,
+    scannedCount: integer,
+    unreadableCount: integer,
     startsAfterDeleted: { type: 'boolean' },
     heldBy: listOf(object('topic, transaction, position, entriesCount')),
   },

@@ -4,7 +4,8 @@ import { readDefinitions } from '../../../../admin/backup/definitions.ts';
 import { frontEndUnderTest, rest } from '../../../shared/testing/front-end-under-test.ts';
 import { play } from '../../testing/play.ts';
 
-const [ns, topic] = ['namespaces/public/default', 'persistent/public/default/t'];
+const ns = 'namespaces/public/default';
+const topic = 'persistent/public/default/t';
 const plugin = 'org.apache.pulsar.client.impl.auth.AuthenticationToken';
 
 t.test('cluster lists → within what the superuser allowed, with the local cluster, and they keep their clusters from removal', async (t) => {

@@ -39,7 +39,8 @@ export function addBacklogQuota(routes: Routes, context: RouteContext): void {
   const sets = (querystring: JsonSchema) =>
     doesIfMatch('Sets a backlog quota and the action when it is exceeded', { querystring, body: { description: '{limitSize, limitTime, policy}' } });
   const unsets = (querystring: JsonSchema) => doesIfMatch('Removes a backlog quota', { querystring });
-  const [forNamespace, forTopic] = [query({ backlogQuotaType: text }), query({ backlogQuotaType: text, ...scopeFlags })];
+  const forNamespace = query({ backlogQuotaType: text });
+  const forTopic = query({ backlogQuotaType: text, ...scopeFlags });
   routes
     .at(`${namespacePath}/backlogQuota`, 'tenant admin')
     .post('', sets(forNamespace), ofNamespace(given((call) => `namespace[${call.namespaceName()}]`)))

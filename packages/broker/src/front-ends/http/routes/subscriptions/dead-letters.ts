@@ -65,7 +65,9 @@ async function redrive(context: RouteContext, call: Call, change: RedriveRequest
   const sum = (field: 'moved' | 'skipped' | 'pending'): number => all.reduce((total, one) => total + one[field], 0);
   return {
     status: statuses.find((status) => all.some((one) => one.status === status)),
-    ...{ moved: sum('moved'), skipped: sum('skipped'), pending: sum('pending') },
+    moved: sum('moved'),
+    skipped: sum('skipped'),
+    pending: sum('pending'),
     lastError: all.find(({ lastError }) => lastError !== '')?.lastError ?? '',
   };
 }

@@ -31,7 +31,10 @@ async function setUp(t, quotas?: object) {
   await binary.connect({ authMethodName: 'token', authData: Buffer.from(await tokenOf('admin')) });
   const ask = async (type: string, command: object) => (await binary.ask(type, { requestId: 1n, ...command })).command;
   return {
-    ...{ call, binary, ask, owner },
+    call,
+    binary,
+    ask,
+    owner,
     produce: (topic: string, producerId = 0n) => ask('PRODUCER', { topic: `acme/shop/${topic}`, producerId }),
     subscribe: (subscription: string) => ask('SUBSCRIBE', { topic: 'acme/shop/orders', subscription, subType: 'Shared', consumerId: 0n }),
     publish: (topic: string) => call('POST', `/topics/${shop}/${topic}`, { messages: [{ payload: 'x' }] }, 'admin'),
@@ -94,7 +97,8 @@ t.test("a tenant's admin cannot leave a resource group", async (t) => {
 
 t.test('maxTopics and maxSubscriptions on each front end', async (t) => {
   const { call, open, produce, subscribe, publish } = await setUp(t, { maxTopics: 1, maxSubscriptions: 1 });
-  const [topics, subscriptions] = [refusal('maxTopics'), refusal('maxSubscriptions')];
+  const topics = refusal('maxTopics');
+  const subscriptions = refusal('maxSubscriptions');
   t.match(await produce('new'), { error: 'NotAllowedError', message: topics });
   t.match(await subscribe('new'), { error: 'NotAllowedError', message: subscriptions });
   for (const path of [`producer/${shop}/new`, 'producer/non-persistent/acme/shop/new']) await t.rejects(open(path), { status: 409, body: topics });

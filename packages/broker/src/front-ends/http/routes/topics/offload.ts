@@ -46,7 +46,8 @@ function addScanRoute(routes: Routes, { broker, clock }: RouteContext): void {
     const withUnknown = await passes(broker.gate, 'superuser', call.identity, {});
     const objects = await scans.run(call.tenant(), () => broker.logs.scanOffloaded({ logPrefix: `${call.namespaceName()}/`, withUnknown }));
     const countOf = (wanted: string): number => objects.filter(({ status }) => status === wanted).length;
-    const [total, unknown] = [objects.length, countOf('UNKNOWN')];
+    const total = objects.length;
+    const unknown = countOf('UNKNOWN');
     return largeAnswer({ clock }, call.tenant(), { objects, total, errors: total - unknown - countOf('OK'), unknown });
   });
 }

@@ -71,7 +71,9 @@ function subscriptionsIn(segments: ReadonlyMap<number, SegmentStats>): object {
   const shown = [...groupedBy(all, ({ name }) => name)].map(([name, parts]) => {
     const attached = parts.flatMap(({ consumers, segmentId }) => consumers.map((one) => ({ ...one, segmentId })));
     const consumers = [...groupedBy(attached, ({ consumerName }) => clientName(consumerName))].map(([consumerName, own]) => ({
-      ...{ consumerName, connected: true, segmentIds: own.map(({ segmentId }) => segmentId) },
+      consumerName,
+      connected: true,
+      segmentIds: own.map(({ segmentId }) => segmentId),
       ...clientOf(own[0]),
       ...sums(own, summed.consumer),
     }));
