@@ -42,11 +42,7 @@ class Comparison {
   }
 
   note(side: Side, what: string, unit: string, value: unknown, isLessBetter = false): void {
-    let figure = this.figures.get(what);
-    if (figure === undefined) {
-      figure = { unit, isLessBetter, bySide: new Map(this.sides.map((each) => [each, []])) };
-      this.figures.set(what, figure);
-    }
+    const figure = this.figures.getOrInsertComputed(what, () => ({ unit, isLessBetter, bySide: new Map(this.sides.map((each) => [each, []])) }));
     figure.bySide.get(side)?.push(Number(value));
   }
 

@@ -1,5 +1,5 @@
 import { type Command, Help, type Option } from 'commander';
-import { groupedBy, prose, table } from './markdown.ts';
+import { prose, table } from './markdown.ts';
 
 /** An option that this many commands have in the same words is described once. */
 const sharedCountMin = 4;
@@ -20,14 +20,14 @@ function withDescendants(name: string, command: Command): Named[] {
 export function commandsPage(program: Command, shell: Command): string {
   const commands = program.commands.flatMap((command) => withDescendants(`daybook ${command.name()}`, command.name() === 'shell' ? shell : command));
   const wordings = [
-    ...groupedBy(
+    ...Map.groupBy(
       commands.flatMap(([, command]) => optionsOf(command)),
       keyOf,
     ).values(),
   ];
   const frequent = wordings.filter(({ length }) => length >= sharedCountMin).sort((a, b) => b.length - a.length);
   // Of several wordings of one flag, only the most frequent is shared.
-  const shared = Array.from(groupedBy(frequent.flat(), ({ long }) => String(long)).values(), ([first]) => first as Option);
+  const shared = Array.from(Map.groupBy(frequent.flat(), ({ long }) => String(long)).values(), ([first]) => first as Option);
   shared.sort((a, b) => (a.name() < b.name() ? -1 : 1));
   const sharedKeys = new Set(shared.map(keyOf));
   return `# Commands

@@ -10,7 +10,7 @@ import { deliberateDifferences } from '../differential/deliberate-differences.ts
 import { root } from '../root.ts';
 import { adminTypes } from './admin-types.ts';
 import { commandsPage } from './commands-page.ts';
-import { groupedBy, table } from './markdown.ts';
+import { table } from './markdown.ts';
 import { settingsTables } from './settings-tables.ts';
 
 export { reference };
@@ -99,7 +99,7 @@ ${table(['Policy', 'Reason'], ignoredPolicies())}`;
 
 function routesPage(): string {
   const sections = Array.from(
-    groupedBy(describedRoutes(), ({ path }) => areaOf(path)),
+    Map.groupBy(describedRoutes(), ({ path }) => areaOf(path)),
     ([area, routes]) => `## ${area}\n\n| Method | Path | Description | Access |\n|---|---|---|---|\n${routes.map(routeRow).join('\n')}\n`,
   );
   return `# REST routes

@@ -9,10 +9,3 @@ export function table(head: readonly string[], rows: readonly (readonly string[]
   const line = (cells: readonly string[]): string => `| ${cells.map((cell) => prose(cell).replaceAll('|', '\\|')).join(' | ')} |\n`;
   return `${line(head)}${'|---'.repeat(head.length)}|\n${rows.map(line).join('')}`;
 }
-
-/** Keeps the order in which the keys first appear. */
-export function groupedBy<T>(items: Iterable<T>, keyOf: (item: T) => string): Map<string, T[]> {
-  const groups = new Map<string, T[]>();
-  for (const item of items) groups.set(keyOf(item), [...(groups.get(keyOf(item)) ?? []), item]);
-  return groups;
-}

@@ -1,5 +1,5 @@
 import type { ConfigKey } from '@daybook/runtime';
-import { groupedBy, table } from './markdown.ts';
+import { table } from './markdown.ts';
 
 interface Use {
   readonly role: string;
@@ -9,8 +9,8 @@ interface Use {
 /** Each setting once, in the section of the servers that have it. */
 export function settingsTables(keysByRole: Readonly<Record<string, readonly ConfigKey[]>>): string {
   const uses = Object.entries(keysByRole).flatMap(([role, keys]) => keys.map((key): Use => ({ role, key })));
-  const settings = groupedBy(uses, ({ key }) => key.name).values();
-  const sections = groupedBy(settings, sectionOf);
+  const settings = Map.groupBy(uses, ({ key }) => key.name).values();
+  const sections = Map.groupBy(settings, sectionOf);
   return Array.from(
     sections,
     ([title, rows]) => `## ${title}\n\n${table(['Key', 'Roles', 'Unit or type', 'Default', 'Description'], rows.map(rowOf))}`,
@@ -27,7 +27,7 @@ const rolesOf = (uses: readonly Use[]): string => uses.map(({ role }) => role).j
 function rowOf(uses: readonly Use[]): string[] {
   /** Names the roles only if they differ. */
   const cell = (textOf: (key: ConfigKey) => string, separator: string): string => {
-    const texts = groupedBy(uses, ({ key }) => textOf(key));
+    const texts = Map.groupBy(uses, ({ key }) => textOf(key));
     return Array.from(texts, ([text, some]) => (texts.size === 1 ? text : `*${rolesOf(some)}:* ${text || 'not set'}`)).join(separator);
   };
   const { key } = uses[0] as Use;

@@ -121,12 +121,12 @@ export class RealBookies {
   }
 
   #machine(name: string): Machine {
-    let machine = this.#machines.get(name);
-    if (machine === undefined) {
-      machine = { disk: new SimDisk({ clock: this.clock }), clock: this.clock, bookie: undefined, runs: 0 };
-      this.#machines.set(name, machine);
-    }
-    return machine;
+    return this.#machines.getOrInsertComputed(name, () => ({
+      disk: new SimDisk({ clock: this.clock }),
+      clock: this.clock,
+      bookie: undefined,
+      runs: 0,
+    }));
   }
 
   /** To the disks it has now: other ones, or none, are `UNAVAILABLE`. */

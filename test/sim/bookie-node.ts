@@ -250,8 +250,7 @@ class ObservedBookie implements BookieService {
 
   #noteSent(ledgerId: number, entryIds: readonly number[]): void {
     const ids = { first: entryIds[0] as number, last: entryIds.at(-1) as number };
-    const sent = this.#sent.get(ledgerId) ?? [];
-    this.#sent.set(ledgerId, sent);
+    const sent = this.#sent.getOrInsertComputed(ledgerId, () => []);
     let isAgain = sent.some(({ first, last }) => first <= ids.last && ids.first <= last);
     for (let entryId = ids.first; !isAgain && entryId <= ids.last; entryId++) isAgain = this.#world.claims.holds(this.#name, ledgerId, entryId);
     sent.push(ids);

@@ -54,8 +54,7 @@ const firstReplies = new WeakMap<Uint8Array, Promise<LacReply>>();
 /** Every bookie is fenced, but the reply of the first stands for all. */
 async function firstReplyTo(request: FenceRequest, bookie: BookieService): Promise<LacReply> {
   const own = bookie.fence(request);
-  const first = firstReplies.get(request.masterKey) ?? own;
-  firstReplies.set(request.masterKey, first);
+  const first = firstReplies.getOrInsertComputed(request.masterKey, () => own);
   const reply = await own;
   return reply.isEnd && (await first).isEnd ? first : reply;
 }

@@ -87,12 +87,7 @@ export class Network {
 
   link(from: string, to: string): Link {
     const key = `${from}>${to}`;
-    let link = this.#links.get(key);
-    if (link === undefined) {
-      link = { isCut: false, slowedByMs: 0, waiting: [] };
-      this.#links.set(key, link);
-    }
-    return link;
+    return this.#links.getOrInsertComputed(key, () => ({ isCut: false, slowedByMs: 0, waiting: [] }));
   }
 
   cut(from: string, to: string): void {

@@ -144,8 +144,7 @@ function brokerScript(world: World, promises: Promises, options: ManagedLedger['
       const log = await run.logs.open(name, options);
       // Subscriptions without acknowledgements do not survive a rollback, so nothing would keep a new log's messages.
       log.keepAfter = name === logNames[0] ? undefined : log.beforeFirst;
-      const texts = unanswered.get(log) ?? listen(world, promises, log);
-      unanswered.set(log, texts);
+      const texts = unanswered.getOrInsertComputed(log, () => listen(world, promises, log));
       const cursor = await log.openCursor('subscription', log.beforeFirst);
       for (let rounds = name === logNames[1] ? 1 : 20; rounds > 0; rounds--) {
         for (let burst = below(run.random, 5); burst > 0 && !log.isFull; burst--) {

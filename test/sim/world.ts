@@ -161,17 +161,13 @@ export class World {
 
   /** Ledgers that a bookie says it has fenced: forgotten never. */
   fences(bookie: string): Set<number> {
-    const fences = this.#fences.get(bookie) ?? new Set<number>();
-    this.#fences.set(bookie, fences);
-    return fences;
+    return this.#fences.getOrInsertComputed(bookie, () => new Set<number>());
   }
 
   /** Entries that a bookie answered without making them durable, until they are forced; also by a process that is gone: killed only, it has them after all. */
   deferred(bookie: string, ledgerId: number): number[] {
     const key = `${bookie} ${ledgerId}`;
-    const entryIds = this.#deferred.get(key) ?? [];
-    this.#deferred.set(key, entryIds);
-    return entryIds;
+    return this.#deferred.getOrInsertComputed(key, () => []);
   }
 
   bookieGone(bookie: BookieNode): void {

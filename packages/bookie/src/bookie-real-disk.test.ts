@@ -107,8 +107,7 @@ const bytes = 1000;
 async function appendUntilRefused(bookie: BookieProcess, acknowledged: Map<number, number[]>, batchesMax: number): Promise<string> {
   const codes = await Promise.all(
     [1, 2, 3].map(async (ledger) => {
-      const batches = acknowledged.get(ledger) ?? [];
-      acknowledged.set(ledger, batches);
+      const batches = acknowledged.getOrInsertComputed(ledger, () => []);
       let first = (batches.at(-1) ?? -count) + count;
       for (let i = 0; i < batchesMax; i++, first += count) {
         const code = await bookie.ask<string>({ kind: 'append', ledger, first, count, bytes });

@@ -93,9 +93,7 @@ export class Lacs {
   }
 
   #add(waiter: Waiter): void {
-    const others = this.#waiters.get(waiter.ledgerId);
-    if (others === undefined) this.#waiters.set(waiter.ledgerId, new Set([waiter]));
-    else others.add(waiter);
+    this.#waiters.getOrInsertComputed(waiter.ledgerId, () => new Set()).add(waiter);
     this.#waitersCount++;
   }
 

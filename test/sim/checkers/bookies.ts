@@ -92,10 +92,8 @@ export class Bookies implements Checker {
   }
 
   #claim(bookie: string, ledgerId: number, entryId: number): void {
-    const ledgers = this.#claims.get(bookie) ?? new Map<number, Set<number>>();
-    this.#claims.set(bookie, ledgers);
-    const entries = ledgers.get(ledgerId) ?? new Set<number>();
-    ledgers.set(ledgerId, entries);
+    const ledgers = this.#claims.getOrInsertComputed(bookie, () => new Map<number, Set<number>>());
+    const entries = ledgers.getOrInsertComputed(ledgerId, () => new Set<number>());
     entries.add(entryId);
   }
 

@@ -26,12 +26,7 @@ export class Ledgers implements Checker {
   }
 
   get(ledgerId: number): KnownLedger {
-    let ledger = this.byId.get(ledgerId);
-    if (ledger === undefined) {
-      ledger = { ledgerId, payloads: [], acknowledged: -1, record: undefined, isDeleted: false };
-      this.byId.set(ledgerId, ledger);
-    }
-    return ledger;
+    return this.byId.getOrInsertComputed(ledgerId, () => ({ ledgerId, payloads: [], acknowledged: -1, record: undefined, isDeleted: false }));
   }
 
   observe(seen: Observation): void {

@@ -81,9 +81,9 @@ export class Log implements Checker {
         break;
       case 'cursor acked': {
         const key = show(seen.position);
-        const acks = this.#acked.get(key) ?? [];
-        acks.push({ tenure: seen.tenure, place: seen.position, atMs: this.#nowMs(), isOver: !this.#tenures.has(seen.tenure) });
-        this.#acked.set(key, acks);
+        this.#acked
+          .getOrInsertComputed(key, () => [])
+          .push({ tenure: seen.tenure, place: seen.position, atMs: this.#nowMs(), isOver: !this.#tenures.has(seen.tenure) });
         break;
       }
       case 'cursor flushed':

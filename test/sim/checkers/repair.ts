@@ -96,8 +96,7 @@ export class Repair implements Checker {
       this.#leavingSince.delete(bookie);
       return;
     }
-    const sinceCount = this.#leavingSince.get(bookie) ?? this.#recordsCount;
-    this.#leavingSince.set(bookie, sinceCount);
+    const sinceCount = this.#leavingSince.getOrInsertComputed(bookie, () => this.#recordsCount);
     if (!value.includes('"state":"left"')) return;
     for (const [ledgerId, record] of this.#records) {
       if (!namesIn(record).has(bookie) || (this.#namedSince.get(`${ledgerId} ${bookie}`) ?? 0) > sinceCount) continue;

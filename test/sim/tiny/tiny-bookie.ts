@@ -27,12 +27,7 @@ const texts = new WeakMap<Message, string>();
 
 /** Two messages at one bookie that have the same text are the same. */
 export function textOf(message: Message): string {
-  let text = texts.get(message);
-  if (text === undefined) {
-    text = describe(message);
-    texts.set(message, text);
-  }
-  return text;
+  return texts.getOrInsertComputed(message, () => describe(message));
 }
 
 function describe({ kind, from, entryId, lac, isRecovery, admission, isGivenUp, reply }: Message): string {

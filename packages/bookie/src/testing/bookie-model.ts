@@ -158,12 +158,13 @@ export class BookieModel {
   }
 
   #ledger(ledgerId: number): LedgerModel {
-    let ledger = this.#ledgers.get(ledgerId);
-    if (ledger === undefined) {
-      ledger = { acknowledged: new Map(), possible: new Map(), isFenced: false, mayBeFenced: false, isDeleted: false };
-      this.#ledgers.set(ledgerId, ledger);
-    }
-    return ledger;
+    return this.#ledgers.getOrInsertComputed(ledgerId, () => ({
+      acknowledged: new Map(),
+      possible: new Map(),
+      isFenced: false,
+      mayBeFenced: false,
+      isDeleted: false,
+    }));
   }
 
   #checkEntry(ledgerId: number, entryId: number, entry: Buffer): void {
@@ -176,12 +177,7 @@ export class BookieModel {
   /** Made once: each restart compares everything again. */
   #expected(ledgerId: number, entryId: number, bytes: number): Buffer {
     const key = `${ledgerId}/${entryId}/${bytes}`;
-    let entry = this.#entries.get(key);
-    if (entry === undefined) {
-      entry = entryOf(ledgerId, entryId, bytes);
-      this.#entries.set(key, entry);
-    }
-    return entry;
+    return this.#entries.getOrInsertComputed(key, () => entryOf(ledgerId, entryId, bytes));
   }
 
   async #verifyLists(sim: SimBookie, ledgerId: number, found: readonly number[]): Promise<void> {

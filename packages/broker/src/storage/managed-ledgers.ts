@@ -92,11 +92,7 @@ export class ManagedLedgers implements LogKeeper {
   ): Promise<ManagedLedger> {
     for (;;) {
       if (this.#isClosed) throw managedLedgerErrors.CLOSED(name);
-      let opening = this.#logs.get(name);
-      if (opening === undefined) {
-        opening = this.#open(this.#contextOf(store), { name, options, properties, keeper: this });
-        this.#logs.set(name, opening);
-      }
+      const opening = this.#logs.getOrInsertComputed(name, () => this.#open(this.#contextOf(store), { name, options, properties, keeper: this }));
       const log = await opening;
       if (log.ending === undefined) return log;
       // It is on its way out: whoever comes now gets a new one afterwards.
@@ -239,9 +235,7 @@ export class ManagedLedgers implements LogKeeper {
 
   #contextOf(store: MetadataStore | undefined): LogContext {
     if (store === undefined) return this.#context;
-    const context = this.#leasedContexts.get(store) ?? { ...this.#context, store, unleased: this.#context };
-    this.#leasedContexts.set(store, context);
-    return context;
+    return this.#leasedContexts.getOrInsertComputed(store, () => ({ ...this.#context, store, unleased: this.#context }));
   }
 
   #open(context: LogContext, request: OpenLogRequest): Promise<OpenManagedLedger> {

@@ -20,8 +20,7 @@ export async function plainFetch(
   // URL parsing resolves dot segments: deleting the subscription ".." would delete its topic.
   if (/^[^?]*\/\.\.?([/?]|$)/.test(url)) throw new ClientError('BAD_ARGUMENT', '"." and ".." cannot be used as names');
   const { Agent } = await (url.startsWith('https:') ? import('node:https') : import('node:http'));
-  const agent = agents.get(Agent) ?? new Agent({ keepAlive: true, timeout: 5000 });
-  agents.set(Agent, agent);
+  const agent = agents.getOrInsertComputed(Agent, () => new Agent({ keepAlive: true, timeout: 5000 }));
   const response = await httpRequest(url, { method, headers, body, signal, agent, ...trust }).catch((cause: Error) => {
     throw new Error(cause.message, { cause });
   });

@@ -107,8 +107,7 @@ class RunningDaybook implements TestDaybook {
   async issuerKey(tenant: string): Promise<string> {
     this.#checkOpen();
     if (this.adminToken === undefined) throw cliErrors.USAGE('issuerKey needs startDaybook({ authentication: true })');
-    const key = this.#issuerKeys.get(tenant) ?? newIssuerKey(tenant, 'embedded');
-    this.#issuerKeys.set(tenant, key);
+    const key = this.#issuerKeys.getOrInsertComputed(tenant, () => newIssuerKey(tenant, 'embedded'));
     const { clientOf } = await import('../connection/connection.ts');
     const { admin } = clientOf({ url: this.url, token: this.adminToken });
     await admin.call('PUT', `/admin/v2/tenants/${encodeURIComponent(tenant)}/issuers/embedded`, { publicKey: issuerPublicKey(key) });

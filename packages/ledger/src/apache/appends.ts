@@ -37,8 +37,7 @@ export class Appends {
       return;
     }
     const append: Append = { batch, done, pendingCount: batch.count, code: 'OK' };
-    const queue = this.#byLedger.get(batch.ledgerId) ?? [];
-    this.#byLedger.set(batch.ledgerId, queue);
+    const queue = this.#byLedger.getOrInsertComputed(batch.ledgerId, () => []);
     queue.push(append);
     this.#bytes += batch.bytes.length;
     this.#unsent.push(append);

@@ -21,9 +21,7 @@ export function idsByIndex(
   const byIndex = new Map<number, EntryId[]>();
   for (let id = first; id <= last; id++) {
     const index = indexes[id % ensembleSize] as number;
-    const ids = byIndex.get(index);
-    if (ids === undefined) byIndex.set(index, [id as EntryId]);
-    else ids.push(id as EntryId);
+    byIndex.getOrInsertComputed(index, () => []).push(id as EntryId);
   }
   return byIndex;
 }

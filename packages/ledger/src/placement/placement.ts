@@ -138,9 +138,7 @@ export class Placement {
 
   locationOf(bookieId: BookieId): Location {
     const path = this.#topology?.locationOf(bookieId);
-    const location = this.#parsed.get(path) ?? parseLocation(path);
-    this.#parsed.set(path, location);
-    return location;
+    return this.#parsed.getOrInsertComputed(path, () => parseLocation(path));
   }
 
   /** 0 in the same rack as this process, 1 in the same region, 2 elsewhere. */

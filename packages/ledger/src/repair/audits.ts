@@ -77,9 +77,7 @@ async function ledgersByLostBookie({ records, registry, logger, metrics }: Audit
     for (const bookieId of bookiesOf(stored)) {
       named.add(bookieId);
       if (registry.get(bookieId) !== undefined) continue;
-      const ledgers = ledgersOfLost.get(bookieId);
-      if (ledgers === undefined) ledgersOfLost.set(bookieId, [ledgerId]);
-      else ledgers.push(ledgerId);
+      ledgersOfLost.getOrInsertComputed(bookieId, () => []).push(ledgerId);
     }
   });
   return { named, ledgersOfLost };

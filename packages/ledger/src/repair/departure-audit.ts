@@ -76,8 +76,7 @@ export class DepartureAudit {
     }
     return departures.filter((departure) => {
       if (isWritable(departure)) return false;
-      const sinceMs = this.#quietSinceMs.get(departure.bookieId) ?? nowMs;
-      this.#quietSinceMs.set(departure.bookieId, sinceMs);
+      const sinceMs = this.#quietSinceMs.getOrInsertComputed(departure.bookieId, () => nowMs);
       return nowMs - sinceMs >= quietMs;
     });
   }

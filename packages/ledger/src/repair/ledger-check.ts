@@ -157,12 +157,7 @@ class LedgerCheck {
   }
 
   #listed(bookieId: BookieId): Promise<Held> {
-    let held = this.#held.get(bookieId);
-    if (held === undefined) {
-      held = this.#list(bookieId);
-      this.#held.set(bookieId, held);
-    }
-    return held;
+    return this.#held.getOrInsertComputed(bookieId, () => this.#list(bookieId));
   }
 
   async #list(bookieId: BookieId): Promise<Held> {

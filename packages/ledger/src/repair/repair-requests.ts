@@ -29,11 +29,7 @@ export class RepairRequests {
   /** Workers read all of a damaged ledger, and write again what cannot be read. */
   add(ledgerId: LedgerId, { bookieId, isDamaged = false }: { bookieId?: BookieId | undefined; isDamaged?: boolean } = {}): void {
     if (this.#found.size === 0) this.#clock.after(tellAfterMs, () => void this.#tellAll());
-    let found = this.#found.get(ledgerId);
-    if (found === undefined) {
-      found = { bookies: new Set(), isDamaged };
-      this.#found.set(ledgerId, found);
-    }
+    const found = this.#found.getOrInsertComputed(ledgerId, () => ({ bookies: new Set(), isDamaged }));
     found.isDamaged ||= isDamaged;
     if (bookieId !== undefined) found.bookies.add(bookieId);
   }

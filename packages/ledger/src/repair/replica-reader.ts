@@ -80,9 +80,7 @@ export class ReplicaReader {
         if (!isStarted && groups.size === 0) throw this.#unreadable(id, search);
         break;
       }
-      const group = groups.get(index);
-      if (group === undefined) groups.set(index, [id]);
-      else group.push(id);
+      groups.getOrInsertComputed(index, () => []).push(id);
     }
     return groups;
   }

@@ -76,8 +76,7 @@ export class MemoryRecords implements LedgerRecords {
   }
 
   watch(ledgerId: LedgerId, listener: () => void): { stop(): void } {
-    const watchers = this.#store.watchers.get(ledgerId) ?? new Set();
-    this.#store.watchers.set(ledgerId, watchers);
+    const watchers = this.#store.watchers.getOrInsertComputed(ledgerId, () => new Set());
     watchers.add(listener);
     return { stop: () => watchers.delete(listener) };
   }

@@ -65,5 +65,5 @@ export function releaseBlob(blob: Buffer): void {
     spares = new WeakRef(kept);
   }
   kept.bytes += memory.byteLength;
-  if (kept.bySize.get(memory.byteLength)?.push(memory) === undefined) kept.bySize.set(memory.byteLength, [memory]);
+  kept.bySize.getOrInsertComputed(memory.byteLength, () => []).push(memory);
 }

@@ -283,8 +283,7 @@ class Model {
     const sent = this.driver.sent.find((one) => one.index === index);
     if (sent === undefined) return;
     if (sent.admission === this.driver.state.members[index]?.admission) {
-      const held = this.holds.get(this.diskAt(index)) ?? new Set();
-      this.holds.set(this.diskAt(index), held);
+      const held = this.holds.getOrInsertComputed(this.diskAt(index), () => new Set());
       for (let id = sent.batch.firstEntryId; id <= sent.batch.lastEntryId; id++) if (storesEntry(this.sizes, index, id)) held.add(id);
     }
     this.driver.answer(index);

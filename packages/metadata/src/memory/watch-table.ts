@@ -26,11 +26,7 @@ export class WatchTable {
 
   add(path: string, listener: Listener): Watch {
     const watch: Entry = { listener, isStopped: false };
-    let atPath = this.#watches.get(path);
-    if (atPath === undefined) {
-      atPath = new Set();
-      this.#watches.set(path, atPath);
-    }
+    const atPath = this.#watches.getOrInsertComputed(path, () => new Set());
     atPath.add(watch);
     const stop = () => {
       watch.isStopped = true;

@@ -73,7 +73,7 @@ export class ZooKeeperBatches {
     return new Promise((resolve, reject) => {
       const key = `${operation.kind} ${operation.path}`;
       const call = { operations: [operation], resolve, reject };
-      if (this.#reads.get(key)?.push(call) === undefined) this.#reads.set(key, [call]);
+      this.#reads.getOrInsertComputed(key, () => []).push(call);
       this.#start();
     });
   }

@@ -103,9 +103,7 @@ export class Platter {
     const keeps = () => share === 1 || this.random.chance(share);
     const survivors = new Map<StoredFile, StoredFile>();
     this.names = this.names.survivor(keeps, (file) => {
-      const survivor = survivors.get(file) ?? file.survivor((bytes, position) => this.#survival(share, bytes, position));
-      survivors.set(file, survivor);
-      return survivor;
+      return survivors.getOrInsertComputed(file, () => file.survivor((bytes, position) => this.#survival(share, bytes, position)));
     });
     this.locks.clear();
     this.usedBytes();

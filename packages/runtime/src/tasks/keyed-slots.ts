@@ -23,8 +23,7 @@ export class KeyedSlots {
   }
 
   async run<T>(key: string, work: () => Promise<T>): Promise<T> {
-    const slots = this.#byKey.get(key) ?? { takenCount: 0, waiting: new Set() };
-    this.#byKey.set(key, slots);
+    const slots = this.#byKey.getOrInsertComputed(key, () => ({ takenCount: 0, waiting: new Set() }));
     if (slots.takenCount < this.#slotsMax) slots.takenCount++;
     else await new Promise<void>((resolve) => slots.waiting.add(resolve));
     let isHeld = true;

@@ -188,8 +188,7 @@ function* pageOf(counted: string, computed: readonly Computed[], samples: readon
     const { name, help, type, labels = [] } = computed[index] as Computed;
     const values = new Map<string, number>(labels.length === 0 ? [['', 0]] : []);
     yield* eachInSteps(own, 200, ([value, given]) => {
-      const series = rendered.get(given) ?? seriesOf(given);
-      rendered.set(given, series);
+      const series = rendered.getOrInsertComputed(given, () => seriesOf(given));
       values.set(series, value + (type === 'counter' ? (values.get(series) ?? 0) : 0));
     });
     const lines = [`# HELP ${name} ${escaped(help)}`, `# TYPE ${name} ${type}`];

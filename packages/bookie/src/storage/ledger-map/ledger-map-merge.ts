@@ -29,9 +29,7 @@ export function mergeWorthwhile(maps: readonly LedgerMapFile[], isLog: (logId: n
     const gone = [...map.logs.keys()].filter((logId) => !isLog(logId)).length;
     if (gone * 2 > map.logs.size) return [map];
     const sizeClass = Math.floor(Math.log(Math.max(1, map.rowsCount)) / Math.log(fanIn));
-    const like = classes.get(sizeClass) ?? [];
-    like.push(map);
-    classes.set(sizeClass, like);
+    classes.getOrInsertComputed(sizeClass, () => []).push(map);
   }
   return [...classes.values()].find((like) => like.length >= fanIn);
 }

@@ -5,7 +5,6 @@ import { topicErrors } from '../../common/contract/errors.ts';
 import type { Work } from '../../common/contract/work.ts';
 import { isLeadingChunk } from '../../common/payloads/chunks.ts';
 import { eachMessage, readUnpacked } from '../../common/payloads/unpack.ts';
-import { groupedBy } from '../../common/rules/grouped-by.ts';
 import { EntryDelivery } from '../../features/subscriptions/base/consumer.ts';
 import type { AbortedWord } from '../../features/transactions/aborted-entries.ts';
 import { justBefore, precedesTrimmed, type RestoredEntry } from '../../storage/managed-ledger-api.ts';
@@ -42,7 +41,7 @@ export async function restoreEntries(work: Work, topic: PersistentTopic, page: E
     for (const entry of entries.filter(isInView))
       await compaction.restoreEntry({ entry, droppedIndexes: await compactedOutOf(work, entry), tombstoneIndexes: [] }, entry.facts.publishTimeMs);
     if (isLast || inLog.length > 0) await compaction.finishRestoredView();
-    for (const [ledgerId, ofLedger] of groupedBy(inLog, ({ position }) => position.ledgerId)) await writeLedger(topic, ledgerId, ofLedger);
+    for (const [ledgerId, ofLedger] of Map.groupBy(inLog, ({ position }) => position.ledgerId)) await writeLedger(topic, ledgerId, ofLedger);
     if (isLast) await log.restorer.finish();
   } catch (cause) {
     topic.lose(cause as Error);

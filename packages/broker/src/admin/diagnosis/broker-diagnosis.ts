@@ -85,8 +85,7 @@ export class BrokerDiagnosis {
     const { clock, quotas } = this.#parts;
     const limits = quotas.account(tenant)?.quotas;
     if (limits === undefined) return [];
-    const reached = this.#reached.get(limits) ?? new Refreshed(clock, () => quotas.explain(tenant));
-    this.#reached.set(limits, reached);
+    const reached = this.#reached.getOrInsertComputed(limits, () => new Refreshed(clock, () => quotas.explain(tenant)));
     return reached.get(quotasMaxMs);
   }
 

@@ -57,8 +57,7 @@ export class ReplicationFindings {
   }
 
   #join(kind: Group['kind'], key: string, condition: ReplicationCondition, forMs: number): void {
-    const group = this.#groups.get(`${kind} ${key}`) ?? { kind, topics: new Set(), longest: condition, forMs, backlog: 0 };
-    this.#groups.set(`${kind} ${key}`, group);
+    const group = this.#groups.getOrInsertComputed(`${kind} ${key}`, () => ({ kind, topics: new Set(), longest: condition, forMs, backlog: 0 }));
     group.topics.add(wholeTopic(condition.topic));
     if (condition.kind === 'replication') group.backlog += condition.backlog;
     if (forMs > group.forMs) Object.assign(group, { longest: condition, forMs });

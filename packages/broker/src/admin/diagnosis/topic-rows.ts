@@ -34,8 +34,7 @@ export function mergePartitions(rows: readonly TopicRow[]): TopicRow[] {
   const merged = new Map<string, Cell[]>();
   for (const [full, ...values] of rows) {
     const name = full.replace(/-partition-\d+$/, '');
-    const totals = merged.get(name) ?? [];
-    merged.set(name, totals);
+    const totals = merged.getOrInsertComputed(name, () => []);
     for (const [index, value] of values.entries()) totals[index] = combine(columns[index + 1], totals[index], value);
   }
   return Array.from(merged, ([name, totals]) => [name, ...totals]);
@@ -96,8 +95,7 @@ export async function namespaceMetrics(topics: readonly Topic[], clock: Clock): 
   const add = (topic: Topic): void => {
     const { msgRateIn, msgThroughputIn, msgRateOut, msgThroughputOut, storageSize, publishers, subscriptions } = topic.stats();
     const { namespaceName } = topic.name;
-    const sum = sums.get(namespaceName) ?? {};
-    sums.set(namespaceName, sum);
+    const sum = sums.getOrInsertComputed(namespaceName, () => ({}));
     const all = Object.values(subscriptions);
     const own: Record<string, number> = {
       brk_no_of_topics: 1,

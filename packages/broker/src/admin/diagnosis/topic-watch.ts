@@ -58,8 +58,7 @@ export class TopicWatch {
     entriesCount: number,
   ): Partial<SurveyedSubscription> {
     const { cursor, traffic, delayed, unusedMs } = subscription;
-    const known = this.#ofSubscriptions.get(subscription) ?? { onsets: {}, acknowledgedCount: traffic.acknowledgedCount };
-    this.#ofSubscriptions.set(subscription, known);
+    const known = this.#ofSubscriptions.getOrInsertComputed(subscription, () => ({ onsets: {}, acknowledgedCount: traffic.acknowledgedCount }));
     const { onsets } = known;
     if (known.acknowledgedCount !== traffic.acknowledgedCount) onsets.stalled = undefined;
     known.acknowledgedCount = traffic.acknowledgedCount;
@@ -105,8 +104,7 @@ export class TopicWatch {
       this.#ofTopics.delete(topic);
       return found;
     }
-    const onsets = this.#ofTopics.get(topic) ?? {};
-    this.#ofTopics.set(topic, onsets);
+    const onsets = this.#ofTopics.getOrInsertComputed(topic, () => ({}));
     const [quotaMs = 0, writesMs = 0, offloadMs = 0, migratingMs = 0] = Object.entries({ excess, writes, offload, migrating }).map(([key, value]) =>
       this.#heldForMs(onsets, key, value !== undefined),
     );

@@ -79,8 +79,9 @@ export class ClusterErasure {
   async sweep({ id, isPeriodic = false }: SweepRequest): Promise<readonly string[] | null> {
     const run = (): Promise<string[]> =>
       this.#sweeps.has(id) ? sweepOwnTopics(this.#parts, isPeriodic) : Promise.resolve(['later requests have replaced it']);
-    const sweep = this.#sweeps.get(id) ?? Promise.resolve().then(() => this.#turns.run('sweep', run).catch((error: Error) => [error.message]));
-    this.#sweeps.set(id, sweep);
+    const sweep = this.#sweeps.getOrInsertComputed(id, () =>
+      Promise.resolve().then(() => this.#turns.run('sweep', run).catch((error: Error) => [error.message])),
+    );
     for (const oldest of [...this.#sweeps.keys()].slice(0, -keptSweepsMax)) this.#sweeps.delete(oldest);
     return (await within(this.#parts.clock, sweepWaitMs, sweep)) ?? null;
   }

@@ -93,9 +93,7 @@ export class ReplicationService implements ReplicationHost {
   }
 
   memoryFor(cluster: string): FairBudget {
-    const budget = this.#budgets.get(cluster) ?? new FairBudget(this.clock, memoryBytesMax);
-    this.#budgets.set(cluster, budget);
-    return budget;
+    return this.#budgets.getOrInsertComputed(cluster, () => new FairBudget(this.clock, memoryBytesMax));
   }
 
   async isAllowed(tenant: string, cluster: string): Promise<boolean> {

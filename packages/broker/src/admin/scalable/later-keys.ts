@@ -67,8 +67,7 @@ export class LaterKeySearch {
           if (isTombstone) found.push({ key, isTombstone, storedAtMs, replacesBeforeMs: storedAtMs });
       return found;
     };
-    const listing = this.#tombstones.get(id) ?? list();
-    this.#tombstones.set(id, listing);
+    const listing = this.#tombstones.getOrInsertComputed(id, () => list());
     listing.catch(() => this.#tombstones.delete(id));
     return listing;
   }

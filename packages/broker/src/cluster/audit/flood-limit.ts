@@ -62,8 +62,6 @@ export class FloodLimit {
     if (own !== undefined) return own;
     const fields = { ...given, address: this.#sources.size < sourcesMax ? host : '*' };
     const key = JSON.stringify(fields);
-    const source = this.#sources.get(key) ?? { fields, subjects: new Set(), examples: new Set(), admittedCount: 0, suppressedCount: 0 };
-    this.#sources.set(key, source);
-    return source;
+    return this.#sources.getOrInsertComputed(key, () => ({ fields, subjects: new Set(), examples: new Set(), admittedCount: 0, suppressedCount: 0 }));
   }
 }

@@ -4,7 +4,6 @@ import type { Logger, Random } from '@daybook/runtime';
 import { recentValues } from '@daybook/runtime/internal';
 import type { Owner } from '../../common/contract/broker.ts';
 import { topicErrors } from '../../common/contract/errors.ts';
-import { groupedBy } from '../../common/rules/grouped-by.ts';
 import { managedLedgerErrors } from '../../storage/errors.ts';
 import { type Bundles, bundleOf, bundleRanges, bundlesOf, evenBundles } from '../policies/bundles.ts';
 import type { Policies } from '../policies/namespace-policies.ts';
@@ -111,9 +110,9 @@ export class Ownership {
     if (first === undefined) return [];
     // Learns how many bundles there are.
     await this.isOwn(first);
-    const byBundle = groupedBy(names, (name) => this.bundleOf(name));
+    const byBundle = Map.groupBy(names, (name) => this.bundleOf(name));
     const own: TopicName[][] = [];
-    for (const inBundle of byBundle.values()) if (await this.isOwn(inBundle[0])) own.push(inBundle);
+    for (const inBundle of byBundle.values()) if (await this.isOwn(inBundle[0]!)) own.push(inBundle);
     return own.flat();
   }
 
@@ -186,8 +185,7 @@ export class Ownership {
     return this.heldBundles().filter(({ namespaceName, range }) => {
       const policies = policiesOf(namespaceName);
       if (policies === undefined) return false;
-      const ranges = current.get(policies) ?? new Set(bundleRanges(bundlesOf(policies, this.#parts.bundlesCountDefault)));
-      current.set(policies, ranges);
+      const ranges = current.getOrInsertComputed(policies, () => new Set(bundleRanges(bundlesOf(policies, this.#parts.bundlesCountDefault))));
       return !ranges.has(range);
     });
   }

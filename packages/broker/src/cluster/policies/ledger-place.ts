@@ -6,9 +6,7 @@ import type { Policies } from './namespace-policies.ts';
 export function ledgerOptionsBy(defaults: ManagedLedgerOptions): (policies: Readonly<Policies>) => ManagedLedgerOptions {
   const known = new WeakMap<Readonly<Policies>, ManagedLedgerOptions>();
   return (policies) => {
-    const options = known.get(policies) ?? { ...defaults, ...ledgerPlace(policies) };
-    known.set(policies, options);
-    return options;
+    return known.getOrInsertComputed(policies, () => ({ ...defaults, ...ledgerPlace(policies) }));
   };
 }
 

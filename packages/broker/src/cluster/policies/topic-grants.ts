@@ -2,7 +2,6 @@ import { createHash } from 'node:crypto';
 import { deleteKey, type MetadataStore, paths } from '@daybook/metadata';
 import { deleteEmptyKey } from '@daybook/metadata/internal';
 import { forEachOf } from '@daybook/runtime';
-import { groupedBy } from '../../common/rules/grouped-by.ts';
 import { directoryErrors } from './errors.ts';
 import { Grants } from './grants.ts';
 import { changeRecord, encodeRecord, readRecord } from './records.ts';
@@ -64,7 +63,7 @@ export class TopicGrants {
     const shardsId = isLarge ? this.#parts.newShardsId() : undefined;
     if (shardsId === undefined) return policies;
     await forEachOf(
-      groupedBy(Object.entries(grants.ofTopics), ([topic]) => shardOf(topic)),
+      Map.groupBy(Object.entries(grants.ofTopics), ([topic]) => shardOf(topic)),
       shardsAtOnceMax,
       async ([shard, entries]) => {
         await this.#parts.store.put(paths.grantShard(namespaceName, shardsId, shard), encodeRecord(Object.fromEntries(entries)), 'any');
@@ -104,7 +103,7 @@ export class TopicGrants {
     if (found === undefined) throw directoryErrors.NAMESPACE_NOT_FOUND();
     const { shardsId } = new Grants(found);
     if (shardsId === undefined) return;
-    for (const [shard, own] of groupedBy(items, ({ topic }) => shardOf(topic))) {
+    for (const [shard, own] of Map.groupBy(items, ({ topic }) => shardOf(topic))) {
       const changeShard = (record: ByTopic): ByTopic | undefined => {
         const before = new Grants({}).withTopicGrants(record);
         const after = apply(before, own);

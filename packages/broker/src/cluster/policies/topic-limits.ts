@@ -37,12 +37,7 @@ const known = new WeakMap<Readonly<Policies>, TopicLimits>();
 
 /** Of policies that hold for a topic: they were checked when they were written. */
 export function topicLimits(policies: Readonly<Policies>): TopicLimits {
-  let limits = known.get(policies);
-  if (limits === undefined) {
-    limits = limitsOf(policies);
-    known.set(policies, limits);
-  }
-  return limits;
+  return known.getOrInsertComputed(policies, () => limitsOf(policies));
 }
 
 function limitsOf(policies: Readonly<Policies>): TopicLimits {

@@ -27,8 +27,7 @@ export function addQuotaMetrics(metrics: Metrics, quotas: TenantQuotas, clock: C
   const counts = new WeakMap<TenantAccount, Counted>();
   /** A scrape does not wait for the metadata: it starts a count for a later scrape. */
   const usageOf = (account: TenantAccount): QuotaValues => {
-    const counted = counts.get(account) ?? { usage: undefined, dueMs: Number.NEGATIVE_INFINITY };
-    counts.set(account, counted);
+    const counted = counts.getOrInsertComputed(account, () => ({ usage: undefined, dueMs: Number.NEGATIVE_INFINITY }));
     if (clock.monoMs() >= counted.dueMs) {
       counted.dueMs = Number.POSITIVE_INFINITY;
       const done = (usage: QuotaValues | undefined): void => void Object.assign(counted, { usage, dueMs: clock.monoMs() + recountMs });

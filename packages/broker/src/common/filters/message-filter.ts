@@ -90,8 +90,7 @@ export class MessageFilter {
         others.push(part);
         continue;
       }
-      const values = lists.get(part.field) ?? new Set<string>();
-      lists.set(part.field, values);
+      const values = lists.getOrInsertComputed(part.field, () => new Set<string>());
       for (const value of part.values) values.add(value);
     }
     const operands = [...Array.from(lists, ([field, values]): Condition => ({ kind: 'in', field, values })), ...others];

@@ -21,8 +21,7 @@ export class LetterClusters {
   /** Those of `clusters` that this topic's messages may reach. A topic that is unknown here restricts nothing. */
   async allowedBy(topic: TopicName | undefined, clusters: readonly string[]): Promise<readonly string[]> {
     if (topic === undefined) return clusters;
-    const reach = this.#reaches.get(topic.full) ?? this.#host.reachOf(topic);
-    this.#reaches.set(topic.full, reach);
+    const reach = this.#reaches.getOrInsertComputed(topic.full, () => this.#host.reachOf(topic));
     const allowed = await reach;
     return allowed === undefined ? clusters : clusters.filter((cluster) => allowed.includes(cluster));
   }

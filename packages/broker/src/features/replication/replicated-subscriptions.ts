@@ -130,8 +130,10 @@ export class ReplicatedSubscriptions implements MarkerListener {
     // Every second tick, also if a timer fires a little early.
     this.#taker.request(0.75 * snapshotIntervalMs);
     for (const subscription of replicated) {
-      const sender = this.#senders.get(subscription) ?? new UpdateSender({ ...this.#parts, warn: (error) => this.#warn(error) }, subscription);
-      this.#senders.set(subscription, sender);
+      const sender = this.#senders.getOrInsertComputed(
+        subscription,
+        () => new UpdateSender({ ...this.#parts, warn: (error) => this.#warn(error) }, subscription),
+      );
       sender.send(this.#snapshots.history);
     }
   }
@@ -172,8 +174,7 @@ export class ReplicatedSubscriptions implements MarkerListener {
       return this.#senders.get(subscription)?.repeatPosition(remoteCluster);
     const remote = this.#parts.replicators.get(remoteCluster);
     if (remote === undefined) return;
-    const progress = this.#progress.get(subscription) ?? new RemoteProgress(this.#parts, subscription);
-    this.#progress.set(subscription, progress);
+    const progress = this.#progress.getOrInsertComputed(subscription, () => new RemoteProgress(this.#parts, subscription));
     // A new subscription is due no earlier message, replicated or not.
     if (start !== undefined) subscription.follow(positionOf(start));
     await this.#searchInTurn(subscription, async () => {

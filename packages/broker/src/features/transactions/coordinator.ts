@@ -128,8 +128,7 @@ export class Coordinator implements CoordinatorCalls {
     const { clock, logger } = this.#host;
     const { role, decision, openedMs, timeoutMs } = this.#state.unfinished.get(id) as Unfinished;
     // After a takeover only the wall clock tells its age. If that clock is behind, the timeout starts again.
-    const progress = this.#progress.get(id) ?? { clockOffsetMs: Math.max(clock.wallMs(), openedMs) - clock.monoMs() };
-    this.#progress.set(id, progress);
+    const progress = this.#progress.getOrInsertComputed(id, () => ({ clockOffsetMs: Math.max(clock.wallMs(), openedMs) - clock.monoMs() }));
     progress.timeout?.cancel();
     if (this.#isClosed) return;
     if (decision === 'timed out') logger.info({ transaction: id, timeoutMs }, 'a transaction has timed out');

@@ -5,7 +5,6 @@ import { topicErrors } from '../../common/contract/errors.ts';
 import type { MessageIds } from '../../common/contract/topic.ts';
 import type { TransactionalAck, TransactionCallBody, TransactionId, TransactionOutcome, TransactionUse } from '../../common/contract/transactions.ts';
 import { coordinatorOf, transactionErrors } from '../../common/contract/transactions.ts';
-import { groupedBy } from '../../common/rules/grouped-by.ts';
 import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.ts';
 import { deadLetterCursor, positionText, waitingCursor } from '../../storage/managed-ledger-api.ts';
 import { isAborted, isHeld } from '../../storage/visibility.ts';
@@ -155,13 +154,12 @@ export class TopicParticipant {
   }
 
   #activate(id: TransactionId): Active {
-    const active = this.#active.get(id) ?? {
+    const active = this.#active.getOrInsertComputed(id, () => ({
       sinceMs: this.#host.clock.monoMs(),
       admissions: new Map(),
       fingerprints: new Set(this.state.published.get(id)?.fingerprints),
       inFlightCount: 0,
-    };
-    this.#active.set(id, active);
+    }));
     this.#arm();
     return active;
   }
@@ -238,7 +236,7 @@ export class TopicParticipant {
     }
     const oldMs = this.#host.clock.monoMs() - tickMs;
     const old = [...this.#active].flatMap(([id, { sinceMs }]) => (sinceMs <= oldMs ? [id] : []));
-    const byCoordinator = groupedBy(old, (id) => coordinatorOf(id).full);
+    const byCoordinator = Map.groupBy(old, (id) => coordinatorOf(id).full);
     for (const [coordinator, ids] of byCoordinator) if (!this.#asking.has(coordinator)) void this.#abortOrphans(coordinator, ids);
     if (this.#active.size > 0) this.#arm();
   }

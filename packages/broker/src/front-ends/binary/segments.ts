@@ -69,8 +69,7 @@ export async function spreadSubscription(
   segment: TopicName,
   { subscription, start, mayBeMissing, ...how }: NewSubscription & { subscription: string; start: 'earliest' | 'latest'; mayBeMissing: boolean },
 ): Promise<void> {
-  const running = spreading.get(broker) ?? new Map<string, Promise<void>>();
-  spreading.set(broker, running);
+  const running = spreading.getOrInsertComputed(broker, () => new Map<string, Promise<void>>());
   const parent = partitionedTopicOf(segment);
   const key = JSON.stringify([parent.full, subscription]);
   if (mayBeMissing && !running.has(key))

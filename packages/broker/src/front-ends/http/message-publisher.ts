@@ -80,7 +80,7 @@ export class MessagePublisher {
       const routed = routedFormOf(message, caller);
       const isFree = (routingKeyOf(routed) ?? routed.ownSequenceId) === undefined;
       const index = isFree ? this.#next++ % topic.partitions : (router.routeList([routed], topic.partitions)[0] as number);
-      if (shares.get(index)?.push(place) === undefined) shares.set(index, [place]);
+      shares.getOrInsertComputed(index, () => []).push(place);
     }
     const all = { outcomes: [] as Outcome[], schemaVersion: -1 };
     const publishing = Array.from(shares, async ([index, places]) => {

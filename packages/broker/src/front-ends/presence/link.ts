@@ -78,9 +78,7 @@ export class Link {
   }
 
   #pendingOf({ topic }: Room): Pending {
-    const pending = this.#pending.get(topic.full) ?? { tabs: new Map(), asks: false, isAll: false };
-    this.#pending.set(topic.full, pending);
-    return pending;
+    return this.#pending.getOrInsertComputed(topic.full, () => ({ tabs: new Map(), asks: false, isAll: false }));
   }
 
   /** The other broker drops what the last run has sent and this one does not repeat, after the grace time. */

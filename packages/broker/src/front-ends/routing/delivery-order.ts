@@ -77,8 +77,7 @@ export class DeliveryOrder {
     const known = this.#byPartition.get(topic);
     if (known !== undefined) return known;
     const { full } = partitionedTopicOf(topic);
-    const history = this.#byTopic.get(full) ?? { runs: [], older: new Map(), highest: new Map() };
-    this.#byTopic.set(full, history);
+    const history = this.#byTopic.getOrInsertComputed(full, () => ({ runs: [], older: new Map(), highest: new Map() }));
     this.#byPartition.set(topic, history);
     return history;
   }

@@ -60,8 +60,7 @@ export class LocalOwner implements TopicOwner {
 
 /** The name stays taken until `left` aborts, or `join` fails. */
 function joinWhenNameIsFree(topic: Topic, name: string, left: AbortSignal, join: () => Promise<void>): Promise<void> {
-  const queue = nameQueues.get(topic) ?? new OneAtATime();
-  nameQueues.set(topic, queue);
+  const queue = nameQueues.getOrInsertComputed(topic, () => new OneAtATime());
   const joined = queue.run(name, join);
   void queue.run(name, () => joined.then(() => (left.aborted ? undefined : once(left, 'abort'))).catch(() => {}));
   return joined;

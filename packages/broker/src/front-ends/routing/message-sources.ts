@@ -53,8 +53,7 @@ export class MessageSources<R extends Route> {
   }
 
   #remember(route: R, ledgerId: LedgerId): void {
-    const ledgers = this.#ledgers.get(route) ?? [];
-    this.#ledgers.set(route, ledgers);
+    const ledgers = this.#ledgers.getOrInsertComputed(route, () => []);
     this.#byLedger.set(ledgerId, route);
     if (ledgers.push(ledgerId) > ledgersPerTopicMax) this.#byLedger.delete(ledgers.shift() as LedgerId);
   }

@@ -271,7 +271,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
       const [route, other] = this.#sources?.candidates(message, this.#routes.all) ?? this.#routes.all;
       if (route === undefined || other !== undefined)
         throw transactionErrors.CONFLICT(id, positionText(message), 'it was not delivered on this connection');
-      if (byRoute.get(route)?.push(message) === undefined) byRoute.set(route, [message]);
+      byRoute.getOrInsertComputed(route, () => []).push(message);
       for (const [full, position] of (isCumulative && !isPartitionOnly && this.#order?.before(route.topic, message)) || []) {
         const earlier = this.#routeTo(full);
         if (earlier !== undefined) byRoute.set(earlier, [position]);

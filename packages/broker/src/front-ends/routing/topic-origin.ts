@@ -76,9 +76,7 @@ export class TopicOrigin {
     const whole = topic.name.partition === undefined ? undefined : await broker.partitionedTopics.find(partitionedTopicOf(topic.name));
     const identity = await topicIdentity(broker, whole?.incarnation ?? topic.storage.log.properties.get(incarnationKey));
     const cluster = await clusterIdentity(broker);
-    const origin = ofTopics.get(topic) ?? new TopicOrigin(parts, topic, cluster, identity);
-    ofTopics.set(topic, origin);
-    return origin;
+    return ofTopics.getOrInsertComputed(topic, () => new TopicOrigin(parts, topic, cluster, identity));
   }
 
   private constructor({ broker, clock }: { broker: BrokerApi; clock: Clock }, topic: Topic, cluster: string, identity: string) {

@@ -42,7 +42,7 @@ export class WorkerRoutes {
     const byRoute = new Map<ConsumerRoute | undefined, Attempt[]>(isForAll ? this.#all.map((route) => [route, []]) : []);
     for (const attempt of attempts) {
       const route = this.routeOf(attempt);
-      if (byRoute.get(route)?.push(attempt) === undefined) byRoute.set(route, [attempt]);
+      byRoute.getOrInsertComputed(route, () => []).push(attempt);
     }
     for (const [route, own] of byRoute) route?.report({ kind, attempts: own });
   }

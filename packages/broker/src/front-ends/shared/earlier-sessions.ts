@@ -30,8 +30,7 @@ export class EarlierSessions {
   }
 
   add({ client, number }: Turn, session: Ending): void {
-    const sessions = this.#sessions.get(client) ?? new Map<Ending, number>();
-    this.#sessions.set(client, sessions);
+    const sessions = this.#sessions.getOrInsertComputed(client, () => new Map<Ending, number>());
     sessions.set(session, number);
   }
 

@@ -23,9 +23,7 @@ export interface GuardedSession {
 const ofReaders = new WeakMap<TopicName, readonly SessionRule[]>();
 
 export function readerRules(topic: TopicName): readonly SessionRule[] {
-  const rules = ofReaders.get(topic) ?? [['consumer', { ...clientTarget(topic), isReader: true }]];
-  ofReaders.set(topic, rules);
-  return rules;
+  return ofReaders.getOrInsertComputed(topic, () => [['consumer', { ...clientTarget(topic), isReader: true }]]);
 }
 
 export function clientTarget(topic: TopicName): Target {

@@ -237,9 +237,7 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
       }
       message.place = place;
       const index = indexes?.[place] ?? 0;
-      const share = shares.get(index);
-      if (share === undefined) shares.set(index, [message]);
-      else share.push(message);
+      shares.getOrInsertComputed(index, () => []).push(message);
     }
     for (const [index, share] of shares) this.#publishShare(share, this.#producer.partition(index), answer);
     this.#answers.end();

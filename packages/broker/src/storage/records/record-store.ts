@@ -296,7 +296,7 @@ function* build(builder: RunBuilder, texts: readonly string[], expiredMs: number
 }
 
 function append<K>(lists: Map<K, string[]>, key: K, value: string): void {
-  if (lists.get(key)?.push(value) === undefined) lists.set(key, [value]);
+  lists.getOrInsertComputed(key, () => []).push(value);
 }
 
 function collect(found: Map<string, string[]>, key: string, values: readonly string[]): void {

@@ -124,9 +124,11 @@ function addRemote({ remotes }: Page, labels: Labels<string>, reading: RemoteRea
 
 function sumsOf({ namespaces }: Page, cluster: string, namespace: string): NamespaceSums {
   const key = namespaces.has(namespace) || namespaces.size < namespacesMax ? namespace : undefined;
-  const sums = namespaces.get(key) ?? { labels: key === undefined ? { cluster } : { cluster, namespace }, loadedCount: 0, omitted: [] };
-  namespaces.set(key, sums);
-  return sums;
+  return namespaces.getOrInsertComputed(key, () => ({
+    labels: key === undefined ? { cluster } : { cluster, namespace },
+    loadedCount: 0,
+    omitted: [],
+  }));
 }
 
 function addTo(sums: (number | undefined)[], all: readonly Series<TopicReading>[], reading: TopicReading): void {

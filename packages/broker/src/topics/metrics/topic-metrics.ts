@@ -68,7 +68,7 @@ export function bundleLoads(topics: ServedTopics, nowMs: number): Map<string, To
     for (const { traffic } of topic.listMetered()) load += traffic.outRate.read(nowMs).countPerSecond;
     const bundle = `${name.namespaceName}/${topics.bundleOf(name)}`;
     const own = { hash: topicHash(name), load };
-    if (loads.get(bundle)?.push(own) === undefined) loads.set(bundle, [own]);
+    loads.getOrInsertComputed(bundle, () => []).push(own);
   }
   return loads;
 }

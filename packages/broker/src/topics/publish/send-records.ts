@@ -127,8 +127,7 @@ export class SendRecords implements SnapshotState {
     const metadata = new EntryDelivery(entry).message?.metadata;
     if (metadata === undefined || metadata.replicatedFrom !== undefined || metadata.chunkId !== undefined) return;
     if (metadata.messagesInBatch !== undefined && ((metadata.compression ?? 'NONE') !== 'NONE' || metadata.encryptionKeys.length > 0)) return;
-    const entries = this.#replayed.get(metadata.producerName) ?? new SentEntries(metadata.producerName);
-    this.#replayed.set(metadata.producerName, entries);
+    const entries = this.#replayed.getOrInsertComputed(metadata.producerName, () => new SentEntries(metadata.producerName));
     entries.published(entry.payload, metadata);
     this.confirm(entries, entry.position, 1);
   }

@@ -28,8 +28,7 @@ export class Preloading {
 
   /** An existing topic has been loaded. If a preload fails, clients load the remaining topics on demand. */
   loaded(name: TopicName, lease: Lease, nowMs: number): void {
-    const loads = this.#loads.get(lease) ?? { sinceMs: nowMs, count: 0 };
-    this.#loads.set(lease, loads);
+    const loads = this.#loads.getOrInsertComputed(lease, () => ({ sinceMs: nowMs, count: 0 }));
     if (++loads.count === demand.count && nowMs - loads.sinceMs <= demand.withinMs) this.#preload(name, lease).catch(() => {});
   }
 

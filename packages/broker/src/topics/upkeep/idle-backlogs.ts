@@ -3,7 +3,6 @@ import { type Clock, forEachOf, type Logger } from '@daybook/runtime';
 import { eachInSteps, inSlices } from '@daybook/runtime/internal';
 import type { Ownership } from '../../cluster/ownership/ownership.ts';
 import type { RevisedPolicies } from '../../cluster/policies/topic-policies.ts';
-import { groupedBy } from '../../common/rules/grouped-by.ts';
 import { compactionKey } from '../../features/compaction/compaction.ts';
 import { userMark } from '../../features/subscriptions/base/subscription-id.ts';
 import { isFiltered } from '../../features/subscriptions/reading/backlog-size.ts';
@@ -286,5 +285,5 @@ function waitingIn(log: StoredLog): IdleTopic['waiting'] {
 }
 
 function byNamespace(names: readonly TopicName[]): Iterable<TopicName[]> {
-  return groupedBy(names, ({ namespaceName }) => namespaceName).values();
+  return Map.groupBy(names, ({ namespaceName }) => namespaceName).values();
 }

@@ -104,7 +104,7 @@ class Backup {
       if (found?.segment.kind !== 'log') return;
       const [{ name, created }] = found.source.topics;
       if (this.#drafts.get(name)?.start.created !== created || !isSameCluster(found.source, source)) return;
-      if (this.#leftovers.get(name)?.push(found) === undefined) this.#leftovers.set(name, [found]);
+      this.#leftovers.getOrInsertComputed(name, () => []).push(found);
     });
     return new Map(isFull ? [] : previous?.topics.map((topic) => [topic.name, topic]));
   }

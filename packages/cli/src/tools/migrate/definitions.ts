@@ -161,8 +161,7 @@ export class Definitions {
         await survey.isolating(topic, () => this.#surveyDeleted(survey, topic, partitions, isCuttingOver || survey.marked.has(namespace)));
     if (wanted === undefined) return;
 
-    const revisions = this.#revisions.get(namespace) ?? new PolicyRevisions(sides, namespace);
-    this.#revisions.set(namespace, revisions);
+    const revisions = this.#revisions.getOrInsertComputed(namespace, () => new PolicyRevisions(sides, namespace));
     if (topics.size > 0) await revisions.refresh();
     await forEachOf(topics, requestsAtOnceMax, async ([topic, partitions]) => {
       survey.topics.set(topic, partitions);

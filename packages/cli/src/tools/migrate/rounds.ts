@@ -95,8 +95,7 @@ export class Rounds {
   #checkDeadline(copy: LogCopy): void {
     const { redirect, options } = this.#parts;
     if (!this.moving.has(copy.namespace)) return;
-    const sinceMs = this.#unsealedSinceMs.get(copy) ?? performance.now();
-    this.#unsealedSinceMs.set(copy, sinceMs);
+    const sinceMs = this.#unsealedSinceMs.getOrInsertComputed(copy, () => performance.now());
     if (performance.now() - sinceMs > (2 * redirect.checkSeconds + options.retryFor) * 1000)
       throw cliErrors.NOT_DONE(`Pulsar has not terminated ${copy.topic}: see its log, then run the command again or with --abort`);
   }

@@ -44,9 +44,7 @@ export class Accounts {
   }
 
   of(tenant: Tenant, user: string): Account {
-    const account = this.#accounts.get(`${user}@${tenant}`) ?? { rights: user === 'cy' ? 'all' : 'own', revocations: [] };
-    this.#accounts.set(`${user}@${tenant}`, account);
-    return account;
+    return this.#accounts.getOrInsertComputed(`${user}@${tenant}`, () => ({ rights: user === 'cy' ? 'all' : 'own', revocations: [] }));
   }
 
   /** It grants the topics that the page has named. */
@@ -74,9 +72,7 @@ export class Accounts {
   }
 
   #issuerOf(tenant: Tenant): Promise<string> {
-    const issuer = this.#issuers.get(tenant) ?? this.#addIssuer(tenant);
-    this.#issuers.set(tenant, issuer);
-    return issuer;
+    return this.#issuers.getOrInsertComputed(tenant, () => this.#addIssuer(tenant));
   }
 
   async #addIssuer(tenant: Tenant): Promise<string> {

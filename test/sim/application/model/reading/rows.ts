@@ -50,9 +50,7 @@ export class Tables {
 
   of(tenant: Tenant): Promise<Rows> {
     const create = async (): Promise<Rows> => new Rows(await this.#world.part(Topics).add(tenant, 'prices'));
-    const rows = this.#rows.get(tenant) ?? create();
-    this.#rows.set(tenant, rows);
-    return rows;
+    return this.#rows.getOrInsertComputed(tenant, () => create());
   }
 
   nextValue(): number {

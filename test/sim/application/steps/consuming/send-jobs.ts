@@ -32,8 +32,7 @@ export const sendJobs: StepKind<SendJobs> = {
     const topic = (variant === 'second-topic' ? world.part(SideTopics) : world.part(Topics)).of(tenant);
     const device = world.device(`${tenant}Dispatcher`);
     const { clients } = world.part(Dispatchers);
-    const client = clients.get(device) ?? device.client({ token: world.serviceToken(tenant) });
-    clients.set(device, client);
+    const client = clients.getOrInsertComputed(device, () => device.client({ token: world.serviceToken(tenant) }));
     const producer = client.producer(topic.name, { isBatching: false });
     const sendOne = async (key: string): Promise<void> => {
       const name = world.part(Topics).nextMessageName();

@@ -32,9 +32,7 @@ class Writers {
   readonly #byName: Map<string, Writer> = new Map();
 
   of({ tenant, user }: OfUser): Writer {
-    const writer = this.#byName.get(tenant + user) ?? { clients: new WeakMap(), ownCodes: [], revokedMs: Number.POSITIVE_INFINITY };
-    this.#byName.set(tenant + user, writer);
-    return writer;
+    return this.#byName.getOrInsertComputed(tenant + user, () => ({ clients: new WeakMap(), ownCodes: [], revokedMs: Number.POSITIVE_INFINITY }));
   }
 }
 
@@ -58,8 +56,7 @@ const userSend: StepKind<OfUser & { readonly variant: string; readonly messages:
     const isForeign = variant.startsWith('with');
     const device = world.device(`tab-${tenant}-${user}${isForeign ? '-foreign' : ''}`);
     const token = userToken(user, { topic: isForeign ? 'other/shop/*' : topic.name, actions: ['produce'], publishKeys });
-    const client = writer.clients.get(device) ?? device.client({ token });
-    writer.clients.set(device, client);
+    const client = writer.clients.getOrInsertComputed(device, () => device.client({ token }));
     const producer = client.producer(topic.name);
     const isLockedOut = world.nowMs > writer.revokedMs + 1000 && world.isCalm(writer.revokedMs - aftermathMs);
     const sendOne = (message: Outgoing): Promise<void> => {

@@ -137,9 +137,7 @@ class Reader {
     while (this.#offset < this.#bytes.length) {
       const tag = Number(this.#varint());
       if (tag < 8 || tag > 0xffff_ffff) throw new RangeError('the value is not a Protobuf message');
-      const values = found.get(tag >>> 3) ?? [];
-      values.push(this.#value(tag & 7));
-      found.set(tag >>> 3, values);
+      found.getOrInsertComputed(tag >>> 3, () => []).push(this.#value(tag & 7));
     }
     return found;
   }

@@ -97,9 +97,7 @@ export class SourcePositions implements SnapshotState {
   }
 
   #historyOf(cluster: string): SourceHistory {
-    const history = this.#histories.get(cluster) ?? new SourceHistory({ isInterleaved: this.#parts.isSegment === true });
-    this.#histories.set(cluster, history);
-    return history;
+    return this.#histories.getOrInsertComputed(cluster, () => new SourceHistory({ isInterleaved: this.#parts.isSegment === true }));
   }
 }
 

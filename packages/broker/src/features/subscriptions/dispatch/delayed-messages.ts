@@ -148,11 +148,7 @@ export class DelayedMessages {
     const number = Math.floor(tick / width);
     while (this.#levels.length <= level) this.#levels.push(new Map());
     const buckets = this.#levels[level]!;
-    let positions = buckets.get(number);
-    if (positions === undefined) {
-      positions = new TimedPositions();
-      buckets.set(number, positions);
-    }
+    const positions = buckets.getOrInsertComputed(number, () => new TimedPositions());
     const bytesBefore = positions.bytesCount;
     positions.push(ledger, entry, tick);
     this.#bytesCount += positions.bytesCount - bytesBefore;

@@ -21,9 +21,7 @@ function* merged(all: readonly object[]): Generator<void, Stats> {
   yield* eachInSteps(all, 100, (one) => {
     for (const [field, value] of Object.entries(one)) {
       if (value === undefined) continue;
-      const values = fields.get(field);
-      if (values === undefined) fields.set(field, [value]);
-      else values.push(value);
+      fields.getOrInsertComputed(field, () => []).push(value);
     }
   });
   const together: [string, unknown][] = [];

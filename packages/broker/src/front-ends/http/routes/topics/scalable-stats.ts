@@ -3,7 +3,6 @@ import { segmentText } from '@daybook/proto/internal';
 import { isoTime } from '../../../../common/codecs/iso-time.ts';
 import type { Layout } from '../../../../common/contract/scalable-topics.ts';
 import type { TopicStats } from '../../../../common/contract/topic-stats.ts';
-import { groupedBy } from '../../../../common/rules/grouped-by.ts';
 
 export interface SegmentedStats {
   readonly name: TopicName;
@@ -46,7 +45,7 @@ export function scalableStats({ name, layout, controllerBroker, segments }: Segm
     return [segmentId, { name: segmentText(name, segment), state, parentIds, childIds, entryBuckets, createdAt, sealedAt, ...own }];
   });
   const all = [...byId.values()];
-  const producers = groupedBy(
+  const producers = Map.groupBy(
     all.flatMap((one) => one.producers),
     ({ producerName }) => clientName(producerName),
   );
@@ -55,8 +54,8 @@ export function scalableStats({ name, layout, controllerBroker, segments }: Segm
     ...sums(all, summed.topic),
     producers: [...producers].map(([producerName, parts]) => ({
       producerName,
-      accessMode: parts[0].accessMode,
-      ...clientOf(parts[0]),
+      accessMode: parts[0]!.accessMode,
+      ...clientOf(parts[0]!),
       ...sums(parts, summed.producer),
     })),
     layout: { epoch: layout.epoch, segments: Object.fromEntries(shownSegments) },
@@ -68,13 +67,13 @@ function subscriptionsIn(segments: ReadonlyMap<number, SegmentStats>): object {
   const all = [...segments].flatMap(([segmentId, { subscriptions }]) =>
     Object.entries(subscriptions).map(([name, one]) => ({ ...one, name, segmentId })),
   );
-  const shown = [...groupedBy(all, ({ name }) => name)].map(([name, parts]) => {
+  const shown = [...Map.groupBy(all, ({ name }) => name)].map(([name, parts]) => {
     const attached = parts.flatMap(({ consumers, segmentId }) => consumers.map((one) => ({ ...one, segmentId })));
-    const consumers = [...groupedBy(attached, ({ consumerName }) => clientName(consumerName))].map(([consumerName, own]) => ({
+    const consumers = [...Map.groupBy(attached, ({ consumerName }) => clientName(consumerName))].map(([consumerName, own]) => ({
       consumerName,
       connected: true,
       segmentIds: own.map(({ segmentId }) => segmentId),
-      ...clientOf(own[0]),
+      ...clientOf(own[0]!),
       ...sums(own, summed.consumer),
     }));
     const bySegment = parts.map((one) => [one.segmentId, { ...sums([one], summed.subscription), consumerCount: one.consumers.length }]);
