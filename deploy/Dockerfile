@@ -12,7 +12,7 @@ RUN npm ci --no-audit --no-fund && node scripts/build.mjs
 RUN mkdir -p /data /daybook/packages/cli && cd packages/cli && cp -r package.json LICENSE bin bundle /daybook/packages/cli
 
 FROM docker.io/library/node:26-bookworm-slim
-LABEL org.opencontainers.image.title="Daybook" org.opencontainers.image.version="0.7.0" org.opencontainers.image.licenses="Apache-2.0"
+LABEL org.opencontainers.image.title="Daybook" org.opencontainers.image.version="0.8.0" org.opencontainers.image.licenses="Apache-2.0"
 COPY --from=build /daybook /daybook
 COPY --from=build --chown=1000:1000 /data /data
 ENV NODE_ENV=production

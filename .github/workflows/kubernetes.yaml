@@ -21,7 +21,7 @@ jobs:
       - uses: helm/kind-action@v1
         with: { cluster_name: kind }
       - run: npm ci && npm run build
-      - run: docker build -f deploy/Dockerfile -t daybook:0.7.0 . && kind load docker-image daybook:0.7.0
+      - run: docker build -f deploy/Dockerfile -t daybook:0.8.0 . && kind load docker-image daybook:0.8.0
       - run: git archive 3513e7f | docker build -f deploy/Dockerfile -t daybook:commit-3513e7f - && kind load docker-image daybook:commit-3513e7f
       - run: git archive 6913115 | docker build -f deploy/Dockerfile -t daybook:commit-6913115 - && kind load docker-image daybook:commit-6913115
       - run: test/kubernetes/check-chart.sh kind-kind
