@@ -8,7 +8,7 @@ import { resolve } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 const { values, positionals: files } = parseArgs({ allowPositionals: true, options: { unit: { type: 'boolean' } } });
 // tap names its temporary directories after the command line.

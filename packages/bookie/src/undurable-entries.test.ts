@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { ledgerId } from '@daybook/proto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { makeBatch } from './testing/batches.ts';
 import { UndurableEntries } from './undurable-entries.ts';
@@ -84,7 +84,7 @@ t.test('undurable entries: any order of striped batches and outcomes → the sam
   const listed = [3, 20, 40, 60].map((first) => ({ first, last: first + 14 }));
   const append = fc.record({ first: fc.nat(60), count: fc.integer({ min: 1, max: 9 }), step: fc.integer({ min: 1, max: 3 }) });
   const settle = fc.record({ which: fc.nat(3), isDurable: fc.boolean() });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.oneof(append, settle, settle), { maxLength: 300, size: 'max' }), (steps) => {
       const entries = new UndurableEntries();
       const inFlight = [];

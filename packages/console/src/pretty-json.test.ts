@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { prettyJson } from './pretty-json.ts';
 
@@ -8,7 +8,7 @@ const textOf = (json: string) =>
     .join('');
 
 t.test('any object or list → laid out as JSON.stringify does it', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(fc.array(fc.jsonValue()), fc.dictionary(fc.string(), fc.jsonValue())), (value) => {
       const json = JSON.stringify(value);
       return textOf(json) === JSON.stringify(JSON.parse(json), null, 2);

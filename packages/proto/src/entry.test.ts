@@ -1,5 +1,5 @@
 import { crc32c } from '@daybook/runtime';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { createDigest } from './digest.ts';
 import {
@@ -81,7 +81,7 @@ t.test('entry: ids beyond 2^53 -> the digest holds, the ids are refused', async 
 
 t.test('entry: any fields, any digest -> the same after a round trip, without a copy', async () => {
   const id = fc.maxSafeNat();
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(...types), id, id, id, id, fc.uint8Array({ maxLength: 300 }), (type, ledger, entry, lac, length, payload) => {
       const digest = createDigest(type, Buffer.from('pw'));
       const bytes = Buffer.alloc(entryBytes(digest, payload.length));
@@ -164,7 +164,7 @@ t.test('a digest that is derived from the checksum in the payload → equals the
     return entry;
   };
   const types = fc.constantFrom('CRC32C', 'CRC32C', 'CRC32', 'HMAC');
-  fc.assert(
+  await fc.assert(
     fc.property(types, fc.uint8Array({ maxLength: 40, size: 'max' }), fc.uint8Array({ maxLength: 400, size: 'max' }), (type, prefix, rest) => {
       const payload = Buffer.concat([prefix, Buffer.alloc(4), rest]);
       const checkedFrom = payload.writeUInt32BE(crc32c(rest), prefix.length);
@@ -179,7 +179,7 @@ t.test('a digest that is derived from the checksum in the payload → equals the
 t.test('a CRC32C digest → gives the CRC of the whole entry, unless a bit of the entry has changed', async () => {
   const digest = createDigest('CRC32C', Buffer.alloc(0));
   const sizes = fc.oneof(fc.nat(300), fc.nat(20_000), fc.constant(5 * 1024 * 1024));
-  fc.assert(
+  await fc.assert(
     fc.property(sizes, fc.uint8Array({ minLength: 1 }), fc.nat(), fc.nat(), (size, pattern, seed, bit) => {
       const entry = Buffer.alloc(entryBytes(digest, size));
       encodeEntry(entry, 0, seed, bit, bit - 1, size, Buffer.alloc(size, pattern), digest);

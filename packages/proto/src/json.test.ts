@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { parseJson, stringifyJson } from './json.ts';
 import { codeOf } from './testing/fixtures.ts';
@@ -34,7 +34,7 @@ const { value: anyJson } = fc.letrec((tie) => ({
 }));
 
 t.test('json: any value with large integers -> the same after a round trip, white space or not', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(anyJson, (value) => {
       const text = stringifyJson(value);
       t.same(parseJson(text), value);
@@ -46,7 +46,7 @@ t.test('json: any value with large integers -> the same after a round trip, whit
 });
 
 t.test('json: any value without large integers -> as JSON.parse and JSON.stringify', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.jsonValue(), (value) => {
       const isLarge = (n: unknown): boolean => typeof n === 'number' && Math.abs(n) > Number.MAX_SAFE_INTEGER;
       const text = JSON.stringify(value, (_, item) => (isLarge(item) ? 0.5 : item));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { protoErrors } from './errors.ts';
 import type { BookieId, EntryId } from './ids.ts';
@@ -102,7 +102,7 @@ const anyMetadata: fc.Arbitrary<LedgerMetadata> = fc
   });
 
 t.test('ledger metadata: any record in format 2 or 3 -> the same after a round trip', async (t) => {
-  fc.assert(fc.property(anyMetadata, (metadata) => t.same(decodeLedgerMetadata(encodeLedgerMetadata(metadata)), metadata)));
+  await fc.assert(fc.property(anyMetadata, (metadata) => t.same(decodeLedgerMetadata(encodeLedgerMetadata(metadata)), metadata)));
 });
 
 t.test('ledger metadata: fields of a later version, in the record and in a segment -> kept when it is rewritten', async (t) => {
@@ -171,7 +171,7 @@ t.test('ledger metadata: an illegal record -> a coded error that says what is wr
 });
 
 t.test('ledger metadata: any bytes behind a version line -> a coded error or a record, nothing else', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.constantFrom(1, 2, 3),
       fc.oneof(

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { JsonSyntaxError, type LiteralJson, NumberText, parseLiteralJson } from './literal-json.ts';
 
@@ -12,7 +12,7 @@ function plain(value: LiteralJson): unknown {
 }
 
 t.test('literal JSON: any JSON text → the same value as JSON.parse', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.json({ noUnicodeString: false }), fc.constantFrom(undefined, 2), (text, indent) => {
       const printed = JSON.stringify(JSON.parse(text), undefined, indent);
       t.strictSame(JSON.stringify(plain(parseLiteralJson(printed))), JSON.stringify(JSON.parse(printed)));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import protobuf from 'protobufjs';
 import t from 'tap';
 import { protoErrors } from './errors.ts';
@@ -146,9 +146,9 @@ const anyCursorInfo: fc.Arbitrary<ManagedCursorInfo> = withUnknown(
 );
 
 t.test('managed ledger records: any record, unknown fields included -> the same after a round trip', async (t) => {
-  fc.assert(fc.property(anyLedgerInfo, (info) => t.same(info, decodeManagedLedgerInfo(encodeManagedLedgerInfo(info)))));
-  fc.assert(fc.property(anyCursorInfo, (info) => t.same(info, decodeManagedCursorInfo(encodeManagedCursorInfo(info)))));
-  fc.assert(fc.property(anyCursorPosition, (state) => t.same(decodeCursorPosition(encodeCursorPosition(state)), state)));
+  await fc.assert(fc.property(anyLedgerInfo, (info) => t.same(info, decodeManagedLedgerInfo(encodeManagedLedgerInfo(info)))));
+  await fc.assert(fc.property(anyCursorInfo, (info) => t.same(info, decodeManagedCursorInfo(encodeManagedCursorInfo(info)))));
+  await fc.assert(fc.property(anyCursorPosition, (state) => t.same(decodeCursorPosition(encodeCursorPosition(state)), state)));
 });
 
 /** Pulsar's definitions, for a second implementation of the same messages. */
@@ -202,7 +202,7 @@ t.test('managed ledger records: cut at every length -> a coded error or a first 
 
 t.test('managed ledger records: any bytes -> a coded error or a record, nothing else', async () => {
   const decoders = [decodeManagedLedgerInfo, decodeManagedCursorInfo, decodeCursorPosition];
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(...decoders), fc.uint8Array({ maxLength: 60 }), (decode, bytes) => {
       const code = codeOf(() => decode(bytes));
       return code === undefined || code === 'PROTO_MANAGED_LEDGER_MALFORMED';

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { Malformed } from './errors.ts';
 import { MessageFormat } from './message-format.ts';
@@ -54,7 +54,7 @@ t.test('message format: broken text -> Malformed', async (t) => {
 });
 
 t.test('message format: any bytes -> printed in plain ASCII under the names of the schema, and read the same', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 40 }), (password) => {
       const text = format.print({ ...ledger, password });
       return (
@@ -65,7 +65,7 @@ t.test('message format: any bytes -> printed in plain ASCII under the names of t
 });
 
 t.test('message format: numbers of 64 bits -> bigint where the schema says so, refused beyond 2^53 elsewhere', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }), fc.maxSafeInteger(), (cToken, length) => {
       const read = format.decode(format.encode({ ...ledger, cToken, length }));
       return read.cToken === cToken && read.length === length && format.parse(format.print(read)).cToken === cToken;

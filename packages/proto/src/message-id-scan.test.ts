@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import type { EntryId, LedgerId } from './ids.ts';
 import { decodeMessageIdText, messageIdText } from './message-id.ts';
@@ -24,6 +24,6 @@ t.test('scan of a message id: any bytes → undefined, or what the decoder reads
     const { ledgerId, entryId, batchIndex } = decodeMessageIdText(text);
     return Number(ledgerId) === scanned.ledgerId && Number(entryId) === scanned.entryId && batchIndex === scanned.batchIndex;
   });
-  fc.assert(check, { numRuns: 20_000, seed: 1 });
+  await fc.assert(check, { numRuns: 20_000, seed: 1 });
   t.ok(scannedCount > 20);
 });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { bytesOfBase64, shortBase64 } from './base64.ts';
 import { protoErrors } from './errors.ts';
@@ -93,12 +93,12 @@ const anyId: fc.Arbitrary<MessageId> = fc.record({
 });
 
 t.test('message id: any id -> the same after a round trip through text', async (t) => {
-  fc.assert(fc.property(anyId, (id) => t.same(decodeMessageIdText(encodeMessageIdText(id)), id)));
+  await fc.assert(fc.property(anyId, (id) => t.same(decodeMessageIdText(encodeMessageIdText(id)), id)));
 });
 
 t.test('message id: any stored place -> the fast text is that of the general encoder', async () => {
   const index = fc.integer({ min: -1, max: 2 ** 31 - 1 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.maxSafeNat(), fc.maxSafeNat(), index, index, fc.nat(), (ledgerId, entryId, partition, batchIndex, batchSize) => {
       const general = encodeMessageIdText(messageIdOf(BigInt(ledgerId), BigInt(entryId), { partition, batchIndex, batchSize }));
       return messageIdText(ledgerId as LedgerId, entryId as EntryId, partition, batchIndex, batchSize) === general;
@@ -131,7 +131,7 @@ t.test('position of an id: within 2^53 -> a position; earliest, latest, anything
 });
 
 t.test('base64: any bytes -> what Node makes of them, both ways', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 70 }), (bytes) => {
       const text = shortBase64(bytes, bytes.length);
       return text === Buffer.from(bytes).toString('base64') && Buffer.from(bytesOfBase64(text) as Uint8Array).equals(bytes);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { type BookieServiceInfo, decodeBookieServiceInfo, encodeBookieServiceInfo } from './bookie-service-info.ts';
 import { type Cookie, decodeCookie, encodeCookie } from './cookie.ts';
@@ -31,7 +31,7 @@ t.test('cookie: any identity -> the same after a round trip', async (t) => {
     instanceId: fc.option(name, { nil: undefined }),
     indexDirectories: fc.option(directories, { nil: undefined }),
   });
-  fc.assert(fc.property(any, (value) => t.same(decodeCookie(encodeCookie(value)), value)));
+  await fc.assert(fc.property(any, (value) => t.same(decodeCookie(encodeCookie(value)), value)));
 });
 
 t.test('cookie: cut at every length, or wrong -> a coded error', async (t) => {
@@ -78,7 +78,7 @@ t.test('bookie service info: any record -> the same after a round trip; cut -> a
     endpoints: fc.array(endpoint, { maxLength: 3 }),
     properties: fc.array(fc.tuple(name, name), { maxLength: 3 }).map((list) => new Map(list)),
   });
-  fc.assert(fc.property(any, (value) => t.same(decodeBookieServiceInfo(encodeBookieServiceInfo(value)), value)));
+  await fc.assert(fc.property(any, (value) => t.same(decodeBookieServiceInfo(encodeBookieServiceInfo(value)), value)));
   const [first] = vectors.serviceInfos;
   checkTruncations(t, hex(first?.hex as string), decodeBookieServiceInfo, protoErrors.SERVICE_INFO_MALFORMED, (value) => value.endpoints.length < 2);
   t.equal(

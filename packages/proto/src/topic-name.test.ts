@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { codeOf } from './testing/fixtures.ts';
 import { topicHash } from './topic-hash.ts';
@@ -121,7 +121,7 @@ t.test('topic name: any local name -> the same after parsing, and after the way 
   const local = fc
     .string({ minLength: 1, maxLength: 20, unit: 'grapheme' })
     .filter((text) => !/[/\0]|^\s*$/.test(text) && text !== '.' && text !== '..');
-  fc.assert(
+  await fc.assert(
     fc.property(local, (text) => {
       const name = topicNameOf('persistent', 'a', 'b', text);
       const path = managedLedgerName(name);

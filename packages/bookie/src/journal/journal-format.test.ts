@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import {
   commitAlignmentBytes,
@@ -55,7 +55,7 @@ t.test('journal record: golden bytes → stay readable', async (t) => {
 });
 
 t.test('journal record: round trip, cut off at every length, at another place or of another file → only the record itself is read', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.uint8Array({ maxLength: 700 }),
       fc.boolean(),

@@ -1,5 +1,5 @@
 import { crc32c } from '@daybook/runtime';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { entryOf } from '../testing/batches.ts';
 import { decodeCheckpoint, encodeCheckpoint } from './checkpoint/checkpoint-format.ts';
@@ -192,7 +192,7 @@ const anyRuns = fc.array(fc.record({ ledgerId: fc.nat(5), gap: fc.nat(3), count:
 });
 
 t.test('index table: any runs, also of entries written again → each entry is found at its newest place, nothing else is', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(anyRuns, (steps) => {
       const index = new OpenIndex();
       const places = new Map<string, { position: number; end: number }>();

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { entryOf, makeBatch } from '../testing/batches.ts';
 import { WriteCache } from './write-cache.ts';
@@ -12,7 +12,7 @@ t.test('write cache: batches of several ledgers, in and out of order, with holes
   const batches = fc.array(
     fc.record({ ledger: fc.nat(3), first: fc.nat(50), count: fc.integer({ min: 1, max: 12 }), step: fc.integer({ min: 1, max: 3 }) }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(batches, (all) => {
       const cache = new WriteCache(1 << 20);
       const expected = new Map<number, Set<number>>();

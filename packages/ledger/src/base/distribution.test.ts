@@ -1,5 +1,5 @@
 import type { BookieId, EntryId } from '@daybook/proto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { allQuorumSizes } from '../testing/quorum-sizes.ts';
 import { storesAnyOf, storesEntry, withEnsembleFrom } from './distribution.ts';
@@ -28,7 +28,7 @@ t.test('distribution: withEnsembleFrom replaces the last segment when it begins 
 });
 
 t.test('distribution: storesAnyOf agrees with storesEntry', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(...allQuorumSizes), fc.nat(20), fc.nat(12), fc.nat(4), (quorum, first, more, at) => {
       const index = at % quorum.ensembleSize;
       const any = Array.from({ length: more + 1 }, (_, i) => storesEntry(quorum, index, first + i)).some(Boolean);

@@ -1,5 +1,5 @@
 import type { EntryId } from '@daybook/proto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { allQuorumSizes } from '../testing/quorum-sizes.ts';
 import { storesEntry, writeSet } from './distribution.ts';
@@ -24,7 +24,7 @@ t.test('quorum: the worked example of the reference, E4 Qw3 Qa2', async (t) => {
 });
 
 t.test('quorum arithmetic: canReachAckQuorum agrees with counting per entry', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(...allQuorumSizes), fc.nat(31), (quorum, bits) => {
       const live = Array.from({ length: quorum.ensembleSize }, (_, index) => ((bits >> index) & 1) === 1);
       let expected = true;

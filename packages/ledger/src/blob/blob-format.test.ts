@@ -1,5 +1,5 @@
 import type { LedgerId } from '@daybook/proto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { type BlobRecord, decodeBlob, decodeUpload, encodeBlob, encodeUpload, type UploadRecord } from './blob-format.ts';
 
@@ -62,8 +62,8 @@ t.test('blob records: golden texts', async (t) => {
 });
 
 t.test('blob records: any → the same after decoding', async (t) => {
-  fc.assert(fc.property(blobs, (blob) => t.same(decodeBlob(encodeBlob(blob), 'blob'), blob)));
-  fc.assert(fc.property(uploads, (upload) => t.same(decodeUpload(encodeUpload(upload), 'upload'), upload)));
+  await fc.assert(fc.property(blobs, (blob) => t.same(decodeBlob(encodeBlob(blob), 'blob'), blob)));
+  await fc.assert(fc.property(uploads, (upload) => t.same(decodeUpload(encodeUpload(upload), 'upload'), upload)));
 });
 
 t.test('blob records: cut at every length, a field missing or of another kind, another version → BLOB_MALFORMED', async (t) => {

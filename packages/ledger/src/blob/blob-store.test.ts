@@ -1,7 +1,7 @@
 import { ledgerIdOfPath } from '@daybook/metadata';
 import type { EntryId, LedgerId } from '@daybook/proto';
 import { crc32c } from '@daybook/runtime';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import type { CrashPoint } from '../log/testing/crashing-store.ts';
 import { type LogNode, LogWorld } from '../log/testing/log-world.ts';
@@ -73,7 +73,7 @@ t.test('blob store: any range → those bytes', async (t) => {
   const whole = content(1_234);
   await world.run(blobs.put('a', pieces(whole)));
   await fc.assert(
-    fc.asyncProperty(fc.nat({ max: 1_234 }), fc.nat({ max: 1_500 }), async (offset, length) => {
+    fc.property(fc.nat({ max: 1_234 }), fc.nat({ max: 1_500 }), async (offset, length) => {
       t.same(await world.run(read(blobs, 'a', { offset, length })), whole.subarray(offset, offset + length), `${offset} + ${length}`);
     }),
     { numRuns: 60 },

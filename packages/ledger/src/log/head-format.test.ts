@@ -1,5 +1,5 @@
 import type { LedgerId } from '@daybook/proto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { decodeHead, encodeHead, type LogHead, newHead } from './head-format.ts';
 import { endOfStreamTxId, noTxId } from './transaction-id.ts';
@@ -60,11 +60,11 @@ t.test('log head format: golden texts', async (t) => {
 });
 
 t.test('log head format: any head → the same after decoding', async (t) => {
-  fc.assert(fc.property(heads, (head) => t.same(decodeHead(encodeHead(head), 'head'), head)));
+  await fc.assert(fc.property(heads, (head) => t.same(decodeHead(encodeHead(head), 'head'), head)));
 });
 
 t.test('log head format: cut at every length, other versions, other texts → an error of ours or another head', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(heads, (head) => {
       const bytes = encodeHead(head);
       for (let length = 0; length < bytes.length; length++) {

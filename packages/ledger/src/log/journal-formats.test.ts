@@ -1,5 +1,5 @@
 import type { LedgerId } from '@daybook/proto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { decodeOperations, encodeOperations } from './journal-entry-format.ts';
 import {
@@ -30,7 +30,7 @@ t.test('journal operations: golden bytes', async (t) => {
 });
 
 t.test('journal operations: any → the same after decoding; cut or changed anywhere → JOURNAL_MALFORMED', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(operations, fc.nat(), fc.integer({ min: 1, max: 255 }), (all, at, xor) => {
       const entry = encodeOperations(all);
       t.same(decodeOperations(entry, 'entry'), all);
@@ -59,7 +59,7 @@ t.test('journal segment: golden texts, any → the same, others → JOURNAL_MALF
     firstTxId: natural,
     lastTxId: fc.option(natural, { nil: undefined }),
   });
-  fc.assert(fc.property(segments, (one) => t.same(decodeJournalSegment(encodeJournalSegment(one), 'segment'), one)));
+  await fc.assert(fc.property(segments, (one) => t.same(decodeJournalSegment(encodeJournalSegment(one), 'segment'), one)));
   for (const text of ['', '-60;7', '-60;7;101;200;3', '-60;x;101', '-60;-7;101', '-60;7;101;', ' -60;7;101', '-60;7;1e2'])
     t.throws(() => decodeJournalSegment(text, 'segment'), { code: 'JOURNAL_MALFORMED' }, text);
 });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { compareLogPositions, decodePosition, encodePosition, firstPosition, formatPosition, nextPosition, noPosition } from './log-position.ts';
 
@@ -14,7 +14,7 @@ t.test('log position: encoded → the bytes of a version 1 DLSN, and back', asyn
   t.same(decodePosition(golden), firstPosition);
   const none = Buffer.from('010000000000000000ffffffffffffffffffffffffffffffff', 'hex').toString('base64');
   t.equal(encodePosition(noPosition), none);
-  fc.assert(fc.property(positions, (position) => t.same(decodePosition(encodePosition(position)), position)));
+  await fc.assert(fc.property(positions, (position) => t.same(decodePosition(encodePosition(position)), position)));
 });
 
 t.test('log position: cut, too long, other version, no base64, beyond 2^53 → LOG_BAD_POSITION', async (t) => {
@@ -32,7 +32,7 @@ t.test('log position: cut, too long, other version, no base64, beyond 2^53 → L
 });
 
 t.test('log position: order → segment, entry, slot; the next one is the least above', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(positions, positions, (a, b) => {
       t.equal(Math.sign(compareLogPositions(a, b)), -Math.sign(compareLogPositions(b, a)) || 0);
       t.equal(compareLogPositions(a, a), 0);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { decodeRecords, EntryBuilder, entryBytesMax, envelopeBytes, recordBytesMax, recordHeaderBytes, type StoredRecord } from './record-format.ts';
 import { endOfStreamTxId } from './transaction-id.ts';
@@ -39,7 +39,7 @@ t.test('record format: one record, control record, end of stream → the bytes o
 
 t.test('record format: any records → the same after decoding; the builder starts over', async (t) => {
   const builder = new EntryBuilder();
-  fc.assert(
+  await fc.assert(
     fc.property(records, (all) => {
       for (const record of all) builder.add(record);
       t.equal(builder.recordsCount, all.length);
@@ -53,7 +53,7 @@ t.test('record format: any records → the same after decoding; the builder star
 });
 
 t.test('record format: cut at every length, changed in any byte → an error of ours or other records, never a crash', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(records, fc.nat(), fc.integer({ min: 1, max: 255 }), (all, at, xor) => {
       const entry = entryOf(all);
       for (let bytes = 0; bytes < entry.length; bytes++) t.throws(() => decodeRecords(entry.subarray(0, bytes), 'entry'), { code: /^LOG_/ });

@@ -1,5 +1,5 @@
 import type { LedgerId } from '@daybook/proto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { type CompletedSegment, decodeSegment, encodeSegment, type InProgressSegment, type TruncationStatus } from './segment-format.ts';
 import { endOfStreamTxId } from './transaction-id.ts';
@@ -62,7 +62,7 @@ t.test('segment format: golden texts of version 5', async (t) => {
 });
 
 t.test('segment format: any segment → the same after decoding', async (t) => {
-  fc.assert(fc.property(fc.oneof(inProgress, completed), (segment) => t.same(decodeSegment(encodeSegment(segment), 'segment'), segment)));
+  await fc.assert(fc.property(fc.oneof(inProgress, completed), (segment) => t.same(decodeSegment(encodeSegment(segment), 'segment'), segment)));
 });
 
 t.test('segment format: cut at every length, other versions, other texts → an error of ours or another segment', async (t) => {

@@ -1,7 +1,7 @@
 import type { BookieId } from '@daybook/proto';
 import { shuffled } from '@daybook/runtime';
 import { SimRandom } from '@daybook/runtime/sim';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { allQuorumSizes } from '../testing/quorum-sizes.ts';
 import {
@@ -102,7 +102,7 @@ t.test('region placement: sizes that cannot promise it → said so', async (t) =
 
 t.test('rack placement, any racks and sizes → members are different, the grade says the truth', async () => {
   const racks = fc.array(fc.constantFrom('/a', '/b', '/c', '/x/a', '/x/b'), { minLength: 1, maxLength: 9 });
-  fc.assert(
+  await fc.assert(
     fc.property(racks, fc.constantFrom(...allQuorumSizes), fc.nat(), (names, sizes, seed) => {
       const from = candidates(...names);
       const chosen = choose([sizes.ensembleSize, sizes.writeQuorumSize, sizes.ackQuorumSize], from, twoRacks, seed);
@@ -153,7 +153,7 @@ t.test(
   async (t) => {
     const racks = ['/a', '/b', '/c', '/d'];
     const rackOf = fc.constantFrom(...racks);
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.constantFrom(...allQuorumSizes),
         fc.array(rackOf, { minLength: 6, maxLength: 12 }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { storesEntry } from '../base/distribution.ts';
 import { type EntryRun, OwnEntries, ownCount, ownCountOf, runsHave, runsWith, runsWithout } from './entry-runs.ts';
@@ -22,7 +22,7 @@ function idsOf(list: readonly EntryRun[]): number[] {
 }
 
 t.test('entry runs: what is without what → the same as with single entries', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(20), fc.nat(60), runs, (first, length, held) => {
       const whole = { first, last: first + length - 1 };
       const expected = idsOf([whole]).filter((id) => !idsOf(held).includes(id));
@@ -35,7 +35,7 @@ t.test('entry runs: what is without what → the same as with single entries', a
 });
 
 t.test('entry runs: entries of one member → counted and taken as the distribution says', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(sizes, runs, fc.nat(6), fc.integer({ min: 1, max: 9 }), (quorum, list, place, step) => {
       const index = place % quorum.ensembleSize;
       const expected = idsOf(list).filter((id) => storesEntry(quorum, index, id));
@@ -55,7 +55,7 @@ t.test('entry runs: an empty run → nothing', async (t) => {
 });
 
 t.test('entry runs: single entries added → still ascending and apart, nothing lost', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(runs, fc.uniqueArray(fc.nat(60)), (list, entries) => {
       const joined = runsWith(list, entries);
       const expected = [...new Set([...idsOf(list), ...entries])].sort((a, b) => a - b);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { decodeCheckTime, decodeDelaySeconds, decodeMark, encodeCheckTime, encodeMark, repairLayout } from './repair-format.ts';
 
@@ -44,14 +44,14 @@ t.test('formats of repair: a mark that cannot be read → anything may be missin
 });
 
 t.test('formats of repair: any value → itself again', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.string(), { minLength: 1 }), fc.nat(), fc.boolean(), (replicas, markedAtMs, isDamaged) => {
       const wellFormed = replicas.map((replica) => Buffer.from(replica).toString());
       const mark = decodeMark(encodeMark({ replicas: wellFormed, markedAtMs, isDamaged }));
       return mark.markedAtMs === markedAtMs && mark.isDamaged === isDamaged && JSON.stringify(mark.replicas) === JSON.stringify(wellFormed);
     }),
   );
-  fc.assert(fc.property(fc.maxSafeNat(), (ms) => decodeCheckTime(encodeCheckTime(ms)) === ms));
+  await fc.assert(fc.property(fc.maxSafeNat(), (ms) => decodeCheckTime(encodeCheckTime(ms)) === ms));
 });
 
 t.test('formats of repair: times and delays that are none → undefined', async (t) => {

@@ -1,11 +1,11 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { storesEntry } from '../base/distribution.ts';
 import { allQuorumSizes } from '../testing/quorum-sizes.ts';
 import { confirmedUpTo } from './quorum-acks.ts';
 
 t.test('quorum acks: confirmedUpTo agrees with counting entry by entry', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.constantFrom(...allQuorumSizes),
       fc.array(fc.integer({ min: -1, max: 30 }), { minLength: 6, maxLength: 6 }),
@@ -22,7 +22,7 @@ t.test('quorum acks: confirmedUpTo agrees with counting entry by entry', async (
 });
 
 t.test('quorum acks: fault domains asked for → agrees with counting copies and their domains entry by entry', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.constantFrom(...allQuorumSizes),
       fc.array(fc.integer({ min: -1, max: 30 }), { minLength: 6, maxLength: 6 }),

@@ -1,5 +1,5 @@
 import type { BookieCode, BookieId } from '@daybook/proto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { storesEntry } from '../base/distribution.ts';
 import type { QuorumSizes } from '../base/quorum.ts';
@@ -388,7 +388,7 @@ const actions = fc.array(
 t.test(
   'writer state: any acks, failures, losses and changes → in order, never with fewer than Qa copies in the stored ensemble, and it finishes',
   async () => {
-    fc.assert(
+    await fc.assert(
       fc.property(fc.constantFrom(...allQuorumSizes), actions, (quorum, list) => {
         const model = new Model(quorum);
         const { driver } = model;

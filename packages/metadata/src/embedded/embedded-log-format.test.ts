@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { MetadataTree } from '../memory/metadata-tree.ts';
 import {
@@ -51,7 +51,7 @@ t.test('embedded log format: golden bytes', async (tt) => {
 });
 
 t.test('embedded log format: any changes -> come back from their place, and from no other', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(change, { maxLength: 10 }), (changes) => {
       const file = Buffer.concat([encodeHeader('log', 3), encodeRecord(place, changes)]);
       const decoded = decodeRecord(file, place);

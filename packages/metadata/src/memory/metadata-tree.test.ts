@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { MetadataTree, type TreeChange } from './metadata-tree.ts';
 
@@ -18,7 +18,7 @@ function contents(tree: MetadataTree): string {
 }
 
 t.test('metadata tree: any writes undone -> everything is as it was; a refused one changed nothing', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 30 }), fc.array(step, { maxLength: 30 }), (before, after) => {
       const tree = new MetadataTree();
       perform(tree, before, []);
@@ -33,7 +33,7 @@ t.test('metadata tree: any writes undone -> everything is as it was; a refused o
 });
 
 t.test('metadata tree: every value has its parents, and no ephemeral one has children', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const tree = new MetadataTree();
       perform(tree, steps, []);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { decodeHolder, encodeHolder } from './lock-holder.ts';
 
@@ -13,7 +13,7 @@ t.test('holder of a lock: the same names → the bytes that Apache BookKeeper 4.
 });
 
 t.test('holder of a lock: any name → itself again; what cannot be read → undefined', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string(), (text) => {
       const name = Buffer.from(text).toString();
       return decodeHolder(encodeHolder(name)) === name;

@@ -1,5 +1,5 @@
 import { bookieId, topicNameOf } from '@daybook/proto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { checkPath } from './metadata-path.ts';
 import { ledgerIdOfPath, ledgerIdOfRepairPart, nameOfPart, paths, segmentSequenceOfPart, sequenceOfPath } from './paths.ts';
@@ -23,7 +23,7 @@ t.test("paths: ledger ids -> BookKeeper's paths, and back", async (tt) => {
     if (id <= BigInt(Number.MAX_SAFE_INTEGER)) tt.equal(paths.ledger(Number(id)), path);
     tt.equal(ledgerIdOfPath(path), id);
   }
-  fc.assert(fc.property(fc.bigInt(0n, 2n ** 63n - 1n), (id) => ledgerIdOfPath(paths.ledger(id)) === id));
+  await fc.assert(fc.property(fc.bigInt(0n, 2n ** 63n - 1n), (id) => ledgerIdOfPath(paths.ledger(id)) === id));
 });
 
 t.test('paths: what is no ledger -> undefined', async (tt) => {
@@ -76,7 +76,7 @@ t.test('paths: bookies and repair -> where BookKeeper has them', async (tt) => {
 t.test('paths: any name -> one valid part, different for different names, and back', async () => {
   const safe = fc.string({ unit: 'grapheme', minLength: 1, maxLength: 40 }).filter((text) => !/\p{Surrogate}/u.test(text));
   const names = fc.oneof(safe, fc.constantFrom('.', '..', '...', 'a/b', '%2E', '%', '+', ' ', 'a b', '100%', '\u0000', '😀', "it's", '~*()!'));
-  fc.assert(
+  await fc.assert(
     fc.property(names, (name) => {
       for (const path of [paths.cursor('acme/plain/persistent/x', name), paths.tenant(name)]) checkPath(path);
       const parts = paths.cursor('acme/plain/persistent/x', name).split('/');
@@ -115,7 +115,7 @@ t.test('paths: logs, journals, blobs -> one part per name; a segment number come
   tt.equal(paths.blob('..'), '/daybook/blobs/objects/%2E%2E');
   tt.equal(paths.blobUpload('0f'), '/daybook/blobs/uploads/0f');
   for (const path of [log.segments, log.completedSegment(1), log.lock, journal.version, journal.maxTxId, paths.blob('x')]) checkPath(path);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(), (sequence) => segmentSequenceOfPart(paths.log('a').completedSegment(sequence).split('/').at(-1) as string) === sequence),
   );
   for (const part of ['logrecs_1', 'inprogress_000000000000000001', 'logrecs_00000000000000000x'])

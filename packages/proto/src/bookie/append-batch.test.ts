@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { createDigest } from '../digest.ts';
 import { decodeEntry, entryPayloadBytesMax } from '../entry.ts';
@@ -76,7 +76,7 @@ t.test('append batch: any entries, any digest, builder used again and again -> e
     }),
     { minLength: 1, maxLength: 120 },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(
       plan,
       fc.constantFrom<DigestType>('CRC32C', 'CRC32', 'HMAC', 'DUMMY'),

@@ -1,5 +1,5 @@
 import { fileURLToPath } from 'node:url';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import protobuf from 'protobufjs';
 import t from 'tap';
 import { protoErrors } from '../errors.ts';
@@ -324,7 +324,7 @@ t.test('bookie wire: requests that break a rule -> a coded error', async (t) => 
 });
 
 t.test('bookie wire: any bytes -> a coded error or a value, nothing else', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(...cases), fc.uint8Array({ maxLength: 80 }), (c, bytes) => {
       const code = codeOf(() => decode(c, Buffer.from(bytes)));
       return code === undefined || code === 'PROTO_FRAME_MALFORMED';
@@ -342,7 +342,7 @@ t.test('bookie wire: any runs of entries -> the same after a round trip', async 
       return { first: first as EntryId, last: (next - 1) as EntryId };
     });
   });
-  fc.assert(
+  await fc.assert(
     fc.property(runs, (list) => t.same(d.listEntries.responseDeserialize(d.listEntries.responseSerialize({ code: 'OK', runs: list })).runs, list)),
   );
 });
@@ -363,7 +363,7 @@ t.test('bookie wire: any acknowledgements -> the bytes of protobufjs, and the sa
   const type = typeNamed('AppendReply');
   const code = fc.constantFrom('OK', 'OK', 'FENCED');
   const range = fc.tuple(fc.maxSafeNat(), fc.nat(300), code).map(([last, count, code]) => ({ first: Math.max(0, last - count), last, code }));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(range, { minLength: 1, maxLength: 2 }), (ranges) => {
       const bytes = d.append.responseSerialize({ kind: 'acknowledgements', ranges });
       t.same(bytes, type.encode(type.fromObject({ acknowledgements: ranges })).finish());

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { decodeReadPart, encodeReadPart, partsOfReply, readPartBytesMax } from './read.ts';
 import type { ReadReply } from './service.ts';
@@ -8,7 +8,7 @@ const frameBytes = 5;
 
 t.test('read stream: any reply → parts in order, none beyond the bound unless it is one entry, together the same reply', async (t) => {
   const sizes = fc.array(fc.oneof(fc.integer({ min: 0, max: 2_000 }), fc.integer({ min: 0, max: 100_000 })), { minLength: 1, maxLength: 120 });
-  fc.assert(
+  await fc.assert(
     fc.property(sizes, fc.nat(2 ** 40), (all, number) => {
       const reply: ReadReply = { code: 'OK', entries: all.map((bytes, i) => Buffer.alloc(bytes, i)) };
       const parts = partsOfReply(number, reply);

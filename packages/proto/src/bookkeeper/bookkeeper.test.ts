@@ -1,5 +1,5 @@
 import { deepStrictEqual } from 'node:assert';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { protoErrors } from '../errors.ts';
 import type { EntryId } from '../ids.ts';

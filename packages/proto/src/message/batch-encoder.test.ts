@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { fixture, hex } from '../testing/fixtures.ts';
 import { splitBatch } from './batch.ts';
@@ -36,7 +36,7 @@ t.test('batch encoder: any messages -> all of them again, no longer than foretol
     },
     { requiredKeys: ['payload'] },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(message, { minLength: 1, maxLength: 20 }), fc.nat({ max: 2 ** 40 }), (list, first) => {
       const messages = list.map((one, index) => ({ ...one, publishTimeMs: 1_700_000_000_000, sequenceId: BigInt(first + index) }));
       const entry = encodeSharedBatch('p', messages);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { protoErrors } from '../errors.ts';
 import { checkTruncations, codeOf, fixture, hex } from '../testing/fixtures.ts';
@@ -95,7 +95,7 @@ t.test('message encoder: anything a producer may say -> decoded the same, checks
     compression: optional(fc.constantFrom(...(Object.keys(compressionNumbers) as Compression[]))),
     uncompressedBytes: optional(fc.nat()),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(outgoing, (message) => {
       const bytes = encoder.encode(message);
       verifyMessageChecksum(bytes);
@@ -203,7 +203,7 @@ t.test('message: one flipped bit -> the checksum refuses it', async (t) => {
 });
 
 t.test('message: any bytes -> a coded error or a message, nothing else', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 80 }), (bytes) => {
       const code = codeOf(() => decodeMessage(Buffer.from(bytes)));
       return code === undefined || code === 'PROTO_MESSAGE_MALFORMED';
@@ -237,7 +237,7 @@ t.test('batch: any messages -> the same after a round trip; a wrong count or a c
     eventTimeMs: optional(whole),
     isNullValue: optional(fc.boolean()),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(single, { minLength: 1, maxLength: 8 }), (list) => {
       const messages = list.map(({ key, payload, eventTimeMs, isNullValue }) => ({
         metadata: {

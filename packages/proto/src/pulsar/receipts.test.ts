@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { decodePulsarFrame, encodePulsarFrame } from './frame.ts';
 import { ReceiptEncoder } from './receipts.ts';
@@ -14,7 +14,7 @@ const send = fc.record(
 t.test('receipts have the bytes of the general encoder', async () => {
   const encoder = new ReceiptEncoder();
   const take = () => Buffer.from(encoder.bytes.subarray(0, encoder.take()));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(send, id, id), { minLength: 1, maxLength: 200, size: 'max' }), (receipts) => {
       const expected = receipts.map(([command, ledgerId, entryId]) =>
         encodePulsarFrame('SEND_RECEIPT', { highestSequenceId: 0n, ...command, messageId: { ledgerId, entryId } }),
@@ -35,7 +35,7 @@ t.test('a SEND is decoded alike on the fast and the general path, also when dama
       return error.message;
     }
   };
-  fc.assert(
+  await fc.assert(
     fc.property(send, fc.nat(), fc.nat(255), (command, place, byte) => {
       const frame = encodePulsarFrame('SEND', command);
       assert.deepEqual(decodePulsarFrame(frame).command, { ...command });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import protobuf from 'protobufjs';
 import t from 'tap';
 import { Malformed } from '../errors.ts';
@@ -20,15 +20,15 @@ const reading = (bytes: Uint8Array): WireReader => {
 };
 
 t.test('wire: any 64-bit number -> the same, as bigint and where it fits as number', async () => {
-  fc.assert(fc.property(uint64, (value) => reading(numberField(value)).uint64() === value));
-  fc.assert(fc.property(int64, (value) => reading(numberField(value)).int64() === value));
-  fc.assert(fc.property(fc.maxSafeInteger(), (value) => reading(numberField(value)).int() === value));
-  fc.assert(fc.property(fc.maxSafeNat(), (value) => reading(numberField(value)).uint() === value));
-  fc.assert(fc.property(fc.integer(), (value) => reading(numberField(value)).int32() === value));
+  await fc.assert(fc.property(uint64, (value) => reading(numberField(value)).uint64() === value));
+  await fc.assert(fc.property(int64, (value) => reading(numberField(value)).int64() === value));
+  await fc.assert(fc.property(fc.maxSafeInteger(), (value) => reading(numberField(value)).int() === value));
+  await fc.assert(fc.property(fc.maxSafeNat(), (value) => reading(numberField(value)).uint() === value));
+  await fc.assert(fc.property(fc.integer(), (value) => reading(numberField(value)).int32() === value));
 });
 
 t.test('wire: a number -> varintBytes is what writeVarint takes', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.oneof(
         fc.maxSafeNat(),
@@ -115,7 +115,7 @@ t.test('wire: skip -> the whole field, tag included', async (t) => {
 });
 
 t.test('text: any text, short or long -> the same; a byte order mark stays; broken UTF-8 -> U+FFFD', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ maxLength: 120, unit: 'grapheme' }), (text) => {
       const bytes = Buffer.from(text);
       return textOf(bytes, 0, bytes.length) === text;
@@ -126,7 +126,7 @@ t.test('text: any text, short or long -> the same; a byte order mark stays; brok
 });
 
 t.test('int64: any safe integer -> as Buffer writes it; beyond -> not a safe integer', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.maxSafeInteger(), (value) => {
       const bytes = Buffer.alloc(8);
       writeInt64(bytes, 0, value);

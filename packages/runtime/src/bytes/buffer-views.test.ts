@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { BufferViews } from './buffer-views.ts';
 
@@ -8,7 +8,7 @@ t.test('a view equals that of subarray, for changing sources and any bounds', as
   const sources = [memory, memory.subarray(30, 50), Buffer.alloc(40), Buffer.alloc(0)];
   const views = new BufferViews();
   const bound = fc.integer({ min: -5, max: 60 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(...sources), bound, bound, (source, start, end) => {
       const view = views.of(source, start, end);
       const expected = source.subarray(start, end);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { ByteReader } from './byte-reader.ts';
 import { ByteWriter } from './byte-writer.ts';
@@ -27,7 +27,7 @@ function readAll(bytes: Uint8Array, fields: readonly Field[]): unknown[] {
 }
 
 t.test('ByteWriter and ByteReader: any fields → the same again', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(field), (fields) => {
       const bytes = written(fields);
       const read = readAll(bytes, fields).map((value) => (Buffer.isBuffer(value) ? new Uint8Array(value) : value));
@@ -41,7 +41,7 @@ t.test('ByteWriter and ByteReader: any fields → the same again', async (t) => 
 });
 
 t.test('ByteReader: cut short anywhere → BYTES_TRUNCATED', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(field, { minLength: 1 }), fc.nat(), (fields, at) => {
       const bytes = written(fields);
       t.throws(() => readAll(bytes.subarray(0, at % bytes.length), fields), { code: 'BYTES_TRUNCATED' });

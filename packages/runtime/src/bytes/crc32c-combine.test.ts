@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { crc32c } from './crc32c.ts';
 import { crc32cCombine } from './crc32c-combine.ts';
@@ -7,7 +7,7 @@ const combined = (first, second) => crc32cCombine(crc32c(first), crc32c(second),
 
 t.test('crc32cCombine: any two ranges → the checksum of both', async () => {
   const bytes = fc.uint8Array({ maxLength: 600, size: 'max' });
-  fc.assert(fc.property(bytes, bytes, (first, second) => combined(first, second) === crc32c(Buffer.concat([first, second]))));
+  await fc.assert(fc.property(bytes, bytes, (first, second) => combined(first, second) === crc32c(Buffer.concat([first, second]))));
 });
 
 t.test('crc32cCombine: lengths at the ends of its tables → the same, also when repeated', async (t) => {

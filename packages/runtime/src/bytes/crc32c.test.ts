@@ -2,7 +2,7 @@
 
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { crc32c, crc32cFrom, crc32cParts } from './crc32c.ts';
 
@@ -26,7 +26,7 @@ t.test('crc32c: published vectors (RFC 3720, B.4)', async (t) => {
 });
 
 t.test('crc32c: any bytes, any seed → as computed bit by bit', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.uint8Array({ maxLength: 3000, size: 'max' }),
       fc.nat(0xffff_ffff),
@@ -79,7 +79,7 @@ for (const [situation, prefix] of [
 }
 
 t.test('crc32c: bytes in parts → as in one piece', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.uint8Array({ maxLength: 100 }), { maxLength: 10 }), (parts) => crc32cParts(parts) === crc32c(Buffer.concat(parts))),
   );
 });

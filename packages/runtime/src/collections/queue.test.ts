@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { Queue } from './queue.ts';
 
 t.test('queue: any bursts of operations → the same as an array', async () => {
   const burst = fc.tuple(fc.constantFrom('push', 'push', 'shift', 'shift', 'takeAll'), fc.nat(200));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.integer({ max: 0 })), fc.array(burst), (items, bursts) => {
       const queue = new Queue(items);
       const model = [...items];

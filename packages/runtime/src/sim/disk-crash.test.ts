@@ -1,5 +1,5 @@
 import { deepEqual } from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import type { Disk, DiskFile } from '../base/disk.ts';
 import { SimClock } from './clock.ts';
@@ -147,7 +147,7 @@ async function crashed(seed: number, steps: readonly Step[], keep: 'random' | 'a
 
 t.test('SimDisk.crash: keeps nothing unsynced → exactly what was synced', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.nat(), fc.array(step, { maxLength: 30 }), async (seed, steps) => {
+    fc.property(fc.nat(), fc.array(step, { maxLength: 30 }), async (seed, steps) => {
       const { model, found } = await crashed(seed, steps, 'none');
       deepEqual(found, new Map([...model.durableNames].map(([path, file]) => [path, file.durable])));
     }),
@@ -157,7 +157,7 @@ t.test('SimDisk.crash: keeps nothing unsynced → exactly what was synced', asyn
 
 t.test('SimDisk.crash: keeps all → exactly what was there before', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.nat(), fc.array(step, { maxLength: 30 }), async (seed, steps) => {
+    fc.property(fc.nat(), fc.array(step, { maxLength: 30 }), async (seed, steps) => {
       const { model, found } = await crashed(seed, steps, 'all');
       deepEqual(found, new Map([...model.names].map(([path, file]) => [path, file.current])));
     }),
@@ -167,7 +167,7 @@ t.test('SimDisk.crash: keeps all → exactly what was there before', async () =>
 
 t.test('SimDisk.crash: by chance → synced names stay, each byte is the synced one or one written since', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.nat(), fc.array(step, { maxLength: 30 }), async (seed, steps) => {
+    fc.property(fc.nat(), fc.array(step, { maxLength: 30 }), async (seed, steps) => {
       const { model, found } = await crashed(seed, steps, 'random');
       for (const [path, file] of model.durableNames) {
         if (model.unsure.has(path)) continue;

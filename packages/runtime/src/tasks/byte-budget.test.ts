@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { ByteBudget } from './byte-budget.ts';
 
@@ -80,7 +80,7 @@ const action = fc.record({
 });
 
 t.test('ByteBudget: any calls → never over the limit, grants in order, nobody waits who could be served', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(action, { maxLength: 60 }), (actions) => {
       const budget = new ByteBudget(50);
       const taken: number[] = [];

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import type { Run } from '../log-index/index-format.ts';
 import { chunksOf } from './copy-live.ts';
@@ -26,7 +26,7 @@ function runsOf(steps: { gap: number; sizes: number[] }[]): Run[] {
 t.test(
   'chunks of a log: any runs and bounds → every entry once, in order; within bounds unless it is a single entry; no large gap is read',
   async () => {
-    fc.assert(
+    await fc.assert(
       fc.property(anyRuns, fc.integer({ min: 50, max: 2000 }), fc.integer({ min: 1, max: 50 }), (steps, chunkBytesMax, chunkEntriesMax) => {
         const runs = runsOf(steps);
         const seen: string[] = [];

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { RangeChains } from './range-chains.ts';
 
@@ -25,7 +25,7 @@ const ascending = fc.array(fc.tuple(fc.nat(3), fc.nat(9)), { maxLength: 200 }).m
 const mixed = fc.tuple(ascending, fc.array(anyRange, { maxLength: 20 }), ascending).map((parts) => parts.flat());
 
 t.test('range chains: find, walk on, last id → as looking at every range would say', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(ascending, mixed), fc.array(anyRange), (ranges, others) => {
       const chains = new RangeChains();
       let head = -1;

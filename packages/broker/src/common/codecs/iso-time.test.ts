@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { isoTime, parseOffsetTime } from './iso-time.ts';
 
@@ -16,7 +16,7 @@ t.test('iso time: a time outside the range of Date → still printed', async (t)
 });
 
 t.test('iso time: any moment → what the calendar says', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: -62_135_596_800_000, max: 253_402_300_799_999 }), (ms) => {
       const expected = new Date(ms).toISOString().replace(/\.?0+Z$/, 'Z');
       const shortened = new Date(ms).getUTCMilliseconds() === 0 ? new Date(ms).toISOString().replace('.000Z', 'Z') : expected;

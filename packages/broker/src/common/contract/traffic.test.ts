@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { Inflow, RateWindow } from './traffic.ts';
 
@@ -25,7 +25,7 @@ t.test('rates: young → the average since it began, over a second at least', as
 
 t.test('inflow: any messages, pauses and readings → the rates of a window that gets each message at once', async () => {
   const step = fc.record({ pauseMs: fc.constantFrom(0, 0.25, 700, 9999.5, 25_000, 80_000), count: fc.nat(3), isRead: fc.boolean() });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const inflow = new Inflow();
       const model = new RateWindow();

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import { RealClock } from '@daybook/runtime/real';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { FrameSocket } from './frame-socket.ts';
 

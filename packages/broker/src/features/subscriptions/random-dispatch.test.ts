@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { encodeMessage } from '@daybook/proto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { TopicWorld } from './testing/topic-world.ts';
 
@@ -109,7 +109,7 @@ const steps = fc.array(fc.tuple(action, fc.nat(59), fc.nat(11)), { maxLength: 80
 
 for (const type of ['Exclusive', 'Failover', 'Shared', 'Key_Shared']) {
   t.test(`${type}: with slow reads and changing consumers, every message arrives whole and in the promised order`, async () => {
-    const property = fc.asyncProperty(steps, fc.boolean(), async (program, isCredit) => {
+    const property = fc.property(steps, fc.boolean(), async (program, isCredit) => {
       const world = await TopicWorld.open();
       const read = world.log.read.bind(world.log);
       world.log.read = (...parameters) => read(...parameters).finally(() => world.clock.sleep(5));

@@ -1,5 +1,5 @@
 import { comparePositions } from '@daybook/proto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import type { SubscriptionType } from '../../common/contract/topic.ts';
 import { names, type TestConsumer, TopicWorld } from './testing/topic-world.ts';
@@ -176,7 +176,7 @@ class Model {
 for (const type of ['Shared', 'Exclusive', 'Failover', 'Key_Shared'] as const) {
   t.test(`subscription, ${type}: any sequence of calls → each message until acknowledged, one holder, no more than asked for`, async (t) => {
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { minLength: 5, maxLength: 60 }), fc.integer(), async (steps, seed) => {
+      fc.property(fc.array(step, { minLength: 5, maxLength: 60 }), fc.integer(), async (steps, seed) => {
         const world = await TopicWorld.open({ readEntriesMax: 4 }, seed);
         await world.complete(world.topic.createSubscription('s', 'earliest'));
         const model = new Model(world, type);

@@ -1,7 +1,7 @@
 // Level: slow
 
 import { Agent } from 'node:http';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t, { type Test } from 'tap';
 import { frontEndUnderTest, rest } from '../shared/testing/front-end-under-test.ts';
 import type { RouteSink } from './route.ts';
@@ -135,7 +135,7 @@ t.test('REST: any name wherever one may stand → never a fault of the server', 
 t.test('REST: any method, query and body on any path → never a fault of the server', (t) =>
   withBroker(t, (call) =>
     fc.assert(
-      fc.asyncProperty(calls, async ({ method, path, query, body }) => {
+      fc.property(calls, async ({ method, path, query, body }) => {
         // An earlier call may have begun an import, during which an event stream gets 503 so that its client comes back.
         if (method === 'GET' && path.startsWith('/topics/')) await call('DELETE', `${path.replace('/topics/', '/admin/v2/backup/')}/load`);
         await call(method, path + query, body);

@@ -2,7 +2,7 @@ import { Agent } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { silentLogger } from '@daybook/runtime';
 import { RealClock, RealRandom } from '@daybook/runtime/real';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t, { type Test } from 'tap';
 import { AuditLog } from '../../cluster/audit/audit-log.ts';
 import { Access } from '../shared/access.ts';
@@ -42,7 +42,7 @@ t.test('routes: any name, encoded by a client → the handler gets it as it was'
   for (const name of ['a/b', '%', '%2F', '%252F', '//', 'a+b', '?#&=;:@$,', '.', '..', 'ünï', '😀', '*', ':name', 'x'.repeat(1024)])
     await check(name);
   const names = fc.string({ unit: 'grapheme', minLength: 1 }).filter((name) => !name.includes('\0'));
-  await fc.assert(fc.asyncProperty(names, check), { numRuns: 100 });
+  await fc.assert(fc.property(names, check), { numRuns: 100 });
 });
 
 t.test('routes: what a schema does not allow → refused in its words, before the handler', async (t) => {

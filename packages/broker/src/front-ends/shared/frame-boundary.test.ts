@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { FrameBoundary } from './frame-boundary.ts';
 
@@ -13,7 +13,7 @@ function frame(opcode: number, bytes: number): Buffer {
 }
 
 t.test('frame boundary: frames cut anywhere → closable exactly between them, and no more after a close frame', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(fc.constantFrom(0, 1, 125, 126, 500, 65_535, 65_536), { minLength: 1, maxLength: 6 }),
       fc.integer({ min: 1, max: 70_000 }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { parseRequestTarget } from './request-target.ts';
 
@@ -41,7 +41,7 @@ t.test('request target: a query → form-decoded, the first of repeated values',
 });
 
 t.test('request target: any name → encoded by a client, it comes out as it was', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ unit: 'grapheme', minLength: 1 }), (name) => {
       if (name.includes('\0')) return;
       t.strictSame(parseRequestTarget(`/x/${encodeURIComponent(name)}`)?.segments, ['x', name]);

@@ -1,5 +1,5 @@
 import { type EntryId, type LedgerId, messageIdText } from '@daybook/proto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { readCommand, readReaderCommand, scanAcknowledgement, scanAcknowledgements } from './command-frame.ts';
 
@@ -95,7 +95,7 @@ t.test('reader command: objects that name a message acknowledge it, others have 
 
 t.test('consumer command: any stored id → the byte scan and the parser read the same place', async (t) => {
   const number = fc.oneof(fc.integer({ min: 0, max: 300 }), fc.maxSafeInteger().map(Math.abs));
-  fc.assert(
+  await fc.assert(
     fc.property(number, number, fc.integer({ min: -1, max: 70_000 }), fc.integer({ min: -1, max: 999 }), (ledgerId, entryId, partition, index) => {
       const text = messageIdText(ledgerId as LedgerId, entryId as EntryId, partition, index, index < 0 ? 0 : 1000);
       const id = { ledgerId, entryId, ...(index >= 0 && { batchIndexes: [index], batchSize: 1000 }), ...(partition >= 0 && { partition }) };

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { type FrameListener, FrameReader } from './frame-reader.ts';
 
@@ -81,7 +81,7 @@ function framesOf(
 }
 
 t.test('frame reader: any messages in any pieces, read with any pauses → each once, in order', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(part, { maxLength: 12 }),
       fc.array(fc.integer({ min: 1, max: 70_000 }), { minLength: 1, maxLength: 8 }),
@@ -164,7 +164,7 @@ t.test('frames queued behind a hold → every ping is reported once, and the mes
     reader.read();
     return wereAnsweredEarly && agrees(/^ping/) && agrees(/^(text|binary|close)/);
   });
-  fc.assert(property, { seed: 1, numRuns: 200 });
+  await fc.assert(property, { seed: 1, numRuns: 200 });
 });
 
 t.test('frame reader: a small message in parts does not occupy the buffer of an earlier large one', async (t) => {

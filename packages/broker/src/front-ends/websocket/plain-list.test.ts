@@ -1,6 +1,6 @@
 import { deepStrictEqual } from 'node:assert';
 import { encodeSharedBatch, encodeSharedPlainBatch } from '@daybook/proto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import type { PublishRequest } from '../shared/entry-codec.ts';
 import { readBinaryList } from './message-list.ts';
@@ -39,7 +39,7 @@ t.test('a plain list, whole or damaged → the entry of the general reader, or n
       return isRight;
     },
   );
-  t.doesNotThrow(() => fc.assert(property, { seed: 1, numRuns: 1000 }));
+  await t.resolves(fc.assert(property, { seed: 1, numRuns: 1000 }));
   const empty = (count: number): Buffer[] => Array(count).fill(Buffer.alloc(0));
   t.same(
     [1, 5000, 5001].map((count) => isScanned(frameOf(empty(count), 0))),

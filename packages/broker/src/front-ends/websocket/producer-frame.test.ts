@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { PublishRequest } from '../shared/entry-codec.ts';
 import { readProducerFrame, readProducerFrameStrictly } from './producer-frame.ts';
@@ -139,7 +139,7 @@ t.test('producer frame: any frame → the byte scan and the strict parser agree'
     fc.json(),
     fc.string(),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(anything, (text) => {
       t.strictSame(outcome(readProducerFrame, text), outcome(readProducerFrameStrictly, text));
     }),
@@ -148,7 +148,7 @@ t.test('producer frame: any frame → the byte scan and the strict parser agree'
 });
 
 t.test('producer frame: any payload and context → come out as they went in', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 3000 }), fc.string({ unit: 'binary' }), fc.boolean(), (bytes, context, isPadded) => {
       const base64 = Buffer.from(bytes).toString('base64');
       const frame = JSON.stringify({ payload: isPadded ? base64 : base64.replace(/=+$/, ''), context });

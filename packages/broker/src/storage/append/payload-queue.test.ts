@@ -4,7 +4,7 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import type { EntryId, LedgerId } from '@daybook/proto';
 import { until } from '@daybook/runtime/testing';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { EntryCache } from '../read/entry-cache.ts';
 import { PayloadQueue } from './payload-queue.ts';
@@ -31,7 +31,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 );
 
 t.test('payload queue: any mix of pushes, confirmations, ends of ledgers and time-outs → each append answered once, in order', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 120 }), (steps) => {
       const cache = new EntryCache({ clock, bytesMax: 1 << 20, ageMaxMs: 1000 });
       const queue = new PayloadQueue();

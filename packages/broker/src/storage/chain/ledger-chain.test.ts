@@ -1,5 +1,5 @@
 import { comparePositions, type LedgerId } from '@daybook/proto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { position } from '../testing/log-world.ts';
 import { LedgerChain } from './ledger-chain.ts';
@@ -18,7 +18,7 @@ function chainOf(list: { id: number; entries: number }[]): LedgerChain {
 }
 
 t.test('ledger chain: next, previous, has and countBetween → what a plain list of positions says', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(ledgers, places, places, (list, a, b) => {
       const chain = chainOf(list);
       const all = list.flatMap(({ id, entries }) => Array.from({ length: entries }, (_, entry) => position(id, entry)));

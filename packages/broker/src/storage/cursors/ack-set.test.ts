@@ -3,7 +3,7 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { comparePositions, type LedgerId, type Position } from '@daybook/proto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { LedgerChain } from '../chain/ledger-chain.ts';
 import { position, show } from '../testing/log-world.ts';
@@ -106,7 +106,7 @@ function apply(one: Step, chain: LedgerChain, acks: AckSet, model: Model): void 
 }
 
 t.test('ack set: random acknowledgements, resets, growth, rolls and trims → as a plain set of positions', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.nat(40), { minLength: 1, maxLength: 3 }), fc.array(step, { maxLength: 80 }), (entries, steps) => {
       const chain = chainOf(entries);
       const acks = new AckSet(chain, chain.beforeFirst);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { position } from '../testing/log-world.ts';
 import { BatchAcks } from './batch-acks.ts';
@@ -7,7 +7,7 @@ const at = position(14, 3);
 
 t.test('parts of batches: any acknowledgements, stored and read back in between → as in a set', async () => {
   const size = fc.integer({ min: 1, max: 200 });
-  fc.assert(
+  await fc.assert(
     fc.property(
       size,
       fc.array(fc.oneof(fc.array(fc.nat(220), { maxLength: 70 }), fc.record({ firstCount: fc.nat(220) }), fc.constant('stored' as const))),

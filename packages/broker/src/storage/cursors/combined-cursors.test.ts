@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { Answers, LogWorld, readAll, smallOptions } from '../testing/log-world.ts';
 
@@ -38,6 +38,6 @@ t.test('acknowledgements are taken back and copied → each cursor agrees with a
     return true;
   });
   t.equal(positions.length, entriesCount);
-  t.doesNotThrow(() => fc.assert(property, { numRuns: 300 }));
+  await t.resolves(fc.assert(property, { numRuns: 300 }));
   await world.end();
 });

@@ -2,7 +2,7 @@
 
 import type { LedgerId } from '@daybook/proto';
 import { DaybookError } from '@daybook/runtime';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { LedgerChain } from '../chain/ledger-chain.ts';
 import { position } from '../testing/log-world.ts';
@@ -42,7 +42,7 @@ t.test('cursor state: what a Pulsar broker stored for the same acknowledgements 
 });
 
 t.test('cursor state: any acknowledgements and any entry size → the same after reading', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.integer({ min: 0, max: 4000 }),
       fc.array(fc.record({ ledger: fc.constantFrom(14, 15), entry: fc.nat(199_999), step: fc.integer({ min: 1, max: 40 }), count: fc.nat(1200) }), {

@@ -1,7 +1,7 @@
 import assert from 'node:assert';
 import type { EntryId, LedgerId } from '@daybook/proto';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { PayloadQueue } from '../append/payload-queue.ts';
 import { EntryCache } from './entry-cache.ts';
@@ -97,7 +97,7 @@ t.test('entry cache: logs append, confirm, resend and read while slabs are reuse
     bytes: fc.constantFrom(0, 10, 20_000, 40_000, 65_536, 70_000),
   });
   let readCount = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 100, maxLength: 200 }), (steps) => {
       const cache = new EntryCache({ clock: new SimClock(new EventQueue({ seed: 1 })), bytesMax: 4 * 64 * 1024, ageMaxMs: 1000 });
       const logs = [0, 1, 2].map(() => ({ appends: new PayloadQueue(), payloads: [], confirmed: 0 }));

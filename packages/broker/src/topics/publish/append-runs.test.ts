@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { AppendRuns } from './append-runs.ts';
 
@@ -21,7 +21,7 @@ t.test('append runs: any appends and answers → every append is answered once, 
     fc.record({ push: fc.constantFrom('a', 'b', 'c'), times: fc.integer({ min: 1, max: 40 }) }),
     fc.record({ shift: fc.integer({ min: 0, max: 60 }) }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(call, { maxLength: 60 }), (calls) => {
       const runs = new AppendRuns<string>();
       const model: string[] = [];

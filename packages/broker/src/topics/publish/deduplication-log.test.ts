@@ -1,5 +1,5 @@
 import { encodeMessage, MessageEncoder, type Position } from '@daybook/proto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import type { ProducerSession, TopicProducer } from '../../common/contract/topic.ts';
 import { TopicWorld, testCaller, textOf } from '../../features/subscriptions/testing/topic-world.ts';
@@ -125,7 +125,7 @@ const step = fc.oneof(
 
 t.test('deduplication: unloads, crashes, snapshots and trimming at any time → each message is stored exactly once', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { minLength: 5, maxLength: 40 }), async (steps) => {
+    fc.property(fc.array(step, { minLength: 5, maxLength: 40 }), async (steps) => {
       const world = await TopicWorld.open();
       world.setPolicies(enabled);
       // It keeps what nobody has looked at yet.

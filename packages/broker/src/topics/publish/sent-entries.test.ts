@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { SentEntries, sendsIn } from './sent-entries.ts';
 
@@ -10,7 +10,7 @@ const entry = fc.record({
 });
 
 t.test('any entries of a producer → the records name exactly the entries of the wanted ids', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(entry, { maxLength: 40 }), fc.nat(60), fc.nat(40_000), (entries, from, length) => {
       const sent = new SentEntries('p');
       const first = 10 ** 15 + from;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { clientFrame, FrameParser, opcodes } from './frames.ts';
 
@@ -28,7 +28,7 @@ t.test('parser: frames cut anywhere -> the same frames', async () => {
   const payloads = fc.array(fc.oneof(fc.string({ maxLength: 20 }), fc.constantFrom('x'.repeat(125), 'y'.repeat(126), 'z'.repeat(66_000))), {
     maxLength: 6,
   });
-  fc.assert(
+  await fc.assert(
     fc.property(payloads, fc.array(fc.nat(70_000), { maxLength: 8 }), (texts, cuts) => {
       const wire = Buffer.concat(texts.map((text) => serverFrame(Buffer.from(text, 'latin1'))));
       const at = [0, ...cuts.map((cut) => Math.min(cut, wire.length)).sort((a, b) => a - b), wire.length];

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { Latencies } from './latencies.ts';
 
@@ -8,7 +8,7 @@ t.test('latencies: nothing added -> zeros', async (t) => {
 
 t.test('latencies: any values -> each quantile is within 1 % (and a microsecond) of the exact one', async () => {
   const values = fc.array(fc.double({ min: 0, max: 100_000, noNaN: true }), { minLength: 1, maxLength: 300 });
-  fc.assert(
+  await fc.assert(
     fc.property(values, fc.constantFrom(0.01, 0.5, 0.9, 0.99, 1), (ms, share) => {
       const latencies = new Latencies();
       for (const value of ms) latencies.add(value);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { z } from 'zod';
 import { scalingSettings } from '../../members/scaling-config.ts';
@@ -143,7 +143,7 @@ t.test('scaling: any sequence of growth and consumption → no disk fills, nothi
     });
     return fullest < 0.95 && isCalm && replicas === policy.min;
   };
-  fc.assert(fc.property(fc.array(phase, { maxLength: 8 }), holds), { numRuns: 30, seed: Number(process.env.TEST_SEED ?? 1) });
+  await fc.assert(fc.property(fc.array(phase, { maxLength: 8 }), holds), { numRuns: 30, seed: Number(process.env.TEST_SEED ?? 1) });
   t.ok(changesCount > 20, `${changesCount} changes`);
 });
 

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import protobuf from 'protobufjs';
 import descriptor from 'protobufjs/ext/descriptor.js';
 import t from 'tap';
@@ -49,7 +49,7 @@ t.test('PROTOBUF: top-level fields have the names that the Java client lists, an
 
 t.test('Protobuf: any bytes give JSON or an error, within the limits', async (t) => {
   const likely = fc.oneof(fc.integer({ min: 0, max: 4 }), fc.nat(255));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(likely, { maxLength: 12 }), (octets) => {
       const [value] = decodeValues(native, [Buffer.from(octets)]);
       return 'error' in value || typeof JSON.parse(value.text) === 'object';

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { type SourceEntry, SourceHistory } from './source-history.ts';
 
@@ -28,7 +28,7 @@ function reloaded(history: SourceHistory): SourceHistory {
 }
 
 t.test('a source resends, is restored, and goes on in any ledger → only the resent entries are known', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(steps, steps, fc.nat(), fc.nat(25), (before, after, cut, ledgerId) => {
       const old = logOf(before, 5, 1000, 0);
       const first = new SourceHistory();

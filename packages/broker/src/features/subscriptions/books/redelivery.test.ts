@@ -1,5 +1,5 @@
 import { comparePositions, type EntryId, type LedgerId, type Position } from '@daybook/proto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { missingOf, Redelivery } from './redelivery.ts';
 
@@ -42,7 +42,7 @@ t.test('redelivery: counts → one more each time it is given back, until it is 
 });
 
 t.test('redelivery: a delay → due never before it, at most a tick after', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(
         fc.nat(1000).map((halves) => halves / 2),
@@ -96,7 +96,7 @@ t.test('redelivery: acknowledged while it is ready → it does not go out', asyn
 
 t.test('redelivery: random given back, taken, forgotten → always the lowest ready one first', async () => {
   const call = fc.record({ what: fc.constantFrom('now', 'now', 'take', 'forget'), entry: fc.nat(15) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(call, { maxLength: 80 }), (calls) => {
       const redelivery = new Redelivery<string>(20);
       const ready = new Map<number, Position>();

@@ -1,5 +1,5 @@
 import type { EntryId, LedgerId, Position } from '@daybook/proto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { DelayedMessages, delayTickMs } from './delayed-messages.ts';
 
@@ -13,7 +13,7 @@ t.test('delayed messages: any times, looked at when it says so → each comes on
     hours,
     hours.map((ms) => ms * 1000),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(fc.record({ ledger: fc.nat(3), entry: fc.nat(100_000), delay }), { maxLength: 60 }),
       fc.integer({ min: 1, max: 7 }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { dispatcherConformance } from '../testing/conformance.ts';
 import { names, type TestConsumer, TopicWorld, textOf } from '../testing/topic-world.ts';
@@ -125,7 +125,7 @@ t.test('Key_Shared: any sequence of calls without negative acks → every key in
     number: fc.nat(1000),
   });
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { minLength: 10, maxLength: 80 }), async (steps) => {
+    fc.property(fc.array(step, { minLength: 10, maxLength: 80 }), async (steps) => {
       const world = await TopicWorld.open({ readEntriesMax: 4 });
       const holders = new Map<string, TestConsumer | 'settled'>();
       const live: TestConsumer[] = [];

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { EntryObject, writeEntryObject } from './entry-object.ts';
 import { MemoryObjectStore } from './testing/memory-store.ts';
@@ -16,12 +16,12 @@ async function readAll(written) {
 }
 
 t.test('entry object: any entries and block size → the same entries back', async (t) => {
-  const roundTrip = fc.asyncProperty(fc.array(fc.uint8Array(), { maxLength: 40 }), fc.nat(100), async (payloads, blockBytesMax) => {
+  const roundTrip = fc.property(fc.array(fc.uint8Array(), { maxLength: 40 }), fc.nat(100), async (payloads, blockBytesMax) => {
     const entries = payloads.map((payload, index) => entry(2 ** 40 + (index >> 3), index * 3, payload));
     const written = await writeEntryObject(store, 'k', { description: {}, batches: [entries], blockBytesMax });
     return JSON.stringify(await readAll(written)) === JSON.stringify(entries);
   });
-  await t.resolves(fc.assert(roundTrip, { seed: 1 }));
+  await t.resolves(await fc.assert(roundTrip, { seed: 1 }));
 });
 
 t.test('entry object: an index larger than the first request → every block is found', async (t) => {
