@@ -63,9 +63,11 @@ t.test('an option that cannot act is refused', async (t) => {
   t.throws(() => bench('java-standalone --warmup 0'), { status: 2, stderr: /^Unknown option '--warmup'/ });
   t.throws(() => bench('java-standalone --scale 2'), /--scale has no effect/);
   t.throws(() => bench('java-standalone --systems nats'), /"nats" is not one of daybook,pulsar,kafka/);
-  t.throws(() => bench('growth --rows none'), /--rows matches no workload of growth/);
+  t.throws(() => bench('shapes --systems daybook --rows none'), /--rows matches no workload of shapes/);
 });
 
 t.test('a small run prints figures', { skip: process.platform !== 'linux' && 'it reads /proc' }, async (t) => {
-  t.match(bench('growth --rows holes --scale 0.001 --print'), /\|1,000 acknowledgement holes: make\|\d/);
+  const output = bench('shapes --systems daybook --rows ^1.producer --turns 1 --seconds 0.3 --warm-up 0.3 --print');
+  t.match(output, /after warm-ups .*\(Daybook \d+ s, of which 1 of 1 ended at the time limit\)/);
+  t.match(output, /\|1 producer, 1,000 in flight\|Messages\/s\|\d/);
 });

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { freePort } from '@daybook/runtime/testing';
 import { isListening, ready, type Service, startGroup } from './processes.ts';
-import { goProgram, natsProgram } from './servers.ts';
+import { goProgram } from './servers.ts';
 
 const centrifugoVersion = '6.9.1';
 
@@ -16,15 +16,7 @@ function start(name: string, commandOf: (folder: string, port: number) => Promis
   });
 }
 
-export function startNatsWebSocket(): Promise<Service> {
-  return start('NATS', async (folder, port) => {
-    const file = join(folder, 'nats.conf');
-    writeFileSync(file, `listen: "127.0.0.1:${await freePort()}"\nwebsocket { listen: "127.0.0.1:${port}", no_tls: true }\n`);
-    return [natsProgram(), ['-c', file]];
-  });
-}
-
-export function startCentrifugo(settings: object = { client: { insecure: true } }): Promise<Service> {
+export function startCentrifugo(settings: object): Promise<Service> {
   return start('Centrifugo', async (folder, port) => {
     const file = join(folder, 'config.json');
     const config = {
@@ -36,14 +28,6 @@ export function startCentrifugo(settings: object = { client: { insecure: true } 
     writeFileSync(file, JSON.stringify(config));
     return [process.env.CENTRIFUGO ?? goProgram('centrifugo', 'github.com/centrifugal/centrifugo/v6', centrifugoVersion), ['-c', file]];
   });
-}
-
-export function startBareBroadcast(): Promise<Service> {
-  const program = `const server = new (require(process.argv[1]).Server)({ host: '127.0.0.1', port: Number(process.argv[2]) });
-    server.on('connection', (from) => from.on('message', (data) => {
-      for (const to of server.clients) if (to !== from) to.send(data, { binary: false });
-    }));`;
-  return startBare(program);
 }
 
 /** A socket's path lists its channels. A message is the name of a channel, a space and the text. */

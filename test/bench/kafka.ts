@@ -2,19 +2,17 @@ import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { freePort } from '@daybook/runtime/testing';
-import { mavenClassPath } from '../pulsar-clients/toolchains.ts';
+import { classPathOf, pomOf } from '../cluster/downloads.ts';
 import { root } from '../root.ts';
 import { isListening, ready, type Service, startGroup, succeeded } from './processes.ts';
 
 export const javaSources = join(root, 'test/bench/java');
 /** Those of `kafka-server-start.sh`. */
 const jvm = ['-Xms1g', '-Xmx1g', '-XX:+UseG1GC', '-XX:MaxGCPauseMillis=20', '-XX:InitiatingHeapOccupancyPercent=35', '-XX:MaxInlineLevel=15'];
-let classPath: string | undefined;
 
 /** Kafka's server and client, from Maven Central. */
 export function kafkaClassPath(): string {
-  classPath ??= mavenClassPath(javaSources, join(root, 'node_modules/.cache/kafka-classpath'));
-  return classPath;
+  return classPathOf(pomOf(['org.apache.kafka:kafka_2.13:4.4.0', 'org.slf4j:slf4j-simple:1.7.36']));
 }
 
 /** Each node is a broker and a KRaft controller, and has a replica of every partition. `serviceUrl` lists the bootstrap servers. */

@@ -3,6 +3,7 @@ import { pause, until } from '../chaos/processes.ts';
 import type { Driver, Publisher } from './drivers/driver.ts';
 import { NatsDriver } from './drivers/nats.ts';
 import { WebSocketDriver } from './drivers/websocket.ts';
+import { newTopic, type Run } from './section.ts';
 import type { Server } from './servers.ts';
 
 export const waitMaxMs = 600_000;
@@ -91,4 +92,17 @@ export async function steadyLatencies(driver: Driver, rate: number, during: () =
   consumer.close();
   await driver.remove();
   return latencies.slice(warmUpCount);
+}
+
+/** Warms a server up for {@link steadyLatencies}. */
+export async function warmAtRate(run: Run, server: Server, rate: number): Promise<void> {
+  await run.warmUps.warm(server, async (seconds) => {
+    let cpuMs = 0;
+    await steadyLatencies(driverOf(server, newTopic()), rate, async () => {
+      const beforeMs = server.cpuMs();
+      await pause(seconds * 1000);
+      cpuMs = server.cpuMs() - beforeMs;
+    });
+    return cpuMs / (rate * seconds);
+  });
 }

@@ -1,27 +1,24 @@
 import { readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { type ParseArgsConfig, parseArgs } from 'node:util';
+import { cacheFolder } from '../cluster/downloads.ts';
+import { latestPulsarHome, pulsarVersionIn } from '../cluster/pulsar-home.ts';
 import { root } from '../root.ts';
 import { watchMachine } from './machine.ts';
 import { markdownOf, sectionsIn, summaryOf, withSection } from './page.ts';
 import { stopAll } from './processes.ts';
 import type { Report, Run, ServerSystem, System } from './section.ts';
-import { fanOut, users } from './sections/fan-out.ts';
 import { features } from './sections/features.ts';
-import { growth } from './sections/growth.ts';
 import { inbox } from './sections/inbox.ts';
 import { java, javaSystems } from './sections/java.ts';
 import { jobs } from './sections/jobs.ts';
 import { drain, tail } from './sections/latency.ts';
-import { live, liveCluster } from './sections/live.ts';
-import { neighbours } from './sections/neighbours.ts';
-import { presence } from './sections/presence.ts';
+import { live } from './sections/live.ts';
 import { scaleOut } from './sections/scale-out.ts';
 import { shapes } from './sections/shapes.ts';
 import { startup } from './sections/startup.ts';
 import { failover, idleTopics, topics } from './sections/topics.ts';
 import {
-  imageNodeFolder,
   type Server,
   startBareCluster,
   startBareSockets,
@@ -32,6 +29,7 @@ import {
   startNats,
   startPulsar,
 } from './servers.ts';
+import { WarmUps } from './warm-up.ts';
 
 interface Section {
   readonly measure: (run: Run) => Promise<Report>;
@@ -54,38 +52,30 @@ const sections: Record<string, Section> = {
   'socket-consume': {
     measure: (run) => shapes({ ...run, rows: /^Consume($| with)/ }),
     systems: [...pair, 'nats-unsynced'],
-    flags: ['turns', 'seconds', 'java-warm-up'],
+    flags: ['turns', 'seconds', 'warm-up'],
   },
   shapes: {
     measure: shapes,
     systems: [...pair, 'baseline', 'cluster', 'nats', 'nats-unsynced', 'bare', 'bare-synced', 'bare-cluster'],
-    flags: ['rows', 'turns', 'seconds', 'java-warm-up'],
+    flags: ['rows', 'turns', 'seconds', 'warm-up'],
   },
-  features: { measure: features, systems: pair, flags: ['rows', 'scale'] },
-  tail: { measure: tail, systems: [...pair, 'nats'], flags: ['turns', 'java-warm-up', 'burst-seconds', 'tail-seconds', 'rate'] },
-  drain: { measure: drain, systems: [...pair, 'nats'], flags: ['turns', 'rate', 'backlog-mb'] },
+  features: { measure: features, systems: pair, flags: ['rows', 'scale', 'warm-up'] },
+  tail: { measure: tail, systems: [...pair, 'nats'], flags: ['turns', 'warm-up', 'burst-seconds', 'tail-seconds', 'rate'] },
+  drain: { measure: drain, systems: [...pair, 'nats'], flags: ['turns', 'warm-up', 'rate', 'backlog-mb'] },
   startup: { measure: startup, systems: [...pair, 'baseline', 'nats'], flags: ['turns', 'scale'] },
-  growth: { measure: growth, systems: ['daybook'], flags: ['rows', 'scale'] },
-  topics: { measure: topics, systems: pair, flags: ['scale'] },
+  topics: { measure: topics, systems: pair, flags: ['scale', 'warm-up'] },
   failover: { measure: failover, systems: ['daybook'], flags: ['rows', 'scale'] },
   'idle-topics': { measure: idleTopics, systems: ['daybook'], flags: ['scale'] },
   'scale-out': { measure: scaleOut, systems: ['daybook'], flags: ['scale'] },
   live: { measure: live, systems: ['daybook'], flags: ['users'] },
-  'live-cluster': { measure: liveCluster, systems: ['daybook'], flags: ['users'] },
   jobs: { measure: jobs, systems: ['daybook'], flags: ['rows', 'turns', 'scale'] },
   inbox: { measure: inbox, systems: ['daybook'], flags: ['scale'] },
-  presence: { measure: presence, systems: ['daybook'], flags: ['scale'] },
-  'fan-out': { measure: fanOut, systems: ['daybook'], flags: ['rows', 'turns', 'scale'] },
-  users: { measure: users, systems: ['daybook'], flags: ['rows', 'scale'] },
-  neighbours: { measure: neighbours, systems: pair, flags: ['rows', 'turns', 'seconds', 'java-warm-up'] },
 };
 const systemsOf = (names: readonly string[]): System[] => [...new Set(names.flatMap((name) => sections[name]?.systems ?? []))];
-/** It is used only when a section enables authentication. */
-const basicProvider = 'authenticationProviders=org.apache.pulsar.broker.authentication.AuthenticationProviderBasic';
 const starters: Record<ServerSystem, (settings: readonly string[]) => Promise<Server>> = {
   daybook: (settings) => startDaybook([...settings, ...values.daybook]),
   cluster: () => startCluster(2, values.daybook),
-  pulsar: (settings) => startPulsar([`transactionCoordinatorEnabled=${chosen.includes('neighbours')}`, basicProvider, ...settings, ...values.pulsar]),
+  pulsar: (settings) => startPulsar(['transactionCoordinatorEnabled=false', ...settings, ...values.pulsar], latestPulsarHome()),
   nats: () => startNats({ isSynced: true }),
   'nats-unsynced': () => startNats({ isSynced: false }),
   bare: startBareSockets,
@@ -97,8 +87,8 @@ const starters: Record<ServerSystem, (settings: readonly string[]) => Promise<Se
 const usage = `npm run bench -- [SECTION...] [FLAGS]
 
 Runs the sections (default: those of docs/benchmarks.md), prints their tables and replaces those in that page and the README.
-Daybook runs on the image's Node.js. Needs Linux, a JDK, Maven, OpenSSL, micromamba and, for clusters, ZooKeeper (apt-get install zookeeper).
-NATS and Centrifugo need Go, or NATS_SERVER and CENTRIFUGO. PULSAR_HOME and REDIS_SERVER avoid downloading Pulsar and Redis.
+It needs Linux, a JDK, Maven, OpenSSL and, for clusters, ZooKeeper (apt-get install zookeeper). NATS and Centrifugo need Go, and Redis
+needs micromamba. Downloads are kept in ${cacheFolder}. PULSAR_HOME, NATS_SERVER, CENTRIFUGO and REDIS_SERVER replace them.
 
 Sections: ${Object.keys(sections).join(', ')}
 
@@ -107,10 +97,9 @@ Sections: ${Object.keys(sections).join(', ')}
   --print              leave the pages unchanged; without it, a partial run replaces a whole table
   --turns 3            per system
   --seconds 3          length of a throughput turn
-  --warm-up 10         seconds of each Java workload before its turns; may be 0
-  --java-warm-up 15    seconds of publishing and consuming on Pulsar before shapes, tail and neighbours
+  --warm-up SECONDS    for a trial: ends each warm-up after this time, although the cost may still be falling; 0 skips them
   --scale 1            multiplies the numbers of messages, topics, clients and bookies
-  --users 4000         in live and live-cluster
+  --users 4000         in live
   --burst-seconds 20   length of the burst before each turn of tail
   --tail-seconds 120   length of a turn of tail
   --rate 2000          messages per second in tail and drain
@@ -129,8 +118,7 @@ const syntax = {
     print: { type: 'boolean' },
     turns: { type: 'string', default: '3' },
     seconds: { type: 'string', default: '3' },
-    'warm-up': { type: 'string', default: '10' },
-    'java-warm-up': { type: 'string', default: '15' },
+    'warm-up': { type: 'string', default: 'Infinity' },
     scale: { type: 'string', default: '1' },
     users: { type: 'string', default: '4000' },
     'burst-seconds': { type: 'string', default: '20' },
@@ -192,11 +180,10 @@ function rowsPattern(): RegExp {
 
 const running = new Map<ServerSystem, Server>();
 let runningSettings = '';
-const run: Run = {
+const warmUpSecondsMax = values['warm-up'] === '0' ? 0 : positive('warm-up');
+const run: Omit<Run, 'warmUps'> = {
   turns: positive('turns'),
   seconds: positive('seconds'),
-  warmUpSeconds: values['warm-up'] === '0' ? 0 : positive('warm-up'),
-  javaWarmUpSeconds: positive('java-warm-up'),
   scale: positive('scale'),
   usersCount: Math.ceil(positive('users')),
   burstSeconds: positive('burst-seconds'),
@@ -232,18 +219,25 @@ function update(file: string, section: string, markdown: string): string {
   return page;
 }
 
-process.env.PATH = `${imageNodeFolder()}:${process.env.PATH}`;
+// The `daybook` command takes its Node.js from the PATH.
+process.env.PATH = `${dirname(process.execPath)}:${process.env.PATH}`;
 for (const name of measured) {
   const section = sections[name] as Section;
   const conditions = watchMachine();
   const own = systems.filter((system) => section.systems.includes(system));
-  const report = await section.measure({ ...run, systems: own, servers: (...wanted) => run.servers(...wanted.filter((one) => own.includes(one))) });
+  const report = await section.measure({
+    ...run,
+    warmUps: new WarmUps(warmUpSecondsMax),
+    systems: own,
+    servers: (...wanted) => run.servers(...wanted.filter((one) => own.includes(one))),
+  });
   if (report.table.length < 2) {
     console.error(`--rows matches no workload of ${name}`);
     process.exitCode = 2;
     continue;
   }
-  const markdown = markdownOf({ ...report, caption: `${report.caption}, ${conditions()}` });
+  const peer = own.includes('pulsar') ? `, Pulsar ${pulsarVersionIn(latestPulsarHome())}` : '';
+  const markdown = markdownOf({ ...report, caption: `${report.caption}${peer}, ${conditions()}` });
   console.log(`\n${name}. ${markdown}`);
   if (values.print || !published.includes(name)) continue;
   const summary = summaryOf(update('docs/benchmarks.md', name, markdown));

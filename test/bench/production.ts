@@ -17,7 +17,8 @@ export function productionIn(folder: string): Production {
   const certificate = join(folder, 'certificate.pem');
   const key = join(folder, 'key.pem');
   const secret = randomBytes(32);
-  const subject = ['-subj', '/CN=127.0.0.1', '-addext', 'subjectAltName=IP:127.0.0.1'];
+  // Pulsar's Java client verifies the host name, which it may get from a reverse lookup.
+  const subject = ['-subj', '/CN=127.0.0.1', '-addext', 'subjectAltName=IP:127.0.0.1,DNS:localhost'];
   execFileSync('openssl', ['req', '-x509', '-newkey', 'rsa:2048', '-nodes', ...subject, '-keyout', key, '-out', certificate], { stdio: 'ignore' });
   const signed = [{ alg: 'HS256' }, { sub: 'admin' }].map((part) => Buffer.from(JSON.stringify(part)).toString('base64url')).join('.');
   const both = [

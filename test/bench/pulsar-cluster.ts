@@ -1,8 +1,9 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { freePort } from '@daybook/runtime/testing';
+import { latestPulsarHome } from '../cluster/pulsar-home.ts';
 import { isListening, ready, respondsOk, type Service, startGroup, succeeded } from './processes.ts';
-import { brokerHealth, pulsarConfig, pulsarHome, pulsarMemory } from './servers.ts';
+import { brokerHealth, pulsarConfig, pulsarMemory } from './servers.ts';
 
 /** BookKeeper's own defaults. The distribution's are ZGC and 2 GiB, which suit a machine per bookie. */
 const bookieJvm = [
@@ -10,9 +11,11 @@ const bookieJvm = [
   'BOOKIE_GC=-XX:+UseG1GC -XX:MaxGCPauseMillis=10 -XX:+ParallelRefProcEnabled -XX:+DisableExplicitGC',
 ];
 const smallJvm = ['PULSAR_MEM=-Xms128m -Xmx512m', 'PULSAR_GC=-XX:+UseG1GC'];
+const shortLivedJvm = ['PULSAR_MEM=-Xmx512m', 'PULSAR_GC=-XX:+UseSerialGC -XX:TieredStopAtLevel=1'];
 
 /** ZooKeeper, three bookies and one broker (E3 Qw3 Qa2) from Pulsar's distribution. `settings` go to the bookies and the broker. */
 export function startPulsarCluster(settings: readonly string[]): Promise<Service> {
+  const home = latestPulsarHome();
   return startGroup('Pulsar', async (folder, spawn) => {
     const zooKeeperPort = await freePort();
     const httpPort = await freePort();
@@ -21,7 +24,7 @@ export function startPulsarCluster(settings: readonly string[]): Promise<Service
     const httpUrl = `http://127.0.0.1:${httpPort}`;
     const serviceUrl = `pulsar://127.0.0.1:${binaryPort}`;
     const pulsar = (environment: readonly string[], ...words: string[]) =>
-      spawn('env', [`PULSAR_LOG_DIR=${folder}`, ...environment, join(pulsarHome(), 'bin/pulsar'), ...words]);
+      spawn('env', [`PULSAR_LOG_DIR=${folder}`, ...environment, join(home, 'bin/pulsar'), ...words]);
 
     const zooKeeperFile = join(folder, 'zookeeper.conf');
     const zooKeeperLines = [`dataDir=${folder}/zookeeper`, `clientPort=${zooKeeperPort}`, 'clientPortAddress=127.0.0.1', 'admin.enableServer=false'];
@@ -29,11 +32,11 @@ export function startPulsarCluster(settings: readonly string[]): Promise<Service
     await ready(pulsar([...smallJvm, `PULSAR_ZK_CONF=${zooKeeperFile}`], 'zookeeper'), () => isListening(zooKeeperPort));
     const stores = ['--metadata-store', `zk:${zooKeeper}`, '--configuration-metadata-store', `zk:${zooKeeper}`];
     const urls = ['--web-service-url', httpUrl, '--broker-service-url', serviceUrl];
-    await succeeded(pulsar(smallJvm, 'initialize-cluster-metadata', '--cluster', 'local', ...stores, ...urls));
+    await succeeded(pulsar(shortLivedJvm, 'initialize-cluster-metadata', '--cluster', 'local', ...stores, ...urls));
 
     const bookies = ['bookie-1', 'bookie-2', 'bookie-3'].map(async (name) => {
       const port = await freePort();
-      const file = pulsarConfig('bookkeeper.conf', join(folder, `${name}.conf`), [
+      const file = pulsarConfig(join(home, 'conf/bookkeeper.conf'), join(folder, `${name}.conf`), [
         ...[`bookiePort=${port}`, `zkServers=${zooKeeper}`, 'prometheusStatsHttpEnable=false'],
         ...[`journalDirectory=${folder}/${name}/journal`, `ledgerDirectories=${folder}/${name}/ledgers`],
         ...['ledgerStorageClass=org.apache.bookkeeper.bookie.storage.ldb.DbLedgerStorage', ...settings],
@@ -42,7 +45,7 @@ export function startPulsarCluster(settings: readonly string[]): Promise<Service
     });
     await Promise.all(bookies);
 
-    const brokerFile = pulsarConfig('broker.conf', join(folder, 'broker.conf'), [
+    const brokerFile = pulsarConfig(join(home, 'conf/broker.conf'), join(folder, 'broker.conf'), [
       ...['clusterName=local', `metadataStoreUrl=zk:${zooKeeper}`, `configurationMetadataStoreUrl=zk:${zooKeeper}`],
       ...[`webServicePort=${httpPort}`, `brokerServicePort=${binaryPort}`],
       ...['managedLedgerDefaultEnsembleSize=3', 'managedLedgerDefaultWriteQuorum=3', 'managedLedgerDefaultAckQuorum=2', ...settings],

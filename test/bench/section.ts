@@ -1,6 +1,7 @@
 import type { Throughput } from './load.ts';
 import { writeOutDirtyPages } from './page-cache.ts';
 import type { Server } from './servers.ts';
+import type { WarmUps } from './warm-up.ts';
 
 /** Those that {@link Run.servers} starts. */
 export type ServerSystem = 'daybook' | 'cluster' | 'pulsar' | 'nats' | 'nats-unsynced' | 'bare' | 'bare-synced' | 'bare-cluster' | 'baseline';
@@ -10,8 +11,7 @@ export type System = ServerSystem | 'kafka' | 'kafka-unsynced';
 export interface Run {
   readonly turns: number;
   readonly seconds: number;
-  readonly warmUpSeconds: number;
-  readonly javaWarmUpSeconds: number;
+  readonly warmUps: WarmUps;
   readonly scale: number;
   readonly usersCount: number;
   readonly burstSeconds: number;
@@ -44,13 +44,17 @@ export interface Report {
 
 let topicsCount = 0;
 
+export function newTopic(): string {
+  return `bench-${topicsCount++}`;
+}
+
 /** Measures the servers in alternating turns. Returns the results of each server. */
 export async function alternate<T>(run: Run, servers: readonly Server[], measure: (turn: Turn) => Promise<T>): Promise<T[][]> {
   const results: T[][] = servers.map(() => []);
   for (let turn = 0; turn < run.turns; turn++) {
     for (const [index, server] of servers.entries()) {
       await writeOutDirtyPages();
-      results[index]?.push(await measure({ ...run, server, topic: `bench-${topicsCount++}` }));
+      results[index]?.push(await measure({ ...run, server, topic: newTopic() }));
     }
   }
   return results;
@@ -81,12 +85,15 @@ export async function compareThroughput(run: Run, servers: readonly Server[], wo
   const table = [['Workload', 'Figure', ...servers.map(({ name }) => name)]];
   for (const [name, workload] of Object.entries(workloads)) {
     if (!run.rows.test(name)) continue;
+    for (const server of servers) {
+      await run.warmUps.warm(server, async (seconds) => (await workload({ ...run, server, seconds, topic: newTopic() }))?.cpuUs);
+    }
     const columns = (await alternate(run, servers, workload)).map((turns) =>
       turns.flatMap((result) => (result === undefined ? [] : { value: result.rate, cpuUs: result.cpuUs })),
     );
     for (const { cells } of figureRows(name, 'Messages/s', columns)) table.push(progress(cells));
   }
-  return { caption: `${turnsText(run)} of ${run.seconds} s${run.scale === 1 ? '' : `, scale ${run.scale}`}`, table };
+  return { caption: `${turnsText(run)} of ${run.seconds} s ${run.warmUps.text}${run.scale === 1 ? '' : `, scale ${run.scale}`}`, table };
 }
 
 export function progress(row: string[]): string[] {

@@ -1,13 +1,14 @@
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { freePort } from '@daybook/runtime/testing';
 import { type ChildProgram, clusterMembers } from '../chaos/processes.ts';
+import { cached, cacheFolder, runTool } from '../cluster/downloads.ts';
+import { referencePulsarHome } from '../cluster/pulsar-home.ts';
 import { root } from '../root.ts';
 import { startReplicas } from './bare-log.ts';
 import { dataFolder, ready, respondsOk, type Service, spawnServer, startGroup, usageOf } from './processes.ts';
 
-const pulsarVersion = '4.0.8';
 const natsVersion = '2.15.3';
 export const pulsarMemory = 'PULSAR_MEM=-Xms512m -Xmx2g -XX:MaxDirectMemorySize=2g';
 export const daybookCommand = join(root, 'packages/cli/bin/daybook');
@@ -31,34 +32,16 @@ interface Place {
 
 /** The folder with the programs of a package from conda-forge, installed on first use. */
 export function condaFolder(name: string, version: string, program: string = name): string {
-  const prefix = join(root, `node_modules/.cache/${name}-${version}`);
+  const prefix = join(cacheFolder, `${name}-${version}`);
   const words = ['create', '-q', '-y', '-p', prefix, '--override-channels', '-c', 'conda-forge', `${name}=${version}`];
   if (!existsSync(join(prefix, 'bin', program))) execFileSync('micromamba', words, { stdio: ['ignore', 2, 2], timeout: 300_000 });
   return join(prefix, 'bin');
 }
 
-/** The folder of the `node` that the image has. */
-export function imageNodeFolder(): string {
-  return condaFolder('nodejs', /node:(\d+)/.exec(readFileSync(join(root, 'deploy/Dockerfile'), 'utf8'))?.[1] as string, 'node');
-}
-
-/** Pulsar's distribution: `PULSAR_HOME`, or a cached download from Maven Central. */
-export function pulsarHome(): string {
-  const cache = join(root, 'node_modules/.cache/pulsar-server');
-  const home = process.env.PULSAR_HOME ?? join(cache, `apache-pulsar-${pulsarVersion}`);
-  if (existsSync(home)) return home;
-  mkdirSync(cache, { recursive: true });
-  const options = { cwd: cache, stdio: 'inherit', timeout: 600_000 } as const;
-  const artifact = `org.apache.pulsar:pulsar-server-distribution:${pulsarVersion}:tar.gz:bin`;
-  execFileSync('mvn', ['-q', '-B', 'dependency:copy', `-Dartifact=${artifact}`, `-DoutputDirectory=${cache}`], options);
-  execFileSync('tar', ['xzf', `pulsar-server-distribution-${pulsarVersion}-bin.tar.gz`], options);
-  return home;
-}
-
-/** Writes a copy of one of the distribution's configuration files, for loopback and with a synced journal, and returns its path. */
+/** Writes a copy of a configuration file of Pulsar's distribution, for loopback and with a synced journal, and returns its path. */
 export function pulsarConfig(template: string, path: string, settings: readonly string[]): string {
   const lines = [
-    ...readFileSync(join(pulsarHome(), 'conf', template), 'utf8').split('\n'),
+    ...readFileSync(template, 'utf8').split('\n'),
     ...['journalSyncData=true', 'bindAddress=127.0.0.1', 'advertisedAddress=127.0.0.1', 'listeningInterface=lo', 'allowLoopback=true', ...settings],
   ];
   writeFileSync(path, [...new Map(lines.map((line) => [line.split('=')[0], line])).values()].join('\n'));
@@ -81,12 +64,11 @@ export function startDaybook(settings: readonly string[] = []): Promise<Server> 
 }
 
 /** Pulsar's standalone does not sync its journal by default. Here it does, like Daybook, unless `settings` say otherwise. */
-export async function startPulsar(settings: readonly string[] = []): Promise<Server> {
-  const home = pulsarHome();
+export async function startPulsar(settings: readonly string[] = [], home: string = referencePulsarHome()): Promise<Server> {
   const bookiePort = await freePort();
   return start('Pulsar', ({ folder, httpPort, binaryPort }) => {
     const listeners = [`webServicePort=${httpPort}`, `brokerServicePort=${binaryPort}`, 'webSocketServiceEnabled=true'];
-    const config = pulsarConfig('standalone.conf', join(folder, 'standalone.conf'), [...listeners, ...settings]);
+    const config = pulsarConfig(join(home, 'conf/standalone.conf'), join(folder, 'standalone.conf'), [...listeners, ...settings]);
     return spawnServer('env', [
       ...[pulsarMemory, `PULSAR_LOG_DIR=${folder}`, `PULSAR_STANDALONE_CONF=${config}`],
       ...[join(home, 'bin/pulsar'), 'standalone', '-a', '127.0.0.1', '--no-functions-worker', '--no-stream-storage'],
@@ -134,13 +116,11 @@ export async function startCluster(brokersCount: number, settings: readonly stri
 
 /** Builds the program unless it is in the cache. */
 export function goProgram(name: string, module: string, version: string): string {
-  const cache = join(root, `node_modules/.cache/${name}-${version}`);
-  const options = { env: { ...process.env, GOBIN: cache }, stdio: 'inherit', timeout: 600_000 } as const;
-  if (!existsSync(join(cache, name))) execFileSync('go', ['install', `${module}@v${version}`], options);
-  return join(cache, name);
+  const install = (folder: string): void => runTool(folder, 'env', `GOBIN=${folder}`, 'go', 'install', `${module}@v${version}`);
+  return join(cached(`${name}-${version}`, install), name);
 }
 
-export function natsProgram(): string {
+function natsProgram(): string {
   return process.env.NATS_SERVER ?? goProgram('nats-server', 'github.com/nats-io/nats-server/v2', natsVersion);
 }
 

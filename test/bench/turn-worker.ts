@@ -3,7 +3,7 @@ import { createInterface } from 'node:readline';
 
 export type Answer = Readonly<Record<string, unknown>>;
 
-/** A process that measures what it is told, see ledger-turns.ts. */
+/** A client process that takes one command per line, and answers each with a line of JSON. */
 export class TurnWorker {
   readonly #child: ChildProcess;
   /** Keeps those that nobody has asked for yet: whoever is busy with a bookie's end must not miss an answer. */

@@ -1,12 +1,10 @@
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
-import { createHash } from 'node:crypto';
 import { once } from 'node:events';
-import { closeSync, existsSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
+import { closeSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { mavenClassPath } from '../pulsar-clients/toolchains.ts';
-import { root } from '../root.ts';
+import { classPathOf, pomOf } from '../cluster/downloads.ts';
 
 export const bookKeeperVersion = '4.17.3';
 /** Apache's bookie, client and shell, logging to standard error. */
@@ -18,22 +16,10 @@ export const bookKeeperArtifacts: readonly string[] = [
 
 /** The class path of Maven artifacts (`group:artifact:version`) and their dependencies. Cached between runs. */
 export function classPath(artifacts: readonly string[] = bookKeeperArtifacts): string {
-  const folder = join(root, 'node_modules/.cache/maven', createHash('sha1').update(artifacts.join()).digest('hex'));
-  const file = join(folder, 'classpath');
-  const cached = existsSync(file) ? readFileSync(file, 'utf8') : '';
-  if (cached.split(':').every((jar) => existsSync(jar))) return cached;
-  const coordinates = (artifact: string) => {
-    const [group, name, version] = artifact.split(':');
-    return `<groupId>${group}</groupId><artifactId>${name}</artifactId><version>${version}</version>`;
-  };
-  const dependencies = artifacts.map((artifact) => `<dependency>${coordinates(artifact)}</dependency>`).join('');
-  const project = `<modelVersion>4.0.0</modelVersion>${coordinates('daybook:tests:1')}<dependencies>${dependencies}</dependencies>`;
-  mkdirSync(folder, { recursive: true });
-  writeFileSync(join(folder, 'pom.xml'), `<project>${project}</project>`);
-  return mavenClassPath(folder, file);
+  return classPathOf(pomOf(artifacts));
 }
 
-/** What BookKeeper needs on Java 17. */
+/** What BookKeeper needs on a JDK with modules. */
 export const javaOptions: readonly string[] = [
   '-Djava.net.preferIPv4Stack=true',
   '-Dio.netty.tryReflectionSetAccessible=true',

@@ -1,12 +1,13 @@
 // node test/bookkeeper/bench-main.ts [SECONDS] [ROUNDS] [db|sorted]
 // Apache's Java client appends (E3 Qw3 Qa2) to three of Apache's bookies and three of Daybook's, in alternating turns.
-// Needs Linux, Maven and Java 17.
+// It needs Linux, Maven and a JDK. For a trial, WARM_UP_SECONDS shortens the warm-ups.
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ZooKeeperServer } from '@daybook/metadata/local-zookeeper';
 import { freePort } from '@daybook/runtime/testing';
 import { TurnWorker } from '../bench/turn-worker.ts';
+import { WarmUps } from '../bench/warm-up.ts';
 import { temporaryFolder } from '../chaos/processes.ts';
 import { ApacheProcess, apacheShell, classPath, javaOptions } from './apache.ts';
 import { BookieProcesses, compile } from './clients/programs.ts';
@@ -15,10 +16,8 @@ const [seconds = 4, rounds = 3] = process.argv.slice(2).map(Number);
 /** Pulsar configures DbLedgerStorage. SortedLedgerStorage is the default of BookKeeper's own code. */
 const settings = process.argv[4] === 'sorted' ? { ledgerStorageClass: 'org.apache.bookkeeper.bookie.SortedLedgerStorage' } : {};
 const inFlight = 1000;
-/** The JVM's rate keeps rising for a few hundred thousand entries. */
-const warmUpEntries = 500_000;
 const folder = temporaryFolder();
-const classes = compile(join(folder.path, 'classes'), classPath(), ['../../bench/LedgerTurns.java']);
+const classes = compile(join(folder.path, 'classes'), classPath(), ['Appends.java']);
 const noLeakDetection = '-Dio.netty.leakDetectionLevel=disabled';
 /** As in the start script of Apache's distribution. */
 const jvm = ['-Xms1g', '-Xmx1g', '-XX:MaxDirectMemorySize=2g', '-XX:+UseG1GC', '-XX:MaxGCPauseMillis=10', noLeakDetection];
@@ -35,7 +34,7 @@ interface Side {
 const sides: Side[] = [];
 
 function addSide(name: string, path: string, bookies: Side['bookies']): void {
-  const program = ['-cp', classes, 'LedgerTurns', `zk+hierarchical://${zooKeeper.address}${path}/ledgers`];
+  const program = ['-cp', classes, 'Appends', `zk+hierarchical://${zooKeeper.address}${path}/ledgers`];
   sides.push({ name, bookies, client: new TurnWorker('java', ['-Xms256m', '-Xmx1g', noLeakDetection, ...javaOptions, ...program]) });
 }
 
@@ -45,10 +44,10 @@ function cpuUs(processes: Side['bookies']): number {
   return (ticks.reduce((sum, each) => sum + Number(each), 0) * 10_000) / processes.length;
 }
 
-async function turn({ name, bookies, client }: Side, bytes: number, attempt = 1): Promise<number> {
+async function turn({ name, bookies, client }: Side, bytes: number, attempt = 1): Promise<{ perSecond: number; bookieUs: number }> {
   const groups = [bookies, [client]];
   const before = groups.map(cpuUs);
-  const { perSecond, entries, errors, p99Ms } = await client.ask(`pipelined ${bytes} ${inFlight} ${seconds} 3 3 2`);
+  const { perSecond, entries, errors, p99Ms } = await client.ask(`${bytes} ${inFlight} ${seconds}`);
   if (errors !== 0) {
     // Apache's bookies occasionally fail adds when the machine is saturated.
     console.log(`  ${name}, ${bytes} B: ${errors} adds failed`);
@@ -57,7 +56,7 @@ async function turn({ name, bookies, client }: Side, bytes: number, attempt = 1)
   }
   const [bookieUs, clientUs] = groups.map((group, i) => ((cpuUs(group) - (before[i] ?? 0)) / Number(entries)).toFixed(1));
   console.log(`  ${name}, ${bytes} B: ${perSecond}/s, p99 ${p99Ms} ms; CPU per entry: each bookie ${bookieUs} µs, client ${clientUs} µs`);
-  return Number(perSecond);
+  return { perSecond: Number(perSecond), bookieUs: Number(bookieUs) };
 }
 
 try {
@@ -69,15 +68,17 @@ try {
   }
   addSide('Apache', '', theirs);
   addSide('Daybook', '/daybook', ours.running);
-  console.log('warm-up');
-  for (const side of sides) for (let entries = 0; entries < warmUpEntries;) entries += seconds * (await turn(side, entries === 0 ? 1024 : 100));
-  console.log('measurement');
+  const warmUps = new WarmUps(Number(process.env.WARM_UP_SECONDS ?? Number.POSITIVE_INFINITY));
   for (const bytes of [100, 1024]) {
+    console.log('warm-up');
+    for (const side of sides) await warmUps.warm(side, async () => (await turn(side, bytes)).bookieUs);
+    console.log('measurement');
     const rates = sides.map((): number[] => []);
-    for (let round = 0; round < rounds; round++) for (const [i, side] of sides.entries()) rates[i]?.push(await turn(side, bytes));
+    for (let round = 0; round < rounds; round++) for (const [i, side] of sides.entries()) rates[i]?.push((await turn(side, bytes)).perSecond);
     const [apache = 0, daybook = 0] = rates.map((each) => each.sort((a, b) => a - b)[rounds >> 1]);
     console.log(`${bytes} B, medians: Apache ${apache}/s, Daybook ${daybook}/s, ratio ${(daybook / apache).toFixed(2)}`);
   }
+  console.log(`These were measured ${warmUps.text}.`);
   for (const { name, bookies } of sides) {
     const peaksKib = bookies.map(({ pid }) => Number(/VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]));
     console.log(`${name}: peak memory of a bookie ${Math.round(Math.max(...peaksKib) / 1024)} MiB`);

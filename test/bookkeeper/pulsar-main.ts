@@ -6,15 +6,15 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ZooKeeperServer } from '@daybook/metadata/local-zookeeper';
 import { freePort } from '@daybook/runtime/testing';
-import { pulsarHome } from '../bench/servers.ts';
 import { ChildProgram, isHealthy, pause, temporaryFolder, until } from '../chaos/processes.ts';
+import { referencePulsarHome } from '../cluster/pulsar-home.ts';
 import { javaOptions } from './apache.ts';
 import { BookieProcesses, compile, runJava } from './clients/programs.ts';
 
 const count = process.argv[2] ?? '1000000';
 const folder = temporaryFolder();
 
-const classes = compile(join(folder.path, 'classes'), join(pulsarHome(), 'lib/*'), ['Messages.java']);
+const classes = compile(join(folder.path, 'classes'), join(referencePulsarHome(), 'lib/*'), ['Messages.java']);
 const opens = [
   'java.base/sun.net',
   'java.base/jdk.internal.platform',

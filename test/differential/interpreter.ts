@@ -55,21 +55,13 @@ function compile(): string {
   const files = readdirSync(sources).map((name) => join(sources, name));
   const digest = createHash('sha256').update(files.map((file) => readFileSync(file, 'utf8')).join());
   const classes = join(cacheFolder, `classes-${digest.digest('hex').slice(0, 12)}`);
-  const libraries = join(classes, 'classpath');
+  const libraries = mavenClassPath(sources);
   if (!existsSync(join(classes, 'Interpreter.class'))) {
     mkdirSync(classes, { recursive: true });
-    const words = [
-      '-proc:none',
-      '-XDsuppressNotes',
-      '-cp',
-      mavenClassPath(sources, libraries),
-      '-d',
-      classes,
-      ...files.filter((file) => file.endsWith('.java')),
-    ];
+    const words = ['-proc:none', '-XDsuppressNotes', '-cp', libraries, '-d', classes, ...files.filter((file) => file.endsWith('.java'))];
     execFileSync('javac', words, { stdio: 'inherit', timeout: 300_000 });
   }
-  return `${classes}:${readFileSync(libraries, 'utf8')}`;
+  return `${classes}:${libraries}`;
 }
 
 /** One JVM that runs programs concurrently on Pulsar's Java client. It exits when its input closes. */

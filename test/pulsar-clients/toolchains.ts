@@ -1,6 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { classPathOf } from '../cluster/downloads.ts';
 import { root } from '../root.ts';
 
 const sources = join(root, 'test/pulsar-clients');
@@ -11,16 +12,15 @@ function run(folder: string, program: string, ...words: string[]): void {
   execFileSync(program, words, { cwd: resolve(sources, folder), stdio: ['ignore', 'inherit', 'inherit'], timeout: 600_000 });
 }
 
-/** Fetches the dependencies of the Maven project in `folder`, writes their class path to `file` and returns it. */
-export function mavenClassPath(folder: string, file: string): string {
-  run(folder, 'mvn', '-q', '-B', 'dependency:build-classpath', `-Dmdep.outputFile=${file}`);
-  return readFileSync(file, 'utf8');
+/** The dependencies of the Maven project in `folder`. */
+export function mavenClassPath(folder: string): string {
+  return classPathOf(readFileSync(resolve(sources, folder, 'pom.xml'), 'utf8'));
 }
 
 /** Each installs its Pulsar client from the registry, and returns the command that runs a test program. */
 export const toolchains = {
   java(program = 'Clients.java'): string[] {
-    return ['java', '-XX:TieredStopAtLevel=1', '-cp', mavenClassPath('java', `${cache}/classpath`), join(sources, 'java', program)];
+    return ['java', '-XX:TieredStopAtLevel=1', '-cp', mavenClassPath('java'), join(sources, 'java', program)];
   },
   python(program = 'clients.py'): string[] {
     run('python', 'python3', '-m', 'venv', `${cache}/python`);
@@ -35,5 +35,5 @@ export const toolchains = {
 
 /** The same for Pulsar 5's Java clients and the program about scalable topics. */
 export function javaV5(): string[] {
-  return ['java', '-XX:TieredStopAtLevel=1', '-cp', mavenClassPath('java-v5', `${cache}/classpath-v5`), join(sources, 'java-v5/Scalable.java')];
+  return ['java', '-XX:TieredStopAtLevel=1', '-cp', mavenClassPath('java-v5'), join(sources, 'java-v5/Scalable.java')];
 }

@@ -4,11 +4,12 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { pause, until } from '../../chaos/processes.ts';
+import { latestPulsarHome } from '../../cluster/pulsar-home.ts';
 import { call } from '../drivers/websocket.ts';
 import { dataFolder, respondsOk, type Service, tethered } from '../processes.ts';
 import { startPulsarCluster } from '../pulsar-cluster.ts';
 import type { Run } from '../section.ts';
-import { daybookCommand, pulsarHome, startCluster } from '../servers.ts';
+import { daybookCommand, startCluster } from '../servers.ts';
 import type { TurnWorker } from '../turn-worker.ts';
 
 export type Product = 'daybook' | 'pulsar';
@@ -112,7 +113,7 @@ export class Site {
       PULSAR_LOG_DIR: folder,
     };
     const [tool = '', ...first] = words[0] === 'shell' ? ['bookkeeper'] : ['pulsar-client', '--url', serviceUrl];
-    const [program, all] = this.product === 'daybook' ? [daybookCommand, words] : [join(pulsarHome(), 'bin', tool), [...first, ...words]];
+    const [program, all] = this.product === 'daybook' ? [daybookCommand, words] : [join(latestPulsarHome(), 'bin', tool), [...first, ...words]];
     const running = promisify(execFile)(...tethered(program, all), {
       env,
       cwd: this.files.path,

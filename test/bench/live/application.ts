@@ -6,7 +6,6 @@ import { forEachOf } from '@daybook/runtime';
 import { pause, until } from '../../chaos/processes.ts';
 import { usageOf } from '../processes.ts';
 import { quantile } from '../section.ts';
-import { signedToken } from '../tokens.ts';
 import { type Audience, products } from './products.ts';
 
 export interface Plan {
@@ -19,13 +18,11 @@ export interface Plan {
   readonly seconds: number;
   /** 0: not measured. */
   readonly idleSeconds: number;
-  /** At the end, the owner of the inboxes is killed. */
-  readonly takeover?: { readonly victimPid: number; readonly survivorUrl: string };
 }
 
 export type Figures = Record<string, number>;
 
-const { usersCount, seconds, idleSeconds, takeover, ...plan } = workerData as Plan;
+const { usersCount, seconds, idleSeconds, ...plan } = workerData as Plan;
 const product = products[plan.product](plan.urls);
 const server = usageOf(() => plan.pids);
 const roomsCount = Math.ceil(usersCount / 10);
@@ -124,11 +121,4 @@ if (idleSeconds > 0) figures[`Idle for ${idleSeconds} s, µs per user`] = (await
 await measureReturn('All reconnect', ['all'], async () => {
   for (const socket of sockets) socket.destroy();
 });
-if (takeover !== undefined)
-  await measureReturn('A broker is killed', ['all', ...Array(usersCount).keys()], async () => {
-    process.kill(takeover.victimPid, 'SIGKILL');
-    const url = `${takeover.survivorUrl}/admin/v2/persistent/public/default/inbox/lastMessageId`;
-    const headers = { authorization: `Bearer ${signedToken({ sub: 'root' })}` };
-    await until('the takeover', patienceMs, async () => (await fetch(url, { headers, signal: AbortSignal.timeout(patienceMs) })).ok);
-  });
 parentPort?.postMessage(figures);

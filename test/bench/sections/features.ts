@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { compile } from '../../bookkeeper/clients/programs.ts';
+import { latestPulsarHome } from '../../cluster/pulsar-home.ts';
 import { each, type Interface, interfaces, type Operations } from '../features/interfaces.ts';
 import { type Product, preciseCpuMs, type Shape, Site, turnMaxMs } from '../features/site.ts';
 import { type Turn, type Workload, workloads } from '../features/workloads.ts';
@@ -9,7 +10,6 @@ import { javaSources } from '../kafka.ts';
 import { ratioTitle } from '../page.ts';
 import { dataFolder, tethered } from '../processes.ts';
 import { figure, progress, type Report, type Run } from '../section.ts';
-import { pulsarHome } from '../servers.ts';
 import { TurnWorker } from '../turn-worker.ts';
 
 /** Per item. The client's CPU leaves out Java's. */
@@ -59,7 +59,7 @@ async function measureOn(run: Run, product: Product, shape: Shape, rows: readonl
   let worker: TurnWorker | undefined;
   const classes = dataFolder(async () => worker?.kill9());
   const startJava = (): TurnWorker => {
-    const classPath = compile(classes.path, join(pulsarHome(), 'lib/*'), [join(javaSources, 'Features.java')]);
+    const classPath = compile(classes.path, join(latestPulsarHome(), 'lib/*'), [join(javaSources, 'Features.java')]);
     return new TurnWorker(...tethered('java', ['-Xmx1g', '-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', '-cp', classPath, 'Features']));
   };
   const site = new Site(run, product, () => (worker ??= startJava()));
@@ -70,8 +70,9 @@ async function measureOn(run: Run, product: Product, shape: Shape, rows: readonl
       const count = 2 * Math.ceil((row.workload.count * run.scale) / 20);
       try {
         if (row.workload.hasPeer) await site.addPeer();
-        // The warm-up has the tenfold size, except where it would mostly wait or start JVMs.
-        if (shape !== 'cluster') await measure(site, row, row.via === 'CLI' && product === 'pulsar' ? count : 10 * count);
+        // The warm-up has the tenfold size, except where it would mostly start JVMs. The workloads on a cluster mostly wait, and have none.
+        const warmUpCount = row.via === 'CLI' && product === 'pulsar' ? count : 10 * count;
+        if (shape !== 'cluster') await run.warmUps.warm(site.main, async () => (await measure(site, row, warmUpCount)).serverUs);
         const small = await measure(site, row, count);
         const large = await measure(site, row, 10 * count);
         const both = (field: keyof Cost): string => `${figure(small[field])} and ${figure(large[field])}`;
@@ -119,6 +120,6 @@ export async function features(run: Run): Promise<Report> {
   }
   const shown = rows.filter(({ daybook, pulsar }) => daybook ?? pulsar);
   const table = shown.map((row, index) => cellsOf(row, row.workload !== shown[index - 1]?.workload));
-  const caption = `One turn at each size after a warm-up${run.scale === 1 ? '' : `, scale ${run.scale}`}`;
+  const caption = `One turn at each size ${run.warmUps.text}${run.scale === 1 ? '' : `, scale ${run.scale}`}`;
   return { caption, table: [['Feature', 'Interface', 'Server µs each', 'Growth', ratioTitle], ...table] };
 }

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { freePort } from '@daybook/runtime/testing';
 import { compile } from '../../bookkeeper/clients/programs.ts';
 import { pause, until } from '../../chaos/processes.ts';
+import { latestPulsarHome } from '../../cluster/pulsar-home.ts';
 import { javaSources, kafkaClassPath, startKafka } from '../kafka.ts';
 import { untilQuiet } from '../machine.ts';
 import { ratioTitle } from '../page.ts';
@@ -13,8 +14,8 @@ import { writeOutDirtyPages } from '../page-cache.ts';
 import { dataFolder, respondsOk, type Service, tethered } from '../processes.ts';
 import { productionIn } from '../production.ts';
 import { startPulsarCluster } from '../pulsar-cluster.ts';
-import { figure, figureRows, median, progress, type Report, type Run, type Sample, type System, turnsText } from '../section.ts';
-import { pulsarHome, startBarePulsar, startCluster, startDaybook, startPulsar } from '../servers.ts';
+import { figure, figureRows, median, progress, type Report, type Run, type Sample, turnsText } from '../section.ts';
+import { startBarePulsar, startCluster, startDaybook, startPulsar } from '../servers.ts';
 import { TurnWorker } from '../turn-worker.ts';
 
 type Topology = 'standalone' | 'cluster' | 'production';
@@ -23,8 +24,6 @@ type Topology = 'standalone' | 'cluster' | 'production';
 const titles = { daybook: 'Daybook', pulsar: 'Pulsar', kafka: 'Kafka, flush', 'kafka-unsynced': 'Kafka, no flush', 'bare-synced': 'Bare' } as const;
 type JavaSystem = keyof typeof titles;
 export const javaSystems = Object.keys(titles) as JavaSystem[];
-/** Both Kafka columns warm up the same JVMs, and the bare server has little to compile. */
-const warmUpShares: Partial<Record<System, number>> = { kafka: 0.5, 'kafka-unsynced': 0.5, 'bare-synced': 0.3 };
 
 /** Frees the disk space of deleted topics during the next workload's warm-up. */
 const reclaim = ['gcWaitTime=5000'];
@@ -33,10 +32,13 @@ const reserve = { share: 0.05, bytes: 8e9 };
 const backlogPerSecond = 50_000;
 const pacedRates = { unbatched: 2000, batched: 80_000 };
 
+type Words = readonly (string | number)[];
+
 interface Contender {
   readonly system: JavaSystem;
   readonly service: Service;
-  ask(...words: (string | number)[]): Promise<{ count: number; ms: number; p99Ms: number }>;
+  /** Only a paced turn has `p99Ms`. */
+  ask(...words: Words): Promise<{ count: number; ms: number; p99Ms?: number }>;
 }
 
 interface Workload {
@@ -45,25 +47,23 @@ interface Workload {
   readonly topics: number;
   readonly isBatched: boolean;
   readonly hasConsumer?: true;
-  turn(contender: Contender, seconds: number): Promise<Sample>;
+  /** Prepares a turn, and returns the client's command for it. */
+  command(contender: Contender, seconds: number): Promise<Words> | Words;
 }
 
-async function measure({ service, ask }: Contender, field: 'rate' | 'p99Ms', ...words: (string | number)[]): Promise<Sample> {
-  await writeOutDirtyPages();
-  await untilQuiet();
+async function measure({ service, ask }: Contender, words: Words): Promise<Sample> {
   const cpuMs = service.cpuMs();
   const { count, ms, p99Ms } = await ask(...words);
-  return { value: field === 'rate' ? (count * 1000) / ms : p99Ms, cpuUs: ((service.cpuMs() - cpuMs) * 1000) / count };
+  return { value: p99Ms ?? (count * 1000) / ms, cpuUs: ((service.cpuMs() - cpuMs) * 1000) / count };
 }
 
 /** `inFlight` is per topic. */
 function publishing(name: string, { bytes = 1024, inFlight = 1, topics = 1, isBatched = false }): Workload {
-  const turn: Workload['turn'] = (contender, seconds) => measure(contender, 'rate', 'publish', bytes, inFlight, seconds, Number.MAX_SAFE_INTEGER);
-  return { name, unit: 'Messages/s', topics, isBatched, turn };
+  return { name, unit: 'Messages/s', topics, isBatched, command: (_, seconds) => ['publish', bytes, inFlight, seconds, Number.MAX_SAFE_INTEGER] };
 }
 
 function paced(name: string, rate: number, isBatched: boolean): Workload {
-  return { name, unit: 'p99, ms', topics: 1, isBatched, turn: (contender, seconds) => measure(contender, 'p99Ms', 'pace', 1024, rate, seconds) };
+  return { name, unit: 'p99, ms', topics: 1, isBatched, command: (_, seconds) => ['pace', 1024, rate, seconds] };
 }
 
 /** In this order: the latency is that of a server that has just been busy. */
@@ -78,9 +78,9 @@ const javaWorkloads: readonly Workload[] = [
     topics: 1,
     isBatched: true,
     hasConsumer: true,
-    async turn(contender, seconds) {
+    async command(contender, seconds) {
       const { count } = await contender.ask('publish', 1024, 10_000, 600, Math.ceil(backlogPerSecond * seconds));
-      return measure(contender, 'rate', 'consume', count);
+      return ['consume', count];
     },
   },
   paced(`Publish at ${figure(pacedRates.unbatched)}/s`, pacedRates.unbatched, false),
@@ -105,18 +105,27 @@ async function compare(run: Run, contenders: readonly Contender[], workload: Wor
   const clear = async (): Promise<void> => {
     for (const { ask } of contenders) await ask('clear');
   };
-  const turn = async (contender: Contender, seconds: number): Promise<Sample> => {
+  const prepare = async (contender: Contender, seconds: number): Promise<Words> => {
     if (!hasRoom()) {
       console.error('the disk is nearly full: deleting the topics');
       await clear().then(open);
     }
-    return workload.turn(contender, seconds);
+    return workload.command(contender, seconds);
   };
   const samples = new Map(contenders.map((contender) => [contender, [] as Sample[]]));
   await open();
-  if (run.warmUpSeconds > 0) for (const contender of contenders) await turn(contender, run.warmUpSeconds * (warmUpShares[contender.system] ?? 1));
+  // Daybook comes last, because V8 compiles again after a long idle period.
+  for (const contender of contenders.toReversed()) {
+    const costs = await run.warmUps.warm(contender.service, async (seconds) => (await measure(contender, await prepare(contender, seconds))).cpuUs);
+    progress([workload.name, `Warm-up of ${titles[contender.system]}, µs each`, costs.map((cost) => figure(cost)).join(' ')]);
+  }
   for (let round = 0; round < run.turns; round++) {
-    for (const contender of round % 2 === 0 ? contenders : contenders.toReversed()) samples.get(contender)?.push(await turn(contender, run.seconds));
+    for (const contender of round % 2 === 0 ? contenders : contenders.toReversed()) {
+      const words = await prepare(contender, run.seconds);
+      await writeOutDirtyPages();
+      await untilQuiet();
+      samples.get(contender)?.push(await measure(contender, words));
+    }
   }
   await clear();
   return samples;
@@ -131,7 +140,8 @@ async function start(run: Run, system: JavaSystem, topology: Topology): Promise<
   }
   if (system !== 'pulsar') return startKafka(isCluster ? 3 : 1);
   // By default, each bookie keeps 10 GiB of journals that it no longer needs.
-  const pulsar = await (isCluster ? startPulsarCluster : startPulsar)([...reclaim, 'journalMaxBackups=0', ...run.settings.pulsar]);
+  const settings = [...reclaim, 'journalMaxBackups=0', ...run.settings.pulsar];
+  const pulsar = await (isCluster ? startPulsarCluster(settings) : startPulsar(settings, latestPulsarHome()));
   await until("Pulsar's default namespace", 60_000, () => pause(100).then(() => respondsOk(`${pulsar.httpUrl}/admin/v2/namespaces/public/default`)));
   return pulsar;
 }
@@ -171,7 +181,7 @@ export async function java(run: Run, topology: Topology): Promise<Report> {
   const hasTlsRow = topology === 'production' && run.rows.test(withBookieTls.name);
   const table = chosen.length > 0 || !hasTlsRow ? await onNewServers(run, topology, chosen) : [];
   const encrypted = hasTlsRow ? await onNewServers(run, topology, [withBookieTls]) : [];
-  const caption = `${turnsText(run)} of ${run.seconds} s after a warm-up of ${run.warmUpSeconds} s`;
+  const caption = `${turnsText(run)} of ${run.seconds} s ${run.warmUps.text}`;
   // The peak memory is that of the first servers.
   return { caption, table: table.length === 0 ? encrypted : table.toSpliced(-1, 0, ...encrypted.slice(1, -1)) };
 }
@@ -185,7 +195,7 @@ async function onNewServers(run: Run, topology: Topology, workloads: readonly Wo
       .split(':')
       .filter((jar) => jar.includes('kafka-clients'));
     const sources = ['Load', 'Target', 'PulsarTarget', 'KafkaTarget'].map((name) => join(javaSources, `${name}.java`));
-    const classPath = compile(classes.path, [join(pulsarHome(), 'lib/*'), ...kafkaClient].join(':'), sources);
+    const classPath = compile(classes.path, [join(latestPulsarHome(), 'lib/*'), ...kafkaClient].join(':'), sources);
     const worker = new TurnWorker(...tethered('java', ['-Xmx2g', '-XX:+UseParallelGC', '-cp', classPath, 'Load']));
     client = worker;
     const production = topology === 'production' ? productionIn(classes.path) : undefined;

@@ -3,7 +3,7 @@ import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { pause } from '../../chaos/processes.ts';
-import { driverOf, fill, flood, steadyLatencies } from '../load.ts';
+import { driverOf, fill, flood, steadyLatencies, warmAtRate } from '../load.ts';
 import { dropFromPageCache } from '../page-cache.ts';
 import { alternate, figure, median, quantile, type Report, type Run, turnsText } from '../section.ts';
 
@@ -26,10 +26,7 @@ function megabytesIn(folder: string): number {
 /** The burst goes to two topics. Deleting the larger one leaves sparse entry logs, which are compacted during the measurement. */
 export async function tail(run: Run): Promise<Report> {
   const servers = await run.serversWith(eagerReclaim, 'daybook', 'pulsar', 'nats');
-  // The burst does not warm up Pulsar's consumer path, and a cold JVM can fall seconds behind.
-  for (const server of servers.filter(({ name }) => name === 'Pulsar')) {
-    await steadyLatencies(driverOf(server, 'warm-up'), run.rate, () => pause(run.javaWarmUpSeconds * 1000));
-  }
+  for (const server of servers) await warmAtRate(run, server, run.rate);
   const results = await alternate(run, servers, async ({ server, topic }) => {
     const deleted = driverOf(server, `${topic}-deleted`);
     const kept = driverOf(server, `${topic}-kept`);
@@ -50,7 +47,7 @@ export async function tail(run: Run): Promise<Report> {
     (['beforeMegabytes', 'afterMegabytes'] as const).map((moment) => figure(median(turns.map((turn) => turn[moment])))),
   );
   return {
-    caption: `${turnsText(run)} of ${run.tailSeconds} s at ${figure(run.rate)}/s after a ${run.burstSeconds} s burst`,
+    caption: `${turnsText(run)} of ${run.tailSeconds} s at ${figure(run.rate)}/s after a ${run.burstSeconds} s burst, ${run.warmUps.text}`,
     table: [
       [...header, 'Disk before, MB', 'Disk after, MB'],
       ...series.map(({ name, sorted }, index) => [name, ...cellsOf(sorted), ...(disk[index] ?? [])]),
@@ -60,6 +57,7 @@ export async function tail(run: Run): Promise<Report> {
 
 export async function drain(run: Run): Promise<Report> {
   const servers = await run.servers('daybook', 'pulsar', 'nats');
+  for (const server of servers) await warmAtRate(run, server, run.rate);
   const total = Math.ceil((run.backlogMegabytes * 1e6) / backlogMessageBytes);
   const results = await alternate(run, servers, async ({ server, topic }) => {
     const backlog = driverOf(server, topic);
@@ -83,7 +81,7 @@ export async function drain(run: Run): Promise<Report> {
     figure(median(turns.map(({ megabytesPerSecond }) => megabytesPerSecond))),
   ]);
   return {
-    caption: `${turnsText(run)} at ${figure(run.rate)}/s while ${figure(run.backlogMegabytes)} MB drain`,
+    caption: `${turnsText(run)} at ${figure(run.rate)}/s while ${figure(run.backlogMegabytes)} MB drain, ${run.warmUps.text}`,
     table: [[...header, 'Drain, MB/s'], ...rows],
   };
 }

@@ -3,15 +3,13 @@ import { once } from 'node:events';
 import { closeSync, fdatasyncSync, openSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
-import { Client } from '@daybook/client';
-import { clusterMembers } from '../../chaos/processes.ts';
 import { startBareChannels, startCentrifugo } from '../broadcast-servers.ts';
 import type { Figures, Plan } from '../live/application.ts';
 import { untilQuiet } from '../machine.ts';
 import type { Service } from '../processes.ts';
 import { figure, progress, quantile, type Report, type Run } from '../section.ts';
-import { startCluster, startDaybook } from '../servers.ts';
-import { issuerPublicKey, signedToken, withTokens } from '../tokens.ts';
+import { startDaybook } from '../servers.ts';
+import { issuerPublicKey, withTokens } from '../tokens.ts';
 
 const seconds = 6;
 const idleSeconds = 30;
@@ -73,23 +71,5 @@ export async function live(run: Run): Promise<Report> {
   return {
     caption: `${figure(run.usersCount, 9)} users, a sync's p99 ${figure(syncMs, 2)} ms`,
     table: [['Figure', 'Daybook', 'Centrifugo', 'Bare `ws`', '÷ Centrifugo', '÷ `ws`'], ...rows],
-  };
-}
-
-/** The users are spread over two brokers, of which the one that owns the inboxes is killed at the end. */
-export async function liveCluster(run: Run): Promise<Report> {
-  await run.servers();
-  const cluster = await startCluster(2, [...withTokens, ...run.settings.daybook]);
-  const brokers = clusterMembers(cluster.folder).filter(({ role }) => role === 'broker');
-  const urls = brokers.map(({ address }) => address.replace(/^(\w+:\/\/)?/, 'http://'));
-  const { admin } = new Client({ url: urls, token: signedToken({ sub: 'root' }) });
-  await admin.put('persistent/public/default/inbox');
-  const { ownerBroker } = (await admin.get('persistent/public/default/inbox/stats')) as { ownerBroker: string };
-  const victim = urls.findIndex((url) => url.endsWith(ownerBroker.replace(/.*:/, ':')));
-  const takeover = { victimPid: brokers[victim]?.pid as number, survivorUrl: urls[1 - victim] as string };
-  const figures = await figuresOf(run, cluster, 'daybook', { urls, pids: brokers.map(({ pid }) => pid), idleSeconds: 0, takeover });
-  return {
-    caption: `${figure(run.usersCount, 9)} users`,
-    table: [['Figure', 'Both brokers'], ...Object.entries(figures).map(([title, value]) => [title, figure(value)])],
   };
 }

@@ -2,7 +2,7 @@ import { Client } from '@daybook/client';
 import { pause, until } from '../../chaos/processes.ts';
 import type { Connection } from '../drivers/driver.ts';
 import { driverOf, fill, flood, throughput, waitMaxMs } from '../load.ts';
-import { alternate, compareThroughput, type Report, type Run, type Workload } from '../section.ts';
+import { compareThroughput, type Report, type Run, type Workload } from '../section.ts';
 
 function publish(producers: number, inFlight: number): Workload {
   return async ({ server, topic, seconds }) => {
@@ -50,10 +50,6 @@ function consume(partitions: number, { usesLibrary = false } = {}): Workload {
 
 export async function shapes(run: Run): Promise<Report> {
   const servers = await run.servers('daybook', 'baseline', 'cluster', 'pulsar', 'nats', 'nats-unsynced', 'bare-synced', 'bare-cluster', 'bare');
-  // Warms up the compilers.
-  await alternate({ ...run, turns: 1 }, servers, (turn) =>
-    consume(0)(turn.server.name === 'Pulsar' ? { ...turn, seconds: run.javaWarmUpSeconds } : turn),
-  );
   return compareThroughput(run, servers, {
     '1 producer, 1,000 in flight': publish(1, 1000),
     '100 producers, 10 each': publish(100, 10),

@@ -71,7 +71,12 @@ export async function topics(run: Run): Promise<Report> {
       : startPulsarCluster(['webSocketServiceEnabled=true', ...run.settings.pulsar]));
     try {
       await until('the default namespace', 60_000, () => pause(100).then(() => respondsOk(`${service.httpUrl}/admin/v2/namespaces/public/default`)));
-      for (const work of Object.values(lifeOfTopics(service, count, 'warm'))) await work();
+      await run.warmUps.warm(service, async () => {
+        const warmUpCount = Math.ceil(count / 10);
+        const cpuMs = service.cpuMs();
+        for (const work of Object.values(lifeOfTopics(service, warmUpCount, 'warm'))) await work();
+        return (service.cpuMs() - cpuMs) / warmUpCount;
+      });
       for (const [name, work] of Object.entries(lifeOfTopics(service, count, 'topic'))) {
         const { cpuMs, requests } = await costOf(service, work);
         const row = rows.get(name) ?? { cpuMs: [], requests: [] };
@@ -88,7 +93,7 @@ export async function topics(run: Run): Promise<Report> {
   ];
   for (const [name, { cpuMs, requests }] of rows)
     table.push([name, 'Server CPU, ms', ...cells(cpuMs)], ['', 'ZooKeeper requests', ...cells(requests)]);
-  return { caption: `One turn of ${figure(count)} topics, after a warm-up of as many`, table };
+  return { caption: `One turn of ${figure(count)} topics ${run.warmUps.text}`, table };
 }
 
 /** A standalone whose topics are all loaded, and have a subscription each. */

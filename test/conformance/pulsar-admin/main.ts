@@ -1,6 +1,6 @@
 import { parseArgs } from 'node:util';
-import { pulsarHome } from '../../bench/servers.ts';
 import { DaybookProcess, temporaryFolder, until } from '../../chaos/processes.ts';
+import { referencePulsarHome } from '../../cluster/pulsar-home.ts';
 import { acceptedDifferences, accepts, type Difference, differencesOf, withoutChance } from './differences.ts';
 import { type Answer, commands, filled, prepare, record, recordedAnswers } from './fixture.ts';
 import { startRecorder } from './recorder.ts';
@@ -13,7 +13,7 @@ import { runShell } from './shell.ts';
  *   --record URL     asks a new Pulsar standalone instead, and writes its answers into the fixture
  */
 const { values } = parseArgs({ options: { pulsar: { type: 'string' }, record: { type: 'string' } } });
-const installation = values.pulsar ?? pulsarHome();
+const installation = values.pulsar ?? referencePulsarHome();
 
 async function recordPulsar(installation: string, base: string): Promise<void> {
   const ledger = await prepare(base);

@@ -2,4 +2,3 @@ export { AppendSession } from '../server/append-session.ts';
 export { entryOf } from './batches.ts';
 export { runBookieLife } from './bookie-life.ts';
 export { runGarbageLife } from './garbage-life.ts';
-export { entriesPerRun, makeSparseLogs, sparsePayloadBytes } from './sparse-logs.ts';
