@@ -1,38 +1,36 @@
 // Level: integration, own-process
 
-import { Client, type ClientOptions, type ConnectionEvent, type Reader } from '@daybook/client';
+import type { ClientOptions, ConnectionEvent, Reader } from '@daybook/client';
 import t, { type Test } from 'tap';
-import { ModelBroker } from './model-broker.ts';
-import { NetworkModel } from './network-model.ts';
+import { SimulatedPage } from './simulated-page.ts';
 
 const minuteMs = 60_000;
 const nothingLeft = { timers: 0, sockets: 0, listeners: 0 };
 const never = () => new Promise<string>(() => {});
 
-function worldOf(seed: number) {
-  let broker: ModelBroker;
-  const model = new NetworkModel(seed, (made) => {
-    broker = new ModelBroker(made);
-    return broker;
-  });
+t.setTimeout(300_000);
+
+function worldOf(page: SimulatedPage) {
   const events: ConnectionEvent[] = [];
   /** `faults` replace the next calls of the token function. */
   const user = { name: 'ann', keys: ['a'], callsCount: 0, faults: [] as (() => string | Promise<string>)[] };
   const token = () => {
     user.callsCount++;
-    return user.faults.shift()?.() ?? broker.token(user.name, user.keys);
+    return user.faults.shift()?.() ?? page.token(user.name, user.keys);
   };
-  const clientOf = (more: Partial<ClientOptions> = {}) =>
-    new Client({ url: 'http://broker', WebSocket: model.WebSocket, token, onConnection: (event) => events.push(event), ...more });
+  const clientOf = (more: Partial<ClientOptions> = {}) => page.client({ token, onConnection: (event) => events.push(event), ...more });
   const count = (wanted: string) => events.filter(({ kind }) => kind === wanted).length;
-  return { model, broker, user, events, clientOf, count };
+  return { page, user, events, clientOf, count };
 }
 
-/** The test's own assertions run after the globals are restored. */
+async function played<T>(seed: number, play: (world: ReturnType<typeof worldOf>) => Promise<T>): Promise<T> {
+  const page = await SimulatedPage.open(seed);
+  return play(worldOf(page)).finally(() => page.close());
+}
+
 function scenario(name: string, play: (world: ReturnType<typeof worldOf>) => Promise<unknown>, expected: unknown): void {
   t.test(name, async (t: Test) => {
-    const world = worldOf(1);
-    t.same(await play(world).finally(() => world.model.restore()), expected);
+    t.same(await played(1, play), expected);
   });
 }
 
@@ -44,19 +42,19 @@ function collect(reader: Reader): string[] {
   return texts;
 }
 
-const tokenFaults = (broker: ModelBroker) => ({
+const tokenFaults = (page: SimulatedPage) => ({
   throws: () => Promise.reject(new Error('offline')),
   hangs: never,
   'returns a page': () => '<html>\n502</html>',
   'returns a line': () => 'Bad Gateway',
-  'returns an expired token': () => broker.token('ann', ['a'], -1),
+  'returns an expired token': () => page.token('ann', ['a'], -1),
 });
 
 for (const fault of Object.keys(tokenFaults(undefined)))
   scenario(
     `a token function that ${fault}, at the first connection, a renewal and a reconnect → only the cut is a loss`,
-    async ({ model, broker, user, clientOf, count }) => {
-      const fail = () => user.faults.push(tokenFaults(broker)[fault]);
+    async ({ page, user, clientOf, count }) => {
+      const fail = () => user.faults.push(tokenFaults(page)[fault]);
       fail();
       const reader = clientOf().reader('t');
       let isAttached = false;
@@ -64,13 +62,13 @@ for (const fault of Object.keys(tokenFaults(undefined)))
         isAttached = true;
       });
       const texts = collect(reader);
-      await model.run(15_000);
+      await page.run(15_000);
       fail();
-      await model.run(20 * minuteMs);
+      await page.run(20 * minuteMs);
       fail();
-      model.cut();
-      broker.publish('a', 'x');
-      await model.run(15_000);
+      page.cut();
+      page.publish('a', 'x');
+      await page.run(15_000);
       return { isAttached, texts, losses: count('lost'), unused: user.faults.length };
     },
     { isAttached: true, texts: ['x'], losses: 1, unused: 0 },
@@ -78,9 +76,9 @@ for (const fault of Object.keys(tokenFaults(undefined)))
 
 scenario(
   'a token function that always takes 25 s → connects',
-  async ({ model, broker, clientOf, count }) => {
-    clientOf({ token: () => new Promise((resolve) => model.after(25_000, () => resolve(broker.token('ann', [])))) }).reader('t');
-    await model.run(2 * minuteMs);
+  async ({ page, clientOf, count }) => {
+    clientOf({ token: () => new Promise((resolve) => page.after(25_000, () => resolve(page.token('ann', ['a'])))) }).reader('t');
+    await page.run(2 * minuteMs);
     return count('connected');
   },
   1,
@@ -89,10 +87,10 @@ scenario(
 for (const clockErrorMs of [-3 * 60 * minuteMs, -4 * minuteMs, 14.99 * minuteMs, 3 * 60 * minuteMs])
   scenario(
     `a device clock that is off by ${clockErrorMs} ms → a renewal every 12 minutes, and no loss`,
-    async ({ model, user, clientOf, count }) => {
-      model.clockErrorMs = clockErrorMs;
+    async ({ page, user, clientOf, count }) => {
+      page.setClockError(clockErrorMs);
       clientOf().reader('t');
-      await model.run(40 * minuteMs);
+      await page.run(40 * minuteMs);
       return [user.callsCount, count('lost')];
     },
     [4, 0],
@@ -100,10 +98,10 @@ for (const clockErrorMs of [-3 * 60 * minuteMs, -4 * minuteMs, 14.99 * minuteMs,
 
 scenario(
   'a broker that does not tell its time → renewals by the device clock',
-  async ({ model, broker, user, clientOf, count }) => {
-    broker.isPreviousRelease = true;
+  async ({ page, user, clientOf, count }) => {
+    page.hidesBrokerTime = true;
     clientOf().reader('t');
-    await model.run(40 * minuteMs);
+    await page.run(40 * minuteMs);
     return [user.callsCount, count('lost')];
   },
   [4, 0],
@@ -111,16 +109,16 @@ scenario(
 
 scenario(
   'a freeze at any moment around a ping, and a hidden tab → no loss',
-  async ({ model, clientOf, count }) => {
-    model.latencyMs = 400;
+  async ({ page, clientOf, count }) => {
+    page.link.latencyMs = 400;
     clientOf().reader('t');
     for (let afterMs = 9_000; afterMs < 16_000; afterMs += 100) {
-      await model.run(afterMs);
-      model.freeze(20_000);
-      await model.run(20_000);
+      await page.run(afterMs);
+      page.freeze(20_000);
+      await page.run(20_000);
     }
-    model.isHidden = true;
-    await model.run(60 * minuteMs);
+    page.device.isHidden = true;
+    await page.run(60 * minuteMs);
     return count('lost');
   },
   0,
@@ -128,35 +126,35 @@ scenario(
 
 scenario(
   'a network that falls silent → noticed within 15 s, or 5 s after the page hears of a change; one that is back → used at once',
-  async ({ model, clientOf, count }) => {
+  async ({ page, clientOf, count }) => {
     clientOf().reader('t');
     const silence = async (event?: string) => {
-      await model.run(6 * minuteMs);
+      await page.run(6 * minuteMs);
       const before = count('lost');
-      model.silence();
-      if (event !== undefined) model.tellPage(event);
-      return await model.run(minuteMs, () => count('lost') > before);
+      page.silence();
+      if (event !== undefined) page.tell(event);
+      return await page.run(minuteMs, () => count('lost') > before);
     };
     const noticed = [(await silence()) <= 15_000, (await silence('online')) <= 5_000, (await silence('visibilitychange')) <= 5_000];
-    model.reach = 'refusing';
-    await model.run(10 * minuteMs);
+    page.link.reach = 'refusing';
+    await page.run(10 * minuteMs);
     const failures = count('failed');
-    await model.run(minuteMs, () => count('failed') > failures);
-    model.reach = 'up';
-    model.tellPage('online');
-    return [...noticed, (await model.run(minuteMs, () => count('connected') === 4)) < 100];
+    await page.run(minuteMs, () => count('failed') > failures);
+    page.link.reach = 'up';
+    page.tell('online');
+    return [...noticed, (await page.run(minuteMs, () => count('connected') === 4)) < 100];
   },
   [true, true, true, true],
 );
 
 scenario(
   'a link so slow that a handshake takes 7 s, and a message that takes 40 s each way with no sign of life → it gets through',
-  async ({ model, clientOf }) => {
-    Object.assign(model, { latencyMs: 3_500, bytesPerSecond: 10_000 });
+  async ({ page, clientOf }) => {
+    Object.assign(page.link, { latencyMs: 3_500, bytesPerSecond: 10_000 });
     const client = clientOf({ connectTimeoutMs: minuteMs, timeoutMs: 10 * minuteMs });
     const texts = collect(client.reader('t', { startAfter: 'earliest' }));
     void client.producer('t').send('x'.repeat(400_000), { key: 'a' });
-    await model.run(10 * minuteMs);
+    await page.run(10 * minuteMs);
     return texts.map(({ length }) => length);
   },
   [400_000],
@@ -164,14 +162,15 @@ scenario(
 
 scenario(
   'a channel opens behind a download of 30 s → it waits, and nothing fails',
-  async ({ model, broker, clientOf, count }) => {
-    model.bytesPerSecond = 50_000;
-    for (let i = 0; i < 150; i++) broker.publish('a', 'x'.repeat(10_000));
+  async ({ page, clientOf, count }) => {
+    page.link.bytesPerSecond = 50_000;
+    for (let i = 0; i < 150; i++) page.publish('a', 'x'.repeat(10_000));
+    await page.run(1000);
     const client = clientOf();
     client.reader('t', { startAfter: 'earliest' });
-    await model.run(1000);
+    await page.run(1000);
     client.producer('t');
-    await model.run(minuteMs);
+    await page.run(minuteMs);
     return [count('connected'), count('failed'), count('lost')];
   },
   [2, 0, 0],
@@ -179,20 +178,20 @@ scenario(
 
 scenario(
   '60 handles → one token request and one exchange, at the start and after an outage',
-  async ({ model, broker, user, clientOf, count }) => {
+  async ({ page, user, clientOf, count }) => {
     const client = clientOf();
     for (let i = 0; i < 60; i++) client[i % 2 === 0 ? 'reader' : 'producer'](`t${i}`);
     const opensOf = () => {
-      const times = broker.opensAtMs.splice(0);
-      return [times.length, times.at(-1) - times[0] < model.latencyMs, user.callsCount, model.sockets.size];
+      const times = page.opensAtMs.splice(0);
+      return [times.length, times.at(-1) - times[0] < page.link.latencyMs, user.callsCount, page.device.leftovers.sockets];
     };
-    await model.run(5000);
+    await page.run(5000);
     const first = opensOf();
-    model.reach = 'refusing';
-    model.cut();
-    await model.run(5000);
-    model.reach = 'up';
-    await model.run(2200);
+    page.link.reach = 'refusing';
+    page.cut();
+    await page.run(5000);
+    page.link.reach = 'up';
+    await page.run(2200);
     return [first, opensOf(), count('connected')];
   },
   [[60, true, 1, 1], [60, true, 2, 1], 120],
@@ -201,78 +200,75 @@ scenario(
 for (const outageMs of [0, 3_000, 30_000])
   scenario(
     `all clients lose their broker for ${outageMs} ms → they return spread out, within 2.2 s`,
-    async ({ model, broker, clientOf, count }) => {
-      broker.spreadMs = 1000;
+    async ({ page, clientOf, count }) => {
+      page.spreadMs = 1000;
       for (let i = 0; i < 100; i++) clientOf().reader('t');
-      await model.run(2000);
-      broker.opensAtMs.length = 0;
-      model.reach = 'refusing';
-      model.cut();
-      await model.run(outageMs);
-      model.reach = 'up';
-      await model.run(2200);
-      const times = broker.opensAtMs;
-      return [count('connected'), times.every((atMs, at) => at < 25 || atMs - times[at - 25] > 100)];
+      await page.run(2000);
+      page.opensAtMs.length = 0;
+      page.link.reach = 'refusing';
+      page.cut();
+      await page.run(outageMs);
+      page.link.reach = 'up';
+      await page.run(2200);
+      const times = page.opensAtMs;
+      return [count('connected'), times.length, times.every((atMs, at) => at < 25 || atMs - times[at - 25] > 100)];
     },
-    [200, true],
+    [200, 100, true],
   );
 
 t.test('a handle is closed at any moment while it connects → no event afterwards, and nothing is left', async (t) => {
   for (const reach of ['up', 'refusing', 'swallowing'] as const)
     for (const afterMs of [0, 5, 15, 35, 55, 75, 95, 200, 6000]) {
-      const { model, broker, events, clientOf } = worldOf(afterMs);
-      model.reach = reach;
-      const client = clientOf({ token: () => new Promise((resolve) => model.after(10, () => resolve(broker.token('ann', [])))) });
-      const handles = [client.reader('t'), client.producer('t'), client.tableView('t')];
-      if (afterMs > 0) await model.run(afterMs);
-      let closedCount = 0;
-      for (const handle of handles) void handle.close().then(() => closedCount++);
-      await model.run(0);
-      events.length = 0;
-      await model.run(100);
-      model.restore();
-      t.same([closedCount, events, model.leftovers], [3, [], nothingLeft], `${reach}, after ${afterMs} ms`);
+      const outcome = await played(afterMs, async ({ page, events, clientOf }) => {
+        page.link.reach = reach;
+        const client = clientOf({ token: () => new Promise((resolve) => page.after(10, () => resolve(page.token('ann', ['a'])))) });
+        const handles = [client.reader('t'), client.producer('t'), client.tableView('t')];
+        if (afterMs > 0) await page.run(afterMs);
+        let closedCount = 0;
+        for (const handle of handles) void handle.close().then(() => closedCount++);
+        await page.run(0);
+        events.length = 0;
+        await page.run(100);
+        return [closedCount, events, page.device.leftovers];
+      });
+      t.same(outcome, [3, [], nothingLeft], `${reach}, after ${afterMs} ms`);
     }
 });
 
 scenario(
   'a listener that always throws → the errors are logged, and the reader goes on',
-  async ({ model, broker, clientOf }) => {
-    const logged = [];
-    const { error } = console;
-    console.error = (_, thrown) => logged.push(thrown.message);
+  async ({ page, clientOf }) => {
     const onConnection = ({ kind }) => {
       throw new Error(kind);
     };
     const texts = collect(clientOf({ onConnection }).reader('t'));
-    await model.run(2000);
-    model.cut();
-    broker.publish('a', 'x');
-    await model.run(2000);
-    console.error = error;
-    return [texts, logged];
+    await page.run(2000);
+    page.cut();
+    page.publish('a', 'x');
+    await page.run(2000);
+    return [texts, page.device.loggedErrors.map(([, thrown]) => thrown.message)];
   },
   [['x'], ['connected', 'lost', 'connected']],
 );
 
 scenario(
   "a table view's rights or user change, at a renewal or while it is offline → the rows of the new token, and never another user's",
-  async ({ model, broker, user, clientOf }) => {
-    for (const key of ['a', 'b', 'c']) broker.publish(key, '1');
+  async ({ page, user, clientOf }) => {
+    for (const key of ['a', 'b', 'c']) page.publish(key, '1');
     const table = clientOf().tableView('t');
     const seen: string[] = [];
     const look = async (afterMs: number, isDone?: () => boolean) => {
-      await model.run(afterMs, isDone);
+      await page.run(afterMs, isDone);
       seen.push([...table.keys()].sort().join(''));
     };
     await look(2000);
     user.keys = ['b', 'c'];
     await look(13 * minuteMs);
     user.keys = ['a', 'c'];
-    model.cut();
+    page.cut();
     await look(2000);
     Object.assign(user, { name: 'bob', keys: ['b'] });
-    await look(13 * minuteMs, () => broker.opensAtMs.length === 4);
+    await look(13 * minuteMs, () => page.opensAtMs.length === 4);
     await look(2000);
     return seen;
   },
@@ -281,7 +277,7 @@ scenario(
 
 scenario(
   "the user changes while a send is unconfirmed → it fails, and is not stored in the next user's name",
-  async ({ model, user, clientOf }) => {
+  async ({ page, user, clientOf }) => {
     const producer = clientOf().producer('t');
     const outcomes: string[] = [];
     const send = (text: string) =>
@@ -289,13 +285,13 @@ scenario(
         () => outcomes.push(`${text}: stored`),
         ({ code }) => outcomes.push(`${text}: ${code}`),
       );
-    await model.run(2000);
-    model.cut();
+    await page.run(2000);
+    page.cut();
     user.name = 'bob';
     void send('of ann');
-    await model.run(5000);
+    await page.run(5000);
     void send('of bob');
-    await model.run(2000);
+    await page.run(2000);
     return outcomes;
   },
   ['of ann: CLOSED', 'of bob: stored'],
@@ -303,14 +299,14 @@ scenario(
 
 scenario(
   "a reader's user changes → it is reset, and gets the earlier messages of the new user",
-  async ({ model, broker, user, clientOf, count }) => {
-    broker.publish('b', 'of bob');
-    broker.publish('a', 'of ann');
+  async ({ page, user, clientOf, count }) => {
+    page.publish('b', 'of bob');
+    page.publish('a', 'of ann');
     const texts = collect(clientOf().reader('t', { startAfter: 'earliest' }));
-    await model.run(2000);
+    await page.run(2000);
     Object.assign(user, { name: 'bob', keys: ['b'] });
-    model.cut();
-    await model.run(5000);
+    page.cut();
+    await page.run(5000);
     return [texts, count('reset')];
   },
   [['of ann', 'of bob'], 1],
@@ -319,43 +315,49 @@ scenario(
 t.test('random faults → every message once and in order, a right table, and nothing left after the close', async (t) => {
   const firstSeed = 100 * Number(process.env.TEST_SEED ?? 1);
   for (let seed = firstSeed; seed < firstSeed + Number(process.env.SEEDS ?? 20); seed++) {
-    const { model, broker, user, clientOf, count } = worldOf(seed);
-    const pick = <T>(choices: readonly T[]): T => choices[model.random.u32() % choices.length];
-    broker.isPreviousRelease = seed % 4 === 0;
-    const client = clientOf({ isMultiplexed: seed % 5 > 0, connectTimeoutMs: Number.POSITIVE_INFINITY, timeoutMs: 1000 * minuteMs });
-    const texts = collect(client.reader('t', { startAfter: 'earliest' }));
-    const producer = client.producer('t');
-    const table = client.tableView('t');
-    const faults = [
-      () => model.cut(),
-      () => model.silence(),
-      () => model.freeze(pick([100, 10_000, 20 * minuteMs])),
-      () => model.tellPage('online'),
-      () => Object.assign(model, { reach: pick(['up', 'up', 'refusing', 'swallowing']) }),
-      () => Object.assign(model, { isHidden: !model.isHidden }),
-      () => Object.assign(model, { clockErrorMs: pick([0, -60, 60]) * minuteMs }),
-      () => Object.assign(model, { latencyMs: pick([1, 100, 3000]), bytesPerSecond: pick([2000, 1e6]) }),
-      () => user.faults.push(pick(Object.values(tokenFaults(broker)))),
-      () => Object.assign(user, { keys: ['a', pick(['b', 'c', 'd'])] }),
-      () => broker.publish(pick(['b', 'c', 'd']), pick(['', `${broker.log.length}`])),
-      () => client.reader('t').close(),
-    ];
-    const sent: string[] = [];
-    let storedCount = 0;
-    for (let step = 0; step < 60; step++) {
-      pick(faults)();
-      sent.push(`"${step}${' '.repeat(pick([0, 20_000]))}"`);
-      void producer.send(sent[step], { key: 'a' }).then(() => storedCount++);
-      await model.run(pick([0, 10, 150, 4000, 30_000]));
-    }
-    Object.assign(model, { reach: 'up', isHidden: false, latencyMs: 20, bytesPerSecond: 1e6 });
-    await model.run(45 * minuteMs);
-    const newest = new Map(broker.log.filter(({ key }) => user.keys.includes(key)).map(({ key, text }) => [key, text]));
-    const rows = [...newest].filter(([, text]) => text !== '').map(([key, text]) => [key, JSON.parse(text)]);
-    const seen = { texts: texts.filter((text) => text.startsWith('"')), storedCount, rows: [...table].sort(), ends: count('ended') };
-    void client.close();
-    await model.run(5000);
-    model.restore();
-    t.same([seen, model.leftovers], [{ texts: sent, storedCount: 60, rows: rows.sort(), ends: 0 }, nothingLeft], `seed ${seed}`);
+    const [outcome, expected] = await played(seed, async ({ page, user, clientOf, count }) => {
+      const pick = <T>(choices: readonly T[]): T => choices[page.random.u32() % choices.length];
+      page.hidesBrokerTime = seed % 4 === 0;
+      const client = clientOf({ isMultiplexed: seed % 5 > 0, connectTimeoutMs: Number.POSITIVE_INFINITY, timeoutMs: 1000 * minuteMs });
+      const texts = collect(client.reader('t', { startAfter: 'earliest' }));
+      const producer = client.producer('t');
+      const table = client.tableView('t');
+      const faults = [
+        () => page.cut(),
+        () => page.silence(),
+        () => page.freeze(pick([100, 10_000, 20 * minuteMs])),
+        () => page.tell('online'),
+        () => Object.assign(page.link, { reach: pick(['up', 'up', 'refusing', 'swallowing']) }),
+        () => Object.assign(page.device, { isHidden: !page.device.isHidden }),
+        () => page.setClockError(pick([0, -60, 60]) * minuteMs),
+        () => Object.assign(page.link, { latencyMs: pick([1, 100, 3000]), bytesPerSecond: pick([2000, 1e6]) }),
+        () => user.faults.push(pick(Object.values(tokenFaults(page)))),
+        () => Object.assign(user, { keys: ['a', pick(['b', 'c', 'd'])] }),
+        () => page.publish(pick(['b', 'c', 'd']), pick(['', `${page.published.length}`])),
+        () => client.reader('t').close(),
+      ];
+      const sent: string[] = [];
+      let storedCount = 0;
+      for (let step = 0; step < 60; step++) {
+        pick(faults)();
+        sent.push(`"${step}${' '.repeat(pick([0, 20_000]))}"`);
+        void producer.send(sent[step], { key: 'a' }).then(() => storedCount++);
+        await page.run(pick([0, 10, 150, 4000, 30_000]));
+      }
+      page.device.isHidden = false;
+      Object.assign(page.link, { reach: 'up', latencyMs: 20, bytesPerSecond: 1e6 });
+      await page.run(45 * minuteMs);
+      const newest = new Map(page.published.filter(({ key }) => user.keys.includes(key)).map(({ key, text }) => [key, text]));
+      newest.set('a', sent.at(-1));
+      const rows = [...newest].filter(([, text]) => text !== '').map(([key, text]) => [key, JSON.parse(text)]);
+      const seen = { texts: texts.filter((text) => text.startsWith('"')), storedCount, rows: [...table].sort(), ends: count('ended') };
+      void client.close();
+      await page.run(5000);
+      return [
+        [seen, page.device.leftovers],
+        [{ texts: sent, storedCount: 60, rows: rows.sort(), ends: 0 }, nothingLeft],
+      ];
+    });
+    t.same(outcome, expected, `seed ${seed}`);
   }
 });

@@ -7,11 +7,19 @@ import type { Timer } from '@daybook/runtime';
 import { SimClock, type SimRandom } from '@daybook/runtime/sim';
 import { WebSocket } from 'ws';
 import { loadClient } from './load-client.ts';
-import type { Host, Network, SimSocket } from './network.ts';
+import type { Host, Link, Network, SimSocket } from './network.ts';
 import { withTopicDomain } from './topic-domain.ts';
 
 /** The library `ws` would otherwise end a socket by a real timer. */
 const neverMs = 2 ** 31 - 1;
+
+/** Chrome runs the timers of a hidden tab once a minute. */
+const hiddenTickMs = 60_000;
+
+interface PageTask {
+  readonly run: () => void;
+  readonly isTimer: boolean;
+}
 
 /** One run of a program that uses Daybook: a Node.js process or a browser tab, with a client library of its own. */
 export class Device implements Host {
@@ -24,13 +32,22 @@ export class Device implements Host {
   readonly died: Promise<void>;
   /** The topics that its clients name with `topic://`. */
   topicDomainNames: readonly string[] = [];
+  link: Link | undefined;
+  /** It delays the timers that become due from now on. */
+  isHidden: boolean = false;
+  /** The arguments of each call of `console.error`. */
+  readonly loggedErrors: unknown[][] = [];
+  /** A browser's class; undefined in Node.js. */
+  readonly WebSocket: (new (url: string, protocols: string[]) => WebSocket) | undefined;
   readonly #network: Network;
   readonly #urls: readonly string[];
   readonly #random: SimRandom;
   readonly #page: EventTarget = new EventTarget();
   readonly #webSockets: WebSocket[] = [];
   /** What waits for a frozen page. */
-  #held: (() => void)[] | undefined;
+  #held: PageTask[] | undefined;
+  readonly #timers: Set<object> = new Set();
+  #listenersCount: number = 0;
   #die: () => void = () => {};
   #sleptMs: number = 0;
   #asleepSinceMs: number | undefined;
@@ -46,11 +63,19 @@ export class Device implements Host {
     this.died = new Promise((resolve) => {
       this.#die = resolve;
     });
-    this.library = loadClient({ ...this.#timeGlobals(), ...this.#randomGlobals(), ...this.#networkGlobals(isBrowser) });
+    const networkGlobals = this.#networkGlobals(isBrowser);
+    this.WebSocket = networkGlobals.WebSocket;
+    this.library = loadClient({ ...this.#timeGlobals(), ...this.#randomGlobals(), ...networkGlobals });
   }
 
   get isAlive(): boolean {
     return this.clock.state !== 'stopped';
+  }
+
+  /** What its program still holds. */
+  get leftovers(): { timers: number; sockets: number; listeners: number } {
+    const sockets = this.#webSockets.filter(({ readyState }) => readyState < WebSocket.CLOSING).length;
+    return { timers: this.#timers.size, sockets, listeners: this.#listenersCount };
   }
 
   /** A client that knows all brokers. */
@@ -62,6 +87,14 @@ export class Device implements Host {
 
   connect(address: string, port: number): SimSocket {
     return this.#network.connect(this, address, port);
+  }
+
+  /** A socket without the client library. */
+  webSocket(url: string, token: string): WebSocket {
+    const options = { createConnection: this.#connectFor, closeTimeout: neverMs, perMessageDeflate: false };
+    const socket = new WebSocket(url, { ...options, headers: { authorization: `Bearer ${token}` } });
+    this.#webSockets.push(socket);
+    return socket;
   }
 
   /** Resolves with the head of the response. */
@@ -110,13 +143,17 @@ export class Device implements Host {
     for (const socket of this.#webSockets) socket.close(1001);
   }
 
-  /** A page in the back/forward cache runs no script until the result is called. The browser still answers the pings of its sockets. */
-  freeze(): () => void {
+  /**
+   * A page in the back/forward cache runs no script until the result is called. The browser still answers the pings of its sockets.
+   * With `timersFirst`, the page's timers then run before it hears what has arrived.
+   */
+  freeze({ timersFirst = false }: { timersFirst?: boolean } = {}): () => void {
     this.#held ??= [];
     return () => {
       const held = this.#held ?? [];
       this.#held = undefined;
-      for (const task of held) this.clock.endOfTurn(task);
+      if (timersFirst) held.sort((a, b) => Number(b.isTimer) - Number(a.isTimer));
+      for (const { run } of held) this.clock.endOfTurn(run);
     };
   }
 
@@ -130,20 +167,26 @@ export class Device implements Host {
 
   readonly #connectFor = ({ host, port }: { host?: unknown; port?: unknown }): never => this.connect(String(host), Number(port)) as never;
 
-  readonly #inPage = (task: () => void): void => {
-    if (this.#held === undefined) task();
-    else this.#held.push(task);
+  readonly #inPage = (run: () => void, isTimer: boolean = false): void => {
+    if (this.#held === undefined) run();
+    else this.#held.push({ run, isTimer });
   };
 
   #setTimeout(task: () => void, delayMs: number): Pick<Timer, 'cancel'> {
-    let isCancelled = false;
-    const timer = this.clock.after(Math.max(1, delayMs), () => this.#inPage(() => isCancelled || task()));
-    return {
-      cancel(): void {
-        isCancelled = true;
+    const { clock } = this;
+    const run = (): void => this.#inPage(() => this.#timers.delete(handle) && task(), true);
+    let timer = clock.after(Math.max(1, delayMs), () => {
+      if (this.isHidden) timer = clock.after(Math.ceil(clock.monoMs() / hiddenTickMs) * hiddenTickMs - clock.monoMs(), run);
+      else run();
+    });
+    const handle = {
+      cancel: (): void => {
+        this.#timers.delete(handle);
         timer.cancel();
       },
     };
+    this.#timers.add(handle);
+    return handle;
   }
 
   #timeGlobals(): object {
@@ -163,7 +206,7 @@ export class Device implements Host {
       setImmediate: (task: () => void): void => clock.endOfTurn(task),
       performance: { now: (): number => (this.#asleepSinceMs ?? clock.monoMs()) - this.#sleptMs },
       Date: DeviceDate,
-      console: { error: (): void => {} },
+      console: { error: (...values: unknown[]): number => this.loggedErrors.push(values) },
     };
   }
 
@@ -178,7 +221,7 @@ export class Device implements Host {
     return { Math: deviceMath, crypto: { getRandomValues, randomUUID, subtle: crypto.subtle } };
   }
 
-  #networkGlobals(isBrowser: boolean): object {
+  #networkGlobals(isBrowser: boolean): { readonly WebSocket?: Device['WebSocket']; readonly [name: string]: unknown } {
     const simulated = { createConnection: this.#connectFor, closeTimeout: neverMs, perMessageDeflate: false };
     const webSockets = this.#webSockets;
     const inPage = this.#inPage;
@@ -206,8 +249,14 @@ export class Device implements Host {
     return {
       fetch: this.fetch,
       WebSocket: PageWebSocket,
-      addEventListener: page.addEventListener.bind(page),
-      removeEventListener: page.removeEventListener.bind(page),
+      addEventListener: (...args: Parameters<EventTarget['addEventListener']>): void => {
+        this.#listenersCount++;
+        page.addEventListener(...args);
+      },
+      removeEventListener: (...args: Parameters<EventTarget['removeEventListener']>): void => {
+        this.#listenersCount--;
+        page.removeEventListener(...args);
+      },
     };
   }
 }

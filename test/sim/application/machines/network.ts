@@ -3,10 +3,24 @@ import { Duplex } from 'node:stream';
 import type { Timer } from '@daybook/runtime';
 import type { EventQueue, SimClock, SimRandom } from '@daybook/runtime/sim';
 
+/** A link delivers a large write in pieces of this size. */
+const packetBytes = 8192;
+
+/** A host's own way into the network. It takes any write at once, so a sender sees no back-pressure. */
+export interface Link {
+  latencyMs: number;
+  /** For each connection and direction. */
+  bytesPerSecond: number;
+  /** What happens to the host's new connections. */
+  reach: 'up' | 'refusing' | 'swallowing';
+}
+
 /** One run of a broker or a device. */
 export interface Host {
   readonly address: string;
   readonly clock: SimClock;
+  /** Without one, its connections have the network's random latency and unlimited bandwidth. */
+  readonly link?: Link | undefined;
 }
 
 /** One end of a TCP connection, with as much of `net.Socket` as servers and clients use. */
@@ -26,6 +40,7 @@ export class SimSocket extends Duplex {
   #idleMs: number = 0;
   #idleTimer: Timer | undefined;
   #hasSentEnd: boolean = false;
+  #isCut: boolean = false;
 
   constructor(network: Network, host: Host, localPort: number, remote: { address: string; port: number }, allowHalfOpen: boolean) {
     super({ allowHalfOpen });
@@ -40,13 +55,23 @@ export class SimSocket extends Duplex {
     return this.host.address;
   }
 
+  get #link(): Link | undefined {
+    return this.host.link ?? this.peer?.host.link;
+  }
+
   override _read(): void {}
 
   override _writev(parts: { chunk: Buffer }[], done: () => void): void {
     const bytes = Buffer.concat(parts.map(({ chunk }) => chunk));
     this.bytesWritten += bytes.length;
     this.#restartIdleTimer();
-    this.#send((peer) => peer.#received(bytes));
+    const stepBytes = this.#link === undefined ? bytes.length : packetBytes;
+    let at = 0;
+    do {
+      const packet = bytes.subarray(at, at + stepBytes);
+      this.#send((peer) => peer.#received(packet), { bytesCount: packet.length });
+      at += stepBytes;
+    } while (at < bytes.length);
     done();
   }
 
@@ -74,10 +99,16 @@ export class SimSocket extends Duplex {
     if (this.peer !== undefined) this.peer.isMuted = true;
   }
 
+  /** Loses what is under way in both directions, and whatever is sent from now on. */
+  cut(): void {
+    this.mute();
+    for (const end of [this, this.peer]) if (end !== undefined) end.#isCut = true;
+  }
+
   /** Its process has been killed, so the kernel resets the connection. */
   orphan(): void {
     this.#network.sockets.delete(this);
-    this.#send((peer) => peer.#reset(), true);
+    this.#send((peer) => peer.#reset(), { isFromKernel: true });
   }
 
   setTimeout(idleMs: number, listener?: () => void): this {
@@ -117,12 +148,14 @@ export class SimSocket extends Duplex {
     this.#hasSentEnd = true;
   }
 
-  #send(arrive: (peer: SimSocket) => unknown, isFromKernel: boolean = false): void {
+  #send(arrive: (peer: SimSocket) => unknown, { isFromKernel = false, bytesCount = 0 }: { isFromKernel?: boolean; bytesCount?: number } = {}): void {
     const { peer } = this;
     if (peer === undefined || this.isMuted || (this.host.clock.state === 'stopped' && !isFromKernel)) return;
     const { nowMs } = this.#network.queue;
-    this.#arrivalMs = Math.max(this.#arrivalMs + 1e-6, nowMs + this.#network.latencyMs());
-    this.#network.deliver(peer, this.#arrivalMs - nowMs, () => arrive(peer));
+    const link = this.#link;
+    this.#arrivalMs = Math.max(this.#arrivalMs + 1e-6, nowMs + (link?.latencyMs ?? this.#network.latencyMs()));
+    if (link !== undefined) this.#arrivalMs += (bytesCount * 1000) / link.bytesPerSecond;
+    this.#network.deliver(peer, this.#arrivalMs - nowMs, () => this.#isCut || arrive(peer));
   }
 
   #received(bytes: Buffer): void {
@@ -191,9 +224,10 @@ export class Network {
     const server = this.#servers.get(`${address}:${port}`);
     const to = this.#hosts.get(address);
     this.sockets.add(socket);
-    if (server === undefined || to === undefined || from.clock.state === 'stopped') {
+    if (from.link?.reach === 'swallowing') return socket;
+    if (server === undefined || to === undefined || from.link?.reach === 'refusing' || from.clock.state === 'stopped') {
       const refusal = Object.assign(new Error(`connect ECONNREFUSED ${address}:${port}`), { code: 'ECONNREFUSED', syscall: 'connect' });
-      this.deliver(socket, this.latencyMs(), () => socket.destroy(refusal));
+      this.deliver(socket, from.link === undefined ? this.latencyMs() : 2 * from.link.latencyMs, () => socket.destroy(refusal));
       return socket;
     }
     const accepted = new SimSocket(this, to, port, local, (server as Server & { allowHalfOpen: boolean }).allowHalfOpen);

@@ -18,10 +18,16 @@ export class RealWork {
       isSettled = true;
     };
     promise.then(settle, settle);
+    await this.runUntil(() => isSettled, withinMs);
+    return isSettled;
+  }
+
+  /** Runs the queue until the condition holds, or no further event is due in this time. */
+  async runUntil(isDone: () => boolean, withinMs: number): Promise<void> {
     const untilMs = this.#queue.nowMs + withinMs;
     for (;;) {
-      await this.#queue.run({ until: () => isSettled || this.#running.length > 0, untilMs });
-      if (this.#running.length === 0) return isSettled;
+      await this.#queue.run({ until: () => isDone() || this.#running.length > 0, untilMs });
+      if (this.#running.length === 0) return;
       await Promise.allSettled(this.#running.splice(0));
     }
   }
