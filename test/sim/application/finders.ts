@@ -1,5 +1,5 @@
 import { program, step } from './known/fixed.ts';
-import type { Program, Step } from './program.ts';
+import type { Program, Shape, Step } from './program.ts';
 
 const sendOnce = (key: string, afterMs: number = 100): Step =>
   step('send-once', { device: 'server', variant: 'library', messages: [{ key, idempotencyKey: 'a' }] }, afterMs);
@@ -16,6 +16,8 @@ const worker = (name: string, settings: object, habits: string[]): Step => {
   const service = { subscription: 'billing', settings: { type: 'Shared', start: 'earliest', ...settings }, style: 'run', habits };
   return step('consume', { worker: name, service, concurrency: 2 });
 };
+const task = (kind: string, variant: string, shape: Shape = 'plain', changes: string[] = []): Program =>
+  program(shape, [step(kind, { variant, changes, policies: [] })]);
 
 /** For each defect, the check that finds it, and a program. Where the timing decides, there are several to try in turn. */
 export const finders: Readonly<Record<string, readonly [string, ...Program[]]>> = {
@@ -83,5 +85,29 @@ export const finders: Readonly<Record<string, readonly [string, ...Program[]]>> 
     ...[24, 23, 25, 22, 26, 21, 27].map((writesCount) =>
       program('scalable', [traffic('Exclusive', 300, 3), step('kill-broker-at-write', { writesCount }, 400)]),
     ),
+  ],
+  'offloaded messages lose their last byte': [
+    'stored-lost',
+    program('plain', [send, step('offload', { number: 0 }, 1000), step('unload', {}, 5000)]),
+  ],
+  'the record of a deleted object stays': [
+    'offload-leftover',
+    program('plain', [send, step('offload', { number: 0 }, 1000), step('truncate', {}, 5000)]),
+  ],
+  'the segments of a converted topic inherit no subscriptions': ['ttl-exact', task('limit-age', 'TTL of the topic', 'partitioned', ['convert'])],
+  'a conversion empties the old partitions': ['stored-lost', program('partitioned', [send, step('convert', { number: 0 }, 1000)])],
+  'a cleared backlog stays': ['subscription-stats', task('administer-subscriptions', 'Shared')],
+  'a subscription can be created twice': ['subscription-exists', task('administer-subscriptions', 'Shared')],
+  'a subscription can be deleted while it is in use': ['subscription-in-use', task('administer-subscriptions', 'Exclusive')],
+  'a reset by time goes to the end': ['reset-by-time', task('administer-subscriptions', 'Shared', 'scalable', ['split'])],
+  'subscriptions never expire': ['subscription-expiry', task('expire-subscription', 'Shared', 'partitioned')],
+  'subscriptions expire at once': ['subscription-expiry', task('expire-subscription', 'Shared', 'scalable')],
+  'a TTL is cut in half': ['ttl-exact', task('limit-age', 'TTL of the topic')],
+  'an age quota evicts nothing': ['age-quota-exact', task('limit-age', 'quota of the namespace')],
+  'a retention keeps nothing': ['retained-lost', task('retain', 'on the topic')],
+  "a tenant's quota does not free the current ledger": ['quota-frees-nothing', task('fill-tenant-quota', 'without a retention')],
+  'a compacted subscription skips the view': [
+    'compacted-subscription',
+    task('subscribe-compacted', 'after a TTL has passed', 'plain', ['trim', 'unload', 'trim']),
   ],
 };

@@ -9,13 +9,13 @@ const sequelPausesMs = [5, 50, 300];
 /** Each seed turns on its own few features and events, so that they meet often. With `only`, its features are among those. */
 export function programOf(seed: number, only?: readonly string[]): Program {
   const random = new SimRandom(seed).fork('program');
-  const integer = (min: number, max: number): number => Math.floor(random.between(min, max + 1));
-  const pick = <T>(choices: readonly T[]): T => choices[integer(0, choices.length - 1)] as T;
+  const { integer, pick } = choicesOf(random);
   const setUp = { seed, brokersCount: integer(2, 3), latencyMaxMs: pick([1, 5, 40]), shapes: { acme: pick(shapes), beta: pick(shapes) } };
   const some = (among: readonly StepKind[], count: number): StepKind[] => Array.from({ length: among.length && count }, () => pick(among));
   const usable = kinds.filter((kind) => kind.shapes?.includes(setUp.shapes.acme) !== false);
-  const features = usable.filter(({ role, name }) => (only === undefined ? role === 'feature' : only.includes(name)));
-  const events = usable.filter(({ role }) => role === 'event');
+  const pooled = usable.filter(({ share }) => share === undefined);
+  const features = pooled.filter(({ role, name }) => (only === undefined ? role === 'feature' : only.includes(name)));
+  const events = pooled.filter(({ role }) => role === 'event');
   const chosen = new Set([kindNamed('send'), ...some(features, integer(1, 3)), ...some(events, integer(0, 3))]);
   for (const { needs = [] } of chosen) for (const name of needs) chosen.add(kindNamed(name));
   const steps: Step[] = [];
@@ -33,7 +33,24 @@ export function programOf(seed: number, only?: readonly string[]): Program {
   }
   const lag = random.chance(0.3) && { metadataLagMaxMs: 100 };
   const domain = setUp.shapes.acme === 'scalable' && random.chance(0.4) && { usesTopicDomain: true };
+  for (const kind of usable) {
+    if (kind.share === undefined || kind.joins?.(steps) === false) continue;
+    // Each kind has a random stream of its own, so that a new one changes only the programs that get it.
+    const own = new SimRandom(seed).fork(kind.name);
+    const choices = choicesOf(own);
+    const isWanted = own.chance(kind.share);
+    if (!(only?.includes(kind.name) || (isWanted && (only === undefined || kind.role === 'event')))) continue;
+    // Some kinds count on being the first step.
+    const at = choices.integer(1, steps.length);
+    const args = kind.draw({ random: own, tenant: tenants[0], shape: setUp.shapes.acme, isFirst: false, ...choices, name, earlier });
+    if (args !== undefined) steps.splice(at, 0, { kind: kind.name, afterMs: choices.pick(pausesMs), args });
+  }
   return { ...setUp, ...lag, ...domain, steps };
+}
+
+function choicesOf(random: SimRandom): Pick<Draft, 'integer' | 'pick'> {
+  const integer = (min: number, max: number): number => Math.floor(random.between(min, max + 1));
+  return { integer, pick: <T>(choices: readonly T[]): T => choices[integer(0, choices.length - 1)] as T };
 }
 
 function weighted(random: SimRandom, among: readonly StepKind[]): StepKind {

@@ -2,10 +2,11 @@ import type { StepKind } from './program.ts';
 import { consumingKinds } from './steps/consuming.ts';
 import { faultKinds } from './steps/faults.ts';
 import { layoutKinds } from './steps/layouts.ts';
+import { operatingKinds } from './steps/operating.ts';
 import { readingKinds } from './steps/reading.ts';
 import { sendingKinds } from './steps/sending.ts';
 
-export const kinds: readonly StepKind[] = [...sendingKinds, ...consumingKinds, ...readingKinds, ...faultKinds, ...layoutKinds];
+export const kinds: readonly StepKind[] = [...sendingKinds, ...consumingKinds, ...readingKinds, ...faultKinds, ...layoutKinds, ...operatingKinds];
 
 export function kindNamed(name: string): StepKind {
   const kind = kinds.find((one) => one.name === name);

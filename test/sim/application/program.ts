@@ -37,6 +37,11 @@ export interface Program {
   readonly steps: readonly Step[];
 }
 
+/** Only the brokers of such a program have tiered storage. */
+export function mayOffload({ steps }: Program): boolean {
+  return steps.some(({ kind, args }) => kind === 'offload' || (args as { changes?: unknown[] }).changes?.includes('offload'));
+}
+
 /** What a kind knows when it draws a step. */
 export interface Draft {
   readonly random: SimRandom;
@@ -65,6 +70,10 @@ export interface StepKind<A extends Arguments = Arguments> {
   readonly shapes?: readonly Shape[];
   /** How often it is drawn among the kinds that a seed has turned on; 1 by default. */
   readonly weight?: number;
+  /** The share of all programs that get one such step, at any place. A kind with a share is not among those that a seed turns on. */
+  readonly share?: number;
+  /** Whether a kind with a share may join these steps; always by default. */
+  joins?(steps: readonly Step[]): boolean;
   /** Kinds that a seed turns on together with this one. */
   readonly needs?: readonly string[];
   /** Kinds that follow it at once, because they would seldom meet it by chance. */

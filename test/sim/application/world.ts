@@ -3,10 +3,11 @@ import type { AdminClient, Client } from '@daybook/client';
 import type { EventQueue, SimClock } from '@daybook/runtime/sim';
 import { type Check, type Failure, nothingCrashes } from './checks.ts';
 import { BrokerMachine } from './machines/brokers.ts';
+import { addBucket } from './machines/bucket.ts';
 import { Device } from './machines/device.ts';
 import { Network } from './machines/network.ts';
 import { signToken, superuser } from './machines/tokens.ts';
-import type { Program, Tenant } from './program.ts';
+import { mayOffload, type Program, type Tenant } from './program.ts';
 
 /** A part of the model. The world creates it on first use. */
 export interface Part {
@@ -42,6 +43,7 @@ export class World {
     this.#print = print;
     this.cluster = Object.assign(new ClusterWorld(program.seed), { hasDefaultRetention: true, hasDefaultTimeouts: true, print });
     this.cluster.conditions.metadataLagMaxMs = program.metadataLagMaxMs ?? 0;
+    if (mayOffload(program)) addBucket(this.cluster);
     this.queue = this.cluster.queue;
     this.clock = this.cluster.clock;
     this.network = new Network(this.queue, program.latencyMaxMs);

@@ -3,17 +3,26 @@ import { Operations } from '../admin/operations/operations.ts';
 import { LaterKeySearch } from '../admin/scalable/later-keys.ts';
 import { SiblingKeys } from '../admin/scalable/sibling-keys.ts';
 import { RevokedUsers } from '../cluster/auth/revoked-users.ts';
+import type { AgeLimits } from '../cluster/policies/ageing.ts';
 import { TenantQuotas } from '../cluster/quotas/tenant-quotas.ts';
 import { KeyLanes } from '../features/subscriptions/books/key-lanes.ts';
 import { Attempts } from '../features/subscriptions/dispatch/attempts.ts';
 import { Workers } from '../features/subscriptions/dispatch/workers.ts';
+import { CompactedReads } from '../features/subscriptions/reading/compacted-reads.ts';
 import { Subscription } from '../features/subscriptions/subscription.ts';
+import { testCaller } from '../features/subscriptions/testing/topic-world.ts';
 import { SegmentRouter } from '../front-ends/routing/segment-router.ts';
+import { OpenManagedLedger } from '../storage/managed-ledger.ts';
+import { ObjectReads } from '../storage/offload/object-reads.ts';
+import { OffloadRecords } from '../storage/offload/offload-records.ts';
 import { WaitingMessages } from '../topics/base/waiting-messages.ts';
 import { StoredPartitions } from '../topics/partitions/partitioned-topics.ts';
+import { Subscriptions } from '../topics/parts/subscriptions.ts';
 import { Repeats } from '../topics/publish/repeats.ts';
 import { SendRecords } from '../topics/publish/send-records.ts';
 import { PersistentTopic } from '../topics/topic/persistent-topic.ts';
+import { StoredMessages } from '../topics/topic/stored-messages.ts';
+import { Ageing } from '../topics/upkeep/ageing.ts';
 import { type BrokerDefect, instead, together } from './defects.ts';
 
 /** A getter of a class always has this value. */
@@ -28,7 +37,20 @@ function always<T extends object, K extends keyof T>(name: string, { prototype }
   };
 }
 
-/** Faults of release 0.6.0 that are put back, and some of scalable topics and jobs. The world `application` must find them. */
+/** Topics get other limits of age than their policies say. */
+function ageing(name: string, change: (limits: AgeLimits) => AgeLimits): BrokerDefect {
+  return instead(
+    name,
+    Ageing,
+    'apply',
+    (original) =>
+      function (this: Ageing, limits) {
+        original.call(this, change(limits));
+      },
+  );
+}
+
+/** Faults of release 0.6.0 that are put back, and some of scalable topics, jobs and an operator's tasks. The world `application` must find them. */
 export const applicationDefects: readonly BrokerDefect[] = [
   instead(
     'an idempotency key is known only to its partition',
@@ -103,4 +125,61 @@ export const applicationDefects: readonly BrokerDefect[] = [
     instead('', Operations, 'notice', () => () => {}),
     instead('', Operations, 'completeAll', () => async () => {}),
   ),
+  instead(
+    'offloaded messages lose their last byte',
+    ObjectReads,
+    'read',
+    (original) =>
+      async function (this: ObjectReads, ...args) {
+        const entries = await original.apply(this, args);
+        return entries.map((entry) => ({ ...entry, payload: entry.payload.subarray(0, -1) }));
+      },
+  ),
+  instead('the record of a deleted object stays', OffloadRecords, 'remove', () => async () => {}),
+  instead('the segments of a converted topic inherit no subscriptions', Subscriptions, 'inherit', () => async () => {}),
+  instead(
+    'a conversion empties the old partitions',
+    PersistentTopic,
+    'terminate',
+    (original) =>
+      async function (this: PersistentTopic, ...args) {
+        await this.storage.truncate(testCaller);
+        return original.apply(this, args);
+      },
+  ),
+  instead('a cleared backlog stays', StoredMessages, 'skip', () => async () => {}),
+  instead(
+    'a subscription can be created twice',
+    Subscriptions,
+    'create',
+    (original) =>
+      async function (this: Subscriptions, name, ...rest) {
+        if (this.find(name) === undefined) await original.call(this, name, ...rest);
+      },
+  ),
+  instead(
+    'a subscription can be deleted while it is in use',
+    Subscriptions,
+    'delete',
+    (original) =>
+      function (this: Subscriptions, name, _force, id) {
+        return original.call(this, name, true, id);
+      },
+  ),
+  instead(
+    'a reset by time goes to the end',
+    Subscription,
+    'seek',
+    (original) =>
+      function (this: Subscription, _to, options) {
+        return original.call(this, 'latest', options);
+      },
+  ),
+  always('subscriptions never expire', Subscription, 'unusedMs', 0),
+  always('subscriptions expire at once', Subscription, 'unusedMs', Number.MAX_SAFE_INTEGER),
+  ageing('a TTL is cut in half', (limits) => ({ ...limits, ttlMs: limits.ttlMs && limits.ttlMs / 2 })),
+  instead('an age quota evicts nothing', Subscription, 'expire', () => async () => 0),
+  ageing('a retention keeps nothing', (limits) => ({ ...limits, retention: { ...limits.retention, ageMs: 0, bytes: 0 } })),
+  instead("a tenant's quota does not free the current ledger", OpenManagedLedger, 'trimIfConsumed', () => async () => {}),
+  instead('a compacted subscription skips the view', CompactedReads, 'covers', () => () => false),
 ];

@@ -13,4 +13,5 @@ export { runBrokerLife } from './broker-life.ts';
 export { type BrokerDefect, brokerDefects } from './defects.ts';
 export { runGeoLife } from './geo-life.ts';
 export { loadLibraries } from './libraries.ts';
+export { bucketViolations } from './tiered-world.ts';
 export { runTransactionLife } from './transaction-life.ts';

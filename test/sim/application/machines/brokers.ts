@@ -22,12 +22,13 @@ export class BrokerMachine {
   readonly #logger: Logger;
   #run: Run | undefined;
 
-  /** `failed` gets what the front ends log as an error, which nothing that a client does may cause. */
+  /** `failed` gets what the brokers and their front ends log as an error, which nothing that a client does may cause. */
   constructor(cluster: ClusterWorld, network: Network, number: number, failed: (text: string) => void) {
     this.address = `127.0.1.${number}`;
     this.#cluster = cluster;
     this.#network = network;
     const error: Logger['error'] = (fields, text) => failed(`${text}: ${(fields.error as Error | undefined)?.stack ?? ''}`);
+    cluster.onError = error;
     this.#logger = { ...silentLogger, error, child: () => this.#logger };
   }
 

@@ -26,7 +26,8 @@ export interface Sent {
 /** One tenant's topic, as the application knows it. */
 export class Topic {
   readonly tenant: Tenant;
-  readonly shape: Shape;
+  /** A conversion changes it. */
+  shape: Shape;
   /** For the client library. */
   readonly name: string;
   /** The paths of the REST API. */
@@ -181,7 +182,7 @@ export class Topics {
     }
   }
 
-  async createTopic({ shape, path, name }: Topic): Promise<void> {
+  async createTopic({ shape, path, name }: Pick<Topic, 'shape' | 'path' | 'name'>): Promise<void> {
     const { admin } = this.#world;
     if (shape === 'partitioned') await admin.put(`${path}/partitions`, 2);
     else await admin.put(shape === 'plain' ? path : `scalable/${name}`);

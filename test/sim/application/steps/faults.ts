@@ -63,7 +63,7 @@ function ofDevice(kind: FaultText<Device>): StepKind<Fault> {
   return fault({ ...kind, strike }, 'device', ({ devices }, number) => devices[number % devices.length]);
 }
 
-const restart = ofBroker({
+export const restart: StepKind<Fault> = ofBroker({
   name: 'restart-broker',
   durationsMs: [0, 2000],
   text: (seconds) => `gets SIGTERM, and starts again ${seconds} s after its end`,
@@ -74,7 +74,7 @@ const restart = ofBroker({
   },
 });
 
-const kill = ofBroker({
+export const kill: StepKind<Fault> = ofBroker({
   name: 'kill-broker',
   durationsMs: [500, 12_000],
   text: (seconds) => `is killed, and starts again after ${seconds} s`,

@@ -31,7 +31,8 @@ export function checkFairness(subscription: Subscription, attempt: Attempt): voi
 function checkLimit(subscription: Subscription, attempt: Attempt, limit: number): void {
   const { world } = subscription;
   const { member, sent, topic } = attempt;
-  const mayHaveMoved = topic.hasGrown || (topic.shape === 'scalable' && world.program.steps.some(({ kind }) => /split|merge|scale/.test(kind)));
+  const mayHaveMoved =
+    topic.hasGrown || (topic.shape === 'scalable' && world.program.steps.some(({ kind }) => /split|merge|scale|convert/.test(kind)));
   const holdsSlot = (one: Attempt): boolean =>
     subscription.isKept(one) &&
     subscription.isUnmoved(one) &&

@@ -107,6 +107,7 @@ const moves = [
   'split',
   'merge',
   'add-partition',
+  'convert',
 ];
 const unloads = ['trim', 'days-pass', 'minutes-pass'];
 const deletions = ['ttl', 'backlog-quota', 'disks-fill', 'truncate'];

@@ -39,7 +39,7 @@ interface Publish extends Sender {
   readonly messages: readonly Outgoing[];
 }
 
-const binaryWays: readonly Way[] = ['single', 'batch', 'compressed', 'chunks'];
+export const binaryWays: readonly Way[] = ['single', 'batch', 'compressed', 'chunks'];
 
 /** A kind that sends in one of these ways. `change` returns what each message has beyond its key. */
 function publishing(name: string, ways: readonly Way[], change: (draft: Draft, way: Way) => Outgoing, weight: number = 1): StepKind<Publish> {

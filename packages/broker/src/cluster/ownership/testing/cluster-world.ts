@@ -60,6 +60,8 @@ export class ClusterWorld {
   holdCall: (() => Promise<void> | undefined) | undefined;
   /** Warnings of all brokers. */
   readonly warnings: { readonly text: string; readonly fields: LogFields }[] = [];
+  /** Gets what any broker logs as an error. */
+  onError: Logger['error'] | undefined;
   /** Gets the log lines of all brokers. */
   print: ((line: string) => void) | undefined;
 
@@ -117,7 +119,11 @@ export class ClusterWorld {
       this.warnings.push({ text, fields });
       print(fields, text);
     };
-    const logger: Logger = { ...silentLogger, info: print, warn, error: print, child: () => logger };
+    const error = (fields: LogFields, text: string): void => {
+      this.onError?.(fields, text);
+      print(fields, text);
+    };
+    const logger: Logger = { ...silentLogger, info: print, warn, error, child: () => logger };
     return logger;
   }
 
