@@ -9,7 +9,6 @@ import type { Topic } from '../topics/topic/topic.ts';
 import { persistent } from '../topics/topic/topic.ts';
 import { attach, consume, pick, produce, type Surroundings } from './life-clients.ts';
 import { SubscriptionModel, type Tenure, TopicModel } from './life-model.ts';
-import { runLifecycle } from './lifecycle.ts';
 import { checkBucket, drawTieredStorage } from './tiered-world.ts';
 
 const types: readonly SubscriptionType[] = ['Exclusive', 'Failover', 'Shared', 'Key_Shared'];
@@ -33,7 +32,6 @@ export interface BrokerLifeOptions {
 /**
  * Brokers with producers and consumers of every type that come and go, while brokers and bookies are killed, topics are moved and the metadata is out of reach; what
  * consumers see is judged by a model. At the end everything that was stored is acknowledged, or with the dead letters. Rejects when a promise was broken.
- * A second act, {@link runLifecycle}, follows on the same cluster.
  */
 export async function runBrokerLife(seed: number, { onMade, print }: BrokerLifeOptions = {}): Promise<EventQueue> {
   const world = new ClusterWorld(seed);
@@ -47,10 +45,6 @@ export async function runBrokerLife(seed: number, { onMade, print }: BrokerLifeO
   await life.begin();
   await life.work();
   await life.settle();
-  // The second act treats silence as a stall.
-  bucketFaults.reads = 0;
-  world.detectsPartitions = false;
-  await runLifecycle(world, print);
   await checkBucket(world, bucketFaults);
   return world.queue;
 }

@@ -85,6 +85,10 @@ export const brokerDefects: readonly BrokerDefect[] = [
     'arrived',
     () => () => Promise.resolve(new Set<string>()),
   ),
+];
+
+/** Each of these has an example in `lifecycle.test.ts` that must find it. */
+export const lifecycleDefects: readonly BrokerDefect[] = [
   instead(
     'full-disk cleanup ignores retention',
     StoredMessages,

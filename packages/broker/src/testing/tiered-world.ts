@@ -77,11 +77,13 @@ export async function bucketViolations({ bucket, tree, clock, queue }: ClusterWo
   return [...violations, ...Array.from(unclaimed, (key) => `the object ${key} is orphaned`)];
 }
 
-/** Heals the bucket, waits for the cleanup and rejects if anything is left over. */
+/** Heals the bucket, starts a broker, waits for its cleanup and rejects if anything is left over. */
 export async function checkBucket(world: ClusterWorld, faults: BucketFaults): Promise<void> {
   if (world.bucket === undefined) return;
   Object.assign(faults, { reads: 0, writes: 0 });
   world.bucket.isSwapped = false;
+  world.detectsPartitions = false;
+  await world.broker('cleaner:8080');
   for (let minutes = 0; ; minutes++) {
     const [violation] = await world.complete(bucketViolations(world));
     if (violation === undefined) return;
