@@ -66,12 +66,6 @@ export async function longParts(seed) {
     'clients/rest-fuzzer': 'test/conformance/schemathesis.sh 40',
     'clients/pulsar-broker': program('bookkeeper/pulsar-main.ts'),
     'storage/apache-bookies': `${program('bookkeeper/bookies-main.ts')} --long`,
-    ...Object.fromEntries(
-      ['plain', 'partitioned', 'scalable'].map((shape) => [
-        `shapes/${shape}`,
-        `${program('shapes/main.ts')} --shape ${shape} --from ${seed} --seeds 400`,
-      ]),
-    ),
     'differential/metrics': program('differential/metrics.ts'),
     'differential/live': `${program('differential/main.ts')} --seeds 2001-2150`,
     compose: 'test/compose/run.sh',

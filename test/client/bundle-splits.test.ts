@@ -3,7 +3,7 @@ import { Client } from '@daybook/client';
 import { forEachOf } from '@daybook/runtime';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { TwoBrokers } from '../shapes/cluster.ts';
+import { TwoBrokers } from './jumping-cluster.ts';
 import { numbers, take, textsOf } from './two-brokers.ts';
 
 t.test('one bundle with 2,200 topics in use → it splits, and its consumer misses nothing', { timeout: 120_000 }, async (t) => {

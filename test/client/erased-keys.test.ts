@@ -1,7 +1,7 @@
 import { Client } from '@daybook/client';
 import { until } from '@daybook/runtime/testing';
 import t, { type Test } from 'tap';
-import { TwoBrokers } from '../shapes/cluster.ts';
+import { TwoBrokers } from './jumping-cluster.ts';
 import { namespace, topics, twoBrokers } from './two-brokers.ts';
 
 const scalable = 'scalable/public/default/profiles';

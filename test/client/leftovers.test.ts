@@ -1,7 +1,7 @@
 import { Client } from '@daybook/client';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { TwoBrokers } from '../shapes/cluster.ts';
+import { TwoBrokers } from './jumping-cluster.ts';
 
 async function keysBelow(store, path) {
   const children = (await store.children(path || '/')).map((name) => `${path}/${name}`);

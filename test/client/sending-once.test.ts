@@ -4,7 +4,7 @@ import { decodeMessageIdText } from '@daybook/proto';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
 import { TcpProxy } from '../chaos/tcp-proxy.ts';
-import { TwoBrokers } from '../shapes/cluster.ts';
+import { TwoBrokers } from './jumping-cluster.ts';
 import { namespace, numbers, take, textsOf, topics } from './two-brokers.ts';
 import { securedBrokers, userToken } from './users.ts';
 

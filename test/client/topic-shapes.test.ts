@@ -6,11 +6,10 @@ import { Client } from '@daybook/client';
 import { encodeMessage, parseTopicName } from '@daybook/proto';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { TwoBrokers } from '../shapes/cluster.ts';
-import { run } from '../shapes/run.ts';
+import { TwoBrokers } from './jumping-cluster.ts';
 import { numbers, take, textsOf } from './two-brokers.ts';
 
-/* What the random programs in test/shapes do not reach. */
+/* What the simulator's world `application` does not reach. */
 
 const scalable = 'scalable/public/default/orders';
 const plain = 'persistent/public/default/orders';
@@ -366,20 +365,28 @@ t.test('TTL does not cost a compacted subscription the keys of a segment that it
   t.same(received, ['a=old', 'b=old', 'a=new']);
 });
 
-t.test('a seek also drops the prefetched messages of a segment that has expired and was left', async (t) => {
-  const { cluster } = await start(t);
-  const steps = [
-    { op: 'split', pick: 41 },
-    { op: 'publish', messages: [{ key: 'e' }] },
-    { op: 'advance' },
-    { op: 'publish', messages: [{ key: 'b' }] },
-    { op: 'advance' },
-    { op: 'connect', name: 't', start: 'earliest', type: 'Exclusive' },
-    { op: 'split', pick: 20 },
-    { op: 'seek', name: 't', to: 'time', pick: 67, via: 'rest' },
-  ];
-  t.equal((await run(cluster, 'scalable', { expiry: 'ttl', isCompacted: true, steps }))?.reason, undefined);
-});
+for (const type of ['Exclusive', 'Shared'])
+  t.test(`${type}: a seek also drops the prefetched messages of a segment that has expired and was left`, async (t) => {
+    const { cluster, client, admin, backlog, minutesUntil } = await start(t);
+    await admin.put(scalable);
+    await admin.post(`${plain}/retention`, { retentionTimeInMinutes: -1, retentionSizeInMB: -1 });
+    await client.producer('orders').send('expired', { key: 'a' });
+    await admin.post(`${scalable}/split/0`);
+    cluster.clock.jump(60 * minuteMs);
+    const betweenMs = cluster.clock.wallMs();
+    await client.producer('orders').send('young', { key: 'a' });
+    const consumer = await client.consumer('orders', 's', { type, start: 'earliest' });
+    const deliveredCount = async () => (await admin.get(`${plain}/partitioned-stats`)).subscriptions.s.msgOutCounter;
+    await until(async () => (await deliveredCount()) === 2);
+    await admin.post(`${plain}/messageTTL`, 30 * 60);
+    await until(async () => (await backlog()) === 1);
+    const hasLeft = async () => (await admin.get(`${plain}-partition-0/stats`)).subscriptions.s.consumers.length === 0;
+    t.ok(await minutesUntil(hasLeft, 3));
+    await admin.post(`${plain}/subscription/s/resetcursor/${betweenMs}`);
+    await until(async () => (await deliveredCount()) >= 3);
+    await setTimeout(200);
+    t.same(textsOf(await take(1, consumer)), ['young']);
+  });
 
 t.test('one partition moves → its prefetched messages reach the application once, and the others are kept', async (t) => {
   const { client, admin } = await start(t);
