@@ -86,7 +86,7 @@ t.test('a cumulative acknowledgement in a text frame covers what all partitions 
   t.pass();
 });
 
-t.test('a cumulative acknowledgement in binary frames covers no other partition by default, as earlier clients expect', async (t) => {
+t.test('a cumulative acknowledgement in binary frames covers no other partition by default', async (t) => {
   const { cluster, client, admin, backlog } = await start(t);
   await admin.put(`${plain}/partitions`, 2);
   await admin.put(`${plain}/subscription/s`);

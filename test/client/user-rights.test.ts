@@ -2,7 +2,6 @@ import { generateKeyPairSync } from 'node:crypto';
 import { rest, tokenOf } from '@daybook/broker/front-end/testing';
 import { recordSchema } from '@daybook/client';
 import { issueUserToken } from '@daybook/client/tokens';
-import { paths } from '@daybook/metadata';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
 import { createTopic, shapes } from './shapes.ts';
@@ -137,23 +136,6 @@ t.test("a topic is revoked for a user → that topic's handles end on every brok
   t.equal(await statusOf(tab.admin.delete('tenants/public/revokedUsers/ann/topics/default/room-plain')), 403);
   t.equal(await statusOf(admin.put('tenants/public/revokedUsers/ann/topics/default/room-*')), 400);
   t.equal(await statusOf(admin.put('tenants/public/revokedUsers/ann/topics/typo/room-plain')), 404);
-});
-
-t.test('a broker of 0.6.0 would not enforce a revoked topic → the call is refused, and names that broker', async (t) => {
-  const { near, far, admin, clientOf } = await securedBrokers(t);
-  const registration = paths.broker('127.0.0.1:1');
-  const reader = await clientOf(await userToken('ann', [{ topic: 'room', actions: both }])).reader('room');
-  await near.store.put(registration, Buffer.from(JSON.stringify({ featureLevel: 6 })), 'absent');
-  await until(() => near.broker.features.level === 6);
-  const path = 'tenants/public/revokedUsers/ann/topics';
-  const headers = { authorization: `Bearer ${await tokenOf('root')}` };
-  const refusal = await rest(near.base, 'PUT', `/admin/v2/${path}/default/room`, undefined, { headers });
-  t.match(refusal, { status: 412, text: /broker 127\.0\.0\.1:1 has level 6\. Finish the rolling upgrade first/ });
-  t.same([await admin.get(path), reader.state], [[], 'connected']);
-  await near.store.delete(registration, 'any');
-  await until(() => [near, far].every(({ broker }) => broker.features.supports('revokedTopics')));
-  await admin.put(`${path}/default/room`);
-  await until(() => reader.error?.status === 403);
 });
 
 t.test('a refused token, or a schema that a user may not register → errors that name the cause', async (t) => {

@@ -190,7 +190,7 @@ class RunningBroker implements Broker {
     this.schemas = new StoredSchemas(store, clock, (tenant, write) => this.quotas.admitSchemaVersion(tenant, write));
     this.directory = this.#newDirectory();
     this.features = new ClusterFeatures(this.#parts);
-    this.gate = new BrokerGate({ ...this.#parts, audit: this.#audit, directory: this.directory, features: this.features });
+    this.gate = new BrokerGate({ ...this.#parts, audit: this.#audit, directory: this.directory });
     const policies = (namespaceName: string) => this.directory.storedPolicies(namespaceName);
     this.brokers = new LiveBrokers(store, brokerId, clock);
     const tlsPortOf = (otherId: string) => this.brokers.tlsPortOf(otherId);
@@ -217,7 +217,7 @@ class RunningBroker implements Broker {
       logger,
       admit: (...creation) => this.topics.creation.admit(...creation),
       accountOf: (tenant) => this.quotas.account(tenant),
-      siblingKeys: new SiblingKeys(this, { clock, windowMs: limits.deduplication.idempotencyWindowMs }),
+      siblingKeys: new SiblingKeys(this, clock),
       olderValuesAmong: (partition, keys, everywhere) => olderValuesAmong(this, partition, keys, everywhere),
       saw: (name, topic) => this.admin.notice(name, topic),
     });
@@ -275,7 +275,6 @@ class RunningBroker implements Broker {
       ...this.#parts,
       settings,
       isSessionBound: true,
-      features: this.features,
       onDeleting: (log, store) => this.#logDeleted(log, store),
     });
   }

@@ -98,7 +98,6 @@ export async function startFrontEnd(options: FrontEndOptions): Promise<FrontEnd>
   const publisher = new MessagePublisher({ ...parts, ownerAt: peers.ownersFor(undefined) });
   const presence = new PresenceRooms({ ...parts, peers });
   const peerServer = new PeerServer(parts, earlier, {
-    ...publisher.service,
     admin: (request) => broker.cluster.serve(request),
     presence: (update) => presence.received(update),
   });

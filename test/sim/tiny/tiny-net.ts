@@ -12,7 +12,7 @@ export interface ProtocolOptions {
   timeoutsMax: number;
   /** Bookies that crash and come back without what they had, in limbo: they say "unknown" in place of "not here", and take nothing. */
   amnesiasMax: number;
-  /** Fence replies state their end, which those of Apache's bookies and of 0.6.0 do not. */
+  /** Fence replies state their end, which those of Apache's bookies do not. */
   provesEnds?: boolean;
   /** Deliberate defects. */
   defect?:

@@ -1,5 +1,4 @@
 import type { BookieGroups } from '@daybook/ledger';
-import type { Feature } from '@daybook/metadata';
 import { comparePositions, type EntryId, type LedgerId, type Position } from '@daybook/proto';
 import type { LedgerChain } from './chain/ledger-chain.ts';
 import type { BatchPart } from './cursors/batch-acks.ts';
@@ -155,9 +154,6 @@ export interface ManagedLedger extends Pick<LedgerChain, Extent | Arithmetic> {
   readonly restorer: LogRestorer;
   /** The logs that belong to this one, such as its compacted view. They share its lease. */
   readonly sideLogs: SideLogs;
-
-  /** Whether every member of the cluster can read this format. */
-  mayWrite(feature: Feature): boolean;
 
   /** Set once, before the first append. */
   listen(listener: ManagedAppendListener): void;

@@ -1,6 +1,6 @@
 import type { LedgerWriter } from '@daybook/ledger';
 import type { MetadataStore } from '@daybook/metadata';
-import { type Feature, LedgerIds } from '@daybook/metadata';
+import { LedgerIds } from '@daybook/metadata';
 import { comparePositions, type EntryId, type LedgerId, noEntry, type Position } from '@daybook/proto';
 import { within } from '@daybook/runtime/internal';
 import { Appender } from './append/appender.ts';
@@ -120,10 +120,6 @@ export class OpenManagedLedger extends LedgerChain implements ManagedLedger, Own
     this.#assertOpen();
     this.#restorer ??= new RestoredLedgers(this.#context, this, this.#stop.signal);
     return this.#restorer;
-  }
-
-  mayWrite(feature: Feature): boolean {
-    return this.#context.features?.supports(feature) !== false;
   }
 
   get pendingBytes(): number {

@@ -1,6 +1,5 @@
 import type { LedgerClient } from '@daybook/ledger';
 import type { BookieRegistry, MetadataStore } from '@daybook/metadata';
-import type { Features } from '@daybook/metadata/internal';
 import { Backoff, type Clock, type Logger, type Random } from '@daybook/runtime';
 import type { AppendBudget } from './append/append-budget.ts';
 import type { Tier } from './offload/tier.ts';
@@ -17,8 +16,6 @@ export interface LogSurroundings {
   readonly ledgers: LedgerClient;
   readonly registry: BookieRegistry;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
-  /** Without it, every format may be written. */
-  readonly features?: Pick<Features, 'supports'> | undefined;
   /** Undefined without an offload driver. */
   readonly tier?: Tier | undefined;
   /** Removes state that belongs to a log but is stored elsewhere. Part of every deletion, and repeated if that is interrupted. */

@@ -48,8 +48,6 @@ export interface SnapshotCursorOptions {
   readonly pace: SnapshotPace;
   /** Trimming goes ahead even if a snapshot cannot be stored. */
   readonly isAdvisory?: boolean;
-  /** While this returns false, a state without a cursor lives in memory only. */
-  mayCreate?(): boolean;
 }
 
 const busyBytes = 16 * 1024 * 1024;
@@ -155,7 +153,7 @@ export class SnapshotCursor {
 
   async #create(): Promise<void> {
     const { log } = this.#host;
-    if (this.#options.mayCreate?.() !== false) this.#adopt(await log.openCursor(this.#options.name, log.lastConfirmed));
+    this.#adopt(await log.openCursor(this.#options.name, log.lastConfirmed));
   }
 
   async #recover(): Promise<void> {

@@ -55,7 +55,7 @@ t.test('doctor on a broker that waits after a metadata rollback → names that p
   t.match(await doctor(`http://127.0.0.1:${port}`), { code: 4, output: /rolled back.*newer ledgers.*reconcile --dry-run.*incomplete/s });
 });
 
-t.test('doctor with an incomplete report, or on an older release → exit code 1', async (t) => {
+t.test('doctor with an incomplete report, or on another server → exit code 1', async (t) => {
   const port = await freePort();
   const answers: [number, object][] = [
     [200, { atMs: 0, scope: 'cluster', problems: [], omittedCount: 0, incomplete: ['broker b: silent'] }],

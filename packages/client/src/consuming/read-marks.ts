@@ -1,13 +1,13 @@
 import { comparePlaces, type Place, placeOf } from '../messages/message-ids.ts';
 
-/** A `marks` or `change` frame: docs/reference/websocket-extensions.md. A broker of release 0.6.0 sends only the first three members. */
+/** A `marks` or `change` frame: docs/reference/websocket-extensions.md. */
 export interface MarksFrame {
   readonly from: string;
   readonly to: string;
   readonly unread: readonly string[];
   readonly removed?: readonly string[];
-  readonly delayed?: Readonly<Record<string, number>>;
-  readonly count?: number | null;
+  readonly delayed: Readonly<Record<string, number>>;
+  readonly count: number | null;
   readonly tokenFilter?: string;
   readonly ttlMs?: number;
 }
@@ -39,7 +39,7 @@ export class ReadMarks {
   }
 
   /** Returns whether the count or a mark may have changed. */
-  apply({ from, to, unread, removed = [], delayed = {}, count = unread.length, ttlMs }: MarksFrame): boolean {
+  apply({ from, to, unread, removed = [], delayed, count, ttlMs }: MarksFrame): boolean {
     const countBefore = this.count;
     const aheadCount = this.#ahead.size;
     const starts = new Map(placesIn(from).map((place) => [place.partition, place]));

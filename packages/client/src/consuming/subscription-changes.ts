@@ -69,7 +69,7 @@ export class SubscriptionChanges {
     const { timeoutMs = this.#parts.timeoutMs } = options;
     const done = new Promise<void>((resolve, reject) => {
       this.#unsubscribe = { resolve, reject };
-      // Only a refusal has a response. Success closes the channel, and so does a refusal by a broker before 0.7.0.
+      // Only a refusal has a response. Success closes the channel.
       commands.send({ type: 'unsubscribe' }, timeoutMs).catch(({ code, message }: ClientError) => {
         if (code !== 'REFUSED') return;
         this.#unsubscribe = undefined;

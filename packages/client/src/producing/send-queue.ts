@@ -38,7 +38,6 @@ interface Frame {
   readonly queuedBytes: number;
   readonly timeoutMs: number;
   readonly deadlineMs: number;
-  readonly sealedAtMs: number;
   readonly firstSequenceId: number;
   /** Empty once the time was up. */
   senders: readonly Sender[];
@@ -330,7 +329,6 @@ export class SendQueue<T = Payload> {
       queuedBytes: bytes,
       timeoutMs: this.#batchTimeoutMs,
       deadlineMs: this.#batchDeadlineMs,
-      sealedAtMs: performance.now(),
       firstSequenceId,
       senders,
       sentCount: 0,
@@ -348,16 +346,13 @@ export class SendQueue<T = Payload> {
     }
   }
 
-  /**
-   * Names the messages without a receipt, which the broker then looks up. Only release 0.6.0 uses the age. A program's own ids are left
-   * to the deduplication policy.
-   */
+  /** Names the messages without a receipt, which the broker then looks up. A program's own ids are left to the deduplication policy. */
   #resends(): string | undefined {
     const sent = this.#frames.filter(({ sentCount, senders }) => sentCount > 0 && senders.length > 0);
     const first = sent[0];
     const last = sent.at(-1);
     if (first === undefined || last === undefined || this.#sequenceIds.hasOwn) return undefined;
-    return `${first.firstSequenceId}.${last.firstSequenceId + last.senders.length - 1}.${Math.ceil(performance.now() - first.sealedAtMs)}`;
+    return `${first.firstSequenceId}.${last.firstSequenceId + last.senders.length - 1}`;
   }
 
   /** On a new socket everything goes out that somebody still waits for. */

@@ -220,13 +220,13 @@ class GrpcBookie implements BookieService {
     return this.#reads.read(request);
   }
 
-  /** A message on the read stream costs a tenth of a call. A bookie of 0.6.0 takes it for a read, and is then called. */
+  /** A message on the read stream costs a tenth of a call. */
   async fence(request: FenceRequest): Promise<LacReply> {
     const { fence } = bookieServiceDefinition;
     const asRead = { ledgerId: request.ledgerId, entryIds: [0 as EntryId], bytesMax: 0, fenceWithKey: request.masterKey };
     const { code, entries, isFence } = await this.#reads.read(asRead, true);
-    if (code === 'UNAVAILABLE' || code === 'TIMEOUT') return { code };
-    if (!isFence) return this.#call(fence, this.#addressed(request), (code) => ({ code }));
+    // Only the response to a fence can confirm one.
+    if (!isFence) return { code: code === 'OK' ? 'IO_ERROR' : code };
     try {
       return fence.responseDeserialize(entries[0] ?? Buffer.alloc(0));
     } catch (error) {

@@ -73,7 +73,7 @@ export class MemoryBookie {
   isFull = false;
   /** It may have lost entries and fences: what it does not have is answered `UNKNOWN_LEDGER_STATE`, and only recovery appends are taken. */
   isInLimbo = false;
-  /** False as in Apache's bookies and those of 0.6.0. */
+  /** False as in Apache's bookies. */
   provesEnds = true;
   /** Stores what is appended, and never tells. */
   loseReplies = false;

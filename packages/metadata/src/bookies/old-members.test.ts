@@ -27,11 +27,11 @@ async function start(path, record, { isBroker = true, readyAt = ['a:1', 'b:2'], 
 
 t.test('a running member from before the previous release → refused at once by name, with the remedy', async (t) => {
   for (const isBroker of [true, false]) {
-    const outcome = /^bookie b runs a release before 0.6.0.* Stop all brokers and bookies/;
-    t.match(await start(paths.availableBookie('b'), bookie(5), { isBroker }), { outcome, seconds: 0 });
+    const outcome = /^bookie b runs a release before 0.7.0.* Stop all brokers and bookies/;
+    t.match(await start(paths.availableBookie('b'), bookie(6), { isBroker }), { outcome, seconds: 0 });
     t.match(await start(paths.readOnlyBookie('b'), bookie(3), { isBroker }), { outcome, seconds: 0 });
-    t.match(await start(paths.broker('a:1'), broker(5), { isBroker }), { outcome: /^broker a:1 runs/, seconds: 0 });
-    for (const level of [6, 7, 8]) {
+    t.match(await start(paths.broker('a:1'), broker(6), { isBroker }), { outcome: /^broker a:1 runs/, seconds: 0 });
+    for (const level of [7, 8, 9]) {
       t.match(await start(paths.availableBookie('b'), bookie(level), { isBroker }), { outcome: 'starts', seconds: 0 });
       t.match(await start(paths.broker('a:1'), broker(level), { isBroker }), { outcome: 'starts', seconds: 0 });
     }

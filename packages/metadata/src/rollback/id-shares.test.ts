@@ -17,6 +17,5 @@ t.test('the claims of the progress keys → the first id that no keeper has seen
   t.equal(firstPendingIdOf(claims(7, 12, 9)), 12, 'each has seen all ids');
   t.equal(firstPendingIdOf(claims(20, 20, 20, 20, 3, 3)), 20, 'two are down');
   t.equal(firstPendingIdOf(claims(20, 20, 20, 11, 11, 11)), 11, 'no keeper of id 11 has seen it');
-  t.equal(firstPendingIdOf([...claims(20, 20, 20, 11, 11, 11), decodeClaim(Buffer.from('15'))]), 17, 'beside a bookie of 0.6.0');
-  t.ok(Number.isNaN(Number.parseInt(String(encodeClaim({ position: 2, count: 6, firstPendingId: 9 })), 10)), '0.6.0 ignores a share');
+  t.equal(firstPendingIdOf([...claims(20, 20, 20, 11, 11, 11), decodeClaim(Buffer.from('15'))]), 17, 'beside a claim without a share');
 });

@@ -4,22 +4,13 @@
  */
 
 /** The level that brokers and bookies of this build advertise in their registrations. */
-export const ownFeatureLevel: number = 7;
+export const ownFeatureLevel: number = 8;
 
 /** The latest release: the oldest that may run beside this build. */
-export const previousRelease: { readonly version: string; readonly featureLevel: number } = { version: '0.6.0', featureLevel: 6 };
+export const previousRelease: { readonly version: string; readonly featureLevel: number } = { version: '0.7.0', featureLevel: 7 };
 
 /** The formats and calls that the previous release does not know. List each new format in docs/internals/stored-formats.md. */
-export type Feature =
-  | 'retentionCursors'
-  | 'conditionalPolicies'
-  | 'storedKeys'
-  | 'deduplicationRecords'
-  | 'jobCalls'
-  | 'revokedTopics'
-  | 'producerTermination'
-  | 'readerPositions'
-  | 'unreadCounts';
+export type Feature = never;
 
 /** Whether a rolling upgrade is complete. It is cheap enough to ask for each message. */
 export interface Features {

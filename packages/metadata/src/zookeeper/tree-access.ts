@@ -128,7 +128,7 @@ export class TreeAccess {
       const lacking = registered.find(({ session }) => !credentialed.has(session));
       if (lacking !== undefined) {
         const member = kind === 'autorecovery' ? kind : `${kind} ${lacking.name}`;
-        return `${member} has no metadataCredentials, or runs a release before 0.7.0`;
+        return `${member} has no metadataCredentials`;
       }
       if (kind === 'bookie') bookiesCount += registered.length;
     }

@@ -48,7 +48,7 @@ export interface NumberedRead {
   /** Chosen by the client; no two requests of a stream have the same. */
   readonly number: number;
   readonly read: Addressed<ReadRequest>;
-  /** It asks for the reply of `fence`. A bookie of 0.6.0 fences, and then reads instead. */
+  /** It asks for the reply of `fence`. */
   readonly isFence?: boolean | undefined;
 }
 

@@ -133,7 +133,6 @@ export class AdminService {
       namespaceMetrics: () => namespaceMetrics(topics.served(), clock),
       topicRows: (wanted) => ownRows(broker, clock, wanted),
       liveTopics: async ({ namespaceName }) => topics.live(namespaceName),
-      marksChanged: async () => {},
       refreshPolicies: ({ topic }) => partitionedTopics.refreshPolicies(parseTopicName(topic)),
       applyClusters: ({ namespaceName, topic }) => replication.applyLists(namespaceName, topic === undefined ? undefined : parseTopicName(topic)),
       usage: ({ tenant }) => quotas.brokerUsage(tenant),

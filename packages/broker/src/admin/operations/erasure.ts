@@ -43,7 +43,7 @@ export class ClusterErasure {
     this.#records = new ErasureRecords(parts.store);
   }
 
-  /** Replaces any earlier request, and resolves once the new one is stored. `TOPIC_UPGRADE_PENDING`. */
+  /** Replaces any earlier request, and resolves once the new one is stored. */
   async start(): Promise<void> {
     const { clock, random, logger } = this.#parts;
     const nowMs = Math.floor(clock.wallMs());

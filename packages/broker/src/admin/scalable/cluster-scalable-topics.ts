@@ -25,7 +25,7 @@ import { ClusterConsumerGroups } from './cluster-consumer-groups.ts';
 import { segmentService } from './segment-service.ts';
 
 export interface ScalableTopicsParts extends BrokerContext {
-  readonly broker: Pick<BrokerCore, 'owner' | 'features'> & {
+  readonly broker: Pick<BrokerCore, 'owner'> & {
     readonly directory: StoredDirectory;
     readonly partitionedTopics: StoredPartitions;
     readonly topics: Pick<ServedTopics, 'loadExisting' | 'creation' | 'delete'>;
@@ -95,10 +95,7 @@ export class ClusterScalableTopics {
   async isFirstSubscription(name: TopicName, subscription: string, isUsersFilter = false): Promise<boolean> {
     const { layout, incarnation } = await this.find({ name });
     const { segmentId } = activeSegments(layout)[0] as Layout['segments'][number];
-    const segment = partitionOf(name, segmentId);
-    if (this.#parts.broker.features.supports('retentionCursors')) return this.call(segment, 'isFirst', { subscription, isUsersFilter }, incarnation);
-    const { subscriptions } = await this.call(segment, 'inspect', {}, incarnation);
-    return subscriptions.every((one) => one.name === subscription);
+    return this.call(partitionOf(name, segmentId), 'isFirst', { subscription, isUsersFilter }, incarnation);
   }
 
   /**

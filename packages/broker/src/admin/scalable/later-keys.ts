@@ -1,5 +1,4 @@
 import { partitionedTopicOf, partitionOf, type TopicName } from '@daybook/proto';
-import type { BrokerCore } from '../../common/contract/broker.ts';
 import { topicErrors } from '../../common/contract/errors.ts';
 import type { KeyCursor, KeyPage } from '../../common/contract/scalable-topics.ts';
 import type { StoredPartitions } from '../../topics/partitions/partitioned-topics.ts';
@@ -18,7 +17,7 @@ export interface LaterKey {
 /** Lists the messages. It can be called again. */
 export type LaterKeys = () => AsyncIterable<LaterKey>;
 
-type Parts = Pick<BrokerCore, 'features'> & { readonly partitionedTopics: StoredPartitions; readonly scalableTopics: ClusterScalableTopics };
+type Parts = { readonly partitionedTopics: StoredPartitions; readonly scalableTopics: ClusterScalableTopics };
 
 /** Finds what replaces a partition's or segment's values from outside, for one sweep. */
 export class LaterKeySearch {
@@ -73,9 +72,7 @@ export class LaterKeySearch {
   }
 }
 
-async function* pagesOf({ scalableTopics, features }: Parts, log: TopicName, incarnation: string | undefined): AsyncGenerator<KeyPage> {
-  const refusal = features.refusal('storedKeys');
-  if (refusal !== undefined) throw refusal;
+async function* pagesOf({ scalableTopics }: Parts, log: TopicName, incarnation: string | undefined): AsyncGenerator<KeyPage> {
   let from: KeyCursor | undefined;
   do {
     const page: KeyPage = await scalableTopics

@@ -1,9 +1,7 @@
-import { comparePositions } from '@daybook/proto';
 import { topicErrors } from '../../common/contract/errors.ts';
 import type { SegmentCalls, SegmentReport } from '../../common/contract/scalable-topics.ts';
 import { clusterOfCursor } from '../../features/replication/replicator-cursor.ts';
 import { userMark } from '../../features/subscriptions/base/subscription-id.ts';
-import { publishTimeOf } from '../../features/subscriptions/reading/entry-times.ts';
 import { awaitsView, baselineOf, withBaseline } from '../../features/subscriptions/reading/view-position.ts';
 import type { Subscription } from '../../features/subscriptions/subscription.ts';
 import { epochKey, loadedKey, loadingKey } from '../../topics/base/log-properties.ts';
@@ -48,10 +46,6 @@ export function segmentService(topic: PersistentTopic): Omit<SegmentCalls, 'remo
     },
     keysWithValues: ({ keys }) => topic.compaction.keysWithValues(keys),
     storedKeys: ({ from }) => topic.compaction.storedKeys(from),
-    async publishTimeOf(position) {
-      const entry = await topic.log.readOne(position);
-      return entry === undefined ? (comparePositions(position, topic.log.beforeFirst) <= 0 ? 0 : null) : (publishTimeOf(entry) ?? 0);
-    },
     isFirst: ({ subscription, isUsersFilter }) => topic.subscriptions.starts.isFirst(subscription, isUsersFilter),
     async subscribe({ subscription, initial, isCompacted, ...how }) {
       await topic.createSubscription(subscription, initial, undefined, how).catch(unlessItExists);
@@ -61,7 +55,6 @@ export function segmentService(topic: PersistentTopic): Omit<SegmentCalls, 'remo
       if (baselineOf(cursor) === undefined) cursor.setProperties(withBaseline(cursor.properties, view.upTo));
     },
     lastSequenceId: async ({ producerName }) => (await topic.storage.lastSequenceIds()).get(producerName)?.toString() ?? null,
-    idempotencyKeys: () => topic.publishing.repeats.listKeys(),
     async seal() {
       // An import that has just begun could never end.
       if (topic.log.properties.has(loadingKey)) throw topicErrors.BEING_LOADED(topic.name.full);

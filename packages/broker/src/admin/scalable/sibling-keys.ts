@@ -1,21 +1,16 @@
-import type { EntryId, LedgerId } from '@daybook/proto';
 import { partitionedTopicOf, partitionOf, type TopicName } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
-import { recentValues } from '@daybook/runtime/internal';
 import type { ClusterCalls } from '../../cluster/calls/cluster-calls.ts';
-import type { BrokerCore, PartitionedTopic } from '../../common/contract/broker.ts';
+import type { PartitionedTopic } from '../../common/contract/broker.ts';
 import { topicErrors } from '../../common/contract/errors.ts';
 import type { FoundKeys, KeySiblings, SiblingAnswer, StoredId } from '../../common/contract/idempotency.ts';
 import { partitionIndexes } from '../../common/contract/topic-groups.ts';
-import { ancestorsOf } from '../../common/rules/segment-layout.ts';
 import type { StoredPartitions } from '../../topics/partitions/partitioned-topics.ts';
-import type { ClusterScalableTopics } from './cluster-scalable-topics.ts';
 
-type Source = Pick<BrokerCore, 'features'> & {
+interface Source {
   readonly partitionedTopics: StoredPartitions;
-  readonly scalableTopics: ClusterScalableTopics;
   readonly cluster: ClusterCalls;
-};
+}
 
 interface Question {
   readonly partition: number;
@@ -36,7 +31,6 @@ interface Answers {
 }
 
 const digestsPerRoundMax = 10_000;
-const ancestorKeysMax = 500_000;
 
 /**
  * Asks the other partitions or segments of a topic for idempotency keys, because a repeat may be routed to any of them. Partitions that
@@ -45,16 +39,12 @@ const ancestorKeysMax = 500_000;
 export class SiblingKeys {
   readonly #broker: Source;
   readonly #clock: Clock;
-  readonly #windowMs: number;
   readonly #rounds = new Map<string, Round>();
   readonly #lookups = new Map<string, Set<Promise<void>>>();
-  /** Used during an upgrade only. A sealed segment gains no keys. */
-  readonly #ancestorKeys = recentValues<ReadonlyMap<string, number>>(ancestorKeysMax);
 
-  constructor(broker: Source, { clock, windowMs }: { readonly clock: Clock; readonly windowMs: number }) {
+  constructor(broker: Source, clock: Clock) {
     this.#broker = broker;
     this.#clock = clock;
-    this.#windowMs = windowMs;
   }
 
   of(partition: TopicName): KeySiblings {
@@ -77,7 +67,6 @@ export class SiblingKeys {
   }
 
   async #ask(name: TopicName, question: Question): Promise<SiblingAnswer> {
-    if (!this.#broker.features.supports('deduplicationRecords')) return this.#askAncestors(name, question);
     const round = this.#roundOf(name);
     round.questions.push(question);
     round.digestsCount += question.digests.length;
@@ -129,31 +118,6 @@ export class SiblingKeys {
     const topic = recent !== undefined && partition < recent.partitions ? recent : await partitionedTopics.find(name);
     if (topic === undefined) throw topicErrors.NOT_FOUND(name.full);
     return topic;
-  }
-
-  /** A broker on the previous release can only list the keys of a segment, without their ids. */
-  async #askAncestors(name: TopicName, { partition, digests }: Question): Promise<SiblingAnswer> {
-    const { layout, incarnation } = await this.#topicWith(name, partition);
-    const expiredMs = this.#clock.wallMs() - this.#windowMs;
-    const stored: [string, StoredId][] = [];
-    for (const ancestor of layout === undefined ? [] : ancestorsOf(layout, [partition])) {
-      const keys = await this.#keysOf(partitionOf(name, ancestor), incarnation);
-      const unknownId: StoredId = [-1 as LedgerId, -1 as EntryId, ancestor, -1, 0];
-      for (const digest of digests) if ((keys.get(digest) ?? expiredMs) > expiredMs) stored.push([digest, unknownId]);
-    }
-    return { stored, rival: undefined };
-  }
-
-  async #keysOf(segment: TopicName, incarnation: string): Promise<ReadonlyMap<string, number>> {
-    const cacheKey = `${segment.full} ${incarnation}`;
-    const known = this.#ancestorKeys.get(cacheKey);
-    if (known !== undefined) return known;
-    const listed = await this.#broker.scalableTopics
-      .call(segment, 'idempotencyKeys', {}, incarnation)
-      .catch((error: unknown) => (topicErrors.NOT_FOUND.is(error) ? [] : Promise.reject(error)));
-    const keys = new Map(listed);
-    this.#ancestorKeys.set(cacheKey, keys, { size: keys.size + 1 });
-    return keys;
   }
 }
 

@@ -2,7 +2,6 @@ import { encodeMessage, joinBatch, messageIdText, parseTopicName } from '@dayboo
 import { parseAnyMessageId } from '@daybook/proto/browser';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { topicErrors } from '../../common/contract/errors.ts';
 import { pruned } from '../../common/rules/segment-layout.ts';
 import { twoBrokers } from '../../front-ends/http/testing/two-brokers.ts';
 import { rest } from '../../front-ends/shared/testing/front-end-under-test.ts';
@@ -187,10 +186,6 @@ t.test('a trimmed job is finished, and a wrong request names its cause', async (
   t.match(await call('GET', `non-${jobs}`), { status: 405 });
   for (const query of ['state=done', 'count=1001', 'count=x']) t.match(await call('GET', `${jobs}?${query}`), { status: 400 }, query);
   t.match((await call('GET', jobs)).json, { counts: { waiting: 2 } }, 'nothing was cancelled');
-
-  other.broker.features.refusal = (feature) => topicErrors.UPGRADE_PENDING(feature, 7, 'broker older', 6);
-  t.match(await call('GET', jobs), { status: 412, text: /jobCalls/ });
-  t.match(await cancel(`${ledgerId}:0:0`), /^412 .*jobCalls/);
 });
 
 t.test('whoever may consume may cancel, and a user only within its token', async (t) => {

@@ -125,7 +125,7 @@ export class PartitionHistory {
     return this.#topic.subscriptions.limits.isDelaying ? (metadata?.deliverAtMs ?? 0) : 0;
   }
 
-  async *#steps({ filter: own, unreadIn }: Selection, range: Omit<ScanRange, 'after'>): AsyncGenerator<ScanStep> {
+  async *#steps({ filter: own, unreadIn }: Selection & { readonly unreadIn?: string }, range: Omit<ScanRange, 'after'>): AsyncGenerator<ScanStep> {
     const { log, subscriptions } = this.#topic;
     const filter = readingFilter(this.#topic.name, { caller: this.#caller, filter: own });
     // Nothing is marked in a partition that the subscription has not reached yet.

@@ -1,6 +1,5 @@
 import { createHash, timingSafeEqual } from 'node:crypto';
 import type { Watch } from '@daybook/metadata';
-import type { Features } from '@daybook/metadata/internal';
 import type { Clock, Counter, Metrics } from '@daybook/runtime';
 import { recentValues } from '@daybook/runtime/internal';
 import type { BrokerContext } from '../../common/broker-context.ts';
@@ -31,7 +30,6 @@ export interface GateParts extends BrokerContext {
   readonly directory: Pick<StoredDirectory, 'tenant' | 'namespace' | 'topicGrants'>;
   readonly audit: AuditLog;
   readonly metrics?: Metrics | undefined;
-  readonly features: Pick<Features, 'refusal'>;
   /** By which the tokens of clients expire. Default: `clock`. */
   readonly tokenClock?: Clock | undefined;
 }

@@ -133,7 +133,7 @@ export class StoredSettings {
     // The front ends size their frames when they start.
     if (name === 'maxMessageSize' && Number(parsed) > config.maxMessageSize)
       throw directoryErrors.INVALID(`maxMessageSize can be raised above ${config.maxMessageSize} only by a restart`);
-    // Older brokers read a boolean only in lower case.
+    // A boolean is stored and shown in one spelling.
     const value = typeof parsed === 'boolean' ? String(parsed) : text;
     await changeRecord(store, paths.brokerSettings, (before) => ({ ...before, [name]: value }), {});
   }

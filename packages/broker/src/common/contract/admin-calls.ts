@@ -188,8 +188,6 @@ export interface ReportCalls {
 export interface BrokerCalls extends ClientCalls, ReportCalls {
   /** The non-persistent topics that it serves. */
   liveTopics(body: { readonly namespaceName: string }): Promise<string[]>;
-  /** Tells the open inboxes of a subscription on a broker without the feature `unreadCounts`. */
-  marksChanged(body: { readonly topic: string; readonly subscription: string }): Promise<void>;
   /** Rereads the policies of a partitioned topic. */
   refreshPolicies(body: { readonly topic: string }): Promise<void>;
   /** Applies the stored replication clusters. */

@@ -18,8 +18,6 @@ export const historyLimits = {
 /** Chooses among the messages that the caller's token allows. */
 export interface Selection {
   readonly filter?: string | undefined;
-  /** Only what this subscription has not acknowledged. */
-  readonly unreadIn?: string | undefined;
 }
 
 /** One step backward through a topic or partition. */
@@ -60,7 +58,7 @@ export interface PartitionStart {
   readonly after: MessageIds;
   /** Entries follow it. */
   readonly hasLater: boolean;
-  /** Messages from the requested start on have been deleted. The previous release does not say. */
+  /** Messages from the requested start on have been deleted. */
   readonly hasMissed?: boolean;
 }
 

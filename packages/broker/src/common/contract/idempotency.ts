@@ -38,9 +38,6 @@ export interface SiblingAnswer extends Pick<FoundKeys, 'stored'> {
   readonly rival: number | undefined;
 }
 
-/** A digest, and when its message was stored. */
-export type StoredKey = readonly [digest: string, storedAtMs: number];
-
 export function idempotencyKeyFault(key: string): Error | undefined {
   if (key.length > 0 && key.length <= keyLengthMax) return undefined;
   return topicErrors.MESSAGE_INVALID(`idempotencyKey must have 1 to ${keyLengthMax} characters, not ${key.length}`);
@@ -78,8 +75,6 @@ export interface Resends {
   readonly producerName: string;
   readonly firstSequenceId: number;
   readonly lastSequenceId: number;
-  /** When the first of them was sent. Only a broker on the previous release uses it. */
-  readonly sinceMs: number;
 }
 
 /** An entry with such messages. Their sequence ids are in batch order, and relative to `firstSequenceId`. */

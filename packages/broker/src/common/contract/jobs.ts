@@ -51,7 +51,7 @@ export interface JobsRequest {
   readonly partitions: number;
 }
 
-/** The calls to a topic's owner. They need the feature `jobCalls`. */
+/** The calls to a topic's owner. */
 export interface JobCalls {
   jobs(body: JobsRequest): Promise<JobList>;
   /** Resolves with null if the id is not from this log. `batchIndex` is as in `AnyMessageId`. */

@@ -1,5 +1,4 @@
 import type { Position } from '@daybook/proto';
-import type { StoredKey } from './idempotency.ts';
 import { defineRequestErrors } from './request-errors.ts';
 import type { NewSubscription } from './topic.ts';
 
@@ -112,8 +111,7 @@ export interface SegmentReport extends Inheritance {
   readonly totals: Readonly<Record<'MsgRateIn' | 'MsgRateOut' | 'BytesRateIn' | 'BytesRateOut', number>>;
   /** It is sealed, retention has deleted its messages, and nothing else needs it. */
   readonly isPrunable: boolean;
-  /** The previous release does not report it. */
-  readonly trimmed?: Trimmed;
+  readonly trimmed: Trimmed;
   /** The remote clusters that still lack some of its messages. */
   readonly unreplicatedTo?: readonly string[];
   /** The durable ones. */
@@ -139,11 +137,9 @@ export interface SegmentCalls {
   keysWithValues(body: { readonly keys: DeletedKeys }): Promise<string[]>;
   /** The keys of the messages that a compacted reader may get, one page at a time. A key may come again. Also for a partition. */
   storedKeys(body: { readonly from?: KeyCursor | undefined }): Promise<KeyPage>;
-  /** 0 for a trimmed entry, and null for one that this segment has never had. Only the previous release calls it. */
-  publishTimeOf(body: Position): Promise<number | null>;
   /** Creates a subscription unless it exists, within the topic's limits. */
   subscribe(body: Omit<SpreadOptions, 'asOf'> & { readonly subscription: string; readonly initial: 'earliest' | 'latest' }): Promise<void>;
-  /** Whether the topic's waiting messages are for this subscription. Needs feature level 7. */
+  /** Whether the topic's waiting messages are for this subscription. */
   isFirst(body: { readonly subscription: string; readonly isUsersFilter: boolean }): Promise<boolean>;
   /** Deletes the log of a segment that the layout lists as pruned. */
   remove(body: object): Promise<void>;
@@ -151,8 +147,6 @@ export interface SegmentCalls {
   evaluate(body: object): Promise<void>;
   /** The highest sequence id that deduplication knows of a producer, in decimal; null if it knows none. */
   lastSequenceId(body: { readonly producerName: string }): Promise<string | null>;
-  /** The keys in the window. It is used only during an upgrade from the previous release. */
-  idempotencyKeys(body: object): Promise<StoredKey[]>;
   /** Terminates the segment, after the receipts of everything that it has stored. */
   seal(body: object): Promise<SegmentReport>;
 }

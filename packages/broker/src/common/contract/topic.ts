@@ -379,12 +379,6 @@ export interface CondensedBatch {
   readonly indexes: readonly number[];
 }
 
-/** The next attempt at a failed message that stays with its consumer. */
-export interface NextAttempt {
-  readonly delayMs: number;
-  readonly redeliveryCount: number;
-}
-
 /** Messages of one entry: all of them, or those of a batch with these indexes. */
 export interface MessageIds extends Position {
   readonly batchIndexes?: readonly number[];
@@ -426,11 +420,6 @@ export interface TopicConsumer {
    * messages of a batch stay with their consumer.
    */
   negativeAcknowledge(ids: readonly MessageIds[] | 'all', delayMs?: number, failure?: Failure): void;
-  /**
-   * Counts a failure of a message that the client library of 0.6.0 retries itself, to keep its key's order. Undefined if the client must not: the consumer
-   * does not hold the message, or it goes to the dead-letter topic now.
-   */
-  retry?(id: MessageIds, delayMs?: number, failure?: Failure): NextAttempt | undefined;
   /** The message's acknowledgement timeout ends no earlier than `timeoutMs` from now. False if the consumer, or the worker's attempt, does not hold it. */
   extend?(id: MessageIds, timeoutMs: number, attempt?: Attempt): boolean;
   /** No effect unless the consumer is a worker. */

@@ -134,7 +134,7 @@ export type TransactionCallBody<N extends keyof TransactionCalls> = Parameters<T
 /** A call as it travels between brokers, as JSON. */
 /** Transactions as any broker offers them. Front ends check permissions on topics first. */
 export interface Transactions {
-  /** Creates the first coordinator if necessary. `TRANSACTION_DISABLED`, `TOPIC_UPGRADE_PENDING`. */
+  /** Creates the first coordinator if necessary. `TRANSACTION_DISABLED`. */
   coordinatorsCount(): Promise<number>;
   /** Calls a coordinator or a participant on whichever broker serves its topic, and waits for one that is moving. */
   call<N extends keyof TransactionCalls>(topic: TopicName, name: N, body: TransactionCallBody<N>): ReturnType<TransactionCalls[N]>;

@@ -126,8 +126,7 @@ export class EventStreams implements EventService {
         subscribe: { ...readerOptions, subscription, caller, initial, filter: parameters.filter, hasHadTurn: topics === undefined },
         partitionStarts,
         search,
-        // A broker of the previous release would refuse an id with an origin.
-        origins: presented.length > 0 || broker.features.supports('readerPositions') ? new ClientOrigins(presented) : undefined,
+        origins: new ClientOrigins(presented),
       },
       stream,
     );

@@ -1,5 +1,5 @@
 import type { TopicName } from '@daybook/proto';
-import { parseJson, parseTopicName, partitionOf } from '@daybook/proto';
+import { partitionOf } from '@daybook/proto';
 import type { Random } from '@daybook/runtime';
 import { DaybookError } from '@daybook/runtime';
 import { OneAtATime } from '@daybook/runtime/internal';
@@ -11,7 +11,6 @@ import type { Caller } from '../../common/contract/topic.ts';
 import { ownProducerName } from '../../common/contract/users.ts';
 import type { RoutingParameters } from '../routing/partition-router.ts';
 import { PartitionRouter } from '../routing/partition-router.ts';
-import type { Handlers } from '../routing/peers/peer-messages.ts';
 import { RoutedProducer } from '../routing/routed-producer.ts';
 import type { RoutesOptions } from '../routing/routes.ts';
 import { SegmentedProducer } from '../routing/segmented-producer.ts';
@@ -37,15 +36,6 @@ const patienceMs = 5000;
 
 /** Publishes the messages of REST requests, each request with producers of its own. A message that fails concerns no other. */
 export class MessagePublisher {
-  readonly service: Handlers = {
-    publishRest: async ({ topic, caller }, [body]) => {
-      const published = await this.#publishTo(parseTopicName(topic), parseJson(String(body)) as GivenMessages, caller);
-      return {
-        ...answerOf(published),
-        terminatedIndexes: published.outcomes.flatMap((outcome, at) => (topicErrors.TERMINATED.is(outcome) ? at : [])),
-      };
-    },
-  };
   readonly #parts: PublisherParts;
   /** The requests with one producer name wait here, and not at the owner, which would time them out. */
   readonly #named = new OneAtATime();

@@ -1,9 +1,5 @@
 import { parseTopicName } from '@daybook/proto';
-import { silentLogger } from '@daybook/runtime';
-import { RealClock } from '@daybook/runtime/real';
 import t from 'tap';
-import { Peers } from '../routing/peers/peers.ts';
-import { Forwarder } from '../shared/forward.ts';
 import { frontEndUnderTest, rest, TestClient, TestCluster } from '../shared/testing/front-end-under-test.ts';
 
 interface Answer {
@@ -124,24 +120,6 @@ t.test('HTTP: requests of one producer name through two brokers → all are stor
     const ids = answers.flatMap(({ json }) => json.messagePublishResults.map(({ messageId }) => messageId));
     t.equal(new Set(ids.filter((id) => /^\d+:\d+:/.test(id ?? ''))).size, 60, topic);
   }
-});
-
-t.test('HTTP: the share that a broker of release 0.6.0 sends → stored, with the results that it expects', async (t) => {
-  const cluster = new TestCluster();
-  const { base, broker } = await frontEndUnderTest(t, { cluster });
-  const clock = new RealClock();
-  const forwarder = new Forwarder(broker, clock);
-  const peers = new Peers({ broker, clock, logger: silentLogger }, forwarder);
-  t.teardown(() => peers.close().then(() => forwarder.close()));
-  const share = { topic: 'persistent://public/default/t', caller: { role: undefined, address: '/127.0.0.1:1' } };
-  const attachments = [Buffer.from('{"messages":[{"payload":"x"},{"payload":"y","eventTime":"soon"}]}')];
-  const answer = await peers.call(broker.brokerId, 'publishRest', share, { attachments });
-  t.match(answer, {
-    messagePublishResults: [{ messageId: /^\d+:0:-1$/, errorCode: 0 }, { errorCode: 2 }],
-    schemaVersion: -1,
-    terminatedIndexes: { length: 0 },
-  });
-  t.match((await rest(base, 'GET', '/admin/v2/persistent/public/default/t/stats')).json, { msgInCounter: 1 });
 });
 
 t.test('HTTP: numbers in place of strings keep their spelling; other types → an error that names the member', async (t) => {

@@ -10,7 +10,6 @@ import type {
   EndReason,
   InitialPosition,
   MessageIds,
-  NextAttempt,
   SeekTarget,
   SubscribeOptions,
   TopicConsumer,
@@ -137,10 +136,6 @@ export class LocalConsumer implements PartitionConsumer, ConsumerSession {
 
   negativeAcknowledge(ids: readonly MessageIds[], delayMs?: number, failure?: Failure): void {
     this.#consumer.negativeAcknowledge?.(ids, delayMs, failure);
-  }
-
-  retry(id: MessageIds, delayMs?: number, failure?: Failure): NextAttempt | undefined {
-    return this.#consumer.retry?.(id, delayMs, failure);
   }
 
   async extend(id: MessageIds, timeoutMs: number, attempt?: Attempt): Promise<boolean> {

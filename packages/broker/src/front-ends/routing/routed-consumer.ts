@@ -4,7 +4,7 @@ import { within } from '@daybook/runtime/internal';
 import type { Failure } from '../../common/contract/dead-letters.ts';
 import { topicErrors } from '../../common/contract/errors.ts';
 import type { Attempt, WorkerNotice } from '../../common/contract/jobs.ts';
-import type { Delivery, InitialPosition, NextAttempt, SeekTarget, SubscribeOptions, UndeliverableReport } from '../../common/contract/topic.ts';
+import type { Delivery, InitialPosition, SeekTarget, SubscribeOptions, UndeliverableReport } from '../../common/contract/topic.ts';
 import type { TransactionId } from '../../common/contract/transactions.ts';
 import { transactionErrors } from '../../common/contract/transactions.ts';
 import { refuseUser } from '../../common/contract/users.ts';
@@ -96,7 +96,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
       this.#routes = new Routes(options, this);
       return;
     }
-    const fixesEarliest = spread.isScalable === true && this.#isDueAll && options.broker.features.supports('readerPositions');
+    const fixesEarliest = spread.isScalable === true && this.#isDueAll;
     if (options.subscribe.isReader) this.#start = acrossPartitions(this.#readerStart, fixesEarliest);
     const hasRoom = (): boolean => this.isWritable && (this.#pool?.available ?? 1) > 0;
     this.#sources = new MessageSources();
@@ -292,16 +292,6 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
 
   negativeAcknowledge(ids: readonly ClientMessageId[], delayMs?: number, failure?: Failure): void {
     this.#settle(ids, (route, own) => route.negativeAcknowledge(own, delayMs, failure));
-  }
-
-  /** See `TopicConsumer.retry`. */
-  async retry(id: ClientMessageId, delayMs?: number, failure?: Failure): Promise<NextAttempt | undefined> {
-    const route = this.#sources === undefined ? this.#routes.all[0] : this.#sources.sourceOf(id);
-    if (route === undefined) {
-      this.negativeAcknowledge([id], delayMs, failure);
-      return undefined;
-    }
-    return route.call((consumer) => consumer.retry?.(id, delayMs, failure));
   }
 
   /** See `TopicConsumer.extend`. */

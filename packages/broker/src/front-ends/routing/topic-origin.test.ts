@@ -22,7 +22,7 @@ function ownerWith({ wallMs = 7000, markDelete = at(0), storedMark = markDelete,
     markDeleteOf: () => markDelete,
     subscriptionStartedMs: () => subscribedMs,
   };
-  const broker = { ledgerMetadata: async () => ({ createdAtMs: 5000 }), features: { supports: () => true } };
+  const broker = { ledgerMetadata: async () => ({ createdAtMs: 5000 }) };
   return TopicOrigin.of({ broker, clock: { wallMs: () => wallMs } }, topic);
 }
 

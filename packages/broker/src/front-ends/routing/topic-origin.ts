@@ -51,7 +51,7 @@ export function identityIn(origin: string): string {
   return origin.slice(origin.indexOf('~') + 1).slice(0, identityLength);
 }
 
-/** The text before LEDGER. `previous` is the previous release's, whose INCARNATION differs between partitions. */
+/** The text before LEDGER. Applications may have stored positions of 0.6.0, which begin with `previous`: its INCARNATION differs between partitions. */
 type Prefixes = Readonly<Record<'current' | 'previous', string>>;
 
 /** Issues and checks the origins of a persistent topic on its owner. All of its consumers share one. */
@@ -105,7 +105,7 @@ export class TopicOrigin {
     const { lastStamp } = log.ledger(log.previous({ ledgerId, entryId: (entryId + 1) as EntryId }).ledgerId) ?? {};
     const recordedMs = Math.max(lastStamp?.storedAtMs ?? 0, this.#topic.subscriptionStartedMs?.(subscription) ?? 0);
     const issuedMs = Math.ceil(Math.max(this.#clock.wallMs(), recordedMs));
-    const prefix = this.#prefixes[this.#broker.features.supports('readerPositions') ? 'current' : 'previous'];
+    const prefix = this.#prefixes.current;
     return `${prefix}${ledgerId.toString(36)}.${issuedMs.toString(36)}.${mark.ledgerId.toString(36)}.${mark.entryId.toString(36)}`;
   }
 

@@ -8,7 +8,6 @@ import type {
   InitialPosition,
   MessageFacts,
   MessageIds,
-  NextAttempt,
   ProducerOptions,
   SeekTarget,
   SubscribeOptions,
@@ -87,8 +86,6 @@ export interface PartitionConsumer
   readonly roundTripMs?: number;
   acknowledge(ids: readonly MessageIds[], options?: { readonly isCumulative?: boolean }): void;
   negativeAcknowledge(ids: readonly MessageIds[], delayMs?: number, failure?: Failure): void;
-  /** See `TopicConsumer.retry`. */
-  retry?(id: MessageIds, delayMs?: number, failure?: Failure): NextAttempt | undefined | Promise<NextAttempt | undefined>;
   /** See `TopicConsumer.extend`. The extension is durable when this resolves. */
   extend?(id: MessageIds, timeoutMs: number, attempt?: Attempt): boolean | Promise<boolean>;
   /** Resolves with the new mark-delete position, if the owner reports it. */

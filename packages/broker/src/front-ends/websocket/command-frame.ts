@@ -14,7 +14,6 @@ export type Command =
   | { kind: 'acknowledge' | 'acknowledge-up-to'; ids: readonly ClientMessageId[]; isPartitionOnly?: boolean }
   /** Without a delay: that of the consumer. */
   | { kind: 'negative-acknowledge'; ids: readonly ClientMessageId[]; delayMs?: number; failure?: Failure }
-  | { kind: 'retry'; ids: readonly ClientMessageId[]; delayMs?: number; failure?: Failure; context: string }
   | { kind: 'extend'; ids: readonly [ClientMessageId]; timeoutMs: number; context: string; attempt?: Attempt & Source }
   | { kind: 'report'; report: ClientReport & { readonly hasMore: boolean } }
   /** Answered when every owner has handled the commands so far. */
@@ -135,7 +134,7 @@ function consumerCommand(members: Map<string, LiteralJson>): Command {
     case 'isEndOfTopic':
       return { kind: 'is-end-of-topic' };
     case 'negativeAcknowledge':
-      return members.get('isKept') === true ? retry(members) : negativeAcknowledgement(members);
+      return negativeAcknowledgement(members);
     case 'extendAckTimeout':
       return extension(members);
     case 'acknowledgeCumulative':
@@ -198,16 +197,6 @@ function negativeAcknowledgement(members: Map<string, LiteralJson>): Command {
   if (delay === null) return command;
   const delayMs = delay instanceof NumberText ? Number(delay.text) : -1;
   return delayMs >= 0 && delayMs <= Number.MAX_SAFE_INTEGER ? { ...command, delayMs } : malformed('delayMs must be a number of milliseconds');
-}
-
-/** A negative acknowledgement of one message that the client keeps. */
-function retry(members: Map<string, LiteralJson>): Command {
-  const command = negativeAcknowledgement(members);
-  const context = members.get('context');
-  if (command.kind === 'malformed') return command;
-  if (command.kind !== 'negative-acknowledge' || command.ids.length > 1 || typeof context !== 'string')
-    return malformed('isKept requires one messageId and a context');
-  return { ...command, kind: 'retry', context };
 }
 
 /** The message is named by `id`, because earlier releases and Pulsar take an unknown command with a `messageId` for an acknowledgement. */

@@ -228,7 +228,6 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
       case 'negative-acknowledge':
         consumer.negativeAcknowledge(command.ids, command.delayMs, command.failure);
         break;
-      case 'retry':
       case 'extend':
       case 'sync':
       case 'refused':
@@ -263,11 +262,10 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
     }
   }
 
-  async #resultOf(command: Extract<Command, { kind: 'retry' | 'extend' | 'sync' | 'refused' }>): Promise<object> {
+  async #resultOf(command: Extract<Command, { kind: 'extend' | 'sync' | 'refused' }>): Promise<object> {
     if (command.kind === 'sync') return await this.#consumer.sync().then(() => ({}));
     if (command.kind === 'refused') throw new Refused(400, command.reason);
     const id = command.ids[0] as ClientMessageId;
-    if (command.kind === 'retry') return { retry: await this.#consumer.retry(id, command.delayMs, command.failure) };
     if (this.#hasForeignIds || !(await this.#consumer.extend(id, command.timeoutMs, command.attempt))) throw new Refused(409, notHeld);
     return {};
   }
@@ -309,7 +307,7 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
     this.#consumer.permit(count);
   }
 
-  /** Earlier releases of `@daybook/client`, which use binary frames, also acknowledge messages from a previous connection. */
+  /** With binary frames, it is the default: docs/reference/websocket-api.md. */
   #isPartitionOnly({ isPartitionOnly = this.#options.framing.isBinary }: { isPartitionOnly?: boolean }): boolean {
     return isPartitionOnly;
   }

@@ -64,10 +64,7 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
     const isScalable = spread?.isScalable === true;
     this.#producer = isScalable ? new SegmentedProducer(options, request, this, parameters) : new RoutedProducer(options, request, this);
     this.#router = spread && !isScalable ? new PartitionRouter(parameters, random, spread.topics) : undefined;
-    if (parameters.resends !== undefined && options.topic.domain === 'persistent') {
-      const { ageMs, ...sequenceIds } = parameters.resends;
-      this.#resends = { ...sequenceIds, sinceMs: options.clock.wallMs() - ageMs };
-    }
+    if (options.topic.domain === 'persistent') this.#resends = parameters.resends;
   }
 
   async open(how: Opening): Promise<string | undefined> {

@@ -48,8 +48,8 @@ export interface ProducerParameters {
   hasSeparateEntries?: boolean;
   /** The client is told the cluster's identity. */
   isClusterTold?: boolean;
-  /** The messages that the client has sent before, and how long ago it sent the first. Only a broker on the previous release uses that. */
-  resends?: { readonly firstSequenceId: number; readonly lastSequenceId: number; readonly ageMs: number };
+  /** The messages that the client has sent before. */
+  resends?: { readonly firstSequenceId: number; readonly lastSequenceId: number };
   /** How a message's key chooses its partition. */
   hashingScheme: 'JavaStringHash' | 'Murmur3_32Hash';
   /** Messages without a key go to each partition in turn, else all to one. */
@@ -212,11 +212,12 @@ function producerParameters(query: Query): ProducerParameters {
 /** Bounds the message ids that a session keeps for its resends. */
 const resendsMax = 100_000;
 
+/** The client library of 0.7.0 adds a third number, which is ignored. */
 function resendsIn(text: string, producerName: string | undefined): NonNullable<ProducerParameters['resends']> {
-  const [firstSequenceId = -1, last = -1, ageMs = 0] = /^\d+\.\d+(\.\d+)?$/.test(text) ? text.split('.').map(Number) : [];
-  if (!producerName || firstSequenceId < 0 || last < firstSequenceId || !Number.isSafeInteger(last) || !Number.isSafeInteger(ageMs))
+  const [firstSequenceId = -1, last = -1] = /^\d+\.\d+(\.\d+)?$/.test(text) ? text.split('.').map(Number) : [];
+  if (!producerName || firstSequenceId < 0 || last < firstSequenceId || !Number.isSafeInteger(last))
     throw new InvalidParameter('resends must be FIRST.LAST (two ascending sequence ids), and requires a producerName');
-  return { firstSequenceId, lastSequenceId: Math.min(last, firstSequenceId + resendsMax - 1), ageMs };
+  return { firstSequenceId, lastSequenceId: Math.min(last, firstSequenceId + resendsMax - 1) };
 }
 
 function topicEpochs(query: Query, accessMode: AccessMode): TopicEpochs {

@@ -102,7 +102,7 @@ export class RecordStore {
   }
 
   /** The records that are in no run. */
-  *recentRecords(): Generator<StoredRecord> {
+  *#recentRecords(): Generator<StoredRecord> {
     const expiredMs = this.#expiredMs;
     for (const lines of this.#recent.values()) for (const record of recordsIn(lines)) if (record.storedAtMs > expiredMs) yield record;
   }
@@ -150,7 +150,7 @@ export class RecordStore {
 
   /** A snapshot of the present records, if they need no run. */
   smallSnapshot(): Snapshot | undefined {
-    return this.needsRun ? undefined : this.#snapshotWith([...this.recentRecords()]);
+    return this.needsRun ? undefined : this.#snapshotWith([...this.#recentRecords()]);
   }
 
   /** A snapshot of the present records. Calls must not overlap. */
@@ -164,7 +164,7 @@ export class RecordStore {
       return this.#snapshotWith([]);
     } catch (error) {
       if (this.#recentBytes > emergencyInlineBytesMax) throw error;
-      return this.#snapshotWith([...this.recentRecords()]);
+      return this.#snapshotWith([...this.#recentRecords()]);
     }
   }
 

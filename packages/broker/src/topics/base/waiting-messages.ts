@@ -167,12 +167,11 @@ export class WaitingMessages {
     );
   }
 
-  /** Undefined where the dead-letter cursor has its role, and during an upgrade. */
+  /** Undefined where the dead-letter cursor has its role. */
   async #open(mark: Position): Promise<Cursor | undefined> {
     const { log } = this.#parts;
     const known = waitingCursorOf(log);
     if (known !== undefined) return known.name === waitingCursor ? known : undefined;
-    if (!log.mayWrite('retentionCursors')) return undefined;
     const cursor = await log.openCursor(waitingCursor, mark, new Map([[storesAllBatchesKey, 1n]]));
     skipAborted(log, cursor);
     return cursor;

@@ -36,7 +36,7 @@ export async function changeFilter(
     await storeNotes(subscription, notesWithFilter(cursor, filter));
   };
   // The user's own filter is a choice, and has passed the check. So only the token's can withhold.
-  const mayWithhold = isOfUser && !isNew && search.log.mayWrite('retentionCursors');
+  const mayWithhold = isOfUser && !isNew;
   await (mayWithhold ? withholding(search, cursor, { present, next: change.imposed }, store) : store());
   // Messages that have come back may have outlived the TTL meanwhile.
   const expired = comparePositions(cursor.markDelete, markDelete) < 0 ? await expiredAfter(cursor.markDelete) : undefined;

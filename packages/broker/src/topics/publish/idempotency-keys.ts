@@ -2,7 +2,7 @@ import type { EntryId, LedgerId, Position } from '@daybook/proto';
 import { noEntry } from '@daybook/proto';
 import { backoffMs, Queue } from '@daybook/runtime/internal';
 import { topicErrors } from '../../common/contract/errors.ts';
-import { digestsIn, type FoundKeys, type KeySiblings, type Original, type StoredId, type StoredKey } from '../../common/contract/idempotency.ts';
+import { digestsIn, type FoundKeys, type KeySiblings, type Original, type StoredId } from '../../common/contract/idempotency.ts';
 import { EntryDelivery } from '../../features/subscriptions/base/consumer.ts';
 import { idempotencyCursor, type StoredEntry, sideLogName } from '../../storage/managed-ledger-api.ts';
 import { RecordStore, type RecordStoreParts } from '../../storage/records/record-store.ts';
@@ -11,8 +11,6 @@ import { type Snapshot, SnapshotCursor, type SnapshotState } from '../../storage
 const pace = { idleMs: 20_000, busyMs: 1000, busyEntries: 10_000 };
 /** Messages with keys wait while so many bytes of keys are only in memory. */
 const recentBytesMax = 8 * 1024 * 1024;
-/** During an upgrade, all keys are in the snapshot, as the previous release has them. This is about 50,000. */
-const upgradeBytesMax = 3 * 1024 * 1024;
 const digestsPerLookupMax = 5000;
 /** How long a lookup waits for another partition to store or give up the same key. */
 const contentionMaxMs = 30_000;
@@ -119,12 +117,6 @@ export class IdempotencyKeys implements SnapshotState {
     return !this.records.isEmpty;
   }
 
-  /** For a child segment on the previous release. No run is written during an upgrade, so all keys are in memory. */
-  async list(): Promise<StoredKey[]> {
-    await this.#recovered();
-    return Array.from(this.records.recentRecords(), ({ key, storedAtMs }) => [key, storedAtMs]);
-  }
-
   /** Resolves when no message waits for a lookup. */
   get lookups(): Promise<void> | undefined {
     return this.#running;
@@ -132,11 +124,11 @@ export class IdempotencyKeys implements SnapshotState {
 
   /** Before an unload: writes what a last snapshot cannot hold. */
   drain(): Promise<void> | undefined {
-    return this.records.needsRun && this.#mayWriteRecords ? this.cursor.release() : undefined;
+    return this.records.needsRun ? this.cursor.release() : undefined;
   }
 
   finish(): void {
-    this.cursor.finish(this.#mayWriteRecords ? this.records.smallSnapshot() : this.#upgradeSnapshot());
+    this.cursor.finish(this.records.smallSnapshot());
     this.stop();
   }
 
@@ -158,26 +150,15 @@ export class IdempotencyKeys implements SnapshotState {
   }
 
   snapshot(): Snapshot | Promise<Snapshot> {
-    return this.#mayWriteRecords ? this.records.snapshot() : this.#upgradeSnapshot();
+    return this.records.snapshot();
   }
 
   get isUnused(): boolean {
     return this.records.isEmpty && this.#inFlight.size === 0 && this.#running === undefined;
   }
 
-  get #mayWriteRecords(): boolean {
-    return this.records.hasRuns || this.#parts.log.mayWrite('deduplicationRecords');
-  }
-
   get #isFull(): boolean {
     return this.records.recentBytes > recentBytesMax;
-  }
-
-  #upgradeSnapshot(): Snapshot {
-    this.records.forgetOldest(upgradeBytesMax);
-    const snapshot = new Map(Array.from(this.records.recentRecords(), ({ key, storedAtMs }) => [key, BigInt(storedAtMs)]));
-    if (snapshot.size === 0) this.records.forgetOldest(0);
-    return snapshot;
   }
 
   async #recovered(): Promise<void> {

@@ -368,7 +368,7 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
 
   async #recordAccess(role: string | undefined, isReturn: boolean): Promise<number> {
     const log = this.#log;
-    const mayBeSole = (): boolean => this.#runs.count === 0 && this.producers.replicators.size === 0 && log.mayWrite('producerTermination');
+    const mayBeSole = (): boolean => this.#runs.count === 0 && this.producers.replicators.size === 0;
     if (!isReturn || log.properties.get(soleRoleKey) !== soleRoleWith(log, role, mayBeSole()))
       await log.setProperties((all) => {
         const soleRole = soleRoleWith(log, role, mayBeSole());

@@ -29,7 +29,7 @@ async function send(world: TopicWorld, entries: readonly Buffer[]): Promise<stri
 
 const repeats = (ids: readonly string[]): string[] => ids.map((id) => `(${id})`);
 const storedSends = (world: TopicWorld, firstSequenceId: number, lastSequenceId: number) =>
-  world.complete(world.topic.publishing.storedSends({ producerName: 'p', firstSequenceId, lastSequenceId, sinceMs: Number.MAX_SAFE_INTEGER }));
+  world.complete(world.topic.publishing.storedSends({ producerName: 'p', firstSequenceId, lastSequenceId }));
 
 t.test('keys arrive over many snapshots, with crashes and unloads → all hold, snapshots stay small, and all goes after the window', async (t) => {
   const world = await TopicWorld.open();
@@ -80,16 +80,15 @@ t.test('an append times out, and is stored later → its resend is recognised', 
   t.same(await storedSends(world, 2, 2), [[ledgerId, entryId, [0]]]);
 });
 
-t.test('during an upgrade → the snapshot has only what the previous release reads, and those keys hold afterwards', async (t) => {
+t.test('a log as 0.6.0 has left it, with keys in its snapshot and no record of sends → keys and resends are recognised', async (t) => {
   const world = await TopicWorld.open();
-  world.log.mayWrite = () => false;
-  await send(world, names('k', 200).map(keyed));
-  await world.advance(21_000);
-  const digests = names('k', 200).map((key) => idempotencyDigest(testCaller, key));
-  t.same([...world.log.cursors.keys()], [idempotencyCursor]);
-  t.same([...world.log.cursors.get(idempotencyCursor).properties.keys()], digests);
   const [id] = await send(world, [entryOf(77)]);
+  const storedAtMs = BigInt(Math.floor(world.clock.wallMs()));
+  const snapshot = new Map(names('k', 200).map((key) => [idempotencyDigest(testCaller, key), storedAtMs]));
+  await world.complete(world.log.deleteCursor(sendsCursor));
+  await world.complete(world.log.openCursor(idempotencyCursor, world.log.lastConfirmed, snapshot));
   await world.crash();
+  t.same([...world.log.cursors.keys()], [idempotencyCursor]);
   t.same(
     (await storedSends(world, 77, 77)).map(([ledgerId, entryId]) => `${ledgerId}:${entryId}`),
     [id],

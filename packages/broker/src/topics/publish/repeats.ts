@@ -1,5 +1,5 @@
 import type { EntryId, LedgerId, TopicName } from '@daybook/proto';
-import type { FoundKeys, KeySiblings, StoredKey } from '../../common/contract/idempotency.ts';
+import type { FoundKeys, KeySiblings } from '../../common/contract/idempotency.ts';
 import type { TopicFeature } from '../../common/contract/topic-feature.ts';
 import { idempotencyCursor, type ManagedLedger, sendsCursor } from '../../storage/managed-ledger-api.ts';
 import type { RecordStoreParts } from '../../storage/records/record-store.ts';
@@ -48,10 +48,6 @@ export class Repeats implements TopicFeature {
 
   async hasKeys(): Promise<boolean> {
     return (await this.keys?.hasAny()) ?? false;
-  }
-
-  async listKeys(): Promise<StoredKey[]> {
-    return (await this.keys?.list()) ?? [];
   }
 
   /** The log has confirmed the oldest `count` appends. */

@@ -16,7 +16,7 @@ const storedBytesMax = 256 * 1024 * 1024;
 /** These two apply only while snapshots fail. */
 const recentBytesMax = 8 * 1024 * 1024;
 const untakenEntriesMax = 500_000;
-/** A log without the cursor may have been written by the previous release. This much of its end is read, once. */
+/** A log without the cursor may have been written by a release before 0.7.0. This much of its end is read, once. */
 const unrecordedBytesMax = 8 * 1024 * 1024;
 /** The cursor stays for a producer that has connected within this time, even if it has sent nothing yet. */
 const joinedMs = 60_000;
@@ -52,8 +52,7 @@ export class SendRecords implements SnapshotState {
     const { log, lifetimeMs, clock } = parts;
     this.#parts = parts;
     this.records = new RecordStore(parts, { logName: sideLogName(log.name, 'sends') ?? `${log.name}-sends`, lifetimeMs, storedBytesMax });
-    const mayCreate = (): boolean => log.mayWrite('deduplicationRecords');
-    this.cursor = new SnapshotCursor(parts, { name: sendsCursor, pace, isAdvisory: true, mayCreate }, this);
+    this.cursor = new SnapshotCursor(parts, { name: sendsCursor, pace, isAdvisory: true }, this);
     // After a failure, the next caller tries again.
     if (this.cursor.exists) this.cursor.ready().catch(() => {});
     else if ((log.ledger(log.lastConfirmed.ledgerId)?.lastStamp?.storedAtMs ?? 0) > clock.wallMs() - lifetimeMs)

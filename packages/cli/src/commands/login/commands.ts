@@ -50,8 +50,7 @@ async function login(options: LoginOptions): Promise<void> {
 async function providerOf(url: string): Promise<Provider> {
   const found = await clientOf({ url })
     .admin.call('GET', '/admin/v2/tokens/sign-in')
-    // An older broker responds with 401 to a path that it does not know.
-    .catch((error: unknown) => (error instanceof ClientError && [401, 404].includes(error.status ?? 0) ? undefined : Promise.reject(error)));
+    .catch((error: unknown) => (error instanceof ClientError && error.status === 404 ? undefined : Promise.reject(error)));
   const provider = found as Provider | undefined;
   if (typeof provider?.issuer !== 'string')
     throw cliErrors.NOT_DONE(`${url} does not offer sign-in: set openIDClientId on its brokers, or use --token`);

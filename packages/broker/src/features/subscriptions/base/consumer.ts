@@ -12,7 +12,6 @@ import type {
   EndReason,
   KeyRange,
   MessageIds,
-  NextAttempt,
   SeekTarget,
   SubscribeOptions,
   TopicConsumer,
@@ -29,7 +28,6 @@ import { Worker } from './worker.ts';
 /** What consumers report of a delivered message, other than success. See `TopicConsumer`. */
 export interface AttemptReports {
   giveBack(consumer: Consumer, ids: readonly MessageIds[] | 'all', delayMs: number | undefined, failure: Failure | undefined): void;
-  retry(consumer: Consumer, id: MessageIds, delayMs: number | undefined, failure: Failure | undefined): NextAttempt | undefined;
   extend(consumer: Consumer, id: MessageIds, timeoutMs: number, attempt: Attempt | undefined): boolean;
   report(consumer: Consumer, report: WorkerReport): void;
 }
@@ -144,8 +142,6 @@ export class Consumer implements TopicConsumer {
   filteredCount = 0;
   /** Set while it gets nothing more, so that a message which may kill its consumer is handled alone. */
   isolation: 'drains' | 'holds-suspect' | undefined;
-  /** Acknowledgement timeouts start no earlier than its last retry. */
-  retriesUntilMs = 0;
   /** Without an acknowledgement timeout, all its messages are booked here. */
   standingHandout: Handout<Consumer> | undefined;
   /** Messages taken in this turn, and where they are booked. */
@@ -282,10 +278,6 @@ export class Consumer implements TopicConsumer {
 
   negativeAcknowledge(ids: readonly MessageIds[] | 'all', delayMs?: number, failure?: Failure): void {
     if (!this.#isClosed) this.#owner.attempts?.giveBack(this, ids, delayMs, failure);
-  }
-
-  retry(id: MessageIds, delayMs?: number, failure?: Failure): NextAttempt | undefined {
-    return this.#isClosed ? undefined : this.#owner.attempts?.retry(this, id, delayMs, failure);
   }
 
   extend(id: MessageIds, timeoutMs: number, attempt?: Attempt): boolean {

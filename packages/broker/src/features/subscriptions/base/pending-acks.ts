@@ -134,11 +134,6 @@ export class PendingAcks<Holder> {
     this.add(position, Object.assign(this.open(old.holder, deadlineMs), { isRenewed: true, isExtended: true, key: key ?? old.key }));
   }
 
-  /** None of the holder's messages times out before then. */
-  postpone(holder: Holder, deadlineMs: number): void {
-    for (const handout of this.#deadlines.get(holder)?.handouts ?? []) handout.deadlineMs = Math.max(handout.deadlineMs ?? 0, deadlineMs);
-  }
-
   /** Takes back what passed its deadline; `timedOut` is called per message and must not call back into this. */
   removeDue(nowMs: number, timedOut: (position: Position, handout: Handout<Holder>) => void): void {
     for (const [holder, own] of this.#deadlines) {

@@ -2,7 +2,7 @@ import type { Position } from '@daybook/proto';
 import { comparePositions } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
 import type { MessageRef } from '../../../common/contract/dead-letters.ts';
-import type { Delivery, MessageIds, NextAttempt } from '../../../common/contract/topic.ts';
+import type { Delivery, MessageIds } from '../../../common/contract/topic.ts';
 import { isLeadingChunk } from '../../../common/payloads/chunks.ts';
 import { refText } from '../../../common/payloads/letter-format.ts';
 import type { BatchPart } from '../../../storage/cursors/batch-acks.ts';
@@ -406,22 +406,6 @@ export class Books {
     if (!split?.batches.has(position)) return this.#entries.cuts?.isSuspect(position, maxRedeliverCount) === true;
     const indexes = index === undefined ? split.readyIndexes(position) : [index];
     return indexes.some((one) => split.messages.cuts?.isSuspect(messageKey(position, one), maxRedeliverCount));
-  }
-
-  /** See `TopicConsumer.retry`. */
-  retry(id: MessageIds, consumer: Consumer, nowMs: number, rejection: Rejection): NextAttempt | undefined {
-    const position: Position = { ledgerId: id.ledgerId, entryId: id.entryId };
-    const index = id.batchIndexes?.[0];
-    if (index !== undefined) this.splitHeld(position);
-    const isSplit = index !== undefined && this.#split?.batches.get(position)?.open.has(index);
-    const retry = isSplit
-      ? this.#split?.messages.retry(messageKey(position, index), consumer, rejection)
-      : this.#entries.retry(position, consumer, rejection);
-    if (retry === undefined || consumer.ackTimeoutMs === 0) return retry;
-    // Later messages of the key wait in the client, which is not their fault.
-    consumer.retriesUntilMs = Math.max(consumer.retriesUntilMs, nowMs + retry.delayMs);
-    for (const { pending } of this.#levels) pending.postpone(consumer, consumer.retriesUntilMs + consumer.ackTimeoutMs);
-    return retry;
   }
 
   /** The consumer has left. Its negatively acknowledged messages keep their delay. */

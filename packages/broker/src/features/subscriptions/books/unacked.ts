@@ -1,5 +1,4 @@
 import type { Position } from '@daybook/proto';
-import type { NextAttempt } from '../../../common/contract/topic.ts';
 import type { Consumer } from '../base/consumer.ts';
 import { PendingAcks } from '../base/pending-acks.ts';
 import { CutConnections } from './cut-connections.ts';
@@ -82,19 +81,6 @@ export class Unacked {
 
   #failed(position: Position, reason: string, delayMs = 0): void {
     this.#owner.failed(position, { count: this.redelivery.countOf(position), reason, delayMs });
-  }
-
-  /** Counts a failure of a message that stays with the consumer. Undefined if that does not hold it, or the message has had its last attempt. */
-  retry(position: Position, consumer: Consumer, { delayMs, reason }: Rejection): NextAttempt | undefined {
-    if (this.pending.holderOf(position) !== consumer) return undefined;
-    const count = this.redelivery.countOf(position);
-    if (count >= (consumer.deadLetters?.maxRedeliverCount ?? Number.POSITIVE_INFINITY)) {
-      this.returnNow(position, reason);
-      return undefined;
-    }
-    this.redelivery.setCount(position, count + 1);
-    this.#failed(position, reason);
-    return { redeliveryCount: count + 1, delayMs: delayMs ?? consumer.negativeAckDelayMs(count) };
   }
 
   /** Makes positions ready whose redelivery delay or acknowledgement timeout has passed. */

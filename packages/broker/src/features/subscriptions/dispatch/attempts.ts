@@ -1,7 +1,7 @@
 import { comparePositions, type Position } from '@daybook/proto';
 import type { Failure, MessageRef } from '../../../common/contract/dead-letters.ts';
 import type { Attempt, CancelledJob, KnownJob, WorkerReport } from '../../../common/contract/jobs.ts';
-import type { MessageIds, NextAttempt } from '../../../common/contract/topic.ts';
+import type { MessageIds } from '../../../common/contract/topic.ts';
 import { idsOf } from '../../../common/payloads/letter-format.ts';
 import { justBefore } from '../../../storage/managed-ledger-api.ts';
 import { isPassed, lastStable } from '../../../storage/visibility.ts';
@@ -46,19 +46,6 @@ export class Attempts implements AttemptReports {
     } else if (consumer === this.#books.dispatcher?.activeConsumer && consumer.needsRewind) this.#loop.rewind();
     else this.#books.giveBackAll(consumer, nowMs, rejection);
     this.#loop.changed();
-  }
-
-  /** See `TopicConsumer.retry`. */
-  retry(consumer: Consumer, id: MessageIds, delayMs: number | undefined, failure: Failure | undefined): NextAttempt | undefined {
-    const rejection = rejectionOf(delayMs, failure);
-    this.track(id);
-    if (failure?.isFinal) this.#deliveries.divertNow(id, consumer, rejection.reason);
-    const retry = this.#books.retry(id, consumer, this.#parts.clock.monoMs(), rejection);
-    // After its last attempt, the message is ready for the dead-letter topic, which takes all of its chunks.
-    if (retry === undefined && this.#books.redelivery.isReady(id))
-      for (const chunk of this.#withChunks([id]).slice(0, -1)) this.#books.giveBack(chunk, consumer, 0, { ...rejection, delayMs: 0 });
-    this.#loop.wake();
-    return retry;
   }
 
   /** See `TopicConsumer.extend`. */

@@ -256,8 +256,8 @@ export class Deliveries {
   }
 
   /** A worker's timeout starts when it reports that the job has begun. */
-  #deadlineMs({ ackTimeoutMs, retriesUntilMs, worker }: Consumer): number | undefined {
-    return ackTimeoutMs > 0 && worker === undefined ? Math.max(this.#parts.clock.monoMs(), retriesUntilMs) + ackTimeoutMs : undefined;
+  #deadlineMs({ ackTimeoutMs, worker }: Consumer): number | undefined {
+    return ackTimeoutMs > 0 && worker === undefined ? this.#parts.clock.monoMs() + ackTimeoutMs : undefined;
   }
 
   #deadLetters(): DeadLetters {

@@ -33,7 +33,7 @@ interface Gap {
 export interface CompactedReadsOwner {
   /** Acknowledges messages of a batch that are not to be delivered. */
   settle(id: MessageIds): void;
-  /** A compaction has removed tombstones that the consumer needs. Only a mixed cluster does that. */
+  /** A compaction has removed tombstones that the consumer needs. Only the compaction of an earlier release does that. */
   outrun(): void;
 }
 

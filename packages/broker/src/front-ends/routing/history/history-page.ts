@@ -14,7 +14,7 @@ export interface PageRequest {
   readonly count: number;
   /** One message id, or the cursors of an earlier page. */
   readonly before: readonly ClientMessageId[] | undefined;
-  /** Of the topic that the cursors are from. Those of 0.6.0 have none. */
+  /** Of the topic that the cursors are from. A message id has none, and neither has a cursor that an application has kept from 0.6.0. */
   readonly identity: string | undefined;
 }
 
@@ -57,7 +57,7 @@ export async function readPage(
   const walk = new HistoryWalk(topic, { filter }, { withValues: true, from });
   const matches = await walk.take(count);
   const cursors = cursorsText(walk.cursors) || undefined;
-  const own = cursors && context.broker.features.supports('readerPositions') && (identity ?? (await topic.identity()));
+  const own = cursors && (identity ?? (await topic.identity()));
   return { matches, before: own ? cursors + identityMark + own : cursors };
 }
 

@@ -2,7 +2,7 @@ import type { Position } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
 import type { Failure } from '../../../common/contract/dead-letters.ts';
 import type { Attempt, WorkerReport } from '../../../common/contract/jobs.ts';
-import type { Delivery, MessageIds, NextAttempt, SeekTarget, SubscribeOptions, UndeliverableReport } from '../../../common/contract/topic.ts';
+import type { Delivery, MessageIds, SeekTarget, SubscribeOptions, UndeliverableReport } from '../../../common/contract/topic.ts';
 import { Prefetch } from '../prefetch.ts';
 import type { ConsumerListener, PartitionConsumer, Question } from '../topic-owner.ts';
 import type { ClientChannel } from './client-channel.ts';
@@ -86,10 +86,6 @@ export class PeerConsumer implements PartitionConsumer {
 
   negativeAcknowledge(ids: readonly MessageIds[], delayMs?: number, failure?: Failure): void {
     this.#inOrder().send('negativeAcknowledge', { ids: ids.map(toWireId), delayMs, failure });
-  }
-
-  async retry(id: MessageIds, delayMs?: number, failure?: Failure): Promise<NextAttempt | undefined> {
-    return (await this.#inOrder().call('retry', { id: toWireId(id), delayMs, failure })) ?? undefined;
   }
 
   extend(id: MessageIds, timeoutMs: number, attempt?: Attempt): Promise<boolean> {

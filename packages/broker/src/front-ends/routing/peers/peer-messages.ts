@@ -4,16 +4,7 @@ import type { CallRequest } from '../../../common/contract/calls.ts';
 import type { Failure } from '../../../common/contract/dead-letters.ts';
 import type { StoredId } from '../../../common/contract/idempotency.ts';
 import type { Attempt, WorkerNotice, WorkerReport } from '../../../common/contract/jobs.ts';
-import type {
-  Caller,
-  Delivery,
-  InitialPosition,
-  MessageIds,
-  NextAttempt,
-  SeekTarget,
-  SubscribeOptions,
-  UndeliverableReport,
-} from '../../../common/contract/topic.ts';
+import type { Delivery, InitialPosition, MessageIds, SeekTarget, SubscribeOptions, UndeliverableReport } from '../../../common/contract/topic.ts';
 import { EntryDelivery } from '../../../features/subscriptions/base/consumer.ts';
 import type { StoredEntry } from '../../../storage/managed-ledger-api.ts';
 import type { Turn } from '../../shared/earlier-sessions.ts';
@@ -38,8 +29,6 @@ export interface PeerMessages {
   // To the service channel.
   openProducer(body: OpenChannel & { request: Omit<ProducerRequest, 'initialSequenceId'> }): void;
   openConsumer(body: OpenChannel & { options: SubscribeOptions }): void;
-  /** Only release 0.6.0 sends it, with one partition's share of a REST request body. The result is the response body. */
-  publishRest(body: { topic: string; caller: Caller }): unknown;
   admin(request: CallRequest): unknown;
   presence(update: PresenceUpdate): PresenceReceipt;
 
@@ -52,7 +41,6 @@ export interface PeerMessages {
   acknowledge(ids: readonly WireId[]): void;
   acknowledgeUpTo(ids: readonly WireId[]): void;
   negativeAcknowledge(body: { ids: readonly WireId[]; delayMs: number | undefined; failure?: Failure | undefined }): void;
-  retry(body: { id: WireId; delayMs: number | undefined; failure?: Failure | undefined }): NextAttempt | null;
   extend(body: { id: WireId; timeoutMs: number; attempt?: Attempt | undefined }): boolean;
   /** Only if `openConsumer` had a `worker`. */
   report(report: WorkerReport): void;

@@ -36,7 +36,6 @@ export class ServedConsumer implements ServedSession, ConsumerClient {
     acknowledge: (ids) => this.#consumer.acknowledge(ids.map(fromWireId)),
     acknowledgeUpTo: (ids) => this.#consumer.acknowledge(ids.map(fromWireId), { isCumulative: true }),
     negativeAcknowledge: ({ ids, delayMs, failure }) => this.#consumer.negativeAcknowledge(ids.map(fromWireId), delayMs, failure),
-    retry: async ({ id, delayMs, failure }) => (await this.#consumer.retry(fromWireId(id), delayMs, failure)) ?? null,
     extend: ({ id, timeoutMs, attempt }) => this.#consumer.extend(fromWireId(id), timeoutMs, attempt),
     report: (report) => this.#consumer.report({ ...report, from: {} }),
     undeliverable: (report) => this.#consumer.reportUndeliverable(report),

@@ -1,5 +1,4 @@
 import type { Watch } from '@daybook/metadata';
-import { partitionedTopicOf } from '@daybook/proto';
 import { messageIdForms } from '@daybook/proto/browser';
 import { inOneSlice } from '@daybook/runtime/internal';
 import type { TopicRef } from '../../../common/contract/calls.ts';
@@ -113,7 +112,7 @@ export class InboxSocket implements SessionHandler {
 
   /** Brings the list of partitions up to date, and the marks of those that may have this message, or of all. */
   async #refresh(id?: ClientMessageId): Promise<void> {
-    const { broker, clock } = this.#parts;
+    const { clock } = this.#parts;
     const topic = await this.#storedTopic();
     if (this.#isClosed) return;
     const present = new Set(topic.parts.map(numberOf));
@@ -123,9 +122,8 @@ export class InboxSocket implements SessionHandler {
       marks.clear();
       this.#partitions.delete(partition);
     }
-    const hasUnreadCounts = (): boolean => broker.features.supports('unreadCounts');
     for (const ref of topic.parts.filter((part) => !this.#partitions.has(numberOf(part))))
-      this.#partitions.set(numberOf(ref), new PartitionMarks({ clock, topic, ref, inbox: this.#inbox, hasUnreadCounts, changed: this.#changed }));
+      this.#partitions.set(numberOf(ref), new PartitionMarks({ clock, topic, ref, inbox: this.#inbox, changed: this.#changed }));
     const stale = [...this.#partitions.values()].filter(({ ref, to }) => to === undefined || mayHave(ref, id));
     await topic.each(stale, (marks) => marks.refresh());
     if (this.#isStarted) return;
@@ -192,7 +190,7 @@ export class InboxSocket implements SessionHandler {
   }
 
   async #mark(id: ClientMessageId | undefined, calledMs: number): Promise<void> {
-    const { broker, clock, subscription, topic: name } = this.#parts;
+    const { clock } = this.#parts;
     const topic = await this.#storedTopic();
     const request = {
       ...this.#inbox,
@@ -209,9 +207,6 @@ export class InboxSocket implements SessionHandler {
       // The consumer is about to create it in a new partition.
       throw topicErrors.SUBSCRIPTION_NOT_FOUND.is(error) ? new Refused(503, error.message) : error;
     }
-    if (broker.features.supports('unreadCounts')) return;
-    const everywhere = broker.cluster.everywhere({}, { timeoutMs: 3000 });
-    everywhere.call('marksChanged', { topic: partitionedTopicOf(name).full, subscription }).catch(() => {});
   }
 }
 

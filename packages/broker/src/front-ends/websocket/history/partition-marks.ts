@@ -1,12 +1,11 @@
 import type { Clock } from '@daybook/runtime';
 import type { TopicRef } from '../../../common/contract/calls.ts';
-import { type HistoryStep, type InboxSelection, inboxLimits, type UnreadChanges } from '../../../common/contract/history.ts';
+import type { InboxSelection, UnreadChanges } from '../../../common/contract/history.ts';
 import type { ScanCursor } from '../../../common/contract/scan.ts';
 import { afterAll } from '../../routing/history/history-walk.ts';
-import { numberOf, type StoredTopic } from '../../routing/history/stored-topic.ts';
-import { idText } from '../../shared/message-id-text.ts';
+import type { StoredTopic } from '../../routing/history/stored-topic.ts';
 
-/** The pause after a failure, and between two reads at an owner that cannot announce changes. */
+/** The pause after a failure. */
 const pauseMs = 1000;
 
 export interface PartitionMarksParts {
@@ -14,7 +13,6 @@ export interface PartitionMarksParts {
   readonly topic: StoredTopic;
   readonly ref: TopicRef;
   readonly inbox: InboxSelection & { readonly inboxId: string };
-  hasUnreadCounts(): boolean;
   changed(marks: PartitionMarks, unread: readonly string[], removed: readonly string[]): void;
 }
 
@@ -40,10 +38,10 @@ export class PartitionMarks {
   }
 
   close(): void {
-    const { topic, ref, inbox, hasUnreadCounts } = this.#parts;
+    const { topic, ref, inbox } = this.#parts;
     this.#isClosed = true;
     // Otherwise the owner forgets the inbox a minute later.
-    if (hasUnreadCounts()) topic.call(ref, 'closeInbox', inbox).catch(() => {});
+    topic.call(ref, 'closeInbox', inbox).catch(() => {});
   }
 
   /** The messages of a deleted partition count as read. */
@@ -52,40 +50,22 @@ export class PartitionMarks {
   }
 
   async #follow(): Promise<void> {
-    const { clock, topic, ref, inbox, hasUnreadCounts } = this.#parts;
+    const { clock, topic, ref, inbox } = this.#parts;
     for (let hasFailed = false; !this.#isClosed;) {
-      const hasChanges: boolean | undefined =
-        hasUnreadCounts() && !hasFailed ? await topic.call(ref, 'awaitUnreadChanges', inbox).catch(() => undefined) : undefined;
+      const hasChanges: boolean | undefined = hasFailed ? undefined : await topic.call(ref, 'awaitUnreadChanges', inbox).catch(() => undefined);
       if (hasChanges === undefined && !this.#isClosed) await clock.sleep(pauseMs);
       if (hasChanges !== false) hasFailed = (await Promise.allSettled([this.refresh()]))[0].status === 'rejected';
     }
   }
 
   async #fetch(): Promise<void> {
-    const { topic, ref, inbox, hasUnreadCounts } = this.#parts;
+    const { topic, ref, inbox } = this.#parts;
     let changes: UnreadChanges | null | undefined = null;
-    while (changes === null && !this.#isClosed)
-      changes = await (hasUnreadCounts() ? topic.call(ref, 'unreadChanges', { ...inbox, version: this.#version }) : this.#readAll());
+    while (changes === null && !this.#isClosed) changes = await topic.call(ref, 'unreadChanges', { ...inbox, version: this.#version });
     if (changes === null || this.#isClosed) return;
     if (changes !== undefined) this.#apply(changes);
     else if (this.to !== undefined) this.clear();
     if (++this.#version === 1) void this.#follow();
-  }
-
-  /** From an owner of the previous release. */
-  async #readAll(): Promise<UnreadChanges | undefined> {
-    const { topic, ref, inbox } = this.#parts;
-    const unread: [string, number][] = [];
-    const request = { filter: inbox.filter, unreadIn: inbox.subscription, partitions: 1 };
-    let from: ScanCursor | undefined = afterAll;
-    let to: ScanCursor | undefined;
-    while (from !== undefined && unread.length < inboxLimits.unread && !this.#isClosed) {
-      const step: HistoryStep | undefined = await topic.call(ref, 'history', { ...request, cursor: from, count: inboxLimits.unread - unread.length });
-      for (const { id } of step?.matches ?? []) unread.push([idText(id, numberOf(ref)), 0]);
-      from = step?.cursor;
-      to ??= step?.end;
-    }
-    return to && { isReset: true, from, to, unread, removed: [], count: unread.length };
   }
 
   #apply(changes: UnreadChanges): void {

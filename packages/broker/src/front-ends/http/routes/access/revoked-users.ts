@@ -25,8 +25,6 @@ export function addRevokedUserRoutes(routes: Routes, { broker }: RouteContext): 
   const setTopic = async (call: Call): Promise<void> => {
     const user = await userOf(call);
     const topic = call.topic();
-    const refusal = broker.features.refusal('revokedTopics');
-    if (refusal !== undefined) throw refusal;
     if (topic.local.includes('*')) throw new Refused(400, 'Name one topic, and not a pattern');
     if (call.method === 'PUT') await requireNamespace(broker, topic.namespaceName);
     await gate.revokedUsers.setTopic(topic, user, call.method === 'PUT');

@@ -2,7 +2,6 @@ import { isDeepStrictEqual } from 'node:util';
 import { inheritsExpiry } from '../../../../cluster/policies/deletion-rules.ts';
 import { type ExplainedPolicy, explainPolicies } from '../../../../cluster/policies/explain-policies.ts';
 import type { PolicyLevels } from '../../../../cluster/policies/policy-table.ts';
-import { topicErrors } from '../../../../common/contract/errors.ts';
 import type { Call } from '../../call.ts';
 import { namespacePath, topicPath } from '../../call.ts';
 import { atOwner, flag, listOf, object, query, type Routes, tells } from '../../route.ts';
@@ -13,13 +12,7 @@ import { withObstacles } from './policy-obstacles.ts';
 /** Whether the call's topic holds dead letters, and so ignores an expiry that it would inherit from these levels. */
 export async function isExemptFromExpiry(context: RouteContext, call: Call, levels: PolicyLevels): Promise<boolean> {
   if (call.domain !== 'persistent' || !inheritsExpiry(levels)) return false;
-  try {
-    return (await askPartitions(context, call, 'isExemptFromExpiry', {})).some(({ result }) => result);
-  } catch (error) {
-    // A broker of release 0.6.0 lacks the call.
-    if (topicErrors.UNSUPPORTED.is(error)) return false;
-    throw error;
-  }
+  return (await askPartitions(context, call, 'isExemptFromExpiry', {})).some(({ result }) => result);
 }
 
 /** Adds the values that partitions have instead of their topic's, by partition number. This loads the partitions. */

@@ -60,7 +60,5 @@ async function storeTopicPolicy(context: RouteContext, call: Call, change: Polic
   requireVersion(call, before);
   check(withPolicy(before, key, value));
   const isConditional = (call.headers['if-match']?.trim() ?? '*') !== '*';
-  const refusal = isConditional ? broker.features.refusal('conditionalPolicies') : undefined;
-  if (refusal !== undefined) throw refusal;
   await askPartitions(context, call, 'setPolicy', { key, value, ...(isConditional && { expected: before }) });
 }

@@ -34,8 +34,6 @@ export function addJobRoutes(routes: Routes, context: RouteContext): void {
 
 function partsOf(context: RouteContext, call: Call): Promise<TopicRef[]> {
   if (call.domain !== 'persistent') throw topicErrors.NOT_PERSISTENT('Managing jobs');
-  const refusal = context.broker.features.refusal('jobCalls');
-  if (refusal !== undefined) throw refusal;
   return targetsOf(context, call);
 }
 

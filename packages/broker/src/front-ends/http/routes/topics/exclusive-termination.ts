@@ -23,9 +23,6 @@ async function terminate(call: Call, { broker }: RouteContext): Promise<void> {
   if (isSystemTopic(topic) || topic.partition !== undefined) throw new Refused(405, 'A producer cannot terminate a system topic or one partition');
   const epoch = parseTopicEpochs(call.query.topicEpochs ?? '')?.(0) ?? -1;
   if (epoch < 0) throw new Refused(400, 'topicEpochs must be the last value that the broker sent to the exclusive producer');
-  const refusal = broker.features.refusal('producerTermination');
-  // Its usual status, 412, tells a producer that the topic is terminated.
-  if (refusal !== undefined) throw new Refused(503, refusal.message);
   const { identity } = call;
   const isAdmin = await passes(broker.gate, 'topic admin', identity, { tenant: topic.tenant, namespaceName: topic.namespaceName, topic });
   await broker.admin.apply(topic, { kind: 'terminate', producer: { epoch, role: isAdmin ? undefined : (identity.role ?? '') } }, call);
