@@ -22,7 +22,11 @@ jobs:
         with: { cluster_name: kind }
       - run: npm ci && npm run build
       - run: docker build -f deploy/Dockerfile -t daybook:0.8.0 . && kind load docker-image daybook:0.8.0
-      - run: git archive 3513e7f | docker build -f deploy/Dockerfile -t daybook:commit-3513e7f - && kind load docker-image daybook:commit-3513e7f
-      - run: git archive 6913115 | docker build -f deploy/Dockerfile -t daybook:commit-6913115 - && kind load docker-image daybook:commit-6913115
+      - run: |
+          for release in 0.3.0 latest; do
+            commit=$(node test/compatibility/print-commit.ts "$release")
+            git archive "$commit" | docker build -f deploy/Dockerfile -t "daybook:commit-$commit" -
+            kind load docker-image "daybook:commit-$commit"
+          done
       - run: test/kubernetes/check-chart.sh kind-kind
       - run: test/kubernetes/run.sh --context kind-kind

@@ -14,6 +14,7 @@ const commits: Readonly<Record<string, string>> = {
   '0.4.0': 'c7ed560',
   '0.5.0': 'dadb368',
   '0.6.0': '3513e7f',
+  '0.7.0': '62c0be8',
 };
 /** The released versions, oldest first. */
 export const releases: readonly string[] = Object.keys(commits);

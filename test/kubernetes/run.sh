@@ -34,17 +34,19 @@ trap '$cluster down && rm -rf "$scratch"' EXIT
 trap 'printf "FAILED: interrupted\n0 passed, 1 failed\n"; exit 1' INT TERM
 [[ " ${options[*]} " != *' --keep-logs '* ]] || { trap - EXIT; echo "The cluster stays up: DAYBOOK_KUBERNETES_STATE=$scratch/cluster"; }
 
-# release_image ROW COMMIT: builds the image of a release if that row runs.
+# release_image ROW RELEASE: builds the image of a release if that row runs.
 release_image() {
   [[ " ${rows[*]:-$1} " == *" $1 "* ]] || return 0
-  mkdir "$scratch/$2" && git archive "$2" | tar -xC "$scratch/$2" && $cluster build "commit-$2" "$scratch/$2"
+  local commit
+  commit=$(node test/compatibility/print-commit.ts "$2") || return 1
+  mkdir "$scratch/$commit" && git archive "$commit" | tar -xC "$scratch/$commit" && $cluster build "commit-$commit" "$scratch/$commit"
 }
 
 # One check of the chart, with row 1, is enough for all parts of a long run.
 check_chart() { [[ " ${rows[*]:-1} " != *" 1 "* ]] || $cluster exec test/kubernetes/check-chart.sh local; }
 
 [[ ! " ${rows[*]:-46} " =~ \ 4[67]\  ]] || (. test/kubernetes/tools.sh && ensure_networking) || { echo '0 passed, 1 failed'; exit 1; }
-nodes=$("${main[@]}" --print-nodes) && $cluster up "$nodes" && $cluster $image && release_image 32 6913115 && release_image 38 3513e7f &&
+nodes=$("${main[@]}" --print-nodes) && $cluster up "$nodes" && $cluster $image && release_image 32 0.3.0 && release_image 38 latest &&
   check_chart ||
   { echo '0 passed, 1 failed'; exit 1; }
 echo "The cluster is ready after $SECONDS s."

@@ -1,7 +1,7 @@
 # Sourced after tools.sh. Builds the cluster's images without an image registry.
 node_image=docker.io/library/node:26-bookworm-slim zookeeper_image=docker.io/library/zookeeper:3.9 pause_image=localhost/pause:1
 # The Dockerfiles of earlier releases start from these versions.
-older_nodes=(22 24)
+older_nodes=(22)
 
 buildah() {
   BUILDAH_ISOLATION=chroot command buildah --root "$tools/images" --runroot "$tools/run" --storage-driver overlay "$@"
