@@ -1,7 +1,6 @@
 import { createHash, timingSafeEqual } from 'node:crypto';
 import type { Watch } from '@daybook/metadata';
 import type { Clock, Counter, Metrics } from '@daybook/runtime';
-import { recentValues } from '@daybook/runtime/internal';
 import type { BrokerContext } from '../../common/broker-context.ts';
 import { checkMetricsSettings, multiRolesProvider, protectsMetrics, signInSettings } from '../../common/config/auth-settings.ts';
 import { refusalOfRole } from '../../common/contract/audit.ts';
@@ -25,6 +24,7 @@ import { type Facts, isAllowed, isAllowedToUser } from './rules.ts';
 import { issuerKeyIn, TenantIssuers } from './tenant-issuers.ts';
 import { needsTokenKey, type TokenKey, tokenKeys } from './token-keys.ts';
 import { readToken, type TokenOptions } from './tokens.ts';
+import { VerifiedTokens } from './verified-tokens.ts';
 
 export interface GateParts extends BrokerContext {
   readonly directory: Pick<StoredDirectory, 'tenant' | 'namespace' | 'topicGrants'>;
@@ -39,8 +39,6 @@ interface Connected {
   readonly leave: (why: string) => void;
 }
 
-/** About 10 MB. */
-const verifiedSignaturesMax = 65_536;
 const nobody: Identity = { role: undefined };
 
 /** Says who somebody is and what they may do, by the settings of the broker. Without `authenticationEnabled` everybody may do everything. */
@@ -90,7 +88,7 @@ export class BrokerGate {
     this.#tokens = {
       clock: parts.tokenClock ?? clock,
       keys: tokenKeys(config, { isNeeded: needsTokenKey(config) }),
-      verified: recentValues(verifiedSignaturesMax),
+      verified: new VerifiedTokens(),
       roleClaim: config.tokenAuthClaim,
       audienceClaim: config.tokenAudienceClaim,
       audiences: config.tokenAudience === undefined ? undefined : [config.tokenAudience],

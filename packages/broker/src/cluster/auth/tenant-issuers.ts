@@ -3,7 +3,7 @@ import { recentValues } from '@daybook/runtime/internal';
 import { authConfigErrors, authErrors } from '../../common/contract/auth-errors.ts';
 import type { Issuers } from '../../common/contract/broker.ts';
 import type { Identity } from '../../common/contract/gate.ts';
-import { objectIn } from './ordinary-tokens.ts';
+import { loadJose } from './jose.ts';
 import { publicKey, type TokenKey } from './token-keys.ts';
 
 const keyIdPattern = /^daybook:([^/]+)\/(.+)$/;
@@ -45,13 +45,23 @@ export class TenantIssuers {
 
   /** Undefined for a token of another kind. `AUTH_REFUSED`. */
   async find(token: string): Promise<{ issuer: TenantIssuer; key: TokenKey } | undefined> {
-    const { kid } = objectIn(token.slice(0, token.indexOf('.'))) ?? {};
-    const [, tenant, name] = (typeof kid === 'string' && keyIdPattern.exec(kid)) || [];
+    const [, tenant, name] = keyIdPattern.exec(await keyIdIn(token)) ?? [];
     if (tenant === undefined || name === undefined) return undefined;
     const pem = isAddressableName(tenant) ? issuerKeyIn(await this.#tenantRecord(tenant), name) : undefined;
     if (pem === undefined) throw authErrors.REFUSED("the token's issuer is not registered: see daybook tokens issuer list");
     const key = this.#keys.get(pem) ?? publicKey(pem, undefined);
     this.#keys.set(pem, key);
     return { issuer: { tenant, name, publicKey: pem }, key };
+  }
+}
+
+/** The `kid` of a token's header, which nobody has verified yet. Empty if the token has none, or is malformed. */
+async function keyIdIn(token: string): Promise<string> {
+  const { decodeProtectedHeader } = await loadJose();
+  try {
+    const { kid } = decodeProtectedHeader(token);
+    return typeof kid === 'string' ? kid : '';
+  } catch {
+    return '';
   }
 }

@@ -1,4 +1,4 @@
-import { generateKeyPairSync, type KeyObject } from 'node:crypto';
+import { createHmac, generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -8,6 +8,7 @@ import t from 'tap';
 import { frontEndUnderTest, rest } from '../../front-ends/shared/testing/front-end-under-test.ts';
 import { tokenKeys } from './token-keys.ts';
 import { idOfToken, readToken } from './tokens.ts';
+import { VerifiedTokens } from './verified-tokens.ts';
 
 const secret = Buffer.alloc(64, 'secret');
 const rsa = generateKeyPairSync('rsa', { modulusLength: 2048 });
@@ -148,3 +149,55 @@ t.test(
     t.equal(await status({ iss: gone }), 503);
   },
 );
+
+t.test('tokens: malformed claims, headers and signatures → refused', async (t) => {
+  const keys = keysOf({ tokenSecretKey: secret.toString('base64') });
+  const signed = (header: object, claims: string): string => {
+    const text = `${part(header)}.${claims}`;
+    return `${text}.${createHmac('sha256', secret).update(text).digest('base64url')}`;
+  };
+  const header = { alg: 'HS256' };
+  const good = signed(header, part({ sub: 'a' }));
+  const badClaims = [{ exp: nowS }, { exp: '9999999999' }, { exp: null }, { nbf: nowS + 1 }, { nbf: null }, { iat: 'now' }];
+  const badHeaders = [
+    { alg: 'none' },
+    { alg: ['HS256'] },
+    { alg: 'HS384' },
+    {},
+    { ...header, crit: ['x'], x: 1 },
+    { ...header, b64: false, crit: ['b64'] },
+  ];
+  const tokens = [
+    ...badClaims.map((claims) => signed(header, part({ sub: 'a', ...claims }))),
+    ...badHeaders.map((one) => signed(one, part({ sub: 'a' }))),
+    // Invalid UTF-8 would give two users one name.
+    signed(header, Buffer.from('{"sub":"\xff"}', 'latin1').toString('base64url')),
+    good.replace(part({ sub: 'a' }), part({ sub: 'b' })),
+    ...['', good.slice(0, -4), good.replace(/[^.]*$/, ''), `${good}.x`, `${good}AAAA`],
+  ];
+  const verified = new VerifiedTokens();
+  t.match(await readToken(good, { ...options, keys, verified }), { role: 'a' });
+  for (const token of tokens) await t.rejects(readToken(token, { ...options, keys, verified }), { code: 'AUTH_REFUSED' }, token);
+});
+
+t.test('tokens: shown again → verified once, and accepted only while they are current and their key is there', async (t) => {
+  const token = await sign('ES256', ec.privateKey, { sub: 'a', nbf: nowS, exp: nowS + 10 });
+  let usesCount = 0;
+  const key = {
+    id: 'own',
+    algorithms: ['ES256'],
+    get key() {
+      usesCount++;
+      return ec.publicKey;
+    },
+  };
+  const verified = new VerifiedTokens();
+  const read = (atS: number, keys = [key]) => readToken(token, { ...options, clock: { wallMs: () => atS * 1000 }, keys, verified });
+  const first = await read(nowS);
+  t.match(first, { role: 'a', keyId: 'own' });
+  t.strictSame([await read(nowS + 9), usesCount], [first, 1]);
+  await t.rejects(read(nowS + 10), /has expired/);
+  await t.rejects(read(nowS - 1), /nbf/);
+  const foreign = { id: 'own', algorithms: ['ES256'], key: generateKeyPairSync('ec', { namedCurve: 'P-256' }).publicKey };
+  await t.rejects(read(nowS, [foreign]), /another key/);
+});

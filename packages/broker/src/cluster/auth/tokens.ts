@@ -4,16 +4,17 @@ import type { JWTPayload, JWTVerifyGetKey, JWTVerifyOptions } from 'jose';
 import { authErrors } from '../../common/contract/auth-errors.ts';
 import type { Identity } from '../../common/contract/gate.ts';
 import type { User } from '../../common/contract/users.ts';
-import { readOrdinaryToken, type Signed, type VerifiedSignatures } from './ordinary-tokens.ts';
+import { loadJose } from './jose.ts';
 import type { TenantIssuer } from './tenant-issuers.ts';
 import { checkSecret, type TokenKey } from './token-keys.ts';
 import { type UserClaim, userClaim, userOf } from './user-claim.ts';
+import type { VerifiedTokens } from './verified-tokens.ts';
 
 export interface TokenOptions {
   readonly clock: Clock;
   /** Or how to find the key of a token. */
   readonly keys: readonly TokenKey[] | JWTVerifyGetKey;
-  readonly verified?: VerifiedSignatures;
+  readonly verified?: VerifiedTokens;
   /** Of the role: Pulsar's `tokenAuthClaim`. */
   readonly roleClaim: string;
   readonly audienceClaim: string;
@@ -28,7 +29,8 @@ export interface TokenOptions {
 
 /** What a token says that somebody signed with one of the keys. `AUTH_REFUSED`. */
 export async function readToken(token: string, options: TokenOptions): Promise<Identity> {
-  const { payload, keyId } = await readSigned(token, options);
+  const { payload, key } = await readSigned(token, options);
+  const keyId = key?.id;
   const { roleClaim, clockSkewMs } = options;
   checkAudience(payload, options);
   const [role, ...others] = [payload[roleClaim]].flat();
@@ -67,6 +69,12 @@ export function idOfToken(token: string): string {
     .slice(0, 32);
 }
 
+interface Signed {
+  readonly payload: JWTPayload;
+  /** The key that has verified it, unless a function has found that. */
+  readonly key?: TokenKey | undefined;
+}
+
 type SignatureOptions = Pick<TokenOptions, 'clock' | 'keys' | 'clockSkewMs' | 'verified'>;
 
 /** What a token claims, when its signature and times are good. `AUTH_REFUSED`. */
@@ -74,15 +82,18 @@ export async function readClaims(token: string, options: SignatureOptions): Prom
   return (await readSigned(token, options)).payload;
 }
 
-/** The library is loaded with the first token that needs it: no start waits for it. */
 async function readSigned(token: string, { clock, keys, clockSkewMs, verified }: SignatureOptions): Promise<Signed> {
-  const signed = typeof keys === 'function' ? undefined : readOrdinaryToken(token, keys, clock.wallMs(), verified);
-  if (signed !== undefined) return signed;
-  const { errors } = await import('jose');
+  const { decodeJwt, errors } = await loadJose();
+  const nowMs = clock.wallMs();
+  const knownKey = typeof keys === 'function' ? undefined : verified?.keyOf(token, keys, nowMs);
+  if (knownKey !== undefined) return { payload: decodeJwt(token), key: knownKey };
   try {
     // biome-ignore lint/style/noRestrictedGlobals: the library wants a Date; the time in it is the clock's.
-    const options = { currentDate: new Date(clock.wallMs()), clockTolerance: clockSkewMs / 1000 };
-    return typeof keys === 'function' ? { payload: await verify(token, keys, options) } : await verifyWithAny(token, keys, options);
+    const options = { currentDate: new Date(nowMs), clockTolerance: clockSkewMs / 1000 };
+    if (typeof keys === 'function') return { payload: await verify(token, keys, options) };
+    const { payload, key } = await verifyWithAny(token, keys, options);
+    verified?.add(token, { key, verifiedAtMs: nowMs, expiresAtMs: (payload.exp ?? Number.POSITIVE_INFINITY) * 1000 });
+    return { payload, key };
   } catch (error) {
     if (error instanceof DaybookError) throw error;
     if (error instanceof errors.JWTExpired) throw authErrors.REFUSED('the token has expired');
@@ -94,7 +105,7 @@ async function readSigned(token: string, { clock, keys, clockSkewMs, verified }:
 
 /** A token without a key id matches several keys while its provider rotates them: each is tried. */
 async function verify(token: string, keys: JWTVerifyGetKey, options: JWTVerifyOptions): Promise<JWTPayload> {
-  const { jwtVerify, errors } = await import('jose');
+  const { jwtVerify, errors } = await loadJose();
   try {
     return (await jwtVerify(token, keys, options)).payload;
   } catch (error) {
@@ -111,8 +122,8 @@ async function verify(token: string, keys: JWTVerifyGetKey, options: JWTVerifyOp
 }
 
 /** Tries each key that fits the token's algorithm. */
-async function verifyWithAny(token: string, keys: readonly TokenKey[], options: JWTVerifyOptions): Promise<Signed> {
-  const { jwtVerify, errors } = await import('jose');
+async function verifyWithAny(token: string, keys: readonly TokenKey[], options: JWTVerifyOptions): Promise<Signed & { readonly key: TokenKey }> {
+  const { jwtVerify, errors } = await loadJose();
   let fitting: readonly TokenKey[] = [];
   const firstFitting = ({ alg }: { alg: string }): TokenKey['key'] => {
     fitting = keys.filter(({ algorithms }) => algorithms.includes(alg));
@@ -120,7 +131,7 @@ async function verifyWithAny(token: string, keys: readonly TokenKey[], options: 
     return fitting[0].key;
   };
   try {
-    return { payload: (await jwtVerify(token, firstFitting, options)).payload, keyId: fitting[0]?.id };
+    return { payload: (await jwtVerify(token, firstFitting, options)).payload, key: fitting[0] as TokenKey };
   } catch (error) {
     if (error instanceof errors.JWSSignatureVerificationFailed && fitting.length > 1) return await verifyWithAny(token, fitting.slice(1), options);
     throw error;
@@ -141,7 +152,7 @@ export interface TokenFacts {
 /** Signed with HS256; `AUTH_CONFIG_BAD_KEY` for a key that no broker would take. */
 export async function makeToken({ role, id, expiresAtS, claim }: TokenFacts, secret: Uint8Array): Promise<string> {
   checkSecret('the key', secret);
-  const { SignJWT } = await import('jose');
+  const { SignJWT } = await loadJose();
   return new SignJWT({ sub: role, jti: id, [userClaim]: claim, ...(expiresAtS !== undefined && { exp: expiresAtS }) })
     .setProtectedHeader({ alg: 'HS256' })
     .sign(secret);
@@ -149,7 +160,7 @@ export async function makeToken({ role, id, expiresAtS, claim }: TokenFacts, sec
 
 /** What a token says, whoever signed it; undefined when it is none. */
 export async function factsOfToken(token: string): Promise<TokenFacts | undefined> {
-  const { decodeJwt } = await import('jose');
+  const { decodeJwt } = await loadJose();
   try {
     const payload = decodeJwt(token);
     return {
