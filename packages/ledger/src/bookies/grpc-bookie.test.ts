@@ -14,7 +14,6 @@ import {
   type EntryId,
   encodeExplicitLac,
   entryEntryId,
-  type FenceRequest,
   type ForceRequest,
   isSameIdentity,
   type LedgerId,
@@ -78,7 +77,6 @@ class WireBookie {
       {
         append: (stream: ServerDuplexStream<AppendRequest, AppendReply>) => this.#serveAppends(stream),
         streamedRead: (stream: ServerDuplexStream<NumberedRead, ReadPart>) => this.#serveReads(stream),
-        fence: unary((request: FenceRequest) => service.fence(request), { code: 'UNAVAILABLE' }),
         readLac: unary((id: LedgerId) => service.readLac(id), { code: 'UNAVAILABLE' }),
         awaitLac: (
           call: { request: Addressed<AwaitLacRequest>; on(event: 'cancelled', task: () => void): void },
@@ -109,8 +107,12 @@ class WireBookie {
   #serveReads(stream: ServerDuplexStream<NumberedRead, ReadPart>): void {
     const { service } = this.bookie.connect();
     stream.on('error', () => undefined);
-    stream.on('data', ({ number, read }: NumberedRead) => {
+    stream.on('data', ({ number, read, isFence }: NumberedRead) => {
       if (!isSameIdentity(read.expected, this.identity)) stream.write({ number, isLast: true, code: 'UNAVAILABLE', entries: [] });
+      else if (isFence)
+        void service.fence({ ledgerId: read.request.ledgerId, masterKey: read.request.fenceWithKey as Buffer }).then((reply) => {
+          stream.write({ number, isLast: true, isFence, code: 'OK', entries: [bookieServiceDefinition.fence.responseSerialize(reply)] });
+        });
       else
         void service.read(read.request).then((reply) => {
           for (const part of partsOfReply(number, reply)) stream.write(part);
