@@ -2,6 +2,7 @@ import { type Client, topicPath } from '@daybook/client';
 import type { Test } from 'tap';
 import { type AppContents, readApp } from './sample-app.ts';
 import { endedScalablePath, endedScalableTopic, scalablePath, scalableTopic } from './sample-data.ts';
+import { type JobContents, readJobs } from './sample-jobs.ts';
 
 /** What a release returned from its own data: REST responses by path, and the messages of each source. */
 export interface Contents {
@@ -12,6 +13,8 @@ export interface Contents {
   readonly backlogs?: Record<string, unknown>;
   /** From 0.6.0 on. */
   readonly app?: AppContents | undefined;
+  /** From 0.7.0 on. */
+  readonly work?: JobContents | undefined;
 }
 
 /** Without a subscription, the source is a reader of the compacted topic. */
@@ -28,7 +31,7 @@ async function readSource(client: Client, { topic, subscription, messages: known
     : client.consumer(topic, subscription, { type: 'Shared' }));
   const messages: string[] = [];
   for (;;) {
-    const message = await receiver.receive(messages.length < known.length ? {} : { timeoutMs: quietMs });
+    const message = await receiver.receive({ timeoutMs: messages.length < known.length ? 30_000 : quietMs });
     if (message === undefined) break;
     const { id, payload, key, properties, publishTime, eventTime } = message;
     messages.push([id, Buffer.from(payload).toString('hex'), key, Object.entries(properties), +publishTime, eventTime?.getTime()].join('|'));
@@ -101,6 +104,7 @@ export async function readContents(client: Client): Promise<Contents> {
   return {
     responses,
     app: (responses.tenants as string[]).includes('app') ? await readApp(client) : undefined,
+    work: (responses.tenants as string[]).includes('work') ? await readJobs(client) : undefined,
     backlogs: await readBacklogs(client, sources),
     replicationBacklog: await replicationBacklog(client, responses),
     sources: await readSources(client, sources, 3_000),

@@ -4,6 +4,7 @@ import type { ChildProgram } from '../chaos/processes.ts';
 import { type Member, planCluster } from './mixed-cluster.ts';
 import { isAtLeast, startStandalone } from './releases.ts';
 import { lastingKeysSetting } from './sample-app.ts';
+import { userTokenSettings } from './sample-jobs.ts';
 
 /** The processes that serve the data in one folder. */
 export interface Deployment {
@@ -19,6 +20,7 @@ function brokerSettings(folder: string, release: string): string[] {
   mkdirSync(target, { recursive: true });
   const settings = ['managedLedgerOffloadDriver=filesystem', `fileSystemURI=${target}`, 'managedLedgerOffloadDeletionLagMs=0'];
   if (isAtLeast(release, '0.6.0')) settings.push(lastingKeysSetting);
+  if (isAtLeast(release, '0.7.0')) settings.push(...userTokenSettings);
   return settings.flatMap((setting) => ['--set', setting]);
 }
 

@@ -1,23 +1,23 @@
 // Records what a release promises. See docs/internals/stored-formats.md.
-//   node test/compatibility/record.ts surface [CHECKOUT]   adds the surface of a checkout to the snapshot
+//   node test/compatibility/record.ts surface              adds the surface of this checkout to the snapshot
 //   node test/compatibility/record.ts data VERSION         stores a standalone data folder that this release has written
 //   node test/compatibility/record.ts cluster VERSION      stores the metadata and the bookies' folders of a cluster
 //   node test/compatibility/record.ts backup VERSION       stores backups and an export
 import { readFileSync, writeFileSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import { Client } from '@daybook/client';
 import { ZooKeeperServer } from '@daybook/metadata/testing';
 import { readContents } from './contents.ts';
 import { clusterIn, type Deployment, standaloneIn } from './deployment.ts';
 import { dumpMetadata } from './metadata-dump.ts';
-import { currentRoot, fixtures, installRelease, pack, scratchFolder } from './releases.ts';
+import { fixtures, installRelease, pack, scratchFolder } from './releases.ts';
 import { recordBackup } from './sample-backup.ts';
 import { writeSampleData } from './sample-data.ts';
-import { formatSurface, parseSurface, surfaceOf, union } from './surface.ts';
+import { currentSurface, formatSurface, parseSurface, union } from './surface.ts';
 
-async function recordSurface(root: string): Promise<void> {
+async function recordSurface(): Promise<void> {
   const file = join(fixtures, 'surface.txt');
-  writeFileSync(file, formatSurface(union([...parseSurface(readFileSync(file, 'utf8')), ...(await surfaceOf(root))])));
+  writeFileSync(file, formatSurface(union([...parseSurface(readFileSync(file, 'utf8')), ...(await currentSurface())])));
 }
 
 async function recordContents(name: string, root: string, deployment: Deployment): Promise<void> {
@@ -53,8 +53,8 @@ async function recordCluster(release: string): Promise<void> {
 }
 
 const [what, argument] = process.argv.slice(2);
-if (what === 'surface') await recordSurface(resolve(argument ?? currentRoot));
+if (what === 'surface') await recordSurface();
 else if (what === 'data' && argument !== undefined) await recordData(argument);
 else if (what === 'cluster' && argument !== undefined) await recordCluster(argument);
 else if (what === 'backup' && argument !== undefined) await recordBackup(argument, await installRelease(argument));
-else throw new Error('usage: record.ts surface [CHECKOUT] | data VERSION | cluster VERSION | backup VERSION');
+else throw new Error('usage: record.ts surface | data VERSION | cluster VERSION | backup VERSION');

@@ -6,6 +6,7 @@ import { readContents } from './contents.ts';
 import { daybookOf, isAtLeast, pack, scratchFolder, startStandalone } from './releases.ts';
 import { writeApp } from './sample-app.ts';
 import { fill, importBatchesAndChunks, writeLevelFiveFormats, writeLevelFourFormats, writeLevelTwoFormats } from './sample-data.ts';
+import { userTokenSettings, withExtendedJob, writeJobs } from './sample-jobs.ts';
 
 async function writeTransactions(client: Client): Promise<void> {
   await fill(client, 'shop/eu/transfers');
@@ -32,10 +33,16 @@ async function writeTrimmedTable(client: Client): Promise<void> {
   await admin.post(`${table}/trim`);
 }
 
+/** Starts a broker from the checkout at `root` that can write or check the backup of `release`. */
+export function startForBackup(release: string, root: string): ReturnType<typeof startStandalone> {
+  const settings = isAtLeast(release, '0.7.0') ? userTokenSettings : [];
+  return startStandalone(root, scratchFolder(), ...settings.flatMap((setting) => ['--set', setting]));
+}
+
 /** Stores a full and an incremental backup in `backups`, the export `orders.jsonl`, and what the release returned as `contents.json`. */
 export async function recordBackup(release: string, root: string): Promise<void> {
   const folder = scratchFolder();
-  const { url, program } = await startStandalone(root);
+  const { url, program } = await startForBackup(release, root);
   const client = new Client(url);
   const run = (...words: string[]): Promise<string> => daybookOf(root, ...words, '--url', url);
   try {
@@ -51,9 +58,15 @@ export async function recordBackup(release: string, root: string): Promise<void>
     if (isAtLeast(release, '0.4.0')) await writeLevelFourFormats(client);
     if (isAtLeast(release, '0.5.0')) await writeLevelFiveFormats(client);
     if (isAtLeast(release, '0.6.0')) await writeApp(client);
-    await run('backup', join(folder, 'backups'));
-    await run('export', 'shop/eu/orders', join(folder, 'orders.jsonl'));
-    writeFileSync(join(folder, 'contents.json'), JSON.stringify(await readContents(client)));
+    const finish = async (): Promise<void> => {
+      await run('backup', join(folder, 'backups'));
+      await run('export', 'shop/eu/orders', join(folder, 'orders.jsonl'));
+      writeFileSync(join(folder, 'contents.json'), JSON.stringify(await readContents(client)));
+    };
+    if (isAtLeast(release, '0.7.0')) {
+      await writeJobs(client, url);
+      await withExtendedJob(url, finish);
+    } else await finish();
     pack(`backup-${release}`, folder);
   } finally {
     await client.close();

@@ -8,6 +8,7 @@ import { pause, until } from '../chaos/processes.ts';
 import type { Deployment } from './deployment.ts';
 import { daybookOf, isAtLeast, scratchFolder } from './releases.ts';
 import { sendWithKey, writeApp } from './sample-app.ts';
+import { withExtendedJob, writeJobs } from './sample-jobs.ts';
 
 export const longName: string = 'n'.repeat(1_100);
 export const scalableTopic: string = 'topic://shop/eu/events';
@@ -162,14 +163,17 @@ export async function writeSampleData(release: string, root: string, deployment:
   if (isAtLeast(release, '0.4.0')) await writeLevelFourFormats(client);
   if (isAtLeast(release, '0.5.0')) await writeLevelFiveFormats(client);
   if (isAtLeast(release, '0.6.0')) await writeApp(client);
+  if (isAtLeast(release, '0.7.0')) await writeJobs(client, url);
   await client.close();
   await deployment.stop();
-  client = new Client(await deployment.start(root));
+  const secondUrl = await deployment.start(root);
+  client = new Client(secondUrl);
   await fill(client, 'shop/eu/ünï cödé');
   await client.producer('shop/eu/orders').send('only in the journal');
   if (isAtLeast(release, '0.6.0')) await sendWithKey(client, 'only in the journal');
   await client.close();
   // Acknowledgements are durable within a second.
   await pause(1_000);
-  await deployment.kill();
+  if (isAtLeast(release, '0.7.0')) await withExtendedJob(secondUrl, () => deployment.kill());
+  else await deployment.kill();
 }

@@ -9,9 +9,11 @@ import t, { type Test } from 'tap';
 import { type Contents, checkContents } from './contents.ts';
 import { clusterIn, type Deployment, standaloneIn } from './deployment.ts';
 import { loadMetadata } from './metadata-dump.ts';
-import { currentRoot, fixtures, releases, unpack } from './releases.ts';
+import { currentRoot, fixtures, isAtLeast, releases, unpack } from './releases.ts';
 import { checkKeys } from './sample-app.ts';
 import { longName } from './sample-data.ts';
+import { checkEndedExtension, checkExtension, checkJobs, checkStoredKeys, type JobContents } from './sample-jobs.ts';
+import { shiftClockOfChildren } from './shifted-clock.ts';
 
 async function checkNewNames(t: Test, client: Client): Promise<void> {
   for (const path of ['namespaces/shop/', 'persistent/shop/eu/', 'persistent/shop/eu/orders/subscription/']) {
@@ -40,14 +42,25 @@ async function checkUsable(t: Test, client: Client, topic: string): Promise<void
   if (topic.includes(longName)) await t.resolves(client.admin.delete(`${topicPath(topic)}?force=true`));
 }
 
+function contentsOf(name: string): Contents {
+  return JSON.parse(readFileSync(join(fixtures, `${name}.json`), 'utf8')) as Contents;
+}
+
 async function checkFixture(t: Test, name: string, deployment: Deployment): Promise<void> {
-  const contents = JSON.parse(readFileSync(join(fixtures, `${name}.json`), 'utf8')) as Contents;
+  const contents = contentsOf(name);
+  // An extension lasts a day at most, so the result must not depend on the fixture's age.
+  if (contents.work !== undefined) shiftClockOfChildren(t, Date.parse(contents.work.extended.publishTime) + 60_000);
   t.teardown(() => deployment.kill());
   const url = await deployment.start(currentRoot);
   const client = new Client(url);
   t.teardown(() => client.close({ timeoutMs: 1 }));
   await checkContents(t, client, contents);
   if (contents.app !== undefined) await checkKeys(t, client);
+  if (contents.work !== undefined) {
+    await checkExtension(t, client, contents.work);
+    await checkStoredKeys(t, client);
+    await checkJobs(t, client, url, contents.work);
+  }
   await checkNewNames(t, client);
   // A segment takes messages only through its topic.
   const topics = new Set(contents.sources.map(({ topic }) => topic).filter((topic) => !topic.includes('events-partition-')));
@@ -59,6 +72,21 @@ for (const release of releases) {
   t.test(`a data folder of ${release} → returns what that release returned, and stays usable`, { timeout: 120_000 }, (t) =>
     checkFixture(t, release, standaloneIn(unpack(release), release)),
   );
+}
+
+for (const release of releases.filter((each) => isAtLeast(each, '0.7.0'))) {
+  t.test(`a data folder of ${release}, a year later → only the extension has ended`, { timeout: 120_000 }, async (t) => {
+    const work = contentsOf(release).work as JobContents;
+    shiftClockOfChildren(t, Date.parse(work.extended.publishTime) + 365 * 24 * 60 * 60_000);
+    const deployment = standaloneIn(unpack(release), release);
+    t.teardown(() => deployment.kill());
+    const url = await deployment.start(currentRoot);
+    const client = new Client(url);
+    t.teardown(() => client.close({ timeoutMs: 1 }));
+    await checkStoredKeys(t, client);
+    await checkJobs(t, client, url, work);
+    await checkEndedExtension(t, client);
+  });
 }
 
 t.test('stopped clusters', { timeout: 400_000, skip: withoutZooKeeper }, async (t) => {

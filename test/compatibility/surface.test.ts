@@ -1,14 +1,14 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
-import { currentRoot, fixtures } from './releases.ts';
-import { missingFrom, parseSurface, surfaceOf } from './surface.ts';
+import { fixtures } from './releases.ts';
+import { currentSurface, missingFrom, parseSurface } from './surface.ts';
 
 const snapshot = parseSurface(readFileSync(join(fixtures, 'surface.txt'), 'utf8'));
 
 t.setTimeout(180_000);
 t.test('public surface: every documented export, option, flag, setting, route and metric → still there', async (t) => {
-  const surface = await surfaceOf(currentRoot);
+  const surface = await currentSurface();
   t.same(missingFrom(surface, snapshot), []);
   t.same(
     [...surface.keys()].filter((item) => item.startsWith('export ') && !snapshot.has(item)),

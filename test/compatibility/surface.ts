@@ -1,9 +1,7 @@
-import { createRequire } from 'node:module';
-import { join } from 'node:path';
-import { pathToFileURL } from 'node:url';
 import { Client } from '@daybook/client';
+import * as reference from '../../packages/cli/src/reference.ts';
 import { exportsOf } from './exports.ts';
-import { startStandalone } from './releases.ts';
+import { currentRoot, startStandalone } from './releases.ts';
 
 /** Public items (`command daybook produce`), each with its details (`--key`). */
 export type Surface = Map<string, Set<string>>;
@@ -14,7 +12,6 @@ interface Command {
   readonly options: readonly { short?: string; long?: string; argChoices?: string[] }[];
   name(): string;
   aliases(): string[];
-  parseAsync(): Promise<unknown>;
 }
 
 interface ValueSchema {
@@ -32,19 +29,9 @@ function commandItems(command: Command, parent: string): Items {
   });
 }
 
-/** No release exports its command tree, so it is captured when `main` is about to run it. */
-async function commandsOf(root: string): Promise<Items> {
-  const entry = pathToFileURL(join(root, 'packages/cli/src/main.ts'));
-  const { prototype } = (createRequire(entry)('commander') as { Command: { prototype: Command } }).Command;
-  const { parseAsync } = prototype;
-  let items: Items = [];
-  prototype.parseAsync = async function (this: Command) {
-    items = commandItems(this, 'command');
-  };
-  await (await import(entry.href)).main(['node', 'daybook', 'completion']);
-  prototype.parseAsync = parseAsync;
-  const { shellProgram } = await import(new URL('tools/shell/shell-program.ts', entry).href);
-  return [...items, ...(shellProgram() as Command).commands.flatMap((command) => commandItems(command, 'command daybook shell'))];
+async function commands(): Promise<Items> {
+  const shellCommands = reference.shellProgram().commands.flatMap((command) => commandItems(command, 'command daybook shell'));
+  return [...commandItems(await reference.program('completion'), 'command'), ...shellCommands];
 }
 
 function settingItems(item: string, { properties, enum: choices = [], minimum, maximum }: ValueSchema): Items {
@@ -53,20 +40,17 @@ function settingItems(item: string, { properties, enum: choices = [], minimum, m
   return [[item, [...choices.map((choice) => `=${choice}`), ...range]]];
 }
 
-async function settingsOf(root: string): Promise<Items> {
-  const reference: Record<string, { toJSONSchema(options: object): ValueSchema }> = await import(
-    pathToFileURL(join(root, 'packages/cli/src/reference.ts')).href
-  );
+function settings(): Items {
   return Object.entries(reference).flatMap(([name, schema]) => {
     const role = /^(\w+?)(Process)?ConfigSchema$/.exec(name)?.[1];
-    return role === undefined ? [] : settingItems(`setting ${role}`, schema.toJSONSchema({ io: 'input', unrepresentable: 'any' }));
+    if (role === undefined || !('toJSONSchema' in schema)) return [];
+    return settingItems(`setting ${role}`, schema.toJSONSchema({ io: 'input', unrepresentable: 'any' }) as ValueSchema);
   });
 }
 
-/** Empty for release 0.1.0, which has no OpenAPI document. */
 async function routesAt(url: string): Promise<Items> {
-  const { paths = {} } = (await (await fetch(`${url}/admin/v2/openapi.json`)).json()) as {
-    paths?: Record<string, Record<string, { parameters?: { name: string; in: string }[] }>>;
+  const { paths } = (await (await fetch(`${url}/admin/v2/openapi.json`)).json()) as {
+    paths: Record<string, Record<string, { parameters?: { name: string; in: string }[] }>>;
   };
   return Object.entries(paths).map(([path, methods]) => [
     `route ${path.replace(/\{\w+\}/g, '*')}`,
@@ -86,8 +70,8 @@ export async function metricsAt(url: string): Promise<Items> {
   ]);
 }
 
-async function servedBy(root: string): Promise<Items> {
-  const { url, program } = await startStandalone(root);
+async function served(): Promise<Items> {
+  const { url, program } = await startStandalone(currentRoot);
   const client = new Client(url);
   try {
     const consumer = await client.consumer('orders', 'billing');
@@ -100,9 +84,9 @@ async function servedBy(root: string): Promise<Items> {
   }
 }
 
-/** Reads the surface of a checkout that was built with the TypeScript compiler. */
-export async function surfaceOf(root: string): Promise<Surface> {
-  return union([...(await exportsOf(root)), ...(await commandsOf(root)), ...(await settingsOf(root)), ...(await servedBy(root))]);
+/** Reads the surface of this checkout. */
+export async function currentSurface(): Promise<Surface> {
+  return union([...(await exportsOf(currentRoot)), ...(await commands()), ...settings(), ...(await served())]);
 }
 
 export function union(items: Iterable<readonly [string, Iterable<string>]>): Surface {
