@@ -3,15 +3,16 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { freePort } from '@daybook/runtime/testing';
-import { isListening, ready, type Service, startGroup } from './processes.ts';
+import { isListening, type Service, startGroup } from './processes.ts';
 import { goProgram } from './servers.ts';
 
 const centrifugoVersion = '6.9.1';
 
 function start(name: string, commandOf: (folder: string, port: number) => Promise<[string, string[]]>): Promise<Service> {
-  return startGroup(name, async (folder, spawn) => {
+  return startGroup(name, async (cluster) => {
     const port = await freePort();
-    await ready(spawn(...(await commandOf(folder, port))), () => isListening(port));
+    const command = (await commandOf(cluster.folder, port)).flat();
+    await cluster.add({ role: 'other', name, command, isReady: () => isListening(port) }).start();
     return { httpUrl: `http://127.0.0.1:${port}`, serviceUrl: '' };
   });
 }

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { Client } from '@daybook/client';
 import { freePort } from '@daybook/runtime/testing';
 import { root } from '../root.ts';
-import { isListening, ready, type Service, startGroup } from './processes.ts';
+import { isListening, type Service, startGroup } from './processes.ts';
 import { condaFolder } from './servers.ts';
 
 export const peerVersions = { bullmq: '6.9.14', ioredis: '6.2.0', redis: '8.8.0' } as const;
@@ -94,11 +94,11 @@ export const bullQueue: OpenQueue = async ({ serviceUrl }, name) => {
 /** `REDIS_SERVER`, or conda-forge's build. It syncs every change before it responds. */
 export function startRedis(): Promise<Service> {
   const program = process.env.REDIS_SERVER ?? join(condaFolder('redis-server', peerVersions.redis), 'redis-server');
-  return startGroup('BullMQ', async (folder, spawn) => {
+  return startGroup('BullMQ', async (cluster) => {
     const port = await freePort();
-    const settings = { bind: '127.0.0.1', port, dir: folder, save: '', appendonly: 'yes', appendfsync: 'always' };
+    const settings = { bind: '127.0.0.1', port, dir: cluster.folder, save: '', appendonly: 'yes', appendfsync: 'always' };
     const words = Object.entries(settings).flatMap(([name, value]) => [`--${name}`, String(value)]);
-    await ready(spawn(program, words), () => isListening(port));
+    await cluster.add({ role: 'other', name: 'Redis', command: [program, ...words], isReady: () => isListening(port) }).start();
     return { httpUrl: '', serviceUrl: `redis://127.0.0.1:${port}` };
   });
 }

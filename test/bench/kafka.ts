@@ -3,8 +3,9 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { freePort } from '@daybook/runtime/testing';
 import { classPathOf, pomOf } from '../cluster/downloads.ts';
+import { shortLivedJvm } from '../cluster/java.ts';
 import { root } from '../root.ts';
-import { isListening, ready, type Service, startGroup, succeeded } from './processes.ts';
+import { isListening, type Service, startGroup } from './processes.ts';
 
 export const javaSources = join(root, 'test/bench/java');
 /** Those of `kafka-server-start.sh`. */
@@ -17,7 +18,8 @@ export function kafkaClassPath(): string {
 
 /** Each node is a broker and a KRaft controller, and has a replica of every partition. `serviceUrl` lists the bootstrap servers. */
 export function startKafka(nodesCount: 1 | 3): Promise<Service> {
-  return startGroup('Kafka', async (folder, spawn) => {
+  return startGroup('Kafka', async (cluster) => {
+    const { folder } = cluster;
     const java = ['-cp', kafkaClassPath(), '-Dorg.slf4j.simpleLogger.defaultLogLevel=warn', '-Djava.net.preferIPv4Stack=true'];
     const clusterId = randomBytes(16).toString('base64url');
     const nodes: { id: number; port: number; controllerPort: number }[] = [];
@@ -41,8 +43,8 @@ export function startKafka(nodesCount: 1 | 3): Promise<Service> {
       ];
       writeFileSync(file, lines.join('\n'));
       const format = ['kafka.tools.StorageTool', 'format', `--cluster-id=${clusterId}`, '--config', file];
-      await succeeded(spawn('java', ['-XX:TieredStopAtLevel=1', ...java, ...format]));
-      await ready(spawn('java', [...jvm, ...java, 'kafka.Kafka', file]), () => isListening(port));
+      await cluster.succeed(['java', ...shortLivedJvm, ...java, ...format]);
+      await cluster.add({ role: 'broker', command: ['java', ...jvm, ...java, 'kafka.Kafka', file], isReady: () => isListening(port) }).start();
     });
     await Promise.all(starts);
     return { httpUrl: '', serviceUrl: nodes.map(({ port }) => `127.0.0.1:${port}`).join() };

@@ -1,7 +1,9 @@
 // The processes and data folders of the servers under test. Linux only: usage is read from /proc.
 import { existsSync, readFileSync } from 'node:fs';
 import { connect } from 'node:net';
-import { ChildProgram, pause, temporaryFolder } from '../chaos/processes.ts';
+import { ChildProgram, temporaryFolder } from '../chaos/processes.ts';
+import { Cluster } from '../cluster/cluster.ts';
+import type { Command } from '../cluster/member.ts';
 
 /** One or more processes on loopback, with an empty data folder. */
 export interface Service {
@@ -34,16 +36,24 @@ export function spawnServer(command: string, words: readonly string[]): ChildPro
   return new ChildProgram(...tethered(command, words));
 }
 
+/** The option that makes a {@link Cluster} run its members {@link tethered}. */
+export function wrap([program = '', ...words]: Command): Command {
+  return tethered(program, words).flat();
+}
+
+/** Returns a function that calls `end`, and that {@link stopAll} calls too. */
+export function stopper(end: () => Promise<unknown>): () => Promise<void> {
+  const stop = async (): Promise<void> => {
+    await end().finally(() => stops.delete(stop));
+  };
+  stops.add(stop);
+  return stop;
+}
+
 /** A new data folder. `stop` ends its server and removes it, and {@link stopAll} calls that too. */
 export function dataFolder(end: () => Promise<unknown>): { path: string; stop(): Promise<void> } {
   const { path, remove } = temporaryFolder();
-  const stop = async (): Promise<void> => {
-    await end();
-    remove();
-    stops.delete(stop);
-  };
-  stops.add(stop);
-  return { path, stop };
+  return { path, stop: stopper(() => end().then(remove)) };
 }
 
 /** Also those that are still starting. */
@@ -51,32 +61,17 @@ export async function stopAll(): Promise<void> {
   while (stops.size > 0) await Promise.all([...stops].map((stop) => stop()));
 }
 
-type Spawn = typeof spawnServer;
 type Addresses = Pick<Service, 'httpUrl' | 'serviceUrl' | 'zooKeeperPort'> & {
   /** Of processes that the spawned ones started. */ otherPids?: number[];
 };
 
-/** A service of all the processes that `setUp` spawns and that keep running. */
-export async function startGroup(name: string, setUp: (folder: string, spawn: Spawn) => Promise<Addresses>): Promise<Service> {
-  const programs: ChildProgram[] = [];
-  const { path, stop } = dataFolder(() => Promise.all(programs.map((program) => program.kill9())));
-  const spawn: Spawn = (command, words) => programs[programs.push(spawnServer(command, words)) - 1] as ChildProgram;
-  const { otherPids = [], ...addresses } = await setUp(path, spawn).catch((error: unknown) => stop().then(() => Promise.reject(error)));
-  const pids = [...programs.filter(({ isRunning }) => isRunning).map(({ pid }) => pid), ...otherPids];
-  return { name, ...addresses, folder: path, stop, ...usageOf(() => pids) };
-}
-
-/** Fails with the program's output if it exits first, or after three minutes. */
-export async function ready(program: ChildProgram, isReady: () => Promise<boolean> | boolean, intervalMs = 200): Promise<void> {
-  const signal = AbortSignal.timeout(180_000);
-  while (!(await isReady())) {
-    if (!program.isRunning || signal.aborted) throw new Error(`the server did not become ready:\n${program.output}`);
-    await pause(intervalMs);
-  }
-}
-
-export function succeeded(program: ChildProgram): Promise<void> {
-  return ready(program, () => program.exitCode === 0);
+/** A service of all the members that `setUp` starts and that keep running. */
+export async function startGroup(name: string, setUp: (cluster: Cluster) => Promise<Addresses>): Promise<Service> {
+  const cluster = new Cluster({ wrap });
+  const stop = stopper(() => cluster.end());
+  const { otherPids = [], ...addresses } = await setUp(cluster).catch((error: unknown) => stop().then(() => Promise.reject(error)));
+  const pids = [...cluster.members.filter(({ isRunning }) => isRunning).map(({ pid }) => pid), ...otherPids];
+  return { name, ...addresses, folder: cluster.folder, stop, ...usageOf(() => pids) };
 }
 
 export async function respondsOk(url: string): Promise<boolean> {

@@ -2,12 +2,15 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { freePort } from '@daybook/runtime/testing';
-import { type ChildProgram, clusterMembers } from '../chaos/processes.ts';
+import { until } from '../chaos/processes.ts';
+import { Cluster } from '../cluster/cluster.ts';
 import { cached, cacheFolder, runTool } from '../cluster/downloads.ts';
+import { LocalCluster } from '../cluster/local-cluster.ts';
+import type { Command, Member } from '../cluster/member.ts';
 import { referencePulsarHome } from '../cluster/pulsar-home.ts';
 import { root } from '../root.ts';
 import { startReplicas } from './bare-log.ts';
-import { dataFolder, ready, respondsOk, type Service, spawnServer, startGroup, usageOf } from './processes.ts';
+import { dataFolder, respondsOk, type Service, startGroup, stopper, usageOf, wrap } from './processes.ts';
 
 const natsVersion = '2.15.3';
 export const pulsarMemory = 'PULSAR_MEM=-Xms512m -Xmx2g -XX:MaxDirectMemorySize=2g';
@@ -19,7 +22,7 @@ const healthPathWith = (settings: readonly string[]): string =>
 
 /** A service with one main process. */
 export interface Server extends Service {
-  readonly process: ChildProgram;
+  readonly process: Member;
   /** Launches it again on the same data, once its process has ended. Resolves to the milliseconds until it is healthy. */
   launch(): Promise<number>;
 }
@@ -57,7 +60,7 @@ export function startDaybook(settings: readonly string[] = []): Promise<Server> 
     'Daybook',
     ({ folder, httpPort, binaryPort }) => {
       const flags = setFlags([`brokerServicePort=${binaryPort}`, ...settings]);
-      return spawnServer(daybookCommand, ['standalone', '--port', String(httpPort), '--data', folder, ...flags]);
+      return [daybookCommand, 'standalone', '--port', String(httpPort), '--data', folder, ...flags];
     },
     { healthPath: healthPathWith(settings) },
   );
@@ -69,11 +72,12 @@ export async function startPulsar(settings: readonly string[] = [], home: string
   return start('Pulsar', ({ folder, httpPort, binaryPort }) => {
     const listeners = [`webServicePort=${httpPort}`, `brokerServicePort=${binaryPort}`, 'webSocketServiceEnabled=true'];
     const config = pulsarConfig(join(home, 'conf/standalone.conf'), join(folder, 'standalone.conf'), [...listeners, ...settings]);
-    return spawnServer('env', [
+    return [
+      'env',
       ...[pulsarMemory, `PULSAR_LOG_DIR=${folder}`, `PULSAR_STANDALONE_CONF=${config}`],
       ...[join(home, 'bin/pulsar'), 'standalone', '-a', '127.0.0.1', '--no-functions-worker', '--no-stream-storage'],
       ...['--bookkeeper-dir', join(folder, 'bookie'), '--bookkeeper-port', String(bookiePort), '--metadata-dir', join(folder, 'metadata')],
-    ]);
+    ];
   });
 }
 
@@ -81,34 +85,32 @@ export async function startPulsar(settings: readonly string[] = [], home: string
 export function startBaseline(checkout: string): Promise<Server> {
   const program = join(checkout, 'packages/cli/bin/daybook');
   const command = existsSync(program) ? [program] : [process.execPath, `${program}.js`];
-  return start(basename(checkout), ({ folder, httpPort }) =>
-    spawnServer('env', [...command, 'standalone', '--port', String(httpPort), '--data', folder]),
-  );
+  return start(basename(checkout), ({ folder, httpPort }) => [...command, 'standalone', '--port', String(httpPort), '--data', folder]);
 }
 
 /** Three bookies, the brokers and ZooKeeper. */
-export async function startCluster(brokersCount: number, settings: readonly string[]): Promise<Server> {
+export async function startCluster(brokersCount: number, settings: readonly string[]): Promise<Server & { readonly cluster: Cluster }> {
   const binaryPort = await freePort('127.0.0.1', brokersCount);
-  const { path, stop } = dataFolder(() => program.stop());
-  const flags = ['--port', '0', '--brokers', String(brokersCount), '--data', path, ...setFlags([`brokerServicePort=${binaryPort}`, ...settings])];
-  const program = spawnServer(daybookCommand, ['cluster', ...flags]);
-  const brokers = (): string[] =>
-    (existsSync(join(path, 'cluster.json')) ? clusterMembers(path) : [])
-      .filter(({ role }) => role === 'broker')
-      .map(({ address }) => address.replace(/^(\w+:\/\/)?/, 'http://'));
-  await ready(program, () => respondsOk(`${brokers().at(-1)}${healthPathWith(settings)}`)).catch((error: unknown) =>
-    stop().then(() => Promise.reject(error)),
-  );
-  const pids = clusterMembers(path).map(({ pid }) => pid);
-  const launch = (): Promise<number> => Promise.reject(new Error('the cluster cannot be launched again'));
+  const flags = ['--brokers', String(brokersCount), ...setFlags([`brokerServicePort=${binaryPort}`, ...settings])];
+  const cluster = new LocalCluster({ flags, daybook: [daybookCommand], wrap });
+  const stop = stopper(() => cluster.end());
+  try {
+    await cluster.start();
+    await until('the last broker is healthy', 60_000, () => respondsOk(`${cluster.brokers.at(-1)?.url}${healthPathWith(settings)}`));
+  } catch (error) {
+    await stop();
+    throw error;
+  }
+  const pids = cluster.members.filter((member) => member !== cluster.supervisor).map(({ pid }) => pid);
   return {
     name: 'Daybook cluster',
-    httpUrl: brokers()[0] as string,
+    cluster,
+    httpUrl: String(cluster.brokers[0]?.url),
     serviceUrl: `pulsar://127.0.0.1:${binaryPort}`,
-    folder: path,
-    zooKeeperPort: Number(/:(\d+)/.exec(clusterMembers(path).find(({ role }) => role === 'zookeeper')?.address ?? '')?.[1]),
-    process: program,
-    launch,
+    folder: cluster.folder,
+    zooKeeperPort: Number(cluster.zooKeeper.address.split(':').at(-1)),
+    process: cluster.supervisor,
+    launch: () => Promise.reject(new Error('the cluster cannot be launched again')),
     stop,
     ...usageOf(() => pids),
   };
@@ -127,16 +129,16 @@ function natsProgram(): string {
 /** JetStream from `NATS_SERVER`, or built with Go. By default it acknowledges messages before it syncs them. */
 export function startNats({ isSynced }: { isSynced: boolean }): Promise<Server> {
   const program = natsProgram();
-  const spawn = ({ folder, httpPort, binaryPort }: Place): ChildProgram => {
+  const commandAt = ({ folder, httpPort, binaryPort }: Place): Command => {
     const jetStream = `jetstream { store_dir: "${folder}"${isSynced ? ', sync_interval: always' : ''} }`;
     writeFileSync(join(folder, 'nats.conf'), `listen: "127.0.0.1:${binaryPort}"\nhttp: "127.0.0.1:${httpPort}"\n${jetStream}\n`);
-    return spawnServer(program, ['-c', join(folder, 'nats.conf')]);
+    return [program, '-c', join(folder, 'nats.conf')];
   };
-  return start(isSynced ? 'NATS' : 'NATS, no sync', spawn, { scheme: 'nats', healthPath: '/healthz' });
+  return start(isSynced ? 'NATS' : 'NATS, no sync', commandAt, { scheme: 'nats', healthPath: '/healthz' });
 }
 
-function bareProgram(...words: (string | number)[]): ChildProgram {
-  return spawnServer(process.execPath, [join(root, 'test/bench/bare-sockets.ts'), ...words.map(String)]);
+function bareProgram(...words: (string | number)[]): Command {
+  return [process.execPath, join(root, 'test/bench/bare-sockets.ts'), ...words.map(String)];
 }
 
 export function startBareSockets(): Promise<Server> {
@@ -156,38 +158,36 @@ export async function startBareCluster(): Promise<Server> {
 }
 
 export function startBarePulsar(topology: 'standalone' | 'cluster'): Promise<Service> {
-  return startGroup('Bare', async (folder, spawn) => {
+  return startGroup('Bare', async (cluster) => {
     const port = await freePort();
-    const program = spawn(process.execPath, [join(root, 'test/bench/bare-pulsar.ts'), String(port), topology, folder]);
-    await ready(program, () => program.output.includes('listening'));
+    const command = [process.execPath, join(root, 'test/bench/bare-pulsar.ts'), String(port), topology, cluster.folder];
+    const program = cluster.add({ role: 'other', name: 'Bare', command, isReady: ({ output }) => output.includes('listening') });
+    await program.start();
     const replicas = /pids (.*)/.exec(program.output)?.[1]?.split(',').slice(1);
     return { httpUrl: '', serviceUrl: `pulsar://127.0.0.1:${port}`, otherPids: replicas?.map(Number) ?? [] };
   });
 }
 
-async function start(name: string, spawn: (place: Place) => ChildProgram, { scheme = 'pulsar', healthPath = brokerHealth } = {}): Promise<Server> {
-  const ports = { httpPort: await freePort(), binaryPort: await freePort() };
-  const folder = dataFolder(() => program.kill9());
-  const place = { folder: folder.path, ...ports };
-  const httpUrl = `http://127.0.0.1:${place.httpPort}`;
-  let program: ChildProgram;
-  const launch = async (): Promise<number> => {
-    const startMs = performance.now();
-    program = spawn(place);
-    await ready(program, () => respondsOk(httpUrl + healthPath), 10);
-    return performance.now() - startMs;
-  };
-  await launch();
+async function start(name: string, commandAt: (place: Place) => Command, { scheme = 'pulsar', healthPath = brokerHealth } = {}): Promise<Server> {
+  const cluster = new Cluster({ wrap });
+  const stop = stopper(() => cluster.end());
+  const place = { folder: cluster.folder, httpPort: await freePort(), binaryPort: await freePort() };
+  const member = cluster.add({
+    role: 'standalone',
+    name,
+    address: `127.0.0.1:${place.httpPort}`,
+    command: () => commandAt(place),
+    isReady: ({ url }) => respondsOk(url + healthPath),
+  });
+  await member.start().catch((error: unknown) => stop().then(() => Promise.reject(error)));
   return {
     name,
-    httpUrl,
+    httpUrl: member.url,
     serviceUrl: `${scheme}://127.0.0.1:${place.binaryPort}`,
-    folder: folder.path,
-    get process() {
-      return program;
-    },
-    launch,
-    ...usageOf(() => [program.pid]),
-    stop: folder.stop,
+    folder: cluster.folder,
+    process: member,
+    launch: () => member.start(),
+    ...usageOf(() => [member.pid]),
+    stop,
   };
 }

@@ -1,10 +1,10 @@
-import { type ChildProcess, execFile, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { closeSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { execFile } from 'node:child_process';
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { classPathOf, pomOf } from '../cluster/downloads.ts';
+import { compile, shortLivedJvm } from '../cluster/java.ts';
+import type { MemberPlan } from '../cluster/member.ts';
 
 export const bookKeeperVersion = '4.17.3';
 /** Apache's bookie, client and shell, logging to standard error. */
@@ -19,19 +19,24 @@ export function classPath(artifacts: readonly string[] = bookKeeperArtifacts): s
   return classPathOf(pomOf(artifacts));
 }
 
+/** Compiles files of the folder `clients`, and returns the class path that runs them. */
+export function compileClients(libraries: string, files: readonly string[]): string {
+  const paths = files.map((file) => resolve(import.meta.dirname, 'clients', file));
+  return compile(libraries, paths);
+}
+
 /** What BookKeeper needs on a JDK with modules. */
 export const javaOptions: readonly string[] = [
   '-Djava.net.preferIPv4Stack=true',
   '-Dio.netty.tryReflectionSetAccessible=true',
   ...['java.io', 'java.nio', 'java.util.zip', 'jdk.internal.misc'].map((name) => `--add-opens=java.base/${name}=ALL-UNNAMED`),
 ];
-/** Favors start time over throughput. */
-const quickStart = ['-Xmx512m', '-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1'];
+const quickStart = ['-Xmx512m', ...shortLivedJvm];
 
 export interface ApacheOptions {
   /** `host:port`, followed by the path that contains `/ledgers`, if any. */
   zooKeeper: string;
-  /** For its configuration, log and data. The caller removes it. */
+  /** For its configuration and data. The caller removes it. */
   directory: string;
   port: number;
   /** Overrides of `bk_server.conf`. */
@@ -70,66 +75,21 @@ export async function apacheShell(options: ApacheOptions, ...words: string[]): P
   return stdout + stderr;
 }
 
-/** A server of Apache BookKeeper as a child process. It can be started again after `kill9` or `stop`. */
-export class ApacheProcess {
-  readonly id: string;
-  readonly logFile: string;
-  readonly #arguments: readonly string[];
-  readonly #readyLine: RegExp;
-  #child: ChildProcess | undefined;
+/** The member's name is its id. */
+function apacheServer(role: 'bookie' | 'autorecovery', main: string, options: ApacheOptions): MemberPlan {
+  return {
+    role,
+    name: String(options.settings?.bookieId ?? `127.0.0.1:${options.port}`),
+    command: ['java', ...javaArguments(main, options)],
+    isReady: ({ output }) => output.includes(`Started component ${role}-server`),
+  };
+}
 
-  private constructor(main: string, readyLine: RegExp, options: ApacheOptions) {
-    this.id = String(options.settings?.bookieId ?? `127.0.0.1:${options.port}`);
-    this.logFile = join(options.directory, 'output.log');
-    this.#arguments = javaArguments(main, options);
-    this.#readyLine = readyLine;
-  }
+/** The cluster's metadata must exist: see `apacheShell(options, 'initnewcluster')`. */
+export function apacheBookie(options: ApacheOptions): MemberPlan {
+  return apacheServer('bookie', 'server.Main', options);
+}
 
-  /** The cluster's metadata must exist: see `apacheShell(options, 'initnewcluster')`. */
-  static bookie(options: ApacheOptions): ApacheProcess {
-    return new ApacheProcess('server.Main', /Started component bookie-server/, options);
-  }
-
-  static autoRecovery(options: ApacheOptions): ApacheProcess {
-    return new ApacheProcess('replication.AutoRecoveryMain', /Started component autorecovery-server/, options);
-  }
-
-  /** Undefined unless it is running. */
-  get pid(): number | undefined {
-    return this.#child?.exitCode === null && this.#child.signalCode === null ? this.#child.pid : undefined;
-  }
-
-  /** Resolves when it is registered and serving. */
-  async start(): Promise<this> {
-    const log = openSync(this.logFile, 'w');
-    const child = spawn('java', this.#arguments, { stdio: ['ignore', log, log] });
-    closeSync(log);
-    this.#child = child;
-    const kill = () => child.kill('SIGKILL');
-    process.once('exit', kill);
-    child.once('exit', () => process.off('exit', kill));
-    await once(child, 'spawn');
-    for (const deadline = Date.now() + 120_000; this.pid !== undefined && Date.now() < deadline; await sleep(100)) {
-      if (this.#readyLine.test(readFileSync(this.logFile, 'utf8'))) return this;
-    }
-    await this.kill9();
-    throw new Error(`Apache BookKeeper did not start as ${this.id}:\n${readFileSync(this.logFile, 'utf8').slice(-3_000)}`);
-  }
-
-  kill9(): Promise<void> {
-    return this.#end('SIGKILL');
-  }
-
-  /** Shuts it down gracefully, or kills it after 30 seconds. */
-  async stop(): Promise<void> {
-    const timer = setTimeout(() => this.#child?.kill('SIGKILL'), 30_000);
-    await this.#end('SIGTERM');
-    clearTimeout(timer);
-  }
-
-  async #end(signal: NodeJS.Signals): Promise<void> {
-    if (this.#child === undefined || this.pid === undefined) return;
-    this.#child.kill(signal);
-    await once(this.#child, 'exit');
-  }
+export function apacheAutoRecovery(options: ApacheOptions): MemberPlan {
+  return apacheServer('autorecovery', 'replication.AutoRecoveryMain', options);
 }

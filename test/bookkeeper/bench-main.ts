@@ -4,26 +4,24 @@
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { ZooKeeperServer } from '@daybook/metadata/local-zookeeper';
 import { freePort } from '@daybook/runtime/testing';
 import { TurnWorker } from '../bench/turn-worker.ts';
 import { WarmUps } from '../bench/warm-up.ts';
-import { temporaryFolder } from '../chaos/processes.ts';
-import { ApacheProcess, apacheShell, classPath, javaOptions } from './apache.ts';
-import { BookieProcesses, compile } from './clients/programs.ts';
+import { Cluster } from '../cluster/cluster.ts';
+import type { Member } from '../cluster/member.ts';
+import { apacheBookie, apacheShell, classPath, compileClients, javaOptions } from './apache.ts';
 
 const [seconds = 4, rounds = 3] = process.argv.slice(2).map(Number);
 /** Pulsar configures DbLedgerStorage. SortedLedgerStorage is the default of BookKeeper's own code. */
 const settings = process.argv[4] === 'sorted' ? { ledgerStorageClass: 'org.apache.bookkeeper.bookie.SortedLedgerStorage' } : {};
 const inFlight = 1000;
-const folder = temporaryFolder();
-const classes = compile(join(folder.path, 'classes'), classPath(), ['Appends.java']);
+const classes = compileClients(classPath(), ['Appends.java']);
 const noLeakDetection = '-Dio.netty.leakDetectionLevel=disabled';
 /** As in the start script of Apache's distribution. */
 const jvm = ['-Xms1g', '-Xmx1g', '-XX:MaxDirectMemorySize=2g', '-XX:+UseG1GC', '-XX:MaxGCPauseMillis=10', noLeakDetection];
-const zooKeeper = await ZooKeeperServer.start();
-const ours = new BookieProcesses(folder.path);
-const theirs: ApacheProcess[] = [];
+const cluster = new Cluster();
+const ours: Member[] = [];
+const theirs: Member[] = [];
 
 interface Side {
   name: string;
@@ -34,7 +32,7 @@ interface Side {
 const sides: Side[] = [];
 
 function addSide(name: string, path: string, bookies: Side['bookies']): void {
-  const program = ['-cp', classes, 'Appends', `zk+hierarchical://${zooKeeper.address}${path}/ledgers`];
+  const program = ['-cp', classes, 'Appends', `zk+hierarchical://${cluster.zooKeeper.address}${path}/ledgers`];
   sides.push({ name, bookies, client: new TurnWorker('java', ['-Xms256m', '-Xmx1g', noLeakDetection, ...javaOptions, ...program]) });
 }
 
@@ -60,14 +58,16 @@ async function turn({ name, bookies, client }: Side, bytes: number, attempt = 1)
 }
 
 try {
+  await cluster.startZooKeeper();
   for (let i = 0; i < 3; i++) {
-    const options = { zooKeeper: zooKeeper.address, directory: join(folder.path, `apache-${i}`), port: await freePort(), jvm, settings };
+    const options = { zooKeeper: cluster.zooKeeper.address, directory: join(cluster.folder, `apache-${i}`), port: await freePort(), jvm, settings };
     if (i === 0) await apacheShell(options, 'initnewcluster');
-    theirs.push(await ApacheProcess.bookie(options).start());
-    await ours.add(`${zooKeeper.address}/daybook`);
+    theirs.push(cluster.add(apacheBookie(options)));
+    ours.push(await cluster.addBookie());
   }
+  await cluster.startAll(cluster.bookies);
   addSide('Apache', '', theirs);
-  addSide('Daybook', '/daybook', ours.running);
+  addSide('Daybook', '/daybook', ours);
   const warmUps = new WarmUps(Number(process.env.WARM_UP_SECONDS ?? Number.POSITIVE_INFINITY));
   for (const bytes of [100, 1024]) {
     console.log('warm-up');
@@ -84,7 +84,6 @@ try {
     console.log(`${name}: peak memory of a bookie ${Math.round(Math.max(...peaksKib) / 1024)} MiB`);
   }
 } finally {
-  await Promise.all([ours.end(), ...theirs.map((bookie) => bookie.kill9()), ...sides.map(({ client }) => client.kill9())]);
-  await zooKeeper.stop();
-  folder.remove();
+  await Promise.all(sides.map(({ client }) => client.kill9()));
+  await cluster.end();
 }

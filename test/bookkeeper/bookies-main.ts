@@ -2,7 +2,6 @@
 // Daybook's ledger client, broker and autorecovery on real Apache bookies. Each step builds on the previous ones.
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { Authority } from '@daybook/broker/front-end/testing';
 import { connectApacheBookie } from '@daybook/ledger/apache';
 import { readAuditor } from '@daybook/ledger/repair';
@@ -10,7 +9,8 @@ import { Departures, isCurrentApacheBookie, type RegisteredBookie } from '@daybo
 import { bookieId, type LedgerId } from '@daybook/proto';
 import { Publisher } from '../chaos/clients.ts';
 import { findLosses } from '../chaos/losses.ts';
-import { DaybookProcess, pause, until } from '../chaos/processes.ts';
+import { pause, until } from '../chaos/processes.ts';
+import type { Member } from '../cluster/member.ts';
 import { apacheShell } from './apache.ts';
 import { type ApacheBookie, ApacheCluster } from './apache-cluster.ts';
 import {
@@ -47,23 +47,20 @@ async function step<Result>(name: string, run: () => Promise<Result>): Promise<R
   return result;
 }
 
-async function daybook(...words: string[]): Promise<void> {
-  const tool = new DaybookProcess([...words, '--metadata', cluster.metadata]);
-  await until('', 120_000, () => !tool.isRunning).catch(() => tool.kill9());
-  assert.equal(tool.exitCode, 0, tool.output);
+function daybook(...words: string[]): Promise<void> {
+  return cluster.succeed(['daybook', ...words, '--metadata', cluster.metadata]);
 }
 
-function startOwnBookie(id: string): Promise<DaybookProcess> {
-  return cluster.serve('bookie', '-m', cluster.metadata, '-d', join(cluster.folder.path, id), '--bookie-id', id, '--port', '0', '--http-port', '0');
+function addOwnBookie(id: string): Promise<Member> {
+  return cluster.addBookie({ name: id, flags: ['--bookie-id', id] });
 }
 
-function startAutoRecovery(): Promise<DaybookProcess> {
-  const quick = ['--set', 'openLedgerRereplicationGracePeriod=1000', '--set', 'rwRereplicateBackoffMs=200'];
-  return cluster.serve('autorecovery', '--metadata', cluster.metadata, '--http-port', '0', ...quick);
+function addAutoRecovery(): Promise<Member> {
+  return cluster.addAutoRecovery({ settings: { openLedgerRereplicationGracePeriod: 1000, rwRereplicateBackoffMs: 200 } });
 }
 
 async function setReadOnly(readOnly: boolean): Promise<void> {
-  for (const { httpPort } of cluster.bookies) {
+  for (const { httpPort } of cluster.apacheBookies) {
     const request = { method: 'PUT', body: JSON.stringify({ readOnly }), signal: AbortSignal.timeout(30_000) };
     assert.equal((await fetch(`http://127.0.0.1:${httpPort}/api/v1/bookie/state/readonly`, request)).status, 200);
   }
@@ -93,7 +90,10 @@ async function refusals({ registry }: Session): Promise<void> {
     assert.match(reasons.join(), /TLS connection .* certificate/);
   });
   await step('a broker without its bookkeeperMetadataServiceUri does not start', () =>
-    assert.rejects(cluster.serve('broker', '-m', `${cluster.metadata}/brokers`, '--port', '0'), /correct bookkeeperMetadataServiceUri/),
+    assert.rejects(
+      cluster.succeed(['daybook', 'broker', '-m', `${cluster.metadata}/brokers`, '--port', '0']),
+      /correct bookkeeperMetadataServiceUri/,
+    ),
   );
   await step("the largest message fits in Apache's frame, and a larger one is refused", async () => {
     for (const [payloadBytes, isStored] of [
@@ -109,10 +109,10 @@ async function refusals({ registry }: Session): Promise<void> {
 }
 
 async function migration(session: Session, striped: LedgerId): Promise<void> {
-  const apacheIds = cluster.bookies.map(({ server }) => server.id);
+  const apacheIds = cluster.apacheBookies.map(({ server }) => server.name);
   await cluster.call('PUT', `${topic}/subscription/keep`, '"earliest"');
   const publisher = new Publisher(cluster.socketUrls(`producer/${topic}`), 0, { unansweredMax: 4, pauseMs: 40 });
-  const own = await Promise.all([...ownIds.map(startOwnBookie), startAutoRecovery()]);
+  const own = await cluster.startAll([...ownIds.map(addOwnBookie), addAutoRecovery()]);
   await until('six bookies', 30_000, () => session.registry.list().length === 6);
   await step('one ensemble mixes both kinds', async () => session.ledgers.delete(await checkRecovery(session, { ensembleSize: 6 })));
   await step('a writable Apache bookie cannot leave, and the reason is reported', async () => {
@@ -146,10 +146,11 @@ async function migration(session: Session, striped: LedgerId): Promise<void> {
 }
 
 async function repairs(session: Session): Promise<void> {
-  const { server, options } = cluster.bookies[0] as ApacheBookie;
+  const { server, options } = cluster.apacheBookies[0] as ApacheBookie;
   const ledgerId = await checkRecovery(session);
-  const before = session.registry.get(bookieId(server.id)) as RegisteredBookie;
-  const own = await startAutoRecovery();
+  const before = session.registry.get(bookieId(server.name)) as RegisteredBookie;
+  const own = await addAutoRecovery();
+  await own.start();
   await step('a restarted Apache bookie gets the entries that it missed', async () => {
     const writer = await session.ledgers.create(quorum);
     await writer.append(Buffer.from('before'));
@@ -161,19 +162,20 @@ async function repairs(session: Session): Promise<void> {
     await untilRepaired(session, writer.ledgerId);
   });
   await step('a formatted Apache bookie is a new incarnation, and is refilled', async () => {
-    await server.stop();
+    // Apache's bookie sometimes has to be killed.
+    await server.stop(30_000).catch(() => undefined);
     await apacheShell(options, 'bookieformat', '-nonInteractive', '-force', '-deleteCookie');
     await server.start();
     assert.ok(!(await isCurrentApacheBookie(session.store, before)));
     await untilRepaired(session, ledgerId);
   });
   await step("a lost bookie is replaced while Apache's autorecovery runs too", async () => {
-    const [theirs] = await Promise.all([cluster.startApacheAutoRecovery(), startOwnBookie('spare')]);
+    const [theirs] = await cluster.startAll([cluster.addApacheAutoRecovery(), addOwnBookie('spare')]);
     await server.kill9();
     await untilRepaired(session, ledgerId);
     await checkContents(session, ledgerId);
     await own.stop();
-    await until("Apache's auditor takes over", 30_000, async () => (await readAuditor(session.store)) === theirs.id);
+    await until("Apache's auditor takes over", 30_000, async () => (await readAuditor(session.store)) === theirs?.name);
   });
 }
 
@@ -197,7 +199,7 @@ try {
   if (process.argv.includes('--long')) await repairs(session);
 } catch (error) {
   failed++;
-  console.log(cluster.brokers[0]?.process.output.slice(-4_000), `\nFAILED step ${passed + 1}`, error);
+  console.log(cluster.brokers[0]?.output.slice(-4_000), `\nFAILED step ${passed + 1}`, error);
 } finally {
   await cluster.end();
 }

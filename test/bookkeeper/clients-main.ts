@@ -1,20 +1,22 @@
 // node test/bookkeeper/clients-main.ts [ledgers] [security] [legacy]
-// Runs programs on Apache BookKeeper's client against Daybook's bookies. Needs Maven and Java 17.
+// Runs programs on Apache BookKeeper's client against Daybook's bookies. It needs Maven and a JDK.
 import { join } from 'node:path';
 import { Authority } from '@daybook/broker/front-end/testing';
-import { ZooKeeperServer } from '@daybook/metadata/local-zookeeper';
-import { DaybookProcess, temporaryFolder, until } from '../chaos/processes.ts';
-import { RealCluster } from '../chaos/real-cluster.ts';
-import { apacheShell, bookKeeperArtifacts, bookKeeperVersion, classPath, javaOptions } from './apache.ts';
-import { BookieProcesses, compile, runJava } from './clients/programs.ts';
+import { freePort } from '@daybook/runtime/testing';
+import { Cluster } from '../cluster/cluster.ts';
+import { runJava } from '../cluster/java.ts';
+import { LocalCluster } from '../cluster/local-cluster.ts';
+import type { Member } from '../cluster/member.ts';
+import { apacheShell, bookKeeperArtifacts, bookKeeperVersion, classPath, compileClients, javaOptions } from './apache.ts';
 
-const folder = temporaryFolder();
 const libraries = classPath([...bookKeeperArtifacts, `org.apache.distributedlog:distributedlog-core:${bookKeeperVersion}`]);
 const sources = ['Checks.java', 'Ledgers.java', 'Logs.java', 'Protected.java', '../../../examples/bookkeeper/DaybookSecret.java'];
-const programs = compile(join(folder.path, 'classes'), libraries, sources);
-const zooKeeper = await ZooKeeperServer.start();
-const bookies = new BookieProcesses(folder.path);
-const cleanups: (() => unknown)[] = [() => folder.remove(), () => zooKeeper.stop(), () => bookies.end()];
+const programs = compileClients(libraries, sources);
+/** ZooKeeper, which all parts share, and the bookies of the smaller parts. */
+const shared = new Cluster();
+await shared.startZooKeeper();
+const { zooKeeper } = shared;
+const cleanups: (() => unknown)[] = [() => shared.end()];
 /** Off by default, because only the end of a program's output is kept. */
 const level = process.env.JAVA_LOG_LEVEL ?? 'OFF';
 const logging = [
@@ -42,21 +44,20 @@ async function run(classes: string, main: string, ...words: string[]): Promise<s
 }
 
 async function daybook(...words: string[]): Promise<string> {
-  const command = new DaybookProcess([...words, '--metadata', `zk://${zooKeeper.address}/daybook`]);
-  await until('daybook has exited', 60_000, () => !command.isRunning);
-  return command.output;
+  return (await shared.run(['daybook', ...words, '--metadata', shared.metadata])).output;
 }
 
 async function ledgers(): Promise<void> {
   const address = `${zooKeeper.address}/daybook`;
-  const cluster = new RealCluster(console.log, ['--brokers', '1', '--metadata', `zk://${address}`]);
+  const cluster = new LocalCluster({ log: console.log, flags: ['--brokers', '1', '--metadata', `zk://${address}`] });
   cleanups.push(() => cluster.end());
   await cluster.start();
   const [output] = await Promise.all([run(programs, 'Ledgers', address), run(programs, 'Logs', zooKeeper.address)]);
   const theirs = /^LEDGER (\d+)/m.exec(output)?.[1] ?? '';
   expect("Daybook reads Apache's ledger", await daybook('ledger', 'read', theirs, '--password', 'password'), /entry 9;entry 9;/);
   const ours = /^ledger (\d+)/m.exec(await daybook('ledger', 'append', '--close', '-m', 'over gRPC'))?.[1] ?? '';
-  const shell = (...words: string[]) => apacheShell({ zooKeeper: address, directory: join(folder.path, 'shell'), port: 0 }, ...words).catch(String);
+  const shell = (...words: string[]): Promise<string> =>
+    apacheShell({ zooKeeper: address, directory: join(shared.folder, 'shell'), port: 0 }, ...words).catch(String);
   expect('shell simpletest', await shell('simpletest', '-e', '3', '-w', '3', '-a', '2', '-n', '100'), /100 entries written/);
   expect('shell readledger', await shell('readledger', '-l', ours, '-m'), /over gRPC/);
 }
@@ -68,7 +69,7 @@ async function security(): Promise<void> {
   const files = { Certificate: 'bookie.pem', Key: 'bookie.key', TrustCerts: 'ca.pem' };
   const tls = Object.entries(files).flatMap(([name, file]) => ['--set', `bookkeeperTLS${name}FilePath=${authority.file(file)}`]);
   const check = async (path: string, flags: string[], ...words: string[]): Promise<void> => {
-    await bookies.add(zooKeeper.address + path, () => ['--set', `clusterSecret=${secret}`, ...flags]);
+    await shared.startAll([shared.addBookie({ metadata: `zk://${zooKeeper.address}${path}`, settings: { clusterSecret: secret }, flags })]);
     await run(programs, 'Protected', zooKeeper.address + path, secret, ...words);
   };
   await Promise.all([check('/secret', []), check('/tls', tls, authority.file('.'))]);
@@ -78,8 +79,12 @@ async function security(): Promise<void> {
 async function legacy(): Promise<void> {
   const old = classPath(['org.apache.bookkeeper:bookkeeper-server:4.2.3', 'org.apache.zookeeper:zookeeper:3.9.3']);
   const address = `${zooKeeper.address}/legacy`;
-  for (let i = 0; i < 3; i++) await bookies.add(address, (port) => ['--bookie-id', `127.0.0.1:${port}`]);
-  await run(compile(join(folder.path, 'old'), old, ['Checks.java', 'OldClient.java']), 'OldClient', address);
+  const addBookie = async (): Promise<Member> => {
+    const port = await freePort();
+    return shared.addBookie({ metadata: `zk://${address}`, port, flags: ['--bookie-id', `127.0.0.1:${port}`] });
+  };
+  await shared.startAll([addBookie(), addBookie(), addBookie()]);
+  await run(compileClients(old, ['Checks.java', 'OldClient.java']), 'OldClient', address);
 }
 
 try {

@@ -1,6 +1,7 @@
+import { type Cluster, killOrder } from '../cluster/cluster.ts';
+import { LocalCluster } from '../cluster/local-cluster.ts';
 import { Acknowledger, Publisher } from './clients.ts';
 import { pause, until } from './processes.ts';
-import { type ChaosCluster, killOrder, RealCluster } from './real-cluster.ts';
 
 const namespace = 'persistent/public/default';
 const types = ['Exclusive', 'Failover', 'Shared', 'Key_Shared'] as const;
@@ -15,7 +16,7 @@ export interface BrokerChaosOptions {
   seconds: number;
   faultEverySeconds: number;
   log(line: string): void;
-  cluster?: ChaosCluster;
+  cluster?: Cluster & { start(): Promise<void> };
 }
 
 export interface BrokerChaosResult {
@@ -48,7 +49,7 @@ export async function brokerChaos({
   seconds,
   faultEverySeconds,
   log,
-  cluster = new RealCluster(log),
+  cluster = new LocalCluster({ log }),
 }: BrokerChaosOptions): Promise<BrokerChaosResult> {
   try {
     await cluster.start();
@@ -67,7 +68,7 @@ export async function brokerChaos({
   }
 }
 
-async function openTopic(cluster: ChaosCluster, name: string): Promise<Topic> {
+async function openTopic(cluster: Cluster, name: string): Promise<Topic> {
   const subscriptions: Subscription[] = [];
   for (const type of types) {
     await cluster.call('PUT', `${namespace}/${name}/subscription/${type}`, '"earliest"');
@@ -84,7 +85,7 @@ async function openTopic(cluster: ChaosCluster, name: string): Promise<Topic> {
 
 /** One member after another is killed and started again; meanwhile consumers leave, and others come. */
 async function goWrong(
-  cluster: ChaosCluster,
+  cluster: Cluster,
   topics: readonly Topic[],
   { endMs, faultEverySeconds }: { endMs: number; faultEverySeconds: number },
 ): Promise<number> {
@@ -96,7 +97,7 @@ async function goWrong(
     cluster.kill(role, index);
     killsCount++;
     await pause(1_000 + Math.random() * 3_000);
-    await cluster.restartDead();
+    await cluster.restartKilled();
     while (performance.now() < Math.min(nextMs, endMs)) {
       replaceOne(subscriptions[Math.floor(Math.random() * subscriptions.length)] as Subscription);
       await pause(500);
@@ -112,7 +113,7 @@ function replaceOne({ consumers, received, open }: Subscription): void {
   consumers.push(open());
 }
 
-async function settle(cluster: ChaosCluster, topics: readonly Topic[]): Promise<string[]> {
+async function settle(cluster: Cluster, topics: readonly Topic[]): Promise<string[]> {
   const problems: string[] = [];
   for (const { name, publishers, subscriptions } of topics) {
     const numbers = publishers.flatMap(({ published }) => published.map(({ number }) => number));

@@ -1,9 +1,9 @@
 import { Session } from 'node:inspector/promises';
 import { fileURLToPath } from 'node:url';
 import { openPage } from '../client/chromium-page.ts';
-import { ClientLoad, type ClientLoadResult } from './client-load.ts';
+import { LocalCluster } from '../cluster/local-cluster.ts';
+import { ClientProgram, type ClientProgramResult } from './client-program.ts';
 import { pause } from './processes.ts';
-import { RealCluster } from './real-cluster.ts';
 import { type Cut, TcpProxy } from './tcp-proxy.ts';
 
 export interface ClientChaosOptions {
@@ -13,7 +13,7 @@ export interface ClientChaosOptions {
   log(line: string): void;
 }
 
-export interface ClientChaosResult extends ClientLoadResult {
+export interface ClientChaosResult extends ClientProgramResult {
   faultsCount: number;
   /** What is live where the clients run, at the start and at the end. */
   heapBytes: [start: number, end: number];
@@ -33,7 +33,7 @@ const heapGrowthBytesMax = 10_000_000;
  * consumers of each type take them. No call may fail, and each subscription gets each message, in the order of its key, stored once.
  */
 export async function clientChaos({ seconds, isInBrowser = false, log }: ClientChaosOptions): Promise<ClientChaosResult> {
-  const cluster = new RealCluster(log);
+  const cluster = new LocalCluster({ log });
   const proxies: TcpProxy[] = [];
   let load: RunningLoad | undefined;
   try {
@@ -58,7 +58,7 @@ export async function clientChaos({ seconds, isInBrowser = false, log }: ClientC
 
 interface RunningLoad {
   sentCount(): Promise<number>;
-  finish(): Promise<ClientLoadResult>;
+  finish(): Promise<ClientProgramResult>;
   heapBytes(): Promise<number>;
   close(): Promise<void>;
 }
@@ -66,7 +66,7 @@ interface RunningLoad {
 const topics = ['plain', 'parted'];
 
 async function startHere(urls: string[]): Promise<RunningLoad> {
-  const load = await ClientLoad.start(urls, topics);
+  const load = await ClientProgram.start(urls, topics);
   const inspector = new Session();
   inspector.connect();
   const heapBytes = async () => {
@@ -77,10 +77,10 @@ async function startHere(urls: string[]): Promise<RunningLoad> {
 }
 
 async function startInPage(urls: string[]): Promise<RunningLoad> {
-  const { page, close } = await openPage(fileURLToPath(new URL('client-load.ts', import.meta.url)));
+  const { page, close } = await openPage(fileURLToPath(new URL('client-program.ts', import.meta.url)));
   // Runs in the page, as what is handed to `evaluate`.
   const start = ([urls, topics]: [string[], string[]]) =>
-    (globalThis as unknown as { daybook: { ClientLoad: typeof ClientLoad } }).daybook.ClientLoad.start(urls, topics);
+    (globalThis as unknown as { daybook: { ClientProgram: typeof ClientProgram } }).daybook.ClientProgram.start(urls, topics);
   const load = await page.evaluateHandle(start, [urls, topics] as [string[], string[]]);
   const inspector = await page.context().newCDPSession(page);
   const heapBytes = async () => {
@@ -95,7 +95,12 @@ async function startInPage(urls: string[]): Promise<RunningLoad> {
   };
 }
 
-async function disturb(cluster: RealCluster, proxies: readonly TcpProxy[], load: RunningLoad, { seconds, log }: ClientChaosOptions): Promise<number> {
+async function disturb(
+  cluster: LocalCluster,
+  proxies: readonly TcpProxy[],
+  load: RunningLoad,
+  { seconds, log }: ClientChaosOptions,
+): Promise<number> {
   const endMs = performance.now() + seconds * 1_000;
   const isDone = async (): Promise<boolean> => performance.now() >= endMs + ((await load.sentCount()) > sentCountMin ? 0 : overtimeMaxMs);
   let faultsCount = 0;
@@ -105,7 +110,7 @@ async function disturb(cluster: RealCluster, proxies: readonly TcpProxy[], load:
     if (Math.random() < 0.2) {
       cluster.kill('broker', index);
       await pause(Math.random() * 2_000);
-      await cluster.restartDead();
+      await cluster.restartKilled();
       continue;
     }
     const cut = cuts[Math.floor(Math.random() * cuts.length)] as Cut;

@@ -3,8 +3,8 @@
 import { Client } from '@daybook/client';
 import { withoutZooKeeper } from '@daybook/runtime/testing';
 import t from 'tap';
+import { LocalCluster } from '../cluster/local-cluster.ts';
 import { pause, until } from './processes.ts';
-import { RealCluster } from './real-cluster.ts';
 
 const options = { timeout: 180_000, skip: withoutZooKeeper };
 
@@ -13,10 +13,10 @@ t.test(
   options,
   async (t) => {
     // Longer than the waits below, so a failover that needs the session to expire fails the test.
-    const cluster = new RealCluster((line) => t.comment(line), ['--set', 'metadataSessionTimeoutMs=60000']);
+    const cluster = new LocalCluster({ log: (line) => t.comment(line), flags: ['--set', 'metadataSessionTimeoutMs=60000'] });
     t.teardown(() => cluster.end());
     await cluster.start();
-    const client = new Client(cluster.brokers.map(({ address }) => `http://${address}`));
+    const client = new Client(cluster.brokers.map(({ url }) => url));
     t.teardown(() => client.close({ timeoutMs: 1_000 }));
     await client.admin.post('namespaces/public/default/deduplication', true);
     const producer = client.producer('t');
@@ -46,7 +46,7 @@ t.test(
       const gapMs = (storedMs.find((atMs) => atMs > killedMs + 50) as number) - killedMs;
       t.comment(`${Math.round(gapMs)} ms after the kill the next message was stored`);
       await pause(500);
-      await cluster.restartDead();
+      await cluster.restartKilled();
     }
     isStopped = true;
     await publishing;

@@ -1,5 +1,6 @@
-import { GeoLoad, subscription } from './geo-load.ts';
-import { namespace, type PartitionStats, Region, settleMaxMs } from './geo-regions.ts';
+import { Cluster } from '../cluster/cluster.ts';
+import { namespace, type PartitionStats, Region } from './geo-regions.ts';
+import { NumberedLoad, settleMaxMs } from './load/numbered-load.ts';
 import { pause, until } from './processes.ts';
 
 export interface GeoChaosOptions {
@@ -24,6 +25,8 @@ export interface GeoChaosResult {
   peaksMiB: number[];
 }
 
+/** A replicated subscription, whose consumer moves between the regions. */
+const subscription = 'roaming';
 const delayMs = 100;
 const topics = ['plain', 'parted'];
 const partitions = ['plain', 'parted-partition-0', 'parted-partition-1', 'parted-partition-2'];
@@ -35,21 +38,24 @@ const partitionedSendMaxMs = 8_000;
  * every message once, in the order of its origin and key, and a consumer that keeps failing over must skip none.
  */
 export async function geoChaos(options: GeoChaosOptions): Promise<GeoChaosResult> {
+  const servers = new Cluster({ log: options.log });
   const regions: Region[] = [];
-  for (const name of 'abcdefgh'.slice(0, options.clustersCount)) regions.push(await Region.create(name));
-  const loads: GeoLoad[] = [];
+  for (const name of 'abcdefgh'.slice(0, options.clustersCount)) regions.push(await Region.create(servers, name));
+  const loads: NumberedLoad[] = [];
   try {
     await Promise.all(regions.map((region) => region.start()));
     await Promise.all(regions.map((region) => region.join(regions, delayMs)));
     await createTopics(regions);
-    loads.push(...topics.map((topic) => new GeoLoad(regions, topic)));
+    loads.push(...topics.map((topic) => new NumberedLoad(`${namespace}/${topic}`)));
+    for (const load of loads) for (const { name, client } of regions) load.publish(name, client, 'bursts');
     return await new GeoRun(regions, loads, options).run();
   } catch (error) {
-    for (const { name, output } of regions) options.log(`the output of ${name}: ${output.slice(-3_000)}`);
+    servers.printLogs();
     throw error;
   } finally {
     for (const origin of loads.flatMap(({ origins }) => origins)) origin.stop();
     await Promise.all(regions.map((region) => region.end()));
+    await servers.end();
   }
 }
 
@@ -70,12 +76,12 @@ async function createTopics(regions: readonly Region[]): Promise<void> {
 
 class GeoRun {
   readonly #regions: readonly Region[];
-  readonly #loads: readonly GeoLoad[];
+  readonly #loads: readonly NumberedLoad[];
   readonly #options: GeoChaosOptions;
   readonly #result = { problems: [] as string[], killsCount: 0, failoversCount: 0, partitionedSendMs: 0, catchUpMs: 0 };
   #consuming: Region;
 
-  constructor(regions: readonly Region[], loads: readonly GeoLoad[], options: GeoChaosOptions) {
+  constructor(regions: readonly Region[], loads: readonly NumberedLoad[], options: GeoChaosOptions) {
     this.#regions = regions;
     this.#loads = loads;
     this.#options = options;
@@ -92,7 +98,7 @@ class GeoRun {
         await this.#kill();
       }
     };
-    await Promise.all(this.#loads.map((load) => load.consumeIn(this.#consuming)));
+    await this.#consume();
     await killUntil(1 / 3, 1);
     await this.#partition();
     await killUntil(1, 2);
@@ -102,6 +108,8 @@ class GeoRun {
     await this.#until('the replicators have caught up', ({ replication }) =>
       Object.values(replication).every((one) => one?.replicationBacklog === 0),
     );
+    const stored = this.#loads.flatMap((load) => this.#regions.map(({ name, client }) => load.storedProblems(name, client)));
+    result.problems.push(...(await Promise.all(stored)).flat());
     result.problems.push(...(await Promise.all(this.#loads.map((load) => load.problems()))).flat());
     if (result.problems.length > 0) result.problems.push(...(await this.#subscriptionStates()));
     // Otherwise a subscription that is not replicated at all would pass, by repeating everything.
@@ -125,9 +133,13 @@ class GeoRun {
     await region.start();
   }
 
+  async #consume(): Promise<void> {
+    await Promise.all(this.#loads.map((load) => load.consume(this.#consuming.client, subscription, 'Failover')));
+  }
+
   async #failOver(): Promise<void> {
     this.#consuming = this.#regions[(this.#regions.indexOf(this.#consuming) + 1) % this.#regions.length] as Region;
-    await Promise.all(this.#loads.map((load) => load.consumeIn(this.#consuming)));
+    await this.#consume();
     this.#result.failoversCount++;
   }
 

@@ -1,11 +1,13 @@
 import { readFileSync } from 'node:fs';
 import { Client } from '@daybook/client';
 import { freePort } from '@daybook/runtime/testing';
-import { DaybookProcess, temporaryFolder } from './processes.ts';
+import type { Cluster } from '../cluster/cluster.ts';
+import type { Member } from '../cluster/member.ts';
+import { settleMaxMs } from './load/numbered-load.ts';
+import { isHealthy } from './processes.ts';
 import { TcpProxy } from './tcp-proxy.ts';
 
 export const namespace = 'geo/shop';
-export const settleMaxMs = 120_000;
 
 export interface PartitionStats {
   replication: Record<string, { connected: boolean; replicationBacklog: number; inboundConnection?: string } | undefined>;
@@ -21,27 +23,23 @@ export class Region {
   /** The largest resident set of any of its processes. */
   peakMiB = 0;
   readonly #port: number;
-  readonly #folder = temporaryFolder();
-  #process: DaybookProcess | undefined;
+  readonly #server: Member;
 
-  private constructor(name: string, port: number) {
-    this.name = name;
+  private constructor(server: Member, port: number) {
+    this.name = server.name;
+    this.#server = server;
     this.#port = port;
-    this.client = new Client({ url: `http://127.0.0.1:${port}`, timeoutMs: settleMaxMs });
+    this.client = new Client({ url: server.url, timeoutMs: settleMaxMs });
   }
 
-  static async create(name: string): Promise<Region> {
-    return new Region(name, await freePort('127.0.0.1', 2));
-  }
-
-  get output(): string {
-    return this.#process?.output ?? '';
+  static async create(cluster: Cluster, name: string): Promise<Region> {
+    const port = await freePort('127.0.0.1', 2);
+    const settings = { clusterName: name, brokerServicePort: port + 1 };
+    return new Region(await cluster.addStandalone({ name, port, settings, isReady: ({ url }) => isHealthy(url) }), port);
   }
 
   async start(): Promise<void> {
-    const settings = [`clusterName=${this.name}`, `brokerServicePort=${this.#port + 1}`].flatMap((setting) => ['--set', setting]);
-    this.#process = new DaybookProcess(['standalone', '--port', String(this.#port), '--data', this.#folder.path, ...settings]);
-    await this.#process.untilHealthy(`http://127.0.0.1:${this.#port}`, 60_000);
+    await this.#server.start();
   }
 
   /** Registers the other regions, and replicates the namespace to them. */
@@ -75,16 +73,14 @@ export class Region {
 
   /** Throws if the process has ended by itself. */
   async kill9(): Promise<void> {
-    if (!this.#process?.isRunning) throw new Error(`${this.name} has crashed: ${this.output}`);
-    const peakKib = Number(/VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${this.#process.pid}/status`, 'utf8'))?.[1]);
+    if (!this.#server.isRunning) throw new Error(`${this.name} has crashed: ${this.#server.output}`);
+    const peakKib = Number(/VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${this.#server.pid}/status`, 'utf8'))?.[1]);
     this.peakMiB = Math.max(this.peakMiB, Math.round(peakKib / 1024));
-    await this.#process.kill9();
+    await this.#server.kill9();
   }
 
   async end(): Promise<void> {
     await this.client.close({ timeoutMs: 100 }).catch(() => undefined);
-    await this.#process?.kill9();
     for (const { rest, binary } of this.entrances.values()) await Promise.all([rest.close(), binary.close()]);
-    this.#folder.remove();
   }
 }

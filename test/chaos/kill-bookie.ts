@@ -1,11 +1,11 @@
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { ZooKeeperServer } from '@daybook/metadata/local-zookeeper';
 import type { BookieId } from '@daybook/proto';
+import { Cluster } from '../cluster/cluster.ts';
 import { BookieLoad } from './bookie-load.ts';
 import { type EntryLog, type GarbageDetails, KilledBookie } from './killed-bookie.ts';
 import { openView, type View } from './lose-bookie.ts';
-import { pause, temporaryFolder, until } from './processes.ts';
+import { pause, until } from './processes.ts';
 
 export interface KillBookieOptions {
   rounds: number;
@@ -30,24 +30,21 @@ const recordCopiesBytesMax = 1.5 * 1024 * 1024;
  * acknowledged entry is there; in the end nothing is there twice, and what was deleted has given its space back.
  */
 export async function killBookie({ rounds, log }: KillBookieOptions): Promise<KillBookieResult> {
-  const zookeeper = await ZooKeeperServer.start();
-  const folder = temporaryFolder();
-  const metadata = `zk://${zookeeper.address}/daybook`;
-  const node = new KilledBookie(metadata, folder.path);
+  const cluster = new Cluster();
   let view: View | undefined;
   let load: BookieLoad | undefined;
   try {
+    await cluster.startZooKeeper();
+    const node = new KilledBookie(cluster);
     await node.start();
-    view = await openView(metadata, (service) => node.countFailedAppends(service));
+    view = await openView(cluster.metadata, (service) => node.countFailedAppends(service));
     load = new BookieLoad(view, Math.random);
-    return await run({ rounds, log }, { node, view, load, folder: folder.path });
+    return await run({ rounds, log }, { node, view, load, folder: node.folder });
   } finally {
     // After a failure, the load may be waiting for a bookie that is down.
     load?.stop().catch(() => undefined);
     await view?.close();
-    await node.kill();
-    await zookeeper.stop();
-    folder.remove();
+    await cluster.end();
   }
 }
 

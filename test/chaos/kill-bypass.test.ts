@@ -1,12 +1,12 @@
 // Level: slow, alone
 
-import { ZooKeeperServer } from '@daybook/metadata/local-zookeeper';
 import { withoutZooKeeper } from '@daybook/runtime/testing';
 import t from 'tap';
+import { Cluster } from '../cluster/cluster.ts';
 import { contentOf } from './contents.ts';
 import { KilledBookie } from './killed-bookie.ts';
 import { openView, type View } from './lose-bookie.ts';
-import { temporaryFolder, until } from './processes.ts';
+import { until } from './processes.ts';
 
 const rounds = Number(process.env.DAYBOOK_KILL_ROUNDS ?? 2);
 const mib = 1 << 20;
@@ -37,17 +37,15 @@ t.test(
   'bookie: fenced and killed while appends bypass the journal → recovery keeps every acknowledged entry',
   { skip: withoutZooKeeper, timeout: (1 + rounds) * waitMs },
   async (t) => {
-    const zookeeper = await ZooKeeperServer.start();
-    const folder = temporaryFolder();
-    const metadata = `zk://${zookeeper.address}/daybook`;
-    const bookie = new KilledBookie(metadata, folder.path, 'bypass');
+    const cluster = new Cluster();
     let view: View | undefined;
     t.teardown(async () => {
-      await bookie.kill();
       await view?.close();
-      await zookeeper.stop();
-      folder.remove();
+      await cluster.end();
     });
+    await cluster.startZooKeeper();
+    const { metadata } = cluster;
+    const bookie = new KilledBookie(cluster, 'bypass');
     const untilMoreIsBypassed = async () => {
       const goal = (await bookie.bypassedBytes()) + 8 * mib;
       await until('appends bypass the journal', waitMs, async () => (await bookie.bypassedBytes()) >= goal);

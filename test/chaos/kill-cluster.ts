@@ -1,7 +1,7 @@
+import { LocalCluster } from '../cluster/local-cluster.ts';
 import { Acknowledger, Publisher } from './clients.ts';
 import { findLosses } from './losses.ts';
 import { pause, until } from './processes.ts';
-import { RealCluster } from './real-cluster.ts';
 
 export interface KillClusterResult {
   problems: string[];
@@ -27,7 +27,7 @@ export async function killCluster(log: (line: string) => void): Promise<KillClus
     await world.start();
     await world.killBookie();
     await world.killOwner();
-    await world.restartDead();
+    await world.restartKilled();
     await world.killZooKeeper();
     result = await world.check();
     return result;
@@ -38,14 +38,14 @@ export async function killCluster(log: (line: string) => void): Promise<KillClus
 
 class World {
   readonly #log: (line: string) => void;
-  readonly #cluster: RealCluster;
+  readonly #cluster: LocalCluster;
   readonly #result: KillClusterResult = { problems: [], acknowledged: 0 };
   #publisher: Publisher | undefined;
   #acknowledger: Acknowledger | undefined;
 
   constructor(log: (line: string) => void) {
     this.#log = log;
-    this.#cluster = new RealCluster(log, ['--set', `metadataSessionTimeoutMs=${sessionTimeoutMs}`]);
+    this.#cluster = new LocalCluster({ log, flags: ['--set', `metadataSessionTimeoutMs=${sessionTimeoutMs}`] });
   }
 
   async start(): Promise<void> {
@@ -78,16 +78,16 @@ class World {
     await this.#resumed('the owner broker was killed', killedMs);
   }
 
-  restartDead(): Promise<void> {
-    return this.#cluster.restartDead();
+  restartKilled(): Promise<void> {
+    return this.#cluster.restartKilled();
   }
 
   async killZooKeeper(): Promise<void> {
     const killedMs = this.#cluster.kill('zookeeper', 0);
     await pause(2_000);
-    await this.restartDead();
-    await this.#resumed('ZooKeeper was killed', killedMs);
-    await this.#cluster.untilZooKeeperServes();
+    // Publishing must continue both while ZooKeeper starts and afterwards.
+    await Promise.all([this.restartKilled(), this.#resumed('ZooKeeper was killed', killedMs)]);
+    await this.#resumed('ZooKeeper is back', performance.now());
     await this.#publishToNewTopic('made-after-all', 20_000);
   }
 

@@ -1,7 +1,7 @@
-import { freePort } from '@daybook/runtime/testing';
+import { Cluster } from '../cluster/cluster.ts';
 import { Acknowledger, type Published, Publisher } from './clients.ts';
 import { findLosses } from './losses.ts';
-import { DaybookProcess, pause, temporaryFolder, until } from './processes.ts';
+import { isHealthy, pause, until } from './processes.ts';
 
 export interface KillRounds {
   rounds: number;
@@ -16,6 +16,7 @@ export interface KillResult {
 }
 
 const topic = 'persistent/public/default/chaos';
+const readyMsMax = 30_000;
 /** A kill must not undo an acknowledgement that the broker has had this long to store. */
 const ackDurableWithinMs = 1_000;
 /** A longer gap between publish receipts means that the disk or a process has stalled. */
@@ -35,22 +36,21 @@ function durableBeforeMs(receipts: readonly Published[]): number {
 
 /** kill -9 of `daybook standalone` under load at random moments, again and again on the same data. */
 export async function killStandalone({ rounds, log }: KillRounds): Promise<KillResult> {
-  const folder = temporaryFolder();
-  const port = await freePort();
-  const base = `http://127.0.0.1:${port}`;
-  const sockets = `ws://127.0.0.1:${port}/ws/v2`;
+  const cluster = new Cluster();
+  const standalone = await cluster.addStandalone({ isReady: ({ url }) => isHealthy(url) });
+  const sockets = `ws://${standalone.address}/ws/v2`;
   const result: KillResult = { problems: [], acknowledged: 0, readyMs: [] };
   const published: Published[] = [];
   const ackedAtMs = new Map<number, number>();
-  const start = async (): Promise<DaybookProcess> => {
-    const standalone = new DaybookProcess(['standalone', '--port', String(port), '--data', folder.path]);
-    result.readyMs.push(await standalone.untilHealthy(base, 30_000));
-    return standalone;
+  const start = async (): Promise<void> => {
+    const readyMs = await standalone.start();
+    result.readyMs.push(readyMs);
+    if (readyMs > readyMsMax) result.problems.push(`a start took ${Math.round(readyMs)} ms`);
   };
-  let standalone = await start();
   try {
+    await start();
     for (const name of ['keep', 'acked'])
-      await fetch(`${base}/admin/v2/${topic}/subscription/${name}`, {
+      await fetch(`${standalone.url}/admin/v2/${topic}/subscription/${name}`, {
         method: 'PUT',
         body: '"earliest"',
         headers: { 'content-type': 'application/json' },
@@ -79,14 +79,13 @@ export async function killStandalone({ rounds, log }: KillRounds): Promise<KillR
           );
       }
       for (const [number, atMs] of acknowledger.ackedAtMs) if (atMs < dueMs) ackedAtMs.set(number, killedAtMs - atMs);
-      standalone = await start();
+      await start();
       log(`round ${round}: ${published.length} acknowledged in all, ready after ${Math.round(result.readyMs.at(-1) ?? 0)} ms`);
       if (round % 10 === 0 || round === rounds)
         result.problems.push(...(await findLosses(published, `${sockets}/reader/${topic}?messageId=earliest`)));
     }
   } finally {
-    await standalone.kill9();
-    folder.remove();
+    await cluster.end();
   }
   result.acknowledged = published.length;
   return result;

@@ -1,6 +1,10 @@
+import { mkdirSync } from 'node:fs';
+import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { BookieService, LedgerId } from '@daybook/proto';
-import { ChildProgram, until } from './processes.ts';
+import type { Cluster } from '../cluster/cluster.ts';
+import type { Member } from '../cluster/member.ts';
+import { until } from './processes.ts';
 
 const program = fileURLToPath(new URL('./bookie-program.ts', import.meta.url));
 
@@ -24,10 +28,12 @@ export interface EntryLog {
   liveEntries?: number;
 }
 
+const startMsMax = 30_000;
+
 /** A bookie process that restarts on the same folder after each kill. */
 export class KilledBookie {
-  readonly #words: readonly string[];
-  #child: ChildProgram | undefined;
+  readonly folder: string;
+  readonly #member: Member;
   #base = '';
   /** Of its gRPC service. */
   address = '';
@@ -35,19 +41,18 @@ export class KilledBookie {
   readonly failedEntries = new Map<LedgerId, number>();
   #isServing = false;
 
-  constructor(metadata: string, folder: string, route: 'journal' | 'bypass' = 'journal') {
-    this.#words = [program, metadata, folder, route];
+  constructor(cluster: Cluster, route: 'journal' | 'bypass' = 'journal') {
+    this.folder = join(cluster.folder, 'bookie');
+    mkdirSync(this.folder);
+    const command = [process.execPath, program, cluster.metadata, this.folder, route];
+    this.#member = cluster.add({ role: 'bookie', command, isReady: ({ output }) => output.includes('the bookie is ready') });
   }
 
   async start(): Promise<number> {
-    const child = new ChildProgram(process.execPath, this.#words);
-    this.#child = child;
-    const tookMs = await until('the bookie is ready', 30_000, () => {
-      if (!child.isRunning) throw new Error(`the bookie did not start: ${child.output}`);
-      return child.output.includes('the bookie is ready');
-    });
-    this.address = /gRPC on ([\d.]+:\d+)/.exec(child.output)?.[1] ?? '';
-    this.#base = /http:\/\/[\d.]+:\d+/.exec(child.output)?.[0] ?? '';
+    const tookMs = await this.#member.start();
+    if (tookMs > startMsMax) throw new Error(`the bookie took ${Math.round(tookMs)} ms to start`);
+    this.address = /gRPC on ([\d.]+:\d+)/.exec(this.#member.output)?.[1] ?? '';
+    this.#base = /http:\/\/[\d.]+:\d+/.exec(this.#member.output)?.[0] ?? '';
     this.#isServing = true;
     return tookMs;
   }
@@ -66,7 +71,7 @@ export class KilledBookie {
   }
 
   async kill(): Promise<void> {
-    await this.#child?.kill9();
+    await this.#member.kill9();
     this.#isServing = false;
   }
 
@@ -109,14 +114,14 @@ export class KilledBookie {
   }
 
   async #call(method: string, path: string, body?: object): Promise<unknown> {
-    const child = this.#child;
+    const child = this.#member;
     const init = body === undefined ? { method } : { method, body: JSON.stringify(body), headers: { 'content-type': 'application/json' } };
     try {
       const response = await fetch(`${this.#base}/api/v1/bookie/${path}`, init);
       if (!response.ok) throw new Error(`${method} ${path}: ${response.status} ${await response.text()}`);
       return (await response.json()) as unknown;
     } catch (error) {
-      throw child?.isRunning === true ? error : new Error(`the bookie has ended by itself: ${child?.output}`);
+      throw child.isRunning === true ? error : new Error(`the bookie has ended by itself: ${child.output}`);
     }
   }
 }

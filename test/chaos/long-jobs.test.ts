@@ -3,8 +3,8 @@
 import { Client } from '@daybook/client';
 import { withoutZooKeeper } from '@daybook/runtime/testing';
 import t from 'tap';
+import { LocalCluster } from '../cluster/local-cluster.ts';
 import { pause, until } from './processes.ts';
-import { RealCluster } from './real-cluster.ts';
 
 const jobsCount = 1000;
 const workersCount = 4;
@@ -13,10 +13,10 @@ t.test(
   '1,000 extended jobs, a rolling restart and a killed broker → each is begun once, and none is told to stop',
   { timeout: 240_000, skip: withoutZooKeeper },
   async (t) => {
-    const cluster = new RealCluster((line) => t.comment(line));
+    const cluster = new LocalCluster({ log: (line) => t.comment(line) });
     t.teardown(() => cluster.end());
     await cluster.start();
-    const clients = Array.from({ length: workersCount }, () => new Client(cluster.brokers.map(({ address }) => `http://${address}`)));
+    const clients = Array.from({ length: workersCount }, () => new Client(cluster.brokers.map(({ url }) => url)));
     t.teardown(() => Promise.all(clients.map((client) => client.close({ timeoutMs: 1_000 }))));
     const { admin } = clients[0];
     await admin.put('persistent/public/default/jobs/partitions', 4);
@@ -46,8 +46,9 @@ t.test(
     const stats = async () => (await admin.get('persistent/public/default/jobs/partitioned-stats')).subscriptions.workers;
     const untilReclaimed = () =>
       until('the workers hold all jobs', 90_000, async () => (await stats().catch(() => ({}))).unackedMessages === jobsCount);
-    for (const index of cluster.brokers.keys()) {
-      await cluster.restartBroker(index);
+    for (const broker of cluster.brokers) {
+      await broker.restart();
+      await cluster.untilHealthy();
       await untilReclaimed();
     }
     const { httpUrl } = await admin.call('GET', '/lookup/v2/topic/persistent/public/default/jobs-partition-0');

@@ -2,11 +2,12 @@ import type { ConnectBookie } from '@daybook/ledger';
 import { BookiePool, createLedgerClient, type LedgerClient } from '@daybook/ledger';
 import { connectGrpcBookie } from '@daybook/ledger/grpc';
 import { type BookieRegistry, createBookieRegistry, createLedgerRecords, type LedgerRecords, type MetadataStore } from '@daybook/metadata';
-import { ZooKeeperServer } from '@daybook/metadata/local-zookeeper';
 import { openZooKeeperStore } from '@daybook/metadata/zookeeper';
 import type { BookieService, EntryId, LedgerId, LedgerMetadata } from '@daybook/proto';
 import { RealClock, RealRandom } from '@daybook/runtime/real';
-import { DaybookProcess, pause, temporaryFolder, until } from './processes.ts';
+import { Cluster } from '../cluster/cluster.ts';
+import type { Member } from '../cluster/member.ts';
+import { pause, until } from './processes.ts';
 
 export interface LoseBookieOptions {
   log: (line: string) => void;
@@ -28,39 +29,18 @@ const sessionTimeoutMs = 4_000;
  * must be back within a bounded time: looked at from outside, by what bookies list and by reading everything with the others gone from the way.
  */
 export async function loseBookie(options: LoseBookieOptions): Promise<LoseBookieResult> {
-  const settings = { autoRecoveryDaemonEnabled: 'true', openLedgerRereplicationGracePeriod: '3000' };
-  return await withBookies(settings, ({ metadata, bookies }) => run(options, metadata, bookies));
-}
-
-export interface RunningBookies {
-  metadata: string;
-  bookies: ReadonlyMap<string, DaybookProcess>;
-}
-
-/** ZooKeeper and four bookies, each a process of its own; all of them are gone afterwards. */
-export async function withBookies<T>(settings: Readonly<Record<string, string>>, use: (running: RunningBookies) => Promise<T>): Promise<T> {
-  const zookeeper = await ZooKeeperServer.start();
-  const folder = temporaryFolder();
-  const metadata = `zk://${zookeeper.address}/daybook`;
-  const bookies = new Map<string, DaybookProcess>();
+  const settings = { metadataSessionTimeoutMs: sessionTimeoutMs, autoRecoveryDaemonEnabled: true, openLedgerRereplicationGracePeriod: 3000 };
+  const cluster = new Cluster();
   try {
-    for (let i = 1; i <= 4; i++) bookies.set(`b${i}`, startBookie(metadata, `${folder.path}/b${i}`, `b${i}`, settings));
-    for (const [name, bookie] of bookies) await until(`${name} is ready`, 30_000, () => bookie.output.includes('is ready: gRPC'));
-    return await use({ metadata, bookies });
+    await cluster.startZooKeeper();
+    await cluster.startAll(['b1', 'b2', 'b3', 'b4'].map((name) => cluster.addBookie({ name, flags: ['--bookie-id', name], settings })));
+    return await run(options, cluster);
   } finally {
-    await Promise.all([...bookies.values()].map((bookie) => bookie.kill9()));
-    await zookeeper.stop();
-    folder.remove();
+    await cluster.end();
   }
 }
 
-function startBookie(metadata: string, data: string, bookieId: string, settings: Readonly<Record<string, string>>): DaybookProcess {
-  const words = ['bookie', '--metadata', metadata, '--data', data, '--bookie-id', bookieId, '--port', '0', '--http-port', '0'];
-  const all = { metadataSessionTimeoutMs: String(sessionTimeoutMs), ...settings };
-  return new DaybookProcess([...words, ...Object.entries(all).flatMap(([name, value]) => ['--set', `${name}=${value}`])]);
-}
-
-async function run(options: LoseBookieOptions, metadata: string, bookies: ReadonlyMap<string, DaybookProcess>): Promise<LoseBookieResult> {
+async function run(options: LoseBookieOptions, { metadata, bookies }: Cluster): Promise<LoseBookieResult> {
   const problems: string[] = [];
   const watcher = await openView(metadata);
   const writer = await openView(metadata);
@@ -72,7 +52,7 @@ async function run(options: LoseBookieOptions, metadata: string, bookies: Readon
   const [victim] = (await metadataOf(watcher, open)).segments.at(-1)?.ensemble ?? [];
   options.log(`${closed.length} closed ledgers and one open one; ${victim} is killed for good`);
   const killedAt = performance.now();
-  await bookies.get(victim as string)?.kill9();
+  await bookies.find(({ name }) => name === victim)?.kill9();
   await until('closed ledgers have all their copies', boundMs, async () => (await holesOf(watcher, closed)).length === 0);
   const closedWholeMs = Math.round(performance.now() - killedAt);
   options.log(`closed ledgers whole after ${closedWholeMs} ms`);
@@ -90,7 +70,7 @@ async function run(options: LoseBookieOptions, metadata: string, bookies: Readon
     if (JSON.stringify((await metadataOf(watcher, ledgerId)).segments).includes(`"${victim}"`))
       problems.push(`ledger ${ledgerId} still names ${victim}`);
   }
-  const entriesCopied = await copiedBy([...bookies].flatMap(([name, bookie]) => (name === victim ? [] : [bookie])));
+  const entriesCopied = await copiedBy(bookies.filter(({ name }) => name !== victim));
   await watcher.close();
   return { problems, entriesCopied };
 }
@@ -104,8 +84,7 @@ export interface View {
   close(): Promise<void>;
 }
 
-/** A ledger client of this process. */
-/** `onConnect` may instrument the connection to each bookie. */
+/** A ledger client of this process. `onConnect` may instrument the connection to each bookie. */
 export async function openView(metadata: string, onConnect?: (service: BookieService) => void): Promise<View> {
   const clock = new RealClock();
   const store = await openZooKeeperStore({ url: metadata, clock, metadataSessionTimeoutMs: sessionTimeoutMs });
@@ -177,11 +156,10 @@ async function holesOf(view: View, ledgerIds: readonly LedgerId[]): Promise<stri
   return holes;
 }
 
-async function copiedBy(bookies: readonly DaybookProcess[]): Promise<number> {
+async function copiedBy(bookies: readonly Member[]): Promise<number> {
   let copied = 0;
   for (const bookie of bookies) {
-    const base = /http:\/\/([\d.]+:\d+)\/metrics/.exec(bookie.output)?.[1];
-    const text = await (await fetch(`http://${base}/metrics`)).text();
+    const text = await (await fetch(`${bookie.url}/metrics`)).text();
     copied += Number(/^replication_worker_NUM_ENTRIES_REPLICATED (\d+)/m.exec(text)?.[1] ?? 0);
   }
   return copied;

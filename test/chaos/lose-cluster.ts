@@ -1,43 +1,38 @@
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { Client } from '@daybook/client';
-import { freePort } from '@daybook/runtime/testing';
-import { DaybookProcess, pause, temporaryFolder } from './processes.ts';
-import { RealCluster } from './real-cluster.ts';
+import { Cluster } from '../cluster/cluster.ts';
+import { LocalCluster } from '../cluster/local-cluster.ts';
+import { daybookIn, isHealthy, pause } from './processes.ts';
 
-const program = fileURLToPath(new URL('../../packages/cli/bin/daybook.js', import.meta.url));
 const topic = 'persistent/public/default/orders';
 const keysCount = 7;
 
 export async function daybook(...words: string[]): Promise<string> {
-  return (await promisify(execFile)(process.execPath, [program, ...words], { timeout: 120_000 })).stdout.trim();
+  const [node, program] = daybookIn();
+  return (await promisify(execFile)(node, [program, ...words], { timeout: 120_000 })).stdout.trim();
 }
 
 export async function withStandalone(use: (url: string, client: Client) => Promise<void>): Promise<void> {
-  const folder = temporaryFolder();
-  const port = await freePort();
-  const url = `http://127.0.0.1:${port}`;
-  const server = new DaybookProcess(['standalone', '--port', String(port), '--data', folder.path, '--set', 'brokerServicePort=0']);
-  const client = new Client(url);
+  const cluster = new Cluster();
+  const server = await cluster.addStandalone({ settings: { brokerServicePort: 0 }, isReady: ({ url }) => isHealthy(url) });
+  const client = new Client(server.url);
   try {
-    await server.untilHealthy(url, 60_000);
-    await use(url, client);
+    await server.start();
+    await use(server.url, client);
   } finally {
-    await client.close({ timeoutMs: 100 });
-    await server.kill9();
-    folder.remove();
+    await client.close({ timeoutMs: 100 }).finally(() => cluster.end());
   }
 }
 
-async function withCluster<T>(log: (line: string) => void, use: (url: string, client: Client, cluster: RealCluster) => Promise<T>): Promise<T> {
-  const cluster = new RealCluster(log);
+async function withCluster<T>(log: (line: string) => void, use: (url: string, client: Client) => Promise<T>): Promise<T> {
+  const cluster = new LocalCluster({ log });
   try {
     await cluster.start();
-    const url = cluster.brokers.map(({ address }) => `http://${address}`);
-    const client = new Client(url);
-    return await use(url.join(), client, cluster).finally(() => client.close({ timeoutMs: 100 }));
+    const urls = cluster.brokers.map(({ url }) => url);
+    const client = new Client(urls);
+    return await use(urls.join(), client).finally(() => client.close({ timeoutMs: 100 }));
   } finally {
     await cluster.end();
   }
@@ -131,10 +126,10 @@ export async function loseCluster(location: readonly string[], { log = (_line: s
     lastId = /^Backup (\S+)/.exec(output)?.[1] ?? assert.fail(output);
     log(output);
   };
-  const history = await withCluster(log, async (url, client, cluster) => {
+  // A cluster's end kills every member and removes its data.
+  const history = await withCluster(log, async (url, client) => {
     const found = await backUpUnderLoad(client, () => run('backup', url));
     await client.close();
-    cluster.killAll();
     return found;
   });
   log(`${history.confirmedCount} messages were confirmed before the backup`);

@@ -2,7 +2,8 @@
 import { Client } from '@daybook/client';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { type PartitionedBroker, PartitionedCluster } from './partitioned-cluster.ts';
+import type { Member } from '../cluster/member.ts';
+import { PartitionedCluster } from './partitioned-cluster.ts';
 import { isHealthy, pause } from './processes.ts';
 
 /** Longer than a session, and than a broker takes to withdraw. */
@@ -12,11 +13,11 @@ const cluster = new PartitionedCluster();
 t.teardown(() => cluster.end());
 await cluster.start();
 const { brokers } = cluster;
-const [first, second] = brokers as [PartitionedBroker, PartitionedBroker];
+const [first, second] = brokers as [Member, Member];
 
 type Teardown = { teardown(end: () => unknown): void };
 
-function clientOf(test: Teardown, ...preferred: PartitionedBroker[]): Client {
+function clientOf(test: Teardown, ...preferred: Member[]): Client {
   const client = new Client(preferred.map(({ url }) => url));
   test.teardown(() => client.close({ timeoutMs: 1_000 }));
   return client;
@@ -25,7 +26,7 @@ function clientOf(test: Teardown, ...preferred: PartitionedBroker[]): Client {
 let topicsCount = 0;
 
 /** Returns a new topic of the given broker. */
-async function topicOf(client: Client, owner: PartitionedBroker): Promise<string> {
+async function topicOf(client: Client, owner: Member): Promise<string> {
   const namespace = `public/n${++topicsCount}`;
   await client.admin.put(`namespaces/${namespace}`, { bundles: { numBundles: 32 } });
   for (let number = 0; number < 200; number++) {
@@ -36,7 +37,7 @@ async function topicOf(client: Client, owner: PartitionedBroker): Promise<string
 }
 
 /** A broker that withdraws closes all its connections once, including one that carries this request. */
-async function get({ url }: PartitionedBroker, path: string): Promise<{ status: number; text: string }> {
+async function get({ url }: Member, path: string): Promise<{ status: number; text: string }> {
   const attempt = async () => {
     const response = await fetch(url + path, { signal: AbortSignal.timeout(10_000) });
     return { status: response.status, text: await response.text() };
@@ -44,7 +45,7 @@ async function get({ url }: PartitionedBroker, path: string): Promise<{ status: 
   return attempt().catch(() => pause(500).then(attempt));
 }
 
-async function isCutOff(broker: PartitionedBroker): Promise<boolean> {
+async function isCutOff(broker: Member): Promise<boolean> {
   return /^daybook_broker_cut_off 1$/m.test((await get(broker, '/metrics')).text);
 }
 

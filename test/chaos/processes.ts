@@ -2,10 +2,8 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { until as poll } from '@daybook/runtime/testing';
-
-const daybook = fileURLToPath(new URL('../../packages/cli/bin/daybook.js', import.meta.url));
+import { root } from '../root.ts';
 
 // Each process that a test starts listens for its end.
 process.setMaxListeners(100);
@@ -69,6 +67,9 @@ export class ChildProgram {
       throw new Error(`${cause}; last health check: ${problem}; output: ${this.#output.slice(-3_000)}`, { cause });
     }
   }
+  signal(signal: NodeJS.Signals): void {
+    this.#child.kill(signal);
+  }
   /** SIGSTOP: its connections stay open, nothing is answered. */
   pause(): void {
     this.#child.kill('SIGSTOP');
@@ -86,17 +87,17 @@ export class ChildProgram {
   }
 }
 
+/** The `daybook` command of a checkout. */
+export function daybookIn(checkout: string = root): [string, string] {
+  return [process.execPath, join(checkout, 'packages/cli/bin/daybook.js')];
+}
+
 /** One `daybook` process. */
 export class DaybookProcess extends ChildProgram {
   constructor(words: readonly string[]) {
-    super(process.execPath, [daybook, ...words]);
+    const [node, program] = daybookIn();
+    super(node, [program, ...words]);
   }
-}
-
-/** Runs a command as `daybook cluster` prints it. */
-export function startPrinted(command: string): ChildProgram {
-  const [program = '', ...words] = command.split(' ');
-  return program === 'daybook' ? new DaybookProcess(words) : new ChildProgram(program, words);
 }
 
 /** {@link poll} with a description and a limit first, as the scenarios state them. */

@@ -7,13 +7,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { Client, type Message } from '@daybook/client';
 import { freePort } from '@daybook/runtime/testing';
+import { LocalCluster } from '../cluster/local-cluster.ts';
 import { codeBlocks } from '../docs/code-blocks.ts';
 import { ChildProgram, temporaryFolder, until } from './processes.ts';
-import { RealCluster } from './real-cluster.ts';
 
 const { values } = parseArgs({ options: { seconds: { type: 'string', default: '600' } } });
 const folder = temporaryFolder();
-const cluster = new RealCluster(console.log);
+const cluster = new LocalCluster({ log: console.log });
 const billedFile = join(folder.path, 'billed');
 const port = await freePort();
 const accepted: number[] = [];
@@ -56,7 +56,7 @@ async function restartInTurns(endMs: number): Promise<void> {
     service = new ChildProgram(process.execPath, [join(folder.path, 'service.mjs')]);
     if (round % 3 !== 1) continue;
     cluster.kill(round % 2 === 0 ? 'broker' : 'bookie', Math.floor(round / 6) % 2);
-    await cluster.restartDead();
+    await cluster.restartKilled();
   }
 }
 
@@ -72,7 +72,7 @@ async function deadLetters(urls: string[]): Promise<number[]> {
 
 try {
   await cluster.start();
-  const urls = cluster.brokers.map(({ address }) => `http://${address}`);
+  const urls = cluster.brokers.map(({ url }) => url);
   writeService(urls);
   const endMs = Date.now() + Number(values.seconds) * 1000;
   await Promise.all([placeOrders(endMs), restartInTurns(endMs)]);

@@ -2,14 +2,15 @@
 // Runs Java clients and transactional money transfers while brokers, bookies and ZooKeeper are killed in turn.
 // Needs Maven and ports 26650 and 26651.
 import { ChildProgram, pause, until } from '../chaos/processes.ts';
-import { killOrder, RealCluster } from '../chaos/real-cluster.ts';
+import { killOrder } from '../cluster/cluster.ts';
+import { LocalCluster } from '../cluster/local-cluster.ts';
 import { toolchains } from './toolchains.ts';
 import { TransferWorkload } from './transfers.ts';
 
 const seconds = Number(process.argv[2] ?? 600);
-const [java = '', ...words] = toolchains.java('Chaos.java');
-const cluster = new RealCluster(console.log, ['--set', 'brokerServicePort=26650']);
-const [, ...bankWords] = toolchains.java('Transfers.java');
+const [java = '', ...words] = toolchains.java('Chaos');
+const cluster = new LocalCluster({ log: console.log, flags: ['--set', 'brokerServicePort=26650'] });
+const [, ...bankWords] = toolchains.java('Transfers');
 const serviceUrl = 'pulsar://127.0.0.1:26650,127.0.0.1:26651';
 const programs: ChildProgram[] = [];
 let transfers: TransferWorkload | undefined;
@@ -32,7 +33,7 @@ try {
     const [role, index] = killOrder[turn % killOrder.length] ?? killOrder[0];
     cluster.kill(role, index);
     await pause(2000);
-    await cluster.restartDead();
+    await cluster.restartKilled();
     await pause(15_000);
   }
   await until('the clients have exited', 300_000, () => !clients.isRunning);

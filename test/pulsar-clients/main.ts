@@ -1,13 +1,14 @@
 // node test/pulsar-clients/main.ts [java] [python] [go] [go-http] [transactions] [jobs]
 // Runs programs on Pulsar's own clients against standalone and against a cluster. Needs Maven, Python and Go.
-import { ChildProgram, DaybookProcess, temporaryFolder, until } from '../chaos/processes.ts';
-import { RealCluster } from '../chaos/real-cluster.ts';
+import { ChildProgram, until } from '../chaos/processes.ts';
+import { Cluster } from '../cluster/cluster.ts';
+import { LocalCluster } from '../cluster/local-cluster.ts';
 import { toolchains } from './toolchains.ts';
 
 const wanted = process.argv.slice(2);
 const variants = {
   'go-http': toolchains.go,
-  transactions: () => toolchains.java('Transactions.java'),
+  transactions: () => toolchains.java('Transactions'),
   jobs: () => toolchains.python('jobs_page.py'),
 };
 const programs = Object.entries({ ...toolchains, ...variants })
@@ -31,22 +32,25 @@ async function runAll(where: string, httpUrl: string): Promise<void> {
   }
 }
 
-const folder = temporaryFolder();
-const standalone = new DaybookProcess(['standalone', '--port', '0', '--data', folder.path]);
-try {
-  const url = (): string | undefined => /is ready: (http:\S+)/.exec(standalone.output)?.[1];
-  await until('standalone is ready', 60_000, () => url() !== undefined);
-  await runAll('standalone', url() as string);
-} finally {
+async function onStandalone(servers: Cluster): Promise<void> {
+  const standalone = await servers.addStandalone({ settings: { brokerServicePort: 0 } });
+  await standalone.start();
+  await runAll('standalone', standalone.url);
   await standalone.stop();
-  folder.remove();
 }
-const cluster = new RealCluster(console.log);
-try {
+
+async function onCluster(cluster: LocalCluster): Promise<void> {
   await cluster.start();
-  await runAll('a cluster', `http://${cluster.brokers[0]?.address}`);
+  await runAll('a cluster', String(cluster.brokers[0]?.url));
+}
+
+const servers = new Cluster();
+const cluster = new LocalCluster({ log: console.log });
+try {
+  // The programs mostly wait for timeouts and retries, so the two runs overlap.
+  await Promise.all([onStandalone(servers), onCluster(cluster)]);
 } finally {
-  await cluster.end();
+  await Promise.all([servers.end(), cluster.end()]);
 }
 console.log(`${total.passed} passed, ${total.failed} failed`);
 process.exitCode = total.failed === 0 ? 0 : 1;

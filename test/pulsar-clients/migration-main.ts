@@ -2,7 +2,7 @@
 // Migrates a real Pulsar with live Java clients to Daybook. The command is killed while it copies.
 // From 100,000 messages it is also killed during the cut-over. Below that, some seeds of migration-seeds.ts follow.
 // With --stalled, Daybook has two brokers, and the link to Pulsar stalls for 30 s during the copy and again under the mark.
-// Needs Maven and Java 17; downloads Pulsar unless PULSAR_HOME is set.
+// It needs Maven and a JDK, and downloads Pulsar unless PULSAR_HOME is set.
 
 import { spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -139,7 +139,7 @@ async function untilProducersRedirected(pulsar: Server): Promise<void> {
 }
 
 const folder = temporaryFolder();
-const [java = '', ...javaWords] = toolchains.java('Migration.java');
+const [java = '', ...javaWords] = toolchains.java('Migration');
 const settings = [...pulsarSettings, 'transactionCoordinatorEnabled=true'];
 // A short run ends before the optimising compiler pays off.
 if (!isLong) process.env.PULSAR_EXTRA_OPTS = '-XX:TieredStopAtLevel=1';

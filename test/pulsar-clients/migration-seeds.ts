@@ -1,6 +1,6 @@
 // node test/pulsar-clients/migration-seeds.ts [FIRST_SEED] [COUNT]
 // Migrates one namespace of a real Pulsar for each seed, while the source changes and the command is killed.
-// Needs Maven and Java 17; downloads Pulsar unless PULSAR_HOME is set.
+// It needs Maven and a JDK, and downloads Pulsar unless PULSAR_HOME is set.
 
 import { startDaybook, startPulsar } from '../bench/servers.ts';
 import { until } from '../chaos/processes.ts';

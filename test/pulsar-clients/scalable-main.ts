@@ -1,8 +1,8 @@
 // node test/pulsar-clients/scalable-main.ts [SECONDS]
 // Runs Pulsar 5's stock Java clients against two brokers. With SECONDS, they and a WebSocket client use a topic that scales by
-// itself while every role is killed in turn. Needs Maven, Java 17, and ports 22650 and 22651.
+// itself while every role is killed in turn. It needs Maven, a JDK, and ports 22650 and 22651.
 import { ChildProgram, temporaryFolder, until } from '../chaos/processes.ts';
-import { RealCluster } from '../chaos/real-cluster.ts';
+import { LocalCluster } from '../cluster/local-cluster.ts';
 import { soak } from './scalable-soak.ts';
 import { javaV5 } from './toolchains.ts';
 
@@ -11,7 +11,7 @@ const seconds = process.argv[2];
 // A bundle that moves causes redeliveries, which only the soak allows.
 const settings = ['brokerServicePort=22650', 'scalableTopicAutoScaleIntervalSeconds=2', `loadBalancerEnabled=${seconds !== undefined}`];
 const flags = settings.flatMap((setting) => ['--set', setting]);
-const cluster = new RealCluster(console.log, flags);
+const cluster = new LocalCluster({ log: console.log, flags });
 const folder = temporaryFolder();
 let clients: ChildProgram | undefined;
 const startJava = (...more: string[]): ChildProgram => {

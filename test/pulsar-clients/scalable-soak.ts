@@ -2,7 +2,8 @@ import { renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Client } from '@daybook/client';
 import { type ChildProgram, pause, until } from '../chaos/processes.ts';
-import { killOrder, type RealCluster } from '../chaos/real-cluster.ts';
+import { killOrder } from '../cluster/cluster.ts';
+import type { LocalCluster } from '../cluster/local-cluster.ts';
 
 const topic = 'topic://public/default/soak';
 const route = 'scalable/public/default/soak';
@@ -32,8 +33,8 @@ class WebSocketTraffic {
   readonly client: Client;
   readonly published: Promise<void>;
 
-  constructor(cluster: RealCluster) {
-    this.client = new Client({ url: cluster.brokers.map(({ address }) => `http://${address}`), timeoutMs: limitMs });
+  constructor(cluster: LocalCluster) {
+    this.client = new Client({ url: cluster.brokers.map(({ url }) => url), timeoutMs: limitMs });
     void this.#consume().catch((error: Error) => this.problems.push(`the consumer failed: ${error.message}`));
     this.published = this.#publish();
   }
@@ -70,7 +71,7 @@ class WebSocketTraffic {
 }
 
 /** The topic grows to 8 segments and shrinks to 1 by itself, while every member of the cluster is killed in turn. */
-export async function soak(cluster: RealCluster, run: { seconds: number; folder: string; startJava(): ChildProgram }): Promise<string[]> {
+export async function soak(cluster: LocalCluster, run: { seconds: number; folder: string; startJava(): ChildProgram }): Promise<string[]> {
   const tell = (file: string, value: number): void => {
     writeFileSync(join(run.folder, 'next'), String(value));
     renameSync(join(run.folder, 'next'), join(run.folder, file));
@@ -110,7 +111,7 @@ export async function soak(cluster: RealCluster, run: { seconds: number; folder:
       await pause(15_000);
       cluster.kill(role, index);
       await pause(2000);
-      await cluster.restartDead();
+      await cluster.restartKilled();
     }
   };
   try {

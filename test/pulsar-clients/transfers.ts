@@ -1,6 +1,6 @@
 import { Client, type ConsumerMessage } from '@daybook/client';
 import { pause, until } from '../chaos/processes.ts';
-import type { RealCluster } from '../chaos/real-cluster.ts';
+import type { LocalCluster } from '../cluster/local-cluster.ts';
 
 interface Transfer {
   readonly id: number;
@@ -14,7 +14,7 @@ const books = ['debits', 'credits'] as const;
  * The output topics have no deduplication, so only transactions keep the bookings unique.
  */
 export class TransferWorkload {
-  readonly #cluster: RealCluster;
+  readonly #cluster: LocalCluster;
   readonly #client: Client;
   /** By book: who has booked each entry, and for which transfer. */
   readonly #bookings = books.map(() => new Map<string, Transfer & { by: string | undefined }>());
@@ -22,9 +22,9 @@ export class TransferWorkload {
   #orderedCents = 0;
   #attemptsCount = 0;
 
-  constructor(cluster: RealCluster) {
+  constructor(cluster: LocalCluster) {
     this.#cluster = cluster;
-    this.#client = new Client({ url: cluster.brokers.map(({ address }) => `http://${address}`), timeoutMs: 120_000 });
+    this.#client = new Client({ url: cluster.brokers.map(({ url }) => url), timeoutMs: 120_000 });
   }
 
   async start(): Promise<void> {

@@ -1,14 +1,14 @@
 // Times each feature through each interface that offers it, at a small and a tenfold size: features/workloads.ts.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { compile } from '../../bookkeeper/clients/programs.ts';
+import { compile } from '../../cluster/java.ts';
 import { latestPulsarHome } from '../../cluster/pulsar-home.ts';
 import { each, type Interface, interfaces, type Operations } from '../features/interfaces.ts';
 import { type Product, preciseCpuMs, type Shape, Site, turnMaxMs } from '../features/site.ts';
 import { type Turn, type Workload, workloads } from '../features/workloads.ts';
 import { javaSources } from '../kafka.ts';
 import { ratioTitle } from '../page.ts';
-import { dataFolder, tethered } from '../processes.ts';
+import { stopper, tethered } from '../processes.ts';
 import { figure, progress, type Report, type Run } from '../section.ts';
 import { TurnWorker } from '../turn-worker.ts';
 
@@ -57,9 +57,9 @@ async function measure(site: Site, { workload, via }: Row, count: number): Promi
 /** A failed row is marked, and fails the command at its end. */
 async function measureOn(run: Run, product: Product, shape: Shape, rows: readonly Row[]): Promise<void> {
   let worker: TurnWorker | undefined;
-  const classes = dataFolder(async () => worker?.kill9());
+  const stopJava = stopper(async () => worker?.kill9());
   const startJava = (): TurnWorker => {
-    const classPath = compile(classes.path, join(latestPulsarHome(), 'lib/*'), [join(javaSources, 'Features.java')]);
+    const classPath = compile(join(latestPulsarHome(), 'lib/*'), [join(javaSources, 'Features.java')]);
     return new TurnWorker(...tethered('java', ['-Xmx1g', '-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', '-cp', classPath, 'Features']));
   };
   const site = new Site(run, product, () => (worker ??= startJava()));
@@ -93,7 +93,7 @@ async function measureOn(run: Run, product: Product, shape: Shape, rows: readonl
       }
     }
   } finally {
-    await Promise.all([classes.stop(), site.files.stop()]);
+    await Promise.all([stopJava(), site.files.stop()]);
   }
 }
 

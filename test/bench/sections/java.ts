@@ -4,8 +4,8 @@ import { statfsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { freePort } from '@daybook/runtime/testing';
-import { compile } from '../../bookkeeper/clients/programs.ts';
 import { pause, until } from '../../chaos/processes.ts';
+import { compile } from '../../cluster/java.ts';
 import { latestPulsarHome } from '../../cluster/pulsar-home.ts';
 import { javaSources, kafkaClassPath, startKafka } from '../kafka.ts';
 import { untilQuiet } from '../machine.ts';
@@ -188,17 +188,17 @@ export async function java(run: Run, topology: Topology): Promise<Report> {
 
 async function onNewServers(run: Run, topology: Topology, workloads: readonly Workload[]): Promise<string[][]> {
   let client: TurnWorker | undefined;
-  const classes = dataFolder(async () => client?.kill9());
+  const secrets = dataFolder(async () => client?.kill9());
   const contenders: Contender[] = [];
   try {
     const kafkaClient = kafkaClassPath()
       .split(':')
       .filter((jar) => jar.includes('kafka-clients'));
     const sources = ['Load', 'Target', 'PulsarTarget', 'KafkaTarget'].map((name) => join(javaSources, `${name}.java`));
-    const classPath = compile(classes.path, [join(latestPulsarHome(), 'lib/*'), ...kafkaClient].join(':'), sources);
+    const classPath = compile([join(latestPulsarHome(), 'lib/*'), ...kafkaClient].join(':'), sources);
     const worker = new TurnWorker(...tethered('java', ['-Xmx2g', '-XX:+UseParallelGC', '-cp', classPath, 'Load']));
     client = worker;
-    const production = topology === 'production' ? productionIn(classes.path) : undefined;
+    const production = topology === 'production' ? productionIn(secrets.path) : undefined;
     for (const system of javaSystems.filter((name) => run.systems.includes(name))) {
       const isPaired = system === 'daybook' || system === 'pulsar';
       if (production !== undefined && !isPaired) continue;
@@ -220,7 +220,7 @@ async function onNewServers(run: Run, topology: Topology, workloads: readonly Wo
     }
     return await tableOf(run, contenders, workloads);
   } finally {
-    await classes.stop();
+    await secrets.stop();
     await Promise.all(contenders.map(({ service }) => service.stop()));
   }
 }

@@ -4,15 +4,15 @@ import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { Client } from '@daybook/client';
 import { forEachOf } from '@daybook/runtime';
-import { freePort } from '@daybook/runtime/testing';
-import { type ClusterMember, clusterMembers, pause, until } from '../../chaos/processes.ts';
+import { pause, until } from '../../chaos/processes.ts';
+import type { Member } from '../../cluster/member.ts';
 import { call, WebSocketDriver } from '../drivers/websocket.ts';
 import { untilQuiet } from '../machine.ts';
 import { ratioTitle } from '../page.ts';
-import { ready, respondsOk, type Service, spawnServer } from '../processes.ts';
+import { respondsOk, type Service } from '../processes.ts';
 import { startPulsarCluster } from '../pulsar-cluster.ts';
 import { figure, progress, type Report, type Run } from '../section.ts';
-import { daybookCommand, type Server, startCluster, startDaybook } from '../servers.ts';
+import { type Server, startCluster, startDaybook } from '../servers.ts';
 
 const inFlight = 64;
 const waitMaxMs = 900_000;
@@ -117,7 +117,6 @@ export async function idleTopics(run: Run): Promise<Report> {
 
 /** A cluster with many topics. `public/default/topic-N` has a subscription and one message for each round. */
 class ManyTopics {
-  readonly members: ClusterMember[];
   roundsCount = 0;
   readonly #cluster: Server;
   readonly #count: number;
@@ -125,7 +124,6 @@ class ManyTopics {
   constructor(cluster: Server, count: number) {
     this.#cluster = cluster;
     this.#count = count;
-    this.members = clusterMembers(cluster.folder);
   }
 
   async create(): Promise<void> {
@@ -189,52 +187,50 @@ async function loadedCountAt(url: string): Promise<number> {
 export async function failover(run: Run): Promise<Report> {
   await run.servers();
   const count = Math.ceil(10_000 * run.scale);
-  const cluster = await startCluster(2, ['forceDeleteNamespaceAllowed=true', ...run.settings.daybook]);
-  const many = new ManyTopics(cluster, count);
-  const brokers = many.members.filter(({ role }) => role === 'broker');
+  const service = await startCluster(2, ['forceDeleteNamespaceAllowed=true', ...run.settings.daybook]);
+  const many = new ManyTopics(service, count);
+  const brokers = service.cluster.brokers;
   const table = [['Event', 'Seconds', 'Server CPU, s', 'ZooKeeper requests', 'Result']];
   const measure = async (name: string, work: () => Promise<unknown>): Promise<void> => {
     if (table.length > 1 && !run.rows.test(name)) return;
     let result: unknown;
-    const { ms, cpuMs, requests } = await costOf(cluster, async () => (result = await work()));
+    const { ms, cpuMs, requests } = await costOf(service, async () => (result = await work()));
     table.push(progress([name, figure(ms / 1000), figure(cpuMs / 1000), figure(requests), typeof result === 'string' ? result : '']));
   };
-  const port = await freePort();
-  const flags = ['--metadata', `zk://127.0.0.1:${cluster.zooKeeperPort}/daybook`, '--host', '127.0.0.1', '--port', String(port)];
-  let third: ReturnType<typeof spawnServer> | undefined;
+  const third = await service.cluster.addBroker({
+    flags: ['--host', '127.0.0.1'],
+    settings: { brokerServicePort: -1 },
+    isReady: ({ url }) => respondsOk(`${url}/readyz`),
+  });
   const addBroker = async (): Promise<void> => {
-    third = spawnServer(daybookCommand, ['broker', ...flags, '--set', 'brokerServicePort=-1']);
-    await ready(third, () => respondsOk(`http://127.0.0.1:${port}/readyz`));
-    await until('the new broker has topics', 90_000, () => pause(1000).then(async () => (await loadedCountAt(`http://127.0.0.1:${port}`)) > 0));
+    await third.start();
+    await until('the new broker has topics', 90_000, () => pause(1000).then(async () => (await loadedCountAt(third.url)) > 0));
   };
   try {
     await measure('Create, and publish to each', () => many.create());
     await measure('Idle minute', () => pause(60_000).then(() => `Brokers use ${figure(residentMiB(brokers.map(({ pid }) => pid)))} MiB`));
     await measure('List, and run doctor', async () => {
-      await call('GET', `${cluster.httpUrl}/admin/v2/persistent/public/default`);
-      await call('GET', `${cluster.httpUrl}/admin/v2/broker-stats/cluster/problems`);
+      await call('GET', `${service.httpUrl}/admin/v2/persistent/public/default`);
+      await call('GET', `${service.httpUrl}/admin/v2/broker-stats/cluster/problems`);
     });
     await measure('Publish to each', () => many.publishToEach());
     await measure('Kill a broker, and publish to each', async () => {
-      const { pid, address } = brokers[1] as ClusterMember;
-      const loadedCount = await loadedCountAt(address.replace(/^(\w+:\/\/)?/, 'http://'));
-      const kill = (): Promise<unknown> => Promise.all([process.kill(pid, 'SIGKILL'), many.publishToEach()]);
-      return `${await many.longestPauseDuring(cluster.httpUrl, kill)}, ${figure(loadedCount)} topics`;
+      const victim = brokers[1] as Member;
+      const loadedCount = await loadedCountAt(victim.url);
+      const kill = (): Promise<unknown> => Promise.all([victim.kill9(), many.publishToEach()]);
+      return `${await many.longestPauseDuring(service.httpUrl, kill)}, ${figure(loadedCount)} topics`;
     });
-    await measure('Add a broker, until it serves a waiting client', () => many.longestPauseDuring(cluster.httpUrl, addBroker, 'x'.repeat(64 * 1024)));
-    if (third !== undefined) await pause(10_000).then(() => many.publishToEach());
+    await measure('Add a broker, until it serves a waiting client', () => many.longestPauseDuring(service.httpUrl, addBroker, 'x'.repeat(64 * 1024)));
+    if (third.isRunning) await pause(10_000).then(() => many.publishToEach());
     await measure('Shut down that broker', async () => {
-      const program = third;
-      const url = `http://127.0.0.1:${port}`;
-      if (program === undefined) return undefined;
-      const loadedCount = await loadedCountAt(url);
-      return `${await many.longestPauseDuring(url, () => program.stop().then(() => pause(2000)))}, ${figure(loadedCount)} topics`;
+      if (!third.isRunning) return undefined;
+      const loadedCount = await loadedCountAt(third.url);
+      return `${await many.longestPauseDuring(third.url, () => third.stop().then(() => pause(2000)))}, ${figure(loadedCount)} topics`;
     });
     await measure('Read all through one pattern', () => many.readAll());
-    await measure('Delete the namespace', () => call('DELETE', `${cluster.httpUrl}/admin/v2/namespaces/public/default?force=true`));
+    await measure('Delete the namespace', () => call('DELETE', `${service.httpUrl}/admin/v2/namespaces/public/default?force=true`));
   } finally {
-    await third?.kill9();
-    await cluster.stop();
+    await service.stop();
   }
   return { caption: `One turn with ${figure(count)} topics`, table };
 }

@@ -86,7 +86,7 @@ class Run {
     this.#options = options;
     this.#cluster = cluster;
     this.#view = view;
-    this.#copies = new Copies(view, cluster.bookies);
+    this.#copies = new Copies(view, cluster.proxied);
     this.#random = seededRandom(options.seed);
     const bookiesMax = options.bookies > 3 ? 2 : 1;
     this.#nemesis = new Nemesis({ cluster, view, random: this.#random, bookiesMax, log: (line) => this.#log(line) });
@@ -149,7 +149,7 @@ class Run {
   /** Why copies are missing, as those say who should make them. */
   async #tellOfRepair(): Promise<void> {
     for (const node of this.#cluster.autorecovery) {
-      const status = await fetch(`${node.httpUrl}/status`).then(
+      const status = await fetch(`${node.url}/status`).then(
         (reply) => reply.json(),
         (error: unknown) => String(error),
       );
@@ -167,11 +167,11 @@ class Run {
   async #wipe(): Promise<void> {
     const wholeMs = Math.round(await this.#untilWhole());
     if (this.result.problems.length > 0) return;
-    const bookie = oneOf(this.#random, this.#cluster.bookies);
+    const bookie = oneOf(this.#random, this.#cluster.proxied);
     this.#log(`all copies are there ${wholeMs} ms after the last fault; the disk of ${bookie.bookieId} is wiped`);
     this.result.faults['disk wiped'] = (this.result.faults['disk wiped'] ?? 0) + 1;
     await this.#cluster.wipe(bookie);
-    const refusal = await bookie.node.startsNot();
+    const refusal = (await bookie.node.runToEnd()).output;
     if (!/cookie/i.test(refusal)) this.result.problems.push(`a bookie with an empty disk under its old id said: ${refusal}`);
     this.#decommission = this.#nemesis
       .leavingAlone(bookie, () => this.#replace(bookie))
@@ -190,13 +190,13 @@ class Run {
     if (way === 'limbo') return await this.#refill(bookie);
     const { bookieId } = bookie;
     if (way === 'other') {
-      await this.#cluster.addBookie(`${bookieId}x`);
+      await this.#cluster.startBookie(`${bookieId}x`);
       this.#log(`${bookieId}x is there instead of ${bookieId}`);
     }
     await this.#decommissioned(bookieId);
     if (way === 'other') {
       await bookie.proxy.close();
-      this.#cluster.bookies.splice(this.#cluster.bookies.indexOf(bookie), 1);
+      this.#cluster.proxied.splice(this.#cluster.proxied.indexOf(bookie), 1);
     } else {
       await bookie.node.start();
       this.#log(`${bookieId} is there again with an empty disk`);
@@ -217,7 +217,7 @@ class Run {
   }
 
   async #refill(bookie: ChaosBookie): Promise<void> {
-    bookie.settings.dataIntegrityChecking = true;
+    bookie.node.settings.dataIntegrityChecking = true;
     await bookie.node.start();
     this.#limbo = bookie;
     this.#log(`${bookie.bookieId} is there again with an empty disk, in limbo`);
@@ -228,7 +228,7 @@ class Run {
     const bookie = this.#limbo;
     if (bookie === undefined) return false;
     try {
-      const reply = await fetch(`http://127.0.0.1:${bookie.httpPort}/api/v1/bookie/status`, { signal: AbortSignal.timeout(2_000) });
+      const reply = await fetch(`${bookie.node.url}/api/v1/bookie/status`, { signal: AbortSignal.timeout(2_000) });
       const { isLimbo } = (await reply.json()) as { isLimbo: boolean };
       if (isLimbo) return true;
     } catch {
@@ -237,7 +237,7 @@ class Run {
     }
     this.#log(`the limbo of ${bookie.bookieId} is over`);
     // The next time its disk is wiped it must refuse to start without its operator's word again.
-    bookie.settings.dataIntegrityChecking = false;
+    bookie.node.settings.dataIntegrityChecking = false;
     this.#limbo = undefined;
     return false;
   }
@@ -254,8 +254,8 @@ class Run {
 
   async #check(calmMs: number): Promise<void> {
     const { result } = this;
-    const { logFolder, bookies, writers, readers, autorecovery } = this.#cluster;
-    for (const node of [...writers, ...readers]) await node.kill();
+    const { logFolder, proxied, writers, readers, autorecovery } = this.#cluster;
+    for (const node of [...writers, ...readers]) await node.kill9();
     Object.assign(result.faults, this.#nemesis.counts);
     await this.#untilWhole();
     result.wholeMs = Math.round(performance.now() - calmMs);
@@ -282,7 +282,7 @@ class Run {
     result.problems.push(...complaintsIn(logFolder), ...this.#nemesis.problems);
     result.acknowledged = this.#acknowledged();
     result.entriesRead = entriesReadIn(logFolder);
-    for (const node of [...bookies.map((bookie) => bookie.node), ...autorecovery, ...writers, ...readers]) result.problems.push(...node.crashes);
+    for (const node of [...proxied.map((bookie) => bookie.node), ...autorecovery, ...writers, ...readers]) result.problems.push(...node.crashes);
     this.#log(`writers: ${JSON.stringify(tallyOf(logFolder, 'writer'))}`);
     this.#log(`readers: ${JSON.stringify(tallyOf(logFolder, 'reader'))}`);
   }

@@ -2,9 +2,10 @@ import { appendFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { LedgerId } from '@daybook/proto';
 import { errorCode } from '@daybook/runtime';
+import type { Member } from '../../cluster/member.ts';
 import type { View } from '../lose-bookie.ts';
 import { pause } from '../processes.ts';
-import type { ChaosBookie, ChaosCluster, ChaosNode } from './chaos-cluster.ts';
+import type { ChaosBookie, ChaosCluster } from './chaos-cluster.ts';
 import { sessionTimeoutMs } from './chaos-cluster.ts';
 import { acknowledgedIn } from './logged.ts';
 import { below, chaosPassword, oneOf } from './shared.ts';
@@ -15,7 +16,7 @@ interface Fault {
   target: object;
   begin(): Promise<void> | void;
   holdMs: number;
-  heal(): Promise<void> | void;
+  heal(): Promise<unknown> | void;
 }
 
 export interface NemesisOptions {
@@ -87,11 +88,11 @@ export class Nemesis {
   /** As whoever watches over services does it. */
   async #restartEnded(): Promise<void> {
     const { cluster, log } = this.#options;
-    for (const node of [...cluster.bookies.map(({ node }) => node), ...cluster.autorecovery, ...cluster.writers, ...cluster.readers]) {
-      const target = cluster.bookies.find((bookie) => bookie.node === node) ?? node;
+    for (const node of [...cluster.proxied.map(({ node }) => node), ...cluster.autorecovery, ...cluster.writers, ...cluster.readers]) {
+      const target = cluster.proxied.find((bookie) => bookie.node === node) ?? node;
       if (this.#busy.has(target) || node.isRunning) continue;
       log(`${node.name} has ended by itself and is started again`);
-      await this.leavingAlone(target, () => node.restartIfEnded());
+      await this.leavingAlone(target, () => node.start());
     }
   }
 
@@ -117,28 +118,28 @@ export class Nemesis {
 
   #freeBookie(make: (bookie: ChaosBookie) => Fault): Fault | undefined {
     const { cluster, bookiesMax } = this.#options;
-    const busy = cluster.bookies.filter((bookie) => this.#busy.has(bookie)).length;
-    return busy >= bookiesMax ? undefined : this.#free(cluster.bookies, make);
+    const busy = cluster.proxied.filter((bookie) => this.#busy.has(bookie)).length;
+    return busy >= bookiesMax ? undefined : this.#free(cluster.proxied, make);
   }
 
-  #kill(target: object, node: ChaosNode, what: string): Fault {
+  #kill(target: object, node: Member, what: string): Fault {
     return {
       name: `${what}: ${node.name}`,
       target,
       holdMs: below(this.#options.random, 4_000),
-      begin: () => node.kill(),
+      begin: () => node.kill9(),
       heal: () => node.start(),
     };
   }
 
-  #stop(target: object, node: ChaosNode, what: string): Fault {
+  #stop(target: object, node: Member, what: string): Fault {
     // Mostly for longer than its session lasts.
     const holdMs = 1_000 + below(this.#options.random, 2 * sessionTimeoutMs);
     return { name: `${what}: ${node.name}`, target, holdMs, begin: () => node.pause(), heal: () => node.resume() };
   }
 
   /** While it cannot see it, somebody else recovers one of its ledgers. */
-  #stopWriter(node: ChaosNode): Fault {
+  #stopWriter(node: Member): Fault {
     const fault = this.#stop(node, node, 'writer stopped');
     return {
       ...fault,
@@ -169,10 +170,10 @@ export class Nemesis {
   }
 
   #killZooKeeper(): Fault | undefined {
-    const { zookeeper } = this.#options.cluster;
-    if (this.#busy.has(zookeeper)) return undefined;
+    const { zooKeeper } = this.#options.cluster;
+    if (this.#busy.has(zooKeeper)) return undefined;
     const holdMs = below(this.#options.random, sessionTimeoutMs + 2_000);
-    return { name: 'ZooKeeper killed', target: zookeeper, holdMs, begin: () => zookeeper.kill9(), heal: () => zookeeper.restart() };
+    return { name: 'ZooKeeper killed', target: zooKeeper, holdMs, begin: () => zooKeeper.kill9(), heal: () => zooKeeper.start() };
   }
 
   #cut(bookie: ChaosBookie): Fault {
