@@ -16,7 +16,7 @@ interface Fault {
   target: object;
   begin(): Promise<void> | void;
   holdMs: number;
-  heal(): Promise<unknown> | void;
+  heal(): unknown;
 }
 
 export interface NemesisOptions {
