@@ -1,7 +1,9 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ChildProgram } from '../chaos/processes.ts';
-import { type Member, planCluster } from './mixed-cluster.ts';
+import { Cluster } from '../cluster/cluster.ts';
+import type { Member } from '../cluster/member.ts';
+import { planMembers } from './mixed-cluster.ts';
 import { isAtLeast, startStandalone } from './releases.ts';
 import { lastingKeysSetting } from './sample-app.ts';
 import { userTokenSettings } from './sample-jobs.ts';
@@ -40,7 +42,9 @@ export function standaloneIn(folder: string, release: string): Deployment {
 
 /** Three bookies and one broker. */
 export async function clusterIn(folder: string, release: string, metadata: string): Promise<Deployment> {
-  const { bookies, brokers } = await planCluster(metadata, folder);
+  const cluster = new Cluster({ folder });
+  await planMembers(cluster, metadata);
+  const { bookies, brokers } = cluster;
   const broker = brokers[0] as Member;
   return {
     async start(root) {
@@ -53,7 +57,7 @@ export async function clusterIn(folder: string, release: string, metadata: strin
       await Promise.all(bookies.map((bookie) => bookie.stop()));
     },
     async kill() {
-      await Promise.all([broker, ...bookies].map((member) => member.kill()));
+      await Promise.all([broker, ...bookies].map((member) => member.kill9()));
     },
   };
 }

@@ -24,6 +24,6 @@ t.test(`members of ${tooOld} on a separate ZooKeeper → refused while they run,
   t.match(refused.output, /runs a release before/);
 
   const members = [...bookies, ...brokers];
-  await Promise.all(members.map((member) => member.kill()));
+  await Promise.all(members.map((member) => member.kill9()));
   await t.resolves(Promise.all(members.map((member) => member.restart(currentRoot))));
 });

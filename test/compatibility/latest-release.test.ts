@@ -6,7 +6,7 @@ import { Client } from '@daybook/client';
 import { ownFeatureLevel } from '@daybook/metadata';
 import t from 'tap';
 import { drain, Load } from './load.ts';
-import { clusterTestOptions, startCluster } from './mixed-cluster.ts';
+import { clusterTestOptions, startCluster, untilFeatureLevel } from './mixed-cluster.ts';
 import { buildRelease, currentRoot, releases } from './releases.ts';
 
 const release = releases.at(-1);
@@ -97,7 +97,7 @@ t.test('rolling upgrade from the latest release under load, with a rollback → 
   await t.test('administration through the upgraded broker', (t) => administer(t, first.url, 'new', brokerIds));
   await t.test('administration through the old broker', (t) => administer(t, second.url, 'old', brokerIds));
   await step('the second broker is upgraded', second.restart(currentRoot));
-  await first.untilFeatureLevel(ownFeatureLevel);
+  await untilFeatureLevel(first, ownFeatureLevel);
   await t.test('administration after the upgrade', (t) => administer(t, first.url, 'upgraded', brokerIds));
   await client.admin.put('namespaces/public/later');
   await client.admin.put('persistent/public/later/t/partitions', 2);

@@ -1,76 +1,41 @@
-import { join } from 'node:path';
-import { ZooKeeperServer } from '@daybook/metadata/testing';
-import { freePort, withoutZooKeeper } from '@daybook/runtime/testing';
-import { type ChildProgram, until } from '../chaos/processes.ts';
-import { missingHistory, runDaybook, scratchFolder, untilStarted } from './releases.ts';
+import { withoutZooKeeper } from '@daybook/runtime/testing';
+import { until } from '../chaos/processes.ts';
+import { Cluster } from '../cluster/cluster.ts';
+import type { Member } from '../cluster/member.ts';
+import { missingHistory } from './releases.ts';
 
-/** A bookie or broker that keeps its ports and data across releases. */
-export class Member {
-  readonly url: string;
-  readonly #words: readonly string[];
-  #program: ChildProgram | undefined;
-
-  constructor(httpPort: number, words: readonly string[]) {
-    this.url = `http://127.0.0.1:${httpPort}`;
-    this.#words = words;
-  }
-
-  /** Shuts the process down gracefully, and starts it from the checkout at `root`, with further arguments. */
-  async restart(root: string, ...more: string[]): Promise<void> {
-    await this.stop();
-    this.#program = runDaybook(root, [...this.#words, ...more]);
-    await untilStarted(this.#program, async () => (await this.#get('/readyz').catch(() => undefined))?.ok === true);
-  }
-
-  async stop(): Promise<void> {
-    await this.#program?.stop();
-  }
-
-  async kill(): Promise<void> {
-    await this.#program?.kill9();
-  }
-
-  async untilFeatureLevel(level: number): Promise<void> {
-    const line = `\ndaybook_cluster_feature_level ${level}\n`;
-    await until(`feature level ${level}`, 30_000, async () => (await (await this.#get('/metrics')).text()).includes(line));
-  }
-
-  #get(path: string): Promise<Response> {
-    return fetch(this.url + path, { signal: AbortSignal.timeout(10_000) });
-  }
+function get({ url }: Member, path: string): Promise<Response> {
+  return fetch(url + path, { signal: AbortSignal.timeout(10_000) });
 }
 
-export interface MixedCluster {
-  readonly metadata: string;
-  readonly bookies: readonly Member[];
-  readonly brokers: readonly Member[];
+async function isReady(member: Member): Promise<boolean> {
+  return (await get(member, '/readyz').catch(() => undefined))?.ok === true;
+}
+
+export async function untilFeatureLevel(member: Member, level: number): Promise<void> {
+  const line = `\ndaybook_cluster_feature_level ${level}\n`;
+  await until(`feature level ${level}`, 30_000, async () => (await (await get(member, '/metrics')).text()).includes(line));
 }
 
 export function clusterTestOptions(release: string): { timeout: number; skip: string | false } {
   return { timeout: 400_000, skip: withoutZooKeeper || missingHistory(release) };
 }
 
-/** Three bookies with autorecovery and two brokers, none of which runs yet. The bookies' data is below `folder`. */
-export async function planCluster(metadata: string, folder: string): Promise<MixedCluster> {
-  const common = ['--metadata', metadata, '--host', '127.0.0.1'];
-  const bookies: Member[] = [];
-  for (const id of ['bookie-1', 'bookie-2', 'bookie-3']) {
-    const [port, httpPort] = await Promise.all([freePort(), freePort()]);
-    const own = ['--bookie-id', id, '--data', join(folder, id), '--port', `${port}`, '--http-port', `${httpPort}`];
-    bookies.push(new Member(httpPort, ['bookie', ...common, ...own, '--set', 'autoRecoveryDaemonEnabled=true']));
+/** Adds three bookies with autorecovery and two brokers, with flags that every release understands. */
+export async function planMembers(cluster: Cluster, metadata: string): Promise<void> {
+  const flags = ['--host', '127.0.0.1'];
+  for (const name of ['bookie-1', 'bookie-2', 'bookie-3']) {
+    await cluster.addBookie({ name, metadata, isReady, flags: [...flags, '--bookie-id', name], settings: { autoRecoveryDaemonEnabled: true } });
   }
-  const ports = await Promise.all([freePort(), freePort()]);
-  return { metadata, bookies, brokers: ports.map((port) => new Member(port, ['broker', ...common, '--port', `${port}`])) };
+  while (cluster.brokers.length < 2) await cluster.addBroker({ metadata, isReady, flags });
 }
 
 /** Starts ZooKeeper and a whole cluster from the checkout at `root`. */
-export async function startCluster(t: { teardown(task: () => Promise<void>): void }, root: string): Promise<MixedCluster> {
-  const zooKeeper = await ZooKeeperServer.start();
-  const cluster = await planCluster(`zk://${zooKeeper.address}/daybook`, scratchFolder());
-  t.teardown(async () => {
-    await Promise.all([...cluster.brokers, ...cluster.bookies].map((member) => member.kill()));
-    await zooKeeper.stop();
-  });
-  for (const members of [cluster.bookies, cluster.brokers]) await Promise.all(members.map((member) => member.restart(root)));
+export async function startCluster(t: { teardown(task: () => Promise<void>): void }, root: string): Promise<Cluster> {
+  const cluster = new Cluster();
+  t.teardown(() => cluster.end());
+  await cluster.startZooKeeper();
+  await planMembers(cluster, cluster.metadata);
+  for (const members of [cluster.bookies, cluster.brokers]) await Promise.all(members.map((member) => member.start(root)));
   return cluster;
 }
