@@ -4,7 +4,7 @@ import { connect, createServer, type Server, Socket, type SocketConstructorOpts 
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { freePort } from '@daybook/runtime/testing';
-import { type ChildProgram, until } from '../chaos/processes.ts';
+import { type ChildProgram, until } from '../cluster/processes.ts';
 import { spawnServer } from './processes.ts';
 
 export type Append = (bytes: Buffer) => void;

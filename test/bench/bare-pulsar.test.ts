@@ -6,7 +6,7 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import { decodePulsarFrame, encodePulsarFrame } from '@daybook/proto';
 import t from 'tap';
-import { until } from '../chaos/processes.ts';
+import { until } from '../cluster/processes.ts';
 import { startBarePulsar } from './servers.ts';
 
 const linuxOnly = { skip: process.platform !== 'linux' && 'Linux only' };

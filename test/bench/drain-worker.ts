@@ -1,7 +1,7 @@
 // Consumes a backlog on its own thread, so that it does not delay the latency measurement. Posts the messages per second.
 import { once } from 'node:events';
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
-import { until } from '../chaos/processes.ts';
+import { until } from '../cluster/processes.ts';
 import { driverOf, waitMaxMs } from './load.ts';
 
 const job = workerData as { httpUrl: string; serviceUrl: string; topic: string; total: number };

@@ -1,5 +1,5 @@
 // Loads that are the same for every system.
-import { pause, until } from '../chaos/processes.ts';
+import { pause, until } from '../cluster/processes.ts';
 import type { Driver, Publisher } from './drivers/driver.ts';
 import { NatsDriver } from './drivers/nats.ts';
 import { WebSocketDriver } from './drivers/websocket.ts';

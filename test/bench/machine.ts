@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { cpus, loadavg } from 'node:os';
-import { pause } from '../chaos/processes.ts';
+import { pause } from '../cluster/processes.ts';
 
 const sampleMs = 200;
 const samplesMax = 50;

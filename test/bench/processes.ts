@@ -1,9 +1,9 @@
 // The processes and data folders of the servers under test. Linux only: usage is read from /proc.
 import { existsSync, readFileSync } from 'node:fs';
 import { connect } from 'node:net';
-import { ChildProgram, temporaryFolder } from '../chaos/processes.ts';
 import { Cluster } from '../cluster/cluster.ts';
 import type { Command } from '../cluster/member.ts';
+import { ChildProgram, temporaryFolder } from '../cluster/processes.ts';
 
 /** One or more processes on loopback, with an empty data folder. */
 export interface Service {

@@ -9,8 +9,8 @@ import { Departures, isCurrentApacheBookie, type RegisteredBookie } from '@daybo
 import { bookieId, type LedgerId } from '@daybook/proto';
 import { Publisher } from '../chaos/clients.ts';
 import { findLosses } from '../chaos/losses.ts';
-import { pause, until } from '../chaos/processes.ts';
 import type { Member } from '../cluster/member.ts';
+import { pause, until } from '../cluster/processes.ts';
 import { apacheShell } from './apache.ts';
 import { type ApacheBookie, ApacheCluster } from './apache-cluster.ts';
 import {

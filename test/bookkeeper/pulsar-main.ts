@@ -5,10 +5,10 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { freePort } from '@daybook/runtime/testing';
-import { type ChildProgram, isHealthy, pause } from '../chaos/processes.ts';
 import { Cluster } from '../cluster/cluster.ts';
 import { runJava } from '../cluster/java.ts';
 import type { Member } from '../cluster/member.ts';
+import { type ChildProgram, isHealthy, pause } from '../cluster/processes.ts';
 import { referencePulsarHome } from '../cluster/pulsar-home.ts';
 import { compileClients, javaOptions } from './apache.ts';
 

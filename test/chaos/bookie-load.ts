@@ -1,8 +1,8 @@
 import type { LedgerWriter } from '@daybook/ledger';
 import { type BookieService, createDigest, decodeEntry, type EntryId, type LedgerId } from '@daybook/proto';
+import { pause } from '../cluster/processes.ts';
 import { contentOf } from './contents.ts';
 import type { View } from './lose-bookie.ts';
-import { pause } from './processes.ts';
 
 /** What a load knows of a ledger it wrote. */
 export interface WrittenLedger {

@@ -1,7 +1,7 @@
 import { type Cluster, killOrder } from '../cluster/cluster.ts';
 import { LocalCluster } from '../cluster/local-cluster.ts';
+import { pause, until } from '../cluster/processes.ts';
 import { Acknowledger, Publisher } from './clients.ts';
-import { pause, until } from './processes.ts';
 
 const namespace = 'persistent/public/default';
 const types = ['Exclusive', 'Failover', 'Shared', 'Key_Shared'] as const;

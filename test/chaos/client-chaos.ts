@@ -2,8 +2,8 @@ import { Session } from 'node:inspector/promises';
 import { fileURLToPath } from 'node:url';
 import { openPage } from '../client/chromium-page.ts';
 import { LocalCluster } from '../cluster/local-cluster.ts';
+import { pause } from '../cluster/processes.ts';
 import { ClientProgram, type ClientProgramResult } from './client-program.ts';
-import { pause } from './processes.ts';
 import { type Cut, TcpProxy } from './tcp-proxy.ts';
 
 export interface ClientChaosOptions {

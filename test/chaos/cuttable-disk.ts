@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { until } from './processes.ts';
+import { until } from '../cluster/processes.ts';
 
 const gib = 1024 ** 3;
 /** Node.js has no `ioctl`. This kills a process, then calls `EXT4_IOC_SHUTDOWN` with `EXT4_GOING_FLAGS_NOLOGFLUSH`. */

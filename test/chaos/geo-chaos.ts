@@ -1,7 +1,7 @@
 import { Cluster } from '../cluster/cluster.ts';
+import { pause, until } from '../cluster/processes.ts';
 import { namespace, type PartitionStats, Region } from './geo-regions.ts';
 import { NumberedLoad, settleMaxMs } from './load/numbered-load.ts';
-import { pause, until } from './processes.ts';
 
 export interface GeoChaosOptions {
   clustersCount: number;

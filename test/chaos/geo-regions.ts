@@ -3,8 +3,8 @@ import { Client } from '@daybook/client';
 import { freePort } from '@daybook/runtime/testing';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { Member } from '../cluster/member.ts';
+import { isHealthy } from '../cluster/processes.ts';
 import { settleMaxMs } from './load/numbered-load.ts';
-import { isHealthy } from './processes.ts';
 import { TcpProxy } from './tcp-proxy.ts';
 
 export const namespace = 'geo/shop';

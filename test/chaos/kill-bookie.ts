@@ -2,10 +2,10 @@ import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { BookieId } from '@daybook/proto';
 import { Cluster } from '../cluster/cluster.ts';
+import { pause, until } from '../cluster/processes.ts';
 import { BookieLoad } from './bookie-load.ts';
 import { type EntryLog, type GarbageDetails, KilledBookie } from './killed-bookie.ts';
 import { openView, type View } from './lose-bookie.ts';
-import { pause, until } from './processes.ts';
 
 export interface KillBookieOptions {
   rounds: number;

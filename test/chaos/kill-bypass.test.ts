@@ -3,10 +3,10 @@
 import { withoutZooKeeper } from '@daybook/runtime/testing';
 import t from 'tap';
 import { Cluster } from '../cluster/cluster.ts';
+import { until } from '../cluster/processes.ts';
 import { contentOf } from './contents.ts';
 import { KilledBookie } from './killed-bookie.ts';
 import { openView, type View } from './lose-bookie.ts';
-import { until } from './processes.ts';
 
 const rounds = Number(process.env.DAYBOOK_KILL_ROUNDS ?? 2);
 const mib = 1 << 20;

@@ -1,7 +1,7 @@
 import { LocalCluster } from '../cluster/local-cluster.ts';
+import { pause, until } from '../cluster/processes.ts';
 import { Acknowledger, Publisher } from './clients.ts';
 import { findLosses } from './losses.ts';
-import { pause, until } from './processes.ts';
 
 export interface KillClusterResult {
   problems: string[];

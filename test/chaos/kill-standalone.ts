@@ -1,7 +1,7 @@
 import { Cluster } from '../cluster/cluster.ts';
+import { isHealthy, pause, until } from '../cluster/processes.ts';
 import { Acknowledger, type Published, Publisher } from './clients.ts';
 import { findLosses } from './losses.ts';
-import { isHealthy, pause, until } from './processes.ts';
 
 export interface KillRounds {
   rounds: number;

@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url';
 import type { BookieService, LedgerId } from '@daybook/proto';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { Member } from '../cluster/member.ts';
-import { until } from './processes.ts';
+import { until } from '../cluster/processes.ts';
 
 const program = fileURLToPath(new URL('./bookie-program.ts', import.meta.url));
 

@@ -4,7 +4,7 @@ import { Client } from '@daybook/client';
 import { withoutZooKeeper } from '@daybook/runtime/testing';
 import t from 'tap';
 import { LocalCluster } from '../cluster/local-cluster.ts';
-import { pause, until } from './processes.ts';
+import { pause, until } from '../cluster/processes.ts';
 
 const jobsCount = 1000;
 const workersCount = 4;

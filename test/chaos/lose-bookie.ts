@@ -7,7 +7,7 @@ import type { BookieService, EntryId, LedgerId, LedgerMetadata } from '@daybook/
 import { RealClock, RealRandom } from '@daybook/runtime/real';
 import { Cluster } from '../cluster/cluster.ts';
 import type { Member } from '../cluster/member.ts';
-import { pause, until } from './processes.ts';
+import { pause, until } from '../cluster/processes.ts';
 
 export interface LoseBookieOptions {
   log: (line: string) => void;

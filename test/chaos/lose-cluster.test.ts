@@ -2,8 +2,8 @@
 
 import { withoutZooKeeper } from '@daybook/runtime/testing';
 import t from 'tap';
+import { temporaryFolder } from '../cluster/processes.ts';
 import { loseCluster } from './lose-cluster.ts';
-import { temporaryFolder } from './processes.ts';
 
 t.setTimeout(240_000);
 

@@ -4,7 +4,7 @@ import { promisify } from 'node:util';
 import { Client } from '@daybook/client';
 import { Cluster } from '../cluster/cluster.ts';
 import { LocalCluster } from '../cluster/local-cluster.ts';
-import { daybookIn, isHealthy, pause } from './processes.ts';
+import { daybookIn, isHealthy, pause } from '../cluster/processes.ts';
 
 const topic = 'persistent/public/default/orders';
 const keysCount = 7;

@@ -3,8 +3,8 @@ import { Client } from '@daybook/client';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
 import type { Member } from '../cluster/member.ts';
+import { isHealthy, pause } from '../cluster/processes.ts';
 import { PartitionedCluster } from './partitioned-cluster.ts';
-import { isHealthy, pause } from './processes.ts';
 
 /** Longer than a session, and than a broker takes to withdraw. */
 const outageMs = 16_000;

@@ -4,10 +4,10 @@ import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { freePort } from '@daybook/runtime/testing';
+import { DaybookProcess, pause, temporaryFolder, until } from '../cluster/processes.ts';
 import { type Published, Publisher, type PublisherOptions } from './clients.ts';
 import { CuttableDisk } from './cuttable-disk.ts';
 import { findLosses } from './losses.ts';
-import { DaybookProcess, pause, temporaryFolder, until } from './processes.ts';
 
 const { values } = parseArgs({
   options: { seconds: { type: 'string', default: '120' }, set: { type: 'string', multiple: true, default: [] }, folder: { type: 'string' } },

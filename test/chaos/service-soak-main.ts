@@ -8,8 +8,8 @@ import { parseArgs } from 'node:util';
 import { Client, type Message } from '@daybook/client';
 import { freePort } from '@daybook/runtime/testing';
 import { LocalCluster } from '../cluster/local-cluster.ts';
+import { ChildProgram, temporaryFolder, until } from '../cluster/processes.ts';
 import { codeBlocks } from '../docs/code-blocks.ts';
-import { ChildProgram, temporaryFolder, until } from './processes.ts';
 
 const { values } = parseArgs({ options: { seconds: { type: 'string', default: '600' } } });
 const folder = temporaryFolder();

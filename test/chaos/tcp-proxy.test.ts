@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import t from 'tap';
-import { pause, until } from './processes.ts';
+import { pause, until } from '../cluster/processes.ts';
 import { TcpProxy } from './tcp-proxy.ts';
 
 /** A server that says everything back, and remembers what it heard. */

@@ -4,8 +4,8 @@ import { cpSync } from 'node:fs';
 import { Client } from '@daybook/client';
 import { freePort } from '@daybook/runtime/testing';
 import t from 'tap';
-import { DaybookProcess, temporaryFolder } from '../chaos/processes.ts';
 import { TcpProxy } from '../chaos/tcp-proxy.ts';
+import { DaybookProcess, temporaryFolder } from '../cluster/processes.ts';
 import { take, textsOf, topics } from './two-brokers.ts';
 
 t.test('a reader keeps its position across a restart, but not in an older copy of the data that reuses its ids', async (t) => {

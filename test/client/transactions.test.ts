@@ -1,7 +1,7 @@
 import { frontEndUnderTest, rest, TestClient } from '@daybook/broker/front-end/testing';
 import { Client } from '@daybook/client';
 import t from 'tap';
-import { until } from '../chaos/processes.ts';
+import { until } from '../cluster/processes.ts';
 
 const topics = '/admin/v2/persistent/public/default';
 const root = '/admin/v3/transactions';

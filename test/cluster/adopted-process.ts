@@ -1,4 +1,4 @@
-import { until } from '../chaos/processes.ts';
+import { until } from './processes.ts';
 
 /** A process that something else has started, and that is known only by its pid. It ends with this process at the latest. */
 export class AdoptedProcess {

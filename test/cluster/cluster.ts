@@ -2,8 +2,8 @@ import { join } from 'node:path';
 import { isZooKeeperServing } from '@daybook/metadata/internal';
 import { ZooKeeperServer } from '@daybook/metadata/local-zookeeper';
 import { freePort } from '@daybook/runtime/testing';
-import { type ChildProgram, isHealthy, temporaryFolder, until } from '../chaos/processes.ts';
 import { type Command, Member, type MemberPlan, type Role } from './member.ts';
+import { type ChildProgram, isHealthy, temporaryFolder, until } from './processes.ts';
 
 /** Chaos runs kill the members of a cluster in this order. */
 export const killOrder = [

@@ -1,8 +1,8 @@
 // Compiles and runs the tests' Java programs.
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { ChildProgram, until } from '../chaos/processes.ts';
 import { cached, runTool } from './downloads.ts';
+import { ChildProgram, until } from './processes.ts';
 
 /** These options favor the start time over throughput. */
 export const shortLivedJvm: readonly string[] = ['-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1'];

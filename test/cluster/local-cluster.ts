@@ -1,9 +1,9 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { reservePort } from '@daybook/runtime/testing';
-import { clusterMembers, until } from '../chaos/processes.ts';
 import { Cluster, type ClusterOptions, zooKeeperServes } from './cluster.ts';
 import type { Command, Member } from './member.ts';
+import { clusterMembers, until } from './processes.ts';
 
 /**
  * The cluster that `daybook cluster` starts: ZooKeeper, three bookies and two brokers, unless `flags` say otherwise.

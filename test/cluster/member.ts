@@ -1,5 +1,5 @@
-import { ChildProgram, daybookIn, pause, until } from '../chaos/processes.ts';
 import { AdoptedProcess } from './adopted-process.ts';
+import { ChildProgram, daybookIn, pause, until } from './processes.ts';
 
 export type Role = 'zookeeper' | 'bookie' | 'broker' | 'autorecovery' | 'standalone' | 'other';
 /** A program and its arguments. The program `daybook` stands for Daybook's command. */

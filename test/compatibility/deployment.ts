@@ -1,8 +1,8 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import type { ChildProgram } from '../chaos/processes.ts';
 import { Cluster } from '../cluster/cluster.ts';
 import type { Member } from '../cluster/member.ts';
+import type { ChildProgram } from '../cluster/processes.ts';
 import { planMembers } from './mixed-cluster.ts';
 import { isAtLeast, startStandalone } from './releases.ts';
 import { lastingKeysSetting } from './sample-app.ts';

@@ -1,5 +1,5 @@
 import type { Client, Message } from '@daybook/client';
-import { pause, until } from '../chaos/processes.ts';
+import { pause, until } from '../cluster/processes.ts';
 
 export interface LoadOptions {
   readonly topic: string;

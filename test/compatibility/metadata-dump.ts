@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import type { MetadataStore } from '@daybook/metadata';
 import { openZooKeeperStore } from '@daybook/metadata/zookeeper';
 import { RealClock } from '@daybook/runtime/real';
-import { pause, until } from '../chaos/processes.ts';
+import { pause, until } from '../cluster/processes.ts';
 
 /** A ZooKeeper node. Bookies compare versions and sequence numbers with their disks to detect older metadata. */
 interface DumpedNode {

@@ -1,7 +1,7 @@
 import { withoutZooKeeper } from '@daybook/runtime/testing';
-import { until } from '../chaos/processes.ts';
 import { Cluster } from '../cluster/cluster.ts';
 import type { Member } from '../cluster/member.ts';
+import { until } from '../cluster/processes.ts';
 import { missingHistory } from './releases.ts';
 
 function get({ url }: Member, path: string): Promise<Response> {

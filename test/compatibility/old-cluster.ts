@@ -5,7 +5,7 @@ import { Client } from '@daybook/client';
 import { freePort } from '@daybook/runtime/testing';
 import type { Test } from 'tap';
 import { WebSocket } from 'ws';
-import { type ChildProgram, clusterMembers } from '../chaos/processes.ts';
+import { type ChildProgram, clusterMembers } from '../cluster/processes.ts';
 import { drain } from './load.ts';
 import { currentRoot, runDaybook, scratchFolder, untilStarted } from './releases.ts';
 

@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { freePort } from '@daybook/runtime/testing';
 import { build } from 'esbuild';
-import { ChildProgram, isHealthy, temporaryFolder, until } from '../chaos/processes.ts';
+import { ChildProgram, isHealthy, temporaryFolder, until } from '../cluster/processes.ts';
 
 const commits: Readonly<Record<string, string>> = {
   '0.1.0': 'c878d18',

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { deflateSync } from 'node:zlib';
 import { Client, type Consumer, type ConsumerMessage } from '@daybook/client';
 import { joinBatch } from '@daybook/proto';
-import { pause, until } from '../chaos/processes.ts';
+import { pause, until } from '../cluster/processes.ts';
 import type { Deployment } from './deployment.ts';
 import { daybookOf, isAtLeast, scratchFolder } from './releases.ts';
 import { sendWithKey, writeApp } from './sample-app.ts';

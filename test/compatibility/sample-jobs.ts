@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Client, type ConsumerMessage } from '@daybook/client';
 import { issueUserToken } from '@daybook/client/tokens';
 import type { Test } from 'tap';
-import { until } from '../chaos/processes.ts';
+import { until } from '../cluster/processes.ts';
 import { currentRoot, daybookOf, scratchFolder } from './releases.ts';
 
 /* The formats of feature level 7, in a tenant of their own: the states of jobs, stored runs of keys, and waiting and withheld messages. */

@@ -2,7 +2,7 @@
 
 import { withoutZooKeeper } from '@daybook/runtime/testing';
 import t from 'tap';
-import { clusterMembers, DaybookProcess, temporaryFolder, until } from '../chaos/processes.ts';
+import { clusterMembers, DaybookProcess, temporaryFolder, until } from '../cluster/processes.ts';
 import { brokerConformance } from './broker-conformance.ts';
 
 t.setTimeout(110_000);

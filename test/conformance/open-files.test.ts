@@ -3,7 +3,7 @@ import { fileURLToPath } from 'node:url';
 import { Client } from '@daybook/client';
 import { freePort, until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { ChildProgram, temporaryFolder } from '../chaos/processes.ts';
+import { ChildProgram, temporaryFolder } from '../cluster/processes.ts';
 
 const daybook = fileURLToPath(new URL('../../packages/cli/bin/daybook.js', import.meta.url));
 

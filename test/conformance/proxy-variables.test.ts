@@ -4,7 +4,7 @@ import { connectGrpcBookie } from '@daybook/ledger/grpc';
 import { RealClock } from '@daybook/runtime/real';
 import { until } from '@daybook/runtime/testing';
 import t, { type Test } from 'tap';
-import { DaybookProcess } from '../chaos/processes.ts';
+import { DaybookProcess } from '../cluster/processes.ts';
 
 /** A target and a proxy that only record who was connected to. The environment names the proxy. */
 async function setUp(t: Test): Promise<{ address: string; reached: string[] }> {

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { DaybookProcess, temporaryFolder, until } from '../chaos/processes.ts';
+import { DaybookProcess, temporaryFolder, until } from '../cluster/processes.ts';
 import { brokerConformance } from './broker-conformance.ts';
 
 t.setTimeout(110_000);

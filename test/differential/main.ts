@@ -2,7 +2,7 @@
 
 import { parseArgs } from 'node:util';
 import { startPulsar } from '../bench/servers.ts';
-import { ChildProgram, DaybookProcess, temporaryFolder, until } from '../chaos/processes.ts';
+import { ChildProgram, DaybookProcess, temporaryFolder, until } from '../cluster/processes.ts';
 import { Comparison, type Verdict } from './comparison.ts';
 import { type Difference, describeDifference, describeProgram } from './difference.ts';
 import { generate } from './generate.ts';

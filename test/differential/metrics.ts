@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { WebSocket } from 'ws';
 import { type Server, startDaybook, startPulsar } from '../bench/servers.ts';
-import { until } from '../chaos/processes.ts';
+import { until } from '../cluster/processes.ts';
 
 const topic = 'persistent/public/default/metered';
 const payload = Buffer.alloc(3000).toString('base64');

@@ -7,7 +7,7 @@ import { PulsarClient, type PulsarConnection } from '@daybook/broker/internal';
 import { decodeMessage, encodeMessage, joinBatch, type MessageMetadata, type PulsarFrame, type StoredMessage } from '@daybook/proto';
 import { RealClock } from '@daybook/runtime/real';
 import { type Server, startDaybook, startPulsar } from '../bench/servers.ts';
-import { until } from '../chaos/processes.ts';
+import { until } from '../cluster/processes.ts';
 
 type Message = Partial<MessageMetadata> & { readonly payload: Buffer };
 

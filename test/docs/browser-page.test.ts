@@ -8,7 +8,7 @@ import { Client } from '@daybook/client';
 import { chromiumPath, freePort, until, withoutChromium, withoutZooKeeper } from '@daybook/runtime/testing';
 import { chromium } from 'playwright-core';
 import t, { type Test } from 'tap';
-import { ChildProgram, temporaryFolder } from '../chaos/processes.ts';
+import { ChildProgram, temporaryFolder } from '../cluster/processes.ts';
 import { root } from '../root.ts';
 import { codeBlocks } from './code-blocks.ts';
 

@@ -4,7 +4,7 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { freePort } from '@daybook/runtime/testing';
 import t from 'tap';
-import { DaybookProcess, temporaryFolder, until } from '../chaos/processes.ts';
+import { DaybookProcess, temporaryFolder, until } from '../cluster/processes.ts';
 import { root } from '../root.ts';
 import { codeBlocks } from './code-blocks.ts';
 

@@ -1,7 +1,7 @@
 import { Client } from '@daybook/client';
 import { Acknowledger, Publisher, type PublisherOptions } from '../chaos/clients.ts';
 import { findLosses } from '../chaos/losses.ts';
-import { pause } from '../chaos/processes.ts';
+import { pause } from '../cluster/processes.ts';
 
 const namespace = 'persistent/public/default';
 const connectAttemptsMax = 10;

@@ -1,5 +1,5 @@
 import { deepEqual } from 'node:assert/strict';
-import { pause } from '../chaos/processes.ts';
+import { pause } from '../cluster/processes.ts';
 import type { Cluster, Role, Values } from './cluster.ts';
 import { Load } from './load.ts';
 

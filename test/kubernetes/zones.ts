@@ -4,7 +4,7 @@ import { promisify } from 'node:util';
 import { Client, type ClientOptions, type ConnectionEvent } from '@daybook/client';
 import type { Published } from '../chaos/clients.ts';
 import { findLosses } from '../chaos/losses.ts';
-import { pause } from '../chaos/processes.ts';
+import { pause } from '../cluster/processes.ts';
 import { chart, type Values } from './cluster.ts';
 import type { World } from './world.ts';
 

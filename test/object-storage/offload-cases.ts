@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { type ObjectStore, type ObjectStoreOptions, openObjectStore } from '@daybook/broker/objects';
-import { pause, until } from '../chaos/processes.ts';
+import { pause, until } from '../cluster/processes.ts';
 import { withStore } from './driver-cases.ts';
 import type { S3Cases } from './s3-server.ts';
 import { TieredBroker, waitMs } from './tiered-broker.ts';

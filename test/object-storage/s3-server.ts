@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { CreateBucketCommand, S3Client } from '@aws-sdk/client-s3';
 import type { S3Options } from '@daybook/broker/objects';
 import { freePort } from '@daybook/runtime/testing';
-import { ChildProgram, temporaryFolder, until } from '../chaos/processes.ts';
+import { ChildProgram, temporaryFolder, until } from '../cluster/processes.ts';
 
 const version = '2025.01.20.14.49.07';
 const prefix = fileURLToPath(new URL(`../../node_modules/.cache/minio-${version}`, import.meta.url));

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import type { ObjectStoreOptions } from '@daybook/broker/objects';
 import { Client } from '@daybook/client';
 import { freePort } from '@daybook/runtime/testing';
-import { DaybookProcess, temporaryFolder, until } from '../chaos/processes.ts';
+import { DaybookProcess, temporaryFolder, until } from '../cluster/processes.ts';
 
 export const waitMs = 60_000;
 

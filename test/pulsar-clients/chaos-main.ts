@@ -1,9 +1,10 @@
 // node test/pulsar-clients/chaos-main.ts [SECONDS]
 // Runs Java clients and transactional money transfers while brokers, bookies and ZooKeeper are killed in turn.
 // Needs Maven and ports 26650 and 26651.
-import { ChildProgram, pause, until } from '../chaos/processes.ts';
+
 import { killOrder } from '../cluster/cluster.ts';
 import { LocalCluster } from '../cluster/local-cluster.ts';
+import { ChildProgram, pause, until } from '../cluster/processes.ts';
 import { toolchains } from './toolchains.ts';
 import { TransferWorkload } from './transfers.ts';
 

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { ChildProgram, DaybookProcess, temporaryFolder, until } from '../chaos/processes.ts';
+import { ChildProgram, DaybookProcess, temporaryFolder, until } from '../cluster/processes.ts';
 import { codeBlocks } from '../docs/code-blocks.ts';
 import { root } from '../root.ts';
 

@@ -1,8 +1,9 @@
 // node test/pulsar-clients/main.ts [java] [python] [go] [go-http] [transactions] [jobs]
 // Runs programs on Pulsar's own clients against standalone and against a cluster. Needs Maven, Python and Go.
-import { ChildProgram, until } from '../chaos/processes.ts';
+
 import { Cluster } from '../cluster/cluster.ts';
 import { LocalCluster } from '../cluster/local-cluster.ts';
+import { ChildProgram, until } from '../cluster/processes.ts';
 import { toolchains } from './toolchains.ts';
 
 const wanted = process.argv.slice(2);

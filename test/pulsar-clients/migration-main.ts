@@ -9,7 +9,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { decodePage } from '@daybook/broker/backup';
 import { type Server, startCluster, startDaybook, startPulsar } from '../bench/servers.ts';
-import { ChildProgram, DaybookProcess, temporaryFolder, until } from '../chaos/processes.ts';
+import { ChildProgram, DaybookProcess, temporaryFolder, until } from '../cluster/processes.ts';
 import { Cluster } from './migration/cluster.ts';
 import { Link } from './migration/link.ts';
 import { pulsarSettings, runSeeds } from './migration/seeded-migration.ts';

@@ -3,7 +3,7 @@
 // It needs Maven and a JDK, and downloads Pulsar unless PULSAR_HOME is set.
 
 import { startDaybook, startPulsar } from '../bench/servers.ts';
-import { until } from '../chaos/processes.ts';
+import { until } from '../cluster/processes.ts';
 import { Cluster } from './migration/cluster.ts';
 import { pulsarSettings, runSeeds } from './migration/seeded-migration.ts';
 

@@ -1,8 +1,9 @@
 // node test/pulsar-clients/scalable-main.ts [SECONDS]
 // Runs Pulsar 5's stock Java clients against two brokers. With SECONDS, they and a WebSocket client use a topic that scales by
 // itself while every role is killed in turn. It needs Maven, a JDK, and ports 22650 and 22651.
-import { ChildProgram, temporaryFolder, until } from '../chaos/processes.ts';
+
 import { LocalCluster } from '../cluster/local-cluster.ts';
+import { ChildProgram, temporaryFolder, until } from '../cluster/processes.ts';
 import { soak } from './scalable-soak.ts';
 import { javaV5 } from './toolchains.ts';
 

@@ -1,9 +1,9 @@
 import { renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Client } from '@daybook/client';
-import { type ChildProgram, pause, until } from '../chaos/processes.ts';
 import { killOrder } from '../cluster/cluster.ts';
 import type { LocalCluster } from '../cluster/local-cluster.ts';
+import { type ChildProgram, pause, until } from '../cluster/processes.ts';
 
 const topic = 'topic://public/default/soak';
 const route = 'scalable/public/default/soak';

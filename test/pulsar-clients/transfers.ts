@@ -1,6 +1,6 @@
 import { Client, type ConsumerMessage } from '@daybook/client';
-import { pause, until } from '../chaos/processes.ts';
 import type { LocalCluster } from '../cluster/local-cluster.ts';
+import { pause, until } from '../cluster/processes.ts';
 
 interface Transfer {
   readonly id: number;

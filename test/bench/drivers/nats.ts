@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
-import { until } from '../../chaos/processes.ts';
+import { until } from '../../cluster/processes.ts';
 import type { Connection, Driver, Publisher } from './driver.ts';
 
 type OnMessage = (payload: Buffer, replyTo: string | undefined) => void;

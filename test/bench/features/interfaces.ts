@@ -6,7 +6,7 @@ import { createInterface } from 'node:readline';
 import { Client, recordSchema } from '@daybook/client';
 import { forEachOf } from '@daybook/runtime';
 import WebSocket from 'ws';
-import { until } from '../../chaos/processes.ts';
+import { until } from '../../cluster/processes.ts';
 import { call } from '../drivers/websocket.ts';
 import { type Site, topicPath, turnMaxMs } from './site.ts';
 

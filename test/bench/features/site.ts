@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { pause, until } from '../../chaos/processes.ts';
+import { pause, until } from '../../cluster/processes.ts';
 import { latestPulsarHome } from '../../cluster/pulsar-home.ts';
 import { call } from '../drivers/websocket.ts';
 import { dataFolder, respondsOk, type Service, tethered } from '../processes.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { pause, until } from '../../chaos/processes.ts';
+import { pause, until } from '../../cluster/processes.ts';
 import { each, type Interface, interfaces, type Job, type Operations, range, record } from './interfaces.ts';
 import { type Shape, type Site, topicPath, turnMaxMs } from './site.ts';
 

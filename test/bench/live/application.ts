@@ -3,7 +3,7 @@ import { subscribe } from 'node:diagnostics_channel';
 import type { Socket } from 'node:net';
 import { parentPort, workerData } from 'node:worker_threads';
 import { forEachOf } from '@daybook/runtime';
-import { pause, until } from '../../chaos/processes.ts';
+import { pause, until } from '../../cluster/processes.ts';
 import { usageOf } from '../processes.ts';
 import { quantile } from '../section.ts';
 import { type Audience, products } from './products.ts';

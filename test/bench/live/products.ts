@@ -4,7 +4,7 @@ import { Client } from '@daybook/client';
 import { forEachOf } from '@daybook/runtime';
 import { Centrifuge } from 'centrifuge';
 import { WebSocket } from 'ws';
-import { pause } from '../../chaos/processes.ts';
+import { pause } from '../../cluster/processes.ts';
 import { issuedToken, issuerPublicKey, signedToken } from '../tokens.ts';
 
 export interface Note {

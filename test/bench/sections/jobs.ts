@@ -1,6 +1,6 @@
 // A job queue on Daybook and on BullMQ: docs/benchmarks.md#jobs.
 import { forEachOf } from '@daybook/runtime';
-import { pause } from '../../chaos/processes.ts';
+import { pause } from '../../cluster/processes.ts';
 import { bullQueue, daybookQueue, type Job, type JobQueue, type OpenQueue, peerVersions, startRedis, type Working } from '../job-queues.ts';
 import { untilQuiet } from '../machine.ts';
 import type { Service } from '../processes.ts';

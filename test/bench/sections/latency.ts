@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
-import { pause } from '../../chaos/processes.ts';
+import { pause } from '../../cluster/processes.ts';
 import { driverOf, fill, flood, steadyLatencies, warmAtRate } from '../load.ts';
 import { dropFromPageCache } from '../page-cache.ts';
 import { alternate, figure, median, quantile, type Report, type Run, turnsText } from '../section.ts';

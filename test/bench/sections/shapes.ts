@@ -1,5 +1,5 @@
 import { Client } from '@daybook/client';
-import { pause, until } from '../../chaos/processes.ts';
+import { pause, until } from '../../cluster/processes.ts';
 import type { Connection } from '../drivers/driver.ts';
 import { driverOf, fill, flood, throughput, waitMaxMs } from '../load.ts';
 import { compareThroughput, type Report, type Run, type Workload } from '../section.ts';

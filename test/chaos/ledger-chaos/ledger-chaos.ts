@@ -1,6 +1,6 @@
 import type { LedgerId } from '@daybook/proto';
+import { pause, temporaryFolder, until } from '../../cluster/processes.ts';
 import { openView, type View } from '../lose-bookie.ts';
-import { pause, temporaryFolder, until } from '../processes.ts';
 import { type ChaosBookie, ChaosCluster } from './chaos-cluster.ts';
 import { Copies } from './copies.ts';
 import { acknowledgedIn, complaintsIn, endsIn, entriesReadIn, tallyOf } from './logged.ts';

@@ -1,5 +1,5 @@
+import { pause } from '../../cluster/processes.ts';
 import { openView, type View } from '../lose-bookie.ts';
-import { pause } from '../processes.ts';
 
 /** ZooKeeper may be away just now. */
 export async function openViewPatiently(metadata: string): Promise<View> {

@@ -1,8 +1,8 @@
 import { appendFileSync } from 'node:fs';
 import type { LedgerWriter } from '@daybook/ledger';
 import { errorCode } from '@daybook/runtime';
+import { pause } from '../../cluster/processes.ts';
 import { contentOf } from '../contents.ts';
-import { pause } from '../processes.ts';
 import { openViewPatiently } from './patience.ts';
 import { below, chaosPassword, seededRandom } from './shared.ts';
 

@@ -1,5 +1,5 @@
 import { parseArgs } from 'node:util';
-import { DaybookProcess, temporaryFolder, until } from '../../chaos/processes.ts';
+import { DaybookProcess, temporaryFolder, until } from '../../cluster/processes.ts';
 import { referencePulsarHome } from '../../cluster/pulsar-home.ts';
 import { acceptedDifferences, accepts, type Difference, differencesOf, withoutChance } from './differences.ts';
 import { type Answer, commands, filled, prepare, record, recordedAnswers } from './fixture.ts';

@@ -1,5 +1,5 @@
 import { deepEqual, match, ok } from 'node:assert/strict';
-import { pause } from '../../chaos/processes.ts';
+import { pause } from '../../cluster/processes.ts';
 import type { Values } from '../cluster.ts';
 import { Broken, bookie, seconds, testValues, type World } from '../world.ts';
 import { Application, doctor, ownerNode, untilSpread, without, zonedValues } from '../zones.ts';

@@ -1,6 +1,6 @@
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { pause } from '../../chaos/processes.ts';
+import { pause } from '../../cluster/processes.ts';
 import { scratchFolder } from '../../compatibility/releases.ts';
 import { chart } from '../cluster.ts';
 import { bookie, lines, roles, seconds, testValues, type World } from '../world.ts';

@@ -1,6 +1,6 @@
 import { deepEqual, doesNotMatch, match, ok, rejects } from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { pause } from '../../chaos/processes.ts';
+import { pause } from '../../cluster/processes.ts';
 import { commitOf, releases, scratchFolder } from '../../compatibility/releases.ts';
 import { chart, release } from '../cluster.ts';
 import { seconds, testValues, type World } from '../world.ts';

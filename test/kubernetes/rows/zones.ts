@@ -1,5 +1,5 @@
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
-import { pause } from '../../chaos/processes.ts';
+import { pause } from '../../cluster/processes.ts';
 import { bookie, seconds, type World } from '../world.ts';
 import { Application, doctor, ownerNode, untilSpread, without, zooKeeperLeaderNode } from '../zones.ts';
 

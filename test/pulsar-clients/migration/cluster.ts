@@ -2,7 +2,7 @@ import { PulsarClient, type PulsarConnection } from '@daybook/broker/internal';
 import { decodeMessage, encodeMessage, type PulsarFrame } from '@daybook/proto';
 import { within } from '@daybook/runtime/internal';
 import { RealClock } from '@daybook/runtime/real';
-import { pause } from '../../chaos/processes.ts';
+import { pause } from '../../cluster/processes.ts';
 
 const clock = new RealClock();
 const waitMaxMs = 40_000;

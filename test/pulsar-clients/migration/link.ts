@@ -3,7 +3,7 @@ import { createServer as createHttpServer, type IncomingMessage, type ServerResp
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import { decodePulsarFrame, encodePulsarFrame } from '@daybook/proto';
-import { pause } from '../../chaos/processes.ts';
+import { pause } from '../../cluster/processes.ts';
 
 /** Gets `METHOD PATH BODY`, and delays the request or its response until it resolves. */
 export type Hook = (request: string, when: 'before' | 'after') => Promise<void> | void;

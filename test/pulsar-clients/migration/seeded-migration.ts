@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { below, forEachOf, shuffled } from '@daybook/runtime';
 import { SimRandom } from '@daybook/runtime/sim';
-import { DaybookProcess, pause, until } from '../../chaos/processes.ts';
+import { DaybookProcess, pause, until } from '../../cluster/processes.ts';
 import { Cluster } from './cluster.ts';
 import { type Hook, Link } from './link.ts';
 import { logsOf, type ModelTopic, pathOf, SourceModel } from './source-model.ts';
