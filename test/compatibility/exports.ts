@@ -52,10 +52,26 @@ function membersOf(checker: Checker, symbol: TypeSymbol): string[] {
     .map(({ name }) => name);
 }
 
+/** The parts of a syntax node that decide what its callers see. */
+interface Declaration {
+  readonly pos: number;
+  readonly end: number;
+  readonly name?: { readonly text?: string };
+  readonly body?: { readonly pos: number };
+  readonly members?: readonly Declaration[];
+}
+
+/** Leaves out the bodies of functions and methods, and private members. */
+function signatureOf({ pos, end, name, body, members }: Declaration, source: string): string {
+  if (name?.text?.startsWith('#')) return '';
+  if (members === undefined) return source.slice(pos, body?.pos ?? end);
+  return [source.slice(pos, members[0]?.pos ?? end), ...members.map((member) => signatureOf(member, source))].join(' ');
+}
+
 function wordsOf({ declarations }: TypeSymbol): Set<string> {
   const texts = declarations.map((handle) => {
     const node = handle.resolve();
-    return node?.getSourceFile().text.slice(node.pos, node.end);
+    return node && signatureOf(node, node.getSourceFile().text);
   });
   return new Set(
     texts
