@@ -44,8 +44,8 @@ export function scratchFolder(): string {
   return path;
 }
 
-/** Transpiles a release from the git history and returns its root. It runs on this checkout's third-party packages. */
-export async function buildRelease(release: string): Promise<string> {
+/** Transpiles a release from the git history and returns its root. */
+async function transpile(release: string): Promise<string> {
   const outer = scratchFolder();
   const root = join(outer, release);
   mkdirSync(root);
@@ -68,9 +68,24 @@ export async function buildRelease(release: string): Promise<string> {
   return root;
 }
 
+/** Returns the root of a release that runs on this checkout's third-party packages. It needs no package registry. */
+export async function buildRelease(release: string): Promise<string> {
+  const root = await transpile(release);
+  // Where two versions of a library are needed, npm installs one of them inside the package that uses it.
+  for (const name of readdirSync(join(root, 'packages'))) {
+    const nested = join('packages', name, 'node_modules');
+    if (!existsSync(join(currentRoot, nested))) continue;
+    mkdirSync(join(root, nested));
+    for (const library of readdirSync(join(currentRoot, nested))) {
+      if (library !== '@daybook') symlinkSync(join(currentRoot, nested, library), join(root, nested, library));
+    }
+  }
+  return root;
+}
+
 /** Like {@link buildRelease}, with the third-party packages that the release names. It needs a package registry. */
 export async function installRelease(release: string): Promise<string> {
-  const root = await buildRelease(release);
+  const root = await transpile(release);
   execFileSync('npm', ['install', '--omit=dev', '--ignore-scripts', '--no-audit', '--no-fund'], { cwd: root, timeout: 600_000 });
   return root;
 }
