@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { createServer, type IncomingMessage, type RequestListener, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 // biome-ignore lint/correctness/noUndeclaredDependencies: only tests import this file, and the repository's root declares their tools.
-import type { Configuration, JWK, default as Provider } from 'oidc-provider';
+import type { Adapter, Configuration, JWK, default as Provider } from 'oidc-provider';
 import type { BrokerConfig } from '../../../common/config/config.ts';
 
 export interface ProviderOptions {
@@ -65,8 +65,8 @@ export async function startOpenIdProvider(t: { teardown(end: () => unknown): voi
     rotateKey(keptCount) {
       const key = generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey.export({ format: 'jwk' });
       keys = [{ ...key, kid: randomUUID() }, ...keys.slice(0, keptCount)];
-      // Its instances share their storage, so this is a restart with other keys.
-      provider = new OpenIdProvider(issuer, configurationOf(keys, options));
+      // This is a restart with other keys.
+      provider = new OpenIdProvider(issuer, { ...configurationOf(keys, options), ...(provider && storageOf(provider)) });
       provider.on('grant.success', ({ oidc }) => controls.events.push(String(oidc.params?.grant_type)));
       provider.on('grant.error', () => controls.events.push('error'));
       provider.on('grant.revoked', () => controls.events.push('revoked'));
@@ -76,6 +76,11 @@ export async function startOpenIdProvider(t: { teardown(end: () => unknown): voi
   };
   controls.rotateKey(0);
   return controls;
+}
+
+/** Each instance has a storage of its own in memory, unless it is given that of another. */
+function storageOf(provider: Provider): Configuration {
+  return { adapter: (model: string) => (Reflect.get(provider, model) as { adapter: Adapter }).adapter };
 }
 
 function configurationOf(keys: JWK[], { redirectUris = [], hasJwtAccessTokens = false, tokenSeconds = 3600 }: ProviderOptions): Configuration {
