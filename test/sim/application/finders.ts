@@ -86,10 +86,7 @@ export const finders: Readonly<Record<string, readonly [string, ...Program[]]>> 
       program('scalable', [traffic('Exclusive', 300, 3), step('kill-broker-at-write', { writesCount }, 400)]),
     ),
   ],
-  'offloaded messages lose their last byte': [
-    'stored-lost',
-    program('plain', [send, step('offload', { number: 0 }, 1000), step('unload', {}, 5000)]),
-  ],
+  'offloaded messages lose their last byte': ['stored-lost', program('plain', [send, step('offload', { number: 1 }, 1000)])],
   'the record of a deleted object stays': [
     'offload-leftover',
     program('plain', [send, step('offload', { number: 0 }, 1000), step('truncate', {}, 5000)]),

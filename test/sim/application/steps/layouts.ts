@@ -81,6 +81,14 @@ const convertAndSplit: Request = async (world, topic, number) => {
   if (number > 1) await split(world, topic, number);
 };
 
+/** A loaded topic would serve the offloaded messages from its cache. */
+const offloadAndUnload: Request = async (world, topic, number) => {
+  await offload(world, topic, number);
+  if (number === 0) return;
+  await world.clock.sleep(3000);
+  await unload(world, topic, number);
+};
+
 /** A scalable topic refuses the classic clients of the binary protocol. */
 function usesClassicClient({ kind, args }: Step): boolean {
   return kind === 'binary-consumer' || binaryWays.some((way) => way === args.variant);
@@ -92,5 +100,5 @@ export const layoutKinds: readonly StepKind[] = [
   change('split', ['scalable'], 'splits a segment of', split),
   { ...change('merge', ['scalable'], 'merges two segments of', merge), needs: ['split'] },
   { ...change('convert', ['partitioned'], 'converts', convertAndSplit), share: 0.25, joins: (steps) => !steps.some(usesClassicClient) },
-  { ...change('offload', undefined, 'offloads', offload), share: 0.15 },
+  { ...change('offload', undefined, 'offloads', offloadAndUnload), share: 0.15 },
 ];
