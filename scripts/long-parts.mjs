@@ -37,8 +37,8 @@ export async function longParts(seed) {
   const simulate = (world) => `${program('sim/main.ts')} --world ${world} --from ${seed} --seconds ${simulationSeconds} --jobs 2`;
   const chaos = (path) => `${program(`chaos/${path}`)} --seconds ${chaosSeconds}`;
   return {
-    'tests/long': 'npm test -- --level long',
-    'tests/properties': `TEST_SEED=${seed} npm run --silent test:unit`,
+    'tests/long': 'npm test -- --only long',
+    'tests/properties': `TEST_SEED=${seed} npm test -- --only seeded`,
     ...Object.fromEntries(worlds.map((world) => [`sim/${world}`, simulate(world)])),
     'sim/tiny': `${program('sim/main.ts')} --world tiny --seconds ${simulationSeconds}`,
     'sim/mutations': program('sim/mutation-main.ts'),

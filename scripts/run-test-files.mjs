@@ -10,16 +10,24 @@ const fileSeconds = Number(process.env.TAP_TIMEOUT) || 600;
 /** A process without output for this long is killed. tap's own timer fires first, unless the event loop is blocked. */
 const silenceMsMax = (fileSeconds + 20) * 1000;
 const errorLinesMax = 40;
+/** Node.js keeps the stripped and compiled modules here. */
+const compileCache = join(root, 'node_modules/.cache/compiled');
 
-/** Tests run much code briefly, on busy cores. Fewer collections save CPU time. */
-const nodeFlags = ['--min-semi-space-size=64', '--max-semi-space-size=64', '--single-threaded-gc'];
+/** Tests run much code briefly, on busy cores. Fewer collections and later optimization save CPU time. */
+const nodeFlags = [
+  '--min-semi-space-size=64',
+  '--max-semi-space-size=64',
+  '--single-threaded-gc',
+  '--invocation-count-for-maglev=2000',
+  '--invocation-count-for-turbofan=30000',
+];
 
 /** Other `DAYBOOK_` variables would configure the servers under test. */
 const inheritedVariables = ['DAYBOOK_JAVA', 'DAYBOOK_KILL_ROUNDS', 'DAYBOOK_ZOOKEEPER_CLASSPATH', 'DAYBOOK_WITHOUT_ZOOKEEPER'];
 
 function testEnvironment() {
   const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith('DAYBOOK_') || inheritedVariables.includes(name));
-  return { ...Object.fromEntries(inherited), TAP_TIMEOUT: String(fileSeconds), FORCE_COLOR: '0' };
+  return { ...Object.fromEntries(inherited), TAP_TIMEOUT: String(fileSeconds), FORCE_COLOR: '0', NODE_COMPILE_CACHE: compileCache };
 }
 
 /** Calls `onResult` for each file that started, and resolves to the files that did not because the process ended early. */
@@ -36,6 +44,7 @@ export async function runTestFiles(files, { isUnit, onResult }) {
     onResult({ file, passed: report.passed, failed: report.failed, skips: report.skips, details, ms: performance.now() - startMs });
   };
 
+  let isLoading = true;
   let isHung = false;
   let hasFailed = false;
   const silence = setTimeout(() => {
@@ -48,6 +57,11 @@ export async function runTestFiles(files, { isUnit, onResult }) {
   });
   createInterface({ input: child.stdout }).on('line', (line) => {
     silence.refresh();
+    // The first file's time leaves out the loading, which the others profit from.
+    if (isLoading && !line.startsWith('# File: ')) {
+      isLoading = false;
+      current.startMs = performance.now();
+    }
     if (line !== `# File: ${waiting[0]}`) return current.report.read(line);
     hasFailed ||= current.report.failed > 0;
     finish();

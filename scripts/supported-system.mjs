@@ -1,4 +1,4 @@
-// Runs before `npm start`, whose `exec` would fail with an obscure message on Windows.
+// Runs before the commands that would fail with an obscure message on Windows or on an older Node.js.
 import { requireSupportedSystem } from './steps.mjs';
 
 requireSupportedSystem();

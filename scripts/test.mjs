@@ -1,21 +1,34 @@
 // Installs, builds, lints and runs tests. The last line is `N passed, N failed`, and the exit code is 1 after a failure.
-import { existsSync, readdirSync, statSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join, relative, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { runTestFiles } from './run-test-files.mjs';
 import { build, checkTypes, install, requireSupportedSystem, root, run } from './steps.mjs';
-import { levelOf, levels, needsOwnProcess, runsAlone } from './test-levels.mjs';
+import { groupsOf, secondsOf } from './test-groups.ts';
+import { levelOf, needsOwnProcess, runsAlone } from './test-levels.mjs';
+import { isSlow, recordTimes } from './test-times.ts';
 import { installZooKeeper } from './zookeeper.mjs';
 
+const isOrdinary = (file) => levelOf(file) !== 'long' && !runsAlone(file);
+
+/** The first four select each file once. */
+const selections = {
+  quick: (file) => isOrdinary(file) && !isSlow(file),
+  slow: (file) => isOrdinary(file) && isSlow(file),
+  alone: (file) => levelOf(file) !== 'long' && runsAlone(file),
+  long: (file) => levelOf(file) === 'long',
+  unit: (file) => levelOf(file) === 'unit',
+  seeded: (file) => isOrdinary(file) && /TEST_SEED|'fast-check'|crashPoints\(/.test(readFileSync(join(root, file), 'utf8')),
+};
+
 const usage = `npm test [-- OPTIONS] [FILE or DIRECTORY ...]
-  --level NAME         ${levels.join(', ')}; repeatable. Default: unit and integration, or all tests under the given paths.
+  Without options or paths, it runs the types, the lint and the quick files. With paths, it runs all tests under them.
+  --only NAME          ${Object.keys(selections).join(', ')}; repeatable
   --jobs N             processes side by side (default: one more than the cores, at most 8)
   --repeat N           runs the tests N times
+  --record             records the files' times in test/slow-files.json
   --without-zookeeper  skips the tests that need ZooKeeper`;
-
-/** The files of a level share a process in groups of this size. Loading and compiling the broker takes about 4 s of CPU. */
-const groupSizes = { long: 1, slow: 3, integration: 16, unit: 48 };
 
 function refuse(problem) {
   console.error(`${problem}\n\n${usage}`);
@@ -28,19 +41,21 @@ function readOptions() {
     const { values, positionals } = parseArgs({
       allowPositionals: true,
       options: {
-        level: { type: 'string', multiple: true },
+        only: { type: 'string', multiple: true },
         jobs: { type: 'string', default: String(Math.min(8, availableParallelism() + 1)) },
         repeat: { type: 'string', default: '1' },
+        record: { type: 'boolean' },
         'without-zookeeper': { type: 'boolean' },
       },
     });
-    for (const level of values.level ?? []) if (!levels.includes(level)) refuse(`There is no level "${level}".`);
+    for (const name of values.only ?? []) if (!Object.hasOwn(selections, name)) refuse(`There is no selection "${name}".`);
     return {
       paths: positionals,
-      levels: values.level ?? (positionals.length > 0 ? levels : ['unit', 'integration']),
-      isComplete: values.level === undefined && positionals.length === 0,
+      only: values.only ?? (positionals.length > 0 ? Object.keys(selections) : ['quick']),
+      isComplete: values.only === undefined && positionals.length === 0,
       jobs: count('jobs', values.jobs),
       repeat: count('repeat', values.repeat),
+      isRecorded: values.record === true,
       isWithoutZooKeeper: values['without-zookeeper'] === true,
     };
   } catch (error) {
@@ -55,18 +70,19 @@ function testFilesAt(path) {
   return names.sort().flatMap((name) => testFilesAt(join(path, name)));
 }
 
-function chosenFiles({ paths, levels }) {
+function chosenFiles({ paths, only }) {
   const found = (paths.length > 0 ? paths : [root]).flatMap((path) => {
     const files = testFilesAt(relative(root, resolve(process.env.INIT_CWD ?? '.', path)));
     return files.length > 0 ? files : refuse(`There are no tests at ${path}.`);
   });
-  const files = [...new Set(found)].filter((file) => levels.includes(levelOf(file)));
-  return files.length > 0 ? files : refuse(`There are no ${levels.join(' or ')} tests at these paths.`);
+  const files = [...new Set(found)].filter((file) => only.some((name) => selections[name](file)));
+  return files.length > 0 ? files : refuse(`There are no ${only.join(' or ')} tests at these paths.`);
 }
 
 const total = { passed: 0, failed: 0 };
 const skips = new Set();
 const failedFiles = [];
+const measuredSeconds = new Map();
 
 function end() {
   for (const skip of skips) console.log(`SKIPPED ${skip}`);
@@ -86,6 +102,7 @@ function onResult({ file, passed, failed, skips: skipped, details, ms }) {
   total.passed += passed;
   total.failed += failed;
   if (failed > 0) failedFiles.push(file);
+  else if (skipped.length === 0 && isOrdinary(file)) measuredSeconds.set(file, ms / 1000);
   for (const skip of skipped) skips.add(`${file}: ${skip}`);
   const counts = skipped.length > 0 ? `${passed} passed, ${skipped.length} skipped` : `${passed} passed`;
   console.log(`${failed === 0 ? 'ok    ' : 'FAILED'} ${file} (${counts}, ${(ms / 1000).toFixed(1)} s)`);
@@ -101,27 +118,37 @@ async function runGroups(groups, jobs) {
   await Promise.all(Array.from({ length: jobs }, work));
 }
 
-/** Other tests wait a lot, so they start first and unit tests fill the cores at the end. */
+/** The longest groups start first, so that short ones fill the cores at the end. */
 async function runOnce(files, jobs) {
-  const groups = [];
-  for (const [level, size] of Object.entries(groupSizes)) {
-    const sharing = files.filter((file) => levelOf(file) === level && !runsAlone(file) && !needsOwnProcess(file));
-    // A few files are spread over all processes.
-    const groupSize = Math.min(size, Math.ceil(sharing.length / jobs));
-    while (sharing.length > 0) groups.push(sharing.splice(0, groupSize));
-  }
-  await runGroups([...groups, ...files.filter(needsOwnProcess).map((file) => [file])], jobs);
+  const sharing = files.filter((file) => !runsAlone(file) && !needsOwnProcess(file));
+  const groups = [
+    ...Map.groupBy(sharing, levelOf)
+      .entries()
+      .flatMap(([level, ofLevel]) => (level === 'long' ? ofLevel.map((file) => [file]) : groupsOf(ofLevel, jobs))),
+    ...files.filter(needsOwnProcess).map((file) => [file]),
+  ];
+  groups.sort((left, right) => secondsOf(right) - secondsOf(left));
+  await runGroups(groups, jobs);
   for (const file of files.filter(runsAlone)) await runGroups([[file]], 1);
+}
+
+async function checkSource() {
+  await step('types', checkTypes());
+  await step('format and lint', run(join(root, 'node_modules/.bin/biome'), ['check', '--error-on-warnings', '.']));
 }
 
 requireSupportedSystem();
 const options = readOptions();
 const files = chosenFiles(options);
 const startsProcesses = files.some((file) => levelOf(file) !== 'unit');
-if (!(await step('install', install())) || (startsProcesses && !(await step('build', build())))) end();
-if (options.isComplete) await step('types', checkTypes());
-if (options.isComplete) await step('format and lint', run(join(root, 'node_modules/.bin/biome'), ['check', '--error-on-warnings', '.']));
+if (!(await step('install', install()))) end();
+// The bundle starts several times faster than the source.
+if (startsProcesses && !(await step('build', build()))) end();
+if (startsProcesses) process.env.TEST_IS_BUILT = '1';
 if (options.isWithoutZooKeeper || (startsProcesses && !(await installZooKeeper()))) process.env.DAYBOOK_WITHOUT_ZOOKEEPER = '1';
 console.log(`Running ${files.length} test files ...`);
+const checked = options.isComplete ? checkSource() : undefined;
 for (let round = 0; round < options.repeat; round++) await runOnce(files, options.jobs);
+await checked;
+if (options.isRecorded) recordTimes(measuredSeconds);
 end();
