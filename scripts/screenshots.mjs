@@ -3,9 +3,9 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { startAutoRecovery } from '@daybook/ledger/repair';
 import { RealClock, RealRandom } from '@daybook/runtime/real';
-import { launchBrowser, look } from '../packages/broker/src/front-ends/http/testing/browser.ts';
 import { frontEndUnderTest } from '../packages/broker/src/front-ends/shared/testing/front-end-under-test.ts';
 import { lettersTopic, openShop, ordersTopic } from '../packages/broker/src/front-ends/shared/testing/shop.ts';
+import { launchBrowser, look } from '../test/console/browser.ts';
 import { root } from './steps.mjs';
 
 const folder = process.argv[2] ?? join(root, 'docs', 'pictures');

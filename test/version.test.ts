@@ -4,9 +4,11 @@ import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { ZooKeeperServer } from '@daybook/metadata/local-zookeeper';
-import { freePort, withoutZooKeeper } from '@daybook/runtime/testing';
+import { freePort, requireBuild, withoutZooKeeper } from '@daybook/runtime/testing';
 import t from 'tap';
 import { currentRoot, runDaybook, scratchFolder, startStandalone, untilStarted } from './compatibility/releases.ts';
+
+requireBuild();
 
 const { versionOf, versionProblems } = await import(pathToFileURL(join(currentRoot, 'scripts/release-checks.mjs')).href);
 const version: string = versionOf(currentRoot);

@@ -7,8 +7,11 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { brotliCompressSync, gzipSync } from 'node:zlib';
 import { frontEndUnderTest } from '@daybook/broker/front-end/testing';
+import { requireBuild } from '@daybook/runtime/testing';
 import { build } from 'esbuild';
 import t from 'tap';
+
+requireBuild();
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
 const kibibyte = 1024;

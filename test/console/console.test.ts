@@ -1,4 +1,3 @@
-// Level: slow
 import t from 'tap';
 import { testCounts } from './counts.ts';
 import { testDeletions } from './deletions.ts';

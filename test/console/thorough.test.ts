@@ -1,4 +1,3 @@
-// Level: long
 import t from 'tap';
 import { testChanges } from './changes.ts';
 import { testLogicalTypes } from './logical-types.ts';

@@ -5,12 +5,14 @@ import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { Client } from '@daybook/client';
-import { chromiumPath, freePort, until, withoutChromium, withoutZooKeeper } from '@daybook/runtime/testing';
+import { chromiumPath, freePort, requireBuild, until, withoutChromium, withoutZooKeeper } from '@daybook/runtime/testing';
 import { chromium } from 'playwright-core';
 import t, { type Test } from 'tap';
 import { ChildProgram, temporaryFolder } from '../cluster/processes.ts';
 import { root } from '../root.ts';
 import { codeBlocks } from './code-blocks.ts';
+
+requireBuild();
 
 const blocksOf = (page: string) => codeBlocks().flatMap((block) => (block.page === page && block.runBy?.includes('browser-page') ? block.text : []));
 

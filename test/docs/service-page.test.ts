@@ -3,11 +3,13 @@ import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { freePort } from '@daybook/runtime/testing';
+import { freePort, requireBuild } from '@daybook/runtime/testing';
 import { startDaybook } from 'daybook/testing';
 import t from 'tap';
 import { root } from '../root.ts';
 import { codeBlocks } from './code-blocks.ts';
+
+requireBuild();
 
 t.test('docs/service.md: its files in a folder → their test passes, and the service takes an order, bills it, and ends when told to', async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'daybook-service-'));

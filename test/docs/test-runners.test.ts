@@ -4,8 +4,11 @@ import { type ExecFileException, execFile } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { requireBuild } from '@daybook/runtime/testing';
 import t, { type Test } from 'tap';
 import { root } from '../root.ts';
+
+requireBuild();
 
 interface Ended {
   code: number;
@@ -52,7 +55,7 @@ async function projectWith(t: Test, example: string, ...libraries: string[]) {
 }
 
 const others = [
-  { name: 'Vitest', module: 'vitest', library: 'vitest@4', words: ['node_modules/vitest/vitest.mjs', 'run'], passed: /1 passed/ },
+  { name: 'Vitest', module: 'vitest', library: 'vitest@5', words: ['node_modules/vitest/vitest.mjs', 'run'], passed: /1 passed/ },
   {
     name: 'Jest',
     module: '@jest/globals',

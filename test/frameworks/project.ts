@@ -8,9 +8,11 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { frontEndUnderTest, tokenOf, withTokens } from '@daybook/broker/front-end/testing';
-import { chromiumPath } from '@daybook/runtime/testing';
+import { chromiumPath, requireBuild } from '@daybook/runtime/testing';
 import { chromium, type Page } from 'playwright-core';
 import type { Test } from 'tap';
+
+requireBuild();
 
 export const root: string = fileURLToPath(new URL('../../', import.meta.url));
 

@@ -1,8 +1,11 @@
 import { execFileSync } from 'node:child_process';
 import { chmodSync, copyFileSync, cpSync, mkdirSync, readdirSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { requireBuild } from '@daybook/runtime/testing';
 import t from 'tap';
 import { daybookCommand } from './package-files.ts';
+
+requireBuild();
 
 /** Runs the real entry file in a repository whose bundle and source say which they are. The times are those of their last change. */
 function run(t, { bundleAt, sourceAt, isInstalled = false }, ...words) {

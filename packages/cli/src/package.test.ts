@@ -6,8 +6,11 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
+import { requireBuild } from '@daybook/runtime/testing';
 import t from 'tap';
 import { plainEnvironment, temporaryFolder } from './testing/run-daybook.ts';
+
+requireBuild();
 
 const source = fileURLToPath(new URL('../', import.meta.url));
 const compiler = fileURLToPath(new URL('../../../node_modules/typescript/bin/tsc', import.meta.url));

@@ -3,12 +3,16 @@ import { existsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 export { freePort, reservePort } from '../real/free-port.ts';
+export { requireBuild } from './require-build.ts';
 export { TcpProxy } from './tcp-proxy.ts';
 
 /** The `skip` option of a test that needs ZooKeeper. */
 export const withoutZooKeeper: string | false = process.env.DAYBOOK_WITHOUT_ZOOKEEPER === '1' && 'needs ZooKeeper';
 
-export const chromiumPath: string | undefined = ['/usr/bin/chromium', '/usr/bin/chromium-browser', '/usr/bin/google-chrome'].find(existsSync);
+/** The headless shell comes first, because it needs half of the CPU. */
+export const chromiumPath: string | undefined = ['chromium-headless-shell', 'chromium', 'chromium-browser', 'google-chrome']
+  .map((name) => `/usr/bin/${name}`)
+  .find(existsSync);
 
 /** The `skip` option of a test that needs a browser. */
 export const withoutChromium: string | false = chromiumPath === undefined && 'needs Chromium';

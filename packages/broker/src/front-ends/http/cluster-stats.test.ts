@@ -1,5 +1,10 @@
+// Level: integration
+
+import { requireBuild } from '@daybook/runtime/testing';
 import t from 'tap';
 import { frontEndUnderTest, rest, TestClient, TestCluster } from '../shared/testing/front-end-under-test.ts';
+
+requireBuild();
 
 interface TopicRows {
   total: number;

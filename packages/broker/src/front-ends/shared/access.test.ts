@@ -1,6 +1,11 @@
+// Level: integration
+
+import { requireBuild } from '@daybook/runtime/testing';
 import t from 'tap';
 import { Access } from './access.ts';
 import { frontEndUnderTest, raw, rest, TestClient } from './testing/front-end-under-test.ts';
+
+requireBuild();
 
 const origins = { allowedOrigins: ['https://console.example', 'null'], allowedHosts: ['broker.example'] };
 

@@ -6,10 +6,12 @@ import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { frontEndUnderTest, visit } from '@daybook/broker/front-end/testing';
-import { chromiumPath, freePort, until, withoutChromium } from '@daybook/runtime/testing';
+import { chromiumPath, freePort, requireBuild, until, withoutChromium } from '@daybook/runtime/testing';
 import { chromium, type Page } from 'playwright-core';
 import t, { type Test } from 'tap';
 import { signInUser } from '../../testing/sign-in-user.ts';
+
+requireBuild();
 
 const version = '26.4.7';
 const cache = fileURLToPath(new URL('../../../../../node_modules/.cache/keycloak', import.meta.url));

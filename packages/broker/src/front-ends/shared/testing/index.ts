@@ -1,6 +1,13 @@
+export { Troubles } from '../../../admin/diagnosis/testing/troubles.ts';
+export type { History } from '../../../common/contract/diagnosis.ts';
+export type { TopicStats } from '../../../common/contract/topic-stats.ts';
+export { coordinatorOf } from '../../../common/contract/transactions.ts';
+export { testClusters } from '../../../features/replication/testing/test-clusters.ts';
 export { RawClient } from '../../binary/testing/raw-client.ts';
+export { twoBrokers } from '../../http/testing/two-brokers.ts';
 export { Authority } from './authority.ts';
 export { listen, type ServerEvent } from './event-listener.ts';
 export { frontEndUnderTest, rest, TestClient, TestCluster, type UnderTest, type UnderTestOptions } from './front-end-under-test.ts';
 export { type ProviderOptions, startOpenIdProvider, visit } from './open-id-provider.ts';
-export { tokenOf, withTokens } from './tokens.ts';
+export { lettersTopic, openShop, ordersTopic, stockTopic } from './shop.ts';
+export { as, tokenOf, withTokens } from './tokens.ts';

@@ -1,10 +1,8 @@
-// Level: long
-
+import { twoBrokers } from '@daybook/broker/front-end/testing';
 import { withoutChromium } from '@daybook/runtime/testing';
 import t from 'tap';
-import { launchBrowser, layouts, pictures, violations } from './testing/browser.ts';
-import { consoleUser } from './testing/console-user.ts';
-import { twoBrokers } from './testing/two-brokers.ts';
+import { launchBrowser, layouts, pictures, violations } from './browser.ts';
+import { consoleUser } from './console-user.ts';
 
 const orders = 'persistent/acme/shop/orders';
 

@@ -1,6 +1,6 @@
 // biome-ignore lint/correctness/noUndeclaredDependencies: only tests import this file, and the repository's root declares their tools.
+import { tokenOf } from '@daybook/broker/front-end/testing';
 import type { Browser, Locator, Page } from 'playwright-core';
-import { tokenOf } from '../../shared/testing/tokens.ts';
 import { look } from './browser.ts';
 
 export interface ConsoleUser {

@@ -1,11 +1,9 @@
-// Level: long
-
+import { frontEndUnderTest, rest, TestClient } from '@daybook/broker/front-end/testing';
 import { messageIdText } from '@daybook/proto';
 import { withoutChromium } from '@daybook/runtime/testing';
 import type { Page } from 'playwright-core';
 import t from 'tap';
-import { frontEndUnderTest, rest, TestClient } from '../shared/testing/front-end-under-test.ts';
-import { launchBrowser, look } from './testing/browser.ts';
+import { launchBrowser, look } from './browser.ts';
 
 t.test("a topic's messages in the console", { skip: withoutChromium, timeout: 200_000 }, async (t) => {
   const browser = await launchBrowser(t);

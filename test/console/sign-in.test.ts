@@ -1,14 +1,9 @@
-// Level: slow
-
+import { Authority, frontEndUnderTest, startOpenIdProvider, tokenOf, withTokens } from '@daybook/broker/front-end/testing';
 import { freePort, until, withoutChromium } from '@daybook/runtime/testing';
 import { decodeJwt } from 'jose';
 import t from 'tap';
-import { Authority } from '../shared/testing/authority.ts';
-import { frontEndUnderTest } from '../shared/testing/front-end-under-test.ts';
-import { startOpenIdProvider } from '../shared/testing/open-id-provider.ts';
-import { tokenOf, withTokens } from '../shared/testing/tokens.ts';
-import { launchBrowser, look, pictures, violations } from './testing/browser.ts';
-import { startReverseProxy } from './testing/reverse-proxy.ts';
+import { launchBrowser, look, pictures, violations } from './browser.ts';
+import { startReverseProxy } from './reverse-proxy.ts';
 
 t.test(
   'the console signs in at an OpenID provider, behind a proxy with TLS and a path prefix',

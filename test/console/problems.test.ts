@@ -1,16 +1,11 @@
-// Level: long
-
 import { mkdirSync } from 'node:fs';
+import { as, frontEndUnderTest, type History, Troubles, tokenOf, type UnderTestOptions, withTokens } from '@daybook/broker/front-end/testing';
 import { paths } from '@daybook/metadata';
 import { RealClock } from '@daybook/runtime/real';
 import { until, withoutChromium } from '@daybook/runtime/testing';
 import type { Page } from 'playwright-core';
 import t, { type Test } from 'tap';
-import { Troubles } from '../../admin/diagnosis/testing/troubles.ts';
-import type { History } from '../../common/contract/diagnosis.ts';
-import { frontEndUnderTest, type UnderTestOptions } from '../shared/testing/front-end-under-test.ts';
-import { as, tokenOf, withTokens } from '../shared/testing/tokens.ts';
-import { launchBrowser, layouts, look, pictures, violations } from './testing/browser.ts';
+import { launchBrowser, layouts, look, pictures, violations } from './browser.ts';
 
 /** A broker whose time can jump ahead, past the thresholds. */
 async function shopUnderTest(t: Test, options: UnderTestOptions = {}, headers: Record<string, string> = {}) {

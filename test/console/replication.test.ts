@@ -1,9 +1,7 @@
-// Level: long
-
+import { testClusters } from '@daybook/broker/front-end/testing';
 import { withoutChromium } from '@daybook/runtime/testing';
 import t from 'tap';
-import { testClusters } from '../../features/replication/testing/test-clusters.ts';
-import { launchBrowser, layouts, look, pictures, violations } from './testing/browser.ts';
+import { launchBrowser, layouts, look, pictures, violations } from './browser.ts';
 
 t.test(
   'one remote replicates and one is down → the topic page shows both, and the overview the problem',

@@ -1,7 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { chromiumPath } from '@daybook/runtime/testing';
-// biome-ignore lint/correctness/noUndeclaredDependencies: only tests import this file, and the repository's root declares their tools.
+import { chromiumPath, requireBuild } from '@daybook/runtime/testing';
 import { type Browser, chromium, type Page } from 'playwright-core';
 
 interface Test {
@@ -47,6 +46,7 @@ export const layouts = {
 } as const;
 
 export async function launchBrowser(t: Test): Promise<Browser> {
+  requireBuild();
   const browser = await chromium.launch({
     executablePath: chromiumPath as string,
     args: ['--no-sandbox', '--no-proxy-server', '--host-resolver-rules=MAP tools.test 127.0.0.1'],

@@ -1,21 +1,18 @@
-// Level: long
-
 import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { tokenOf, twoBrokers } from '@daybook/broker/front-end/testing';
 import { createCookieRecords, Departures } from '@daybook/metadata';
 import { recordZone } from '@daybook/metadata/internal';
 import { RealClock } from '@daybook/runtime/real';
 import { until, withoutChromium } from '@daybook/runtime/testing';
 import t from 'tap';
-import { tokenOf } from '../shared/testing/tokens.ts';
-import { launchBrowser, layouts, pictures, violations } from './testing/browser.ts';
-import { consoleUser } from './testing/console-user.ts';
-import { twoBrokers } from './testing/two-brokers.ts';
+import { launchBrowser, layouts, pictures, violations } from './browser.ts';
+import { consoleUser } from './console-user.ts';
 
 const shop = 'persistent/acme/shop';
-const daybook = fileURLToPath(new URL('../../../../cli/bin/daybook.js', import.meta.url));
+const daybook = fileURLToPath(new URL('../../packages/cli/bin/daybook.js', import.meta.url));
 const timeout = 900_000;
 t.setTimeout(timeout);
 

@@ -1,10 +1,7 @@
-// Level: long
-
+import { tokenOf, twoBrokers } from '@daybook/broker/front-end/testing';
 import { withoutChromium } from '@daybook/runtime/testing';
 import t from 'tap';
-import { tokenOf } from '../shared/testing/tokens.ts';
-import { launchBrowser, look } from './testing/browser.ts';
-import { twoBrokers } from './testing/two-brokers.ts';
+import { launchBrowser, look } from './browser.ts';
 
 const shop = 'persistent/acme/shop';
 const topicPage = (name: string, tab = '') => `topic/${encodeURIComponent(`persistent://acme/shop/${name}`)}${tab && `/${tab}`}`;

@@ -1,9 +1,7 @@
-// Level: slow
-
-import { chromiumPath, withoutChromium } from '@daybook/runtime/testing';
-import { chromium } from 'playwright-core';
+import { frontEndUnderTest } from '@daybook/broker/front-end/testing';
+import { withoutChromium } from '@daybook/runtime/testing';
 import t from 'tap';
-import { frontEndUnderTest } from '../shared/testing/front-end-under-test.ts';
+import { launchBrowser } from './browser.ts';
 
 t.test('the console shows a partitioned topic as one topic', { skip: withoutChromium, timeout: 400_000 }, async (t) => {
   const { base } = await frontEndUnderTest(t);
@@ -13,8 +11,7 @@ t.test('the console shows a partitioned topic as one topic', { skip: withoutChro
   await send('PUT', `admin/v2/${topic}/partitions`, 3);
   for (const name of ['audit', 'keep']) await send('PUT', `admin/v2/${topic}/subscription/${name}`, 'earliest');
   for (const index of [0, 1, 2]) await send('POST', `topics/${topic}/partitions/${index}`, { messages: [{ payload: `visit ${index}` }] });
-  const browser = await chromium.launch({ executablePath: chromiumPath as string, args: ['--no-sandbox'] });
-  t.teardown(() => browser.close());
+  const browser = await launchBrowser(t);
   const page = await browser.newPage();
   const errors: string[] = [];
   page.on('console', (message) => message.type() === 'error' && errors.push(`${message.text()} ${message.location().url}`));

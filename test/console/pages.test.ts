@@ -1,14 +1,19 @@
-// Level: long
-
 import { mkdirSync } from 'node:fs';
+import {
+  frontEndUnderTest,
+  lettersTopic,
+  openShop,
+  ordersTopic,
+  rest,
+  stockTopic,
+  type TopicStats,
+  tokenOf,
+  withTokens,
+} from '@daybook/broker/front-end/testing';
 import { withoutChromium } from '@daybook/runtime/testing';
 import t from 'tap';
-import type { TopicStats } from '../../common/contract/topic-stats.ts';
-import { frontEndUnderTest, rest } from '../shared/testing/front-end-under-test.ts';
-import { lettersTopic, openShop, ordersTopic, stockTopic } from '../shared/testing/shop.ts';
-import { tokenOf, withTokens } from '../shared/testing/tokens.ts';
-import { launchBrowser, layouts, look, pictures, violations } from './testing/browser.ts';
-import { startReverseProxy } from './testing/reverse-proxy.ts';
+import { launchBrowser, layouts, look, pictures, violations } from './browser.ts';
+import { startReverseProxy } from './reverse-proxy.ts';
 
 t.test('the console in a browser', { skip: withoutChromium, timeout: 400_000 }, async (t) => {
   const browser = await launchBrowser(t);

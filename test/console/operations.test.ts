@@ -1,23 +1,19 @@
-// Level: long
-
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { coordinatorOf, tokenOf, twoBrokers } from '@daybook/broker/front-end/testing';
 import { startAutoRecovery } from '@daybook/ledger/repair';
 import { RealClock, RealRandom } from '@daybook/runtime/real';
 import { withoutChromium } from '@daybook/runtime/testing';
 import type { Page } from 'playwright-core';
 import t from 'tap';
-import { coordinatorOf } from '../../common/contract/transactions.ts';
-import { tokenOf } from '../shared/testing/tokens.ts';
-import { launchBrowser, layouts, look, pictures, violations } from './testing/browser.ts';
-import { twoBrokers } from './testing/two-brokers.ts';
+import { launchBrowser, layouts, look, pictures, violations } from './browser.ts';
 
 const shop = 'persistent/acme/shop';
 const markup = '<img src=x onerror=alert(1)>';
 const topicPage = (name: string, tab = '') => `topic/${encodeURIComponent(`persistent://acme/shop/${name}`)}${tab && `/${tab}`}`;
-const daybook = fileURLToPath(new URL('../../../../cli/bin/daybook.js', import.meta.url));
+const daybook = fileURLToPath(new URL('../../packages/cli/bin/daybook.js', import.meta.url));
 
 t.test("the console's pages for operators, through a second broker", { skip: withoutChromium, timeout: 400_000 }, async (t) => {
   const browser = await launchBrowser(t);
