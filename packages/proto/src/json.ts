@@ -1,6 +1,5 @@
 import { jsonShapeFault } from '@daybook/runtime/portable';
 import { protoErrors } from './errors.ts';
-import { type LiteralJson, NumberText, parseLiteralJson } from './literal-json.ts';
 
 /**
  * JSON without loss: integers beyond 2^53 are bigint, and bigint is printed as a number. With limits, so that no text can exhaust the stack or the memory
@@ -24,15 +23,11 @@ export function parseJson(text: string, limits: JsonLimits = jsonLimitsDefault):
     throw protoErrors.JSON_MALFORMED(error instanceof Error ? error.message : String(error), { cause: error });
   }
   // Only numbers that lost digits on the way are worth the slower parser.
-  return hasUnsafeNumber(value) ? lossless(parseLiteralJson(text, Number.POSITIVE_INFINITY)) : value;
+  return hasUnsafeNumber(value) ? JSON.parse(text, reviveNumber) : value;
 }
 
-/** As JSON.parse has it, integers beyond 2^53 as bigint. */
-function lossless(value: LiteralJson): unknown {
-  if (value instanceof NumberText) return numberOf(value.text);
-  if (Array.isArray(value)) return value.map(lossless);
-  if (value instanceof Map) return Object.fromEntries(Array.from(value, ([name, item]) => [name, lossless(item)]));
-  return value;
+function reviveNumber(_key: string, value: unknown, context?: { source?: string }): unknown {
+  return typeof value === 'number' && context?.source !== undefined ? numberOf(context.source) : value;
 }
 
 /** Longer ones are nobody's ids, and a million digits take half a second to print. */
@@ -65,7 +60,7 @@ function hasUnsafeNumber(value: unknown): boolean {
 /** As JSON.stringify, with bigint as a number literal. */
 export function stringifyJson(value: unknown): string {
   if (!hasBigint(value)) return JSON.stringify(value) ?? 'null';
-  return printed(value) ?? 'null';
+  return JSON.stringify(value, (_key, item) => (typeof item === 'bigint' ? JSON.rawJSON(String(item)) : item));
 }
 
 function hasBigint(value: unknown): boolean {
@@ -74,19 +69,6 @@ function hasBigint(value: unknown): boolean {
   if (Array.isArray(value)) return value.some(hasBigint);
   for (const key in value) if (hasBigint((value as Record<string, unknown>)[key])) return true;
   return false;
-}
-
-/** Undefined for what JSON.stringify leaves out. */
-function printed(value: unknown): string | undefined {
-  if (typeof value === 'bigint') return value.toString();
-  if (typeof value !== 'object' || value === null || ('toJSON' in value && typeof value.toJSON === 'function')) return JSON.stringify(value);
-  if (Array.isArray(value)) return `[${value.map((item) => printed(item) ?? 'null').join(',')}]`;
-  const fields: string[] = [];
-  for (const [key, item] of Object.entries(value)) {
-    const text = printed(item);
-    if (text !== undefined) fields.push(`${JSON.stringify(key)}:${text}`);
-  }
-  return `{${fields.join(',')}}`;
 }
 
 /** An escaped backslash, an escaped surrogate pair, or else the start of an escaped half, which is captured. */

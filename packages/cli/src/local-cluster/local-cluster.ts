@@ -33,23 +33,20 @@ export interface StartedCluster {
 
 /** The members of a cluster as child processes. Closing the life cycle it was given ends them, in order. */
 export class LocalCluster {
+  readonly #gone = Promise.withResolvers<never>();
   /** Rejects when all members have ended. */
-  readonly isGone: Promise<never>;
+  readonly isGone: Promise<never> = this.#gone.promise;
   readonly #folder: ClusterFolder;
   readonly #lifecycle: Lifecycle;
   readonly #print: (line: string) => void;
   readonly #alive: Record<MemberRole, Set<string>> = { zookeeper: new Set(), bookie: new Set(), broker: new Set() };
   #isEnding = false;
   #isReady = false;
-  #fail: (error: Error) => void = () => undefined;
 
   constructor(folder: ClusterFolder, lifecycle: Lifecycle, print: (line: string) => void) {
     this.#print = print;
     this.#folder = folder;
     this.#lifecycle = lifecycle;
-    this.isGone = new Promise((_resolve, reject) => {
-      this.#fail = reject;
-    });
     this.isGone.catch(() => undefined);
   }
 
@@ -134,6 +131,6 @@ export class LocalCluster {
     this.#print(`  to start it again: ${command.map((word) => shellWord(withoutSecret(word))).join(' ')}`);
     this.#alive[role].delete(name);
     if (this.#isReady && Object.values(this.#alive).every((names) => names.size === 0))
-      this.#fail(cliErrors.CLUSTER_GONE(`${this.#folder.path}/logs`));
+      this.#gone.reject(cliErrors.CLUSTER_GONE(`${this.#folder.path}/logs`));
   }
 }

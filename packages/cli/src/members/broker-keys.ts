@@ -37,11 +37,7 @@ export function readMatchingKeys(config: BrokerConfig, name: 'tokenSecretKey' | 
   const pattern = fileNamed(config[name] ?? 'data:');
   if (pattern === undefined || !basename(pattern).includes('*') || existsSync(pattern)) return undefined;
   const folder = dirname(pattern);
-  const expression = new RegExp(
-    `^${basename(pattern)
-      .replaceAll(/[$()+.?[\\\]^{|}]/g, '\\$&')
-      .replaceAll('*', '.*')}$`,
-  );
+  const expression = new RegExp(`^${basename(pattern).split('*').map(RegExp.escape).join('.*')}$`);
   // Editors and the kubelet keep their own entries under names that start with a dot.
   const files = (existsSync(folder) ? readdirSync(folder) : []).filter((file) => !file.startsWith('.') && expression.test(file)).sort();
   if (files.length === 0) throw cliErrors.BAD_KEY_FILE(pattern, 'no file matches');

@@ -27,7 +27,7 @@ export class RollbackGuard implements MetadataStore {
   readonly #store: MetadataStore;
   readonly #clock: Clock;
   readonly #listeners: SessionListeners;
-  #onHalted: (error: Error) => void = () => {};
+  readonly #onHalted: (error: Error) => void;
   #halt: Error | undefined;
   #nextLedgerId = 0;
   /** Counts the events after which the store may be another one. */
@@ -43,9 +43,9 @@ export class RollbackGuard implements MetadataStore {
     this.#store = store;
     this.#clock = clock;
     if (store.ledgerOwnerId !== undefined) this.ledgerOwnerId = store.ledgerOwnerId;
-    this.halted = new Promise((resolve) => {
-      this.#onHalted = resolve;
-    });
+    const { promise, resolve } = Promise.withResolvers<Error>();
+    this.halted = promise;
+    this.#onHalted = resolve;
     this.#listeners = new SessionListeners(store.session);
     store.onSession((state) => {
       this.#doubts++;

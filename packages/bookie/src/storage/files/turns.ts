@@ -10,10 +10,8 @@ export class Turns {
 
   async run<T>(task: () => Promise<T>): Promise<T> {
     const before = this.#last;
-    let end: () => void = () => undefined;
-    this.#last = new Promise((resolve) => {
-      end = resolve;
-    });
+    const { promise: ended, resolve: end } = Promise.withResolvers<void>();
+    this.#last = ended;
     this.#waitersCount++;
     await before;
     this.#waitersCount--;

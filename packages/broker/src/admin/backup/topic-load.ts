@@ -125,7 +125,7 @@ export function loadable(given: Buffer, isImport: boolean): EncodedMessage {
   const isTransactional = (transactionMostBits ?? transactionLeastBits) !== undefined;
   const loaded = {
     entry: isTransactional ? encodeMessage({ ...message, metadata }) : entry,
-    facts: Object.assign({}, metadata, { markerType: undefined, storedAtMs }),
+    facts: { ...metadata, markerType: undefined, storedAtMs },
   };
   // As it will be stored, because a resumed import compares the two.
   return isImport && isReplicated(metadata) ? vouched(loaded.entry, loaded.facts, undefined) : loaded;

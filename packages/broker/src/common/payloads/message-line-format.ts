@@ -189,7 +189,7 @@ export function batchedMetadata(batch: MessageMetadata, own: SingleMessageMetada
   // Clients copy these from the first or last message to the batch.
   const { partitionKey, isPartitionKeyBase64, isNullPartitionKey, isNullValue, orderingKey, eventTimeMs, highestSequenceId, ...shared } =
     plainMetadata(batch);
-  return Object.assign(shared, { sequenceId: BigInt.asUintN(64, shared.sequenceId + BigInt(index)) }, own);
+  return { ...shared, sequenceId: BigInt.asUintN(64, shared.sequenceId + BigInt(index)), ...own };
 }
 
 export function encodeMessageLine(id: string, { partition, metadata, payload }: LineMessage): string {

@@ -120,10 +120,7 @@ export class PresenceRooms {
     const { clock } = this.#parts;
     const room = new Room(topic, clock, this.#listener);
     const awaited = new Set([...this.#links].flatMap(([brokerId, link]) => (link.state === 'failed' ? [] : brokerId)));
-    let complete = (): void => {};
-    const completed = new Promise<void>((resolve) => {
-      complete = resolve;
-    });
+    const { promise: completed, resolve: complete } = Promise.withResolvers<void>();
     const open = { room, awaited, completed, complete };
     this.#rooms.set(topic.full, open);
     for (const link of this.#links.values()) link.share(room, true);

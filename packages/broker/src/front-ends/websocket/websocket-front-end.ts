@@ -17,7 +17,6 @@ import { type Turn, turnOf } from '../shared/earlier-sessions.ts';
 import { Refused } from '../shared/error-mapping.ts';
 import { clientOf, forwardedHeader } from '../shared/forward.ts';
 import { awaitHandshakeTurn } from '../shared/handshake-turns.ts';
-import { merged } from '../shared/merged.ts';
 import type { WebSocketLimits } from '../shared/session-limits.ts';
 import { SessionRights } from '../shared/session-rights.ts';
 import { clientHasLeft } from './abandoned-handshakes.ts';
@@ -107,7 +106,7 @@ export class WebSocketFrontEnd implements SessionHost {
     let caller = await clientOf(request, gate, 'websocket');
     try {
       const identity = await this.#identify(request);
-      caller = merged(caller, { role: identity.role, user: identity.user });
+      caller = { ...caller, role: identity.role, user: identity.user };
       await awaitHandshakeTurn(this.accounts, this.clock, identity, this.limits.handshakeMs);
       const upgrade = { request, socket, head, identity, caller };
       if (withoutQuery(request.url) === multiplexPath) this.#acceptChannels(upgrade);

@@ -246,9 +246,6 @@ export class IdempotencyKeys implements SnapshotState {
 }
 
 function newLookup(): Lookup {
-  let settle!: Pick<Lookup, 'resolve' | 'reject'>;
-  const done = new Promise<void>((resolve, reject) => {
-    settle = { resolve, reject };
-  });
-  return { digests: new Set(), done, ...settle };
+  const { promise: done, resolve, reject } = Promise.withResolvers<void>();
+  return { digests: new Set(), done, resolve, reject };
 }

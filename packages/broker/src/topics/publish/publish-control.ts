@@ -50,8 +50,7 @@ export class PublishControl {
   #replicatorQuota: BacklogQuota | undefined;
   #held: HeldPublish[] = [];
   #heldBytes = 0;
-  #released: Promise<void> | undefined;
-  #tellReleased: (() => void) | undefined;
+  #released: PromiseWithResolvers<void> | undefined;
   #waiters: { readonly task: () => void; readonly isReplicator: boolean }[] = [];
 
   constructor(parts: PublishControlParts) {
@@ -110,14 +109,12 @@ export class PublishControl {
     const excess = this.excessFor(false);
     const wouldHold = excess === undefined ? this.#held.length > 0 : excess.action !== 'producer_exception' && !producer.failsOverQuota;
     if (!wouldHold) return undefined;
-    this.#released ??= new Promise((resolve) => {
-      this.#tellReleased = resolve;
-    });
-    return this.#released;
+    this.#released ??= Promise.withResolvers();
+    return this.#released.promise;
   }
 
   #endWaits(): void {
-    this.#tellReleased?.();
+    this.#released?.resolve();
     this.#released = undefined;
   }
 

@@ -56,19 +56,14 @@ export class HealthCheck {
 /** Both ends of one check: the producer and the reader that waits for its message. */
 class Probe implements ProducerSession, ConsumerSession {
   readonly isWritable = true;
-  readonly seen: Promise<void>;
+  readonly #outcome = Promise.withResolvers<void>();
+  readonly seen: Promise<void> = this.#outcome.promise;
   readonly #token: string;
   readonly #closers: (() => void)[] = [];
-  #resolve: () => void = () => {};
-  #reject: (error: Error) => void = () => {};
   #isClosed = false;
 
   constructor(token: string) {
     this.#token = token;
-    this.seen = new Promise((resolve, reject) => {
-      this.#resolve = resolve;
-      this.#reject = reject;
-    });
     // Whoever waits hears of it; when nobody waits any more nothing has to.
     this.seen.catch(() => {});
   }
@@ -100,15 +95,15 @@ class Probe implements ProducerSession, ConsumerSession {
   published(): void {}
 
   publishFailed(_count: number, error: Error): void {
-    this.#reject(error);
+    this.#outcome.reject(error);
   }
 
   deliver(deliveries: readonly Delivery[]): void {
-    if (deliveries.some(({ entry }) => entry.payload.includes(this.#token))) this.#resolve();
+    if (deliveries.some(({ entry }) => entry.payload.includes(this.#token))) this.#outcome.resolve();
   }
 
   ended(): void {
-    this.#reject(topicErrors.UNAVAILABLE('the health check topic', 'it was unloaded during the check'));
+    this.#outcome.reject(topicErrors.UNAVAILABLE('the health check topic', 'it was unloaded during the check'));
   }
 
   close(): void {

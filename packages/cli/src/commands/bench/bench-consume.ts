@@ -26,10 +26,7 @@ async function measure(topic: string, options: ConsumeBenchOptions): Promise<voi
   let received = 0;
   let cpu = new CpuMeter(pids);
   let beganMs = performance.now();
-  let done: () => void = () => undefined;
-  const all = new Promise<void>((resolve) => {
-    done = resolve;
-  });
+  const { promise: all, resolve: done } = Promise.withResolvers<void>();
   const onMessage = (): void => {
     if (++received === warmUp) {
       cpu = new CpuMeter(pids);

@@ -53,12 +53,10 @@ export function interrupt(): void {
 
 /** A promise that a load rejects when it must be broken off. */
 export function failure(): { promise: Promise<never>; fail(why: string): void } {
-  let fail: (why: string) => void = () => undefined;
-  const promise = new Promise<never>((_resolve, reject) => {
-    fail = (why) => reject(cliErrors.BENCH_FAILED(why));
-  });
+  const { promise, reject } = Promise.withResolvers<never>();
+  const fail = (why: string): void => reject(cliErrors.BENCH_FAILED(why));
   if (interruption.signal.aborted) fail('interrupted');
   else interruption.signal.addEventListener('abort', () => fail('interrupted'));
   promise.catch(() => undefined); // Raced against each phase; a failure after the last one is of no interest.
-  return { promise, fail: (why) => fail(why) };
+  return { promise, fail };
 }

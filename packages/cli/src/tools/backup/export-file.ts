@@ -57,7 +57,7 @@ export async function readExport(
       for (const bytes of records.add(line)) {
         const decoded = decodeRecord(bytes, isInExport, noteHere);
         isInExport ||= decoded.export !== undefined;
-        await visit(Object.assign(decoded, { bytes, number: records.line }));
+        await visit({ ...decoded, bytes, number: records.line });
       }
     }
     records.end();

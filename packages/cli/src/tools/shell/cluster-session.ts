@@ -52,10 +52,7 @@ export interface ClusterOptions {
 export function inCluster<T>(options: ClusterOptions, task: (session: ClusterSession) => Promise<T>): Promise<T> {
   return inMetadata(options, async (store, parts) => {
     let check: Promise<void> | undefined;
-    let giveUp: (reason: unknown) => void;
-    const refused = new Promise<never>((_resolve, reject) => {
-      giveUp = reject;
-    });
+    const { promise: refused, reject: giveUp } = Promise.withResolvers<never>();
     const onRefused = (reason: Error) => {
       if (check !== undefined) return;
       check = checkServed(session, reason);
