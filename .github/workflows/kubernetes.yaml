@@ -4,20 +4,21 @@ on:
   push: { branches: [main] }
   pull_request:
     paths: [deploy/**, packages/**, test/kubernetes/**, .github/workflows/kubernetes.yaml]
+permissions: { contents: read }
 jobs:
   rows:
     runs-on: ubuntu-latest
     timeout-minutes: 120
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with: { fetch-depth: 0 }
-      - uses: actions/setup-node@v4
-        with: { node-version: 24 }
-      - uses: azure/setup-helm@v4
+      - uses: actions/setup-node@v7
+        with: { node-version: 26 }
+      - uses: azure/setup-helm@v5
         with: { version: v3.19.0 }
       - run: sudo cp "$(command -v helm)" /usr/local/bin/helm3
-      - uses: azure/setup-helm@v4
-        with: { version: v4.1.4 }
+      - uses: azure/setup-helm@v5
+        with: { version: v4.2.4 }
       - uses: helm/kind-action@v1
         with: { cluster_name: kind }
       - run: npm ci && npm run build

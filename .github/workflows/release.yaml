@@ -10,14 +10,14 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 20
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with: { persist-credentials: false }
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v7
         with: { node-version: 26 }
-      - uses: azure/setup-helm@v4
-        with: { version: v4.1.4 }
+      - uses: azure/setup-helm@v5
+        with: { version: v4.2.4 }
       - run: npm run release -- --tag "$GITHUB_REF_NAME"
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with: { name: files, path: release, if-no-files-found: error }
   image:
     needs: files
@@ -31,7 +31,7 @@ jobs:
     timeout-minutes: 30
     env: { ARCH: "${{ matrix.arch }}" }
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with: { persist-credentials: false }
       - name: Build, check and save the image
         run: |
@@ -43,5 +43,5 @@ jobs:
           file=daybook-image-$version-$ARCH.tar.gz
           docker save "daybook:$version" | gzip >"$file"
           sha256sum "$file" >"$file.sha256"
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with: { name: "image-${{ matrix.arch }}", path: release, compression-level: 0, if-no-files-found: error }

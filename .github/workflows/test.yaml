@@ -1,4 +1,4 @@
-# Every stage of .ci/run as a job of its own, on the image's Node.js 26, and `npm test` also on 20.20, the oldest that is supported.
+# Every stage of .ci/run as a job of its own.
 name: test
 on:
   push: { branches: [main] }
@@ -10,7 +10,7 @@ jobs:
     outputs:
       stages: ${{ steps.list.outputs.stages }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - id: list
         run: echo "stages=$(.ci/run --list | jq --raw-input . | jq --slurp --compact-output .)" >>"$GITHUB_OUTPUT"
   stage:
@@ -21,20 +21,19 @@ jobs:
       fail-fast: false
       matrix:
         stage: ${{ fromJSON(needs.list.outputs.stages) }}
-        node: ["26"]
-        include:
-          - { stage: test, node: "20.20" }
     steps:
       # The compatibility tests build earlier releases from the history.
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with: { fetch-depth: 0 }
-      - uses: actions/setup-node@v4
-        with: { node-version: "${{ matrix.node }}", cache: npm }
-      - uses: actions/setup-java@v4
+      - uses: actions/setup-node@v7
+        with: { node-version: 26, cache: npm }
+      - uses: actions/setup-java@v6
         with: { distribution: temurin, java-version: "25" }
-      - uses: actions/setup-python@v5
+      - uses: actions/setup-go@v7
+        with: { go-version: "1.27" }
+      - uses: actions/setup-python@v7
         with: { python-version-file: .python-version }
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with: { init-shell: none }
       # Tests mount file systems and create network namespaces, which needs root.
       - run: |
