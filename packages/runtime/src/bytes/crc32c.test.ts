@@ -2,6 +2,7 @@
 
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
+import { build } from 'esbuild';
 import * as fc from 'fast-check';
 import t from 'tap';
 import { crc32c, crc32cFrom, crc32cParts } from './crc32c.ts';
@@ -68,12 +69,24 @@ for (const [situation, prefix] of [
   ['without address space for WebAssembly', 'ulimit -v 4000000; exec "$0"'],
 ]) {
   t.test(`crc32c: ${situation} → the same`, async (t) => {
-    const program = `const { crc32c, crc32cFrom } = await import('${new URL('./crc32c.ts', import.meta.url)}');
-      const { alignedMemory } = await import('${new URL('../real/aligned-memory.ts', import.meta.url)}');
+    // Node.js strips types with WebAssembly, so the modules are bundled first.
+    const contents = `import { crc32c, crc32cFrom } from './crc32c.ts';
+      import { alignedMemory } from '../real/aligned-memory.ts';
       alignedMemory.take();
       console.log(crc32c(Buffer.alloc(100_000, 'abc'), 7) + ' ' + crc32cFrom(Buffer.alloc(1000, 'abc'), 3));`;
-    const words = ['-c', `${prefix} --input-type=module -e "$1"`, process.execPath, program];
-    const printed = execFileSync('sh', words, { encoding: 'utf8', stdio: 'pipe', timeout: 30_000 });
+    const { outputFiles } = await build({
+      stdin: { contents, resolveDir: import.meta.dirname },
+      bundle: true,
+      write: false,
+      platform: 'node',
+      format: 'esm',
+    });
+    const printed = execFileSync('sh', ['-c', `${prefix} --input-type=module`, process.execPath], {
+      input: outputFiles[0].text,
+      encoding: 'utf8',
+      stdio: 'pipe',
+      timeout: 30_000,
+    });
     t.equal(printed, `${bitwise(Buffer.alloc(100_000, 'abc'), 0x82f63b78, 7)} ${bitwise(Buffer.alloc(997, 'abc'), 0x82f63b78)}\n`);
   });
 }
