@@ -67,7 +67,7 @@ t.test('blob records: any → the same after decoding', async (t) => {
 });
 
 t.test('blob records: cut at every length, a field missing or of another kind, another version → BLOB_MALFORMED', async (t) => {
-  const [upload] = fc.sample(uploads, { numRuns: 1, seed: 1 });
+  const [upload] = await fc.sample(uploads, { numRuns: 1, seed: 1 });
   const bytes = encodeUpload(upload as UploadRecord);
   for (let length = 0; length < bytes.length; length++) t.throws(() => decodeUpload(bytes.subarray(0, length), 'upload'), { code: 'BLOB_MALFORMED' });
   const fields = JSON.parse(bytes.toString()) as Record<string, unknown>;

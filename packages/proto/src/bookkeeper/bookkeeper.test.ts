@@ -94,7 +94,7 @@ t.test('list of entries: any runs → read back; a stripe → one group; endless
       return { first: first as EntryId, last: last as EntryId };
     });
   };
-  for (const runs of fc.sample(fc.array(fc.tuple(fc.nat(1), fc.constantFrom(0, 1, 2 ** 33))), { seed: 1, numRuns: 50 }).map(runsOf)) {
+  for (const runs of (await fc.sample(fc.array(fc.tuple(fc.nat(1), fc.constantFrom(0, 1, 2 ** 33))), { seed: 1, numRuns: 50 })).map(runsOf)) {
     t.same(bookkeeper.decodeAvailability(bookkeeper.encodeAvailability(runs)), runs);
   }
   const stripe = bookkeeper.encodeAvailability(runsOf(Array(1000).fill([0, 1])));

@@ -50,7 +50,7 @@ t.test('copied and uncopied responses of any size → arrive whole and in order,
   const account = { close() {}, release() {}, take: (bytes) => (takenBytes += bytes) };
   const frames = new FrameSocket(socket, { clock: new RealClock(), memory: { receiving: account, delivering: account } }, { frameBytesMax: 8 });
   const size = fc.oneof({ arbitrary: fc.integer({ min: 1, max: 80 }), weight: 9 }, { arbitrary: fc.integer({ min: 81, max: 9000 }), weight: 1 });
-  const steps = fc.sample(fc.tuple(size, fc.nat(19)), 3000);
+  const steps = await fc.sample(fc.tuple(size, fc.nat(19)), 3000);
   const reused = Buffer.alloc(9000);
   const expected = steps.map(([length], index) => Buffer.alloc(length, String(index)));
   for (const [index, [length, kind]] of steps.entries()) {
